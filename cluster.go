@@ -81,6 +81,17 @@ type Member struct {
 	Node  string    `json:"node"`           // Cluster.Node of that node
 	Addr  string    `json:"addr,omitempty"` // host:port at which others reach it; "" where they need not
 	Since time.Time `json:"since,omitzero"` // when it joined, by its own clock
+
+	// Release is the release of Highlander that the node runs, such as "v1.2.3", or "devel"
+	// for a build from a checkout. It is empty for a node that does not announce one.
+	Release string `json:"release,omitempty"`
+}
+
+// StopLimiter is an optional interface of a Cluster whose leases run out, and which therefore
+// limits AcquireOptions.StopWithin.
+type StopLimiter interface {
+	// MaxStopWithin returns the longest AcquireOptions.StopWithin that Acquire accepts.
+	MaxStopWithin() time.Duration
 }
 
 // Lease is the exclusive right to run an id, until it is released or lost. All

@@ -75,6 +75,9 @@ func firstTimeout(ttl time.Duration) time.Duration { return ttl / 3 }
 // for the renewals, one of which may be late.
 func longestStop(ttl time.Duration) time.Duration { return ttl/2 - stopMargin }
 
+// MaxStopWithin implements highlander.StopLimiter.
+func (c *Cluster) MaxStopWithin() time.Duration { return longestStop(c.ttl) }
+
 // CheckStopWithin returns an error, with the arithmetic, if a child that may take d to
 // stop does not fit into the TTL. Acquire refuses it with the same words.
 func (c *Cluster) CheckStopWithin(d time.Duration) error {
