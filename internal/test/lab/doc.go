@@ -14,11 +14,12 @@
 // The namespaces have no names and the devices belong to descriptors of this
 // process, so nothing of the network survives it.
 //
-// The files, without _test.go:
+// The files:
 //
 //	lab, node, process, child, server   the machines, and what runs on them
-//	namespace, network, names           what connects them
+//	namespace, network, tcp, names      what connects them
 //	runner, faults                      draws faults and carries them out
 //	record, checker, figures            what happened, and what of it was wrong
-//	soak                                the test with faults of all kinds; in the others, one thing breaks
+//
+// soak_test.go applies faults of all kinds. In the other tests, one thing breaks.
 package lab

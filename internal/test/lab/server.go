@@ -18,6 +18,7 @@ type ServerConfig struct {
 	Nodes   int                                // how many it runs on
 	URL     string                             // of the cluster, for their addresses, the name of a node and the TTL
 	Command func(n *Node, dir string) []string // starts it on one of them, with its files in dir
+	Ready   string                             // what its log contains once it accepts clients
 }
 
 // PostgreSQL returns a server that runs the programs of a directory.
@@ -30,6 +31,7 @@ func PostgreSQL(programs string) ServerConfig {
 exec postgres -D "$1" -c listen_addresses='*' -c unix_socket_directories= -c fsync=off`
 	return ServerConfig{
 		Nodes: 1,
+		Ready: "ready to accept connections",
 		URL:   "postgres://postgres@%s/postgres?sslmode=disable&name=%s&ttl=%v",
 		Command: func(_ *Node, dir string) []string {
 			return []string{"sh", "-e", "-c", start, programs, dir}
@@ -41,6 +43,7 @@ exec postgres -D "$1" -c listen_addresses='*' -c unix_socket_directories= -c fsy
 func Etcd(binary string, members int) ServerConfig {
 	return ServerConfig{
 		Nodes: members,
+		Ready: "ready to serve client requests",
 		URL:   "etcd://%s/lab?name=%s&ttl=%v",
 		Command: func(n *Node, dir string) []string {
 			at := func(n *Node, port int) string { return fmt.Sprintf("http://%v:%d", n.Addr, port) }
@@ -103,7 +106,7 @@ func (n *Node) isServer() bool { return n.number >= n.lab.cfg.Nodes }
 func (n *Node) awaitServer(ctx context.Context) error {
 	for {
 		log := n.since("log", 0)
-		if start := bytes.LastIndex(log, []byte(startMark)); bytes.Contains(log[max(start, 0):], []byte("ready to ")) {
+		if start := bytes.LastIndex(log, []byte(startMark)); bytes.Contains(log[max(start, 0):], []byte(n.lab.cfg.Server.Ready)) {
 			return nil
 		}
 		if err := pause(ctx, 20*time.Millisecond); err != nil {
