@@ -1,0 +1,13 @@
+version: "2"
+
+run:
+  allow-serial-runners: true
+
+linters:
+  default: standard
+
+issues:
+  # Only lines that changed since the first release are reported. Git follows moved files.
+  new-from-rev: 419bacc
+  max-issues-per-linter: 0
+  max-same-issues: 0
