@@ -2,15 +2,18 @@
 // records. docs/servers.md has the lease protocol.
 package store
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // MaxSwap is the largest number of records in a call of Store.Swap: with more, some servers
 // take longer than a renewal may.
 const MaxSwap = 500
 
 // Store keeps the records of a cluster on a server. Any server will do that can compare
-// and swap small records, and notify of changes: see docs/write-a-store.md, and test
-// the Store with package storetest.
+// and swap small records: see docs/write-a-store.md, and test the Store with package
+// storetest. For a server that cannot notify of changes, implement Source and use NewPoller.
 //
 // Swap and Watch are called concurrently, Swap several times at once. Each returns
 // soon after its ctx is done, even if the server is silent.
@@ -35,6 +38,9 @@ type Store interface {
 	// change may be left out only if a newer one of the same record follows. If any
 	// other change may have been missed, Watch returns at once, even if the client
 	// library could go on. It returns nil if nothing is wrong: it is only called again.
+	//
+	// A Watch may poll. It then reports the difference between two consistent snapshots in
+	// one call, reads at once after a Swap of this Store, and sets Changes.Delay.
 	//
 	// Watch does not call tell twice at once, nor after it has returned. Several
 	// Watches may run at once for a moment, when one takes the place of another.
@@ -70,9 +76,22 @@ type Changes struct {
 	// a backup was restored, the nodes notice by themselves.
 	Forgot bool
 
+	// Delay is how long this Watch may take to notice the write of another node: its
+	// interval if it polls, otherwise zero. It is read only together with All. Other nodes
+	// wait that much longer where they wait for this one.
+	Delay time.Duration
+
 	// Records are the records that have changed. A deleted record has neither Revision
 	// nor Value.
 	Records []Record
+}
+
+// TokenFloor is an optional interface of a Store whose server may hold tokens that are not in
+// its records, such as those of an earlier format.
+type TokenFloor interface {
+	// TokenFloor returns the highest of these tokens, or 0. It is called each time a Watch has
+	// reported all records, and must not block. Every later lease has a higher token.
+	TokenFloor() uint64
 }
 
 // DeathProver is an optional interface of a Store whose server can prove that a process

@@ -1,0 +1,190 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync"
+	"time"
+)
+
+// DefaultPollInterval is how often a Poller reads, unless it is given another interval.
+const DefaultPollInterval = 250 * time.Millisecond
+
+// SessionPrefix begins the keys of session records. They are few, and change with every
+// renewal. All other records change rarely, but there may be many.
+const SessionPrefix = "node/"
+
+// Source is a server that can compare and swap records, but cannot notify of changes.
+// NewPoller makes a Store of it. Read and Write are called concurrently, and return soon after
+// their context is done.
+type Source interface {
+	// Read returns one consistent snapshot from the primary, never from a replica. The digest
+	// is that of the previous snapshot, or "" for the first one.
+	Read(ctx context.Context, digest string) (Snapshot, error)
+
+	// Write is Store.Swap, except that it must write nothing unless the server still has the
+	// given identity. Check that in the transaction that writes: behind a pooler or a proxy, a
+	// fail-over closes no connection. The identity is the Snapshot.Server that was last
+	// reported, or "" before the first report.
+	Write(ctx context.Context, server string, records ...Record) error
+
+	// Close is called once, when no other method runs or will be called.
+	Close() error
+}
+
+// Snapshot is the state of a Source at one moment.
+type Snapshot struct {
+	// Server identifies the server and its history. It must change whenever the server may
+	// have lost confirmed writes, as in a fail-over. It may be "" while there is no table yet.
+	Server string
+
+	// Digest is a checksum over the keys and revisions of all records outside SessionPrefix.
+	// It is never "". The highest revision is not enough: it misses deletes, and transactions
+	// that commit late.
+	Digest string
+
+	// Records has all records under SessionPrefix. It also has all the others, unless Digest
+	// is the one that Read was given. So an idle read does not grow with the number of ids.
+	Records []Record
+}
+
+// Poller is a Store that watches a Source by reading it: once per interval, and at once after
+// each of its own writes.
+type Poller struct {
+	source   Source
+	interval time.Duration
+
+	mu      sync.Mutex
+	server  string        // Snapshot.Server of the latest report of all records
+	written chan struct{} // closed and replaced after each write
+}
+
+var _ Store = (*Poller)(nil)
+
+// NewPoller returns a Store that polls source. An interval of zero means DefaultPollInterval;
+// keep it at or below a quarter of the TTL.
+func NewPoller(source Source, interval time.Duration) *Poller {
+	return &Poller{source: source, interval: cmp.Or(interval, DefaultPollInterval), written: make(chan struct{})}
+}
+
+// Swap implements Store.
+func (p *Poller) Swap(ctx context.Context, records ...Record) error {
+	server, _ := p.state()
+	err := p.source.Write(ctx, server, records...)
+
+	// After an error, too, the records may have been written.
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.written)
+	p.written = make(chan struct{})
+	return err
+}
+
+// Watch implements Store.
+func (p *Poller) Watch(ctx context.Context, tell func(Changes)) error {
+	ticker := time.NewTicker(p.interval)
+	defer ticker.Stop()
+
+	var known *polledRecords
+	for {
+		// Take the channel before the read, so that no write falls between the two.
+		server, written := p.state()
+		snapshot, err := p.source.Read(ctx, known.lastDigest())
+		if err != nil {
+			return err
+		}
+
+		switch {
+		case known == nil:
+			known = &polledRecords{}
+			known.update(snapshot)
+			forgot := p.setServer(snapshot.Server)
+			tell(Changes{All: true, Forgot: forgot, Delay: p.interval, Records: snapshot.Records})
+		case snapshot.Server != server:
+			// The server has changed: read and report everything again.
+			known = nil
+			continue
+		default:
+			if changed := known.update(snapshot); len(changed) > 0 {
+				tell(Changes{Records: changed})
+			}
+		}
+
+		select {
+		case <-ticker.C:
+		case <-written:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// Close implements Store.
+func (p *Poller) Close() error { return p.source.Close() }
+
+func (p *Poller) state() (server string, written <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.server, p.written
+}
+
+// setServer directs writes to a server, and reports whether it replaces another one.
+func (p *Poller) setServer(server string) (replaced bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	replaced = p.server != "" && p.server != server
+	p.server = server
+	return replaced
+}
+
+// polledRecords holds the revisions that a Watch has reported, by key.
+type polledRecords struct {
+	sessions, others map[string]string
+	digest           string // of others
+}
+
+func (p *polledRecords) lastDigest() string {
+	if p == nil {
+		return ""
+	}
+	return p.digest
+}
+
+// update takes in a snapshot, and returns the records that were written or deleted since the
+// previous one.
+func (p *polledRecords) update(snapshot Snapshot) (changed []Record) {
+	var sessions, others []Record
+	for _, r := range snapshot.Records {
+		if strings.HasPrefix(r.Key, SessionPrefix) {
+			sessions = append(sessions, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+
+	p.sessions, changed = appendChanges(changed, p.sessions, sessions)
+	if snapshot.Digest != p.digest {
+		p.others, changed = appendChanges(changed, p.others, others)
+		p.digest = snapshot.Digest
+	}
+	return changed
+}
+
+// appendChanges appends the difference between the revisions before and the records now. It
+// also returns the revisions now.
+func appendChanges(changed []Record, before map[string]string, now []Record) (map[string]string, []Record) {
+	revisions := make(map[string]string, len(now))
+	for _, r := range now {
+		revisions[r.Key] = r.Revision
+		if before[r.Key] != r.Revision {
+			changed = append(changed, r)
+		}
+	}
+	for key := range before {
+		if _, stored := revisions[key]; !stored {
+			changed = append(changed, Record{Key: key})
+		}
+	}
+	return revisions, changed
+}
