@@ -131,6 +131,10 @@ func (n *node) decide(id *idState) {
 		n.write(id, n.turnFor(id, id.changedAt), idValue{Token: 1})
 	case !n.due(pausedUntil): // Pause, and Doubt: the holder may still put back its record
 	case id.lease != noLease: // Release, but only when the child has returned
+	case mine && id.Token <= n.tokenFloor && len(id.waiting) > 0: // Floor: a node that knows no floor has passed the id on
+		value := id.idValue
+		value.Token = n.nextToken(id)
+		n.write(id, id.changedAt, value)
 	case mine && id.Token > id.leaseToken && len(id.waiting) > 0: // Begin: this node is the holder with a new token
 		n.grant(id)
 	case mine: // Release: no child here needs the id
@@ -213,7 +217,7 @@ func (n *node) write(id *idState, at time.Duration, value idValue) {
 // nextToken returns a token above all others. The time of day keeps tokens growing
 // where nobody has seen the last one.
 func (n *node) nextToken(id *idState) uint64 {
-	return max(id.topToken+1, uint64(max(0, n.clockZero.Add(n.now).UnixMilli())))
+	return max(id.topToken+1, n.tokenFloor+1, uint64(max(0, n.clockZero.Add(n.now).UnixMilli())))
 }
 
 // turnFor returns when this node may write an id that has needed a write since the time from.

@@ -38,6 +38,7 @@ type node struct {
 	process    string        // DeathProver.Process
 	ttl        time.Duration // of its sessions
 	longestTTL time.Duration // of all nodes: an unknown node may have a lease for so long
+	tokenFloor uint64        // TokenFloor
 	clockZero  time.Time     // the time of day when the clock showed 0
 
 	self         *session                 // nil before the first acquire

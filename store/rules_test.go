@@ -425,6 +425,18 @@ func TestTokensGrowThoughNobodyKnowsTheLastOne(t *testing.T) {
 	}
 }
 
+func TestTokensStayAboveTheFloor(t *testing.T) {
+	const floor = 1798164316042503
+	s, a, b := begin(t) // a knows no floor, as a node of the first release
+	b.tokenFloor = floor
+	a.childReturns()
+	s.advance(soon)
+	s.expect("b")
+	if token := b.x().leaseToken; token <= floor {
+		t.Errorf("token %d follows %d", token, floor)
+	}
+}
+
 func TestFirstWriteOfAnIDDoesNotTakeIt(t *testing.T) {
 	s := newScript(t)
 	a, b := s.start("a"), s.start("b")

@@ -69,6 +69,9 @@ func (c *Cluster) told(all bool, records []record) {
 	if all && c.prover != nil {
 		c.node.process = c.prover.Process()
 	}
+	if floor, ok := c.store.(TokenFloor); ok && all {
+		c.node.tokenFloor = max(c.node.tokenFloor, floor.TokenFloor())
+	}
 	for _, r := range records {
 		if c.node.hasGivenUp(r) {
 			s := c.node.sessions[r.key]
