@@ -21,11 +21,13 @@ import (
 type Param struct {
 	Name string
 	Set  func(value string) error
+
+	removed string // what replaces a parameter that was removed
 }
 
 // String is a parameter that may be any text.
 func String(name string, to *string) Param {
-	return Param{name, func(value string) error {
+	return Param{Name: name, Set: func(value string) error {
 		*to = value
 		return nil
 	}}
@@ -34,7 +36,7 @@ func String(name string, to *string) Param {
 // TTL is the parameter ttl, a time such as 12s. Package store refuses one that is too short or
 // too long.
 func TTL(to *time.Duration) Param {
-	return Param{"ttl", func(value string) error {
+	return Param{Name: "ttl", Set: func(value string) error {
 		d, err := time.ParseDuration(value)
 		if err != nil || d == 0 {
 			return fmt.Errorf("ttl=%s: 1s to 10m are allowed, such as 12s", value)
@@ -42,6 +44,33 @@ func TTL(to *time.Duration) Param {
 		*to = d
 		return nil
 	}}
+}
+
+// Poll is the parameter poll, the interval at which a node reads a server that cannot notify it.
+func Poll(to *time.Duration) Param {
+	return Param{Name: "poll", Set: func(value string) error {
+		d, err := time.ParseDuration(value)
+		if err != nil || d < 10*time.Millisecond || d > time.Minute {
+			return fmt.Errorf("poll=%s: 10ms to 1m are allowed, such as 250ms", value)
+		}
+		*to = d
+		return nil
+	}}
+}
+
+// CheckPoll refuses a poll interval that is too long for the TTL: the node would not see the
+// renewals of others in time. Zero stands for the default interval, which fits every TTL.
+func CheckPoll(poll, ttl time.Duration) error {
+	if poll > ttl/4 {
+		return fmt.Errorf("poll=%v: with a TTL of %v, at most %v is allowed", poll, ttl, ttl/4)
+	}
+	return nil
+}
+
+// Removed is a parameter of an earlier release. Its error says what to write instead, and it is
+// not listed among the allowed ones.
+func Removed(name, instead string) Param {
+	return Param{Name: name, removed: instead}
 }
 
 // ParseAs parses a URL, and sets its parameters. The URL may have a user and a path only if
@@ -129,7 +158,9 @@ func setParams(query string, allowed []Param) error {
 	}
 	var names []string
 	for _, param := range allowed {
-		names = append(names, param.Name)
+		if param.removed == "" {
+			names = append(names, param.Name)
+		}
 	}
 	return fmt.Errorf("unknown parameter %q; allowed are %s", unknown[0], strings.Join(names, ", "))
 }
@@ -143,6 +174,8 @@ func TakeParams(u *url.URL, params ...Param) error {
 	for _, param := range params {
 		given := values[param.Name]
 		switch {
+		case len(given) > 0 && param.removed != "":
+			return fmt.Errorf("parameter %q was removed: %s", param.Name, param.removed)
 		case len(given) > 1:
 			return fmt.Errorf("parameter %q is given %d times; once is allowed", param.Name, len(given))
 		case len(given) == 1 && given[0] == "":
