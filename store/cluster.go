@@ -51,7 +51,8 @@ type Cluster struct {
 	ctx     context.Context // ends the goroutines
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	forgot  atomic.Bool // the store may have lost writes, and the node does not know yet
+	leases  atomic.Int64 // how many leases this node holds and has not lost
+	forgot  atomic.Bool  // the store may have lost writes, and the node does not know yet
 
 	closeOnce sync.Once
 	closing   chan struct{} // closed when Close is called
@@ -82,6 +83,9 @@ func New(s Store, o Options) (*Cluster, error) {
 	if o.TTL < minTTL || o.TTL > maxTTL {
 		err = fmt.Errorf("Options.TTL is %v; %v to %v are allowed", o.TTL, minTTL, maxTTL)
 	}
+	if most := maxRenewInterval(o.TTL); err == nil && (o.RenewInterval < 0 || o.RenewInterval > most) {
+		err = fmt.Errorf("Options.RenewInterval is %v; with a TTL of %v, at most %v is allowed", o.RenewInterval, o.TTL, most)
+	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -107,6 +111,7 @@ func New(s Store, o Options) (*Cluster, error) {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.node = newNode(c.name, slug(host, 60)+"-"+incarnation, c.ttl, clock(), time.Now())
+	c.node.renewInterval = cmp.Or(o.RenewInterval, c.node.renewInterval)
 	return c, nil
 }
 

@@ -228,7 +228,9 @@ func TestWatchThatEndsAtOnceIsNotBegunInAHurry(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		client := &shortWatch{Client: b.server.Open()}
 		a := b.nodeWith("a", client)
-		b.acquire(a, "id")
+		if err := b.acquire(a, "id").Release(b.Context()); err != nil { // a holder does hurry
+			b.Fatal(err)
+		}
 		time.Sleep(time.Minute)
 		if n := client.watches.Load(); n > 120 {
 			b.Errorf("%d watches have begun in a minute", n)

@@ -88,7 +88,7 @@ func (n *node) idChanged(id *idState, r record) {
 		// last holder may not know.
 		id.pausedUntil, id.leaseToken = n.now+n.longestTTL, id.topToken
 	}
-	id.revision, id.idValue, id.changedAt, id.triedAt = r.revision, r.id, n.now, 0
+	id.revision, id.idValue, id.changedAt, id.retryAt = r.revision, r.id, n.now, 0
 	id.topToken = max(id.topToken, r.id.Token)
 	id.name = cmp.Or(r.id.ID, id.name)
 	id.holderSession, id.heirSession = n.sessionOrNil(r.id.Holder), n.sessionOrNil(r.id.Heir)

@@ -20,6 +20,8 @@ type clusterLease struct {
 	token   atomic.Uint64
 	end     atomic.Int64 // by the clock of the cluster
 
+	over bool // it was lost or returned; only Cluster.loop uses this
+
 	release  sync.Once
 	released chan struct{} // closed when the release is stored
 }
@@ -30,6 +32,7 @@ func newLease(c *Cluster, id *idState) *clusterLease {
 	l := &clusterLease{cluster: c, claim: id.claim, id: id, Ending: lease.NewEnding(), released: make(chan struct{})}
 	l.token.Store(id.leaseToken)
 	l.end.Store(int64(id.leaseEnd))
+	c.leases.Add(1)
 	return l
 }
 
@@ -63,8 +66,16 @@ func (l *clusterLease) Release(ctx context.Context) error {
 // returned releases the lease: its child has returned.
 func (l *clusterLease) returned() {
 	l.Finish(highlander.ErrClosed)
+	l.markOver()
 	l.cluster.node.returned(l.claim)
 	l.cluster.releasing = append(l.cluster.releasing, l)
+}
+
+func (l *clusterLease) markOver() {
+	if !l.over {
+		l.over = true
+		l.cluster.leases.Add(-1)
+	}
 }
 
 // renew copies the token and the end of the lease from the node.
@@ -75,6 +86,7 @@ func (l *clusterLease) renew() {
 
 // lose tells the holder to stop.
 func (l *clusterLease) lose() {
+	l.markOver()
 	if l.id.Token > l.id.leaseToken && l.id.holderSession != l.cluster.node.self {
 		l.end.Store(int64(l.cluster.clock())) // the next child may run already
 		l.Finish(highlander.ErrConflict)

@@ -33,13 +33,14 @@ const (
 // Its times are those of a clock that nobody sets and that goes on while the machine
 // sleeps.
 type node struct {
-	name       string        // Cluster.Node
-	key        string        // what the keys of its sessions begin with
-	process    string        // DeathProver.Process
-	ttl        time.Duration // of its sessions
-	longestTTL time.Duration // of all nodes: an unknown node may have a lease for so long
-	tokenFloor uint64        // TokenFloor
-	clockZero  time.Time     // the time of day when the clock showed 0
+	name          string        // Cluster.Node
+	key           string        // what the keys of its sessions begin with
+	process       string        // DeathProver.Process
+	ttl           time.Duration // of its sessions
+	renewInterval time.Duration // Options.RenewInterval
+	longestTTL    time.Duration // of all nodes: an unknown node may have a lease for so long
+	tokenFloor    uint64        // TokenFloor
+	clockZero     time.Time     // the time of day when the clock showed 0
 
 	self         *session                 // nil before the first acquire
 	sessionCount int                      // number of sessions so far
@@ -79,11 +80,11 @@ type stored struct {
 	key, revision string
 	hash          uint64        // of the key
 	changedAt     time.Duration // when the watch told of the last change
-	triedAt       time.Duration // when this node wrote it, if the watch has not told of it since; else 0
+	retryAt       time.Duration // when this node may repeat a write that the watch has not reported; 0 if there is none
 }
 
 func newNode(name, key string, ttl, now time.Duration, timeOfDay time.Time) *node {
-	return &node{name: name, key: key, ttl: ttl, longestTTL: ttl, clockZero: timeOfDay.Add(-now), now: now, heard: now, watchTimeout: firstTimeout(ttl),
+	return &node{name: name, key: key, ttl: ttl, renewInterval: defaultRenewInterval(ttl), longestTTL: ttl, clockZero: timeOfDay.Add(-now), now: now, heard: now, watchTimeout: firstTimeout(ttl),
 		sessions: map[string]*session{}, ids: map[string]*idState{}}
 }
 
@@ -94,6 +95,7 @@ func (n *node) told(now time.Duration, all, forgot bool, records []record) {
 		records = n.withMissing(records)
 		n.knows, n.watchedSince = true, now
 		n.pausedUntil = max(n.pausedUntil, now+pauseTime)
+		n.retryRenewalWithin(0) // the server is back
 	}
 	for _, r := range records {
 		n.longestTTL = max(n.longestTTL, min(time.Duration(r.session.TTL)*time.Millisecond, maxTTL))
@@ -219,7 +221,7 @@ func (n *node) retryAfter() time.Duration { return min(n.ttl/16, 2*time.Second) 
 
 // inFlight reports whether this node has written a record a moment ago, and the watch
 // may still tell of that.
-func (n *node) inFlight(s *stored) bool { return s.triedAt != 0 && !n.due(s.triedAt+n.retryAfter()) }
+func (n *node) inFlight(s *stored) bool { return s.retryAt != 0 && !n.due(s.retryAt) }
 
 // swap replaces the stored record by r. It returns false, and does nothing, while a write
 // is in flight, and before the time at.
@@ -227,8 +229,8 @@ func (n *node) swap(s *stored, at time.Duration, r record) bool {
 	if n.inFlight(s) || !n.due(at) {
 		return false
 	}
-	s.triedAt = n.now
-	n.wakeAt(n.now + n.retryAfter())
+	s.retryAt = n.now + n.retryAfter()
+	n.wakeAt(s.retryAt)
 	r.key, r.revision = s.key, s.revision
 	n.do.swap = append(n.do.swap, r)
 	return true

@@ -27,6 +27,11 @@ type Options struct {
 	// fit into it: see Cluster.CheckStopWithin.
 	TTL time.Duration
 
+	// RenewInterval is the time between two renewals, at most a quarter of the TTL. The shorter
+	// it is, the longer an outage of the server that a running child survives. The default is
+	// a second, or a sixteenth of a longer TTL.
+	RenewInterval time.Duration
+
 	// Logger gets outages and take-overs; slog.Default() by default. A log that hangs
 	// delays nothing but Close, by a second.
 	Logger *slog.Logger
@@ -64,8 +69,16 @@ func (o Options) With(opts ...Option) Options {
 	return o
 }
 
-// renewEvery returns how long after a renewal a node sends the next one.
-func renewEvery(ttl time.Duration) time.Duration { return ttl / 4 }
+// defaultRenewInterval is the default of Options.RenewInterval.
+func defaultRenewInterval(ttl time.Duration) time.Duration {
+	return min(maxRenewInterval(ttl), max(time.Second, ttl/16))
+}
+
+// maxRenewInterval is the longest time between two renewals. Other nodes rely on it.
+func maxRenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
+
+// quickRetry is how soon a node retries while the leases that it holds are running out.
+func quickRetry(ttl time.Duration) time.Duration { return min(ttl/48, time.Second) }
 
 // firstTimeout returns how long a watch may be silent, until it is replaced by one that gets
 // more time.

@@ -301,7 +301,7 @@ func TestLeaseIsNotPassedToAnHeirThatIsSilent(t *testing.T) {
 func TestLeaseDoesNotBeginOnceItsReleaseWasSent(t *testing.T) {
 	s, a, b := begin(t)
 	b.cancel(b.x().waiting[0])
-	b.loses = everything
+	b.loses = isID
 	a.childReturns()
 	s.advance(soon) // b gets a lease that it does not want, and releases it
 	b.wants()

@@ -30,7 +30,7 @@ func (n *node) sessionChanged(s *session, r record) {
 	if r.revision == s.revision {
 		return
 	}
-	s.revision, s.sessionValue, s.changedAt, s.triedAt, s.unproved = r.revision, r.session, n.now, 0, false
+	s.revision, s.sessionValue, s.changedAt, s.retryAt, s.unproved = r.revision, r.session, n.now, 0, false
 	if sent, ok := n.sent[r.session.Beat]; ok && s == n.self {
 		n.renewed = max(n.renewed, sent)
 		maps.DeleteFunc(n.sent, func(beat uint64, _ time.Duration) bool { return beat <= r.session.Beat })
@@ -45,7 +45,7 @@ func (n *node) begin() {
 	n.sessionCount++
 	n.self = n.session(n.sessionKey())
 	n.since = n.timeOfDay()
-	n.beats, n.sent, n.renewed = 0, map[uint64]time.Duration{}, n.now-renewEvery(n.ttl)
+	n.beats, n.sent, n.renewed = 0, map[uint64]time.Duration{}, n.now-maxRenewInterval(n.ttl)
 }
 
 // leasesEnd returns the end of all leases of this node: 2 % early, for two clocks that
@@ -58,9 +58,16 @@ func (n *node) renew() {
 	if n.self.Ended || n.due(n.leasesEnd()) {
 		n.begin()
 	}
-	if n.swap(&n.self.stored, n.renewed+renewEvery(n.ttl), record{session: n.ownSession()}) {
+	if n.swap(&n.self.stored, n.renewed+n.renewInterval, record{session: n.ownSession()}) {
 		n.beats++
 		n.sent[n.beats] = n.now
+	}
+}
+
+// retryRenewalWithin shortens the wait for a renewal that has probably not been stored.
+func (n *node) retryRenewalWithin(d time.Duration) {
+	if n.self != nil && n.self.retryAt != 0 {
+		n.self.retryAt = min(n.self.retryAt, n.now+d)
 	}
 }
 
@@ -118,7 +125,7 @@ func (n *node) timeout(s *session) time.Duration {
 // one, which has not begun a new session since.
 func (n *node) hasGivenUp(r record) bool {
 	s := n.sessions[r.key]
-	if s == nil || s.Ended || s.triedAt == 0 || !r.session.Ended || s.Node == n.name {
+	if s == nil || s.Ended || s.retryAt == 0 || !r.session.Ended || s.Node == n.name {
 		return false
 	}
 	for _, other := range n.sessions {

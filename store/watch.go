@@ -58,7 +58,11 @@ func (c *Cluster) listen(ctx context.Context) {
 				c.failed(err)
 			}
 		})
-		if !pause.Sleep(ctx) {
+		wait := pause.Next()
+		if c.leases.Load() > 0 { // a child stops unless the server is reached soon
+			wait = min(wait, quickRetry(c.ttl))
+		}
+		if !retry.Sleep(ctx, wait) {
 			return
 		}
 	}
@@ -117,7 +121,7 @@ func (c *Cluster) write() {
 		records := c.takePending()
 		c.swaps++
 		c.running.Go(func() {
-			ctx, cancel := context.WithTimeout(c.ctx, min(renewEvery(c.ttl), 5*time.Second))
+			ctx, cancel := context.WithTimeout(c.ctx, min(c.ttl/4, 5*time.Second))
 			defer cancel()
 			err := c.store.Swap(ctx, records...)
 			c.post(c.ctx, func() {
@@ -129,6 +133,10 @@ func (c *Cluster) write() {
 				}
 				if err != nil {
 					c.failed(err)
+				}
+				if err != nil && c.leases.Load() > 0 {
+					c.node.now = c.clock()
+					c.node.retryRenewalWithin(quickRetry(c.ttl))
 				}
 			})
 		})
