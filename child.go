@@ -19,7 +19,7 @@ import (
 //
 // Serve must return soon after ctx ends: the lease is released only after it
 // has returned. context.Cause(ctx) then says why (ErrShutdown, ErrMoved,
-// ErrConflict, ErrLeaseLost). A panic counts as a failure, as does every error, also
+// ErrUnhealthy, ErrConflict, ErrLeaseLost). A panic counts as a failure, as does every error, also
 // suture.ErrDoNotRestart: see Restart. Do not change an error after you have returned it, as
 // it is logged later.
 type Service interface {
@@ -77,12 +77,17 @@ type ChildSpec struct {
 
 	// Shutdown is how long the child may take to stop; DefaultShutdown if
 	// zero. Serve waits for a child that takes longer: see WithExitOnOverrun.
+	//
+	// It may be longer than a lease lasts, as the lease is renewed during a planned stop.
+	// After a lost lease the child then has only until LeaseInfo.Expires.
 	Shutdown time.Duration
 
 	// MaxRestarts is how many restarts are allowed within Window. At the next failure
 	// Serve releases the lease and returns ErrTooManyRestarts. DefaultMaxRestarts if zero,
-	// none if negative. There is no pause between restarts: a child that fails at once
-	// should wait for what it needs.
+	// none if negative. There is no pause between restarts: see WithBackoff.
+	//
+	// A child that fails more slowly moves to another node, if one waits, after more than
+	// MaxRestarts failures in a row. A run of a minute resets that count.
 	MaxRestarts int
 
 	// Window is the time in which restarts are counted; DefaultWindow if zero.

@@ -14,13 +14,16 @@ type childRun struct {
 	told     bool                    // the child was told to stop; for the goroutine of Serve
 	returned chan struct{}           // closed when the child has returned
 	err      error                   // the child's error; valid once returned is closed
+
+	startedAt time.Time
+	unhealthy error // the last failed check of an unhealthy child; for the goroutine of Serve
 }
 
 // startChild runs the child. Its context has the values of ctx, but does not end with it: it
 // ends when the child is told to stop, with a cause.
 func startChild(ctx context.Context, service Service) *childRun {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	r := &childRun{cancel: cancel, returned: make(chan struct{})}
+	r := &childRun{cancel: cancel, returned: make(chan struct{}), startedAt: time.Now()}
 	go r.serve(ctx, service)
 	return r
 }

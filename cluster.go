@@ -140,12 +140,24 @@ var (
 	// ErrLeaseLost is the cause when the lease is gone or about to run out:
 	// another node may start the child from Lease.Expires on.
 	ErrLeaseLost error = stopCause("highlander: lease lost")
+
+	// ErrUnhealthy is the cause when the child has failed its health checks: the lease is
+	// still held while the child cleans up. See WithHealthCheck.
+	ErrUnhealthy error = stopCause("highlander: the child is unhealthy")
 )
 
 var (
 	// ErrTooManyRestarts is returned by Singleton.Serve, wrapping the last
 	// failure, when the child failed more often than ChildSpec.MaxRestarts allows.
 	ErrTooManyRestarts = errors.New("highlander: too many restarts")
+
+	// ErrHeld is returned by Singleton.Serve when the time of WithMaxWait is up and another
+	// node holds the id.
+	ErrHeld = errors.New("highlander: the id is held")
+
+	// ErrIneligible is returned by Singleton.Serve, wrapping the failure of the check, when
+	// the time of WithMaxWait is up and this node fails the check of WithEligibility.
+	ErrIneligible = errors.New("highlander: this node is not eligible")
 
 	// ErrNotHeld is returned by Cluster.Lookup when nobody holds the id, and by
 	// Singleton.Move when this node does not run the child.

@@ -22,7 +22,7 @@ const (
 	// EventStarted: the child runs from now on. Also after a restart.
 	EventStarted
 	// EventFailed: the child ended, and its Restart wants it to run again; Err is why it
-	// ended. A restart follows, EventGaveUp or the end of the lease.
+	// ended. A restart follows, EventGaveUp, EventHandOver, EventBackoff or the end of the lease.
 	EventFailed
 	// EventStopping: the child was told to stop; Err is the cause.
 	EventStopping
@@ -42,6 +42,20 @@ const (
 	// EventReleased: the lease was released; Err is set if the cluster did not
 	// confirm that.
 	EventReleased
+	// EventHandOver: the child failed too often in a row or is unhealthy, and another node
+	// waits, so this one releases the lease; Err is the last failure.
+	EventHandOver
+	// EventBackoff: the child failed too often, so this node releases the lease and pauses;
+	// Err is the last failure.
+	EventBackoff
+	// EventCheckFailed: a health check failed, after the start period; Err is why.
+	EventCheckFailed
+	// EventUnhealthy: HealthCheck.Retries checks in a row failed; Err is the last failure.
+	EventUnhealthy
+	// EventIneligible: the eligibility check began to fail; Err is why.
+	EventIneligible
+	// EventEligible: the eligibility check passes again.
+	EventEligible
 )
 
 // eventKinds has the name and the log line of each event. The method overrun logs EventOverrun.
@@ -62,6 +76,13 @@ var eventKinds = map[EventKind]struct {
 	EventDone:     {"done", slog.LevelInfo, "child is done and will not run again", "error"},
 	EventGaveUp:   {"gave-up", slog.LevelError, "child failed too often, giving up the lease", "error"},
 	EventReleased: {"released", slog.LevelInfo, "lease released", "error"},
+
+	EventHandOver:    {"hand-over", slog.LevelWarn, "handing the failing child over to another node", "error"},
+	EventBackoff:     {"backoff", slog.LevelWarn, "child failed too often, backing off", "error"},
+	EventCheckFailed: {"check-failed", slog.LevelWarn, "health check failed", "error"},
+	EventUnhealthy:   {"unhealthy", slog.LevelError, "child is unhealthy", "error"},
+	EventIneligible:  {"ineligible", slog.LevelWarn, "eligibility check failed, not waiting for the lease", "error"},
+	EventEligible:    {"eligible", slog.LevelInfo, "eligibility check passed", "error"},
 }
 
 // String returns the name of k in lower case.
@@ -70,6 +91,11 @@ func (k EventKind) String() string {
 		return kind.name
 	}
 	return fmt.Sprintf("EventKind(%d)", int(k))
+}
+
+// repeatsError reports whether an earlier event has had the same error, and logged its stack.
+func (k EventKind) repeatsError() bool {
+	return k == EventGaveUp || k == EventHandOver || k == EventBackoff || k == EventUnhealthy
 }
 
 // Event is one step in the life of a singleton.
@@ -82,16 +108,21 @@ type Event struct {
 	Err   error  // see the EventKind; may be nil
 }
 
-// emit has an event logged and shown to the observer, and waits for neither.
-func (l *life) emit(kind EventKind, err error) {
+// emit has an event logged and shown to the observer, and waits for neither. attrs are for the log.
+func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 	switch {
 	case kind == EventAcquired:
 		l.add(&l.acquired)
 	case kind == EventLost && errors.Is(err, ErrConflict):
 		l.add(&l.conflicts)
+	case kind == EventFailed:
+		l.add(&l.failures.Exits)
+	case kind == EventCheckFailed:
+		l.add(&l.failures.Checks)
+	case kind == EventUnhealthy:
+		l.add(&l.failures.Unhealthy)
 	}
 	event := Event{Time: time.Now(), Kind: kind, ID: l.spec.ID, Node: l.node, Err: err}
-	var attrs []slog.Attr
 	if l.held != nil {
 		event.Token = l.held.lease.Token()
 		attrs = append(attrs, slog.Uint64("token", event.Token))
@@ -101,7 +132,7 @@ func (l *life) emit(kind EventKind, err error) {
 			attrs = append(attrs, slog.Any(line.err, err))
 		}
 		var panicked *PanicError
-		if kind != EventGaveUp && errors.As(err, &panicked) { // EventFailed came before that
+		if !kind.repeatsError() && errors.As(err, &panicked) {
 			attrs = append(attrs, slog.String("stack", string(panicked.Stack)))
 		}
 		l.log.LogAttrs(context.Background(), line.level, line.text, attrs...)

@@ -8,33 +8,42 @@ import (
 	"time"
 
 	"highlander/internal/async"
+	"highlander/internal/retry"
 )
 
 // life is one call of Serve, a state machine. Its states are the methods of type step. The
 // goroutine of Serve runs them, and owns all fields:
 //
-//	waiting -> starting -> running -> failing -> starting ...    the child failed: restart
-//	                               |          -> releasing       it failed too often
-//	                               -> stopping -> releasing      ctx ended
-//	                               -> moving -> waiting          another node is to run the child
-//	                               -> losing -> lost -> waiting  the lease is lost
-//	                               -> done -> releasing          the child is done, then ctx ended, or WithReleaseWhenDone
-//	                                       -> lost -> waiting    ... or the lease is lost
-//	waiting -> done                                              the child was done before that
+//	joining -> waiting -> starting -> running -> failing -> starting ...    the child failed: restart
+//	                                          |          -> releasing       too often within Window
+//	                                          |          -> yielding        too often in a row
+//	                                          -> unhealthy -> starting ...  no other node waits
+//	                                          |            -> yielding      one does
+//	                                          -> stopping -> releasing      ctx ended
+//	                                          -> moving -> joining          another node is to run the child
+//	                                          -> losing -> lost -> joining  the lease is lost
+//	                                          -> done -> releasing          the child is done, then ctx ended, or WithReleaseWhenDone
+//	                                                  -> lost -> joining    ... or the lease is lost
+//	yielding -> joining                                                     after the pause of WithBackoff, if any
+//	joining, waiting, starting -> ineligible -> waiting                     the eligibility check fails, then passes
+//	waiting -> done                                                         the child was done before that
 //
-// If the lease is lost or ctx ends before the child is started, lost or
-// releasing follows. If the lease is lost while stopping or moving, losing follows. Only
-// starting starts the child. Only lost, moving and releasing release the lease, and only when
-// the child has returned. After a panic, cleanUp releases it.
+// If the lease is lost or ctx ends before the child is started, lost or releasing follows. If the
+// lease is lost while stopping, moving or unhealthy, losing follows. Only starting starts the
+// child. The lease is released only when no child runs. After a panic, cleanUp releases it.
 type life struct {
 	*Singleton
-	ctx       context.Context // of Serve
-	log       *slog.Logger
-	held      *held     // nil without a lease
-	child     *childRun // nil unless it runs
-	finished  *childRun // the last run of a child that is done
-	intensity intensity
-	err       error // what Serve returns
+	ctx          context.Context // of Serve
+	log          *slog.Logger
+	held         *held         // nil without a lease
+	child        *childRun     // nil unless it runs
+	monitor      healthMonitor // of child
+	finished     *childRun     // the last run of a child that is done
+	intensity    intensity
+	streak       streak
+	restarting   bool      // the next start follows a failure
+	waitingSince time.Time // for WithMaxWait
+	err          error     // what Serve returns
 }
 
 // step is a state: it does its work and returns the next state, nil at the end.
@@ -69,6 +78,7 @@ func newLife(ctx context.Context, s *Singleton) *life {
 		ctx:       ctx,
 		log:       s.log.With("id", s.spec.ID, "node", s.node),
 		intensity: intensity{max: s.spec.MaxRestarts, window: s.spec.Window},
+		streak:    streak{pauses: retry.Backoff{First: firstBackoff, Max: s.options.maxBackoff}},
 	}
 }
 
@@ -77,10 +87,53 @@ func (l *life) run() error {
 	defer l.flush(async.FlushTime)
 	defer l.cleanUp()
 	l.log.Debug("singleton starts; its id is the uniqueness key")
-	for next := step(l.waiting); next != nil; {
+	l.logStopLimit()
+	for next := step(l.joining); next != nil; {
 		next = next()
 	}
 	return l.err
+}
+
+// joining decides whether this node joins the queue for the lease.
+func (l *life) joining() step {
+	if l.ctx.Err() != nil {
+		return l.end(l.interrupted())
+	}
+	l.show(Waiting, nil)
+	l.waitingSince = time.Now()
+	if err := l.checkEligibility(l.ctx); err != nil && l.ctx.Err() == nil {
+		l.emit(EventIneligible, err)
+		return l.ineligible(err)
+	}
+	return l.waiting
+}
+
+// ineligible returns the state that stays out of the queue until the eligibility check passes.
+// err is the last result of the check.
+func (l *life) ineligible(err error) step {
+	return func() step {
+		l.show(Ineligible, nil)
+		for err != nil {
+			pause := l.options.eligibility.Interval
+			if left, limited := l.waitLeft(); limited {
+				if left == 0 {
+					return l.end(fmt.Errorf("%w for child %q: %w", ErrIneligible, l.spec.ID, failure(err)))
+				}
+				pause = min(pause, left)
+			}
+			if !retry.Sleep(l.ctx, pause) {
+				return l.end(l.interrupted())
+			}
+			if _, err := l.lookup(); errors.Is(err, ErrClosed) { // no Acquire is there to notice
+				return l.end(fmt.Errorf("highlander: child %q: %w", l.spec.ID, ErrClosed))
+			}
+			if err = l.checkEligibility(l.ctx); l.ctx.Err() != nil {
+				return l.end(l.interrupted())
+			}
+		}
+		l.emit(EventEligible, nil)
+		return l.waiting
+	}
 }
 
 // waiting asks for the lease until it has it.
@@ -91,13 +144,17 @@ func (l *life) waiting() step {
 	l.show(Waiting, nil)
 	l.emit(EventWaiting, nil)
 	h := &held{moving: make(chan struct{}, 1)}
-	lease, err := l.cluster.Acquire(l.ctx, l.spec.ID, AcquireOptions{
-		Meta: l.spec.Meta, StopWithin: l.spec.Shutdown + l.margin(), OnMove: h.askToMove,
-	})
+	lease, err := l.acquire(h.askToMove)
+	var check ineligibleError
 	switch {
 	case err == nil:
 	case l.ctx.Err() != nil:
 		return l.end(l.interrupted())
+	case errors.As(err, &check):
+		l.emit(EventIneligible, check.error)
+		return l.ineligible(check.error)
+	case errors.Is(err, ErrHeld):
+		return l.end(err)
 	default:
 		return l.end(fmt.Errorf("highlander: child %q: acquire the lease: %w", l.spec.ID, err))
 	}
@@ -110,8 +167,9 @@ func (l *life) waiting() step {
 	return l.starting
 }
 
-// starting starts the child, unless the lease or ctx has ended.
+// starting starts the child, unless the lease or ctx has ended, or this node is not eligible.
 func (l *life) starting() step {
+	ineligible := l.checkEligibility(l.ctx) // first: the lease may end while it runs
 	switch {
 	case l.leaseEnded():
 		l.emit(EventLost, l.lossCause())
@@ -119,19 +177,29 @@ func (l *life) starting() step {
 	case l.ctx.Err() != nil:
 		l.err = l.interrupted()
 		return l.releasing
+	case ineligible != nil:
+		l.emit(EventIneligible, ineligible)
+		l.releaseLease()
+		return l.ineligible(ineligible)
 	}
-	info := LeaseInfo{ID: l.spec.ID, Node: l.node, Since: l.held.since, lease: l.held.lease}
+
+	if l.restarting {
+		l.restarting = false
+		l.add(&l.restarts)
+	}
 	l.show(Running, l.held)
 	l.emit(EventStarted, nil)
-	l.child = startChild(context.WithValue(l.ctx, leaseInfoKey{}, info), l.spec.Service)
+	l.child = startChild(l.leaseContext(), l.spec.Service)
+	l.startChecks()
 	return l.running
 }
 
 // running waits until the child has returned or has to stop. If several things happen at once, the
 // first in this order counts: the child is done, the lease is lost, ctx ended, a move, the child
-// failed. After a loss, ErrShutdown would tell the child that it still has the lease.
+// failed, a health check failed. After a loss, ErrShutdown would tell the child that it still has the lease.
 func (l *life) running() step {
 	for moves := false; ; {
+		var check failedCheck
 		var look <-chan time.Time
 		if l.options.exitOnOverrun && !l.held.lease.Expires().IsZero() { // the cluster may report the end of the lease too late
 			look = time.After(l.untilLook())
@@ -142,11 +210,12 @@ func (l *life) running() step {
 		case <-l.ctx.Done():
 		case <-l.held.moving:
 			moves = true
+		case check = <-l.monitor.failures:
 		case <-look:
 		}
 		switch {
 		case l.child.hasReturned() && l.spec.Restart.isDone(l.child.err):
-			l.finished, l.child = l.child, nil
+			l.finished = l.forgetChild()
 			l.emit(EventDone, l.finished.err)
 			return l.done
 		case l.leaseEnded():
@@ -157,26 +226,79 @@ func (l *life) running() step {
 			return l.moving
 		case l.child.hasReturned():
 			return l.failing
+		case check.err != nil:
+			if l.handleFailedCheck(check); l.child.unhealthy != nil {
+				return l.unhealthy
+			}
 		}
 	}
 }
 
-// failing decides whether a child that failed is restarted.
+// failing decides where and when a child that failed runs again.
 func (l *life) failing() step {
-	err := l.child.err
+	err := l.forgetChild().err
 	if err == nil {
 		err = errReturned
 	}
-	l.child = nil
 	l.emit(EventFailed, err)
-	if !l.intensity.allow(time.Now()) {
+	tooFast := !l.intensity.allow(time.Now())
+	if tooFast && l.options.maxBackoff == 0 {
 		l.err = fmt.Errorf("%w of child %q: more than %d within %v; the last failure: %w",
 			ErrTooManyRestarts, l.spec.ID, l.intensity.max, l.intensity.window, failure(err))
 		l.emit(EventGaveUp, l.err)
 		return l.releasing
 	}
-	l.add(&l.restarts)
+	tooOften := l.countFailure() || tooFast
+	return l.afterFailure(err, tooOften, tooOften)
+}
+
+// unhealthy stops a child that has failed its health checks, then decides where and when it
+// runs again. This node still has the lease.
+func (l *life) unhealthy() step {
+	err := l.child.unhealthy
+	return l.stopWithLease(ErrUnhealthy, func() step {
+		return l.afterFailure(err, l.countFailure(), true)
+	})
+}
+
+// countFailure reports whether the child has now failed more than MaxRestarts times in a row.
+func (l *life) countFailure() bool {
+	l.restarting = true
+	l.streak.failures++
+	return l.streak.failures > l.spec.MaxRestarts
+}
+
+// afterFailure returns the state that follows a failure with err: a back-off if the child has
+// failed too often, else a hand-over if that is preferred and possible, else a restart.
+func (l *life) afterFailure(err error, tooOften, preferMove bool) step {
+	inRow := slog.Int("failures", l.streak.failures)
+	switch {
+	case l.leaseEnded() || l.ctx.Err() != nil: // starting deals with both
+	case tooOften && l.options.maxBackoff > 0:
+		pause := l.streak.pauses.Next()
+		l.emit(EventBackoff, err, inRow, slog.Duration("pause", pause.Round(time.Millisecond)))
+		return l.yielding(pause)
+	case preferMove && l.anotherNodeWaits():
+		l.emit(EventHandOver, err, inRow)
+		return l.yielding(0)
+	}
 	return l.starting
+}
+
+// yielding returns the state that releases the lease after a failure, and stays out of the queue
+// for pause, or longer if other nodes need that to get ahead of this one.
+func (l *life) yielding(pause time.Duration) step {
+	return func() step {
+		l.releaseLease()
+		deadline := time.Now().Add(yieldTime)
+		if pause > 0 {
+			l.show(BackingOff, nil)
+			retry.Sleep(l.ctx, pause)
+		}
+		l.show(Waiting, nil)
+		l.letOthersQueue(deadline)
+		return l.joining
+	}
 }
 
 // stopping stops the child because ctx ended. This node still has the lease.
@@ -190,13 +312,14 @@ func (l *life) stopping() step {
 func (l *life) moving() step {
 	return l.stopWithLease(ErrMoved, func() step {
 		l.releaseLease()
-		return l.waiting
+		return l.joining
 	})
 }
 
 // stopWithLease stops the child while this node has the lease. It returns next, or losing if
 // the lease is lost meanwhile.
 func (l *life) stopWithLease(cause error, next step) step {
+	l.stopChecks()
 	l.child.stop(cause)
 	l.show(Stopping, l.held)
 	l.emit(EventStopping, cause)
@@ -210,6 +333,7 @@ func (l *life) stopWithLease(cause error, next step) step {
 // losing stops the child because the lease is lost, then reports the loss.
 func (l *life) losing() step {
 	cause := l.lossCause()
+	l.stopChecks()
 	told := l.child.stop(cause)
 	left := l.timeToStop()
 	l.show(Stopping, l.held)
@@ -233,7 +357,7 @@ func (l *life) lost() step {
 	case closed:
 		return l.end(fmt.Errorf("highlander: child %q: the lease ended: %w", l.spec.ID, ErrClosed))
 	}
-	return l.waiting
+	return l.joining
 }
 
 // done keeps the lease of a child that has run, so that it runs nowhere else.
@@ -296,6 +420,7 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 	}
 	first, pause := true, max(l.spec.Shutdown, time.Second)
 	for {
+		var check failedCheck
 		look := min(left(), lookEvery)
 		if holding {
 			look = min(look, l.untilLook())
@@ -303,6 +428,7 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 		select {
 		case <-l.child.returned:
 		case <-lost:
+		case check = <-l.monitor.failures:
 		case <-time.After(look):
 		}
 		switch {
@@ -310,8 +436,12 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 			return true
 		case holding && l.leaseEnded():
 			return false
+		case check.err != nil: // overrun has resumed the checks
+			if l.handleFailedCheck(check); l.child.unhealthy != nil {
+				l.hang()
+			}
 		case left() == 0:
-			l.overrun(cause, first)
+			l.overrun(cause, holding, first)
 			first, left, pause = false, countdown(pause), 2*pause
 		}
 	}
@@ -319,9 +449,24 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 
 // stopped forgets a child that has returned after it was told to stop.
 func (l *life) stopped() {
-	err := l.child.err
+	l.emit(EventStopped, l.forgetChild().err)
+}
+
+// forgetChild forgets a child that has returned, and returns its run.
+func (l *life) forgetChild() *childRun {
+	run := l.child
 	l.child = nil
-	l.emit(EventStopped, err)
+	l.stopChecks()
+	l.showHung(false)
+	l.streak.noteRun(time.Since(run.startedAt))
+	l.waitingSince = time.Now()
+	return run
+}
+
+// leaseContext returns the context of Serve, with the lease for FromContext.
+func (l *life) leaseContext() context.Context {
+	info := LeaseInfo{ID: l.spec.ID, Node: l.node, Since: l.held.since, lease: l.held.lease}
+	return context.WithValue(l.ctx, leaseInfoKey{}, info)
 }
 
 // release tells the cluster that the lease is free, and waits for the answer, but at most for
@@ -339,16 +484,22 @@ func (l *life) letGo() {
 }
 
 // cleanUp keeps the order stop, wait, release if the cluster or a log handler panics in the
-// goroutine of Serve: a supervisor may recover from that, and call Serve again.
+// goroutine of Serve: a supervisor may recover from that, and call Serve again. It also
+// gives checks that were cancelled a moment to return.
 func (l *life) cleanUp() {
+	l.stopChecks()
 	if l.child != nil {
 		l.child.stop(ErrShutdown)
 		<-l.child.returned
+		l.forgetChild()
 	}
 	if l.held != nil {
 		_ = l.release(releaseWithin)
 		l.letGo()
 	}
+	deadline := time.Now().Add(async.FlushTime)
+	l.healthChecker.wait(deadline)
+	l.eligibilityChecker.wait(deadline)
 }
 
 // leaseEnded reports whether the lease is lost or about to run out. It looks at the clock as

@@ -21,17 +21,16 @@ const (
 	lookEvery = 100 * time.Millisecond
 )
 
-// overrun reports a child that is still running when its time to stop is up.
-// If the lease is lost, WithExitOnOverrun ends the process; without that option, the child
-// goes on, and may run on another node, too.
-func (l *life) overrun(cause error, first bool) {
-	lost := cause != ErrShutdown && cause != ErrMoved
-	exit := lost && l.options.exitOnOverrun
+// overrun reports a child that is still running when its time to stop is up. holding says
+// whether this node still has the lease. If the lease is lost or the child is unhealthy,
+// WithExitOnOverrun ends the process; without that option, the child goes on.
+func (l *life) overrun(cause error, holding, first bool) {
+	exit := !holding && l.options.exitOnOverrun
 	attrs := []any{"cause", cause, "token", l.held.lease.Token()}
 	switch {
 	case exit:
 		l.log.Error("child is still running when its lease ends; the process ends unless the child returns at once", attrs...)
-	case lost:
+	case !holding:
 		l.log.Error("child is still running though its lease has ended; another node may be running it too", attrs...)
 	default:
 		l.log.Warn("child is still running after its time to stop; the lease is kept meanwhile", attrs...)
@@ -39,12 +38,55 @@ func (l *life) overrun(cause error, first bool) {
 	if !first {
 		return
 	}
+
 	l.emit(EventOverrun, cause)
-	if exit {
-		l.flush(exitGrace)
-		if !l.child.hasReturned() {
-			l.exit(1)
-		}
+	switch {
+	case l.child.unhealthy != nil:
+		l.hang()
+	case exit:
+		l.exitUnlessReturned()
+	case holding: // the child may have hung just before it was told to stop, and would keep the id for ever
+		l.startChecks()
+	}
+}
+
+// hang reports an unhealthy child whose time to stop is up.
+func (l *life) hang() {
+	l.showHung(true)
+	if !l.options.exitOnOverrun {
+		l.log.Error("unhealthy child does not return; restart this process", "token", l.held.lease.Token())
+		return
+	}
+	l.log.Error("unhealthy child does not return; ending the process", "token", l.held.lease.Token())
+	l.exitUnlessReturned()
+}
+
+// exitUnlessReturned ends the process, unless the child returns while the log is flushed.
+func (l *life) exitUnlessReturned() {
+	l.flush(exitGrace)
+	if !l.child.hasReturned() {
+		l.exit(1)
+	}
+}
+
+// stopWithin returns how long before its expiry the lease has to be reported as lost: the time
+// that the child needs, as far as the cluster allows.
+func (l *life) stopWithin() time.Duration {
+	needed := l.spec.Shutdown + l.margin()
+	if needed < l.spec.Shutdown { // overflow: Shutdown is "for ever"
+		needed = l.spec.Shutdown
+	}
+	if limiter, ok := l.cluster.(StopLimiter); ok {
+		return min(needed, limiter.MaxStopWithin())
+	}
+	return needed
+}
+
+// logStopLimit says so if a child whose lease is lost gets less than ChildSpec.Shutdown.
+func (l *life) logStopLimit() {
+	if afterLoss := l.stopWithin() - l.margin(); afterLoss < l.spec.Shutdown {
+		l.log.Info("the shutdown time applies to planned stops; after a lost lease the child has only what is left of the lease",
+			"shutdown", l.spec.Shutdown, "after_loss", max(0, afterLoss))
 	}
 }
 

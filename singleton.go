@@ -1,11 +1,13 @@
 package highlander
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"os"
 	"sync"
+	"time"
 
 	"highlander/internal/async"
 )
@@ -24,6 +26,10 @@ type Singleton struct {
 	events *async.Queue // of the observer's calls
 	queue  func(func()) // events.Call; tests replace it
 
+	// They outlive a call of Serve, as checks that hang do.
+	healthChecker      checker
+	eligibilityChecker checker
+
 	mu        sync.Mutex // guards what follows
 	state     State
 	node      string
@@ -31,11 +37,13 @@ type Singleton struct {
 	restarts  int
 	acquired  int
 	conflicts int
+	failures  Failures
+	hung      bool
 	settled   chan struct{} // closed when the child runs here no more; nil unless Move waits for that
 }
 
 // Wrap returns a Singleton that runs spec's child on one node of the cluster c.
-// It acquires nothing and never fails: if spec is not valid, Serve returns the error.
+// It acquires nothing and never fails: if spec or an option is not valid, Serve returns the error.
 func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 	s := &Singleton{cluster: c, exit: os.Exit}
 	for _, opt := range opts {
@@ -50,6 +58,15 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster given to Wrap is nil; a singleton needs one", spec.ID)
 	}
+	if err := s.options.validate(); s.invalid == nil && err != nil {
+		s.invalid = fmt.Errorf("highlander: child %q: %w", spec.ID, err)
+	}
+	if h := s.options.health; h != nil {
+		s.healthChecker = checker{check: h.Check, timeout: h.Timeout}
+	}
+	if e := s.options.eligibility; e != nil {
+		s.eligibilityChecker = checker{check: e.Check, timeout: e.Timeout}
+	}
 	return s
 }
 
@@ -62,8 +79,10 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 //   - The child failed more often than spec allows: the lease is released, and
 //     the error matches ErrTooManyRestarts and the last failure. Another node
 //     takes over; if Serve is called again, it waits at the end of the queue.
+//     With WithBackoff, Serve pauses instead of returning.
 //   - The child is done, and WithReleaseWhenDone was given: the lease is
 //     released. The error is the child's own, which may be nil.
+//   - The time of WithMaxWait is up (ErrHeld, ErrIneligible).
 //   - The cluster was closed (ErrClosed), or does not accept the id or the spec.
 //
 // When the lease is lost, the child is told to stop with the cause ErrConflict
@@ -72,8 +91,8 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 //
 // The order stop, wait, release holds without exception: Serve does not return
 // before the child has, however long that takes, and the lease is not released
-// before that. Nothing that Serve started outlives it, except an observer or a
-// logger that hangs: Serve waits a second for them.
+// before that. Nothing that Serve started outlives it, except an observer, a
+// logger or a check that hangs: Serve waits a second for them.
 //
 // Serve may be called again after it has returned, and starts anew. While it
 // runs, a second call is refused with an error.
@@ -144,6 +163,31 @@ type options struct {
 	observer        func(Event)  // nil: none
 	releaseWhenDone bool
 	exitOnOverrun   bool
+	maxBackoff      time.Duration  // zero: no back-off
+	maxWait         *time.Duration // nil: no limit
+	health          *HealthCheck   // nil: none
+	eligibility     *Eligibility   // nil: always eligible
+}
+
+func (o *options) validate() error {
+	err := notNegative("the argument of WithBackoff", o.maxBackoff)
+	if o.maxWait != nil {
+		err = cmp.Or(err, notNegative("the argument of WithMaxWait", *o.maxWait))
+	}
+	if o.health != nil {
+		err = cmp.Or(err, o.health.validate())
+	}
+	if o.eligibility != nil {
+		err = cmp.Or(err, o.eligibility.validate())
+	}
+	return err
+}
+
+func notNegative[T int | time.Duration](name string, value T) error {
+	if value < 0 {
+		return fmt.Errorf("%s is %v; it must not be negative", name, value)
+	}
+	return nil
 }
 
 // WithLogger logs to logger instead of slog.Default. The steps of a take-over
@@ -181,8 +225,11 @@ func WithReleaseWhenDone() Option {
 // of ChildSpec.Shutdown. If the cluster does not know when the lease expires, the
 // process ends ChildSpec.Shutdown after the loss. If the lease expires while the machine
 // is suspended, the process ends as soon as the machine runs again, unless the child returns at
-// once. A goroutine cannot be killed, a process can. While the lease is kept, a child may take as long as it
-// likes to stop: a mere shutdown never exits.
+// once. A goroutine cannot be killed, a process can.
+//
+// The process also ends if the child is unhealthy (see WithHealthCheck) and has not returned
+// within ChildSpec.Shutdown. Otherwise a child may take as long as it likes to stop while the
+// lease is kept: a mere shutdown never exits.
 func WithExitOnOverrun() Option {
 	return func(o *options) { o.exitOnOverrun = true }
 }
@@ -193,8 +240,8 @@ func WithExitOnOverrun() Option {
 //
 // Replicas that call Run with the same id run fn one after the other, so fn
 // must check whether its work is already done. If fn is told to stop because the
-// lease is lost or moved, fn runs again when the lease is back, whatever fn
-// returned. If ctx ends before fn does, fn is told to stop, and Run returns an
+// lease is lost or moved or fn is unhealthy, fn runs again when this node has the lease,
+// whatever fn returned. If ctx ends before fn does, fn is told to stop, and Run returns an
 // error that matches ErrShutdown and ctx.Err(). No failure of fn matches
 // ErrShutdown. An fn that panicked has failed: errors.As finds a *PanicError.
 func Run(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {

@@ -22,11 +22,20 @@ const (
 	Stopping
 	// Done: the child has run and will not run again; the lease is kept.
 	Done
+	// BackingOff: the child failed too often, and this node pauses before it waits for the
+	// lease again. See WithBackoff.
+	BackingOff
+	// Ineligible: this node does not wait for the lease, because its eligibility check fails.
+	// See WithEligibility.
+	Ineligible
 )
 
 // String returns the name of s in lower case.
 func (s State) String() string {
-	names := [...]string{Idle: "idle", Waiting: "waiting", Running: "running", Stopping: "stopping", Done: "done"}
+	names := [...]string{
+		Idle: "idle", Waiting: "waiting", Running: "running", Stopping: "stopping", Done: "done",
+		BackingOff: "backing-off", Ineligible: "ineligible",
+	}
 	if s < 0 || int(s) >= len(names) {
 		return fmt.Sprintf("State(%d)", int(s))
 	}
@@ -45,6 +54,7 @@ type Status struct {
 	Acquired  int       // how often this node got the lease, since Wrap was called
 	Conflicts int       // how often it lost the lease with ErrConflict, since Wrap was called
 	Expires   time.Time // Lease.Expires of the lease this node has, or has lost while the child stops
+	Hung      bool      // the child is unhealthy, and still running after its time to stop
 }
 
 // lookupWithin is how long Status waits for the cluster: less than the time-out of a
@@ -58,7 +68,10 @@ const lookupWithin = 500 * time.Millisecond
 func (s *Singleton) Status() Status {
 	s.mu.Lock()
 	held := s.shown
-	status := Status{ID: s.spec.ID, State: s.state, Node: s.node, Restarts: s.restarts, Acquired: s.acquired, Conflicts: s.conflicts}
+	status := Status{
+		ID: s.spec.ID, State: s.state, Node: s.node, Restarts: s.restarts, Acquired: s.acquired, Conflicts: s.conflicts,
+		Hung: s.hung,
+	}
 	s.mu.Unlock()
 
 	if held != nil {
@@ -81,6 +94,21 @@ func (s *Singleton) Status() Status {
 	return status
 }
 
+// Failures counts what has gone wrong with the child on this node since Wrap was called.
+type Failures struct {
+	Exits     int // how often the child ended and was to run again: EventFailed
+	Checks    int // how many health checks failed: EventCheckFailed
+	Unhealthy int // how often the child became unhealthy: EventUnhealthy
+}
+
+// Failures returns the counts so far. It may be called at any time and concurrently, and does
+// not ask the cluster.
+func (s *Singleton) Failures() Failures {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failures
+}
+
 // show sets what Status shows, and ends the calls of Move when the child runs here no more.
 func (s *Singleton) show(state State, h *held) {
 	s.mu.Lock()
@@ -92,7 +120,14 @@ func (s *Singleton) show(state State, h *held) {
 	}
 }
 
-// add increments a number that Status shows.
+// showHung sets Status.Hung.
+func (s *Singleton) showHung(hung bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hung = hung
+}
+
+// add increments a number that Status or Failures shows.
 func (s *Singleton) add(number *int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

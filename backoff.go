@@ -1,0 +1,62 @@
+package highlander
+
+import (
+	"time"
+
+	"highlander/internal/retry"
+)
+
+const (
+	// stableAfter is how long a child has to run for its earlier failures to be forgotten.
+	stableAfter = time.Minute
+
+	// firstBackoff is the first pause of WithBackoff, before the jitter.
+	firstBackoff = time.Second
+
+	// yieldTime is how long a node whose child has failed lets other nodes queue up first.
+	yieldTime = time.Second
+)
+
+// WithBackoff keeps Serve from returning ErrTooManyRestarts. When the child has failed more than
+// ChildSpec.MaxRestarts times in a row or within ChildSpec.Window, this node releases the lease,
+// pauses while other nodes have their turn, and waits for the lease again. Each further
+// failure leads to another pause, until the child has run for a minute.
+//
+// The pauses double from one second up to maxPause, and each is shortened at random by up to
+// one half. A maxPause of zero turns back-off off. A child that is done is not run again: see Restart.
+func WithBackoff(maxPause time.Duration) Option {
+	return func(o *options) { o.maxBackoff = maxPause }
+}
+
+// streak counts the consecutive failures of the child on this node, across leases.
+type streak struct {
+	failures int
+	pauses   retry.Backoff
+}
+
+// noteRun ends the streak if the child has run long enough.
+func (s *streak) noteRun(ranFor time.Duration) {
+	if ranFor >= stableAfter {
+		s.failures = 0
+		s.pauses.Reset()
+	}
+}
+
+// anotherNodeWaits reports whether the cluster knows of a node that would take the lease.
+func (l *life) anotherNodeWaits() bool {
+	holder, err := l.lookup()
+	return err == nil && holder.Next != ""
+}
+
+// letOthersQueue waits until some node is next for the id, the id is free, or deadline has
+// passed. On a server only the next node has a place in the queue, and the node that has just
+// released the lease is the first to see that place vacant. Without this delay, two failing
+// nodes could pass the lease back and forth while a good one waits.
+func (l *life) letOthersQueue(deadline time.Time) {
+	for time.Now().Before(deadline) {
+		holder, err := l.lookup()
+		if err != nil || holder.Next != "" || !retry.Sleep(l.ctx, holderPollInterval) {
+			return
+		}
+	}
+}
