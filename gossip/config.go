@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"highlander/internal/async"
-	"highlander/internal/clusterurl"
 	"highlander/internal/coordinator"
 	"highlander/internal/nodename"
 )
@@ -27,6 +26,12 @@ const (
 
 	// DefaultPort is the port of a cluster URL that has none.
 	DefaultPort = 7946
+
+	// DefaultPatience is the patience of a node whose Config has none.
+	DefaultPatience = 30 * time.Second
+
+	minPatience = time.Second
+	maxPatience = time.Hour
 
 	lastLoopbackPort = 7977 // nodes without any configuration use 127.0.0.1:7946 to this port
 
@@ -74,6 +79,15 @@ type Config struct {
 	// alone. Zero: Join looks for a running cluster for up to 4 seconds.
 	Expect int
 
+	// Patience is how long the other nodes wait for this one when it stops answering while
+	// its machine still accepts connections: the process is frozen, or starved of CPU time or
+	// file descriptors. It keeps its ids for that long. It may be 1s to 1h; zero means
+	// DefaultPatience.
+	//
+	// Patience does not delay a take-over when the process has ended (milliseconds) or its
+	// machine is unreachable (about 3 seconds). No patience makes one faster than the latter.
+	Patience time.Duration
+
 	// Insecure allows a Bind beyond loopback without Keys or a KeyFile.
 	Insecure bool
 
@@ -106,6 +120,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	if cfg.Label == "" {
 		cfg.Label = DefaultLabel
 	}
+	cfg.Patience = cmp.Or(cfg.Patience, DefaultPatience)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
@@ -140,7 +155,14 @@ func (cfg Config) check() error {
 	if cfg.Expect < 0 {
 		return fmt.Errorf("expect is %d; it must not be negative", cfg.Expect)
 	}
+	if cfg.Patience != 0 && (cfg.Patience < minPatience || cfg.Patience > maxPatience) {
+		return badPatience(cfg.Patience.String())
+	}
 	return cmp.Or(cfg.checkAddresses(), cfg.checkKeys())
+}
+
+func badPatience(value string) error {
+	return fmt.Errorf("patience=%s: 1s to 1h are allowed, such as 30s", value)
 }
 
 func (cfg Config) checkAddresses() error {
@@ -216,56 +238,4 @@ func withPort(addr string, otherwise uint16) (string, error) {
 		return "", errors.New("HOST and HOST:PORT are allowed, with a port other than 0")
 	}
 	return net.JoinHostPort(host, port), nil
-}
-
-// params are the parameters of a cluster URL, in the order of the documentation.
-func (cfg *Config) params() []clusterurl.Param {
-	return []clusterurl.Param{
-		{Name: "join", Set: func(value string) error {
-			cfg.Join = strings.Split(value, ",")
-			return nil
-		}},
-		clusterurl.String("name", &cfg.Name),
-		clusterurl.String("label", &cfg.Label),
-		clusterurl.String("key-file", &cfg.KeyFile),
-		{Name: "expect", Set: func(value string) error {
-			n, err := strconv.ParseUint(value, 10, 16)
-			if err != nil {
-				return fmt.Errorf("expect=%s: a number of nodes, 0 to 65535, is allowed", value)
-			}
-			cfg.Expect = int(n)
-			return nil
-		}},
-		clusterurl.String("advertise", &cfg.Advertise),
-		{Name: "insecure", Set: func(value string) error {
-			if value != "true" && value != "false" {
-				return fmt.Errorf("insecure=%s: true and false are allowed", value)
-			}
-			cfg.Insecure = value == "true"
-			return nil
-		}},
-	}
-}
-
-// ParseURL returns the Config that a cluster URL stands for:
-//
-//	gossip://IP:PORT?join=A,B&name=N&label=L&key-file=F&expect=3&advertise=IP:PORT&insecure=true
-//
-// All parts but the scheme may be left out; a port that is left out is
-// DefaultPort. gossip:// alone is the cluster of the zero Config. All fields are
-// checked as Join does, the key file included.
-func ParseURL(raw string) (Config, error) {
-	var cfg Config
-	u, err := clusterurl.ParseAs("gossip://IP:PORT?key-file=FILE", raw, cfg.params()...)
-	if err == nil {
-		cfg.Bind = u.Host
-		if u.Host != "" && u.Port() == "" {
-			cfg.Bind = net.JoinHostPort(u.Hostname(), strconv.Itoa(DefaultPort))
-		}
-		err = cfg.check()
-	}
-	if err != nil {
-		return Config{}, fmt.Errorf("gossip: cluster URL: %w", err)
-	}
-	return cfg, nil
 }
