@@ -1,0 +1,39 @@
+package etcd
+
+import (
+	"log/slog"
+	"time"
+
+	"highlander"
+	"highlander/store"
+)
+
+// Cluster is the type that New and Open return.
+//
+// Deprecated: Use [store.Cluster].
+type Cluster = store.Cluster
+
+// Option is a setting of New and Open.
+//
+// Deprecated: Use [store.Option].
+type Option = store.Option
+
+// Member is a node of a cluster.
+//
+// Deprecated: Use [highlander.Member], whose field Node replaces Name.
+type Member = highlander.Member
+
+// WithName sets the first part of the node's name.
+//
+// Deprecated: Use [store.WithName].
+func WithName(name string) store.Option { return store.WithName(name) }
+
+// WithTTL sets how long a lease lasts without renewal.
+//
+// Deprecated: Use [store.WithTTL].
+func WithTTL(ttl time.Duration) store.Option { return store.WithTTL(ttl) }
+
+// WithLogger sets the logger.
+//
+// Deprecated: Use [store.WithLogger].
+func WithLogger(log *slog.Logger) store.Option { return store.WithLogger(log) }
