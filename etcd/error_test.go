@@ -24,12 +24,14 @@ func TestErrorsSayWhatToChange(t *testing.T) {
 	wrong := filepath.Join(t.TempDir(), "password")
 	must(t, os.WriteFile(wrong, []byte("wrong"), 0o600))
 	for url, want := range map[string]string{
-		"etcd://127.0.0.1:1":      "connect: connection refused",
-		"etcd://" + secured:       "write etcds://",
-		"etcds://" + secured:      "certificate signed by unknown authority",
-		server.URL():              "user name is empty",
-		server.URL() + "?" + user: "permission denied: the user needs the permission readwrite for the prefix /highlander/",
-		server.URL() + "?user=user&password-file=" + wrong: "authentication failed, invalid user ID or password",
+		"etcd://127.0.0.1:1":                               "connect: connection refused",
+		"etcd://" + secured:                                "write etcds://",
+		"etcds://" + secured:                               "set ca-file to the certificate of its CA",
+		"etcd://https://" + secured:                        "certificate signed by unknown authority",
+		"etcds://" + server.Endpoints()[0]:                 "if it does not use TLS, write etcd://",
+		server.URL():                                       "etcd requires a login; add user=USER&password-file=FILE",
+		server.URL() + "?" + user:                          "permission denied: the user needs the permission readwrite for the prefix /highlander/",
+		server.URL() + "?user=user&password-file=" + wrong: "authentication failed, invalid user ID or password: check the user and the password",
 	} {
 		s := openStore(t, url)
 		err := s.Watch(t.Context(), func(store.Changes) {})

@@ -2,11 +2,8 @@ package etcd
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -45,18 +42,18 @@ func New(client *clientv3.Client, prefix string, opts ...store.Option) (*store.C
 //
 //	etcd://HOST:PORT,HOST:PORT/PREFIX?name=N&ttl=20s&ca-file=F&cert-file=F&key-file=F&user=U&password-file=F
 //
-// All parts but the first host may be left out; a port that is left out is 2379. With a
-// ca-file or a cert-file, or as etcds://, the connection is encrypted: the server is
-// verified by the ca-file, or by what the system trusts. An option overrides what the
-// URL says. An error is a bad URL, option or file: nothing is sent to etcd before the
-// first call.
+// All parts but the first host are optional; the default port is 2379. A host may begin with
+// http:// or https://, as the endpoints of etcdctl do. With a ca-file, a cert-file, https://
+// or etcds://, the connection uses TLS, and the server is verified against the ca-file or the
+// system's roots. An option overrides the URL. An error is a bad URL, option or file: nothing
+// is sent to etcd before the first call.
 func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	o := store.Options{TTL: DefaultTTL}
 	prefix, user, passwords := "", "", ""
 	files := transport.TLSInfo{} // read again for each connection
-	rest, secure := strings.CutPrefix(url, "etcds://")
-	if secure {
-		url = "etcd://" + rest
+	url, scheme, err := cutSchemes(url)
+	if err != nil {
+		return nil, err
 	}
 	u, hosts, err := clusterurl.ParseHosts("etcd://HOST:PORT,HOST:PORT/PREFIX?user=USER&password-file=FILE", url, "2379",
 		clusterurl.String("name", &o.Name),
@@ -78,69 +75,26 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		DialKeepAliveTimeout: 3 * time.Second,
 		Logger:               zap.NewNop(), // what matters is in the errors
 	}
-	scheme := "http://"
-	if secure || files.TrustedCAFile != "" || !files.Empty() {
-		scheme = "https://"
+	hasFiles := files.TrustedCAFile != "" || !files.Empty()
+	if hasFiles && scheme == plain {
+		return nil, errors.New("ca-file and cert-file are for TLS, but a host begins with http://: write https://")
+	}
+	if hasFiles || scheme == secure {
+		scheme = secure
 		if cfg.TLS, err = files.ClientConfig(); err != nil {
 			return nil, fmt.Errorf("ca-file, cert-file, key-file: %w", err)
 		}
 	}
 	for _, host := range hosts {
-		cfg.Endpoints = append(cfg.Endpoints, scheme+host)
+		cfg.Endpoints = append(cfg.Endpoints, cmp.Or(scheme, plain)+host)
 	}
-	client, err := newClient(cfg, user, passwords)
+	if cfg.DialOptions, err = loginOptions(user, passwords); err != nil {
+		return nil, err
+	}
+	client, err := clientv3.New(cfg)
 	if err != nil {
 		return nil, err
 	}
 	o = o.With(opts...)
 	return store.New(newStore(client, cmp.Or(prefix, u.Path), o.Logger, client.Close), o)
-}
-
-// newClient returns a client that connects when it is used, for a user whose password is in a
-// file, or for nobody.
-func newClient(cfg clientv3.Config, user, file string) (*clientv3.Client, error) {
-	if user == "" && file == "" {
-		return clientv3.New(cfg)
-	}
-	if user == "" || file == "" {
-		return nil, errors.New("user and password-file go together")
-	}
-	if _, err := readPassword(file); err != nil {
-		return nil, err
-	}
-	cfg.Token = "none yet" // with a user instead, New would wait for a server
-	client, err := clientv3.New(cfg)
-	if err != nil {
-		return nil, err
-	}
-	client.Token, client.Username, client.Password = "", user, "in the file"
-	client.Auth = passwordFile{client.Auth, file}
-	return client, nil
-}
-
-// passwordFile has the client read the password again for each new token, so that a
-// new password needs no restart.
-type passwordFile struct {
-	clientv3.Auth
-	name string
-}
-
-func (f passwordFile) Authenticate(ctx context.Context, user, _ string) (*clientv3.AuthenticateResponse, error) {
-	password, err := readPassword(f.name)
-	if err != nil {
-		return nil, err
-	}
-	return f.Auth.Authenticate(ctx, user, password)
-}
-
-func readPassword(file string) (string, error) {
-	raw, err := os.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("password-file: %w", err)
-	}
-	password := strings.TrimRight(string(raw), "\r\n")
-	if password == "" {
-		return "", fmt.Errorf("password-file: %s is empty", file)
-	}
-	return password, nil
 }

@@ -9,6 +9,7 @@ import (
 	"highlander/etcd"
 	"highlander/internal/test/suite"
 	"highlander/store"
+	"highlander/store/storetest"
 )
 
 func TestGoodURLs(t *testing.T) {
@@ -29,6 +30,27 @@ func TestGoodURLs(t *testing.T) {
 	}
 }
 
+// Each URL names the same member and the same prefix.
+func TestHostsMayBeWrittenAsForEtcdctl(t *testing.T) {
+	t.Parallel()
+	server := startServer(t, 1)
+	writer := openStore(t, server.URL()+"/p")
+	defer func() { _ = writer.Close() }()
+	must(t, writer.Swap(t.Context(), store.Record{Key: "a", Value: "1"}))
+	for _, form := range []string{
+		"etcd://http://HOST/p",
+		"etcd://http://HOST,http://HOST/p",
+		"etcd://http://HOST/,http://HOST/?prefix=/p",
+		"etcd://HOST,etcd://HOST/p",
+	} {
+		s := openStore(t, strings.ReplaceAll(form, "HOST", server.Endpoints()[0]))
+		if all := storetest.First(t, s); len(all.Records) != 1 {
+			t.Errorf("%s: the records are %+v, want one", form, all.Records)
+		}
+		must(t, s.Close())
+	}
+}
+
 func TestBadURLsAreRefusedInOneLine(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty")
 	must(t, os.WriteFile(empty, nil, 0o600))
@@ -36,7 +58,13 @@ func TestBadURLsAreRefusedInOneLine(t *testing.T) {
 		"http://a":                               "etcd://HOST:PORT,HOST:PORT/PREFIX?user=USER&password-file=FILE is allowed",
 		"etcd://":                                "etcd://HOST:PORT,HOST:PORT/PREFIX?user=USER&password-file=FILE is allowed",
 		"etcd://a,,b":                            `host "": HOST or HOST:PORT is allowed`,
-		"etcd://a,etcd://b":                      `host "etcd:": HOST or HOST:PORT is allowed`,
+		"etcd://a,nats://b":                      `host "nats:": HOST or HOST:PORT is allowed`,
+		"etcd://http://a,https://b":              "all hosts must use TLS, or none",
+		"etcds://http://a":                       "all hosts must use TLS, or none",
+		"etcd://http://a?ca-file=ca":             "a host begins with http://: write https://",
+		"etcd://https://u:secret@a":              "user=USER&password-file=FILE is allowed",
+		"etcd://a/p,etcd://b/p":                  "a path is allowed only after the last host",
+		"etcd://a?password=secret":               `unknown parameter "password"; allowed are`,
 		"etcd://::1":                             `host "::1": HOST or HOST:PORT is allowed, with an IPv6 address in brackets`,
 		"etcd://a:client":                        `host "a:client": HOST or HOST:PORT is allowed`,
 		"etcd://a, b":                            `host " b": HOST or HOST:PORT is allowed`,

@@ -46,6 +46,9 @@ type etcdStore struct {
 
 	longHistory int64        // the constant, except in tests
 	checkedOn   atomic.Int64 // the day of the last check for a long history
+
+	versionChecked atomic.Bool
+	tokenFloor     atomic.Uint64
 }
 
 func newStore(client *clientv3.Client, prefix string, log *slog.Logger, closeClient func() error) *etcdStore {
@@ -98,7 +101,9 @@ func (s *etcdStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 	if err != nil {
 		return s.explain(ctx, err)
 	}
+	s.tokenFloor.Store(highestOldToken(s.prefix, stored.Kvs))
 	tell(store.Changes{All: true, Records: s.records(stored.Kvs)})
+	running.Go(func() { s.warnOfOldVersion(ctx) })
 
 	// The client resumes a watch by itself when its connection ends. If etcd was
 	// restored from a backup meanwhile, that would miss writes. A restore ends all
@@ -173,16 +178,33 @@ func (s *etcdStore) explain(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, rpctypes.ErrPermissionDenied):
 		return fmt.Errorf("%w: the user needs the permission readwrite for the prefix %s", err, s.prefix)
+	case errors.Is(err, rpctypes.ErrUserEmpty):
+		return fmt.Errorf("%w: etcd requires a login; add user=USER&password-file=FILE to the URL, or set Username and Password of the client", err)
+	case errors.Is(err, rpctypes.ErrAuthFailed):
+		return fmt.Errorf("%w: check the user and the password", err)
 	case errors.Is(err, rpctypes.ErrNoSpace):
 		return fmt.Errorf("%w: compact and defragment etcd, and set --auto-compaction-retention", err)
 	case ctx.Err() != nil:
 		return fmt.Errorf("no answer from %s: %w", strings.Join(s.client.Endpoints(), ", "), context.Cause(ctx))
 	case status.Code(err) == codes.Unavailable:
 		message := status.Convert(err).Message()
-		if strings.Contains(message, "server preface") {
-			message += ": if it wants TLS, write etcds://, or give a ca-file"
-		}
-		return fmt.Errorf("no member of etcd can be reached: %s", message)
+		return fmt.Errorf("no member of etcd can be reached: %s%s", message, tlsAdvice(message))
 	}
 	return err
+}
+
+// tlsAdvice returns the remedy for a connection that failed because of its TLS settings, or "".
+// gRPC reports the cause only as text.
+func tlsAdvice(message string) string {
+	switch {
+	case strings.Contains(message, "remote error: tls:"):
+		return ": it needs a client certificate that it trusts; set cert-file and key-file"
+	case strings.Contains(message, "unknown authority"):
+		return ": set ca-file to the certificate of its CA"
+	case strings.Contains(message, "does not look like a TLS handshake"), strings.Contains(message, "handshake failed: EOF"):
+		return ": if it does not use TLS, write etcd:// without https://, ca-file and cert-file"
+	case strings.Contains(message, "server preface"):
+		return ": if it wants TLS, write etcds://, or give a ca-file"
+	}
+	return ""
 }

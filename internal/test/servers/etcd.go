@@ -25,12 +25,18 @@ func StartEtcd(members int) (*Etcd, error) {
 	if err != nil {
 		return nil, fmt.Errorf("build etcd: %w", err)
 	}
+	return StartEtcdProgram(strings.TrimSpace(string(program)), members)
+}
+
+// StartEtcdProgram is StartEtcd for an installed program, such as an older version.
+func StartEtcdProgram(program string, members int) (*Etcd, error) {
+	var err error
 	s := &Etcd{}
 	var all []string // NAME=URL of each member
 	for i := range members {
 		m := &EtcdMember{Addr: FreeAddr(), peer: "http://" + FreeAddr()}
 		m.Process, err = newProcess("etcd", func(*Process) (*exec.Cmd, error) {
-			return m.command(strings.TrimSpace(string(program)), fmt.Sprint("m", i), strings.Join(all, ",")), nil
+			return m.command(program, fmt.Sprint("m", i), strings.Join(all, ",")), nil
 		}, m.isReady)
 		if err != nil {
 			return nil, errors.Join(err, s.Close())

@@ -1,0 +1,36 @@
+package etcd
+
+import (
+	"context"
+
+	"github.com/coreos/go-semver/semver"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// warnOfOldVersion asks one member for its version, and logs a warning if that is too old.
+// After an error the next Watch asks again.
+func (s *etcdStore) warnOfOldVersion(ctx context.Context) {
+	if s.versionChecked.Load() {
+		return
+	}
+	member, err := etcdserverpb.NewMaintenanceClient(s.client.ActiveConnection()).Status(ctx, &etcdserverpb.StatusRequest{})
+	if err != nil || s.versionChecked.Swap(true) {
+		return
+	}
+	if isTooOld(member.Version) {
+		s.log.Warn("etcd is too old: its watches may miss a deletion; upgrade it", "version", member.Version, "needed", "3.4.36, 3.5.18, or a later one")
+	}
+}
+
+// isTooOld reports whether a version lacks the fix for https://github.com/etcd-io/etcd/issues/19179.
+func isTooOld(version string) bool {
+	v, err := semver.NewVersion(version)
+	if err != nil {
+		return false
+	}
+	fixed := semver.Version{Major: 3, Minor: 5, Patch: 18}
+	if v.Minor == 4 {
+		fixed = semver.Version{Major: 3, Minor: 4, Patch: 36}
+	}
+	return v.LessThan(fixed)
+}
