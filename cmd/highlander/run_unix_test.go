@@ -359,11 +359,14 @@ func sendSignals(t *testing.T, hadTerminal bool, send func(signals chan<- os.Sig
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		j := &job{log: slog.New(slog.NewTextHandler(&out, nil))}
 		ctx, end := context.WithCancel(t.Context())
 		signals := make(chan os.Signal)
+		handler := &signalHandler{
+			signals: signals, program: new(program), stop: func() { stopped = true },
+			hadTerminal: hadTerminal, log: slog.New(slog.NewTextHandler(&out, nil)),
+		}
 		var passing sync.WaitGroup
-		passing.Go(func() { j.passSignals(ctx, signals, hadTerminal, func() { stopped = true }) })
+		passing.Go(func() { handler.handle(ctx) })
 		send(signals)
 		end()
 		passing.Wait()

@@ -11,7 +11,7 @@ import (
 func TestResultOfACommand(t *testing.T) {
 	failed, other := guard.Exit{Code: 3}, errors.New("other")
 	for name, test := range map[string]struct {
-		restart    string
+		restart    restartPolicy
 		exit       guard.Exit
 		err, cause error
 
@@ -29,10 +29,10 @@ func TestResultOfACommand(t *testing.T) {
 		"guard died in the shutdown": {exit: failed, err: guard.ErrGuardDied, cause: highlander.ErrShutdown, code: 3, want: "the command exited with code 3"},
 		"not started":                {err: other, cause: highlander.ErrShutdown, want: "other"},
 	} {
-		j := &job{restart: test.restart}
-		err := j.result(test.exit, test.err, test.cause)
-		if j.exit.Code != test.code || (err == nil) != (test.want == "") || err != nil && err.Error() != test.want {
-			t.Errorf("%s: exit code %d, error %v", name, j.exit.Code, err)
+		s := &commandService{restart: test.restart}
+		err := s.result(test.exit, test.err, test.cause)
+		if s.exit.Code != test.code || (err == nil) != (test.want == "") || err != nil && err.Error() != test.want {
+			t.Errorf("%s: exit code %d, error %v", name, s.exit.Code, err)
 		}
 	}
 }

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"highlander"
+)
+
+// eventLine is a line of the file of --events.
+type eventLine struct {
+	Time  time.Time `json:"time"`
+	Event string    `json:"event"`
+	ID    string    `json:"id"`
+	Node  string    `json:"node"`
+	Token uint64    `json:"token,omitempty"`
+	Cause string    `json:"cause,omitempty"`
+}
+
+// eventFile is the file of --events. It stays open until the process ends.
+type eventFile struct {
+	file *os.File
+	log  *slog.Logger
+}
+
+func openEventFile(path string, log *slog.Logger) (*eventFile, error) {
+	// Opening a FIFO for writing only would block until it has a reader.
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, fmt.Errorf("--events: %w", err)
+	}
+	return &eventFile{file: file, log: log}, nil
+}
+
+func (f *eventFile) write(e highlander.Event) {
+	line := eventLine{Time: e.Time, Event: e.Kind.String(), ID: e.ID, Node: e.Node, Token: e.Token}
+	if e.Err != nil {
+		line.Cause = e.Err.Error()
+	}
+	if err := json.NewEncoder(f.file).Encode(line); err != nil {
+		f.log.Error("cannot write an event", "file", f.file.Name(), "error", err)
+	}
+}
