@@ -1,0 +1,118 @@
+//go:build unix
+
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"highlander/internal/test/servers"
+)
+
+// onBothReleases runs a test with the current command, and with the baseline's, which proves
+// that the test expects what the baseline did.
+func onBothReleases(t *testing.T, test func(*testing.T, release)) {
+	needBaseline(t)
+	t.Parallel()
+	old, current := releases(t)
+	for _, r := range []release{old, current} {
+		t.Run(r.name, func(t *testing.T) { test(t, r) })
+	}
+}
+
+func TestFlagsAndTheirDefaultsStay(t *testing.T) {
+	needBaseline(t)
+	t.Parallel()
+	old, current := releases(t)
+	for _, command := range []string{"", "run", "status", "move", "ui", "demo", "schema"} {
+		want := flagsOf(t, old, command)
+		if len(want) == 0 {
+			t.Errorf("found no flags of %q", command)
+		}
+		if err := containsAll(flagsOf(t, current, command), want); err != nil {
+			t.Errorf("highlander %s: %v", command, err)
+		}
+	}
+}
+
+var (
+	flagStart   = regexp.MustCompile(`^ +(?:(-\w), )?(--[a-z-]+)( \S)?`)
+	flagDefault = regexp.MustCompile(`\(default (.*)\)$`)
+)
+
+// flagsOf returns what the help of a command says about its flags, apart from the wording.
+func flagsOf(t *testing.T, r release, command string) []string {
+	help, err := r.run(strings.Fields(command + " --help")...)
+	must(t, err)
+	_, help, _ = strings.Cut(help, "\nFlags:\n")
+
+	var facts []string
+	var flag string
+	for line := range strings.SplitSeq(help, "\n") {
+		if match := flagStart.FindStringSubmatch(line); match != nil {
+			flag = match[2]
+			if match[1] != "" {
+				facts = append(facts, match[1]+" is "+flag)
+			}
+			if match[3] != "" {
+				facts = append(facts, flag+" takes a value")
+			} else {
+				facts = append(facts, flag+" takes no value")
+			}
+		}
+		if match := flagDefault.FindStringSubmatch(line); match != nil {
+			facts = append(facts, flag+" defaults to "+match[1])
+		}
+	}
+	return facts
+}
+
+func TestExitCodesStay(t *testing.T) {
+	onBothReleases(t, func(t *testing.T, r release) {
+		noInterpreter := filepath.Join(t.TempDir(), "script")
+		must(t, os.WriteFile(noInterpreter, []byte("#!/no/such/interpreter\n"), 0o700))
+		run := func(args ...string) []string {
+			return append([]string{"run", "--id", jobID, "--cluster", "gossip://" + servers.FreeAddr() + "?expect=1"}, args...)
+		}
+
+		for _, test := range []struct {
+			when string
+			args []string
+			want int
+		}{
+			{"asked for help", []string{"help", "clusters"}, 0},
+			{"asked for the schema", []string{"schema", "--cluster", "postgres://" + servers.FreeAddr() + "/jobs"}, 0},
+			{"the command succeeds", run("--", "true"), 0},
+			{"no node answers", []string{"status", "--cluster", "gossip://" + servers.FreeAddr()}, 1},
+			{"there are no arguments", nil, 2},
+			{"the subcommand is unknown", []string{"no-such-subcommand"}, 2},
+			{"a flag is unknown", run("--no-such-flag", "--", "true"), 2},
+			{"a value is wrong", run("--restart", "sometimes", "--", "true"), 2},
+			{"the URL is empty", run("--cluster", "", "--", "true"), 2},
+			{"the command is missing", run(), 2},
+			{"the command is not found", run("--", "no-such-command"), 2},
+			{"the command fails once", run("--restart", "no", "--", "sh", "-c", "exit 7"), 7},
+			{"the command fails too often", run("--max-restarts", "1", "--", "sh", "-c", "exit 7"), 7},
+			{"the command cannot start", run("--max-restarts", "0", "--", noInterpreter), 126},
+			{"a signal ends the command", run("--restart", "no", "--", "sh", "-c", "kill -KILL $$"), 137},
+		} {
+			if got := r.start(t, test.args...).wait(t); got != test.want {
+				t.Errorf("exit code %d when %s, want %d", got, test.when, test.want)
+			}
+		}
+
+		started := filepath.Join(t.TempDir(), "started")
+		holder := r.start(t, run("--", "sh", "-c", `: >"$0"; exec sleep 1000`, started)...)
+		eventually(t, "the command starts", func() error {
+			_, err := os.Stat(started)
+			return err
+		})
+		if got := holder.stop(t, syscall.SIGTERM); got != 143 {
+			t.Errorf("exit code %d after SIGTERM, want 143", got)
+		}
+	})
+}

@@ -1,0 +1,165 @@
+//go:build unix
+
+package compat
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"highlander/internal/test/servers"
+)
+
+// What scripts, load balancers and Prometheus read from a holder and a standby.
+func TestMonitoringStays(t *testing.T) {
+	for _, kind := range []struct {
+		name            string
+		status, metrics []string // beyond those of every cluster
+	}{
+		{name: "embedded", status: []string{"coordinator string", "expect float64", "members.addr string"}},
+		{name: "etcd", status: []string{"server string"}, metrics: []string{"highlander_lease_remaining_seconds gauge {id}"}},
+	} {
+		t.Run(kind.name, func(t *testing.T) {
+			onBothReleases(t, func(t *testing.T, r release) {
+				urls, dir := clusterKinds[kind.name](t), t.TempDir()
+				events := filepath.Join(dir, "events")
+				nodes := map[string]string{"a": servers.FreeAddr(), "b": servers.FreeAddr()}
+				r.startNode(t, withName(urls[0], "a"), dir, "--http", nodes["a"], "--events", events)
+				r.startNode(t, withName(urls[1], "b"), dir, "--http", nodes["b"], "--events", events)
+				ui := servers.FreeAddr()
+				r.start(t, "ui", "--cluster", urls[0], "--http", ui, "--allow-move")
+
+				eventually(t, "status --json", func() error { return checkStatus(r, urls[0], kind.status) })
+				// whileOn repeats the move with the check, in case a busy machine causes a take-over.
+				whileOn := func(holder, what string, check func() error) {
+					eventually(t, what, func() error {
+						if _, err := get(nodes[holder], "/holder", http.StatusOK); err != nil {
+							return errors.Join(err, postMove(ui, holder))
+						}
+						return check()
+					})
+				}
+				for _, holder := range []string{"b", "a", "b"} {
+					whileOn(holder, "POST /api/move", func() error {
+						_, err := get(ui, "/api/state", http.StatusOK) // adds the holder to the history
+						return err
+					})
+				}
+				whileOn("b", "routes", func() error { return checkRoutes(nodes["b"], nodes["a"]) })
+				eventually(t, "/api/state", func() error { return checkState(ui) })
+				whileOn("b", "/metrics", func() error { return checkMetrics(nodes["b"], kind.metrics) })
+				eventually(t, "--events", func() error { return checkEvents(events) })
+			})
+		})
+	}
+}
+
+func checkStatus(r release, url string, more []string) error {
+	text, err := r.run("status", "--json", "--cluster", url)
+	if err != nil {
+		return err
+	}
+	return hasFields(text, slices.Concat(more, []string{
+		"members.node string", "members.since string",
+		"holders.id string", "holders.node string", "holders.token float64", "holders.since string", "holders.next string",
+	})...)
+}
+
+func checkRoutes(holder, standby string) error {
+	for _, addr := range []string{holder, standby} {
+		for _, path := range []string{"/", "/api/state", "/metrics", "/healthz", "/readyz"} {
+			if _, err := get(addr, path, http.StatusOK); err != nil {
+				return err
+			}
+		}
+	}
+	_, err := get(standby, "/holder", http.StatusServiceUnavailable)
+	return err
+}
+
+func checkState(addr string) error {
+	text, err := get(addr, "/api/state", http.StatusOK)
+	if err != nil {
+		return err
+	}
+	return hasFields(text,
+		"title string", "time string", "moves bool",
+		"nodes.node string", "nodes.since string",
+		"ids.id string", "ids.next string",
+		"ids.spans.node string", "ids.spans.token float64", "ids.spans.from string", "ids.spans.until string",
+		"news.time string", "news.text string",
+	)
+}
+
+var (
+	metricAndSample = regexp.MustCompile(`(?m)^# TYPE (\w+ \w+)\n\w+(\{.*\})?`)
+	labelValue      = regexp.MustCompile(`="[^"]*"`)
+)
+
+func checkMetrics(holder string, more []string) error {
+	text, err := get(holder, "/metrics", http.StatusOK)
+	if err != nil {
+		return err
+	}
+	var got []string
+	for _, match := range metricAndSample.FindAllStringSubmatch(text, -1) {
+		got = append(got, strings.TrimSpace(match[1]+" "+labelValue.ReplaceAllString(match[2], "")))
+	}
+	return containsAll(got, slices.Concat(more, []string{
+		"highlander_running gauge {id}",
+		"highlander_done gauge {id}",
+		"highlander_has_holder gauge {id}",
+		"highlander_restarts gauge {id}",
+		"highlander_holder_changes_total counter {id}",
+		"highlander_overlaps_total counter {id}",
+		"highlander_holder_since_timestamp_seconds gauge {id}",
+		"highlander_members gauge",
+		"go_goroutines gauge",
+	}))
+}
+
+func checkEvents(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	return hasFields(`{"line":[`+strings.Join(lines, ",")+`]}`,
+		"line.time string", "line.event string", "line.id string", "line.node string", "line.token float64", "line.cause string")
+}
+
+var client = &http.Client{Timeout: safetyNet, Transport: &http.Transport{DisableKeepAlives: true}}
+
+func get(addr, path string, status int) (string, error) {
+	response, err := client.Get("http://" + addr + path)
+	if err != nil {
+		return "", err
+	}
+	return readBody(response, status)
+}
+
+func postMove(addr, to string) error {
+	response, err := client.PostForm("http://"+addr+"/api/move", url.Values{"id": {jobID}, "to": {to}})
+	if err != nil {
+		return err
+	}
+	_, err = readBody(response, http.StatusNoContent)
+	return err
+}
+
+func readBody(response *http.Response, status int) (string, error) {
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != status {
+		err = fmt.Errorf("%s: %s, want %d: %s", response.Request.URL, response.Status, status, body)
+	}
+	return string(body), err
+}

@@ -1,0 +1,159 @@
+package compat
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/internal/test/suite"
+	"highlander/store"
+	"highlander/store/storetest"
+)
+
+// An id that is not valid in a key, and the key that the baseline derives from it.
+const (
+	reportID  = "Nightly Report"
+	reportKey = "id/nightly-report/6dfbb367813ae25da6d5192b00a42d2a"
+)
+
+func TestRecordsAreWrittenWithTheFieldsOfTheBaseline(t *testing.T) {
+	server, written := storetest.NewServer(), new(writeLog)
+	holder := openNode(t, recordingStore{server.Open(), written})
+	standby := openNode(t, recordingStore{server.Open(), written})
+
+	moveRequests := make(chan struct{}, 1)
+	lease, err := holder.Acquire(t.Context(), reportID, highlander.AcquireOptions{Meta: "first", OnMove: func() {
+		select {
+		case moveRequests <- struct{}{}:
+		default:
+		}
+	}})
+	must(t, err)
+	acquired := make(chan error, 1)
+	go func() {
+		_, err := standby.Acquire(t.Context(), reportID, highlander.AcquireOptions{Meta: "second"})
+		acquired <- err
+	}()
+	eventually(t, "a move", func() error { return holder.Move(t.Context(), reportID, "") })
+	<-moveRequests
+	must(t, lease.Release(t.Context()))
+	must(t, <-acquired)
+	must(t, holder.Close())
+
+	if err := hasFields(written.under(reportKey),
+		"record.id string", "record.token float64", "record.since string", "record.move float64",
+		"record.holder string", "record.meta string", "record.heir string", "record.heir_meta string",
+	); err != nil {
+		t.Error("the record of an id:", err)
+	}
+	if err := hasFields(written.under("node/"),
+		"record.node string", "record.process string", "record.since string",
+		"record.ttl_ms float64", "record.beat float64", "record.ended bool",
+	); err != nil {
+		t.Error("the record of a session:", err)
+	}
+}
+
+func TestRecordsOfTheBaselineAreRead(t *testing.T) {
+	server := storetest.NewServer()
+	server.Edit(func(values map[string]string) {
+		values["node/a-1-1"] = `{"node":"a#1","since":"2026-01-02T03:04:05Z","ttl_ms":600000,"beat":7}`
+		values["node/b-2-1"] = `{"node":"b#2","since":"2026-01-02T03:04:05Z","ttl_ms":600000,"beat":7}`
+		values["node/c-3-1"] = `{"node":"c#3","since":"2026-01-02T03:04:05Z","ttl_ms":600000,"beat":7,"ended":true}`
+		values[reportKey] = `{"id":"Nightly Report","token":1798164316428,"since":"2026-01-02T03:04:05Z",` +
+			`"holder":"node/a-1-1","meta":"first","heir":"node/b-2-1","heir_meta":"second"}`
+		values["id/orphan"] = `{"id":"orphan","token":4000000000000000,"since":"2026-01-02T03:04:05Z","holder":"node/c-3-1"}`
+	})
+	node := openNode(t, server.Open())
+
+	holders, err := node.Holders(t.Context())
+	must(t, err)
+	want := highlander.Holder{
+		ID: reportID, Node: "a#1", Meta: "first", Token: 1798164316428, Next: "b#2",
+		Since: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
+	}
+	if !slices.Equal(holders, []highlander.Holder{want}) {
+		t.Errorf("the holders are %+v, want %+v", holders, want)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), safetyNet)
+	defer cancel()
+	lease, err := node.Acquire(ctx, "orphan", highlander.AcquireOptions{})
+	must(t, err)
+	if lease.Token() <= 4000000000000000 {
+		t.Errorf("token %d is not above the stored one", lease.Token())
+	}
+}
+
+// apidiff checks the numbers; logs, the file of events and /healthz have the names.
+func TestNamesOfEventsAndStatesStay(t *testing.T) {
+	for value, want := range map[fmt.Stringer]string{
+		highlander.EventWaiting: "waiting", highlander.EventAcquired: "acquired", highlander.EventStarted: "started",
+		highlander.EventFailed: "failed", highlander.EventStopping: "stopping", highlander.EventOverrun: "overrun",
+		highlander.EventStopped: "stopped", highlander.EventLost: "lost", highlander.EventDone: "done",
+		highlander.EventGaveUp: "gave-up", highlander.EventReleased: "released",
+
+		highlander.Idle: "idle", highlander.Waiting: "waiting", highlander.Running: "running",
+		highlander.Stopping: "stopping", highlander.Done: "done",
+	} {
+		if got := value.String(); got != want {
+			t.Errorf("%T %q is now %q", value, want, got)
+		}
+	}
+}
+
+func openNode(t *testing.T, s store.Store) *store.Cluster {
+	t.Helper()
+	node, err := store.New(s, store.Options{TTL: 10 * time.Minute, Logger: suite.Logger()})
+	must(t, err)
+	t.Cleanup(func() { must(t, node.Close()) })
+	return node
+}
+
+// recordingStore logs what is written. It is a store.DeathProver, so that sessions name their
+// process, but it never proves a death.
+type recordingStore struct {
+	store.Store
+	log *writeLog
+}
+
+func (s recordingStore) Swap(ctx context.Context, records ...store.Record) error {
+	s.log.add(records)
+	return s.Store.Swap(ctx, records...)
+}
+
+func (recordingStore) Process() string { return "process" }
+
+func (recordingStore) AwaitDeath(ctx context.Context, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+type writeLog struct {
+	mu      sync.Mutex
+	records []store.Record
+}
+
+func (l *writeLog) add(records []store.Record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.records = append(l.records, records...)
+}
+
+// under returns the values written under a key prefix as JSON: {"record": [VALUE, ...]}.
+func (l *writeLog) under(prefix string) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var values []string
+	for _, r := range l.records {
+		if strings.HasPrefix(r.Key, prefix) && r.Value != "" {
+			values = append(values, r.Value)
+		}
+	}
+	return `{"record":[` + strings.Join(values, ",") + `]}`
+}
