@@ -4,22 +4,18 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"strconv"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"highlander/internal/clusterurl"
+	"highlander/internal/async"
 	"highlander/store"
 )
 
 // DefaultPrefix is the key that has the leases if none is named.
 const DefaultPrefix = "highlander"
-
-// timeout is how long the server may take to answer one request of a client that Open
-// has made.
-const timeout = 2 * time.Second
 
 // New returns a cluster on a client of the program, for a single server, Sentinel or Redis
 // Cluster. Close leaves the client open. The prefix is the key that has the leases,
@@ -30,51 +26,61 @@ func New(client redis.UniversalClient, prefix string, opts ...store.Option) (*st
 	if client == nil {
 		return nil, errors.New("the Redis client is nil")
 	}
-	return open(client, prefix, func() error { return nil }, store.Options{}.With(opts...))
+	prefix, err := checkPrefix(prefix)
+	if err != nil {
+		return nil, err
+	}
+	db := 0
+	if single, ok := client.(*redis.Client); ok {
+		db = single.Options().DB
+	}
+	return open(programClient{client}, prefix, db, store.Options{}.With(opts...))
 }
 
 // Open returns the cluster of a URL, with a client of its own:
 //
 //	redis://USER:PASSWORD@HOST:PORT/DB?name=N&ttl=12s&prefix=P
+//	redis+sentinel://USER:PASSWORD@HOST:PORT,HOST:PORT/MASTER/DB
+//	redis+cluster://USER:PASSWORD@HOST:PORT,HOST:PORT
+//	redis+unix://USER:PASSWORD@/PATH?db=DB
 //
-// rediss:// is encrypted. All other parameters go to redis.ParseURL. An option overrides
-// what the URL says. An error is a bad URL or option: nothing is sent to Redis before the
-// first call.
+// A plain redis:// URL may also name Sentinels or nodes of a Redis Cluster. rediss:// is
+// encrypted, and valkey may stand for redis. docs/redis.md lists the parameters; all others
+// go to redis.ParseURL. An option overrides what the URL says. An error is a bad URL, option
+// or file: nothing is sent to Redis before the first call.
 func Open(url string, opts ...store.Option) (*store.Cluster, error) {
-	prefix, o := "", store.Options{}
-	u, err := clusterurl.Parse(url)
+	c, err := parseURL(url)
 	if err != nil {
 		return nil, err
 	}
-	if err := clusterurl.TakeParams(u,
-		clusterurl.String("name", &o.Name),
-		clusterurl.TTL(&o.TTL),
-		clusterurl.String("prefix", &prefix),
-	); err != nil {
+	if c.prefix, err = checkPrefix(c.prefix); err != nil {
 		return nil, err
 	}
-	settings, err := redis.ParseURL(u.String())
-	if err != nil {
-		return nil, err
-	}
-	settings.DialTimeout = cmp.Or(settings.DialTimeout, timeout)
-	settings.ReadTimeout = cmp.Or(settings.ReadTimeout, timeout)
-	settings.MaxRetries = cmp.Or(settings.MaxRetries, -1) // the cluster tries again itself
-	client := redis.NewClient(settings)
-	return open(client, prefix, client.Close, o.With(opts...))
+	return open(newLocator(c), c.prefix, c.client.DB, c.store.With(opts...))
 }
 
 var prefixAllowed = regexp.MustCompile(`^[!-~]{1,100}$`)
 
-func open(client redis.UniversalClient, prefix string, closeClient func() error, o store.Options) (*store.Cluster, error) {
+// checkPrefix returns the prefix, or the default for "".
+func checkPrefix(prefix string) (string, error) {
 	prefix = cmp.Or(prefix, DefaultPrefix)
 	if !prefixAllowed.MatchString(prefix) {
-		return nil, fmt.Errorf("prefix %q: 1 to 100 ASCII characters without spaces are allowed", prefix)
+		return "", fmt.Errorf("prefix %q: 1 to 100 ASCII characters without spaces are allowed", prefix)
 	}
-	s := &redisStore{client: client, hash: prefix, channel: prefix, close: closeClient}
-	if single, ok := client.(*redis.Client); ok && single.Options().DB != 0 { // all databases of a server share their channels
-		s.channel += "/" + strconv.Itoa(single.Options().DB)
+	return prefix, nil
+}
+
+func open(from source, prefix string, db int, o store.Options) (*store.Cluster, error) {
+	o.Logger = async.Logger(cmp.Or(o.Logger, slog.Default())) // shared with the cluster, which flushes it
+	s := &redisStore{
+		source:      from,
+		hash:        prefix,
+		channel:     prefix,
+		log:         o.Logger,
+		writeFailed: make(chan struct{}, 1),
 	}
-	s.run.Store("")
+	if db != 0 { // all databases of a server share their channels
+		s.channel += "/" + strconv.Itoa(db)
+	}
 	return store.New(s, o)
 }

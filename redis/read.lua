@@ -1,7 +1,6 @@
--- Returns the run id of the server, the time in milliseconds, and all fields of the hash.
-local time = redis.call('time')
+-- Returns the run id of the server, or "" if INFO is not allowed, and all fields of the hash.
+local info = redis.pcall('info', 'server')
 return {
-	string.match(redis.call('info', 'server'), 'run_id:(%w+)') or '',
-	time[1] * 1000 + math.floor(time[2] / 1000),
+	type(info) == 'string' and string.match(info, 'run_id:(%w+)') or '',
 	redis.call('hgetall', KEYS[1]),
 }

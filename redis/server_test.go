@@ -3,19 +3,23 @@
 package redis_test
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
 	client "github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {
-	suite.Parallel(4)
+	logging.Disable()
+	suite.Parallel(8)
 	os.Exit(m.Run())
 }
 
@@ -31,12 +35,13 @@ func must(t testing.TB, err error) {
 // redisServer is a real server. Its user app has no rights but those of docs/redis.md.
 type redisServer struct{ *servers.Redis }
 
-const rights = "~highlander* &highlander* +eval +evalsha +info +time +hget +hset +hdel +hlen +hgetall +publish +subscribe +ping +select"
+const rights = "~highlander* &highlander* +eval +evalsha +hget +hset +hdel +hlen +hgetall +publish +subscribe +select +info +time +cluster|slots"
 
-func startServer(t testing.TB) redisServer {
+// startServer starts a server, with more arguments if there are any.
+func startServer(t testing.TB, args ...string) redisServer {
 	t.Helper()
 	servers.Need(t, "redis-server")
-	s, err := servers.StartRedis(append([]string{"--user", "app", "on", ">secret"}, strings.Fields(rights)...)...)
+	s, err := servers.StartRedis(append(strings.Fields("--user app on >secret "+rights), args...)...)
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })
 	return redisServer{s}
@@ -47,9 +52,31 @@ func (s redisServer) addr() string { return strings.TrimPrefix(s.URL(), "redis:/
 // do sends a command as the administrator.
 func (s redisServer) do(t testing.TB, command ...any) {
 	t.Helper()
-	admin := client.NewClient(&client.Options{Network: "unix", Addr: s.Socket()})
-	defer admin.Close()
-	must(t, admin.Do(t.Context(), command...).Err())
+	must(t, s.try(t, command...).Err())
 }
+
+// try is do for a command that may fail, or whose answer matters.
+func (s redisServer) try(t testing.TB, command ...any) *client.Cmd {
+	admin := client.NewClient(&client.Options{Network: "unix", Addr: s.Socket(), ReadTimeout: patience})
+	defer func() { _ = admin.Close() }()
+	return admin.Do(t.Context(), command...)
+}
+
+// says reports whether the answer to a command contains a text.
+func (s redisServer) says(t testing.TB, text string, command ...any) bool {
+	return strings.Contains(fmt.Sprint(s.try(t, command...).Val()), text)
+}
+
+// await polls for something of which Redis does not notify.
+func await(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	for end := time.Now().Add(2 * patience); !done(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
+}
+
+func closeLater(t testing.TB, c io.Closer) { t.Cleanup(func() { _ = c.Close() }) }
 
 func url(addr, prefix string) string { return "redis://app:secret@" + addr + "?prefix=" + prefix }

@@ -5,11 +5,9 @@ import (
 	"context"
 	_ "embed"
 	"errors"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
-	"sync/atomic"
+	"log/slog"
+	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -20,19 +18,45 @@ var (
 	//go:embed swap.lua
 	swapText   string
 	swapScript = redis.NewScript(swapText)
-
-	//go:embed read.lua
-	readText   string
-	readScript = redis.NewScript(readText)
 )
+
+var errNewRun = errors.New("the server may have restarted or failed over, and Watch has not begun since")
+
+// source provides the client for the server that has the records.
+type source interface {
+	// connect returns the client. The source owns it.
+	connect(ctx context.Context) (redis.UniversalClient, error)
+
+	// awaitMove returns an error when the records have moved away from the server of client, or
+	// when ctx is done. A value on failed is a hint that they may have moved.
+	awaitMove(ctx context.Context, client redis.UniversalClient, failed <-chan struct{}) error
+
+	close() error
+}
 
 // redisStore keeps all records in one hash. The script that writes them publishes the changes.
 type redisStore struct {
-	client  redis.UniversalClient
-	close   func() error
-	hash    string       // the key of all records
-	channel string       // of their changes
-	run     atomic.Value // run id of the server that a Watch has last begun on
+	source  source
+	hash    string // the key of all records
+	channel string // of their changes
+
+	log         *slog.Logger
+	logNoRunID  sync.Once
+	writeFailed chan struct{} // has room for one
+
+	mu     sync.Mutex
+	target *target // nil before the first Watch has begun
+}
+
+// target is the server on which the latest Watch has begun. Swap writes only there.
+type target struct {
+	client   redis.UniversalClient
+	run      string // the server's run id, or "" if it cannot be read
+	endWatch context.CancelCauseFunc
+
+	// These matter only without a run id, and are guarded by redisStore.mu.
+	disconnected bool   // the subscription has broken or is being replaced
+	announcedRun string // the run id in other nodes' messages, which earlier releases expect in ours
 }
 
 // call runs do, and returns when ctx is done: package redis checks ctx only before it
@@ -50,110 +74,67 @@ func call(ctx context.Context, do func() error) error {
 
 // Swap implements store.Store.
 func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
-	args := []any{s.run.Load(), s.channel}
+	to, err := s.writeTarget(ctx)
+	if err != nil {
+		return s.explain(err)
+	}
+
+	run, mayCallInfo := to.run, true
+	if watched := to.endWatch != nil; watched && run == "" {
+		run, mayCallInfo = to.announcedRun, false // each refusal would be counted in ACL LOG
+	}
+	args := []any{s.channel, run, mayCallInfo, time.Now().UnixMicro()}
 	for _, r := range records {
 		args = append(args, r.Key, r.Revision, r.Value)
 	}
-	return call(ctx, func() error { return swapScript.Run(ctx, s.client, []string{s.hash}, args...).Err() })
-}
+	err = call(ctx, func() error { return swapScript.Run(ctx, to.client, []string{s.hash}, args...).Err() })
 
-// Watch implements store.Store.
-func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error {
-	messages := s.client.Subscribe(ctx)
-	defer func() { go messages.Close() }() // Close waits for a call that hangs
-	if err := call(ctx, func() error {
-		if err := messages.Subscribe(ctx, s.channel); err != nil {
-			return err
-		}
-		_, err := messages.Receive(ctx) // the server confirms the subscription
-		return err
-	}); err != nil {
-		return err
-	}
-	now, err := s.read(ctx)
-	if err != nil {
-		return err
-	}
-	before := s.run.Swap(now.run)
-	tell(store.Changes{All: true, Forgot: before != "" && before != now.run, Records: now.records})
-	for {
-		var m *redis.Message
-		if err := call(ctx, func() (err error) { m, err = messages.ReceiveMessage(ctx); return err }); err != nil {
-			return err
-		}
-		changed, err := now.next(m.Payload)
-		if err != nil {
-			return err
-		}
-		if len(changed) > 0 {
-			tell(store.Changes{Records: changed})
-		}
-	}
-}
-
-// state is what was read from a server, and the number of the last message.
-type state struct {
-	run     string // run id of the server
-	last    int    // number of the last message; the time in ms if nothing is stored
-	empty   bool   // nothing is stored: the next message may have any number
-	records []store.Record
-}
-
-func (s *redisStore) read(ctx context.Context) (now state, err error) {
-	var answer []any
-	if err := call(ctx, func() (err error) { answer, err = readScript.Run(ctx, s.client, []string{s.hash}).Slice(); return err }); err != nil {
-		return now, err
-	}
-	now.run, _ = answer[0].(string)
-	time, _ := answer[1].(int64)
-	fields, _ := answer[2].([]any)
-	now.last, now.empty = int(time), len(fields) == 0
-	for field := range slices.Chunk(fields, 2) {
-		key, stored := field[0].(string), field[1].(string)
-		if key == ".n" {
-			now.last, err = strconv.Atoi(stored)
-		} else if r := parse(key, stored); r.Revision != "" && key != ".size" {
-			now.records = append(now.records, r)
-		}
-	}
-	return now, err
-}
-
-// next returns the records that a message tells of. A message from before the read has
-// none.
-func (s *state) next(message string) (changed []store.Record, err error) {
-	news := strings.Split(message, "\n")
-	if len(news) < 4 || len(news)%2 != 0 || news[0] != s.run {
-		return nil, errMissed
-	}
-	n, err := strconv.Atoi(news[1])
 	switch {
-	case err == nil && n <= s.last:
-		return nil, nil
-	case err != nil || n != s.last+1 && !s.empty:
-		return nil, errMissed
+	case redis.HasErrorPrefix(err, "NEWRUN"):
+		to.endWatch(errNewRun) // it may still be subscribed to the old primary
+		return errNewRun
+	case err != nil:
+		select {
+		case s.writeFailed <- struct{}{}:
+		default:
+		}
 	}
-	s.last, s.empty = n, false
-	for r := range slices.Chunk(news[2:], 2) {
-		changed = append(changed, parse(r[0], r[1]))
-	}
-	return changed, nil
+	return s.explain(err)
 }
 
-// errMissed makes the cluster read all records again.
-var errMissed = errors.New("changes were missed, or records were changed by hand")
-
-var revisionAndValue = regexp.MustCompile(`^([\d.]+) (.+)$`)
-
-// parse returns a record as it is stored. A value that was written by hand has no
-// revision, and counts as deleted, also in swap.lua.
-func parse(key, stored string) store.Record {
-	r := store.Record{Key: key}
-	if parts := revisionAndValue.FindStringSubmatch(stored); parts != nil {
-		r.Revision, r.Value = parts[1], parts[2]
+// writeTarget returns a copy of the target. Before the first Watch it has only a client.
+func (s *redisStore) writeTarget(ctx context.Context) (to target, err error) {
+	s.mu.Lock()
+	if s.target != nil {
+		to = *s.target
 	}
-	return r
+	s.mu.Unlock()
+
+	if to.client == nil {
+		to.client, err = s.source.connect(ctx)
+	}
+	if to.disconnected && to.run == "" {
+		err = errNewRun
+	}
+	return to, err
 }
 
 // Close implements store.Store.
-func (s *redisStore) Close() error { return s.close() }
+func (s *redisStore) Close() error { return s.source.close() }
+
+// programClient is a client that the program owns. It follows a fail-over by itself.
+type programClient struct{ client redis.UniversalClient }
+
+func (p programClient) connect(ctx context.Context) (redis.UniversalClient, error) {
+	if cluster, ok := p.client.(*redis.ClusterClient); ok {
+		cluster.ReloadState(ctx) // a subscription that fails does not trigger this
+	}
+	return p.client, nil
+}
+
+func (programClient) awaitMove(ctx context.Context, _ redis.UniversalClient, _ <-chan struct{}) error {
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
+
+func (programClient) close() error { return nil }

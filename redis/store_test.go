@@ -4,6 +4,8 @@ package redis_test
 
 import (
 	"context"
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -121,23 +123,85 @@ func TestCloseDoesNotWaitForAClientThatTriesOn(t *testing.T) {
 	}
 }
 
-func TestURL(t *testing.T) {
-	for url, want := range map[string]string{
-		"redis://u:p@a:1/2?name=n&ttl=3s&prefix=x": "",
-		"rediss://a?read_timeout=1s":               "",
-		"http://a":                                 "redis: invalid URL scheme: http",
-		"redis://a/x":                              `redis: invalid database number: "x"`,
-		"redis://a?prefix=a%20b":                   `prefix "a b": 1 to 100 ASCII characters without spaces are allowed`,
-		"redis://a?ttl=x":                          "ttl=x: 1s to 10m are allowed, such as 12s",
-		"redis://a?bucket=x":                       "redis: unexpected option: bucket",
-		"redis://u:secret/1@a":                     "'@' is not allowed after the host; in a user or a password '/', '?', '#' and '@' are written %2F, %3F, %23 and %40",
-	} {
-		c, err := redis.Open(url)
-		switch {
-		case err == nil && want == "":
-			must(t, c.Close())
-		case err == nil || want == "" || err.Error() != want:
-			t.Errorf("%s: got the error %v, want %q", url, err, want)
+// With noeviction, the child may be what drains the queue that fills the memory.
+func TestWritesPassWhenTheMemoryIsFull(t *testing.T) {
+	server := startServer(t, "--maxmemory", "1", "--maxmemory-policy", "noeviction")
+	if err := server.try(t, "SET", "queue", "more").Err(); !client.IsOOMError(err) {
+		t.Fatalf("the server is not full: SET returned %v", err)
+	}
+	s := openStore(t, url(server.addr(), "highlander"))
+	closeLater(t, s)
+	w := storetest.Watch(t, s)
+	r := store.Record{Key: "a"}
+	for _, r.Value = range []string{"created", "renewed"} {
+		must(t, s.Swap(t.Context(), r))
+		told := w.Next().Records[0]
+		if told.Value != r.Value {
+			t.Fatalf("Watch told of %+v, want the value %q", told, r.Value)
+		}
+		r = told
+	}
+}
+
+func TestLeasesWithoutInfoAndTime(t *testing.T) {
+	for _, acl := range []string{"+@all -@dangerous", "-info -time"} {
+		t.Run(acl, func(t *testing.T) {
+			t.Parallel()
+			server := startServer(t)
+			command := []any{"ACL", "SETUSER", "app"}
+			for rule := range strings.FieldsSeq(acl) {
+				command = append(command, rule)
+			}
+			server.do(t, command...)
+			handOver(t, url(server.addr(), "highlander"))
+		})
+	}
+}
+
+func TestWithoutARunIDEachReconnectMayBeAFailOver(t *testing.T) {
+	server := startServer(t)
+	server.do(t, "ACL", "SETUSER", "app", "-info")
+	s := openStore(t, url(server.addr(), "highlander"))
+	closeLater(t, s)
+	if storetest.First(t, s).Forgot {
+		t.Error("the first Watch reports forgotten writes")
+	}
+	must(t, s.Swap(t.Context(), store.Record{Key: "a", Value: "1"})) // as store.EndNode does
+
+	w := storetest.Watch(t, s)
+	server.do(t, "CLIENT", "KILL", "TYPE", "pubsub")
+	w.AwaitEnd()
+	if err := s.Swap(t.Context(), store.Record{Key: "b", Value: "1"}); err == nil {
+		t.Error("Swap works before Watch has begun again")
+	}
+	if all := storetest.First(t, s); !all.Forgot || len(all.Records) != 1 {
+		t.Errorf("after a reconnect Watch tells %+v", all)
+	}
+	must(t, s.Swap(t.Context(), store.Record{Key: "b", Value: "1"}))
+}
+
+// Earlier releases read all records again unless a message has exactly this form.
+func TestMessagesSuitEarlierReleases(t *testing.T) {
+	server := startServer(t, "--user", "limited", "on", ">secret", "~*", "&*", "+@all", "-info", "-time")
+	full, limited := openStore(t, url(server.addr(), "highlander")), openStore(t, "redis://limited:secret@"+server.addr())
+	closeLater(t, full)
+	closeLater(t, limited)
+	admin := client.NewClient(&client.Options{Addr: server.addr()})
+	closeLater(t, admin)
+	messages := admin.Subscribe(t.Context(), "highlander")
+	closeLater(t, messages)
+	_, err := messages.Receive(t.Context())
+	must(t, err)
+	run := admin.InfoMap(t.Context(), "server").Item("Server", "run_id")
+
+	w := storetest.Watch(t, limited)
+	for key, s := range []store.Store{full, limited} { // limited learns the run id from the first message
+		must(t, s.Swap(t.Context(), store.Record{Key: fmt.Sprint(key), Value: "value"}))
+		w.Next()
+		m, err := messages.ReceiveMessage(t.Context())
+		must(t, err)
+		if form := fmt.Sprintf(`^%s\n\d{13}\n%d\n[\d.]+ value$`, run, key); !regexp.MustCompile(form).MatchString(m.Payload) {
+			t.Errorf("the message is %q, want %s", m.Payload, form)
 		}
 	}
 }

@@ -1,24 +1,40 @@
 -- All records are in one hash: KEY has "REVISION VALUE". Its field .n is the number of
 -- the last message that was published, and .size the number of fields.
 --
--- ARGV is the run id of the server that Watch has begun on, or "", the channel, then the
--- key, the revision and the value of each record.
+-- ARGV is the channel; the run id that Watch has seen, or ""; "1" if INFO may be called; the
+-- client's time in microseconds; then the key, the revision and the value of each record.
 local hash, news = KEYS[1], {}
-local run = string.match(redis.call('info', 'server'), 'run_id:(%w+)') or ''
-if ARGV[1] ~= '' and ARGV[1] ~= run then
-	return redis.error_reply('ERR the server was restarted or has failed over, and Watch has not begun since')
+local channel, run, mayCallInfo, microseconds = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4]
+if mayCallInfo then
+	local info = redis.pcall('info', 'server')
+	local actual = type(info) == 'string' and string.match(info, 'run_id:(%w+)') or ''
+	if run ~= '' and run ~= actual then
+		return redis.error_reply('NEWRUN the run id has changed')
+	end
+	run = actual
 end
--- The first number is the time in milliseconds: it fits to no older one after FLUSHALL.
-local time = redis.call('time')
-local n = tonumber(redis.call('hget', hash, '.n') or time[1] * 1000 + math.floor(time[2] / 1000)) + 1
--- What is deleted by hand, or all of it, is not published. A number that is left out
--- makes everybody read all records again.
+
+-- At maxmemory, Redis lets a script finish once it has called a write command that needs no
+-- memory. Unlike the flag allow-oom, this also works before Redis 7. The field never exists.
+redis.call('hdel', hash, '.none')
+
+-- The first number is the time in milliseconds, so that numbers still grow after FLUSHALL.
+local n = tonumber(redis.call('hget', hash, '.n') or '')
+if not n then
+	local time = redis.pcall('time')
+	n = math.floor((time[1] and time[1] * 1e6 + time[2] or microseconds) / 1000)
+end
+n = n + 1
+
+-- Manual deletions are not published. Skipping a number makes all nodes read the hash again.
 local edited = redis.call('hlen', hash) ~= tonumber(redis.call('hget', hash, '.size') or -1)
 if edited then
 	n = n + 1
 end
-local revision = time[1] .. '.' .. time[2] .. '.' .. n
-for i = 3, #ARGV, 3 do
+
+-- The time keeps revisions unique when the server forgets writes and reuses their numbers.
+local revision = microseconds .. '.' .. n
+for i = 5, #ARGV, 3 do
 	local key, old, value = ARGV[i], ARGV[i + 1], ARGV[i + 2]
 	local stored = redis.call('hget', hash, key) or ''
 	if old == (string.match(stored, '^([%d.]+) ') or '') and old .. value ~= '' then
@@ -36,6 +52,6 @@ end
 if edited or #news > 0 then
 	redis.call('hset', hash, '.n', n, '.size', 0)
 	redis.call('hset', hash, '.size', redis.call('hlen', hash))
-	redis.call('publish', ARGV[2], run .. '\n' .. n .. '\n' .. table.concat(news, '\n'))
+	redis.call('publish', channel, run .. '\n' .. n .. '\n' .. table.concat(news, '\n'))
 end
 return redis.status_reply('OK')

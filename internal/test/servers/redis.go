@@ -2,7 +2,9 @@ package servers
 
 import (
 	"net"
+	"os"
 	"os/exec"
+	"strings"
 )
 
 // Redis is a redis-server that writes everything to disk at once.
@@ -31,3 +33,23 @@ func (s *Redis) Socket() string { return s.File("socket") }
 
 // URL returns the cluster URL that package highlander/redis opens.
 func (s *Redis) URL() string { return "redis://" + s.Addr }
+
+// StartRedisSentinel starts a Sentinel with the lines of a configuration file.
+func StartRedisSentinel(config ...string) (*Redis, error) {
+	s := &Redis{Addr: FreeAddr()}
+	host, port, _ := net.SplitHostPort(s.Addr)
+	var err error
+	s.Process, err = Start("sentinel", func(p *Process) (*exec.Cmd, error) {
+		file := p.File("sentinel.conf")
+		if _, err := os.Stat(file); err != nil { // after the first start, the Sentinel keeps its state there
+			if err := os.WriteFile(file, []byte(strings.Join(append(config, "sentinel announce-ip "+host, ""), "\n")), 0o600); err != nil {
+				return nil, err
+			}
+		}
+		return exec.Command("redis-server", file, "--sentinel", "--bind", host, "--port", port, "--unixsocket", p.File("socket"), "--dir", p.File("")), nil
+	}, logSays("Sentinel ID is"))
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}

@@ -1,0 +1,190 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// location is what one host says about the primary.
+type location struct {
+	primary    string   // HOST:PORT, or the path of a socket
+	peers      []string // the other Sentinels, or the nodes of the Redis Cluster
+	masterName string   // under which Sentinels know the primary
+
+	informant string      // the host that was asked
+	mode      mode        // of that host
+	login     credentials // that it has accepted
+}
+
+// dialHost returns a client for questions to a host. It is closed by hangUp, and when ctx is done,
+// which interrupts a request.
+func (l *locator) dialHost(ctx context.Context, host string, login credentials) (client *redis.Client, hangUp func()) {
+	o := l.options(host)
+	o.Username, o.Password = login.user, login.password
+	o.DB, o.MinIdleConns, o.DisableIdentity = 0, 0, true // a Sentinel has no databases
+	client = redis.NewClient(o)
+	stop := context.AfterFunc(ctx, func() { _ = client.Close() })
+	return client, func() {
+		stop()
+		_ = client.Close()
+	}
+}
+
+// ask finds out what a host is, and where the primary is according to it.
+func (l *locator) ask(ctx context.Context, host string) (location, error) {
+	at, err := l.askAs(ctx, host, l.hostLogin)
+	if redis.IsAuthError(err) && l.hostLogin != (credentials{}) {
+		// Sentinels often have no password, or not the users of their primary.
+		if open, openErr := l.askAs(ctx, host, credentials{}); open.mode == sentinelMode {
+			at, err = open, openErr
+		}
+	}
+
+	switch {
+	case err == nil:
+		return at, nil
+	case l.client.TLSConfig == nil && at.mode == "" && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+		return at, fmt.Errorf("%s has closed the connection: %w (if it requires TLS, use rediss://)", host, err)
+	case l.client.TLSConfig != nil && at.mode == "" && errors.Is(err, context.DeadlineExceeded):
+		return at, fmt.Errorf("%s does not answer: %w (if it does not use TLS, use redis://)", host, err)
+	}
+	return at, fmt.Errorf("%s: %w", host, err)
+}
+
+func (l *locator) askAs(ctx context.Context, host string, login credentials) (at location, err error) {
+	client, hangUp := l.dialHost(ctx, host, login)
+	defer hangUp()
+	at = location{primary: host, informant: host, login: login}
+	if at.mode, err = modeOf(ctx, client); err != nil {
+		return at, err
+	}
+
+	switch wanted := cmp.Or(l.last.mode, l.mode, at.mode); {
+	case at.mode != wanted:
+		err = fmt.Errorf("the server runs in %s mode, not in %s mode; correct the host or port, or use a plain redis:// URL", at.mode, wanted)
+	case at.mode == sentinelMode:
+		err = l.askSentinel(ctx, client, &at)
+	case at.mode == clusterMode:
+		err = l.askClusterNode(ctx, client, &at)
+	case len(l.hosts) > 1: // nodes that chose different servers would each run the child
+		err = errors.New("the server is standalone, and several hosts are allowed only for Sentinels and a Redis Cluster; name the primary alone")
+	}
+	return at, err
+}
+
+// modeOf asks with HELLO, which needs no rights. A proxy or an old server that cannot answer it
+// counts as standalone.
+func modeOf(ctx context.Context, client *redis.Client) (mode, error) {
+	hello := redis.NewMapStringInterfaceCmd(ctx, "hello")
+	err := client.Process(ctx, hello)
+	lacksHello := slices.ContainsFunc([]string{"unknown command", "unsupported command", "wrong number of arguments"}, func(prefix string) bool {
+		return redis.HasErrorPrefix(err, prefix)
+	})
+	if err != nil && !lacksHello {
+		return "", err
+	}
+	if m, _ := hello.Val()["mode"].(string); mode(m) == sentinelMode || mode(m) == clusterMode {
+		return mode(m), nil
+	}
+	return standaloneMode, nil
+}
+
+func (l *locator) askSentinel(ctx context.Context, sentinel *redis.Client, at *location) (err error) {
+	at.masterName = cmp.Or(l.masterName, l.last.masterName)
+	if at.masterName == "" {
+		names, err := masterNames(ctx, sentinel)
+		if err != nil {
+			return fmt.Errorf("cannot list the masters of the Sentinel; name one with master_name=: %v", err)
+		}
+		if len(names) != 1 {
+			return fmt.Errorf("the Sentinel monitors the masters %q; name one with master_name=", names)
+		}
+		at.masterName = names[0]
+	}
+
+	at.primary, err = primaryByName(ctx, sentinel, at.masterName)
+	switch {
+	case errors.Is(err, redis.Nil):
+		names, _ := masterNames(ctx, sentinel)
+		return fmt.Errorf("the Sentinel knows no master %q; it monitors %q", at.masterName, names)
+	case redis.IsPermissionError(err):
+		return errors.New("the user of the Sentinel needs the right +sentinel|get-master-addr-by-name")
+	case err != nil:
+		return err
+	}
+
+	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", at.masterName)
+	_ = sentinel.Process(ctx, others) // the hosts of the URL are enough
+	for _, other := range others.Val() {
+		at.peers = append(at.peers, net.JoinHostPort(other["ip"], other["port"]))
+	}
+	return nil
+}
+
+func masterNames(ctx context.Context, sentinel *redis.Client) (names []string, err error) {
+	masters := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "masters")
+	err = sentinel.Process(ctx, masters)
+	for _, master := range masters.Val() {
+		names = append(names, master["name"])
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+func primaryByName(ctx context.Context, sentinel *redis.Client, name string) (string, error) {
+	addr, err := sentinel.Do(ctx, "sentinel", "get-master-addr-by-name", name).StringSlice()
+	if err != nil {
+		return "", err
+	}
+	if len(addr) != 2 {
+		return "", redis.Nil
+	}
+	return net.JoinHostPort(addr[0], addr[1]), nil
+}
+
+// askClusterNode reads the hash: the node either has it, or redirects to the one that does.
+func (l *locator) askClusterNode(ctx context.Context, node *redis.Client, at *location) error {
+	err := node.HLen(ctx, l.prefix).Err()
+	if addr, moved := redis.IsMovedError(err); moved {
+		at.primary, err = announced(addr, at.informant), nil
+	}
+	if err != nil {
+		return err
+	}
+
+	slots, _ := node.ClusterSlots(ctx).Result() // the hosts of the URL are enough
+	for _, slot := range slots {
+		for _, n := range slot.Nodes {
+			if peer := announced(n.Addr, at.informant); len(at.peers) < maxPeers && !slices.Contains(at.peers, peer) {
+				at.peers = append(at.peers, peer)
+			}
+		}
+	}
+	return nil
+}
+
+// maxPeers limits the nodes that a search asks in a large Redis Cluster.
+const maxPeers = 6
+
+// announced normalizes an address as a node of a Redis Cluster announces it. An IPv6 address
+// may lack its brackets, and an empty host stands for that of the informant.
+func announced(addr, informant string) string {
+	colon := strings.LastIndex(addr, ":")
+	if colon < 0 {
+		return addr
+	}
+	host := strings.Trim(addr[:colon], "[]")
+	if host == "" {
+		host, _, _ = net.SplitHostPort(informant)
+	}
+	return net.JoinHostPort(host, addr[colon+1:])
+}

@@ -1,0 +1,13 @@
+package redis
+
+import (
+	"testing"
+	"time"
+)
+
+// SetAnswerGrace changes answerGrace until the end of a test, which must not be parallel.
+func SetAnswerGrace(t *testing.T, d time.Duration) {
+	before := answerGrace
+	answerGrace = d
+	t.Cleanup(func() { answerGrace = before })
+}

@@ -1,0 +1,209 @@
+package redis
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"highlander/internal/clusterurl"
+	"highlander/store"
+)
+
+// timeout is how long the server may take to answer one request of a client that Open
+// has made.
+const timeout = 2 * time.Second
+
+// mode is what a server runs as, in the words of HELLO.
+type mode string
+
+const (
+	standaloneMode mode = "standalone"
+	sentinelMode   mode = "sentinel"
+	clusterMode    mode = "cluster"
+)
+
+// credentials are a user and a password. Both may be empty.
+type credentials struct{ user, password string }
+
+// config is what a URL says.
+type config struct {
+	hosts      []string      // as HOST:PORT, or the path of a socket
+	hostLogin  credentials   // for the hosts; client has those for the primary
+	mode       mode          // what the hosts must be; "" for anything
+	masterName string        // under which Sentinels know the primary, if given
+	client     redis.Options // for the primary
+	prefix     string
+	store      store.Options
+}
+
+var (
+	schemeForm = regexp.MustCompile(`^(?:(?:redis|valkey)(s?)(?:\+(sentinel|cluster))?|(?:redis\+|valkey\+)?(unix))://`)
+	urlParts   = regexp.MustCompile(`(?s)^([^/?#]*@)?([^/?#]*)(.*)$`) // after the scheme: user, hosts, the rest
+	hostList   = regexp.MustCompile(`^((\[[^]]*]|[^:,]*)(:\d+)?(,|$))*$`)
+)
+
+func parseURL(raw string) (*config, error) {
+	raw, err := clusterurl.JoinList(raw)
+	if err != nil {
+		return nil, err
+	}
+	scheme := schemeForm.FindStringSubmatch(strings.ToLower(raw))
+	if scheme == nil {
+		return nil, errors.New("the scheme must be redis, rediss, valkey or valkeys, with or without +sentinel or +cluster, or redis+unix")
+	}
+	encrypted, isSocket := scheme[1] != "", scheme[3] != ""
+	parts := urlParts.FindStringSubmatch(raw[len(scheme[0]):])
+	hosts := parts[2]
+
+	// Package url supports only one host, so the hosts are parsed separately. If they are
+	// malformed, they may be the start of a password that was not escaped, and must not be shown.
+	standIn := "host"
+	if strings.Contains(parts[3], "@") && !hostList.MatchString(hosts) {
+		standIn = "malformed:port"
+	}
+	u, err := clusterurl.Parse("redis://" + parts[1] + standIn + parts[3])
+	if err != nil {
+		return nil, err
+	}
+	c := &config{mode: mode(scheme[2])}
+	var files tlsFiles
+	var primary credentials
+	if err := clusterurl.TakeParams(u,
+		clusterurl.String("name", &c.store.Name),
+		clusterurl.TTL(&c.store.TTL),
+		clusterurl.String("prefix", &c.prefix),
+		clusterurl.String("master_name", &c.masterName),
+		clusterurl.String("username", &primary.user),
+		clusterurl.String("password", &primary.password),
+		clusterurl.String("ca-file", &files.ca),
+		clusterurl.String("cert-file", &files.cert),
+		clusterurl.String("key-file", &files.key),
+	); err != nil {
+		return nil, err
+	}
+	if err := c.takeMasterName(u); err != nil {
+		return nil, err
+	}
+
+	switch {
+	case isSocket && (hosts != "" || u.Path == ""), !isSocket && strings.HasSuffix(u.Path, ".sock"):
+		return nil, errors.New("a socket is named by its absolute path, as in redis+unix:///run/redis/redis.sock?db=0")
+	case isSocket:
+		u.Scheme, c.hosts = "unix", []string{u.Path}
+	default:
+		if c.hosts, err = takeHosts(u, hosts, c.mode); err != nil {
+			return nil, err
+		}
+		u.Host = c.hosts[0]
+		if encrypted {
+			u.Scheme = "rediss"
+		}
+	}
+
+	client, err := redis.ParseURL(u.String())
+	if err != nil {
+		return nil, err
+	}
+	if err := files.load(client.TLSConfig); err != nil {
+		return nil, err
+	}
+	c.setClient(client, primary)
+	return c, nil
+}
+
+// takeMasterName moves the name in redis+sentinel://HOST/NAME/DB from the path to c.
+func (c *config) takeMasterName(u *url.URL) error {
+	name, db, _ := strings.Cut(strings.Trim(u.Path, "/"), "/")
+	isName := db != "" || strings.Trim(name, "0123456789") != ""
+	switch {
+	case c.masterName != "" && c.mode == clusterMode:
+		return errors.New("master_name is for Sentinel, and not allowed with +cluster")
+	case c.masterName != "":
+		c.mode = sentinelMode
+	case c.mode == sentinelMode && isName:
+		c.masterName, u.Path = name, "/"+db
+	}
+	return nil
+}
+
+// takeHosts returns the hosts of a list, and those of the parameters addr, which it removes.
+func takeHosts(u *url.URL, list string, m mode) ([]string, error) {
+	if list == "" || strings.HasPrefix(list, ":") {
+		list = "localhost" + list
+	}
+	list = strings.TrimSuffix(list, ":")
+	query := u.Query()
+	for _, addr := range query["addr"] {
+		list += "," + addr
+	}
+	query.Del("addr")
+	u.RawQuery = query.Encode()
+
+	port := "6379"
+	if m == sentinelMode {
+		port = "26379"
+	}
+	_, hosts, err := clusterurl.ParseHosts("redis://HOST:PORT,HOST:PORT", "redis://"+list, port)
+	return hosts, err
+}
+
+// setClient completes the options of go-redis. As in its own URLs for Sentinel, the parameters
+// username and password are for the primary, and USER:PASSWORD@ is then for the Sentinels.
+func (c *config) setClient(o *redis.Options, primary credentials) {
+	c.hostLogin = cmp.Or(credentials{o.Username, o.Password}, primary)
+	primary = cmp.Or(primary, c.hostLogin)
+	o.Username, o.Password = primary.user, primary.password
+	o.DialTimeout = cmp.Or(o.DialTimeout, timeout)
+	o.ReadTimeout = cmp.Or(o.ReadTimeout, timeout)
+
+	// Package store retries, and by then the primary may be another server.
+	o.MaxRetries = cmp.Or(o.MaxRetries, -1)
+	o.DialerRetries = cmp.Or(o.DialerRetries, 1)
+	c.client = *o
+}
+
+// tlsFiles are the PEM files that a URL names.
+type tlsFiles struct{ ca, cert, key string }
+
+func (f tlsFiles) load(to *tls.Config) error {
+	switch {
+	case f == tlsFiles{}:
+		return nil
+	case to == nil:
+		return errors.New("ca-file, cert-file and key-file need TLS: use rediss:// or valkeys://")
+	case (f.cert == "") != (f.key == ""):
+		return errors.New("cert-file and key-file are needed together")
+	}
+	if f.ca != "" {
+		pem, err := os.ReadFile(f.ca)
+		if err != nil {
+			return fmt.Errorf("ca-file: %w", err)
+		}
+		to.RootCAs = x509.NewCertPool()
+		if !to.RootCAs.AppendCertsFromPEM(pem) {
+			return fmt.Errorf("ca-file: %s has no certificate in PEM format", f.ca)
+		}
+	}
+	if f.cert == "" {
+		return nil
+	}
+	// The files are read for each connection, so that they can be renewed.
+	to.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		cert, err := tls.LoadX509KeyPair(f.cert, f.key)
+		if err != nil {
+			return nil, fmt.Errorf("cert-file and key-file: %w", err)
+		}
+		return &cert, nil
+	}
+	_, err := to.GetClientCertificate(nil)
+	return err
+}

@@ -1,0 +1,211 @@
+package redis
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+
+	"highlander/store"
+)
+
+var (
+	//go:embed read.lua
+	readText   string
+	readScript = redis.NewScript(readText)
+)
+
+// errMissed makes the cluster read all records again.
+var errMissed = errors.New("changes were missed, or records were changed by hand")
+
+// Watch implements store.Store.
+func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	s.markDisconnected()
+	client, err := s.source.connect(ctx)
+	if err != nil {
+		return s.explain(err)
+	}
+
+	watching, end := context.WithCancelCause(ctx)
+	var following sync.WaitGroup
+	following.Go(func() { end(s.source.awaitMove(watching, client, s.writeFailed)) })
+	end(s.watch(watching, &target{client: client, endWatch: end}, tell))
+	following.Wait()
+
+	if ctx.Err() == nil {
+		s.markDisconnected()
+	}
+	return s.explain(context.Cause(watching))
+}
+
+func (s *redisStore) watch(ctx context.Context, on *target, tell func(store.Changes)) error {
+	messages := on.client.Subscribe(ctx)
+	defer func() { go func() { _ = messages.Close() }() }() // Close waits for a call that hangs
+	if err := call(ctx, func() error {
+		if err := messages.Subscribe(ctx, s.channel); err != nil {
+			return err
+		}
+		_, err := messages.Receive(ctx) // the server confirms the subscription
+		return err
+	}); err != nil {
+		return err
+	}
+
+	now, err := s.read(ctx, on.client)
+	if err != nil {
+		return err
+	}
+	on.run = now.run
+	forgot, err := s.retarget(ctx, on)
+	if err != nil {
+		return err
+	}
+	tell(store.Changes{All: true, Forgot: forgot, Records: now.records})
+
+	for {
+		var received *redis.Message
+		if err := call(ctx, func() (err error) { received, err = messages.ReceiveMessage(ctx); return err }); err != nil {
+			return err
+		}
+		m, err := parseMessage(received.Payload)
+		if err != nil {
+			return err
+		}
+		if m.run != "" && on.run == "" {
+			s.mu.Lock()
+			on.announcedRun = m.run
+			s.mu.Unlock()
+		}
+
+		changed, err := s.advance(ctx, on.client, &now, m)
+		if err != nil {
+			return err
+		}
+		if len(changed) > 0 {
+			tell(store.Changes{Records: changed})
+		}
+	}
+}
+
+// retarget directs Swap to the server of a Watch that has read all records. It reports whether
+// that server may lack writes: it is another run, or there is no run id to tell.
+func (s *redisStore) retarget(ctx context.Context, to *target) (forgot bool, err error) {
+	if to.run == "" {
+		s.logNoRunID.Do(func() {
+			s.log.Info("Redis does not allow INFO in scripts; after each reconnect, no lease begins for one TTL")
+		})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ctx.Err() != nil { // the Watch that replaces this one may have begun already
+		return false, context.Cause(ctx)
+	}
+	forgot = s.target != nil && (to.run == "" || to.run != s.target.run)
+	s.target = to
+	return forgot, nil
+}
+
+func (s *redisStore) markDisconnected() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.target != nil {
+		s.target.disconnected = true
+	}
+}
+
+// snapshot is the hash as it was read, and how far the messages since then have got.
+type snapshot struct {
+	run      string // the server's run id, or ""
+	records  []store.Record
+	last     int64 // number of the last message; 0 if the hash has none
+	caughtUp bool  // a message from after the read has arrived
+}
+
+func (s *redisStore) read(ctx context.Context, client redis.UniversalClient) (now snapshot, err error) {
+	var answer []any
+	if err := call(ctx, func() (err error) { answer, err = readScript.Run(ctx, client, []string{s.hash}).Slice(); return err }); err != nil {
+		return now, err
+	}
+	if len(answer) != 2 {
+		return now, fmt.Errorf("the read script returned %d values instead of 2", len(answer))
+	}
+	now.run, _ = answer[0].(string)
+	fields, _ := answer[1].([]any)
+	for field := range slices.Chunk(fields, 2) {
+		key, _ := field[0].(string)
+		stored, _ := field[1].(string)
+		if key == ".n" {
+			now.last, _ = strconv.ParseInt(stored, 10, 64) // swap.lua replaces what is no number
+		} else if r := parseRecord(key, stored); r.Revision != "" && key != ".size" {
+			now.records = append(now.records, r)
+		}
+	}
+	return now, nil
+}
+
+// advance returns the records that have changed with a message. A message from before the
+// read changes nothing.
+func (s *redisStore) advance(ctx context.Context, client redis.UniversalClient, now *snapshot, m message) ([]store.Record, error) {
+	switch {
+	case m.run != now.run && m.run != "" && now.run != "":
+		return nil, errNewRun
+	case now.last == 0 && len(now.records) == 0:
+		// An empty hash has no number by which to tell whether the message is older than the read.
+		again, err := s.read(ctx, client)
+		if err == nil && again.run != now.run {
+			err = errNewRun
+		}
+		*now = again
+		return again.records, err
+	case m.number == now.last+1:
+		now.last, now.caughtUp = m.number, true
+		return m.records, nil
+	case m.number <= now.last && !now.caughtUp:
+		return nil, nil
+	}
+	return nil, errMissed
+}
+
+// message is what swap.lua publishes.
+type message struct {
+	run     string // the server's run id, or "" if the writer does not know it
+	number  int64
+	records []store.Record
+}
+
+func parseMessage(payload string) (m message, err error) {
+	lines := strings.Split(payload, "\n")
+	if len(lines) < 4 || len(lines)%2 != 0 {
+		return m, errMissed
+	}
+	m.run = lines[0]
+	if m.number, err = strconv.ParseInt(lines[1], 10, 64); err != nil {
+		return m, errMissed
+	}
+	for r := range slices.Chunk(lines[2:], 2) {
+		m.records = append(m.records, parseRecord(r[0], r[1]))
+	}
+	return m, nil
+}
+
+var revisionAndValue = regexp.MustCompile(`^([\d.]+) (.+)$`)
+
+// parseRecord returns a record as it is stored. A value that was written by hand has no
+// revision, and counts as deleted, also in swap.lua.
+func parseRecord(key, stored string) store.Record {
+	r := store.Record{Key: key}
+	if parts := revisionAndValue.FindStringSubmatch(stored); parts != nil {
+		r.Revision, r.Value = parts[1], parts[2]
+	}
+	return r
+}
