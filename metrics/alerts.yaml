@@ -29,6 +29,37 @@ groups:
         annotations:
           summary: "{{ $labels.id }} has moved {{ $value }} times in 15 minutes"
 
+      # The sum, because a child that fails everywhere moves from node to node.
+      - alert: HighlanderCrashLoop
+        expr: sum by (id) (increase(highlander_failures_total[10m])) >= 5 and sum by (id) (increase(highlander_failures_total[3m])) > 0
+        for: 4m # longer than the short range, so that one burst of failures does not fire
+        annotations:
+          summary: "{{ $labels.id }} keeps failing"
+          description: "Look for `child failed` in the logs of its replicas."
+
+      - alert: HighlanderHealthChecksFail
+        expr: sum by (id) (increase(highlander_health_check_failures_total[15m])) >= 5
+        annotations:
+          summary: "{{ $labels.id }} has failed five or more health checks in 15 minutes"
+
+      - alert: HighlanderUnhealthy
+        expr: sum by (id) (increase(highlander_unhealthy_total[15m])) > 0
+        annotations:
+          summary: "{{ $labels.id }} was stopped as unhealthy in the last 15 minutes"
+
+      - alert: HighlanderHung
+        expr: highlander_hung == 1
+        for: 1m
+        annotations:
+          summary: "{{ $labels.id }} is unhealthy on {{ $labels.instance }} and does not stop"
+          description: "No other node can take over while it keeps the lease. Restart that process."
+
+      - alert: HighlanderIneligible
+        expr: highlander_ineligible == 1
+        for: 15m
+        annotations:
+          summary: "{{ $labels.instance }} has been unable to run {{ $labels.id }} for 15 minutes"
+
       # As client-go's leader election has it, for dashboards that know it.
       - record: leader_election_master_status
         expr: label_replace(highlander_running, "name", "$1", "id", "(.+)")

@@ -75,6 +75,79 @@ tests:
           - exp_labels: {id: a}
             exp_annotations: {summary: "a has moved 4 times in 15 minutes"}
 
+  - name: it fails on each node in turn, then recovers
+    interval: 1m
+    input_series:
+      - {series: 'highlander_failures_total{id="a", instance="x"}', values: "0 0 1 1 2 2 3 3 4 4 5 5 6 6 7 7x15"}
+      - {series: 'highlander_failures_total{id="a", instance="y"}', values: "0 1 1 2 2 3 3 4 4 5 5 6 6 7 7 7x15"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: HighlanderCrashLoop}
+      - eval_time: 12m
+        alertname: HighlanderCrashLoop
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations:
+              summary: "a keeps failing"
+              description: "Look for `child failed` in the logs of its replicas."
+      - {eval_time: 18m, alertname: HighlanderCrashLoop}
+
+  - name: one burst of failures is no crash loop
+    interval: 15s
+    input_series:
+      - {series: 'highlander_failures_total{id="a", instance="x"}', values: "0x19 8x60"}
+    alert_rule_test:
+      - {eval_time: 7m30s, alertname: HighlanderCrashLoop}
+      - {eval_time: 9m30s, alertname: HighlanderCrashLoop}
+      - {eval_time: 14m, alertname: HighlanderCrashLoop}
+
+  - name: health checks fail now and then
+    interval: 1m
+    input_series:
+      - {series: 'highlander_health_check_failures_total{id="a", instance="x"}', values: "0 0 1 1 2 2 3 3 4 4 5 5 6 6 7 7"}
+      - {series: 'highlander_health_check_failures_total{id="b", instance="x"}', values: "0x7 1x7"}
+      - {series: 'highlander_unhealthy_total{id="a", instance="x"}', values: "0x15"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: HighlanderUnhealthy}
+      - eval_time: 15m
+        alertname: HighlanderHealthChecksFail
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations: {summary: "a has failed five or more health checks in 15 minutes"}
+
+  - name: it is unhealthy and does not stop
+    interval: 15s
+    input_series:
+      - {series: 'highlander_unhealthy_total{id="a", instance="x"}', values: "0x19 1x80"}
+      - {series: 'highlander_hung{id="a", instance="x"}', values: "0x20 1x79"}
+    alert_rule_test:
+      - {eval_time: 5m30s, alertname: HighlanderHung}
+      - eval_time: 7m
+        alertname: HighlanderUnhealthy
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations: {summary: "a was stopped as unhealthy in the last 15 minutes"}
+      - eval_time: 7m
+        alertname: HighlanderHung
+        exp_alerts:
+          - exp_labels: {id: a, instance: x}
+            exp_annotations:
+              summary: "a is unhealthy on x and does not stop"
+              description: "No other node can take over while it keeps the lease. Restart that process."
+      - {eval_time: 22m, alertname: HighlanderUnhealthy}
+
+  - name: a standby cannot run it
+    interval: 1m
+    input_series:
+      - {series: 'highlander_ineligible{id="a", instance="x"}', values: "0x20"}
+      - {series: 'highlander_ineligible{id="a", instance="y"}', values: "1x20"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: HighlanderIneligible}
+      - eval_time: 16m
+        alertname: HighlanderIneligible
+        exp_alerts:
+          - exp_labels: {id: a, instance: "y"}
+            exp_annotations: {summary: "y has been unable to run a for 15 minutes"}
+
   - name: dashboards of client-go know it by another name
     interval: 15s
     input_series:

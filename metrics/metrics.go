@@ -3,7 +3,7 @@
 //	prometheus.MustRegister(metrics.Of(worker))
 //
 // Each replica does that. alerts.yaml has rules for when nobody runs a child, when two do,
-// and when it moves again and again; dashboard.json is for Grafana.
+// when it moves or fails again and again, and when it is unhealthy; dashboard.json is for Grafana.
 package metrics
 
 import (
@@ -33,13 +33,13 @@ func Of(singletons ...*highlander.Singleton) prometheus.Collector {
 	return collector(func(metrics chan<- prometheus.Metric) {
 		var asking sync.WaitGroup
 		for _, s := range singletons {
-			asking.Go(func() { collect(s.Status(), metrics) })
+			asking.Go(func() { collect(s.Status(), s.Failures(), metrics) })
 		}
 		asking.Wait()
 	})
 }
 
-func collect(st highlander.Status, metrics chan<- prometheus.Metric) {
+func collect(st highlander.Status, failures highlander.Failures, metrics chan<- prometheus.Metric) {
 	send := func(kind prometheus.ValueType, name string, value float64, help string) {
 		desc := prometheus.NewDesc("highlander_"+name, help, []string{"id"}, nil)
 		metrics <- prometheus.MustNewConstMetric(desc, kind, value, string([]rune(st.ID)))
@@ -51,6 +51,12 @@ func collect(st highlander.Status, metrics chan<- prometheus.Metric) {
 	send(gauge, "restarts", float64(st.Restarts), "How often the child was restarted after a failure, since Serve was called.")
 	send(counter, "holder_changes_total", float64(st.Acquired), "How often this node got the lease.")
 	send(counter, "overlaps_total", float64(st.Conflicts), "How often this node had to stop the child because another one ran it, too, as after a netsplit.")
+	send(counter, "failures_total", float64(failures.Exits), "How often the child failed on this node.")
+	send(counter, "health_check_failures_total", float64(failures.Checks), "How many health checks failed on this node, after the start period.")
+	send(counter, "unhealthy_total", float64(failures.Unhealthy), "How often the child became unhealthy on this node.")
+	send(gauge, "hung", oneIf(st.Hung), "1 if the child is unhealthy and has not stopped in time, else 0.")
+	send(gauge, "backing_off", oneIf(st.State == highlander.BackingOff), "1 if this node pauses after failures of the child, else 0.")
+	send(gauge, "ineligible", oneIf(st.State == highlander.Ineligible), "1 if this node fails its eligibility check, else 0.")
 	if st.Token != 0 { // only the holder reports it: by the clock of another node, one take-over would look like two
 		send(gauge, "holder_since_timestamp_seconds", float64(st.Holder.Since.UnixMilli())/1000, "When this node got the lease that it has; absent elsewhere.")
 	}

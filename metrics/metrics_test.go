@@ -3,11 +3,15 @@ package metrics_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -62,6 +66,62 @@ func TestEachReplicaSaysWhetherItRunsTheChild(t *testing.T) {
 	if problems, err := testutil.CollectAndLint(metrics.Of(holder)); err != nil || len(problems) > 0 {
 		t.Errorf("%v, %v", problems, err)
 	}
+}
+
+func TestFailuresAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		fail := func(context.Context) error { return errors.New("boom") }
+		released := make(chan struct{})
+		hang := func(context.Context) error {
+			<-released
+			return nil
+		}
+		var served sync.WaitGroup
+		serve := func(id string, child highlander.ServiceFunc, opt highlander.Option) *highlander.Singleton {
+			spec := highlander.ChildSpec{ID: id, Service: child, Shutdown: time.Millisecond}
+			s := highlander.Wrap(highlandertest.New().Node("a"), spec, opt, highlander.WithLogger(suite.Logger()))
+			served.Go(func() { _ = s.Serve(ctx) })
+			return s
+		}
+		crashing := serve("crashing", fail, highlander.WithBackoff(time.Minute))
+		hung := serve("hung", hang, highlander.WithHealthCheck(highlander.HealthCheck{Check: fail, Interval: time.Millisecond}))
+		ineligible := serve("ineligible", hang, highlander.WithEligibility(highlander.Eligibility{Check: fail}))
+		time.Sleep(100 * time.Millisecond)
+
+		for s, want := range map[*highlander.Singleton]map[string]float64{
+			crashing:   {"failures_total": 4, "backing_off": 1},
+			hung:       {"health_check_failures_total": 3, "unhealthy_total": 1, "hung": 1},
+			ineligible: {"ineligible": 1},
+		} {
+			for _, name := range []string{"failures_total", "health_check_failures_total", "unhealthy_total", "hung", "backing_off", "ineligible"} {
+				if got := valueOf(t, s, "highlander_"+name); got != want[name] {
+					t.Errorf("%v: highlander_%s is %v, want %v", s, name, got, want[name])
+				}
+			}
+		}
+		cancel()
+		close(released)
+		served.Wait()
+	})
+}
+
+// valueOf returns the value of a counter or gauge of s.
+func valueOf(t *testing.T, s *highlander.Singleton, name string) float64 {
+	t.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metrics.Of(s))
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, family := range families {
+		if metric := family.GetMetric()[0]; family.GetName() == name {
+			return metric.GetCounter().GetValue() + metric.GetGauge().GetValue()
+		}
+	}
+	t.Fatalf("there is no metric %s", name)
+	return 0
 }
 
 func TestEachPartOfAProgramRegistersItsOwn(t *testing.T) {

@@ -11,13 +11,16 @@ import (
 // Health returns a handler that answers for a singleton of this process, with 200 or 503
 // and a line that says why:
 //
-//	/healthz  503 if it runs the child though its lease has run out
+//	/healthz  503 if it runs the child though its lease has run out, or the child is
+//	          unhealthy and has not stopped in time: only restarting the process helps
 //	/readyz   503 if it has no way to the cluster: it does not know who has the lease
 //	/holder   200 only where the child runs, for load balancers
+//
+// A node that backs off or is not eligible passes /healthz and /readyz.
 func Health(s *highlander.Singleton) http.Handler {
 	mux := http.NewServeMux()
 	for path, isGood := range map[string]func(highlander.Status) bool{
-		"GET /healthz": func(st highlander.Status) bool { return st.Expires.IsZero() || time.Now().Before(st.Expires) },
+		"GET /healthz": isLive,
 		"GET /readyz":  func(st highlander.Status) bool { return st.Known },
 		"GET /holder":  func(st highlander.Status) bool { return st.State == highlander.Running },
 	} {
@@ -27,7 +30,14 @@ func Health(s *highlander.Singleton) http.Handler {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 			fmt.Fprintf(w, "%s is %v here, and held by %q\n", st.ID, st.State, st.Holder.Node)
+			if st.Hung {
+				_, _ = fmt.Fprintln(w, "the child is unhealthy and does not stop")
+			}
 		})
 	}
 	return mux
+}
+
+func isLive(st highlander.Status) bool {
+	return !st.Hung && (st.Expires.IsZero() || time.Now().Before(st.Expires))
 }

@@ -38,7 +38,7 @@ func main() {
 		log.Fatal(err)
 	}
 	child := highlander.ChildSpec{ID: "controller-runtime", Service: highlander.ServiceFunc(tick)}
-	if err := manager.Add(once{highlander.Wrap(cluster, child)}); err != nil {
+	if err := manager.Add(once{highlander.Wrap(cluster, child, highlander.WithBackoff(30*time.Second))}); err != nil {
 		log.Fatal(err)
 	}
 	if err := manager.Start(ctrl.SetupSignalHandler()); err != nil {

@@ -103,7 +103,7 @@ func run(ctx context.Context, cfg *embed.Config, all string) error {
 	defer cluster.Close()
 	child := highlander.ChildSpec{ID: "embedded-etcd", Service: highlander.ServiceFunc(tick)}
 	// A child that goes on without its lease is ended with the process.
-	return highlander.Wrap(cluster, child, highlander.WithExitOnOverrun()).Serve(ctx)
+	return highlander.Wrap(cluster, child, highlander.WithBackoff(30*time.Second), highlander.WithExitOnOverrun()).Serve(ctx)
 }
 
 // tick is the child.

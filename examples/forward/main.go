@@ -46,7 +46,7 @@ func main() {
 	}()
 
 	counter := highlander.ServiceFunc(func(ctx context.Context) error { return serve(ctx, *private) })
-	one := highlander.Wrap(cluster, highlander.ChildSpec{ID: "counter", Meta: *private, Service: counter})
+	one := highlander.Wrap(cluster, highlander.ChildSpec{ID: "counter", Meta: *private, Service: counter}, highlander.WithBackoff(30*time.Second))
 	err = one.Serve(ctx)
 	closing, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	_ = server.Shutdown(closing) // before Close: requests still look for the next child

@@ -51,7 +51,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = highlander.Wrap(cluster, highlander.ChildSpec{ID: id, Service: children[id]}).Serve(ctx)
+	child := highlander.ChildSpec{ID: id, Service: children[id]}
+	err = highlander.Wrap(cluster, child, highlander.WithBackoff(30*time.Second)).Serve(ctx)
 	cluster.Close()
 	if !errors.Is(err, highlander.ErrShutdown) {
 		log.Fatal(err)
