@@ -26,10 +26,16 @@ func TestAnySequence(t *testing.T) {
 			Restart:     rapid.SampledFrom([]highlander.Restart{highlander.Permanent, highlander.Transient, highlander.Temporary}).Draw(rt, "restart"),
 			MaxRestarts: rapid.SampledFrom([]int{-1, 1, 2}).Draw(rt, "max restarts"),
 		}
-		releaseWhenDone := rapid.Bool().Draw(rt, "release when done")
+		features := features{
+			releaseWhenDone: rapid.Bool().Draw(rt, "release when done"),
+			backoff:         rapid.Bool().Draw(rt, "backoff"),
+			health:          rapid.Bool().Draw(rt, "health check"),
+			eligibility:     rapid.Bool().Draw(rt, "eligibility"),
+			standby:         rapid.Bool().Draw(rt, "standby"),
+		}
 		moves := rapid.SliceOfN(anyMove, 10, 60).Draw(rt, "moves")
 		synctest.Test(t, func(*testing.T) {
-			w := newWorld(spec, releaseWhenDone)
+			w := newWorld(spec, features)
 			w.serve()
 			for _, m := range moves {
 				w.play(m)
@@ -42,10 +48,13 @@ func TestAnySequence(t *testing.T) {
 	})
 }
 
+// features are the options of the singleton, and whether another node waits.
+type features struct{ releaseWhenDone, backoff, health, eligibility, standby bool }
+
 // move is one thing that happens.
 type move struct {
-	do     string               // serve, end, grant, lose, child, pass
-	err    error                // why the lease is lost, or what the child returns
+	do     string               // serve, end, grant, lose, child, pass, health, eligibility
+	err    error                // why the lease is lost, or what the child or a check returns
 	time   time.Duration        // to pass, or until the lost lease expires
 	at     highlander.EventKind // for end and lose: wait for this event and do it then and there, if not 0
 	settle bool                 // let everybody react before the next move
@@ -61,6 +70,7 @@ var anyMove = rapid.Custom(func(rt *rapid.T) move {
 	m := move{
 		do: rapid.SampledFrom([]string{
 			"grant", "grant", "grant", "grant", "serve", "serve", "child", "child", "lose", "lose", "pass", "pass", "end",
+			"child", "pass", "health", "health", "eligibility",
 		}).Draw(rt, "do"),
 		settle: rapid.IntRange(0, 3).Draw(rt, "settle") > 0,
 	}
@@ -70,6 +80,8 @@ var anyMove = rapid.Custom(func(rt *rapid.T) move {
 		m.time = rapid.SampledFrom([]time.Duration{0, -time.Second, time.Second, 10 * time.Second}).Draw(rt, "expires in")
 	case "child":
 		m.err = rapid.SampledFrom([]error{nil, errBoom, errPanic}).Draw(rt, "returns")
+	case "health", "eligibility":
+		m.err = rapid.SampledFrom([]error{errBoom, nil}).Draw(rt, "checks return")
 	case "pass":
 		m.time = rapid.SampledFrom([]time.Duration{time.Second, 5 * time.Second, time.Minute}).Draw(rt, "time")
 	}
@@ -77,6 +89,7 @@ var anyMove = rapid.Custom(func(rt *rapid.T) move {
 		m.at = rapid.SampledFrom([]highlander.EventKind{
 			highlander.EventAcquired, highlander.EventStarted, highlander.EventFailed, highlander.EventStopping,
 			highlander.EventStopped, highlander.EventDone, highlander.EventGaveUp, highlander.EventLost,
+			highlander.EventUnhealthy, highlander.EventHandOver, highlander.EventBackoff, highlander.EventIneligible,
 		}).Draw(rt, "at")
 	}
 	return m
@@ -85,13 +98,13 @@ var anyMove = rapid.Custom(func(rt *rapid.T) move {
 // world is one singleton, everything that can happen to it, and the model that
 // says what must follow.
 type world struct {
-	single          *highlander.Singleton
-	tl              *timeline
-	cluster         *fakeCluster
-	intensity       int
-	releaseWhenDone bool
-	commands        chan error // what the child returns; it heeds nothing else
-	result          chan error // nil while Serve does not run
+	features
+	single    *highlander.Singleton
+	tl        *timeline
+	cluster   *fakeCluster
+	intensity int
+	commands  chan error // what the child returns; it heeds nothing else
+	result    chan error // nil while Serve does not run
 
 	mu        sync.Mutex
 	broken    []string
@@ -107,17 +120,24 @@ type world struct {
 	events    []highlander.Event // of this Serve
 	armed     map[highlander.EventKind]move
 	exited    bool // in this Serve; here the process goes on after that
+
+	checks    map[string]error // what the health and the eligibility check return
+	eligible  bool             // the last eligibility check passed
+	startedAt time.Time        // of the last run
+	unhealthy time.Time        // when that run became unhealthy; zero if it has not
+	inRow     int              // failures in this Serve
 }
 
-func newWorld(spec highlander.ChildSpec, releaseWhenDone bool) *world {
+func newWorld(spec highlander.ChildSpec, features features) *world {
 	tl := newTimeline()
 	w := &world{
-		tl:              tl,
-		cluster:         newFakeCluster(tl),
-		intensity:       max(spec.MaxRestarts, 0),
-		releaseWhenDone: releaseWhenDone,
-		commands:        make(chan error),
-		armed:           map[highlander.EventKind]move{},
+		tl:        tl,
+		cluster:   newFakeCluster(tl),
+		intensity: max(spec.MaxRestarts, 0),
+		features:  features,
+		checks:    map[string]error{},
+		commands:  make(chan error),
+		armed:     map[highlander.EventKind]move{},
 	}
 	w.cluster.onGrant = w.onGrant
 	w.cluster.release = w.onRelease
@@ -127,8 +147,20 @@ func newWorld(spec highlander.ChildSpec, releaseWhenDone bool) *world {
 		highlander.WithObserver(w.onEvent),
 		highlander.WithExitOnOverrun(),
 	}
-	if releaseWhenDone {
+	if w.releaseWhenDone {
 		opts = append(opts, highlander.WithReleaseWhenDone())
+	}
+	if w.backoff {
+		opts = append(opts, highlander.WithBackoff(3*time.Second))
+	}
+	if w.health {
+		opts = append(opts, highlander.WithHealthCheck(highlander.HealthCheck{Check: w.onHealthCheck, Interval: 700 * time.Millisecond, Retries: 2}))
+	}
+	if w.eligibility {
+		opts = append(opts, highlander.WithEligibility(highlander.Eligibility{Check: w.onEligibilityCheck, Interval: 3 * time.Second}))
+	}
+	if w.standby {
+		w.cluster.lookup = someoneWaits
 	}
 	w.single = highlander.Wrap(w.cluster, spec, opts...)
 	w.single.SetExit(w.onExit)
@@ -161,6 +193,11 @@ func (w *world) play(m move) {
 		}
 	case m.do == "pass":
 		time.Sleep(m.time)
+	case m.do == "health", m.do == "eligibility":
+		w.mu.Lock()
+		w.tl.add("-- %s checks return %v", m.do, m.err)
+		w.checks[m.do] = m.err
+		w.mu.Unlock()
 	default:
 		w.mu.Lock()
 		w.interrupt(m)
@@ -192,6 +229,7 @@ func (w *world) serve() {
 	ctx, cancel := context.WithCancel(context.Background())
 	result := make(chan error, 1)
 	w.result, w.end, w.ended, w.endIsSeen, w.closed, w.events, w.starts, w.exited = result, cancel, time.Time{}, false, false, nil, 0, false
+	w.inRow = 0
 	w.tl.add("-- Serve")
 	go func() { result <- w.single.Serve(ctx) }()
 	w.settle()
@@ -225,6 +263,8 @@ func (w *world) onStart(ctx context.Context) error {
 		w.must(!w.ended.IsZero(), "cause is ErrShutdown, but ctx lives")
 	case highlander.ErrConflict, highlander.ErrLeaseLost:
 		w.must(!w.lost.IsZero(), "cause is %v, but the lease lives", cause)
+	case highlander.ErrUnhealthy:
+		w.must(!w.unhealthy.IsZero(), "cause is ErrUnhealthy, but the child is healthy")
 	default:
 		w.must(false, "cause is %v", cause)
 	}
@@ -233,6 +273,21 @@ func (w *world) onStart(ctx context.Context) error {
 		panic(err)
 	}
 	return err
+}
+
+func (w *world) onHealthCheck(context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.checks["health"]
+}
+
+func (w *world) onEligibilityCheck(ctx context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if ctx.Err() == nil { // else nobody looks at the result
+		w.eligible = w.checks["eligibility"] == nil
+	}
+	return w.checks["eligibility"]
 }
 
 func (w *world) onGrant(lease *fakeLease) {
@@ -254,8 +309,14 @@ func (w *world) onExit(int) {
 	w.tl.add("exit")
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.must(!w.lost.IsZero() && !time.Now().Before(w.deadline()), "exit, but nobody could overlap")
+	w.must(w.mayBeHung() || !w.lost.IsZero() && !time.Now().Before(w.deadline()), "exit, but nobody could overlap")
 	w.exited = true
+}
+
+// mayBeHung reports whether the child is unhealthy and has overrun its time to stop.
+func (w *world) mayBeHung() bool {
+	overrun := w.last(highlander.EventOverrun)
+	return !w.unhealthy.IsZero() && overrun != nil && !overrun.Time.Before(w.startedAt)
 }
 
 // deadline is when a child must have stopped after a loss: early enough that
@@ -267,42 +328,67 @@ func (w *world) deadline() time.Time {
 	return w.lost.Add(highlander.DefaultShutdown)
 }
 
-// follows says which events may come after which; 0 is the return of Serve.
-var follows = map[highlander.EventKind][]highlander.EventKind{
-	0:                        {highlander.EventWaiting, 0},
-	highlander.EventWaiting:  {highlander.EventAcquired, 0},
-	highlander.EventAcquired: {highlander.EventStarted, highlander.EventLost, highlander.EventReleased},
-	highlander.EventStarted:  {highlander.EventDone, highlander.EventFailed, highlander.EventStopping, highlander.EventLost},
-	highlander.EventFailed:   {highlander.EventStarted, highlander.EventGaveUp, highlander.EventLost, highlander.EventReleased},
-	highlander.EventGaveUp:   {highlander.EventLost, highlander.EventReleased},
-	highlander.EventDone:     {highlander.EventLost, highlander.EventReleased},
-	highlander.EventStopping: {highlander.EventStopped, highlander.EventOverrun, highlander.EventLost},
-	highlander.EventOverrun:  {highlander.EventStopped, highlander.EventLost},
-	highlander.EventLost:     {highlander.EventStopping, highlander.EventOverrun, highlander.EventStopped, highlander.EventWaiting, 0},
-	highlander.EventStopped:  {highlander.EventWaiting, highlander.EventLost, highlander.EventReleased, 0},
-	highlander.EventReleased: {0},
+// follows says which events may come after which; "serve" is the call of Serve, and its return.
+var follows = map[string]string{
+	"serve":        "waiting ineligible serve",
+	"waiting":      "acquired ineligible serve",
+	"acquired":     "started ineligible lost released",
+	"started":      "done failed check-failed stopping lost",
+	"failed":       "started gave-up hand-over backoff ineligible lost released",
+	"gave-up":      "lost released",
+	"done":         "lost released",
+	"stopping":     "stopped overrun lost",
+	"overrun":      "stopped check-failed lost",
+	"lost":         "stopping overrun stopped waiting ineligible eligible serve",
+	"stopped":      "waiting started hand-over backoff ineligible lost released serve",
+	"released":     "waiting ineligible eligible serve",
+	"hand-over":    "lost released",
+	"backoff":      "lost released",
+	"check-failed": "check-failed unhealthy done failed stopping stopped lost",
+	"unhealthy":    "stopping stopped lost",
+	"ineligible":   "eligible lost released serve",
+	"eligible":     "waiting serve",
 }
 
 func (w *world) onEvent(e highlander.Event) {
 	w.tl.event(e)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mustFollow(e.Kind)
+	w.mustFollow(e.Kind.String())
 	w.events = append(w.events, e)
 	switch e.Kind {
 	case highlander.EventOverrun:
-		if e.Err == highlander.ErrShutdown {
+		switch e.Err {
+		case highlander.ErrShutdown:
 			w.must(time.Since(w.ended) == highlander.DefaultShutdown, "overrun %v after ctx ended", time.Since(w.ended))
-		} else {
+		case highlander.ErrUnhealthy:
+			w.must(time.Since(w.unhealthy) == highlander.DefaultShutdown, "overrun %v after the last check", time.Since(w.unhealthy))
+		default:
 			w.must(!time.Now().Before(w.deadline()), "overrun before the child had to be gone")
 		}
+	case highlander.EventUnhealthy:
+		w.unhealthy = e.Time
+	case highlander.EventFailed, highlander.EventStopped:
+		w.countRun(e)
+	case highlander.EventHandOver:
+		w.must(w.standby, "handed over, but nobody waits")
+		w.must(w.inRow > w.intensity || !w.unhealthy.IsZero(), "handed over after %d failures in a row", w.inRow)
+	case highlander.EventBackoff:
+		w.must(w.backoff && max(w.inRow, w.recentFailures()) > w.intensity, "backed off after %d failures in a row", w.inRow)
 	case highlander.EventGaveUp:
+		w.must(!w.backoff, "gave up in spite of WithBackoff")
 		w.must(w.recentFailures() > w.intensity, "gave up after %d failures", w.recentFailures())
 	case highlander.EventStarted:
 		w.must(!w.lossSeen, "a child was started without a live lease")
 		w.must(!w.endIsSeen, "a child was started after ctx ended")
 		w.must(w.doneWith() == nil, "a child that is done was started again")
-		w.must(w.recentFailures() <= w.intensity, "restarted after %d failures", w.recentFailures())
+		w.must(w.backoff || w.recentFailures() <= w.intensity, "restarted after %d failures", w.recentFailures())
+		w.must(w.eligible || !w.eligibility, "a child was started on an ineligible node")
+		if restarted := w.events[len(w.events)-2].Kind != highlander.EventAcquired; restarted {
+			w.must(w.inRow <= w.intensity || !w.standby && !w.backoff, "restarted here after %d failures in a row", w.inRow)
+			w.must(w.unhealthy.IsZero() || !w.standby, "an unhealthy child was restarted here, but another node waits")
+		}
+		w.startedAt, w.unhealthy = e.Time, time.Time{}
 	case highlander.EventReleased:
 		w.must(e.Token != 0, "released without a token")
 	}
@@ -313,13 +399,34 @@ func (w *world) onEvent(e highlander.Event) {
 	}
 }
 
-// mustFollow checks that an event may come after the last one.
-func (w *world) mustFollow(kind highlander.EventKind) {
-	last := highlander.EventKind(0)
-	if len(w.events) > 0 {
-		last = w.events[len(w.events)-1].Kind
+// countRun counts the failures in a row; e is the end of a run.
+func (w *world) countRun(e highlander.Event) {
+	if e.Time.Sub(w.startedAt) >= time.Minute {
+		w.inRow = 0
 	}
-	w.must(slices.Contains(follows[last], kind), "event %v follows %v", kind, last)
+	lastStop, lastLoss := w.last(highlander.EventStopping), w.last(highlander.EventLost)
+	if e.Kind == highlander.EventFailed || lastStop.Err == highlander.ErrUnhealthy && (lastLoss == nil || lastLoss.Token != e.Token) {
+		w.inRow++
+	}
+}
+
+// last returns the last event of a kind, nil if there is none.
+func (w *world) last(kind highlander.EventKind) *highlander.Event {
+	for i, e := range slices.Backward(w.events) {
+		if e.Kind == kind {
+			return &w.events[i]
+		}
+	}
+	return nil
+}
+
+// mustFollow checks that an event may come after the last one.
+func (w *world) mustFollow(event string) {
+	last := "serve"
+	if len(w.events) > 0 {
+		last = w.events[len(w.events)-1].Kind.String()
+	}
+	w.must(slices.Contains(strings.Fields(follows[last]), event), "event %v follows %v", event, last)
 }
 
 // recentFailures counts those within the restart window.
@@ -390,7 +497,7 @@ func (w *world) checkStarts() {
 func (w *world) checkServing() {
 	w.checkStarts()
 	now := time.Now()
-	ends := w.endIsSeen || w.lossSeen
+	ends := w.endIsSeen || w.lossSeen || w.child != nil && !w.unhealthy.IsZero()
 	if w.child == nil {
 		mayRun := w.lease != nil && !ends && w.doneWith() == nil
 		w.must(!mayRun, "there is a lease, but nobody runs")
@@ -401,6 +508,7 @@ func (w *world) checkServing() {
 	if w.lossSeen && !now.Before(w.deadline()) {
 		w.must(w.exited, "the child outlives its lease, and the process goes on")
 	}
+	w.must(!w.mayBeHung() || w.exited, "an unhealthy child overstays its time, and the process goes on")
 	if w.endIsSeen && !w.lossSeen && now.Sub(w.ended) >= highlander.DefaultShutdown {
 		w.must(w.find(highlander.EventOverrun) != nil, "the child overstays its time, and nobody says so")
 	}
@@ -408,7 +516,7 @@ func (w *world) checkServing() {
 
 func (w *world) checkReturn(err error) {
 	w.checkStarts()
-	w.mustFollow(0)
+	w.mustFollow("serve")
 	w.must(w.child == nil, "Serve returned before the child")
 	w.must(w.lease == nil, "Serve returned without releasing the lease")
 	state := w.single.Status().State
