@@ -15,10 +15,16 @@ echo "$version" | grep -qE '^v[01]\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$' || fail "
 [ -z "$(git status --porcelain)" ] || fail "the checkout has uncommitted changes: commit or stash them first, so that git can undo this"
 
 old=$(sed -n 's/^module //p' go.mod)
-export old new version
+# Other text may look like a package path, such as a key or a channel on a server. So only the
+# directories that have Go files are rewritten.
+packages=$(git ls-files '*/*.go' | sed 's,/[^/]*$,,' | sort -u)
+export old new version packages
 git ls-files -z ':!*.png' | xargs -0 perl -0pi -e '
-	BEGIN { ($old, $new, $version) = @ENV{"old", "new", "version"} }
-	s{(?<![\w./-])\Q$old\E/(?=\w)}{$new/}g;                              # paths of packages and modules
+	BEGIN {
+		($old, $new, $version) = @ENV{"old", "new", "version"};
+		$package = join "|", map quotemeta, split "\n", $ENV{"packages"};
+	}
+	s{(?<![\w./-])\Q$old\E/(?=($package)(/\.\.\.|(?![\w/-])))}{$new/}g; # paths of packages and modules
 	s{^(\t|import )"\Q$old\E"$}{$1"$new"}gm;                             # imports of the root package
 	s{(\bgo get |-replace[ =])\Q$old\E(?=[\s@=])}{$1$new}g;              # commands for the root module
 	s{<!-- unpublished -->\n.*?<!-- published\n(.*?)-->\n}{$1}gs;        # what documents say from now on

@@ -83,7 +83,36 @@ func TestPublishedModulesCanBeUsed(t *testing.T) {
 		t.Errorf("the program printed %q", out)
 	}
 	// It resolves the command's modules, and says how it would build them.
-	command(t, user, "go", "install", "-n", module+"/cmd/highlander@v0.1.0")
+	command(t, user, "go", "install", "-n", module+"/cmd/highlander@latest")
+}
+
+func TestOnlyPackagePathsAreRewritten(t *testing.T) {
+	checkout := copyCheckout(t)
+	const module = "example.com/pear"
+	const paths = "MODULE/redis, `MODULE/cmd/highlander@latest`, MODULE/etcd.New and MODULE/store/...\n"
+	const others = "the channel highlander/1, the keys highlander/id/..., highlander/store/a and highlander/redis-1, " +
+		"the label highlander/key, and the file /etc/highlander/postgres.env\n"
+	sample := filepath.Join(checkout, "sample.md")
+	if err := os.WriteFile(sample, []byte(strings.ReplaceAll(paths, "MODULE", command(t, checkout, "go", "list", "."))+others), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	commitAll(t, checkout)
+
+	if out, err := publish(checkout, module, "v0.1.0"); err != nil {
+		t.Fatal(err, out)
+	}
+	if got, want := readFile(t, sample), strings.ReplaceAll(paths, "MODULE", module)+others; got != want {
+		t.Errorf("the published text is\n%swant\n%s", got, want)
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }
 
 func TestBadInputIsRefused(t *testing.T) {
