@@ -1,12 +1,14 @@
 package kubernetes_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	authentication "k8s.io/api/authentication/v1"
 	coordination "k8s.io/api/coordination/v1"
@@ -18,8 +20,11 @@ import (
 	typed "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
 
+	"highlander"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
+	"highlander/kubernetes"
+	"highlander/store"
 )
 
 func TestMain(m *testing.M) {
@@ -135,6 +140,34 @@ func (n *namespace) edit(name string, change func(*coordination.Lease)) {
 		}
 		if !apierrors.IsConflict(err) {
 			n.t.Fatal(err)
+		}
+	}
+}
+
+// open returns a node that is closed when the test ends.
+func open(t testing.TB, url string, opts ...store.Option) *store.Cluster {
+	t.Helper()
+	c, err := kubernetes.Open(url, append([]store.Option{store.WithLogger(suite.Logger())}, opts...)...)
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func acquire(t testing.TB, c highlander.Cluster, id string, stopWithin time.Duration) highlander.Lease {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	l, err := c.Acquire(ctx, id, highlander.AcquireOptions{StopWithin: stopWithin})
+	must(t, err)
+	return l
+}
+
+// eventually polls for a condition of which nothing notifies.
+func eventually(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }

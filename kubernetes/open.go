@@ -1,22 +1,14 @@
 package kubernetes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
+	"os"
 	"strings"
 	"time"
 
-	coordination "k8s.io/api/coordination/v1"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/util/validation"
-	"k8s.io/client-go/gentype"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"highlander/internal/clusterurl"
@@ -30,38 +22,67 @@ const DefaultTTL = 15 * time.Second
 // New returns the cluster that a client of the program reaches, which Close leaves open. An
 // error is a bad argument or option.
 //
-// Set rest.Config.QPS of the client to -1: with the 5 requests per second that it
-// allows by default, the start of 1,000 ids takes minutes, and renewals wait behind it.
+// If leases comes from a clientset, the cluster's requests are exempt from its rate limit
+// (rest.Config.QPS), so that renewals do not wait behind other requests.
 func New(leases Leases, opts ...store.Option) (*store.Cluster, error) {
+	return NewWithPrefix(leases, "", opts...)
+}
+
+// NewWithPrefix is New for one of several clusters in a namespace. Nodes with different
+// prefixes do not see each other. A prefix has at most 40 characters: a-z, 0-9 and "-".
+// The empty prefix is the cluster of New.
+func NewWithPrefix(leases Leases, prefix string, opts ...store.Option) (*store.Cluster, error) {
 	if leases == nil {
 		return nil, errors.New("the client is nil")
+	}
+	if err := checkPrefix(prefix); err != nil {
+		return nil, err
 	}
 	if l, ok := leases.(interface{ GetNamespace() string }); ok { // such as the client of a clientset
 		if err := checkNamespace(l.GetNamespace()); err != nil {
 			return nil, err
 		}
 	}
-	return store.New(&kubernetesStore{leases, func() {}}, store.Options{TTL: DefaultTTL}.With(opts...))
+	if l, ok := leases.(generatedClient); ok {
+		leases = newLeases(l.GetClient(), l.GetNamespace())
+	}
+	return newCluster(leases, prefix, func() {}, store.Options{TTL: DefaultTTL}.With(opts...))
+}
+
+func newCluster(leases Leases, prefix string, closeConns func(), o store.Options) (*store.Cluster, error) {
+	// Twice a second at the default TTL: a child then survives 8 s without the API server.
+	o.RenewInterval = cmp.Or(o.RenewInterval, min(o.TTL/4, max(o.TTL/30, 500*time.Millisecond)))
+	return store.New(&kubernetesStore{leases: leases, layout: layout{prefix}, closeConns: closeConns}, o)
 }
 
 // Open returns the cluster of a URL:
 //
-//	kubernetes://NAMESPACE?name=N&ttl=15s&kubeconfig=FILE&context=C
+//	kubernetes://NAMESPACE/PREFIX?name=N&ttl=15s&kubeconfig=FILE&context=C
 //
 // The credentials are those of a kubeconfig, which is found as kubectl finds it; without one, in
 // a pod, those of its service account. Without NAMESPACE it is that of the kubeconfig's context,
-// or the pod's own. An option overrides what the URL says. An error is a bad URL, kubeconfig or
-// option.
+// or the pod's own. PREFIX is optional: see NewWithPrefix. An option overrides what the URL says.
+// An error is a bad URL, kubeconfig or option.
 func Open(url string, opts ...store.Option) (*store.Cluster, error) {
+	prefix := ""
 	o := store.Options{TTL: DefaultTTL}
 	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{}
-	u, err := clusterurl.ParseAs("kubernetes://NAMESPACE", url,
+	u, err := clusterurl.ParseAs("kubernetes://NAMESPACE/PREFIX", url,
 		clusterurl.String("name", &o.Name),
 		clusterurl.TTL(&o.TTL),
+		clusterurl.String("prefix", &prefix), // in place of the path
 		clusterurl.String("kubeconfig", &rules.ExplicitPath),
 		clusterurl.String("context", &overrides.CurrentContext),
 	)
 	if err != nil {
+		return nil, err
+	}
+	path := strings.Trim(u.Path, "/")
+	if prefix != "" && path != "" {
+		return nil, fmt.Errorf("the prefix is given twice, as the path %q and as prefix=%q; one is allowed", path, prefix)
+	}
+	prefix = cmp.Or(prefix, path)
+	if err := checkPrefix(prefix); err != nil {
 		return nil, err
 	}
 	config := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
@@ -78,11 +99,18 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	if err != nil {
 		return nil, kubeconfigError(err)
 	}
-	s, err := dial(access, namespace)
+	client, closeConns, err := dial(access)
 	if err != nil {
-		return nil, err
+		return nil, kubeconfigError(err)
 	}
-	return store.New(s, o.With(opts...))
+	return newCluster(newLeases(client, namespace), prefix, closeConns, o.With(opts...))
+}
+
+func checkPrefix(prefix string) error {
+	if prefix != "" && (len(prefix) > maxPrefixLen || len(validation.IsDNS1123Label(prefix)) > 0) {
+		return fmt.Errorf("prefix %q: at most %d characters are allowed: a-z, 0-9, and '-' between them", prefix, maxPrefixLen)
+	}
+	return nil
 }
 
 func checkNamespace(namespace string) error {
@@ -94,59 +122,11 @@ func checkNamespace(namespace string) error {
 
 // kubeconfigError says in one line what is wrong with the kubeconfig.
 func kubeconfigError(err error) error {
+	if clientcmd.IsEmptyConfig(err) && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		return errors.New("this pod has no service account token: set automountServiceAccountToken: true in its spec, or give kubeconfig=FILE")
+	}
 	if clientcmd.IsEmptyConfig(err) {
 		return errors.New("this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG")
 	}
 	return fmt.Errorf("kubeconfig: %s", strings.Join(strings.Fields(err.Error()), " "))
-}
-
-// A connection that is silent for pingAfter is pinged, and replaced if there is no
-// answer within pingTimeout: before leases run out. client-go would need 45 s.
-const (
-	pingAfter   = 2 * time.Second
-	pingTimeout = 4 * time.Second
-)
-
-// dial returns a store with connections of its own, which are made when they are
-// needed.
-func dial(access *rest.Config, namespace string) (store.Store, error) {
-	access.QPS = -1 // no limit: renewals would wait while many ids start
-	access.UserAgent = "highlander"
-	access.ContentType = "application/vnd.kubernetes.protobuf"
-	tls, err := rest.TLSConfigFor(access)
-	if err != nil {
-		return nil, kubeconfigError(err)
-	}
-	connections := utilnet.SetTransportDefaults(&http.Transport{
-		Proxy:               access.Proxy, // nil: that of the environment
-		TLSClientConfig:     tls,
-		TLSHandshakeTimeout: 10 * time.Second,
-		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-		HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
-	})
-	transport, err := rest.HTTPWrappersForConfig(access, connections)
-	if err != nil {
-		return nil, kubeconfigError(err)
-	}
-	leases, err := newLeases(access, &http.Client{Transport: transport}, namespace)
-	if err != nil {
-		return nil, kubeconfigError(err)
-	}
-	return &kubernetesStore{leases, connections.CloseIdleConnections}, nil
-}
-
-// newLeases returns a client that knows nothing but leases. A clientset has all types of
-// Kubernetes, and makes a program 36 MB larger.
-func newLeases(access *rest.Config, httpClient *http.Client, namespace string) (Leases, error) {
-	scheme := runtime.NewScheme()
-	meta.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
-	if err := coordination.AddToScheme(scheme); err != nil {
-		return nil, err
-	}
-	access.APIPath, access.GroupVersion = "/apis", &coordination.SchemeGroupVersion
-	access.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
-	client, err := rest.RESTClientForConfigAndClient(access, httpClient)
-	return gentype.NewClientWithList("leases", client, runtime.NewParameterCodec(scheme), namespace,
-		func() *coordination.Lease { return &coordination.Lease{} },
-		func() *coordination.LeaseList { return &coordination.LeaseList{} }), err
 }

@@ -28,25 +28,29 @@ func writeKubeconfig(t *testing.T) string {
 func TestBadURLs(t *testing.T) {
 	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
 	t.Setenv("HOME", t.TempDir())
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	good := "kubeconfig=" + writeKubeconfig(t)
 	broken := filepath.Join(t.TempDir(), "broken")
 	must(t, os.WriteFile(broken, []byte("{"), 0o600))
 	for url, want := range map[string]string{
-		"gossip://x":                           `kubernetes://NAMESPACE is allowed`,
-		"kubernetes:x":                         `kubernetes://NAMESPACE is allowed`,
-		"kubernetes://me@x":                    `kubernetes://NAMESPACE is allowed`,
-		"kubernetes://x/y":                     `kubernetes://NAMESPACE is allowed`,
-		"kubernetes://x#y":                     `'#' is not allowed (in a value it is written %23)`,
-		"kubernetes://x?prefix=y":              `unknown parameter "prefix"; allowed are name, ttl, kubeconfig, context`,
-		"kubernetes://x?ttl=15":                `ttl=15: 1s to 10m are allowed, such as 12s`,
-		"kubernetes://x?ttl=11m&" + good:       `TTL is 11m0s; 1s to 10m0s are allowed`,
-		"kubernetes://x?name=a%23b&" + good:    `Name "a#b": '#', spaces and control characters are not allowed`,
-		"kubernetes://x":                       `this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG`,
-		"kubernetes://":                        `this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG`,
-		"kubernetes://x?kubeconfig=/no":        `kubeconfig: stat /no: no such file or directory`,
-		"kubernetes://Bad_one?" + good:         `namespace "Bad_one": a lowercase RFC 1123 label must consist of`,
-		"kubernetes://x?context=other&" + good: `context "other" does not exist`,
-		"kubernetes://x?kubeconfig=" + broken:  `error loading config file "` + broken + `"`,
+		"gossip://x":                                `kubernetes://NAMESPACE/PREFIX is allowed`,
+		"kubernetes:x":                              `kubernetes://NAMESPACE/PREFIX is allowed`,
+		"kubernetes://me@x":                         `kubernetes://NAMESPACE/PREFIX is allowed`,
+		"kubernetes://x/y/z":                        `prefix "y/z": at most 40 characters are allowed: a-z, 0-9, and '-' between them`,
+		"kubernetes://x?prefix=My.App":              `prefix "My.App": at most 40 characters`,
+		"kubernetes://x/" + strings.Repeat("a", 41): `at most 40 characters`,
+		"kubernetes://x/y?prefix=z":                 `the prefix is given twice`,
+		"kubernetes://x#y":                          `'#' is not allowed (in a value it is written %23)`,
+		"kubernetes://x?label=y":                    `unknown parameter "label"; allowed are name, ttl, prefix, kubeconfig, context`,
+		"kubernetes://x?ttl=15":                     `ttl=15: 1s to 10m are allowed, such as 12s`,
+		"kubernetes://x?ttl=11m&" + good:            `TTL is 11m0s; 1s to 10m0s are allowed`,
+		"kubernetes://x?name=a%23b&" + good:         `Name "a#b": '#', spaces and control characters are not allowed`,
+		"kubernetes://x":                            `this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG`,
+		"kubernetes://":                             `this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG`,
+		"kubernetes://x?kubeconfig=/no":             `kubeconfig: stat /no: no such file or directory`,
+		"kubernetes://Bad_one?" + good:              `namespace "Bad_one": a lowercase RFC 1123 label must consist of`,
+		"kubernetes://x?context=other&" + good:      `context "other" does not exist`,
+		"kubernetes://x?kubeconfig=" + broken:       `error loading config file "` + broken + `"`,
 	} {
 		c, err := kubernetes.Open(url)
 		if err == nil {
@@ -56,6 +60,17 @@ func TestBadURLs(t *testing.T) {
 		}
 		if got := err.Error(); !strings.Contains(got, want) || strings.Contains(got, "\n") {
 			t.Errorf("%s\n got %s\nwant %s", url, got, want)
+		}
+	}
+}
+
+func TestAPodWithoutATokenIsToldToMountIt(t *testing.T) {
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
+	t.Setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+	t.Setenv("KUBERNETES_SERVICE_PORT", "") // a token of the machine that runs the test does not count
+	for _, url := range []string{"kubernetes://", "kubernetes://x"} {
+		if _, err := kubernetes.Open(url); err == nil || !strings.Contains(err.Error(), "set automountServiceAccountToken: true") {
+			t.Errorf("%s: %v", url, err)
 		}
 	}
 }

@@ -11,14 +11,15 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 	coordination "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/klog/v2"
 
@@ -30,15 +31,12 @@ import (
 // all changes in the order of the writes.
 type kubernetesStore struct {
 	leases     Leases
+	layout     layout
 	closeConns func() // closes idle connections, unless the client is the program's
-}
 
-const (
-	prefix     = "highlander." // of the names of objects
-	ownerLabel = "app.kubernetes.io/managed-by"
-	owner      = "highlander"
-	selector   = ownerLabel + "=" + owner
-)
+	updateForbidden atomic.Bool // the server has refused the last update
+	tokenFloor      atomic.Uint64
+}
 
 // writesAtOnce is how many records of a Swap are written at a time. With more, the records
 // are not written sooner, and renewals take longer.
@@ -60,7 +58,7 @@ func (s *kubernetesStore) Swap(ctx context.Context, records ...store.Record) err
 	var writes errgroup.Group
 	writes.SetLimit(writesAtOnce)
 	for _, r := range records {
-		writes.Go(func() error { return s.swap(ctx, newObject(r)) })
+		writes.Go(func() error { return s.swap(ctx, s.layout.object(r)) })
 	}
 	return explain(writes.Wait())
 }
@@ -75,15 +73,27 @@ func (s *kubernetesStore) swap(ctx context.Context, o *coordination.Lease) (err 
 		err = s.leases.Delete(ctx, o.Name, meta.DeleteOptions{Preconditions: &meta.Preconditions{UID: &o.UID, ResourceVersion: &o.ResourceVersion}})
 	case stored:
 		_, err = s.leases.Update(ctx, o, meta.UpdateOptions{})
+		s.updateForbidden.Store(apierrors.IsForbidden(err))
 	default:
-		_, err = s.leases.Create(ctx, o, meta.CreateOptions{})
-		if apierrors.IsAlreadyExists(err) {
-			return s.checkOwner(ctx, o.Name)
-		}
-		return err
+		return s.create(ctx, o)
 	}
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		return nil // the record has another revision
+	}
+	return err
+}
+
+// create creates an object, unless the node could not update it. Such a node starts a new
+// session after each TTL, and their objects would pile up.
+func (s *kubernetesStore) create(ctx context.Context, o *coordination.Lease) error {
+	if s.updateForbidden.Load() {
+		if _, err := s.leases.Update(ctx, o, meta.UpdateOptions{DryRun: []string{meta.DryRunAll}}); apierrors.IsForbidden(err) {
+			return err
+		}
+	}
+	_, err := s.leases.Create(ctx, o, meta.CreateOptions{})
+	if apierrors.IsAlreadyExists(err) {
+		return s.checkOwner(ctx, o.Name)
 	}
 	return err
 }
@@ -95,18 +105,21 @@ func (s *kubernetesStore) checkOwner(ctx context.Context, name string) error {
 	switch {
 	case apierrors.IsNotFound(err): // it was deleted meanwhile
 		return nil
-	case err != nil || o.Labels[ownerLabel] == owner:
+	case err != nil || s.layout.owns(o):
 		return err
 	}
-	return fmt.Errorf("the Lease object %s/%s is another program's, as it has no label %s: delete it, or rename the id", o.Namespace, name, selector)
+	return fmt.Errorf("the Lease object %s/%s is another program's, as its labels do not match %s: delete it, or rename the id", o.Namespace, name, s.layout.selector())
 }
 
 // Watch implements store.Store. The server ends each watch after an hour, and that of a slow
 // client earlier, which is no error.
 func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) error {
-	defer s.closeConns() // with a client certificate that may have been renewed since
 	ctx = withoutLog(ctx)
-	all, err := s.leases.List(ctx, meta.ListOptions{LabelSelector: selector})
+	selector := s.layout.selector()
+	all, err := s.list(ctx, selector)
+	if !errors.Is(err, errNoConnection) { // a slow dial may still succeed
+		defer s.closeConns() // the next one may reach another server, or have a renewed client certificate
+	}
 	if err != nil {
 		return explain(err)
 	}
@@ -117,17 +130,18 @@ func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) e
 	defer changes.Stop()
 	var records []store.Record
 	for i := range all.Items {
-		if r, ok := recordOf(&all.Items[i]); ok {
+		if r, ok := s.layout.record(&all.Items[i]); ok {
 			records = append(records, r)
 		}
 	}
+	s.tokenFloor.Store(highestOldToken(all.Items))
 	tell(store.Changes{All: true, Records: records})
 	for event := range changes.ResultChan() {
 		o, ok := event.Object.(*coordination.Lease)
 		if !ok {
 			return explain(apierrors.FromObject(event.Object))
 		}
-		r, ok := recordOf(o)
+		r, ok := s.layout.record(o)
 		if event.Type == watch.Deleted {
 			r = store.Record{Key: r.Key}
 		}
@@ -144,43 +158,13 @@ func (s *kubernetesStore) Close() error {
 	return nil
 }
 
-// newObject returns the object for a record. Its revision includes the UID: with the
-// version alone, an update of a deleted object would create it again.
-func newObject(r store.Record) *coordination.Lease {
-	version, uid, _ := strings.Cut(r.Revision, "/")
-	return &coordination.Lease{
-		ObjectMeta: meta.ObjectMeta{
-			Name:            prefix + strings.ReplaceAll(r.Key, "/", "."),
-			Labels:          map[string]string{ownerLabel: owner},
-			ResourceVersion: version,
-			UID:             types.UID(uid),
-		},
-		Spec: coordination.LeaseSpec{
-			HolderIdentity: &r.Value,             // kubectl shows it
-			RenewTime:      new(meta.NowMicro()), // the server ignores a write that changes nothing
-		},
-	}
-}
-
-// recordOf returns the record in an object. An object with another prefix has none.
-func recordOf(o *coordination.Lease) (r store.Record, ok bool) {
-	name, ok := strings.CutPrefix(o.Name, prefix)
-	r = store.Record{
-		Key:      strings.ReplaceAll(name, ".", "/"),
-		Revision: o.ResourceVersion + "/" + string(o.UID),
-		Value:    "-", // somebody has removed the value
-	}
-	if value := o.Spec.HolderIdentity; value != nil && *value != "" {
-		r.Value = *value
-	}
-	return r, ok
-}
-
-// explain adds the cause to an error that says only "Unauthorized". Other errors name
-// what is missing, such as a verb and a resource.
+// explain adds the remedy to an error of authentication or authorization.
 func explain(err error) error {
-	if apierrors.IsUnauthorized(err) {
+	switch {
+	case apierrors.IsUnauthorized(err):
 		return fmt.Errorf("the API server does not accept the credentials, which may have expired: %w", err)
+	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), `resource "leases"`): // not a quota or an admission policy
+		return fmt.Errorf("%w: the account needs a Role with get, list, watch, create, update and delete on leases, without resourceNames", err)
 	}
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	coordination "k8s.io/api/coordination/v1"
+	rbac "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
@@ -41,7 +43,7 @@ func TestTheObjectOfAnotherProgramIsLeftAlone(t *testing.T) {
 	s := openStore(t, n.url(n.access))
 	defer s.Close()
 	err = s.Swap(t.Context(), store.Record{Key: "id/worker", Value: "ours"}, store.Record{Key: "id/other", Value: "ours"})
-	want := "the Lease object " + n.name + "/highlander.id.worker is another program's, as it has no label app.kubernetes.io/managed-by=highlander: delete it, or rename the id"
+	want := "the Lease object " + n.name + "/highlander.id.worker is another program's, as its labels do not match app.kubernetes.io/managed-by=highlander,!highlander/prefix: delete it, or rename the id"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v\nwant  %v", err, want)
 	}
@@ -93,6 +95,39 @@ func TestErrorsSayWhatIsMissing(t *testing.T) {
 			t.Errorf("error %v, want one line with %s", err, c.want)
 		}
 	}
+}
+
+// Such a Role is common for client-go's leader election, whose Lease has a fixed name.
+func TestARoleWithResourceNamesIsNamedAndPilesUpNoObjects(t *testing.T) {
+	t.Parallel()
+	n := newNamespace(t, sharedServer(t))
+	s := openStore(t, n.url(n.access))
+	defer func() { _ = s.Close() }()
+	roles := n.admin.RbacV1().Roles(n.name)
+	role, err := roles.Get(t.Context(), "highlander", meta.GetOptions{})
+	must(t, err)
+	full := role.Rules
+	setRules := func(rules ...rbac.PolicyRule) {
+		role.Rules = rules
+		role, err = roles.Update(t.Context(), role, meta.UpdateOptions{})
+		must(t, err)
+	}
+	unnamed, named := full[0], full[0]
+	unnamed.Verbs, named.ResourceNames = []string{"create", "list", "watch"}, []string{"worker"}
+	setRules(unnamed, named)
+
+	for _, r := range []store.Record{{Key: "node/a-1", Revision: "1/x", Value: "renewed"}, {Key: "node/a-2", Value: "new"}} {
+		eventually(t, "the error of "+r.Key+" names resourceNames", func() bool {
+			err := s.Swap(t.Context(), r)
+			return err != nil && strings.Contains(err.Error(), `cannot update resource "leases"`) && strings.Contains(err.Error(), "without resourceNames")
+		})
+	}
+	if _, err := n.leases().Get(t.Context(), "highlander.node.a-2", meta.GetOptions{}); !apierrors.IsNotFound(err) {
+		t.Errorf("a node that cannot renew has created another session: %v", err)
+	}
+
+	setRules(full...)
+	eventually(t, "a session is created again", func() bool { return s.Swap(t.Context(), store.Record{Key: "node/a-3", Value: "new"}) == nil })
 }
 
 // patience is a safety net: no step is expected to need a noticeable part of it.

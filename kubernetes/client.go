@@ -1,0 +1,121 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"time"
+
+	coordination "k8s.io/api/coordination/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/gentype"
+	"k8s.io/client-go/rest"
+)
+
+const (
+	// A connection that is silent for pingAfter is pinged, and replaced if there is no
+	// answer within pingTimeout: before leases run out. client-go would need 45 s.
+	pingAfter   = 2 * time.Second
+	pingTimeout = 2 * time.Second
+
+	// A list that has no connection after redialAfter starts another dial, up to maxDials.
+	redialAfter = 300 * time.Millisecond
+	maxDials    = 30
+)
+
+var errNoConnection = errors.New("connecting to the API server timed out: check its address, and that no firewall or NetworkPolicy blocks it")
+
+// dial returns a client with connections of its own, which are made when they are needed.
+func dial(access *rest.Config) (client rest.Interface, closeConns func(), err error) {
+	access.UserAgent = "highlander"
+	access.ContentType = runtime.ContentTypeProtobuf
+	access.APIPath, access.GroupVersion = "/apis", &coordination.SchemeGroupVersion
+	access.NegotiatedSerializer = serializer.NewCodecFactory(newScheme()).WithoutConversion()
+	tls, err := rest.TLSConfigFor(access)
+	if err != nil {
+		return nil, nil, err
+	}
+	connections := utilnet.SetTransportDefaults(&http.Transport{
+		Proxy:               access.Proxy, // nil: that of the environment
+		TLSClientConfig:     tls,
+		TLSHandshakeTimeout: 10 * time.Second,
+		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+	})
+	transport, err := rest.HTTPWrappersForConfig(access, connections)
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err = rest.RESTClientForConfigAndClient(access, &http.Client{Transport: transport})
+	return client, connections.CloseIdleConnections, err
+}
+
+// newScheme returns a scheme that knows nothing but leases. That of a clientset has all types
+// of Kubernetes, and makes a program much larger.
+func newScheme() *runtime.Scheme {
+	scheme := runtime.NewScheme()
+	meta.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
+	utilruntime.Must(coordination.AddToScheme(scheme))
+	return scheme
+}
+
+// generatedClient is the Leases of a clientset.
+type generatedClient interface {
+	GetClient() rest.Interface
+	GetNamespace() string
+}
+
+func newLeases(client rest.Interface, namespace string) Leases {
+	return gentype.NewClientWithList("leases", promptClient{client}, runtime.NewParameterCodec(newScheme()), namespace,
+		func() *coordination.Lease { return &coordination.Lease{} },
+		func() *coordination.LeaseList { return &coordination.LeaseList{} },
+		gentype.PrefersProtobuf[*coordination.Lease]())
+}
+
+// promptClient sends requests without the client-side rate limit, behind which a renewal could
+// wait until its lease has expired. It also leaves the retries of reads to the node: client-go
+// sleeps for a second or more after a broken connection, or while a restarted server fills its
+// cache. Writes still honour Retry-After.
+type promptClient struct{ rest.Interface }
+
+func (c promptClient) Get() *rest.Request    { return c.Interface.Get().Throttle(nil).MaxRetries(0) }
+func (c promptClient) Post() *rest.Request   { return c.Interface.Post().Throttle(nil) }
+func (c promptClient) Put() *rest.Request    { return c.Interface.Put().Throttle(nil) }
+func (c promptClient) Delete() *rest.Request { return c.Interface.Delete().Throttle(nil) }
+
+// list lists the objects that match a selector. A dial that began during an outage may hang long
+// after it, so list does not wait for one dial alone. net/http keeps dialing for a cancelled
+// request, and gives the first connection that succeeds to the request that waits then.
+func (s *kubernetesStore) list(ctx context.Context, selector string) (*coordination.LeaseList, error) {
+	for range maxDials {
+		if all, err := s.listIfConnected(ctx, selector); !errors.Is(err, errNoConnection) {
+			return all, err
+		}
+	}
+	return nil, errNoConnection
+}
+
+// listIfConnected returns errNoConnection if it has waited redialAfter for a connection.
+func (s *kubernetesStore) listIfConnected(ctx context.Context, selector string) (*coordination.LeaseList, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	giveUp := time.AfterFunc(redialAfter, func() { cancel(errNoConnection) })
+	giveUp.Stop() // until the request asks for a connection
+	defer giveUp.Stop()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { giveUp.Reset(redialAfter) },
+		GotConn: func(httptrace.GotConnInfo) { giveUp.Stop() },
+	})
+	all, err := s.leases.List(ctx, meta.ListOptions{LabelSelector: selector})
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return all, err
+}
