@@ -1,8 +1,12 @@
-# make test    the tests that need only Go
-# make lint    gofmt and golangci-lint; make lint PKG=./store/... checks less
-# make vet     go vet for Linux, macOS and Windows
-# make tidy    go mod tidy in every module
-# make bench   the figures of docs/figures.md
+# make test        the tests that need only Go
+# make test-race   with the race detector, and with the long tests
+# make test-long   the long tests in which the race detector would see nothing or less
+# make compat      of those, the compatibility tests
+# make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
+# make vet         go vet for Linux, macOS and Windows
+# make tidy        go mod tidy in every module
+# make bench       the figures of docs/figures.md
+# make dist        archives and packages in dist/; takes VERSION, PLATFORMS and MAINTAINER
 #
 # .ci/run is the whole check.
 
@@ -14,15 +18,35 @@ SHELL := bash
 TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/highlander-tools
 GOLANGCI_LINT_VERSION := 2.12.2
 GOLANGCI_LINT := $(TOOLS)/golangci-lint-$(GOLANGCI_LINT_VERSION)/bin/golangci-lint
+NFPM_VERSION := 2.48.0
+NFPM := $(TOOLS)/nfpm-$(NFPM_VERSION)/bin/nfpm
 
 # The directories of the modules in go.work.
 MODULES = $(patsubst $(CURDIR)%,.%,$(realpath $(shell go list -m -f '{{.Dir}}')))
 PKG ?= $(addsuffix /...,$(MODULES))
 
-.PHONY: test lint vet tidy bench
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+
+# The tests of these packages only run programs that they build, without the race detector.
+BLACK_BOX := examples internal/compat internal/publish internal/test/lab
+# The simulations of these run fewer seeds under the race detector.
+SIMULATED := store internal/coordinator
+
+.PHONY: test test-race test-long compat lint vet tidy bench dist
 
 test:
 	go test work
+
+test-race:
+	HIGHLANDER_TEST_LONG=1 go test -race -timeout 20m \
+		$$(go list work | grep -vxF "$$(go list $(addprefix ./,$(BLACK_BOX)))")
+
+# -count=1, because Go's test cache does not notice changes in a program that a test builds.
+test-long:
+	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m $(addprefix ./,$(BLACK_BOX) $(SIMULATED))
+
+compat:
+	HIGHLANDER_TEST_LONG=1 go test -count=1 ./internal/compat
 
 lint: $(GOLANGCI_LINT)
 	@unformatted=$$(go list -f '{{.Dir}}' $(PKG) | while read -r dir; do gofmt -l "$$dir"/*.go; done); \
@@ -38,5 +62,11 @@ tidy:
 bench:
 	go run ./bench
 
+dist: $(NFPM)
+	NFPM=$(NFPM) packaging/dist.sh $(PLATFORMS)
+
 $(GOLANGCI_LINT):
 	GOBIN=$(@D) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_LINT_VERSION)
+
+$(NFPM):
+	GOBIN=$(@D) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v$(NFPM_VERSION)
