@@ -30,7 +30,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The tests of these packages only run programs that they build, without the race detector.
 BLACK_BOX := examples internal/compat internal/publish internal/test/lab
 # The simulations of these run fewer seeds under the race detector.
-SIMULATED := store internal/coordinator
+SIMULATED = $(sort $(dir $(shell git grep -lF 'suite.Seeds()' -- '*_test.go')))
 
 .PHONY: test test-race test-long compat lint vet tidy bench dist
 
