@@ -13,18 +13,28 @@ import (
 	"highlander/internal/retry"
 )
 
-// deleteTime is how long a node waits before it makes the bucket: the server may still be
-// deleting an old one, and would delete the new files as well.
-const deleteTime = 50 * time.Millisecond
+const (
+	// deleteTime is how long a node waits before it makes the bucket: the server may still be
+	// deleting an old one, and would delete the new files as well.
+	deleteTime = 50 * time.Millisecond
+
+	// A request to the JetStream API is repeated every requestInterval, for requestTimeout.
+	requestInterval = 500 * time.Millisecond
+	requestTimeout  = 5 * time.Second
+)
+
+// deletedAdvisory begins the subject on which the server announces that a stream was deleted.
+const deletedAdvisory = "$JS.EVENT.ADVISORY.STREAM.DELETED."
 
 // connection is a connection to the server that is not used again after it breaks. The
 // client does not reconnect by itself, as the server may have forgotten writes
 // meanwhile.
 type connection struct {
 	*nats.Conn
-	js     jetstream.JetStream
-	bucket jetstream.KeyValue
-	stream jetstream.Stream // of the bucket
+	version string // of the server
+	js      jetstream.JetStream
+	bucket  jetstream.KeyValue
+	stream  jetstream.Stream // of the bucket
 
 	// watched lets Swap write: a Watch has begun on this connection, or this store has had
 	// no Watch yet. Otherwise revisions may be older than a restore of the server.
@@ -42,14 +52,17 @@ func (s *natsStore) connect(ctx context.Context) (*connection, error) {
 	if s.conn != nil && !s.conn.IsClosed() {
 		return s.conn, nil
 	}
-	conn, err := dial(ctx, s.client)
+	conn, err := s.dialer.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{Conn: conn}
+	c := &connection{Conn: conn, version: conn.ConnectedServerVersion()}
 	c.watched.Store(s.told.Load() == 0)
-	if err := c.open(ctx, s.bucket); err != nil {
-		err = c.reason(err)
+	if err = c.open(ctx, s.bucket); err == nil {
+		err = s.checkBucket(c)
+	}
+	if err != nil {
+		err = c.explain(err)
 		c.Close()
 		return nil, err
 	}
@@ -62,58 +75,80 @@ func (c *connection) open(ctx context.Context, bucket jetstream.KeyValueConfig) 
 	if c.js, err = jetstream.New(c.Conn); err != nil {
 		return err
 	}
-	c.bucket, err = c.js.KeyValue(ctx, bucket.Bucket)
+	c.bucket, err = request(ctx, c, func(ctx context.Context) (jetstream.KeyValue, error) { return c.js.KeyValue(ctx, bucket.Bucket) }, nil)
 	if errors.Is(err, jetstream.ErrBucketNotFound) {
 		retry.Sleep(ctx, deleteTime)
-		c.bucket, err = c.js.CreateKeyValue(ctx, bucket)
+		c.bucket, err = request(ctx, c, func(ctx context.Context) (jetstream.KeyValue, error) { return c.js.CreateKeyValue(ctx, bucket) }, nil)
 	}
 	if err != nil {
 		return err
 	}
-	if c.stream, err = c.js.Stream(ctx, "KV_"+bucket.Bucket); err != nil {
+
+	name := "KV_" + bucket.Bucket
+	c.stream, err = request(ctx, c, func(ctx context.Context) (jetstream.Stream, error) { return c.js.Stream(ctx, name) }, nil)
+	if err != nil {
 		return err
 	}
+
 	// A Watch does not notice that the bucket was deleted, so the holder of a lease
 	// would not put its record back.
-	if _, err := c.Subscribe("$JS.EVENT.ADVISORY.STREAM.DELETED.KV_"+bucket.Bucket, func(*nats.Msg) { c.Close() }); err != nil {
-		return err
-	}
-	switch made := c.stream.CachedInfo().Config; {
-	case made.MaxMsgsPerSubject != 1 || !made.AllowMsgTTL: // deleted records would come back
-		return fmt.Errorf("bucket %q: it has to be made with a history of 1 and a marker TTL", bucket.Bucket)
-	case made.Replicas < bucket.Replicas: // others may have made it
-		return fmt.Errorf("bucket %q is on %d of the servers, and replicas=%d is asked for; to change it: nats stream edit KV_%s --replicas=%d",
-			bucket.Bucket, made.Replicas, bucket.Replicas, bucket.Bucket, bucket.Replicas)
-	}
-	return nil
-}
-
-// reason adds the last error that the server has sent, which may be older than err. If
-// rights are missing, the server sends such an error and does not answer the request.
-func (c *connection) reason(err error) error {
-	if last := c.LastError(); last != nil && err != nil {
-		return fmt.Errorf("%w; the last error of the server: %w", err, last)
-	}
+	_, err = c.Subscribe(deletedAdvisory+name, func(*nats.Msg) { c.Close() })
 	return err
 }
 
-// dial connects, unless ctx is done before: package nats cannot be told to give up.
-func dial(ctx context.Context, o nats.Options) (*nats.Conn, error) {
-	var conn *nats.Conn
-	connected := make(chan error)
-	go func() {
-		var err error
-		conn, err = o.Connect()
-		select {
-		case connected <- err:
-		case <-ctx.Done():
-			conn.Close()
-		}
-	}()
-	select {
-	case err := <-connected:
-		return conn, err
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+// checkBucket refuses a bucket on which leases cannot work, and warns once of a risky one.
+// Others may have made it.
+func (s *natsStore) checkBucket(c *connection) error {
+	name, made := s.bucket.Bucket, c.stream.CachedInfo().Config
+	edit := "nats stream edit " + made.Name
+	switch {
+	case made.MaxMsgsPerSubject != 1 || !made.AllowMsgTTL: // deleted records would come back
+		return fmt.Errorf("bucket %q: it has to be made with a history of 1 and a marker TTL, on NATS 2.11 or later; name a new bucket, or run: nats kv edit %s --history=1 --marker-ttl=1h",
+			name, name)
+	case made.Replicas < s.bucket.Replicas:
+		return fmt.Errorf("bucket %q is on %d of the servers, and replicas=%d is asked for; to change it: %s --replicas=%d",
+			name, made.Replicas, s.bucket.Replicas, edit, s.bucket.Replicas)
+	case made.MaxAge > 0 && made.MaxAge <= 2*s.ttl: // no lease begins for a TTL after a record has vanished
+		return fmt.Errorf("bucket %q deletes records after %v (max_age), and leases need them to stay; to change it: %s --max-age=0",
+			name, made.MaxAge, edit)
 	}
+
+	s.warnOnce.Do(func() {
+		if made.MaxAge > 0 {
+			s.log.Warn("the NATS bucket deletes old records, which delays hand-overs", "bucket", name, "max_age", made.MaxAge, "remedy", edit+" --max-age=0")
+		}
+		if made.Replicas == 1 && s.bucket.Replicas == 0 && c.ConnectedClusterName() != "" {
+			s.log.Warn("the NATS bucket has one replica in a cluster; children stop while its server is down", "bucket", name, "remedy", edit+" --replicas=3")
+		}
+	})
+	return nil
+}
+
+// request repeats a request to the JetStream API until one is answered. JetStream drops those
+// that arrive during an election, so a single one would wait long past its end. Results that
+// come too late go to discard, unless that is nil.
+func request[T any](ctx context.Context, c *connection, do func(context.Context) (T, error), discard func(T)) (T, error) {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	before := c.serverError()
+	answer, errs := race[T]{
+		attempts:    int(requestTimeout / requestInterval),
+		interval:    requestInterval,
+		discard:     discard,
+		stopAtError: true,
+		try: func(ctx context.Context, _ int) (none T, _ error) {
+			if err := c.serverError(); err != before && errors.Is(err, nats.ErrPermissionViolation) {
+				return none, err
+			}
+			return do(ctx)
+		},
+	}.run(limited)
+
+	switch {
+	case errs == nil:
+		return answer, nil
+	case ctx.Err() == nil && limited.Err() != nil:
+		return answer, errNoAnswer
+	}
+	return answer, errs[0]
 }

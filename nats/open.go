@@ -2,21 +2,30 @@ package nats
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"highlander/internal/async"
 	"highlander/internal/clusterurl"
 	"highlander/store"
 )
 
 // DefaultBucket is the bucket that has the leases if none is named.
 const DefaultBucket = "highlander"
+
+// DefaultTTL is how long a lease lasts without renewal, unless the URL or an option says
+// otherwise. It lets a child with the default Shutdown run through an election, which takes up
+// to 9 s.
+const DefaultTTL = 18 * time.Second
 
 // New returns a cluster that connects with these options, such as
 // nats.GetDefaultOptions() with a Url. It does not use a connection of the program, as
@@ -31,13 +40,22 @@ func New(client nats.Options, bucket jetstream.KeyValueConfig, opts ...store.Opt
 
 // Open returns the cluster of a URL:
 //
-//	nats://USER:PASSWORD@HOST:PORT,HOST:PORT/BUCKET?name=N&ttl=12s&replicas=3&creds-file=F&ca-file=F
+//	nats://USER:PASSWORD@HOST:PORT,HOST:PORT/BUCKET?name=N&ttl=18s&replicas=3&creds-file=F&ca-file=F&cert-file=F&key-file=F
 //
-// All parts but the first host may be left out; a port that is left out is 4222. With a
-// ca-file the connection is encrypted, and without one if the server demands it. An
-// option overrides what the URL says. An error is a bad URL, option or file: nothing is
-// connected to before the first call.
+// All parts but the first host may be left out; a port that is left out is 4222. The hosts may
+// also be a list of URLs, as in nats://a,nats://b. The connection is encrypted with tls://, a
+// ca-file or a cert-file, and otherwise if the server demands it. An option overrides what the
+// URL says. An error is a bad URL, option or file: nothing is connected to before the first call.
 func Open(url string, opts ...store.Option) (*store.Cluster, error) {
+	url, err := clusterurl.JoinList(url)
+	if err != nil {
+		return nil, err
+	}
+	scheme := "nats"
+	if strings.HasPrefix(url, "tls://") {
+		scheme = "tls"
+	}
+
 	client, bucket, o := nats.GetDefaultOptions(), jetstream.KeyValueConfig{}, store.Options{}
 	file := func(name string, use func(file string) nats.Option) clusterurl.Param {
 		return clusterurl.Param{Name: name, Set: func(file string) error {
@@ -51,7 +69,8 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 			return nil
 		}}
 	}
-	u, hosts, err := clusterurl.ParseHosts("nats://USER:PASSWORD@HOST:PORT,HOST:PORT/BUCKET", url, "4222",
+	var certFile, keyFile string
+	u, hosts, err := clusterurl.ParseHosts(scheme+"://USER:PASSWORD@HOST:PORT,HOST:PORT/BUCKET", url, "4222",
 		clusterurl.String("name", &o.Name),
 		clusterurl.TTL(&o.TTL),
 		clusterurl.Param{Name: "replicas", Set: func(value string) (err error) {
@@ -62,16 +81,35 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		}},
 		file("creds-file", func(file string) nats.Option { return nats.UserCredentials(file) }),
 		file("ca-file", func(file string) nats.Option { return nats.RootCAs(file) }),
+		clusterurl.String("cert-file", &certFile),
+		clusterurl.String("key-file", &keyFile),
 	)
 	if err != nil {
 		return nil, err
 	}
+	if err := useClientCert(&client, certFile, keyFile); err != nil {
+		return nil, err
+	}
+
 	bucket.Bucket = strings.Trim(u.Path, "/")
 	u.Path, u.RawQuery = "", ""
 	for _, u.Host = range hosts {
 		client.Servers = append(client.Servers, u.String())
 	}
 	return open(client, bucket, o.With(opts...))
+}
+
+func useClientCert(client *nats.Options, certFile, keyFile string) error {
+	switch {
+	case certFile == "" && keyFile == "":
+		return nil
+	case certFile == "" || keyFile == "":
+		return errors.New("cert-file and key-file are needed together")
+	}
+	if err := nats.ClientCert(certFile, keyFile)(client); err != nil {
+		return fmt.Errorf("cert-file and key-file: %w", err)
+	}
+	return nil
 }
 
 var bucketName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,100}$`)
@@ -87,5 +125,14 @@ func open(client nats.Options, bucket jetstream.KeyValueConfig, o store.Options)
 	if client.AsyncErrorCB == nil { // the default writes to stderr
 		client.AsyncErrorCB = func(*nats.Conn, *nats.Subscription, error) {}
 	}
-	return store.New(&natsStore{client: client, bucket: bucket, connecting: make(chan struct{}, 1)}, o)
+
+	o.TTL = cmp.Or(o.TTL, DefaultTTL)
+	o.Logger = async.Logger(cmp.Or(o.Logger, slog.Default())) // shared with the cluster, which flushes it
+	return store.New(&natsStore{
+		bucket:     bucket,
+		ttl:        o.TTL,
+		log:        o.Logger,
+		connecting: make(chan struct{}, 1),
+		dialer:     dialer{options: client},
+	}, o)
 }

@@ -22,6 +22,10 @@ import (
 const serveEnv = "HIGHLANDER_TEST_NATS_SERVER"
 
 func TestMain(m *testing.M) {
+	if file := os.Getenv(configEnv); file != "" {
+		fmt.Println(serveConfig(file))
+		return
+	}
 	if dir := os.Getenv(serveEnv); dir != "" {
 		if err := serve(dir, os.Args[1]); err != nil {
 			fmt.Println(err)
@@ -29,7 +33,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	suite.Parallel(4)
+	suite.Parallel(8)
 	os.Exit(m.Run())
 }
 

@@ -1,0 +1,65 @@
+package nats
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+var errNoAnswer = errors.New("JetStream does not answer; its servers may be electing a leader, or too many of them are down")
+
+// explainDial adds the remedy to the error of a connection attempt that a wrong setting causes.
+func explainDial(err error) error {
+	var remedy string
+	switch text := strings.ToLower(err.Error()); {
+	case strings.Contains(text, "authorization violation"):
+		remedy = "check USER:PASSWORD@ in the URL, or creds-file="
+	case strings.Contains(text, "signed by unknown authority"):
+		remedy = "name the certificate of the authority with ca-file="
+	case strings.Contains(text, "certificate required"), strings.Contains(text, "bad certificate"):
+		remedy = "the server requires a client certificate that it trusts; set cert-file= and key-file="
+	case errors.Is(err, nats.ErrSecureConnWanted):
+		remedy = "the server does not use TLS; use nats:// without ca-file= and cert-file="
+	default:
+		return err
+	}
+	return fmt.Errorf("%w (%s)", err, remedy)
+}
+
+// explain adds the cause and the remedy to the error of a request, where they are known.
+func (c *connection) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	last, api := c.serverError(), new(jetstream.APIError)
+	switch {
+	case errors.Is(last, nats.ErrPermissionViolation):
+		return fmt.Errorf("%w (the user needs that right; the documentation for NATS lists all)", last)
+	case errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount):
+		return fmt.Errorf("%w (set jetstream: enabled for the user's account)", err)
+	case errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrJetStreamNotEnabled):
+		return fmt.Errorf("JetStream is not available: %w (unless the server is restarting, start nats-server with --jetstream)", err)
+	case errors.Is(err, jetstream.ErrNoStreamResponse):
+		return fmt.Errorf("the bucket has no leader; its servers may be electing one, or too many of them are down: %w", err)
+	case errors.Is(err, jetstream.ErrLimitMarkerTTLNotSupported):
+		return fmt.Errorf("NATS %s is too old: upgrade to 2.11 or later, which can expire the marks of deleted records", c.version)
+	case errors.As(err, &api) && strings.Contains(api.Description, "non-clustered mode"):
+		return fmt.Errorf("%w (the server is not part of a cluster; leave out replicas=)", err)
+	case last != nil:
+		return fmt.Errorf("%w; the last error of the server: %w", err, last)
+	}
+	return err
+}
+
+// serverError returns the last error that the server has sent, which may be old. If rights are
+// missing, the server sends such an error and does not answer the request.
+func (c *connection) serverError() error {
+	err := c.LastError()
+	if err != nil && strings.Contains(err.Error(), deletedAdvisory) { // leases work without it
+		return nil
+	}
+	return err
+}

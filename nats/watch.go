@@ -1,0 +1,225 @@
+package nats
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"highlander/internal/retry"
+	"highlander/store"
+)
+
+// A consumer lives on one server, and nothing announces its end when that server dies. So it
+// sends a heartbeat when it was idle for heartbeatInterval, and counts as lost after maxSilence.
+const (
+	heartbeatInterval = 500 * time.Millisecond
+	maxSilence        = 2 * time.Second
+)
+
+var (
+	errSilent = errors.New("the consumer of the bucket sends nothing; its server may be down")
+	errLost   = errors.New("messages were lost between the servers")
+)
+
+// Watch implements store.Store. After any error but that of ctx it closes the
+// connection, and the next call makes a new one.
+func (s *natsStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	err = s.watch(ctx, c, tell)
+	if ctx.Err() != nil || err == nil {
+		return context.Cause(ctx)
+	}
+	err = c.explain(err)
+	c.Close()
+	return err
+}
+
+func (s *natsStore) watch(ctx context.Context, c *connection, tell func(store.Changes)) error {
+	// The watcher of package jetstream may say that these are all records when one is missing that
+	// is written at that moment.
+	messages, err := request(ctx, c, func(ctx context.Context) (*consumer, error) { return s.consume(ctx, c) }, (*consumer).stop)
+	if err != nil {
+		return err
+	}
+	defer messages.stop()
+
+	all, last, err := s.readAll(ctx, c, messages)
+	if err != nil {
+		return err
+	}
+	if all.Forgot {
+		s.told.Store(0)
+	}
+	s.note(last)
+	c.watched.Store(true)
+	tell(all)
+
+	for {
+		m, number, err := messages.next(ctx)
+		switch {
+		case errors.Is(err, errSilent):
+			return nil // the connection may be fine: the next Watch gets a consumer on another server
+		case err != nil:
+			return err
+		case m != nil:
+			s.note(number)
+			tell(store.Changes{Records: []store.Record{s.record(m)}})
+		}
+	}
+}
+
+// readAll receives messages until they amount to all that the leader of the bucket had when it
+// was asked. It also returns the number of the last one.
+func (s *natsStore) readAll(ctx context.Context, c *connection, messages *consumer) (all store.Changes, last uint64, err error) {
+	state, forgot, err := s.state(ctx, c)
+	if err != nil {
+		return all, 0, err
+	}
+
+	records, missing := map[string]store.Record{}, state.Subjects
+	for len(missing) > 0 || state.Msgs > 0 && last < state.LastSeq {
+		m, number, err := messages.next(ctx)
+		if err != nil {
+			return all, 0, err
+		}
+		// A heartbeat counts, too: the newest message may have been purged, or have expired.
+		last = max(last, number)
+
+		if m != nil {
+			r := s.record(m)
+			records[r.Key] = r
+			delete(missing, m.Subject)
+		} else if len(missing) > 0 { // these may have gone in the same way
+			now, _, err := s.state(ctx, c)
+			if err != nil {
+				return all, 0, err
+			}
+			maps.DeleteFunc(missing, func(subject string, _ uint64) bool { return now.Subjects[subject] == 0 })
+		}
+	}
+	maps.DeleteFunc(records, func(_ string, r store.Record) bool { return r.Revision == "" })
+	return store.Changes{All: true, Forgot: forgot, Records: slices.Collect(maps.Values(records))}, last, nil
+}
+
+// consumer receives the last message of each record, and then all new ones.
+type consumer struct {
+	messages *nats.Subscription
+	received uint64
+}
+
+// message is a message of the bucket.
+type message struct {
+	*nats.Msg
+	meta *nats.MsgMetadata
+}
+
+// consume creates a consumer. JetStream places it at random, even on a server that has just
+// died, and then does not answer.
+func (s *natsStore) consume(ctx context.Context, c *connection) (*consumer, error) {
+	messages, err := c.SubscribeSync(c.NewInbox())
+	if err != nil {
+		return nil, err
+	}
+	created := &consumer{messages: messages}
+	if _, err := c.stream.CreatePushConsumer(ctx, jetstream.ConsumerConfig{
+		DeliverSubject: messages.Subject,
+		FilterSubject:  s.subject(">"),
+		DeliverPolicy:  jetstream.DeliverLastPerSubjectPolicy,
+		AckPolicy:      jetstream.AckNonePolicy,
+		IdleHeartbeat:  heartbeatInterval,
+		MemoryStorage:  true,
+		Replicas:       1,
+	}); err != nil {
+		created.stop()
+		return nil, err
+	}
+	return created, nil
+}
+
+// stop unsubscribes. The server then deletes the consumer by itself.
+func (c *consumer) stop() { _ = c.messages.Unsubscribe() }
+
+// next returns the next message and its number in the bucket. For a heartbeat it returns nil, and
+// the number up to which the consumer has sent all messages that exist.
+func (c *consumer) next(ctx context.Context) (*message, uint64, error) {
+	limited, cancel := context.WithTimeout(ctx, maxSilence)
+	defer cancel()
+	m, err := c.messages.NextMsgWithContext(limited)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
+		return nil, 0, errSilent
+	case err != nil:
+		return nil, 0, err
+	case m.Reply == "":
+		number, err := c.heartbeat(m.Header)
+		return nil, number, err
+	}
+
+	meta, err := m.Metadata()
+	if err != nil {
+		return nil, 0, err
+	}
+	if c.received++; meta.Sequence.Consumer != c.received {
+		return nil, 0, errLost
+	}
+	return &message{m, meta}, meta.Sequence.Stream, nil
+}
+
+func (c *consumer) heartbeat(h nats.Header) (number uint64, err error) {
+	switch {
+	case h.Get("Status") != "100":
+		return 0, fmt.Errorf("the consumer of the bucket has ended: %s %s", h.Get("Status"), h.Get("Description"))
+	case h.Get("Nats-Last-Consumer") != strconv.FormatUint(c.received, 10):
+		return 0, errLost
+	}
+	return strconv.ParseUint(h.Get("Nats-Last-Stream"), 10, 64)
+}
+
+// note notes that a Watch tells of a message. Another Watch may be further.
+func (s *natsStore) note(number uint64) {
+	for last := s.told.Load(); last < number && !s.told.CompareAndSwap(last, number); {
+		last = s.told.Load()
+	}
+}
+
+// state returns what is in the bucket, and whether the server has forgotten something that a
+// Watch has told of.
+func (s *natsStore) state(ctx context.Context, c *connection) (state jetstream.StreamState, forgot bool, err error) {
+	for range lagTries {
+		info, err := request(ctx, c, func(ctx context.Context) (*jetstream.StreamInfo, error) {
+			return c.stream.Info(ctx, jetstream.WithSubjectFilter(s.subject(">")))
+		}, nil)
+		if err != nil {
+			return state, false, err
+		}
+		state = info.State
+		if forgot = state.LastSeq < s.told.Load(); !forgot || !retry.Sleep(ctx, lagPause) {
+			break
+		}
+	}
+	return state, forgot, nil
+}
+
+func (s *natsStore) record(m *message) store.Record {
+	r := store.Record{Key: strings.TrimPrefix(m.Subject, s.subject(""))}
+	if m.Header.Get(operation) != "" || m.Header.Get(jetstream.MarkerReasonHeader) != "" {
+		return r // deleted
+	}
+	// The time keeps revisions unique when the server forgets a message and uses its number
+	// again.
+	r.Revision = fmt.Sprintf("%d.%d", m.meta.Sequence.Stream, m.meta.Timestamp.UnixNano())
+	r.Value = cmp.Or(string(m.Data), " ") // "" was written by hand
+	return r
+}
