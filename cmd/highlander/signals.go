@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
@@ -37,8 +36,7 @@ func catchSignals(program *program, stop func(), log *slog.Logger) *signalHandle
 		hadTerminal: hasTerminal(), // before a SIGHUP can say that it is gone
 		log:         log,
 	}
-	forwarded := slices.DeleteFunc(slices.Clone(guard.PassedOn), signal.Ignored) // what nohup ignores stays ignored
-	signal.Notify(h.signals, append(forwarded, os.Interrupt, syscall.SIGTERM)...)
+	signal.Notify(h.signals, append(guard.Forwarded(h.hadTerminal), os.Interrupt, syscall.SIGTERM)...)
 	return h
 }
 

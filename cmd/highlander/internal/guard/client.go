@@ -7,14 +7,15 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
-	"runtime"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -27,8 +28,12 @@ const (
 	lookEvery = 100 * time.Millisecond
 )
 
-// PassedOn are the signals that are for the command when highlander gets them.
-var PassedOn = []os.Signal{syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH}
+// guards has the PIDs of the guards of all Clients, which endOrphans must not mistake for orphans.
+// The lock is held while a guard is started.
+var guards = struct {
+	sync.Mutex
+	pids map[int]bool
+}{pids: map[int]bool{}}
 
 // Client is highlander's side of a guard: it runs commands, one at a time.
 type Client struct {
@@ -57,13 +62,6 @@ func Start(opts Options) (*Client, error) {
 // guardMode is the only argument of a guard.
 const guardMode = "__guard"
 
-// The descriptors that a guard is given, beyond the standard ones.
-const (
-	fdOrders  = 3 // messages from highlander; ends when highlander is gone
-	fdReports = 4 // messages to highlander; ends when the guard is gone
-	fdPort    = 5 // Options.Port, or a duplicate of fdOrders
-)
-
 // guardProcess is a guard that this process has started.
 type guardProcess struct {
 	process *os.Process
@@ -78,21 +76,25 @@ func (c *Client) startGuard() (*guardProcess, error) {
 	if err := errors.Join(ordersErr, reportsErr); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("/proc/self/exe") // this very binary, also when a newer one has taken its place on disk
-	if runtime.GOOS != "linux" {
-		cmd.Path, _ = os.Executable()
-	}
+	cmd := exec.Command(self())
 	cmd.Args = []string{os.Args[0], guardMode}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if term.IsTerminal(int(os.Stdin.Fd())) {
 		cmd.Stdin = nil // only the foreground process group may read from a terminal
 	}
+	if c.opts.Output != nil {
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = nil, c.opts.Output, c.opts.Output
+	}
 	cmd.ExtraFiles = []*os.File{ordersR, reportsW, c.opts.Port}
 	if c.opts.Port == nil {
 		cmd.ExtraFiles[2] = ordersR // a placeholder
 	}
+	inherited := slices.Sorted(maps.Keys(c.opts.Inherited))
+	for _, fd := range inherited {
+		cmd.ExtraFiles = append(cmd.ExtraFiles, c.opts.Inherited[fd])
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	err := cmd.Start()
+	err := startRegistered(cmd)
 	ordersR.Close()
 	reportsW.Close() // else reportsR never ends
 	if err != nil {
@@ -104,15 +106,32 @@ func (c *Client) startGuard() (*guardProcess, error) {
 	go func() {
 		defer close(p.reports)
 		receive(reportsR, func(m message) { p.reports <- m })
-		_ = cmd.Wait()
+		_ = cmd.Wait() // ReapOrphans may have been first
+		unregister(cmd.Process.Pid)
 		ordersW.Close()
 	}()
-	p.send(message{Kind: msgSession, Session: c.opts.Session})
+	p.send(message{Kind: msgSetup, Session: c.opts.Session, Inherited: inherited})
 	hangs := time.AfterFunc(startGrace, p.kill)
 	<-p.reports // msgReady; if it has died instead, Run starts another one
 	hangs.Stop()
 	c.process.Store(p)
 	return p, nil
+}
+
+func startRegistered(guard *exec.Cmd) error {
+	guards.Lock()
+	defer guards.Unlock()
+	if err := guard.Start(); err != nil {
+		return err
+	}
+	guards.pids[guard.Process.Pid] = true
+	return nil
+}
+
+func unregister(pid int) {
+	guards.Lock()
+	defer guards.Unlock()
+	delete(guards.pids, pid)
 }
 
 // send sends a message to the guard. A guard that does not read is frozen: send kills it.
@@ -125,8 +144,8 @@ func (p *guardProcess) send(m message) {
 
 func (p *guardProcess) kill() { _ = p.process.Kill() }
 
-// Signal sends sig to the process group of the command, if one runs. SIGKILL kills all
-// of it, and so does SIGTERM after Command.Shutdown. Signal may be called beside Run.
+// Signal sends sig to the main process of the command, if one runs. SIGKILL kills all of
+// the command. Signal may be called concurrently with Run.
 func (c *Client) Signal(sig syscall.Signal) {
 	c.process.Load().send(message{Kind: msgSignal, Signal: sig})
 }
@@ -142,7 +161,7 @@ func (c *Client) Close() {
 
 // Run runs cmd and returns when nothing of it is left: no process it forked, directly or
 // not. When ctx ends, or when the main process has ended and left others behind, the
-// command gets SIGTERM, and SIGKILL after cmd.Shutdown.
+// command gets cmd.StopSignal, and SIGKILL after cmd.Shutdown.
 //
 // Run calls deadline every 100 ms and sends the result to the guard. The guard kills the command at
 // that time, even if highlander is frozen, and does not start a command later.
@@ -214,7 +233,7 @@ func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time
 			}
 		case <-stop:
 			stop = nil
-			p.send(message{Kind: msgSignal, Signal: syscall.SIGTERM})
+			p.send(message{Kind: msgStop})
 			if !expired {
 				noReport = time.After(max(cmd.Shutdown, 0) + stopGrace)
 			}
@@ -230,22 +249,4 @@ func signalName(s syscall.Signal) string {
 		return ""
 	}
 	return s.String()
-}
-
-// keepFromChildren keeps this process from passing on the descriptors that it was started with:
-// somebody may wait until all copies are closed.
-func keepFromChildren() {
-	for fd := 3; fd < 1024; fd++ {
-		unix.CloseOnExec(fd)
-	}
-}
-
-// duplicate returns a duplicate of a socket. The Fd of a file that comes from package net would
-// make the socket blocking, for highlander as well.
-func duplicate(socket *os.File) *os.File {
-	fd := -1
-	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(s uintptr) { fd, _ = unix.FcntlInt(s, unix.F_DUPFD_CLOEXEC, 0) })
-	}
-	return os.NewFile(uintptr(fd), "port") // nil if that has failed
 }

@@ -66,6 +66,13 @@ type Options struct {
 
 	// Session is ended by the guard when highlander was killed and the command is gone.
 	Session Session
+
+	// Inherited are descriptors that commands get under the same numbers: see ClaimInherited.
+	Inherited map[int]*os.File
+
+	// Output, if set, is the standard output and error of commands, and their standard input
+	// is empty. Otherwise they have highlander's.
+	Output *os.File
 }
 
 // Session names the session of a node on a server that keeps leases. The zero value is none.
@@ -76,10 +83,22 @@ type Session struct {
 
 // Command is what Run runs.
 type Command struct {
-	Path     string        // the executable, an absolute path
-	Args     []string      // the arguments, the name of the command first
-	Env      []string      // the whole environment, as key=value
-	Shutdown time.Duration // from SIGTERM to SIGKILL; zero or less kills at once
+	Path string   // the executable: a name in highlander's PATH, or a path, which may be relative to Dir
+	Args []string // the arguments, the name of the command first
+	Env  []string // the whole environment, as key=value
+
+	// Dir is the working directory. If it is empty or cannot be entered, highlander's is used.
+	Dir string
+
+	// StopSignal tells the command to stop; SIGTERM if zero.
+	StopSignal syscall.Signal
+
+	// SignalMain sends StopSignal to the main process first, and to the others when that has
+	// ended. Otherwise the whole process group gets it at once.
+	SignalMain bool
+
+	// Shutdown is the time from StopSignal to SIGKILL; zero or less kills at once.
+	Shutdown time.Duration
 }
 
 // Exit says how the command's main process ended. It is an error if Code is not zero.

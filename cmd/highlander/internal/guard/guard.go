@@ -3,6 +3,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
@@ -26,6 +27,10 @@ func init() {
 		// the process: keep main on the main thread. See golang/go#27505.
 		runtime.LockOSThread()
 	}
+	if isExec() {
+		// The parent-death signal survives an exec only on the main thread, which runs init.
+		execMain()
+	}
 }
 
 func isGuard() bool { return len(os.Args) == 2 && os.Args[1] == guardMode }
@@ -47,6 +52,7 @@ const endSessionFor = 10 * time.Second
 func guardMain(openStore func(url string) (store.Store, error)) {
 	keepFromChildren()
 	ignoreSignals()
+	unblockSignals()
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
 	_ = becomeSubreaper() // highlander has done the same without an error
@@ -68,6 +74,9 @@ func guardMain(openStore func(url string) (store.Store, error)) {
 	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
 		_ = stream.Close() // a reader of the output may wait for its end
 	}
+	for i := range g.inherited {
+		_ = unix.Close(fdInherited + i)
+	}
 	if g.session.Server == "" {
 		return
 	}
@@ -83,28 +92,18 @@ func guardMain(openStore func(url string) (store.Store, error)) {
 	}
 }
 
-// ignoreSignals keeps the guard alive when a signal is sent to all processes of a service.
-func ignoreSignals() {
-	// Caught and dropped, not ignored: ignoring is inherited by the command. Signals
-	// that nohup has set to ignored stay ignored, as the command expects.
-	for _, sig := range append([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGPIPE, syscall.SIGTSTP}, PassedOn...) {
-		if !signal.Ignored(sig) {
-			signal.Notify(make(chan os.Signal, 1), sig)
-		}
-	}
-}
-
 // guard runs in a process of its own, and there on the main goroutine, which is locked to the
 // main thread. It has one command at a time.
 type guard struct {
-	reports *gob.Encoder // errors are ignored: if highlander is gone, the orders end, too
-	session Session
-	timer   *time.Timer  // when to look again
-	newest  atomic.Int64 // the last deadline that highlander has sent, which may wait in the orders
+	reports   *gob.Encoder // errors are ignored: if highlander is gone, the orders end, too
+	session   Session
+	inherited []int        // the numbers of Options.Inherited
+	timer     *time.Timer  // when to look again
+	newest    atomic.Int64 // the last deadline that highlander has sent, which may wait in the orders
 
 	tree     *tree // the command and all it forked; nil if nothing is left
 	cgroup   cgroup
-	shutdown time.Duration
+	command  Command
 	deadline instant
 	expired  bool    // the deadline has passed while the command ran
 	killAt   instant // never until the command was told to stop
@@ -128,8 +127,9 @@ func (g *guard) serve(orders <-chan message, children <-chan os.Signal) {
 
 func (g *guard) handle(m message) {
 	switch m.Kind {
-	case msgSession:
+	case msgSetup:
 		g.session = m.Session
+		g.inherited = m.Inherited
 	case msgStart:
 		g.start(m)
 	case msgDeadline:
@@ -140,37 +140,60 @@ func (g *guard) handle(m message) {
 		case g.tree == nil:
 		case m.Signal == syscall.SIGKILL:
 			g.killAt = now()
-		case m.Signal != syscall.SIGTERM:
-			g.tree.signal(m.Signal)
-		case g.killAt == never:
+		default:
+			g.tree.signalMain(m.Signal)
+		}
+	case msgStop:
+		if g.tree != nil && g.killAt == never {
 			g.stop()
 		}
 	}
 }
 
 func (g *guard) start(m message) {
-	gone := message{Kind: msgGone, Expired: m.Deadline.passed()} // highlander may have been frozen since it was given the lease
-	if !gone.Expired {
-		t, err := startTree(m.Command, m.Cgroup)
-		if err == nil {
-			g.tree, g.cgroup, g.shutdown, g.expired, g.killAt = t, m.Cgroup, m.Command.Shutdown, false, never
-			g.deadline = instant(g.newest.Load()) // the start may have taken long
-			_ = g.reports.Encode(message{Kind: msgStarted, PID: t.leader})
-			return
-		}
-		gone.Errno = syscall.EINVAL
-		errors.As(err, &gone.Errno)
+	command, err := resolve(m.Command, len(g.inherited) > 0)
+	if m.Deadline.passed() { // highlander may have been frozen since it was given the lease
+		_ = g.reports.Encode(message{Kind: msgGone, Expired: true})
+		return
 	}
-	_ = g.reports.Encode(gone)
+	var started *tree
+	if err == nil {
+		started, err = startTree(command, commandFiles(g.inherited), m.Cgroup)
+	}
+	if err != nil {
+		errno := syscall.EINVAL
+		errors.As(err, &errno)
+		_ = g.reports.Encode(message{Kind: msgGone, Errno: errno})
+		return
+	}
+
+	g.tree = started
+	g.cgroup = m.Cgroup
+	g.command = command
+	g.expired = false
+	g.killAt = never
+	g.deadline = instant(g.newest.Load()) // the start may have taken long
+	_ = g.reports.Encode(message{Kind: msgStarted, PID: started.leader})
 }
 
-// stop sends SIGTERM to the process group. SIGKILL follows after the grace period. A stopped
-// process gets its SIGTERM only when it is continued.
+// stop tells the command to stop, and schedules SIGKILL.
 func (g *guard) stop() {
-	g.killAt = now() + instant(max(g.shutdown, 0))
-	g.tree.signal(syscall.SIGTERM)
-	g.tree.signal(syscall.SIGCONT)
+	g.killAt = now() + instant(max(g.command.Shutdown, 0))
+	g.sendStopSignal()
 }
+
+// sendStopSignal signals the process group, or the main process while that is to stop first.
+func (g *guard) sendStopSignal() {
+	if g.waitsForMain() {
+		g.tree.signalMain(g.stopSignal())
+	} else {
+		g.tree.signalGroup(g.stopSignal())
+	}
+	g.tree.signalGroup(syscall.SIGCONT) // a suspended process handles no signal
+}
+
+func (g *guard) stopSignal() syscall.Signal { return cmp.Or(g.command.StopSignal, syscall.SIGTERM) }
+func (g *guard) waitsForMain() bool         { return g.command.SignalMain && !g.tree.ended }
 
 // look finds out what has become of the command, and does what is due. It is called after each
 // event.
@@ -188,8 +211,11 @@ func (g *guard) look() {
 		_ = g.reports.Encode(message{Kind: msgGone, Expired: g.expired})
 		return
 	}
-	if exit != nil && g.killAt == never {
-		g.stop() // what the main process has left behind
+	switch { // the main process may have left others behind
+	case exit != nil && g.killAt == never:
+		g.stop()
+	case exit != nil && g.command.SignalMain:
+		g.sendStopSignal()
 	}
 	if g.deadline.passed() { // highlander is frozen: it has neither renewed the lease nor ended the command
 		g.expired, g.killAt = true, g.deadline
@@ -198,10 +224,17 @@ func (g *guard) look() {
 	if again <= 0 {
 		g.tree.kill()
 		again = lookEvery
-	} else if died && g.killAt != never {
-		g.tree.terminateOrphans()
+	} else if died && g.killAt != never && !g.waitsForMain() {
+		g.tree.stopOrphans(g.stopSignal())
 	}
 	g.timer.Reset(min(again, lookEvery))
+}
+
+// signalMain sends sig to the main process, unless that was reaped.
+func (t *tree) signalMain(sig syscall.Signal) {
+	if !t.ended {
+		_ = unix.Kill(t.leader, sig)
+	}
 }
 
 // exitOf returns how a process ended, with the exit code that a shell would report.

@@ -237,7 +237,7 @@ func TestCommandOutlivesDeadlineThatIsMoved(t *testing.T) {
 
 // As after a freeze of the whole machine, when highlander wakes before its guard.
 func TestNewDeadlineDoesNotSaveACommandWhoseOldOneHasPassed(t *testing.T) {
-	tree, err := startTree(newListener(t).command(t, "join", "hold"), "")
+	tree, err := startTree(newListener(t).command(t, "join", "hold"), commandFiles(nil), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -398,7 +398,7 @@ func TestHundredRunsLeakNothing(t *testing.T) {
 	}
 }
 
-func TestCommandInheritsStandardStreamsOnly(t *testing.T) {
+func TestCommandInheritsStandardStreamsOnlyByDefault(t *testing.T) {
 	listener := newListener(t)
 	stray, err := os.Open("/dev/zero")
 	if err != nil {

@@ -10,10 +10,7 @@ import (
 	"highlander/store"
 )
 
-// PassedOn are none.
-var PassedOn []os.Signal
-
-// Client does not work yet on Windows.
+// Client does not work yet on Windows. This file only lets its callers compile.
 type Client struct{}
 
 // Main does nothing.
@@ -27,3 +24,16 @@ func (*Client) Close()                {}
 func (*Client) Run(context.Context, Command, func() time.Time) (Exit, error) {
 	return Exit{}, errors.ErrUnsupported
 }
+
+func ClaimInherited() map[int]*os.File              { return nil }
+func Forwarded(bool) []os.Signal                    { return nil }
+func ParseStopSignal(string) (syscall.Signal, bool) { return 0, false }
+func ReapOrphans(context.Context)                   {}
+
+// Input tracks nothing.
+type Input struct{}
+
+func NewInput(map[int]*os.File) *Input { return nil }
+func (*Input) Prepare()                {}
+func (*Input) Consumed() string        { return "" }
+func (*Input) Close()                  {}

@@ -280,7 +280,7 @@ func (p *commandProcess) report(line string) { fmt.Fprintln(p.conn, line) }
 
 func (p *commandProcess) reportSignals() {
 	signals := make(chan os.Signal, 16)
-	signal.Notify(signals, forwarded...)
+	signal.Notify(signals, reported...)
 	go func() {
 		for sig := range signals {
 			p.report(sig.String())
@@ -289,7 +289,7 @@ func (p *commandProcess) reportSignals() {
 	p.report("listening")
 }
 
-var forwarded = []os.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGQUIT, syscall.SIGTERM}
+var reported = []os.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGQUIT, syscall.SIGTERM}
 
 // openFiles names what a process inherited beside its standard streams; what
 // the Go runtime opened since is marked close-on-exec.

@@ -18,26 +18,28 @@ import (
 type message struct {
 	Kind kind
 
-	Session  Session        // msgSession
-	Command  Command        // msgStart
-	Cgroup   cgroup         // msgStart: of the command
-	Deadline instant        // msgStart, msgDeadline
-	Signal   syscall.Signal // msgSignal
-	PID      int            // msgStarted: the command, and its process group
-	Exit     Exit           // msgExited
-	Others   bool           // msgExited: processes that the command forked are still there
-	Errno    syscall.Errno  // msgGone: why it could not be started
-	Expired  bool           // msgGone: killed at the deadline, or too late to start
+	Session   Session        // msgSetup
+	Inherited []int          // msgSetup: the numbers that commands expect for the descriptors from fdInherited on
+	Command   Command        // msgStart
+	Cgroup    cgroup         // msgStart: of the command
+	Deadline  instant        // msgStart, msgDeadline
+	Signal    syscall.Signal // msgSignal
+	PID       int            // msgStarted: the command, and its process group
+	Exit      Exit           // msgExited
+	Others    bool           // msgExited: processes that the command forked are still there
+	Errno     syscall.Errno  // msgGone: why it could not be started
+	Expired   bool           // msgGone: killed at the deadline, or too late to start
 }
 
 type kind uint8
 
 const (
 	// From highlander.
-	msgSession  kind = iota + 1 // what to end when highlander was killed
+	msgSetup    kind = iota + 1 // the first message: what does not change
 	msgStart                    // start a command
 	msgDeadline                 // until when the command may live
-	msgSignal                   // signal the command's group; SIGTERM stops and SIGKILL ends all of it
+	msgSignal                   // signal the main process; SIGKILL ends all of the command
+	msgStop                     // send the stop signal, and SIGKILL when the time is up
 
 	// From the guard.
 	msgReady   // the guard takes messages

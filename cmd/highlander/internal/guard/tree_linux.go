@@ -28,17 +28,17 @@ type tree struct {
 	cgroup cgroup
 	leader int          // main process and process group
 	ended  bool         // the main process was reaped: another process may have its PID
-	told   map[int]bool // processes that got a SIGTERM
+	told   map[int]bool // processes that got the stop signal
 	killed bool         // the cgroup was killed once
 }
 
 // startTree forks the command. Call it on the main thread: the kernel kills the command when the
 // thread that forked it ends.
-func startTree(c Command, g cgroup) (*tree, error) {
+func startTree(c Command, files []uintptr, g cgroup) (*tree, error) {
 	t := &tree{cgroup: g, told: map[int]bool{}}
 	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	start := func() (err error) {
-		t.leader, _, err = syscall.StartProcess(c.Path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: attr})
+		t.leader, _, err = syscall.StartProcess(c.Path, c.Args, &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: attr})
 		return err
 	}
 	if dir, err := os.Open(string(g)); err == nil {
@@ -71,20 +71,20 @@ func (t *tree) reap() (exit *Exit, died, left bool) {
 	}
 }
 
-// signal sends sig to the process group. Once the main process was reaped, another group may have
-// its number, unless a child of the guard is still in the group.
-func (t *tree) signal(sig syscall.Signal) {
+// signalGroup sends sig to the process group. Once the main process was reaped, another group may
+// have its number, unless a child of the guard is still in the group.
+func (t *tree) signalGroup(sig syscall.Signal) {
 	if !t.ended || slices.ContainsFunc(children(), func(p proc.Process) bool { return p.Group == t.leader }) {
 		_ = unix.Kill(-t.leader, sig)
 	}
 }
 
-// terminateOrphans sends SIGTERM, once, to each child of the guard that has left the group.
-func (t *tree) terminateOrphans() {
+// stopOrphans sends sig, once, to each child of the guard that has left the group.
+func (t *tree) stopOrphans(sig syscall.Signal) {
 	for _, p := range children() {
 		if p.Group != t.leader && !t.told[p.PID] {
 			t.told[p.PID] = true
-			_ = unix.Kill(p.PID, unix.SIGTERM)
+			_ = unix.Kill(p.PID, sig)
 			_ = unix.Kill(p.PID, unix.SIGCONT)
 		}
 	}
@@ -106,12 +106,11 @@ func (t *tree) kill() {
 }
 
 // endOrphans kills the processes that a dead guard has left behind, which become children
-// of this process. Its other children are in its own session, those of the guard are not.
+// of this process.
 func endOrphans(_ int, c cgroup) {
 	c.kill()
-	session, _ := unix.Getsid(0) // it cannot fail for this process itself
 	for {
-		left := slices.DeleteFunc(children(), func(p proc.Process) bool { return p.Session == session })
+		left := orphans()
 		if len(left) == 0 {
 			return
 		}
@@ -124,6 +123,14 @@ func endOrphans(_ int, c cgroup) {
 			}
 		}
 	}
+}
+
+// orphans returns the children of this process that are neither guards nor in its own session.
+func orphans() []proc.Process {
+	session, _ := unix.Getsid(0) // it cannot fail for this process itself
+	guards.Lock()
+	defer guards.Unlock()
+	return slices.DeleteFunc(children(), func(p proc.Process) bool { return p.Session == session || guards.pids[p.PID] })
 }
 
 // children returns the children of this process.

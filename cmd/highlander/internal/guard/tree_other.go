@@ -26,8 +26,8 @@ type tree struct {
 	ended  bool // the main process was reaped
 }
 
-func startTree(c Command, _ cgroup) (*tree, error) {
-	pid, _, err := syscall.StartProcess(c.Path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true}})
+func startTree(c Command, files []uintptr, _ cgroup) (*tree, error) {
+	pid, _, err := syscall.StartProcess(c.Path, c.Args, &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true}})
 	return &tree{leader: pid}, err
 }
 
@@ -44,10 +44,10 @@ func (t *tree) reap() (exit *Exit, died, left bool) {
 	return exit, exit != nil, groupLives(t.leader)
 }
 
-func (t *tree) signal(sig syscall.Signal) { _ = unix.Kill(-t.leader, sig) }
-func (t *tree) kill()                     { t.signal(unix.SIGKILL) }
+func (t *tree) signalGroup(sig syscall.Signal) { _ = unix.Kill(-t.leader, sig) }
+func (t *tree) kill()                          { t.signalGroup(unix.SIGKILL) }
 
-func (t *tree) terminateOrphans() {} // nobody knows them
+func (t *tree) stopOrphans(syscall.Signal) {} // nobody knows them
 
 // endOrphans ends the process group of the command of a guard that died.
 func endOrphans(group int, _ cgroup) {
