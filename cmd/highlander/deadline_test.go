@@ -9,11 +9,17 @@ import (
 func TestCommandIsKilledBeforeAnotherNodeMayStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 3 * time.Second
-		if got := time.Until(deadline(time.Now().Add(ttl))); got != ttl-killMargin {
+		if got := time.Until(deadline(time.Now().Add(ttl), defaultPatience)); got != ttl-killMargin {
 			t.Errorf("with a lease that ends in %v, it may live for %v", ttl, got)
 		}
-		if got := time.Until(deadline(time.Time{})); got != frozenAfter {
-			t.Errorf("with a lease without an end, it may live for %v", got)
+		for patience, want := range map[time.Duration]time.Duration{
+			time.Second:      1800 * time.Millisecond,
+			defaultPatience:  1800 * time.Millisecond,
+			30 * time.Second: 28800 * time.Millisecond,
+		} {
+			if got := time.Until(deadline(time.Time{}, patience)); got != want {
+				t.Errorf("with a patience of %v, it may live for %v, want %v", patience, got, want)
+			}
 		}
 	})
 }

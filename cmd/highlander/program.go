@@ -15,10 +15,14 @@ import (
 )
 
 const (
-	// Where leases do not expire, the guard kills the command this long after it last
-	// heard of highlander. Other nodes give a frozen highlander up after 2.2 s at the
-	// earliest: they suspect it after 0.4 s, wait 0.8 s, and ask it for another second.
-	frozenAfter = 1800 * time.Millisecond
+	// defaultPatience is much shorter than the library's: the guard kills the command of a
+	// frozen highlander, so other nodes can take over early without an overlap.
+	defaultPatience = 3 * time.Second
+
+	// In an embedded cluster, the guard kills the command this long before the patience of a
+	// frozen highlander is up. With the default patience that is after 1.8 s, and nodes of
+	// releases that know no patience take over after 2.2 s at the earliest.
+	patienceMargin = 1200 * time.Millisecond
 
 	// Where leases expire, the command is killed this long before another node may start:
 	// the guard has to be scheduled, and the kernel has to tear down processes that may be
@@ -31,21 +35,25 @@ const (
 // program runs the user's command under a guard, one run at a time, and never beyond its
 // lease. When to run it, and what its exit means, is up to the caller.
 type program struct {
-	command guard.Command
-	log     *slog.Logger
+	command   guard.Command
+	inherited map[int]*os.File // the descriptors that highlander was started with
+	patience  time.Duration    // of this node in an embedded cluster
+	log       *slog.Logger
 
 	guard   *guard.Client // other goroutines use it only while running is set
 	running atomic.Bool   // there is, or may be, a command
 }
 
-func newProgram(command guard.Command, log *slog.Logger) *program {
-	return &program{command: command, log: log}
+// newProgram may be called once in a process, as it claims the inherited descriptors.
+func newProgram(command guard.Command, patience time.Duration, log *slog.Logger) *program {
+	return &program{command: command, inherited: guard.ClaimInherited(), patience: patience, log: log}
 }
 
 // startGuard starts the guard ahead of the first run, which keeps that off the hand-over's
 // critical path. If it succeeds, call close after the last run.
 func (p *program) startGuard(opts guard.Options) (err error) {
 	opts.Logger = p.log
+	opts.Inherited = p.inherited
 	p.guard, err = guard.Start(opts)
 	return err
 }
@@ -60,7 +68,7 @@ func (p *program) run(ctx context.Context) (guard.Exit, error) {
 
 	p.running.Store(true)
 	defer p.running.Store(false)
-	return p.guard.Run(ctx, command, func() time.Time { return deadline(lease.Expires()) })
+	return p.guard.Run(ctx, command, func() time.Time { return deadline(lease.Expires(), p.patience) })
 }
 
 // signal sends sig to the command, if one runs. It may be called concurrently.
@@ -82,9 +90,15 @@ func environ(lease highlander.LeaseInfo) []string {
 
 // deadline returns when the guard has to kill the command, unless it gets a later deadline first.
 // leaseEnd is zero in an embedded cluster, whose leases do not expire.
-func deadline(leaseEnd time.Time) time.Time {
+func deadline(leaseEnd time.Time, patience time.Duration) time.Time {
 	if leaseEnd.IsZero() {
-		return time.Now().Add(frozenAfter)
+		return time.Now().Add(frozenAfter(patience))
 	}
 	return leaseEnd.Add(-killMargin)
+}
+
+// frozenAfter returns how long the guard lets the command of a silent highlander live in an
+// embedded cluster. A patience below the default makes no take-over faster.
+func frozenAfter(patience time.Duration) time.Duration {
+	return max(patience, defaultPatience) - patienceMargin
 }

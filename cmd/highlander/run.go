@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,35 +9,41 @@ import (
 	"net/http"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/async"
 )
+
+// answerTimeout is how much longer than --wait the cluster may take to answer. An embedded
+// node needs 4 s to find out that it is alone.
+const answerTimeout = 10 * time.Second
 
 func newRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run --id ID [flags] -- COMMAND [ARG...]",
 		Short: "Run a command on one node of the cluster",
 		Long: `Run waits until this node holds the id and then runs the command. The command is
-executed directly, with no shell in between, in a process group of its own, and
-has highlander's standard output and error, and its standard input unless that is
-a terminal. It finds HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN in its
-environment.
+executed directly, without a shell, in a process group of its own. It inherits
+highlander's open files, except a terminal as standard input, and finds
+HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN in its environment.
 
-SIGINT, SIGTERM or the end of its terminal stop the command, release the id and
-exit with the command's code; a second SIGINT or SIGTERM kills the command.
-SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGWINCH are passed on.
+SIGINT, SIGTERM, the --stop-signal or the end of its terminal stop the command,
+release the id and exit with the command's code; a second SIGINT or SIGTERM kills
+the command. Other signals, such as SIGHUP and SIGUSR1, go to its main process.
 
 If highlander is killed, so is the command, with all that it forked. If highlander is
-stopped (Ctrl-Z) or frozen, the command is killed within ` + frozenAfter.String() + `, or, where a
-server keeps the leases, ` + killMargin.String() + ` before the lease runs out, and another node
-takes over.`,
+suspended (Ctrl-Z) or frozen, the command is killed before another node takes over:
+within ` + frozenAfter(defaultPatience).String() + ` unless the URL has a patience=, or, where a server keeps the leases,
+` + killMargin.String() + ` before the lease expires.`,
 		Example: `  highlander run --id hello -- sh -c 'while :; do date; sleep 1; done'
-  highlander run --id mailer --cluster 'gossip://10.0.0.5:7946?join=mail.internal&key-file=/etc/highlander.key' -- /usr/bin/mailer
-  highlander run --id mailer --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
-  highlander run --id nightly -- supercronic /etc/nightly.crontab`,
+  highlander run --id mailer --backoff 30s --cluster 'gossip://10.0.0.5:7946?join=mail.internal&key-file=/etc/highlander.key' -- /usr/bin/mailer
+  highlander run --id mailer --backoff 30s --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
+  highlander run --id web --backoff 30s --stop-signal QUIT --health-url http://localhost/ -- nginx -g 'daemon off;'
+  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup`,
 	}
 	flags := addRunFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -53,73 +60,171 @@ takes over.`,
 		if err != nil {
 			return err
 		}
-		if cluster.server != nil {
-			if err := cluster.server.CheckStopWithin(flags.shutdown + killMargin); err != nil {
-				return usageErrorf("--shutdown %v, and %v for the kill, does not fit the ttl= of %s: %w", flags.shutdown, killMargin, cluster.source, err)
-			}
-		}
-		return runSingleton(cmd.Context(), flags, cluster, log)
+		cluster.gossip.Patience = cmp.Or(cluster.gossip.Patience, defaultPatience)
+
+		r := &runner{flags: flags, cluster: cluster, log: log}
+		return r.run(cmd.Context())
 	}
 	return cmd
 }
 
-// runSingleton joins the cluster and runs the command whenever this node holds the id.
-func runSingleton(ctx context.Context, flags *runFlags, named *cluster, log *slog.Logger) error {
-	// A signal ends serving. The helpers go on while the command stops.
-	serving, stop := context.WithCancel(ctx)
-	defer stop()
-	helping, endHelpers := context.WithCancel(ctx)
-	var helpers sync.WaitGroup
-	defer helpers.Wait()
+// runner is one execution of "highlander run".
+type runner struct {
+	flags   *runFlags
+	cluster *cluster
+	log     *slog.Logger
+
+	// Set by run.
+	program *program
+	systemd *systemdNotifier
+	pages   *http.ServeMux
+	helpers sync.WaitGroup
+
+	// stop stops the command and ends the run. A cause that is an *exitError is its result.
+	stop context.CancelCauseFunc
+}
+
+// run starts what a node needs even before it has joined the cluster, and then serves.
+func (r *runner) run(ctx context.Context) error {
+	r.program = newProgram(r.flags.command, r.cluster.gossip.Patience, r.log)
+	r.systemd = newSystemdNotifier(r.log)
+	defer r.systemd.flush()
+
+	serving, stop := context.WithCancelCause(ctx)
+	r.stop = stop
+	defer stop(nil)
+	helping, endHelpers := context.WithCancel(ctx) // the helpers go on while the command stops
+	defer r.helpers.Wait()
 	defer endHelpers()
 
-	program := newProgram(flags.command, log)
-	signals := catchSignals(program, stop, log.With("id", flags.id))
+	signals := catchSignals(r.program, r.stopAtSignal, r.log.With("id", r.flags.id))
 	defer signals.close()
-	helpers.Go(func() { signals.handle(helping) })
-
-	pages := http.NewServeMux()
-	pages.HandleFunc("/", joining)
-	if flags.http != "" {
-		ln, err := listenHTTP(ctx, flags.http)
-		if err != nil {
-			return err
-		}
-		log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
-		helpers.Go(func() {
-			if err := serveHTTP(helping, ln, pages); err != nil {
-				log.Error("the page of the cluster is not served any more", "error", err)
-			}
-		})
+	r.helpers.Go(func() { signals.handle(helping) })
+	r.helpers.Go(func() { guard.ReapOrphans(helping) })
+	r.helpers.Go(func() { r.systemd.feedWatchdog(helping) })
+	if err := r.startHTTP(helping); err != nil {
+		return err
 	}
 
-	service := &commandService{program: program, restart: flags.restart, log: log}
-	opts := append(flags.options(), highlander.WithLogger(log))
-	if flags.events != "" {
-		events, err := openEventFile(flags.events, log)
-		if err != nil {
-			return err
+	err := r.serve(serving, helping)
+	if exit := new(exitError); errors.As(context.Cause(serving), &exit) {
+		return exit
+	}
+	return err
+}
+
+func (r *runner) stopAtSignal() {
+	r.stop(nil)
+	r.systemd.stopping(r.flags.shutdown)
+}
+
+// startHTTP serves the pages of --http until ctx ends.
+func (r *runner) startHTTP(ctx context.Context) error {
+	if r.flags.http == "" {
+		return nil
+	}
+	ln, err := listenHTTP(ctx, r.flags.http)
+	if err != nil {
+		return err
+	}
+	r.pages = http.NewServeMux()
+	r.pages.HandleFunc("/", joining)
+	r.log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
+	r.helpers.Go(func() {
+		if err := serveHTTP(ctx, ln, r.pages); err != nil {
+			r.log.Error("the page of the cluster is not served any more", "error", err)
 		}
-		opts = append(opts, highlander.WithObserver(func(e highlander.Event) { events.write(service.explain(e)) }))
+	})
+	return nil
+}
+
+// serve joins the cluster and runs the command whenever this node holds the id, until ctx ends.
+// Helpers that it starts run until helping ends.
+func (r *runner) serve(ctx, helping context.Context) error {
+	input := guard.NewInput(r.program.inherited)
+	defer input.Close()
+	service := &commandService{program: r.program, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
+	observe, err := r.eventObserver(service)
+	if err != nil {
+		return err
 	}
 
-	cluster, guarded, err := named.join(serving)
+	cluster, guarded, err := r.join(ctx)
 	switch {
 	case errors.Is(err, context.Canceled): // by a signal
 		return nil
 	case err != nil:
-		return fmt.Errorf("%s: %w", named.source, err)
+		return fmt.Errorf("%s: %w", r.cluster.source, err)
 	}
 	defer func() { _ = cluster.Close() }()
-	if err := program.startGuard(guarded); err != nil {
+
+	if err := r.program.startGuard(guarded); err != nil {
 		return err
 	}
-	defer program.close()
-
-	singleton := highlander.Wrap(cluster, flags.childSpec(service), opts...)
-	helpers.Go(func() { watchStatus(helping, singleton, log) })
-	if flags.http != "" {
-		defer addPages(pages, cluster, singleton).Close() // they come before the one for all paths
+	defer r.program.close()
+	checks, err := startChecks(&r.flags.checks, r.flags.command.Dir, highlander.LeaseInfo{ID: r.flags.id, Node: cluster.Node()})
+	if err != nil {
+		return err
 	}
-	return service.withExitCode(singleton.Serve(serving))
+	defer checks.close()
+
+	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(observe))
+	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.options...)...)
+	r.helpers.Go(func() { watchStatus(helping, singleton, r.statusObservers()...) })
+	if r.pages != nil {
+		defer addPages(r.pages, cluster, singleton).Close() // they come before the one for all paths
+	}
+
+	err = singleton.Serve(ctx)
+	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {
+		// Logged, not printed: --log-level warn keeps a skipped cron job from sending mail.
+		r.log.Info("not waiting any longer", "id", r.flags.id, "cause", err)
+		return &exitError{code: r.flags.conflictExitCode}
+	}
+	return service.withExitCode(err)
+}
+
+// join joins the cluster, which may take for ever unless --wait is given.
+func (r *runner) join(ctx context.Context) (highlander.Cluster, guard.Options, error) {
+	r.systemd.report(false, "joining the cluster")
+	if r.flags.waitLimited {
+		defer time.AfterFunc(r.answerLimit(), r.giveUpOnCluster).Stop()
+	}
+	return r.cluster.join(ctx)
+}
+
+func (r *runner) answerLimit() time.Duration { return r.flags.wait + answerTimeout }
+
+// giveUpOnCluster ends a run with --wait as a failure, since nobody knows whether the command runs elsewhere.
+func (r *runner) giveUpOnCluster() {
+	r.stop(&exitError{code: exitFailure, err: fmt.Errorf("--wait %v: no answer from the cluster within %v", r.flags.wait, r.answerLimit())})
+}
+
+func (r *runner) eventObserver(service *commandService) (func(highlander.Event), error) {
+	var file *eventFile
+	if r.flags.events != "" {
+		var err error
+		if file, err = openEventFile(r.flags.events, r.log); err != nil {
+			return nil, err
+		}
+	}
+	return func(e highlander.Event) {
+		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
+			r.systemd.report(true, describeRunning(e.ID))
+		}
+		if file != nil {
+			file.write(service.explain(e))
+		}
+	}, nil
+}
+
+func (r *runner) statusObservers() []func(highlander.Status) {
+	observers := []func(highlander.Status){
+		holderLogger(r.log),
+		func(status highlander.Status) { r.systemd.report(status.Known, describeStatus(status)) },
+	}
+	if r.flags.waitLimited {
+		observers = append(observers, outageLimiter(r.answerLimit(), r.giveUpOnCluster))
+	}
+	return observers
 }

@@ -7,15 +7,23 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/async"
+)
+
+const (
+	exitHeld = 75 // EX_TEMPFAIL of sysexits.h, which few programs use themselves
+
+	// longestDuration stands in for longer ones, so that adding a margin cannot overflow.
+	longestDuration = 100 * 365 * 24 * time.Hour
 )
 
 // restartPolicy is a value of --restart.
@@ -31,13 +39,24 @@ const (
 type runFlags struct {
 	id          string
 	restart     restartPolicy
-	shutdown    time.Duration
 	maxRestarts int
+	backoff     time.Duration
 	whenDone    string
-	events      string
-	http        string
-	logFormat   string
-	logLevel    slog.Level
+
+	wait             time.Duration
+	waitLimited      bool // --wait was given
+	conflictExitCode int
+
+	shutdown   time.Duration
+	stopSignal string
+	signalMain bool
+
+	checks checkFlags
+
+	events    string
+	http      string
+	logFormat string
+	logLevel  slog.Level
 
 	command guard.Command // set by parse
 }
@@ -51,10 +70,18 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 	addClusterFlag(cmd)
 
 	set.StringVar((*string)(&f.restart), "restart", string(restartOnFailure), "when a command that ended is run again: on-failure, always or no")
-	set.IntVar(&f.maxRestarts, "max-restarts", highlander.DefaultMaxRestarts, "how many restarts within 5 s; one more gives the id to another node")
+	set.IntVar(&f.maxRestarts, "max-restarts", highlander.DefaultMaxRestarts, "how many restarts in a row, or within 5 s; one more failure gives the id to another node")
+	set.DurationVar(&f.backoff, "backoff", 0, "after too many restarts, pause for up to this long and try again instead of exiting")
 	set.StringVar(&f.whenDone, "when-done", "exit", "what to do when the command is done: exit, or hold the id so that no node runs it again")
 
-	set.DurationVar(&f.shutdown, "shutdown", highlander.DefaultShutdown, "how long the command may take from SIGTERM to SIGKILL")
+	set.DurationVar(&f.wait, "wait", 0, "give up after this long if another node holds the id; 0 does not wait (default: wait for ever)")
+	set.IntVar(&f.conflictExitCode, "conflict-exit-code", exitHeld, "exit code when --wait gives up")
+
+	set.DurationVar(&f.shutdown, "shutdown", highlander.DefaultShutdown, "how long the command may take from the stop signal to SIGKILL")
+	set.StringVar(&f.stopSignal, "stop-signal", "TERM", "the `SIGNAL` that stops the command; it also stops highlander")
+	set.BoolVar(&f.signalMain, "signal-main", false, "send the stop signal to the main process first, and to the others when that has ended")
+
+	f.checks.add(set)
 
 	set.StringVar(&f.events, "events", "", "append the events to this file, a JSON object a line")
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
@@ -65,26 +92,36 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 
 // parse validates the flags and the command. Its errors are usage errors.
 func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
-	if err := checkID(cmd, f.id); err != nil {
-		return err
-	}
-	if err := f.checkValues(); err != nil {
+	f.waitLimited = cmd.Flags().Changed("wait")
+	f.wait = min(f.wait, longestDuration)
+	f.shutdown = min(f.shutdown, longestDuration)
+
+	err := cmp.Or(
+		checkSwallowedFlags(cmd),
+		checkID(cmd, f.id),
+		checkLateCluster(cmd, args),
+		f.checkValues(cmd),
+		checkNotNegative(cmd),
+		f.checks.parse(cmd.Flags()),
+	)
+	if err != nil {
 		return err
 	}
 	return f.parseCommand(args)
 }
 
-func checkID(cmd *cobra.Command, id string) error {
-	if !cmd.Flags().Changed("id") {
-		return usageErrorf("--id is missing; write it before the command, as in: highlander run --id ID -- COMMAND")
-	}
-	if err := highlander.ValidateID(id); err != nil {
-		return usageErrorf("--id: %w", err)
-	}
-	return nil
+// checkNotNegative refuses a negative value for any number or duration.
+func checkNotNegative(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		kind, value := flag.Value.Type(), flag.Value.String()
+		if err == nil && (kind == "int" || kind == "duration") && strings.HasPrefix(value, "-") {
+			err = usageErrorf("--%s %s: it must not be negative", flag.Name, value)
+		}
+	})
+	return err
 }
 
-func (f *runFlags) checkValues() error {
+func (f *runFlags) checkValues(cmd *cobra.Command) error {
 	switch {
 	case f.restart != restartOnFailure && f.restart != restartAlways && f.restart != restartNo:
 		return usageErrorf("--restart %q: on-failure, always and no are allowed", f.restart)
@@ -92,8 +129,10 @@ func (f *runFlags) checkValues() error {
 		return usageErrorf("--when-done %q: exit and hold are allowed", f.whenDone)
 	case f.shutdown <= 0:
 		return usageErrorf("--shutdown %v: it must be above zero", f.shutdown)
-	case f.maxRestarts < 0:
-		return usageErrorf("--max-restarts %d: it must not be negative", f.maxRestarts)
+	case f.conflictExitCode < 0 || f.conflictExitCode > 255:
+		return usageErrorf("--conflict-exit-code %d: 0 to 255 are allowed", f.conflictExitCode)
+	case cmd.Flags().Changed("conflict-exit-code") && !f.waitLimited:
+		return usageErrorf("--conflict-exit-code has no effect without --wait")
 	case f.logFormat != "text" && f.logFormat != "json":
 		return usageErrorf("--log-format %q: text and json are allowed", f.logFormat)
 	}
@@ -101,17 +140,29 @@ func (f *runFlags) checkValues() error {
 }
 
 func (f *runFlags) parseCommand(args []string) error {
+	stopSignal, ok := guard.ParseStopSignal(f.stopSignal)
+	if !ok {
+		return usageErrorf("--stop-signal %q: TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed", f.stopSignal)
+	}
 	if len(args) == 0 {
 		return usageErrorf("the command is missing; write it after --, as in: highlander run --id ID -- COMMAND")
 	}
-	path, err := exec.LookPath(args[0])
-	if err == nil {
-		path, err = filepath.Abs(path)
-	}
-	if err != nil {
+	// The program may be on the very volume for which --only-if waits.
+	if _, err := exec.LookPath(args[0]); err != nil && f.checks.onlyIfArgs == nil {
 		return usageErrorf("the command cannot be run: %w", err)
 	}
-	f.command = guard.Command{Path: path, Args: args, Shutdown: f.shutdown}
+
+	// Getwd prefers $PWD, which keeps a symbolic link such as /srv/app/current in the name.
+	// After an error, the command inherits the directory.
+	dir, _ := os.Getwd()
+	f.command = guard.Command{
+		Path:       args[0],
+		Args:       args,
+		Dir:        dir,
+		StopSignal: stopSignal,
+		SignalMain: f.signalMain,
+		Shutdown:   f.shutdown,
+	}
 	return nil
 }
 
@@ -134,7 +185,10 @@ func (f *runFlags) childSpec(service highlander.Service) highlander.ChildSpec {
 
 // options returns the options that follow from the flags alone.
 func (f *runFlags) options() []highlander.Option {
-	var opts []highlander.Option
+	opts := []highlander.Option{highlander.WithBackoff(f.backoff)}
+	if f.waitLimited {
+		opts = append(opts, highlander.WithMaxWait(f.wait))
+	}
 	if f.whenDone == "exit" {
 		opts = append(opts, highlander.WithReleaseWhenDone())
 	}

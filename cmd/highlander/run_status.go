@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -11,20 +12,71 @@ import (
 
 const statusInterval = 250 * time.Millisecond
 
-// watchStatus logs who runs the command while this node waits, and every change of it.
-func watchStatus(ctx context.Context, s *highlander.Singleton, log *slog.Logger) {
-	var lastHolder string
+// watchStatus passes the status of s to each of the observers at intervals, until ctx ends.
+func watchStatus(ctx context.Context, s *highlander.Singleton, observers ...func(highlander.Status)) {
 	for retry.Sleep(ctx, statusInterval) {
 		status := s.Status()
-		if !status.Known {
-			continue
+		for _, observe := range observers {
+			observe(status)
 		}
-		if h := status.Holder; heldElsewhere(status) && h.Node != lastHolder {
-			log.Info("another node holds the id", "id", status.ID, "holder", h.Node, "token", h.Token, "since", h.Since.Format(time.RFC3339))
-		}
-		lastHolder = status.Holder.Node
 	}
 }
+
+// holderLogger returns an observer that logs who runs the command while this node waits.
+func holderLogger(log *slog.Logger) func(highlander.Status) {
+	var last string
+	return func(status highlander.Status) {
+		if !status.Known {
+			return
+		}
+		if h := status.Holder; heldElsewhere(status) && h.Node != last {
+			log.Info("another node holds the id", "id", status.ID, "holder", h.Node, "token", h.Token, "since", h.Since.Format(time.RFC3339))
+		}
+		last = status.Holder.Node
+	}
+}
+
+// outageLimiter returns an observer that calls giveUp when this node has been waiting for limit
+// without an answer from the cluster.
+func outageLimiter(limit time.Duration, giveUp func()) func(highlander.Status) {
+	since := time.Now()
+	return func(status highlander.Status) {
+		switch {
+		case status.Known || status.State == highlander.Stopping:
+			since = time.Now()
+		case time.Since(since) >= limit:
+			giveUp()
+		}
+	}
+}
+
+// describeStatus returns the line that "systemctl status" shows.
+func describeStatus(status highlander.Status) string {
+	switch {
+	case status.State == highlander.Running:
+		return describeRunning(status.ID)
+	case status.State == highlander.Stopping, status.State == highlander.Idle:
+		return "stopping " + status.ID
+	case status.State == highlander.Done:
+		return status.ID + " is done; holding the id"
+	case !status.Known:
+		return "waiting for the cluster to answer"
+	}
+
+	state := "standby"
+	switch status.State {
+	case highlander.BackingOff:
+		state = "backing off after failures"
+	case highlander.Ineligible:
+		state = "not eligible: --only-if fails"
+	}
+	if heldElsewhere(status) {
+		return fmt.Sprintf("%s; %s runs on %s", state, status.ID, status.Holder.Node)
+	}
+	return fmt.Sprintf("%s; %s has no holder", state, status.ID)
+}
+
+func describeRunning(id string) string { return "running " + id }
 
 func heldElsewhere(status highlander.Status) bool {
 	return status.Holder.Node != "" && status.Holder.Node != status.Node

@@ -207,7 +207,7 @@ func TestStoppedHighlanderThatIsAloneRunsItsCommandAgain(t *testing.T) {
 			must(t, err)
 			pulse.next("up")
 			must(t, servers.Freeze(node.cmd.Process.Pid))
-			deadline := time.After(frozenAfter)
+			deadline := time.After(frozenAfter(defaultPatience))
 			if c.fails {
 				must(t, syscall.Kill(command, syscall.SIGKILL))
 			}

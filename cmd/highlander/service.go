@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os/exec"
 	"time"
@@ -21,17 +22,20 @@ const waitAfterFreeze = 4 * time.Second
 // into what the singleton does next, and into highlander's exit code.
 type commandService struct {
 	program *program
+	input   *guard.Input
 	restart restartPolicy
+	stop    context.CancelCauseFunc // ends highlander, with an *exitError
 	log     *slog.Logger
 
-	exit guard.Exit // of the last run; read it only after Serve has returned
+	exit guard.Exit // of a command that is done or was shut down; read it only after Serve has returned
 }
 
 // Serve runs the command once. It implements highlander.Service.
 func (s *commandService) Serve(ctx context.Context) error {
 	s.exit = guard.Exit{}
+	s.input.Prepare()
 	exit, err := s.program.run(ctx)
-	if exit.BeforeDeadline && s.restart != restartAlways && (exit.Code == 0 || s.restart == restartNo) {
+	if exit.BeforeDeadline && s.isDone(exit) {
 		err = nil // the command is done, though highlander or the guard may have failed since
 	}
 
@@ -44,21 +48,50 @@ func (s *commandService) Serve(ctx context.Context) error {
 		// If highlander gets a signal, too, the command was shut down and has not failed.
 		retry.Sleep(ctx, signalWithin)
 	}
-	return s.result(exit, err, context.Cause(ctx))
+
+	cause := context.Cause(ctx)
+	s.refuseRerunOnConsumedInput(exit, err, cause)
+	return s.result(exit, err, cause)
 }
 
-// result returns what Serve returns, and records the exit of a command that may have been the
-// last. err is that of program.run, and cause is why the child has to stop, if it does.
+// isDone reports whether a command that ended by itself is not to run again.
+func (s *commandService) isDone(exit guard.Exit) bool {
+	return s.restart == restartNo || s.restart == restartOnFailure && exit.Code == 0
+}
+
+// refuseRerunOnConsumedInput ends highlander if the command is to run again, but has read from a
+// pipe. The next run would get the rest of the input, or none, and might report success. With
+// --restart always the input is taken for a stream, which the next run continues.
+func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause error) {
+	endedByItself := err == nil && cause == nil
+	if s.restart == restartAlways || cause == highlander.ErrShutdown || endedByItself && s.isDone(exit) {
+		return
+	}
+	pipe := s.input.Consumed()
+	switch {
+	case pipe == "":
+	case endedByItself:
+		s.log.Warn("not restarting the command: it has read from a pipe, which cannot be read again", "input", pipe)
+		s.stop(&exitError{code: exit.Code})
+	default:
+		s.stop(&exitError{code: exitFailure, err: fmt.Errorf("the command was interrupted and cannot be run again: it has read from %s, which is a pipe", pipe)})
+	}
+}
+
+// result returns what Serve returns, and records the exit of a command that will not run again.
+// err is that of program.run, and cause is why the child has to stop, if it does.
 func (s *commandService) result(exit guard.Exit, err, cause error) error {
 	killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)
+	shutDown := cause == highlander.ErrShutdown // errors.Is would match every cause
 	switch {
 	case err != nil && (cause == nil || !killed):
 		return err
-	case errors.Is(cause, highlander.ErrConflict), errors.Is(cause, highlander.ErrLeaseLost), errors.Is(cause, highlander.ErrMoved):
-		return nil // another node runs the command
+	case cause != nil && !shutDown:
+		return nil // the command runs again, here or on another node
+	case shutDown || s.isDone(exit):
+		s.exit = exit
 	}
 
-	s.exit = exit
 	if exit.Code == 0 || s.restart == restartNo {
 		return nil
 	}
@@ -78,9 +111,12 @@ func (s *commandService) explain(e highlander.Event) highlander.Event {
 // has ended with one.
 func (s *commandService) withExitCode(err error) error {
 	var notStarted *exec.Error
+	var failed guard.Exit
 	switch {
 	case errors.As(err, &notStarted):
 		return &exitError{code: exitCannotStart, err: notStarted}
+	case errors.As(err, &failed): // too many restarts
+		return &exitError{code: failed.Code}
 	case s.exit.Code != 0:
 		return &exitError{code: s.exit.Code}
 	case errors.Is(err, highlander.ErrShutdown): // by a signal

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"testing"
 
@@ -19,7 +20,8 @@ func TestResultOfACommand(t *testing.T) {
 		want string
 	}{
 		"done":                       {},
-		"failed":                     {exit: failed, code: 3, want: "the command exited with code 3"},
+		"failed":                     {exit: failed, want: "the command exited with code 3"},
+		"unhealthy":                  {exit: failed, cause: highlander.ErrUnhealthy},
 		"failed, no restart":         {restart: "no", exit: failed, code: 3},
 		"frozen":                     {exit: failed, err: guard.ErrDeadline, want: guard.ErrDeadline.Error()},
 		"frozen, then shut down":     {exit: failed, err: guard.ErrDeadline, cause: highlander.ErrShutdown, code: 3, want: "the command exited with code 3"},
@@ -29,7 +31,7 @@ func TestResultOfACommand(t *testing.T) {
 		"guard died in the shutdown": {exit: failed, err: guard.ErrGuardDied, cause: highlander.ErrShutdown, code: 3, want: "the command exited with code 3"},
 		"not started":                {err: other, cause: highlander.ErrShutdown, want: "other"},
 	} {
-		s := &commandService{restart: test.restart}
+		s := &commandService{restart: cmp.Or(test.restart, restartOnFailure)}
 		err := s.result(test.exit, test.err, test.cause)
 		if s.exit.Code != test.code || (err == nil) != (test.want == "") || err != nil && err.Error() != test.want {
 			t.Errorf("%s: exit code %d, error %v", name, s.exit.Code, err)

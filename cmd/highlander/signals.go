@@ -15,8 +15,8 @@ import (
 // SIGTERM to all processes of a service, and timeout(1) sends it to highlander twice.
 const signalWithin = 100 * time.Millisecond
 
-// signalHandler stops highlander at SIGINT, at SIGTERM and when its terminal closes, and
-// forwards other signals to the command.
+// signalHandler stops highlander at SIGINT, SIGTERM or the command's stop signal and when its
+// terminal closes. It forwards other signals to the command.
 type signalHandler struct {
 	signals     chan os.Signal
 	program     *program
@@ -30,13 +30,14 @@ type signalHandler struct {
 // catchSignals queues signals for handle, until close is called.
 func catchSignals(program *program, stop func(), log *slog.Logger) *signalHandler {
 	h := &signalHandler{
-		signals:     make(chan os.Signal, 16),
+		signals:     make(chan os.Signal, 64),
 		program:     program,
 		stop:        stop,
 		hadTerminal: hasTerminal(), // before a SIGHUP can say that it is gone
 		log:         log,
 	}
-	signal.Notify(h.signals, append(guard.Forwarded(h.hadTerminal), os.Interrupt, syscall.SIGTERM)...)
+	signal.Notify(h.signals, os.Interrupt, syscall.SIGTERM, program.command.StopSignal)
+	signal.Notify(h.signals, guard.Forwarded(h.hadTerminal)...)
 	return h
 }
 
@@ -65,7 +66,7 @@ func (h *signalHandler) handleSignal(sig syscall.Signal) {
 			h.log.Warn("killing the command at the second signal", "signal", sig.String())
 			h.program.signal(syscall.SIGKILL)
 		}
-	case sig == syscall.SIGHUP && h.hadTerminal && !hasTerminal():
+	case sig == h.program.command.StopSignal, sig == syscall.SIGHUP && h.hadTerminal && !hasTerminal():
 		h.stopAt(sig)
 	default:
 		h.program.signal(sig)

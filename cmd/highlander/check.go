@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"highlander"
+)
+
+// checks are the health and eligibility checks of a node.
+type checks struct {
+	options  []highlander.Option
+	commands []*commandCheck
+}
+
+// startChecks prepares the checks that the flags ask for. dir is their working directory, and
+// standby describes this node to checks that run without a lease. If it succeeds, call close.
+func startChecks(flags *checkFlags, dir string, standby highlander.LeaseInfo) (*checks, error) {
+	c := new(checks)
+	var health []func(context.Context) error
+
+	if flags.healthURL != nil {
+		health = append(health, func(ctx context.Context) error { return checkURL(ctx, flags.healthURL) })
+	}
+	if flags.healthArgs != nil {
+		check, err := startCommandCheck(flags.healthArgs, dir, standby)
+		if err != nil {
+			return nil, fmt.Errorf("--health-cmd: %w", err)
+		}
+		c.commands = append(c.commands, check)
+		health = append(health, check.run)
+	}
+	if len(health) > 0 {
+		check := flags.health
+		check.Check = allOf(health)
+		c.options = append(c.options, highlander.WithHealthCheck(check))
+	}
+
+	if flags.onlyIfArgs != nil {
+		check, err := startCommandCheck(flags.onlyIfArgs, dir, standby)
+		if err != nil {
+			c.close()
+			return nil, fmt.Errorf("--only-if: %w", err)
+		}
+		c.commands = append(c.commands, check)
+		eligibility := flags.onlyIf
+		eligibility.Check = check.run
+		c.options = append(c.options, highlander.WithEligibility(eligibility))
+	}
+	return c, nil
+}
+
+func (c *checks) close() {
+	for _, check := range c.commands {
+		check.close()
+	}
+}
+
+// allOf returns a check that fails with the first of checks that does.
+func allOf(checks []func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for _, check := range checks {
+			if err := check(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// maxCheckBody is how much of the response to a health check is read.
+const maxCheckBody = 64 << 10
+
+// checkClient asks the command itself: it uses no proxy and follows no redirect. Each check
+// opens a new connection, since a server may serve old ones while it accepts none.
+var checkClient = &http.Client{
+	Transport:     &http.Transport{DisableKeepAlives: true},
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
+
+// checkURL passes if a GET request gets a complete response with a status below 400.
+func checkURL(ctx context.Context, u *url.URL) error {
+	name := u.Scheme + "://" + u.Host + u.EscapedPath() // the user and the query may be secrets
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return fmt.Errorf("GET %s: %w", name, errors.Unwrap(err))
+	}
+	response, err := checkClient.Do(request)
+	if err != nil {
+		return fmt.Errorf("GET %s: %w", name, errors.Unwrap(err)) // a *url.Error repeats the URL
+	}
+	defer func() { _ = response.Body.Close() }()
+
+	if response.StatusCode >= http.StatusBadRequest {
+		return fmt.Errorf("GET %s: %d %s", name, response.StatusCode, http.StatusText(response.StatusCode))
+	}
+	if _, err := io.Copy(io.Discard, io.LimitReader(response.Body, maxCheckBody)); err != nil {
+		return fmt.Errorf("GET %s: %w", name, err)
+	}
+	return nil
+}

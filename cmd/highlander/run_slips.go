@@ -1,0 +1,67 @@
+package main
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"highlander"
+)
+
+// This file refuses command lines that are valid as such, but would put a node into another
+// cluster or under another id than its peers, where it would run a second copy in silence.
+
+// checkSwallowedFlags refuses a flag whose value is the next flag, as in "--id $UNSET -- cmd".
+func checkSwallowedFlags(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		next, _, _ := strings.Cut(flag.Value.String(), "=") // what follows may have a password
+		if err == nil && strings.HasPrefix(next, "--") {
+			err = usageErrorf("--%s has no value: %q follows it; is a shell variable empty?", flag.Name, next)
+		}
+	})
+	return err
+}
+
+// checkID refuses an invalid id, and one that only looks like the id of the other nodes.
+func checkID(cmd *cobra.Command, id string) error {
+	if !cmd.Flags().Changed("id") {
+		return usageErrorf("--id is missing; write it before the command, as in: highlander run --id ID -- COMMAND")
+	}
+	if err := highlander.ValidateID(id); err != nil {
+		return usageErrorf("--id: %w", err)
+	}
+
+	invisible := func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+	if trimmed := strings.TrimFunc(id, invisible); trimmed != id {
+		return usageErrorf("--id %+q: it begins or ends with white space, and would be another id than %q", id, trimmed)
+	}
+	if len(id) > 2 && id[0] == id[len(id)-1] && (id[0] == '"' || id[0] == '\'') {
+		return usageErrorf("--id %q: it includes the quotes, and would be another id than %q", id, id[1:len(id)-1])
+	}
+	return nil
+}
+
+// checkLateCluster refuses "run --id ID COMMAND --cluster URL", where the command would get the
+// flag. A command may have a --cluster of its own: after "--", beside highlander's, or with a
+// value that is no URL.
+func checkLateCluster(cmd *cobra.Command, args []string) error {
+	if cmd.ArgsLenAtDash() >= 0 || cmd.Flags().Changed("cluster") {
+		return nil
+	}
+	for i, arg := range args {
+		name, value, joined := strings.Cut(arg, "=")
+		if name != "--cluster" {
+			continue
+		}
+		if !joined && i+1 < len(args) {
+			value = args[i+1]
+		}
+		if value == "" || strings.Contains(value, "://") {
+			return usageErrorf("--cluster comes after the command %q, which would get it; "+
+				"write highlander's flags first, then --, as in: highlander run --id ID --cluster URL -- COMMAND", args[0])
+		}
+	}
+	return nil
+}
