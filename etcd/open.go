@@ -34,8 +34,12 @@ func New(client *clientv3.Client, prefix string, opts ...store.Option) (*store.C
 	if client == nil || client.ActiveConnection() == nil {
 		return nil, errors.New("the client is nil, or clientv3.New has not made it")
 	}
-	o := store.Options{TTL: DefaultTTL}.With(opts...)
-	return store.New(newStore(client, prefix, o.Logger, func() error { return nil }), o)
+	return newCluster(client, prefix, func() error { return nil }, store.Options{TTL: DefaultTTL}.With(opts...))
+}
+
+func newCluster(client *clientv3.Client, prefix string, closeClient func() error, o store.Options) (*store.Cluster, error) {
+	o.RenewInterval = cmp.Or(o.RenewInterval, o.TTL/4) // as seldom as is allowed: each renewal adds to etcd's history
+	return store.New(newStore(client, prefix, o.Logger, closeClient), o)
 }
 
 // Open returns the cluster of a URL, with a client of its own:
@@ -95,6 +99,5 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	o = o.With(opts...)
-	return store.New(newStore(client, cmp.Or(prefix, u.Path), o.Logger, client.Close), o)
+	return newCluster(client, cmp.Or(prefix, u.Path), client.Close, o.With(opts...))
 }
