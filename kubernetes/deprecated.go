@@ -7,6 +7,12 @@ import (
 	"highlander/store"
 )
 
+// DefaultTTL was the default TTL of earlier releases.
+//
+// Deprecated: The default is now 17 s, so that a child survives 8 s without the API server.
+// Pass no TTL to get it.
+const DefaultTTL = 15 * time.Second
+
 // Cluster is the type that New and Open return.
 //
 // Deprecated: Use [store.Cluster].

@@ -19,7 +19,7 @@ func ExampleOpen() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 
-	cluster, err := kubernetes.Open("kubernetes://jobs?ttl=15s")
+	cluster, err := kubernetes.Open("kubernetes://jobs")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -42,7 +42,6 @@ func ExampleNew() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	config.QPS = -1 // the server has limits of its own, which are fair to all clients
 	client, err := clientset.NewForConfig(config)
 	if err != nil {
 		log.Fatal(err)

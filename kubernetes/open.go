@@ -15,12 +15,12 @@ import (
 	"highlander/store"
 )
 
-// DefaultTTL is how long a lease lasts without renewal, unless store.WithTTL or the URL
-// says otherwise. Leader election in Kubernetes has the same default.
-const DefaultTTL = 15 * time.Second
+// defaultTTL lets a child with the default Shutdown survive 8 s without the API server, as a
+// leader of client-go does, and leaves two seconds for a server that is slow when it returns.
+const defaultTTL = 17 * time.Second
 
 // New returns the cluster that a client of the program reaches, which Close leaves open. An
-// error is a bad argument or option.
+// error is a bad argument or option. The default TTL is 17 s.
 //
 // If leases comes from a clientset, the cluster's requests are exempt from its rate limit
 // (rest.Config.QPS), so that renewals do not wait behind other requests.
@@ -46,18 +46,13 @@ func NewWithPrefix(leases Leases, prefix string, opts ...store.Option) (*store.C
 	if l, ok := leases.(generatedClient); ok {
 		leases = newLeases(l.GetClient(), l.GetNamespace())
 	}
-	return newCluster(leases, prefix, func() {}, store.Options{TTL: DefaultTTL}.With(opts...))
-}
-
-func newCluster(leases Leases, prefix string, closeConns func(), o store.Options) (*store.Cluster, error) {
-	// Twice a second at the default TTL: a child then survives 8 s without the API server.
-	o.RenewInterval = cmp.Or(o.RenewInterval, min(o.TTL/4, max(o.TTL/30, 500*time.Millisecond)))
-	return store.New(&kubernetesStore{leases: leases, layout: layout{prefix}, closeConns: closeConns}, o)
+	s := &kubernetesStore{leases: leases, layout: layout{prefix}, closeConns: func() {}}
+	return store.New(s, store.Options{TTL: defaultTTL}.With(opts...))
 }
 
 // Open returns the cluster of a URL:
 //
-//	kubernetes://NAMESPACE/PREFIX?name=N&ttl=15s&kubeconfig=FILE&context=C
+//	kubernetes://NAMESPACE/PREFIX?name=N&ttl=17s&kubeconfig=FILE&context=C
 //
 // The credentials are those of a kubeconfig, which is found as kubectl finds it; without one, in
 // a pod, those of its service account. Without NAMESPACE it is that of the kubeconfig's context,
@@ -65,7 +60,7 @@ func newCluster(leases Leases, prefix string, closeConns func(), o store.Options
 // An error is a bad URL, kubeconfig or option.
 func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	prefix := ""
-	o := store.Options{TTL: DefaultTTL}
+	o := store.Options{TTL: defaultTTL}
 	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{}
 	u, err := clusterurl.ParseAs("kubernetes://NAMESPACE/PREFIX", url,
 		clusterurl.String("name", &o.Name),
@@ -103,7 +98,8 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	if err != nil {
 		return nil, kubeconfigError(err)
 	}
-	return newCluster(newLeases(client, namespace), prefix, closeConns, o.With(opts...))
+	s := &kubernetesStore{leases: newLeases(client, namespace), layout: layout{prefix}, closeConns: closeConns}
+	return store.New(s, o.With(opts...))
 }
 
 func checkPrefix(prefix string) error {

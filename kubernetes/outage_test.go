@@ -24,6 +24,8 @@ import (
 )
 
 const (
+	defaultTTL = 17 * time.Second
+
 	// survivedOutage is how long a child survives without the API server, with default settings.
 	survivedOutage = 8 * time.Second
 
@@ -35,7 +37,7 @@ const (
 // default TTL, and reports whether the lease has lasted.
 func awaitRenewal(t testing.TB, l highlander.Lease) bool {
 	t.Helper()
-	end := time.Now().Add(kubernetes.DefaultTTL * 98 / 100)
+	end := time.Now().Add(defaultTTL * 98 / 100)
 	eventually(t, "the lease is renewed or lost", func() bool { return l.Err() != nil || l.Expires().After(end) })
 	return l.Err() == nil
 }
@@ -70,8 +72,13 @@ func TestRenewalsLeaveACommandTimeForAnOutage(t *testing.T) {
 	t.Parallel()
 	n := newNamespace(t, sharedServer(t))
 	l := acquire(t, open(t, n.url(n.access)), "worker", commandStopWithin)
-	const recovery = 500 * time.Millisecond
-	longestInterval := kubernetes.DefaultTTL*98/100 - commandStopWithin - survivedOutage - recovery
+	if left := time.Until(l.Expires()); left > defaultTTL {
+		t.Fatalf("the lease lasts %v, longer than the documented TTL", left)
+	}
+	eventually(t, "the lease lasts for nearly the documented TTL", func() bool { return time.Until(l.Expires()) > defaultTTL-time.Second })
+
+	const recovery = 2 * time.Second
+	longestInterval := defaultTTL*98/100 - commandStopWithin - survivedOutage - recovery
 	last := l.Expires()
 	eventually(t, fmt.Sprint("two renewals are less than ", longestInterval, " apart"), func() bool {
 		end := l.Expires()
@@ -172,7 +179,7 @@ func BenchmarkOutage(b *testing.B) {
 				start := time.Now()
 				away(r)
 				back := time.Now()
-				renewedEnd := start.Add(kubernetes.DefaultTTL)
+				renewedEnd := start.Add(defaultTTL)
 				for _, l := range leases {
 					eventually(b, "the lease is renewed or lost", func() bool { return l.Err() != nil || l.Expires().After(renewedEnd) })
 				}
