@@ -14,33 +14,20 @@ import (
 	"highlander"
 	"highlander/internal/async"
 	"highlander/internal/boottime"
+	"highlander/internal/leasing"
 	"highlander/internal/nodename"
 )
 
-const (
-	// maxSwaps is how many calls of Store.Swap run at once: a renewal must not wait for
-	// a call that hangs.
-	maxSwaps = 4
+// closeTimeout is how long Close waits for the server.
+const closeTimeout = 3 * time.Second
 
-	// closeTime is how long Close waits for the server.
-	closeTime = 3 * time.Second
-
-	// lookEvery is how often a node that has leases looks at its clock: Go has no timer
-	// that goes on while the machine sleeps.
-	lookEvery = 100 * time.Millisecond
-)
-
-var errSilent = errors.New("the server of the leases does not answer")
-
-// Cluster is one node of a cluster whose leases are records of a Store. It
-// implements highlander.Cluster; all methods may be called concurrently. It asks
-// nothing of the store before the first call, and writes no record before the first
-// Acquire.
+// Cluster is one node of a cluster whose leases are records of a Store. It implements
+// highlander.Cluster; all methods may be called concurrently. It does not use the store before
+// the first call, and writes no record before the first Acquire.
 type Cluster struct {
 	store  Store
 	prover DeathProver // nil if the store cannot prove deaths, or with Options.WithoutProof
-	name   string
-	ttl    time.Duration
+	config leasing.Config
 	log    *slog.Logger
 	clock  func() time.Duration
 
@@ -51,72 +38,67 @@ type Cluster struct {
 	ctx     context.Context // ends the goroutines
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	leases  atomic.Int64 // how many leases this node holds and has not lost
-	forgot  atomic.Bool  // the store may have lost writes, and the node does not know yet
+
+	forgot    atomic.Bool  // the store may have lost writes, and the node does not know yet
+	leasesEnd atomic.Int64 // leasing.Ready.LeasesEnd
+	holding   atomic.Bool  // a child runs here, and stops unless the session is renewed
 
 	closeOnce sync.Once
 	closing   chan struct{} // closed when Close is called
 	closeErr  error
 
 	// Only the goroutine of loop uses these.
-	node         *node
-	pending      map[string]record // to be written
-	writing      map[string]string // by key, the revisions of the records that are being written
-	swaps        int               // calls of Store.Swap that run
-	releasing    []*clusterLease
-	questions    []func(error) // called when the watch has told of all records, or has failed
-	failing      bool          // the store has failed, and has not worked since
-	failedAt     time.Duration // when it began to fail
+	node         *leasing.Node
+	leaving      bool // the node was told to close
+	leases       map[leasing.ClaimID]*clusterLease
+	writes       writeQueue
+	questions    []func(error) // called when the watch has reported all records, or has failed
+	outage       outage
 	stopWatch    context.CancelFunc
-	current      bool   // the watch has told of all records
+	current      bool   // the watch has reported all records
 	awaited      string // the process whose death is awaited, or ""
 	stopAwaiting context.CancelFunc
 }
 
-var _ highlander.Cluster = (*Cluster)(nil)
+var (
+	_ highlander.Cluster     = (*Cluster)(nil)
+	_ highlander.StopLimiter = (*Cluster)(nil)
+)
 
 // New returns a node that keeps its leases in a store, which Close closes. An error
 // is a bad option; then New has closed the store.
 func New(s Store, o Options) (*Cluster, error) {
-	host, err := nodename.OrHost("Options.Name", o.Name)
 	o.TTL = cmp.Or(o.TTL, DefaultTTL)
-	if o.TTL < minTTL || o.TTL > maxTTL {
-		err = fmt.Errorf("Options.TTL is %v; %v to %v are allowed", o.TTL, minTTL, maxTTL)
-	}
-	if most := maxRenewInterval(o.TTL); err == nil && (o.RenewInterval < 0 || o.RenewInterval > most) {
-		err = fmt.Errorf("Options.RenewInterval is %v; with a TTL of %v, at most %v is allowed", o.RenewInterval, o.TTL, most)
-	}
-	if err != nil {
+	host, err := nodename.OrHost("Options.Name", o.Name)
+	if err = cmp.Or(o.checkTimes(), err); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	clock := o.Clock
-	if clock == nil {
-		clock = boottime.Now
-	}
+
 	name := nodename.New(host)
 	_, incarnation, _ := strings.Cut(name, "#")
 	c := &Cluster{
 		store:   s,
-		name:    name,
-		ttl:     o.TTL,
+		config:  leasing.Config{Name: name, Key: leasing.Slug(host, 60) + "-" + incarnation, TTL: o.TTL, RenewInterval: o.RenewInterval},
 		log:     async.Logger(cmp.Or(o.Logger, slog.Default())).With("node", name),
-		clock:   clock,
+		clock:   o.Clock,
 		wake:    make(chan struct{}, 1),
 		closing: make(chan struct{}),
-		pending: map[string]record{},
-		writing: map[string]string{},
+		leases:  map[leasing.ClaimID]*clusterLease{},
+	}
+	if c.clock == nil {
+		c.clock = boottime.Now
 	}
 	if !o.WithoutProof {
 		c.prover, _ = s.(DeathProver)
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.node = newNode(c.name, slug(host, 60)+"-"+incarnation, c.ttl, clock(), time.Now())
-	c.node.renewInterval = cmp.Or(o.RenewInterval, c.node.renewInterval)
 	return c, nil
 }
 
+func (c *Cluster) now() leasing.Instant { return leasing.Instant(c.clock()) }
+
 // Node implements highlander.Cluster.
-func (c *Cluster) Node() string { return c.name }
+func (c *Cluster) Node() string { return c.config.Name }
 
 // Store returns the store of the cluster, for EndNode. Close it, or the cluster, but not both.
 func (c *Cluster) Store() Store { return c.store }
@@ -137,23 +119,24 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	waiting := &claim{id: id, meta: opts.Meta, stopWithin: opts.StopWithin, onMove: opts.OnMove, granted: make(chan *clusterLease, 1)}
-	if err := c.call(func() { c.node.acquire(waiting) }); err != nil {
+
+	l := newLease(c, opts.OnMove)
+	if err := c.call(func() {
+		l.claim = c.node.Acquire(leasing.Request{ID: id, Meta: opts.Meta, StopWithin: opts.StopWithin})
+		c.leases[l.claim] = l
+	}); err != nil {
 		return nil, err
 	}
+
 	select {
-	case l := <-waiting.granted:
+	case <-l.granted:
 		return l, nil
 	case <-c.closing:
 		return nil, highlander.ErrClosed
 	case <-ctx.Done():
+		_ = c.call(l.withdraw) // after an error, Close has withdrawn it
+		return nil, context.Cause(ctx)
 	}
-	_ = c.call(func() {
-		if !c.node.cancel(waiting) {
-			waiting.lease.returned()
-		}
-	})
-	return nil, context.Cause(ctx)
 }
 
 // Close implements highlander.Cluster. If the server does not answer within three
@@ -177,138 +160,52 @@ func (c *Cluster) Close() error {
 // leave releases all leases and ends the session.
 func (c *Cluster) leave() error {
 	_ = c.call(func() {
-		for _, id := range c.node.ids {
-			if id.lease != noLease {
-				id.claim.lease.end.Store(int64(c.clock())) // the next child may start now
-				id.claim.lease.Finish(highlander.ErrClosed)
-			}
+		for _, l := range c.leases {
+			l.finish(c.now(), highlander.ErrClosed) // the next child may start now
 		}
-		c.node.close()
+		c.leaving = true
+		c.node.Close()
 	})
-	timer := time.NewTimer(closeTime)
+	timer := time.NewTimer(closeTimeout)
 	defer timer.Stop()
 	select {
 	case <-c.ctx.Done():
 		return nil
 	case <-timer.C:
-		return fmt.Errorf("the server has not answered within %v: others have to wait for the leases to run out", closeTime)
+		return fmt.Errorf("the server has not answered within %v: others have to wait for the leases to run out", closeTimeout)
 	}
 }
 
-// call runs f in the goroutine of loop, and waits until f has returned. After an error f may
-// still run.
-func (c *Cluster) call(f func()) error {
-	c.start.Do(c.run)
-	done := make(chan error, 1)
-	c.post(c.ctx, func() {
-		if c.node.closing {
-			done <- highlander.ErrClosed
-			return
-		}
-		f()
-		done <- nil
-	})
-	select {
-	case err := <-done:
-		return err
-	case <-c.ctx.Done():
-		return highlander.ErrClosed
-	}
-}
-
-// post has the goroutine of loop run f soon, unless ctx ends before.
-func (c *Cluster) post(ctx context.Context, f func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.posted = append(c.posted, func() {
-		if ctx.Err() == nil {
-			f()
-		}
-	})
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
-
-// run starts the goroutines.
-func (c *Cluster) run() {
-	c.node.heard = c.clock() // New may have been called long ago
-	c.watch()
-	c.running.Go(c.loop)
-}
-
-// loop alone uses the node: it tells the node what happens, and does what the node asks for.
-func (c *Cluster) loop() {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	next := c.clock()
+// EndNode marks the sessions of a node as ended, so that others get its leases at once.
+// It is for a program that outlives the node, such as the guard of highlander run, and
+// that knows that nothing of the node runs any more.
+func EndNode(ctx context.Context, s Store, node string) error {
 	for {
-		select {
-		case <-c.wake:
-			c.mu.Lock()
-			posted := c.posted
-			c.posted = nil
-			c.mu.Unlock()
-			for _, f := range posted { // one step and one Swap for all of them
-				f()
+		reported := false
+		var ended []Record
+		watching, cancel := context.WithCancel(ctx)
+		err := s.Watch(watching, func(changes Changes) {
+			for _, stored := range changes.Records {
+				if !changes.All || !strings.HasPrefix(stored.Key, SessionPrefix) {
+					continue
+				}
+				if r, ok := leasing.Decode(leasing.Encoded(stored)).Ended(node); ok {
+					ended = append(ended, Record(r.Encode()))
+				}
 			}
-		case <-timer.C:
-			if c.clock() < next {
-				timer.Reset(c.timeUntil(next))
-				continue
-			}
-		case <-c.ctx.Done():
-			return
-		}
-		next = c.step()
-		timer.Reset(c.timeUntil(next))
-	}
-}
+			reported = true
+			cancel()
+		})
+		cancel()
 
-// timeUntil returns how long loop may sleep before the next step.
-func (c *Cluster) timeUntil(next time.Duration) time.Duration {
-	left := next - c.clock()
-	if c.node.self != nil {
-		left = min(left, lookEvery)
-	}
-	return left
-}
-
-// step does what the node asks for now, and returns when to call step again.
-func (c *Cluster) step() (next time.Duration) {
-	timeout := c.node.watchTimeout // of this watch; the next one gets more
-	do := c.node.step(c.clock())
-	for _, r := range do.swap {
-		// A record that is being written is not written again at the same revision, except a
-		// session: a renewal must not wait for one that hangs.
-		if revision, ok := c.writing[r.key]; !ok || revision != r.revision || r.isSession() {
-			c.pending[r.key] = r
+		switch {
+		case reported && len(ended) == 0:
+			return nil
+		case !reported && err != nil:
+			return err
+		}
+		if err := s.Swap(ctx, ended...); err != nil {
+			return err
 		}
 	}
-	c.write()
-	if do.watch {
-		c.replaceWatch(timeout)
-	}
-	for _, id := range do.granted {
-		id.claim.lease = newLease(c, id)
-		id.claim.granted <- id.claim.lease
-	}
-	for _, id := range do.renewed {
-		id.claim.lease.renew()
-	}
-	for _, id := range do.lost {
-		id.claim.lease.lose()
-	}
-	for _, id := range do.moved {
-		if id.claim.onMove != nil {
-			id.claim.onMove()
-		}
-	}
-	c.confirmReleases()
-	if do.closed {
-		c.cancel()
-	}
-	c.awaitDeath()
-	return do.next
 }

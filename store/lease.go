@@ -2,55 +2,64 @@ package store
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"highlander"
 	"highlander/internal/lease"
+	"highlander/internal/leasing"
 )
 
-// clusterLease is a lease of a Cluster.
+// clusterLease is a call of Acquire, and once it is granted, its lease.
 type clusterLease struct {
 	lease.Ending
 	cluster *Cluster
-	claim   *claim
-	id      *idState
-	token   atomic.Uint64
-	end     atomic.Int64 // by the clock of the cluster
+	claim   leasing.ClaimID
+	onMove  func()
+	granted chan struct{} // closed when the lease begins
 
-	over bool // it was lost or returned; only Cluster.loop uses this
+	token atomic.Uint64 // zero before the lease begins
+	end   atomic.Int64  // leasing.Lease.End
 
 	release  sync.Once
-	released chan struct{} // closed when the release is stored
+	released chan struct{} // closed when the release is stored; made by Release
 }
 
 var _ highlander.Lease = (*clusterLease)(nil)
 
-func newLease(c *Cluster, id *idState) *clusterLease {
-	l := &clusterLease{cluster: c, claim: id.claim, id: id, Ending: lease.NewEnding(), released: make(chan struct{})}
-	l.token.Store(id.leaseToken)
-	l.end.Store(int64(id.leaseEnd))
-	c.leases.Add(1)
-	return l
+func newLease(c *Cluster, onMove func()) *clusterLease {
+	return &clusterLease{cluster: c, onMove: onMove, granted: make(chan struct{})}
 }
 
 // Token implements highlander.Lease.
 func (l *clusterLease) Token() uint64 { return l.token.Load() }
 
-// Expires implements highlander.Lease. It asks the clock by which the lease runs out
-// at each call, so that it is right even after the machine was suspended.
+// Expires implements highlander.Lease. It reads the clock by which the lease runs out at each
+// call, so that it is right even after the machine was suspended.
 func (l *clusterLease) Expires() time.Time {
-	end := time.Duration(l.end.Load())
+	end := l.currentEnd()
 	now := time.Now() // read first: a delay before the other clock is read makes the result earlier
-	return now.Add(end - l.cluster.clock())
+	return now.Add(end.Sub(l.cluster.now()))
+}
+
+func (l *clusterLease) currentEnd() leasing.Instant {
+	// Read the end of the session first: a lease gets its own end before a renewal that does
+	// not count for it is published.
+	sessionEnd := l.cluster.leasesEnd.Load()
+	if own := l.end.Load(); own != 0 {
+		return leasing.Instant(own)
+	}
+	return leasing.Instant(sessionEnd)
 }
 
 // Release implements highlander.Lease.
 func (l *clusterLease) Release(ctx context.Context) error {
+	l.release.Do(func() {
+		l.released = make(chan struct{})
+		_ = l.cluster.call(l.withdraw) // after an error, Close has released it
+	})
 	l.Finish(highlander.ErrClosed)
-	l.release.Do(func() { _ = l.cluster.call(l.returned) }) // after an error, Close has released it
 	select {
 	case <-l.released:
 		return nil
@@ -63,45 +72,58 @@ func (l *clusterLease) Release(ctx context.Context) error {
 
 // Only Cluster.loop calls the functions below.
 
-// returned releases the lease: its child has returned.
-func (l *clusterLease) returned() {
-	l.Finish(highlander.ErrClosed)
-	l.markOver()
-	l.cluster.node.returned(l.claim)
-	l.cluster.releasing = append(l.cluster.releasing, l)
-}
+func (l *clusterLease) hasBegun() bool { return l.token.Load() != 0 }
 
-func (l *clusterLease) markOver() {
-	if !l.over {
-		l.over = true
-		l.cluster.leases.Add(-1)
+// withdraw ends the claim. If its lease has begun, the child has returned.
+func (l *clusterLease) withdraw() {
+	l.finish(l.currentEnd(), highlander.ErrClosed)
+	l.cluster.node.Release(l.claim)
+	if !l.hasBegun() {
+		delete(l.cluster.leases, l.claim)
 	}
 }
 
-// renew copies the token and the end of the lease from the node.
-func (l *clusterLease) renew() {
-	l.token.Store(l.id.leaseToken)
-	l.end.Store(int64(l.id.leaseEnd))
-}
-
-// lose tells the holder to stop.
-func (l *clusterLease) lose() {
-	l.markOver()
-	if l.id.Token > l.id.leaseToken && l.id.holderSession != l.cluster.node.self {
-		l.end.Store(int64(l.cluster.clock())) // the next child may run already
-		l.Finish(highlander.ErrConflict)
-		return
+// finish ends a lease that has begun, unless it has ended already.
+func (l *clusterLease) finish(end leasing.Instant, cause error) {
+	if l.hasBegun() && l.Err() == nil {
+		l.end.Store(int64(end))
+		l.Finish(cause)
 	}
-	l.Finish(highlander.ErrLeaseLost)
 }
 
-// confirmReleases lets a call of Release return when the record no longer shows its lease.
-func (c *Cluster) confirmReleases() {
-	c.releasing = slices.DeleteFunc(c.releasing, func(l *clusterLease) bool {
-		if l.id.holderSession == c.node.self && l.id.Token <= l.Token() {
-			return false
+// updateLeases applies what the node has decided, in the order that leasing.Ready asks for.
+func (c *Cluster) updateLeases(ready leasing.Ready) {
+	for _, update := range ready.Updated {
+		l := c.leases[update.Claim]
+		l.token.Store(update.Token)
+		l.end.Store(int64(update.End))
+	}
+	for _, loss := range ready.Lost {
+		cause := highlander.ErrLeaseLost
+		if loss.Conflict {
+			cause = highlander.ErrConflict
 		}
-		close(l.released)
-		return true
-	})
+		c.leases[loss.Claim].finish(loss.End, cause)
+	}
+
+	c.leasesEnd.Store(int64(ready.LeasesEnd))
+	c.holding.Store(c.node.IsHolding())
+
+	for _, grant := range ready.Granted {
+		l := c.leases[grant.Claim]
+		l.Ending = lease.NewEnding()
+		l.token.Store(grant.Token)
+		close(l.granted)
+	}
+	for _, claim := range ready.Moved {
+		if l := c.leases[claim]; l.onMove != nil {
+			l.onMove()
+		}
+	}
+	for _, claim := range ready.Released {
+		if l := c.leases[claim]; l.released != nil {
+			close(l.released)
+		}
+		delete(c.leases, claim)
+	}
 }

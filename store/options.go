@@ -5,16 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"highlander/internal/leasing"
 )
 
 // DefaultTTL is how long a lease lasts without renewal, unless Options.TTL says
 // otherwise: highlander.DefaultShutdown fits into it.
 const DefaultTTL = 12 * time.Second
-
-const (
-	minTTL = time.Second
-	maxTTL = 10 * time.Minute
-)
 
 // Options are the settings of a Cluster. The zero value is good.
 type Options struct {
@@ -69,34 +66,25 @@ func (o Options) With(opts ...Option) Options {
 	return o
 }
 
-// defaultRenewInterval is the default of Options.RenewInterval.
-func defaultRenewInterval(ttl time.Duration) time.Duration {
-	return min(maxRenewInterval(ttl), max(time.Second, ttl/16))
+func (o Options) checkTimes() error {
+	if o.TTL < leasing.MinTTL || o.TTL > leasing.MaxTTL {
+		return fmt.Errorf("Options.TTL is %v; %v to %v are allowed", o.TTL, leasing.MinTTL, leasing.MaxTTL)
+	}
+	if most := leasing.MaxRenewInterval(o.TTL); o.RenewInterval < 0 || o.RenewInterval > most {
+		return fmt.Errorf("Options.RenewInterval is %v; with a TTL of %v, at most %v is allowed", o.RenewInterval, o.TTL, most)
+	}
+	return nil
 }
 
-// maxRenewInterval is the longest time between two renewals. Other nodes rely on it.
-func maxRenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
-
-// quickRetry is how soon a node retries while the leases that it holds are running out.
-func quickRetry(ttl time.Duration) time.Duration { return min(ttl/48, time.Second) }
-
-// firstTimeout returns how long a watch may be silent, until it is replaced by one that gets
-// more time.
-func firstTimeout(ttl time.Duration) time.Duration { return ttl / 3 }
-
-// longestStop returns how long a child may take to stop at most. The rest of the TTL is
-// for the renewals, one of which may be late.
-func longestStop(ttl time.Duration) time.Duration { return ttl/2 - stopMargin }
-
 // MaxStopWithin implements highlander.StopLimiter.
-func (c *Cluster) MaxStopWithin() time.Duration { return longestStop(c.ttl) }
+func (c *Cluster) MaxStopWithin() time.Duration { return leasing.MaxStopWithin(c.config.TTL) }
 
 // CheckStopWithin returns an error, with the arithmetic, if a child that may take d to
 // stop does not fit into the TTL. Acquire refuses it with the same words.
 func (c *Cluster) CheckStopWithin(d time.Duration) error {
-	if most := longestStop(c.ttl); d > most {
+	if most := leasing.MaxStopWithin(c.config.TTL); d > most {
 		return fmt.Errorf("%v to stop do not fit into a TTL of %v: at most half of it, less %v, which is %v; a TTL of %v is needed",
-			d, c.ttl, stopMargin, most, (2*(d+stopMargin)).Truncate(time.Second)+time.Second)
+			d, c.config.TTL, leasing.StopMargin, most, (2*(d+leasing.StopMargin)).Truncate(time.Second)+time.Second)
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"highlander/internal/leasing"
 )
 
 // DefaultPollInterval is how often a Poller reads, unless it is given another interval.
@@ -13,7 +15,7 @@ const DefaultPollInterval = 250 * time.Millisecond
 
 // SessionPrefix begins the keys of session records. They are few, and change with every
 // renewal. All other records change rarely, but there may be many.
-const SessionPrefix = "node/"
+const SessionPrefix = leasing.SessionPrefix
 
 // Source is a server that can compare and swap records, but cannot notify of changes.
 // NewPoller makes a Store of it. Read and Write are called concurrently, and return soon after

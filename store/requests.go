@@ -1,14 +1,12 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"highlander"
-	"highlander/internal/nodename"
+	"highlander/internal/leasing"
 	"highlander/internal/retry"
 )
 
@@ -18,12 +16,9 @@ func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, err
 		return highlander.Holder{}, fmt.Errorf("look up: %w", err)
 	}
 	var holder highlander.Holder
-	err := c.ask(ctx, func() {
-		if state := c.node.ids[idKey(id)]; state != nil {
-			holder = state.shown()
-		}
-	})
-	if err == nil && holder == (highlander.Holder{}) {
+	var held bool
+	err := c.ask(ctx, func() { holder, held = c.node.Holder(id) })
+	if err == nil && !held {
 		err = highlander.ErrNotHeld
 	}
 	if err != nil {
@@ -37,17 +32,9 @@ func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, err
 // read.
 func (c *Cluster) Holders(ctx context.Context) ([]highlander.Holder, error) {
 	var holders []highlander.Holder
-	err := c.ask(ctx, func() {
-		for _, id := range c.node.ids {
-			if holder := id.shown(); holder != (highlander.Holder{}) {
-				holders = append(holders, holder)
-			}
-		}
-	})
-	if err != nil {
+	if err := c.ask(ctx, func() { holders = c.node.Holders() }); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(holders, func(a, b highlander.Holder) int { return cmp.Compare(a.ID, b.ID) })
 	return holders, nil
 }
 
@@ -55,30 +42,10 @@ func (c *Cluster) Holders(ctx context.Context) ([]highlander.Holder, error) {
 // same records as Holders.
 func (c *Cluster) Members(ctx context.Context) ([]highlander.Member, error) {
 	var members []highlander.Member
-	err := c.ask(ctx, func() {
-		for _, s := range c.node.sessions {
-			if s.revision != "" && !s.Ended && s.Node != "" {
-				members = append(members, highlander.Member{Node: s.Node, Since: s.Since})
-			}
-		}
-	})
-	if err != nil {
+	if err := c.ask(ctx, func() { members = c.node.Members() }); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(members, func(a, b highlander.Member) int { return cmp.Compare(a.Node, b.Node) })
 	return members, nil
-}
-
-// shown returns the holder of an id as others see it; the zero value if there is none.
-func (id *idState) shown() highlander.Holder {
-	if gone(id.holderSession) || id.holderSession.revision == "" {
-		return highlander.Holder{}
-	}
-	holder := highlander.Holder{ID: id.ID, Node: id.holderSession.Node, Meta: id.Meta, Token: id.Token, Since: id.Since}
-	if !gone(id.heirSession) {
-		holder.Next = id.heirSession.Node
-	}
-	return holder
 }
 
 // ask runs look in the goroutine of loop once the watch has told of all records: after an
@@ -130,21 +97,21 @@ const moveAgain = 20 * time.Millisecond
 func (c *Cluster) Move(ctx context.Context, id, to string) error {
 	token := uint64(0) // of the lease that is to be released
 	for {
-		var request record
+		var request leasing.MoveRequest
 		var refused error
-		if err := c.ask(ctx, func() { request, refused = c.node.moveRequest(id, to) }); err != nil {
+		if err := c.ask(ctx, func() { request, refused = c.node.RequestMove(id, to) }); err != nil {
 			return err
 		}
 		switch {
-		case token != 0 && request.id.Token != token: // the holder has released it
+		case token != 0 && request.Token != token: // the holder has released it
 			return nil
 		case refused != nil:
 			return refused
-		case request.revision == "": // the request is stored
+		case request.Stored:
 			return nil
 		}
-		token = request.id.Token
-		if err := c.swap(ctx, request.encode()); err != nil {
+		token = request.Token
+		if err := c.swap(ctx, Record(request.Record.Encode())); err != nil {
 			return err
 		}
 		if !retry.Sleep(ctx, moveAgain) {
@@ -163,41 +130,4 @@ func (c *Cluster) swap(ctx context.Context, r Record) error {
 		return err
 	}
 	return <-written
-}
-
-// moveRequest returns the record to write, without a revision if the request is stored.
-func (n *node) moveRequest(id, to string) (record, error) {
-	state := n.ids[idKey(id)]
-	if state == nil || gone(state.holderSession) {
-		return record{}, fmt.Errorf("move %q: %w", id, highlander.ErrNotHeld)
-	}
-	r := record{key: state.key, revision: state.revision, id: state.idValue}
-	if to == "" && gone(state.heirSession) {
-		return r, fmt.Errorf("move %q: no other node waits for it", id)
-	}
-	if to != "" {
-		heir := n.latestSession(to, state.holderSession)
-		if heir == nil {
-			return r, fmt.Errorf("move %q: there is no other node %q", id, to)
-		}
-		if heir != state.heirSession {
-			r.id.Heir, r.id.HeirMeta = heir.key, ""
-		}
-	}
-	r.id.Move = state.Token
-	if r.id == state.idValue {
-		r.revision = ""
-	}
-	return r, nil
-}
-
-// latestSession returns the session of the latest start of the named node, but not the
-// holder's; nil if there is none.
-func (n *node) latestSession(name string, holder *session) (latest *session) {
-	for _, s := range n.sessions {
-		if nodename.Is(s.Node, name) && s != holder && s.revision != "" && !gone(s) && (latest == nil || s.Since.After(latest.Since)) {
-			latest = s
-		}
-	}
-	return latest
 }

@@ -1,4 +1,4 @@
-package store
+package leasing
 
 import (
 	"maps"
@@ -14,7 +14,7 @@ import (
 type script struct {
 	*testing.T
 	now     time.Duration
-	records map[string]record
+	records map[string]Record
 	writes  int // that were stored
 	refused int // writes of records that had changed before
 	actors  []*actor
@@ -22,52 +22,58 @@ type script struct {
 
 // actor is a node, with what the test does to it.
 type actor struct {
-	*node
+	*Node
 	script *script
 	ppm    time.Duration // how much too fast its clock runs
-	next   time.Duration // when it has to step, unless there are news
+	next   Instant       // when it has to step, unless there are news
 	news   []func()      // what its watch will tell it
 
 	frozen     bool              // the process does nothing, but its child runs on
 	watchHangs bool              // no watch tells it anything
 	watches    int               // how many it has begun
-	loses      func(record) bool // says which of its writes do not arrive; nil for none
-	lost       []record          // these writes
+	loses      func(Record) bool // says which of its writes do not arrive; nil for none
+	lost       []Record          // these writes
 }
 
-func newScript(t *testing.T) *script { return &script{T: t, records: map[string]record{}} }
+func newScript(t *testing.T) *script { return &script{T: t, records: map[string]Record{}} }
 
 func (s *script) start(name string) *actor {
 	a := &actor{script: s}
-	a.node = newNode(name, name, ttl, s.now, time.Unix(1e9, 0).Add(s.now))
-	a.process = name
+	a.Node = New(Config{Name: name, Key: name, TTL: ttl}, a.clock(), time.Unix(1e9, 0).Add(s.now))
 	a.watch(false)
 	s.actors = append(s.actors, a)
 	return a
 }
 
-func (a *actor) clock() time.Duration { return a.script.now + a.script.now*a.ppm/1e6 }
+func (a *actor) clock() Instant { return Instant(a.script.now + a.script.now*a.ppm/1e6) }
 
 func (a *actor) watch(forgot bool) {
 	all := slices.Collect(maps.Values(a.script.records))
 	a.watches++
-	a.news = []func(){func() { a.told(a.clock(), true, forgot, all) }}
+	a.news = []func(){func() { a.HandleChanges(Changes{All: true, Forgot: forgot, Records: all, Process: a.config.Name}) }}
 }
 
 // wants has the node wait for x, with a child that stops within a second.
 func (a *actor) wants() *claim {
-	c := &claim{id: "x", meta: a.name, stopWithin: time.Second}
-	a.acquire(c)
-	return c
+	a.Advance(a.clock())
+	return a.claims[a.Acquire(Request{ID: "x", Meta: a.config.Name, StopWithin: time.Second})]
 }
 
 func (a *actor) x() *idState { return a.idState(idKey("x")) }
 
+// setStopWithin changes how long the running child takes to stop.
+func (a *actor) setStopWithin(d time.Duration) {
+	c := a.x().lease
+	a.agenda.countRenewing(c.StopWithin, -1)
+	c.StopWithin = d
+	a.agenda.countRenewing(c.StopWithin, +1)
+}
+
 // childReturns releases the lease.
-func (a *actor) childReturns() { a.returned(a.x().claim) }
+func (a *actor) childReturns() { a.Release(a.x().lease.number) }
 
 // put writes a record if its revision is that of the stored one.
-func (s *script) put(r record) {
+func (s *script) put(r Record) {
 	if s.records[r.key].revision != r.revision {
 		s.refused++
 		return
@@ -80,12 +86,12 @@ func (s *script) put(r record) {
 		r.revision = ""
 	}
 	for _, a := range s.actors {
-		a.news = append(a.news, func() { a.told(a.clock(), false, false, []record{r}) })
+		a.news = append(a.news, func() { a.HandleChanges(Changes{Records: []Record{r}}) })
 	}
 }
 
 // delete deletes a record, as a person may do it.
-func (s *script) delete(key string) { s.put(record{key: key, revision: s.records[key].revision}) }
+func (s *script) delete(key string) { s.put(Record{key: key, revision: s.records[key].revision}) }
 
 // advance has time go on. The test fails if there are ever two children.
 func (s *script) advance(d time.Duration) {
@@ -94,7 +100,7 @@ func (s *script) advance(d time.Duration) {
 		a.next = 0
 	}
 	for end := s.now + d; s.now < end; s.now += time.Millisecond {
-		var writes []record
+		var writes []Record
 		for _, a := range s.actors {
 			writes = append(writes, a.step()...)
 		}
@@ -108,22 +114,23 @@ func (s *script) advance(d time.Duration) {
 }
 
 // step returns the writes that arrive.
-func (a *actor) step() []record {
+func (a *actor) step() []Record {
 	if a.frozen || a.clock() < a.next && (a.watchHangs || len(a.news) == 0) {
 		return nil
 	}
+	a.Advance(a.clock())
 	if !a.watchHangs {
 		for _, tell := range a.news {
 			tell()
 		}
 		a.news = nil
 	}
-	do := a.node.step(a.clock())
-	a.next, a.frozen = do.next, do.closed
-	if do.watch {
+	do := a.Ready()
+	a.next, a.frozen = do.Next, do.Closed
+	if do.WatchTimedOut > 0 {
 		a.watch(false)
 	}
-	return slices.DeleteFunc(do.swap, func(r record) bool {
+	return slices.DeleteFunc(do.Writes, func(r Record) bool {
 		loses := a.loses != nil && a.loses(r)
 		if loses {
 			a.lost = append(a.lost, r)
@@ -136,8 +143,8 @@ func (a *actor) step() []record {
 func (s *script) running() string {
 	var nodes []string
 	for _, a := range s.actors {
-		if id := a.x(); id.lease != noLease && a.clock() < id.leaseEnd {
-			nodes = append(nodes, a.name)
+		if id := a.x(); id.lease != nil && a.clock() < a.leaseEnd(id.lease) {
+			nodes = append(nodes, a.config.Name)
 		}
 	}
 	return strings.Join(nodes, " ")

@@ -1,4 +1,4 @@
-package store
+package leasing
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,14 +40,14 @@ type world struct {
 	events    events
 	count     int // of events so far
 
-	records  map[string]record
+	records  map[string]Record
 	undo     []undo
 	revision int
 	primary  int // number of fail-overs
 	nodes    []*process
 	ids      []string
 
-	newest map[string]record // of each id, the last record that a node has written
+	newest map[string]Record // of each id, the last record that a node has written
 	top    map[string]uint64 // of each id, the highest token of a lease
 	blind  map[string]uint64 // of each id, a token: leases up to it do not count (see excuse)
 
@@ -58,12 +59,12 @@ type world struct {
 
 type undo struct {
 	at     time.Duration
-	before record
+	before Record
 }
 
 // process is one start of a program, with its node.
 type process struct {
-	*node
+	*Node
 	start, ppm     time.Duration // its clock: what it showed at 0, and how much too fast it runs
 	timer          int           // number of the one that is set
 	dead, gone     bool          // the process; its children as well
@@ -75,26 +76,30 @@ type process struct {
 	news           time.Duration // when its last news arrive
 	primary, first int           // the one that these are of; the first one that it heard of
 	leases         map[string]*worldLease
+	end            Instant // Ready.LeasesEnd
+	name           string
 	seen           map[string]uint64 // the highest token that it was told of, by id and holder
 }
 
 type worldLease struct {
+	claim  *claim
 	token  uint64
+	end    Instant // as Ready has reported it: zero for process.end
 	double bool
 }
 
-func (p *process) clock(t time.Duration) time.Duration { return p.start + t + t*p.ppm/1e6 }
+func (p *process) clock(t time.Duration) Instant { return Instant(p.start + t + t*p.ppm/1e6) }
 
 // has says whether p believes at t that it has a lease of id.
 func (p *process) has(id string, t time.Duration) bool {
-	state := p.ids[idKey(id)]
-	return !p.gone && state != nil && state.lease != noLease && p.clock(t) < state.leaseEnd
+	l := p.leases[id]
+	return !p.gone && l != nil && l.claim.id.lease == l.claim && p.clock(t) < cmp.Or(l.end, p.end)
 }
 
 // newWorld returns a world whose faults end at calm.
 func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration) *world {
 	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm,
-		records: map[string]record{}, newest: map[string]record{}, top: map[string]uint64{}, blind: map[string]uint64{}}
+		records: map[string]Record{}, newest: map[string]Record{}, top: map[string]uint64{}, blind: map[string]uint64{}}
 	for i := range ids {
 		w.ids = append(w.ids, strconv.Itoa(i+1))
 	}
@@ -126,10 +131,8 @@ func (w *world) boot(host string, start int) *process {
 		ttl /= 2
 	}
 	name := fmt.Sprint(host, start)
-	p.node = newNode(name, name, ttl, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(time.Second)))
-	if w.proof {
-		p.process = name
-	}
+	p.name = name
+	p.Node = New(Config{Name: name, Key: name, TTL: ttl}, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(time.Second)))
 	w.nodes = append(w.nodes, p)
 	w.say(p, "starts")
 	w.listen(p)
@@ -142,7 +145,7 @@ func (w *world) boot(host string, start int) *process {
 				if waiting := p.idState(idKey(id)).waiting; len(waiting) < 3 && w.IntN(3) > 0 {
 					w.acquire(p, id)
 				} else if len(waiting) > 0 {
-					p.cancel(waiting[0])
+					p.Release(waiting[0].number)
 				}
 			})
 		})
@@ -166,42 +169,74 @@ func (w *world) boot(host string, start int) *process {
 
 // acquire has p wait for an id, with a child that may take its time to stop.
 func (w *world) acquire(p *process, id string) {
-	p.acquire(&claim{id: id, meta: []string{"", "meta"}[w.IntN(2)], stopWithin: w.upTo(longestStop(p.ttl))})
+	p.Acquire(Request{ID: id, Meta: []string{"", "meta"}[w.IntN(2)], StopWithin: w.upTo(MaxStopWithin(p.config.TTL))})
 }
 
 // step has p decide, and does what it wants.
 func (w *world) step(p *process) {
-	do := p.step(p.clock(w.now))
-	slices.SortFunc(do.swap, byUrgency)
-	for _, id := range do.granted {
-		w.granted(p, id)
+	do := p.Ready()
+	w.checkFullScan(p, do)
+	slices.SortFunc(do.Writes, func(a, b Record) int { return cmp.Or(cmp.Compare(a.Urgency(), b.Urgency()), cmp.Compare(a.key, b.key)) })
+	slices.SortFunc(do.Granted, func(a, b Lease) int { return cmp.Compare(a.Claim, b.Claim) })
+	slices.SortFunc(do.Lost, func(a, b Loss) int { return cmp.Compare(a.Claim, b.Claim) })
+	for _, l := range do.Updated {
+		p.leases[p.claims[l.Claim].ID].end = l.End
+	}
+	var lost []*claim
+	for _, l := range do.Lost {
+		c := p.claims[l.Claim]
+		p.leases[c.ID].end = c.end // also in a conflict, the child has until then to stop
+		lost = append(lost, c)
+	}
+	p.end = do.LeasesEnd
+	for _, l := range do.Granted {
+		w.granted(p, p.claims[l.Claim])
 	}
 	w.checkAlone(p)
 	if w.freeze > 0 && w.IntN(2000) == 0 {
 		w.freezes(p) // it has decided, and has done nothing yet
 	}
 	w.does(p, func() {
-		for _, r := range do.swap {
+		for _, r := range do.Writes {
 			w.send(p, r)
 		}
-		if do.watch {
+		if do.WatchTimedOut > 0 {
 			w.listen(p)
 		}
-		for _, id := range do.lost {
-			w.say(p, "loses", id.name)
-			w.returns(p, id, w.upTo(id.claim.stopWithin))
+		for _, c := range lost {
+			w.say(p, "loses", c.ID)
+			w.returns(p, c, w.upTo(c.StopWithin))
 		}
 	})
 	p.timer++
 	timer := p.timer
-	if do.next-p.clock(w.now) > time.Hour {
+	if do.Next.Sub(p.clock(w.now)) > time.Hour {
 		return
 	}
-	w.after((do.next-p.clock(w.now))*1e6/(1e6+p.ppm)+1, func() {
+	w.after(do.Next.Sub(p.clock(w.now))*1e6/(1e6+p.ppm)+1, func() {
 		if p.timer == timer {
 			w.input(p, 0, func() {})
 		}
 	})
+}
+
+// checkFullScan checks that a look at every id would decide nothing that Ready has not, and
+// nothing earlier.
+func (w *world) checkFullScan(p *process, do Ready) {
+	if !p.synced || p.self == nil {
+		return
+	}
+	afterRenewal := p.agenda.afterRenewal
+	for _, id := range p.ids {
+		if next := p.decide(id); next < do.Next {
+			w.breaks("same as a full scan", id.name, " is due ", do.Next.Sub(next), " before Ready.Next")
+		}
+	}
+	p.agenda.afterRenewal = afterRenewal
+	if missed := p.ready; !reflect.ValueOf(missed).IsZero() {
+		w.breaks("same as a full scan", fmt.Sprintf("Ready has missed %+v", missed))
+		p.ready = Ready{}
+	}
 }
 
 // does has p do something: when it wakes, if it is frozen.
@@ -215,7 +250,7 @@ func (w *world) does(p *process, f func()) {
 
 // input tells p something after a while.
 func (w *world) input(p *process, after time.Duration, f func()) {
-	w.after(after, func() { w.does(p, func() { f(); w.step(p) }) })
+	w.after(after, func() { w.does(p, func() { p.Advance(p.clock(w.now)); f(); w.step(p) }) })
 }
 
 func (w *world) freezes(p *process) {
@@ -267,38 +302,38 @@ func (w *world) endSession(p *process) {
 // proveDeath tells q that the process of p is dead, if q looks out for it.
 func (w *world) proveDeath(q, p *process) {
 	w.input(q, 0, func() {
-		if q.neighbour() == p.process {
+		if q.Neighbour() == p.name {
 			proved := w.IntN(4) > 0
 			w.say(q, "has waited for the death of", p.name, "and has proof:", proved)
-			q.awaited(p.process, proved)
+			q.HandleDeathProof(p.name, proved)
 		}
 	})
 }
 
 // granted starts a child. It returns by itself at some time, unless the faults are over.
-func (w *world) granted(p *process, id *idState) {
+func (w *world) granted(p *process, c *claim) {
+	id := c.id
 	w.leases++
-	w.say(p, "has", id.name, "with token", id.leaseToken)
-	if id.leaseToken <= w.top[id.name] && id.leaseToken > w.blind[id.name] {
+	w.say(p, "has", id.name, "with token", c.token)
+	if c.token <= w.top[id.name] && c.token > w.blind[id.name] {
 		w.breaks("tokens grow", id.name, " has had token ", w.top[id.name])
 	}
-	w.top[id.name] = max(w.top[id.name], id.leaseToken)
-	p.leases[id.name] = &worldLease{token: id.leaseToken}
+	w.top[id.name] = max(w.top[id.name], c.token)
+	p.leases[id.name] = &worldLease{claim: c, token: c.token}
 	if d := w.upTo(4 * worldTTL); w.now+d < w.calm {
-		w.returns(p, id, d)
+		w.returns(p, c, d)
 	}
 }
 
-func (w *world) returns(p *process, id *idState, after time.Duration) {
-	l := p.leases[id.name]
+func (w *world) returns(p *process, c *claim, after time.Duration) {
 	w.input(p, after, func() {
-		if id.lease != noLease && p.leases[id.name] == l {
-			if !p.shaken && p.clock(w.now) > id.leaseEnd {
-				w.breaks("one child", "the child outlives the lease of ", id.name)
+		if c.id.lease == c {
+			if !p.shaken && p.clock(w.now) > cmp.Or(p.leases[c.ID].end, p.end) {
+				w.breaks("one child", "the child outlives the lease of ", c.ID)
 			}
-			w.say(p, "has stopped", id.name)
-			p.returned(id.claim)
+			w.say(p, "has stopped", c.ID)
 		}
+		p.Release(c.number)
 	})
 }
 
@@ -320,7 +355,7 @@ func (w *world) checkAlone(p *process) {
 // excuse lets older leases of an id not count if p takes it and could not know of them:
 // somebody took the record away before p was told of it, or a fail-over before p was
 // there. There is no excuse where nothing else goes wrong.
-func (w *world) excuse(p *process, r record) {
+func (w *world) excuse(p *process, r Record) {
 	last := w.newest[r.key]
 	told := p.seen[r.key+last.id.Holder] >= last.id.Token
 	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && w.lost+float64(w.forget+w.restore) > 0 && (w.hand > 0 || w.forget+w.restore > 0 && p.first == w.primary) {
@@ -341,7 +376,7 @@ func (w *world) heal() {
 				w.input(p, 0, func() {
 					state := p.idState(idKey(id))
 					for len(state.waiting) > c {
-						p.cancel(state.waiting[0])
+						p.Release(state.waiting[0].number)
 					}
 					for len(state.waiting) < c {
 						w.acquire(p, id)
@@ -357,7 +392,7 @@ func (w *world) heal() {
 // look notes whether each id is held.
 func (w *world) look() {
 	for _, id := range w.ids {
-		if !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.has(id, w.now) && p.ids[idKey(id)].lease == held }) {
+		if !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.has(id, w.now) && !p.leases[id].claim.stopping }) {
 			w.recovery = w.now - w.calm
 		}
 	}
@@ -366,7 +401,7 @@ func (w *world) look() {
 
 // send has the server write r, if what is stored has its revision, and if it is the
 // server that p knows.
-func (w *world) send(p *process, r record) {
+func (w *world) send(p *process, r Record) {
 	primary := p.primary
 	if p.mute || w.now < w.calm && w.Float64() < w.lost {
 		return
@@ -379,7 +414,7 @@ func (w *world) send(p *process, r record) {
 	})
 }
 
-func (w *world) put(r record) {
+func (w *world) put(r Record) {
 	before := w.records[r.key]
 	before.key = r.key
 	w.undo = append(w.undo, undo{w.now, before})
@@ -393,7 +428,7 @@ func (w *world) put(r record) {
 	}
 	w.say(nil, "has", r)
 	for _, p := range w.nodes {
-		w.news(p, false, false, []record{r})
+		w.news(p, false, false, []Record{r})
 	}
 }
 
@@ -406,7 +441,7 @@ func (w *world) changeByHand() {
 	w.say(nil, "IS CHANGED BY HAND")
 	r := w.undo[w.IntN(len(w.undo))].before
 	if w.IntN(2) == 0 {
-		r = record{key: r.key}
+		r = Record{key: r.key}
 	}
 	w.put(r)
 	if w.IntN(4) == 0 {
@@ -448,7 +483,7 @@ func (w *world) listen(p *process) {
 			return
 		}
 		p.watchHangs = false
-		var all []record
+		var all []Record
 		for _, key := range slices.Sorted(maps.Keys(w.records)) {
 			all = append(all, w.records[key])
 		}
@@ -457,7 +492,7 @@ func (w *world) listen(p *process) {
 }
 
 // news has the watch of p tell of changes, in order.
-func (w *world) news(p *process, all, forgot bool, records []record) {
+func (w *world) news(p *process, all, forgot bool, records []Record) {
 	if p.watchHangs || p.dead {
 		return
 	}
@@ -473,7 +508,11 @@ func (w *world) news(p *process, all, forgot bool, records []record) {
 		for _, r := range records {
 			p.seen[r.key+r.id.Holder] = max(p.seen[r.key+r.id.Holder], r.id.Token)
 		}
-		p.told(p.clock(w.now), all, forgot, records)
+		changes := Changes{All: all, Forgot: forgot, Records: records}
+		if w.proof {
+			changes.Process = p.name
+		}
+		p.HandleChanges(changes)
 	})
 }
 

@@ -1,4 +1,4 @@
-package store
+package leasing
 
 import (
 	"fmt"
@@ -27,9 +27,9 @@ func begin(t *testing.T) (s *script, a, b *actor) {
 	return s, a, b
 }
 
-func everything(record) bool { return true }
+func everything(Record) bool { return true }
 
-func isID(r record) bool { return !r.isSession() }
+func isID(r Record) bool { return !r.isSession() }
 
 // Renew and Valid: how long a lease lasts.
 
@@ -67,13 +67,13 @@ func TestLeaseEndsBeforeFastClocksSaySo(t *testing.T) {
 func TestChildHasItsTimeToStopBeforeTheLeaseEnds(t *testing.T) {
 	s := newScript(t)
 	a := s.start("a")
-	a.wants().stopWithin = longestStop(ttl)
+	a.wants().StopWithin = MaxStopWithin(ttl)
 	s.advance(time.Second)
 	a.loses = everything
-	for a.x().lease == held && s.now < 2*ttl {
+	for !a.x().lease.stopping && s.now < 2*ttl {
 		s.advance(time.Millisecond)
 	}
-	if left := a.x().leaseEnd - a.clock(); left < longestStop(ttl) {
+	if left := a.x().lease.end.Sub(a.clock()); left < MaxStopWithin(ttl) {
 		t.Errorf("the child has %v to stop", left)
 	}
 }
@@ -90,7 +90,7 @@ func TestSilentWatchIsBegunAnew(t *testing.T) {
 // As when a tool has rewritten all rows, and with them their revisions.
 func TestNewsOfOthersDoNotHideThatRenewalsAreLost(t *testing.T) {
 	s, a, _ := begin(t)
-	a.loses = record.isSession
+	a.loses = Record.isSession
 	s.advance(ttl / 2)
 	if a.watches != 2 {
 		t.Errorf("%d watches have begun", a.watches)
@@ -123,7 +123,7 @@ func TestLostWriteIsRepeated(t *testing.T) {
 func TestNodeMayBeSilentForItsOwnTTL(t *testing.T) {
 	s := newScript(t)
 	a, b := s.start("a"), s.start("b")
-	b.ttl, b.longestTTL = ttl/2, ttl/2
+	b.config.TTL, b.longestTTL = ttl/2, ttl/2
 	a.wants()
 	s.advance(time.Second)
 	b.wants()
@@ -136,7 +136,7 @@ func TestNodeMayBeSilentForItsOwnTTL(t *testing.T) {
 func TestLongTTLOfOneNodeDelaysNoOther(t *testing.T) {
 	s, a, _ := begin(t)
 	c := s.start("c")
-	c.ttl = 10 * ttl
+	c.config.TTL = 10 * ttl
 	c.wants()
 	s.advance(time.Second)
 	a.frozen = true
@@ -147,7 +147,7 @@ func TestLongTTLOfOneNodeDelaysNoOther(t *testing.T) {
 func TestProofOfDeathEndsSessionAtOnce(t *testing.T) {
 	s, _, b := begin(t)
 	s.actors = s.actors[1:] // a dies
-	b.awaited("a", true)
+	b.HandleDeathProof("a", true)
 	s.advance(soon)
 	s.expect("b")
 }
@@ -177,7 +177,7 @@ func TestNodeThatWasAwayForLongBeginsANewSession(t *testing.T) {
 
 func TestEndedSessionIsDeletedOnceNoIDNamesIt(t *testing.T) {
 	s, _, b := begin(t)
-	b.cancel(b.x().waiting[0])
+	b.Release(b.x().waiting[0].number)
 	s.actors = s.actors[1:] // a crashes
 	s.advance(4 * ttl)
 	if !s.records["node/a-1"].session.Ended {
@@ -193,11 +193,11 @@ func TestEndedSessionIsDeletedOnceNoIDNamesIt(t *testing.T) {
 }
 
 func TestNodeThatAcquiresNothingForgetsDeletedSessions(t *testing.T) {
-	n := newNode("a", "a", ttl, 0, time.Time{})
-	r := record{key: sessionPrefix + "b", revision: "1", session: sessionValue{Node: "b"}}
-	n.told(time.Second, true, false, []record{r})
-	n.told(2*time.Second, false, false, []record{{key: r.key}})
-	n.step(2 * time.Second)
+	n := New(Config{Name: "a", Key: "a", TTL: ttl}, 1, time.Time{})
+	r := Record{key: SessionPrefix + "b", revision: "1", session: sessionValue{Node: "b"}}
+	n.HandleChanges(Changes{All: true, Records: []Record{r}})
+	n.HandleChanges(Changes{Records: []Record{{key: r.key}}})
+	n.Ready()
 	if len(n.sessions) > 0 {
 		t.Errorf("it remembers %d sessions", len(n.sessions))
 	}
@@ -207,8 +207,8 @@ func TestClosingNodeEndsItsSession(t *testing.T) {
 	s, a, b := begin(t)
 	s.start("c").wants()
 	s.advance(time.Second)
-	b.close() // as the heir, of whose end a does not know yet
-	a.close()
+	b.Close() // as the heir, of whose end a does not know yet
+	a.Close()
 	s.advance(soon)
 	s.expect("c")
 }
@@ -220,7 +220,7 @@ func TestNodeTakesNothingBeforeItsSessionIsStored(t *testing.T) {
 	a, b, c := s.start("a"), s.start("b"), s.start("c")
 	a.wants()
 	s.advance(time.Second)
-	b.loses = record.isSession
+	b.loses = Record.isSession
 	b.wants()
 	s.advance(time.Second)
 	c.wants()
@@ -260,7 +260,7 @@ func TestNodesTryInTurn(t *testing.T) {
 func TestNodeDoesNotWaitForAllOthersInALargeCluster(t *testing.T) {
 	s := newScript(t)
 	for i := range 1000 {
-		s.put(record{key: fmt.Sprint(sessionPrefix, i), session: sessionValue{Beat: 1, TTL: ttl.Milliseconds()}})
+		s.put(Record{key: fmt.Sprint(SessionPrefix, i), session: sessionValue{Beat: 1, TTL: ttl.Milliseconds()}})
 	}
 	s.start("a").wants()
 	s.advance(time.Second)
@@ -281,7 +281,7 @@ func TestNodePassesOnALeaseThatItDoesNotWant(t *testing.T) {
 	s, a, b := begin(t)
 	s.start("c").wants()
 	s.advance(time.Second)
-	b.cancel(b.x().waiting[0])
+	b.Release(b.x().waiting[0].number)
 	a.childReturns()
 	s.advance(soon)
 	s.expect("c")
@@ -300,7 +300,7 @@ func TestLeaseIsNotPassedToAnHeirThatIsSilent(t *testing.T) {
 
 func TestLeaseDoesNotBeginOnceItsReleaseWasSent(t *testing.T) {
 	s, a, b := begin(t)
-	b.cancel(b.x().waiting[0])
+	b.Release(b.x().waiting[0].number)
 	b.loses = isID
 	a.childReturns()
 	s.advance(soon) // b gets a lease that it does not want, and releases it
@@ -314,8 +314,8 @@ func TestLeaseDoesNotBeginOnceItsReleaseWasSent(t *testing.T) {
 
 func TestRecordHasMetaOfItsHolder(t *testing.T) {
 	s, a, b := begin(t)
-	b.cancel(b.x().waiting[0])
-	b.wants().meta = "of another call"
+	b.Release(b.x().waiting[0].number)
+	b.wants().Meta = "of another call"
 	a.childReturns()
 	s.advance(ttl / 3)
 	s.expect("b")
@@ -328,7 +328,7 @@ func TestRecordHasMetaOfItsHolder(t *testing.T) {
 
 func TestNoChildBeginsThatHasNoTimeToStop(t *testing.T) {
 	s, a, b := begin(t)
-	b.x().waiting[0].stopWithin = longestStop(ttl)
+	b.x().waiting[0].StopWithin = MaxStopWithin(ttl)
 	b.loses = everything
 	s.advance(ttl / 2)
 	a.childReturns()
@@ -341,7 +341,7 @@ func TestNoChildBeginsThatHasNoTimeToStop(t *testing.T) {
 
 func TestLeaseIsNotReleasedBeforeTheChildHasReturned(t *testing.T) {
 	s, a, _ := begin(t)
-	a.x().claim.stopWithin = longestStop(ttl)
+	a.setStopWithin(MaxStopWithin(ttl))
 	a.loses = everything
 	s.advance(ttl / 2) // the child is told to stop
 	a.loses = nil
@@ -371,7 +371,7 @@ func TestHolderStopsWhenAnotherNodeHasItsLease(t *testing.T) {
 	moved.id.Holder, moved.id.Token = "node/z", moved.id.Token+1
 	s.put(moved)
 	s.advance(soon)
-	if a.x().lease != stopping {
+	if !a.x().lease.stopping {
 		t.Error("the child has not been told to stop")
 	}
 }
@@ -420,8 +420,8 @@ func TestTokensGrowThoughNobodyKnowsTheLastOne(t *testing.T) {
 	b.wants()
 	s.advance(time.Second)
 	s.expect("b")
-	if b.x().leaseToken <= a.x().leaseToken {
-		t.Errorf("token %d follows %d", b.x().leaseToken, a.x().leaseToken)
+	if b.x().lease.token <= a.x().lease.token {
+		t.Errorf("token %d follows %d", b.x().lease.token, a.x().lease.token)
 	}
 }
 
@@ -432,7 +432,7 @@ func TestTokensStayAboveTheFloor(t *testing.T) {
 	a.childReturns()
 	s.advance(soon)
 	s.expect("b")
-	if token := b.x().leaseToken; token <= floor {
+	if token := b.x().lease.token; token <= floor {
 		t.Errorf("token %d follows %d", token, floor)
 	}
 }
@@ -451,7 +451,7 @@ func TestFirstWriteOfAnIDDoesNotTakeIt(t *testing.T) {
 }
 
 func TestSessionThatCannotBeReadMayBeAlive(t *testing.T) {
-	r := decode(Record{Key: sessionPrefix + "a", Revision: "1", Value: `{"ended":true,"ttl_ms":"x"}`})
+	r := Decode(Encoded{Key: SessionPrefix + "a", Revision: "1", Value: `{"ended":true,"ttl_ms":"x"}`})
 	if r.session.Ended {
 		t.Error("it counts as ended")
 	}

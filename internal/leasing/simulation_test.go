@@ -1,4 +1,4 @@
-package store
+package leasing
 
 import (
 	"flag"
@@ -52,7 +52,7 @@ func simulate(profile string, seed uint64, tell func(string)) *world {
 // crash and freeze, records are changed by hand, and the server forgets. To see what
 // happens in one of them:
 //
-//	go test ./store -v -run WhateverHappens -profile wild -seed 7
+//	go test ./internal/leasing -v -run WhateverHappens -profile wild -seed 7
 func TestOneHolderWhateverHappens(t *testing.T) {
 	for profile := range profiles {
 		if *simProfile != "" && *simProfile != profile {

@@ -1,4 +1,4 @@
-package store
+package leasing
 
 import (
 	"bytes"
@@ -9,16 +9,17 @@ import (
 	"time"
 )
 
-// record is a Record as the protocol reads it: a session, whose key begins with
-// sessionPrefix, or an id. A record with neither is not stored, or is to be deleted.
-type record struct {
+// Record is a decoded store.Record: a session, whose key begins with
+// SessionPrefix, or an id. A record with neither is not stored, or is to be deleted.
+type Record struct {
 	key, revision string
 	session       sessionValue
 	id            idValue
 }
 
 const (
-	sessionPrefix = "node/"
+	// SessionPrefix begins the keys of sessions.
+	SessionPrefix = "node/"
 	idPrefix      = "id/"
 )
 
@@ -45,11 +46,43 @@ type idValue struct {
 	Move     uint64    `json:"move,omitempty"`      // the token of a lease that somebody wants to be released
 }
 
-func (r record) isSession() bool { return strings.HasPrefix(r.key, sessionPrefix) }
+func (r Record) isSession() bool { return strings.HasPrefix(r.key, SessionPrefix) }
 
-// encode returns what is to be stored.
-func (r record) encode() Record {
-	encoded := Record{Key: r.key, Revision: r.revision}
+// Encoded is a record as it is stored. It converts to and from store.Record.
+type Encoded struct{ Key, Revision, Value string }
+
+// Key returns the key of the record.
+func (r Record) Key() string { return r.key }
+
+// Revision returns the revision that was read, or that a write expects.
+func (r Record) Revision() string { return r.revision }
+
+// Urgency orders writes: renewals come first, and the end of a session after the releases of
+// its leases.
+type Urgency int
+
+// The urgencies, the highest first.
+const (
+	Renewal Urgency = iota
+	IDChange
+	Cleanup
+)
+
+// Urgency returns how urgent it is to write the record.
+func (r Record) Urgency() Urgency {
+	switch {
+	case r.isSession() && r.session.Beat > 0 && !r.session.Ended:
+		return Renewal
+	case r.isSession():
+		return Cleanup
+	default:
+		return IDChange
+	}
+}
+
+// Encode returns what is to be stored.
+func (r Record) Encode() Encoded {
+	encoded := Encoded{Key: r.key, Revision: r.revision}
 	var value any = r.id
 	switch {
 	case r.session == sessionValue{} && r.id == idValue{}:
@@ -65,10 +98,10 @@ func (r record) encode() Record {
 	return encoded
 }
 
-// decode reads a stored record. A value that cannot be parsed was changed by hand: it
+// Decode reads a stored record. A value that cannot be parsed was changed by hand: it
 // counts as a session that may be alive, or as an id that nobody has.
-func decode(stored Record) record {
-	r := record{key: stored.Key, revision: stored.Revision}
+func Decode(stored Encoded) Record {
+	r := Record{key: stored.Key, revision: stored.Revision}
 	if stored.Revision == "" {
 		return r
 	}
@@ -85,7 +118,7 @@ func decode(stored Record) record {
 // idKey returns the key of an id: the id itself if it is valid in a key, so that people
 // find it; otherwise a readable part of it, and its hash.
 func idKey(id string) string {
-	readable := slug(id, 60)
+	readable := Slug(id, 60)
 	if readable == id {
 		return idPrefix + id
 	}
@@ -93,8 +126,8 @@ func idKey(id string) string {
 	return idPrefix + readable + "/" + hex.EncodeToString(hash[:16])
 }
 
-// slug turns a text into a word of a key, with at most so many bytes.
-func slug(text string, most int) string {
+// Slug turns a text into a word of a key, with at most so many bytes.
+func Slug(text string, most int) string {
 	word := strings.Map(func(r rune) rune {
 		switch {
 		case 'a' <= r && r <= 'z', '0' <= r && r <= '9':

@@ -1,0 +1,192 @@
+package leasing
+
+import (
+	"slices"
+	"time"
+)
+
+// ClaimID identifies a call of Acquire on one node.
+type ClaimID uint64
+
+// Request is what a claim asks for.
+type Request struct {
+	ID         string
+	Meta       string
+	StopWithin time.Duration
+}
+
+// claim waits for the lease of an id, and then holds it.
+type claim struct {
+	Request
+	number ClaimID
+	id     *idState
+
+	// Once it is granted.
+	token      uint64
+	end        Instant // zero while the lease is renewed with the session
+	stopping   bool    // the child was told to stop
+	movedToken uint64  // the token for which the child was last asked to move
+}
+
+// Acquire makes a claim, which waits until Ready grants it.
+func (n *Node) Acquire(request Request) ClaimID {
+	if n.self == nil {
+		n.beginSession()
+	}
+
+	id := n.idState(idKey(request.ID))
+	id.name = request.ID
+	n.lastClaim++
+	c := &claim{Request: request, number: n.lastClaim, id: id}
+	n.claims[c.number] = c
+	id.waiting = append(id.waiting, c)
+	n.markChanged(id)
+	return c.number
+}
+
+// Release ends a claim. If it was granted, its child must have returned, and Ready.Released
+// will confirm the release.
+func (n *Node) Release(number ClaimID) {
+	c := n.claims[number]
+	if c == nil {
+		return
+	}
+	delete(n.claims, number)
+
+	id := c.id
+	n.markChanged(id)
+	if i := slices.Index(id.waiting, c); i >= 0 {
+		id.waiting = slices.Delete(id.waiting, i, i+1)
+		return
+	}
+	if id.lease == c {
+		n.endLease(id)
+	}
+	id.releasing = append(id.releasing, c)
+}
+
+// beginLease grants the id to the first claim that waits.
+func (n *Node) beginLease(id *idState) {
+	c := id.waiting[0]
+	id.waiting = slices.Delete(id.waiting, 0, 1)
+	id.lease = c
+	id.usedToken = id.Token
+	c.token = id.Token
+	n.agenda.countRenewing(c.StopWithin, +1)
+	n.ready.Granted = append(n.ready.Granted, Lease{Claim: c.number, Token: c.token})
+}
+
+func (n *Node) endLease(id *idState) {
+	if id.lease != nil {
+		n.setLeaseEnd(id.lease, n.leaseEnd(id.lease))
+		id.lease = nil
+	}
+}
+
+// leaseEnd returns the end of a lease as the driver knows it.
+func (n *Node) leaseEnd(c *claim) Instant {
+	if c.end == 0 {
+		return n.leasesEnd
+	}
+	return c.end
+}
+
+// setLeaseEnd gives a lease an end of its own, or with zero that of the session.
+func (n *Node) setLeaseEnd(c *claim, end Instant) {
+	if c.end == 0 {
+		n.agenda.countRenewing(c.StopWithin, -1)
+	}
+	c.end = end
+	if c.end == 0 {
+		n.agenda.countRenewing(c.StopWithin, +1)
+	}
+}
+
+// stopAt returns when a child has to be told to stop, if its lease ends at end.
+func stopAt(end Instant, stopWithin time.Duration) Instant {
+	return end.Add(-stopWithin - StopMargin)
+}
+
+// updateLease renews the lease of an id while the record names this node, and tells the child to
+// stop when the lease is lost. It returns when to look again.
+func (n *Node) updateLease(id *idState) Instant {
+	c := id.lease
+	switch {
+	case c == nil:
+		return Never
+	case c.stopping:
+		return n.awaitStop(id)
+	case id.holder == n.self:
+		return n.renewLease(id)
+	}
+
+	if id.Token > max(c.token, id.usedToken) {
+		n.loseLease(c, n.leaseEnd(c), true)
+		return n.awaitStop(id)
+	}
+
+	// Valid: the record was deleted or set back. Until it is restored, the lease is not renewed.
+	if c.end == 0 {
+		n.setLeaseEnd(c, n.leasesEnd)
+		n.ready.Updated = append(n.ready.Updated, Lease{Claim: c.number, Token: c.token, End: c.end})
+	}
+	if at := stopAt(c.end, c.StopWithin); n.now < at {
+		return at
+	}
+	n.loseLease(c, c.end, false)
+	return n.awaitStop(id)
+}
+
+// renewLease ties a lease to the session, and passes on a new token or a request to move.
+func (n *Node) renewLease(id *idState) Instant {
+	c := id.lease
+	if c.end != 0 || id.Token > c.token {
+		n.setLeaseEnd(c, 0)
+		c.token = max(c.token, id.usedToken, id.Token)
+		id.usedToken = c.token
+		n.ready.Updated = append(n.ready.Updated, Lease{Claim: c.number, Token: c.token})
+	}
+
+	if id.Move == id.Token && id.Move != c.movedToken {
+		c.movedToken = id.Move
+		n.ready.Moved = append(n.ready.Moved, c.number)
+	}
+
+	if n.now >= stopAt(n.sessionEnd(), c.StopWithin) {
+		n.loseLease(c, n.sessionEnd(), false)
+	}
+	return Never
+}
+
+func (n *Node) loseLease(c *claim, end Instant, conflict bool) {
+	n.setLeaseEnd(c, end)
+	c.stopping = true
+	if conflict { // the next child may be running already
+		end = n.now
+	}
+	n.ready.Lost = append(n.ready.Lost, Loss{Claim: c.number, End: end, Conflict: conflict})
+}
+
+// awaitStop lets a child that was told to stop keep the id until it has returned, unless its
+// lease has run out and the record names another holder.
+func (n *Node) awaitStop(id *idState) Instant {
+	if id.holder == n.self {
+		return Never
+	}
+	if end := id.lease.end; n.now < end {
+		return end
+	}
+	n.endLease(id)
+	return Never
+}
+
+// confirmReleases reports the released claims whose lease the record no longer shows.
+func (n *Node) confirmReleases(id *idState) {
+	id.releasing = slices.DeleteFunc(id.releasing, func(c *claim) bool {
+		if id.holder == n.self && id.Token <= c.token {
+			return false
+		}
+		n.ready.Released = append(n.ready.Released, c.number)
+		return true
+	})
+}

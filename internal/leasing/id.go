@@ -1,0 +1,67 @@
+package leasing
+
+import "cmp"
+
+// idState is what a node knows of an id, with its own claims for it.
+type idState struct {
+	stored
+	idValue
+	name        string   // the id as users write it
+	holder      *session // nil for nobody
+	heir        *session // nil for nobody
+	topToken    uint64   // the highest token seen
+	usedToken   uint64   // no lease of this node begins with a token up to this one
+	pausedUntil Instant  // before that, this node neither takes nor releases the id
+
+	waiting   []*claim // the first one is next
+	lease     *claim   // holds the id, or is stopping; nil if there is none
+	releasing []*claim // have returned, and the record may still show their lease
+
+	// For the agenda.
+	changed   bool
+	deadline  Instant
+	heapIndex int
+}
+
+func (n *Node) idState(key string) *idState {
+	id := n.ids[key]
+	if id == nil {
+		id = &idState{stored: newStored(key, n.now), deadline: Never, heapIndex: notScheduled}
+		n.ids[key] = id
+	}
+	return id
+}
+
+func (n *Node) handleIDChange(id *idState, r Record) {
+	if r.revision == id.revision {
+		return
+	}
+
+	// Doubt: the holder has changed and the token has not grown. It was a manual edit or a
+	// fail-over, and the last holder may not know.
+	if (r.id.Holder != id.Holder || r.id.Token != id.Token) && r.id.Token <= id.topToken {
+		id.pausedUntil = n.now.Add(n.longestTTL)
+		id.usedToken = id.topToken
+	}
+
+	id.update(r.revision, n.now)
+	id.idValue = r.id
+	id.topToken = max(id.topToken, r.id.Token)
+	id.name = cmp.Or(r.id.ID, id.name)
+	id.holder = n.replaceNamed(id.holder, r.id.Holder)
+	id.heir = n.replaceNamed(id.heir, r.id.Heir)
+	n.markChanged(id)
+}
+
+// replaceNamed returns the session of a key, which an id now names in place of old.
+func (n *Node) replaceNamed(old *session, key string) *session {
+	if old != nil {
+		old.names--
+	}
+	if key == "" {
+		return nil
+	}
+	s := n.session(key)
+	s.names++
+	return s
+}

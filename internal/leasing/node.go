@@ -1,0 +1,160 @@
+// Package leasing is the lease protocol on a server. Each node renews one record, its session,
+// and each id has a record that names the session of its holder. Any node may expire a session
+// that it has not seen renewed for one TTL.
+//
+// A Node is a state machine without goroutines, clocks and I/O. Its driver, package store,
+// reports events to it, calls Ready, and does what Ready returns. docs/servers.md explains the
+// rules and why they are safe.
+package leasing
+
+import (
+	"cmp"
+	"time"
+)
+
+// Config describes a node.
+type Config struct {
+	Name          string        // highlander.Cluster.Node
+	Key           string        // unique word with which the keys of its sessions begin
+	TTL           time.Duration // of its sessions
+	RenewInterval time.Duration // DefaultRenewInterval if zero
+}
+
+// Node is the protocol state of one process.
+type Node struct {
+	config     Config
+	now        Instant
+	clockZero  time.Time     // the time of day at Instant 0
+	process    string        // Changes.Process
+	tokenFloor uint64        // Changes.TokenFloor
+	longestTTL time.Duration // of all nodes: an unknown node may hold a lease for so long
+	closing    bool
+
+	// The session of this node.
+	self         *session           // nil before the first Acquire
+	sessionCount int                // sessions so far
+	since        time.Time          // when self began
+	beat         uint64             // of the last renewal sent
+	sentAt       map[uint64]Instant // by beat, the renewals that the watch has not reported yet
+	renewedAt    Instant            // when the newest renewal that the watch has reported was sent
+	leasesEnd    Instant            // the last Ready.LeasesEnd
+
+	// The watch.
+	synced         bool // it has reported all records
+	lastEventAt    Instant
+	watchStartedAt Instant
+	watchTimeout   time.Duration // how long it may be silent
+	pausedUntil    Instant       // before that, no lease begins and no silent session expires
+
+	sessions  map[string]*session
+	ids       map[string]*idState
+	claims    map[ClaimID]*claim
+	lastClaim ClaimID
+	agenda    agenda
+	ready     Ready
+}
+
+// Ready is what the driver has to do. It applies Updated and Lost before LeasesEnd, which must
+// not extend those leases, and Granted after it.
+type Ready struct {
+	Writes []Record // write each, if the stored one has its revision
+
+	Updated   []Lease   // leases whose token or end has changed
+	Lost      []Loss    // leases whose child must stop
+	LeasesEnd Instant   // the end of every lease that has none of its own
+	Granted   []Lease   // new leases
+	Moved     []ClaimID // leases whose holder is asked to release them
+	Released  []ClaimID // claims that are over, and that no record shows as the holder any more
+
+	Renewed bool     // the watch has reported a renewal of this node
+	Expired []Expiry // sessions of other nodes that this node has ended
+
+	// WatchTimedOut is not zero if the watch has been silent for so long. Start a new one.
+	WatchTimedOut time.Duration
+
+	Closed bool    // Close has completed
+	Next   Instant // call Ready again then, if nothing happens before
+}
+
+// Lease is the state of a claim that holds its id.
+type Lease struct {
+	Claim ClaimID
+	Token uint64
+	End   Instant // zero while the lease is renewed with the session: see Ready.LeasesEnd
+}
+
+// Loss tells a holder to stop.
+type Loss struct {
+	Claim    ClaimID
+	End      Instant // from then on, another child may run
+	Conflict bool    // another node holds the id already
+}
+
+// Expiry describes the end of another node's session, for the log.
+type Expiry struct {
+	Node      string
+	Dead      bool // its death was proved
+	SilentFor time.Duration
+}
+
+// New returns a node that knows no records yet.
+func New(config Config, now Instant, timeOfDay time.Time) *Node {
+	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
+	return &Node{
+		config:       config,
+		now:          now,
+		clockZero:    timeOfDay.Add(-now.Sub(0)),
+		longestTTL:   config.TTL,
+		lastEventAt:  now,
+		watchTimeout: firstWatchTimeout(config.TTL),
+		sessions:     map[string]*session{},
+		ids:          map[string]*idState{},
+		claims:       map[ClaimID]*claim{},
+	}
+}
+
+// Advance sets the time. Call it before every other input, and before Ready.
+func (n *Node) Advance(now Instant) { n.now = now }
+
+// HasSession reports whether Acquire was ever called. Until then the node writes nothing.
+func (n *Node) HasSession() bool { return n.self != nil }
+
+// IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
+func (n *Node) IsHolding() bool { return len(n.agenda.renewing) > 0 }
+
+// Close releases all leases and ends the session. The caller has stopped all children.
+func (n *Node) Close() {
+	n.closing = true
+	for _, id := range n.ids {
+		id.waiting = nil
+		n.endLease(id)
+	}
+	n.markAllChanged()
+}
+
+// Ready applies the rules to whatever has changed or fallen due, and returns what to do.
+func (n *Node) Ready() Ready {
+	next := n.checkWatch()
+
+	if n.synced && n.self != nil {
+		next = min(next, n.updateOwnSession())
+	} else {
+		n.ready.Closed = n.closing
+	}
+
+	if n.synced {
+		next = min(next, n.reapSessions())
+		next = min(next, n.decideIDs())
+	}
+
+	ready := n.ready
+	ready.LeasesEnd = n.leasesEnd
+	ready.Next = next
+	n.ready = Ready{}
+	return ready
+}
+
+// timeOfDay returns what is stored as the time of a change.
+func (n *Node) timeOfDay() time.Time {
+	return n.clockZero.Add(n.now.Sub(0)).UTC().Truncate(time.Millisecond)
+}

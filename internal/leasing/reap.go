@@ -1,0 +1,114 @@
+package leasing
+
+// reapSessions applies the rules for the sessions of other nodes, and for earlier ones of this
+// node. It returns when to look again.
+func (n *Node) reapSessions() Instant {
+	next := Never
+	for _, s := range n.sessions {
+		if s != n.self && s.revision == "" && s.names == 0 && !s.isBeingWritten(n.now) {
+			delete(n.sessions, s.key)
+			n.markScheduled()
+		}
+	}
+	for _, s := range n.sessions {
+		if s != n.self && n.self != nil {
+			next = min(next, n.reap(s))
+		}
+	}
+	return next
+}
+
+func (n *Node) reap(s *session) Instant {
+	switch {
+	case s.isBeingWritten(n.now):
+		return s.retryAt
+	case s.revision == "":
+		return n.recreateSession(s)
+	case s.Ended:
+		return n.deleteSession(s)
+	default:
+		return n.expireSession(s)
+	}
+}
+
+// recreateSession is the rule Missing. Somebody may have deleted the record of a live session.
+func (n *Node) recreateSession(s *session) Instant {
+	return n.writeSession(s, s.changedAt, sessionValue{Beat: 1, TTL: n.longestTTL.Milliseconds()})
+}
+
+// expireSession is the rule Expire.
+func (n *Node) expireSession(s *session) Instant {
+	at := max(n.pausedUntil, s.changedAt.Add(n.timeout(s)))
+	if s.over {
+		at = s.changedAt
+	}
+	ended := s.sessionValue
+	ended.Ended = true
+	return n.writeSession(s, at, ended)
+}
+
+// deleteSession deletes an ended session that no id names, once every node has seen it end.
+func (n *Node) deleteSession(s *session) Instant {
+	if s.names > 0 {
+		return Never
+	}
+	return n.writeSession(s, max(n.pausedUntil, s.changedAt.Add(n.timeout(s))), sessionValue{})
+}
+
+// writeSession writes a session when it is this node's turn after the instant from.
+func (n *Node) writeSession(s *session, from Instant, value sessionValue) Instant {
+	if n.now < from {
+		return from
+	}
+	next, _ := n.write(&s.stored, from.Add(n.turn(&s.stored, nil, 0)), Record{session: value})
+	return next
+}
+
+// HandleDeathProof reports the result of waiting for the death of a process.
+func (n *Node) HandleDeathProof(process string, proved bool) {
+	for _, s := range n.sessions {
+		if s.Process == process {
+			s.over = s.over || proved
+			s.unproved = !proved
+		}
+	}
+}
+
+// Neighbour returns the process whose death this node waits for, or "" if there is none. The
+// sessions form a ring in the order of their keys, and each node watches the next one.
+func (n *Node) Neighbour() string {
+	if n.self == nil || n.process == "" {
+		return ""
+	}
+
+	var next *session
+	for _, s := range n.sessions {
+		if s.Ended || s.over || s.unproved || s.Process == "" || s.Process == n.process {
+			continue
+		}
+		if next == nil || comesFirst(s.key, next.key, n.self.key) {
+			next = s
+		}
+	}
+	if next == nil {
+		return ""
+	}
+	return next.Process
+}
+
+// comesFirst reports whether a comes before b on a ring that begins at start.
+func comesFirst(a, b, start string) bool {
+	if (a < start) != (b < start) {
+		return b < start
+	}
+	return a < b
+}
+
+// Ended returns the record with its session ended, if it is a live session of the named node.
+func (r Record) Ended(node string) (Record, bool) {
+	if !r.isSession() || r.session.Node != node || r.session.Ended {
+		return Record{}, false
+	}
+	r.session.Ended = true
+	return r, true
+}

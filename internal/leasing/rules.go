@@ -1,0 +1,166 @@
+package leasing
+
+// The rules for an id. Their names are those of docs/servers.md. Each function returns when the
+// id has to be looked at again, if nothing changes before.
+
+// decide applies all rules to an id.
+func (n *Node) decide(id *idState) Instant {
+	n.confirmReleases(id)
+	return min(n.updateLease(id), n.updateRecord(id))
+}
+
+// updateRecord makes the record of an id agree with the claims of this node.
+func (n *Node) updateRecord(id *idState) Instant {
+	if id.isBeingWritten(n.now) {
+		return id.retryAt
+	}
+	if id.lease != nil && !id.lease.stopping {
+		return n.keep(id)
+	}
+
+	// Other nodes would not know the session that the record names.
+	if n.self.revision == "" {
+		return Never
+	}
+	if id.revision == "" && len(id.waiting) > 0 {
+		return n.create(id)
+	}
+
+	// Release: not before the child has returned.
+	if id.lease != nil {
+		return Never
+	}
+	if id.holder != n.self && len(id.waiting) == 0 {
+		return Never
+	}
+
+	// Pause and Doubt: the last holder may still restore its record.
+	pausedUntil := max(n.pausedUntil, id.pausedUntil)
+	if n.now < pausedUntil {
+		return pausedUntil
+	}
+
+	if id.holder == n.self {
+		return n.beginOrRelease(id)
+	}
+	if isGone(id.holder) {
+		return n.take(id, pausedUntil)
+	}
+	if isGone(id.heir) {
+		return n.becomeHeir(id, pausedUntil)
+	}
+	return Never
+}
+
+// keep keeps the record of a lease that this node holds.
+func (n *Node) keep(id *idState) Instant {
+	// Doubt: somebody has deleted the record or set it back.
+	if id.holder != n.self {
+		return n.writeID(id, n.now, n.heldBy(id, n.self, id.lease.Meta))
+	}
+
+	// The record has the meta of another claim, which was the heir.
+	if id.Meta != id.lease.Meta {
+		value := id.idValue
+		value.Meta = id.lease.Meta
+		return n.writeID(id, n.now, value)
+	}
+	return Never
+}
+
+// create is the rule Missing. A missing record does not mean that the id is free: it is written
+// first, which gives a holder the chance to object.
+func (n *Node) create(id *idState) Instant {
+	return n.writeID(id, n.turnFor(id, id.changedAt), idValue{Token: 1})
+}
+
+// take is the rule Take: the id has no holder, or its session has ended.
+func (n *Node) take(id *idState, notBefore Instant) Instant {
+	return n.writeID(id, n.turnFor(id, notBefore), n.heldBy(id, n.self, id.waiting[0].Meta))
+}
+
+// becomeHeir is the rule Heir.
+func (n *Node) becomeHeir(id *idState, notBefore Instant) Instant {
+	value := id.idValue
+	value.Heir = n.self.key
+	value.HeirMeta = id.waiting[0].Meta
+	return n.writeID(id, n.turnFor(id, notBefore), value)
+}
+
+// beginOrRelease decides about an id whose record names this node while no child runs here.
+func (n *Node) beginOrRelease(id *idState) Instant {
+	if len(id.waiting) == 0 {
+		return n.release(id)
+	}
+
+	// A node that knows no floor has passed the id on.
+	if id.Token <= n.tokenFloor {
+		value := id.idValue
+		value.Token = n.nextToken(id)
+		return n.writeID(id, n.now, value)
+	}
+
+	if id.Token <= id.usedToken {
+		return n.release(id)
+	}
+	return n.begin(id)
+}
+
+// begin is the rule Begin. A child that would soon be told to stop again is not started.
+func (n *Node) begin(id *idState) Instant {
+	minRun := n.config.TTL / 8
+	if stopAt(n.sessionEnd(), id.waiting[0].StopWithin) < n.now.Add(minRun) {
+		n.agenda.afterRenewal = append(n.agenda.afterRenewal, id)
+		return Never
+	}
+
+	n.beginLease(id)
+	return n.decide(id)
+}
+
+// release is the rule Release: the id goes to its heir. This node never uses its token again,
+// though the record may still show it.
+func (n *Node) release(id *idState) Instant {
+	id.usedToken = id.topToken
+
+	if n.isResponsive(id.heir) {
+		return n.writeID(id, n.now, n.heldBy(id, id.heir, id.HeirMeta))
+	}
+	if len(id.waiting) > 0 {
+		return n.writeID(id, n.now, n.heldBy(id, n.self, id.waiting[0].Meta))
+	}
+	return n.writeID(id, n.now, n.heldBy(id, nil, ""))
+}
+
+// heldBy returns the value of an id with a new holder, or none, and a new token.
+func (n *Node) heldBy(id *idState, holder *session, meta string) idValue {
+	value := idValue{Token: n.nextToken(id), Meta: meta}
+	if holder != nil {
+		value.Holder = holder.key
+	}
+	return value
+}
+
+// nextToken returns a token above all others. The time of day keeps tokens growing when nobody
+// has seen the last one.
+func (n *Node) nextToken(id *idState) uint64 {
+	return max(id.topToken+1, n.tokenFloor+1, uint64(max(0, n.timeOfDay().UnixMilli())))
+}
+
+func (n *Node) writeID(id *idState, at Instant, value idValue) Instant {
+	if value.Token != id.Token || value.Holder != id.Holder {
+		value.Since = n.timeOfDay()
+	}
+	value.ID = id.name
+	next, _ := n.write(&id.stored, at, Record{id: value})
+	return next
+}
+
+// turnFor returns when this node may write an id that other nodes may want to write, too.
+func (n *Node) turnFor(id *idState, notBefore Instant) Instant {
+	from := max(notBefore, id.changedAt)
+	if id.holder != nil {
+		from = max(from, id.holder.changedAt)
+	}
+	return from.Add(n.turn(&id.stored, id.heir, id.Token))
+}

@@ -1,0 +1,166 @@
+package leasing
+
+import (
+	"fmt"
+	"maps"
+	"time"
+)
+
+// session is what a node knows of a session.
+type session struct {
+	stored
+	sessionValue
+	names    int  // how many times ids name it as their holder or heir
+	over     bool // its process is dead, or this node has replaced it: nobody waits for its TTL
+	unproved bool // the death of its process could not be proved, and it has not been renewed since
+}
+
+// isGone reports whether a session is nil, for nobody, or has ended.
+func isGone(s *session) bool { return s == nil || s.Ended }
+
+// isResponsive reports whether a session is renewed on time. One that has missed a renewal may
+// be dead.
+func (n *Node) isResponsive(s *session) bool {
+	return !isGone(s) && n.now < s.changedAt.Add(n.timeout(s)/2)
+}
+
+// timeout returns how long a session may go without a renewal: its own TTL, or the longest TTL if
+// its own is unknown.
+func (n *Node) timeout(s *session) time.Duration {
+	if ttl := time.Duration(s.TTL) * time.Millisecond; ttl >= MinTTL {
+		return min(ttl, n.longestTTL)
+	}
+	return n.longestTTL
+}
+
+// session returns the session of a key. An unknown session is added, as it may be alive.
+func (n *Node) session(key string) *session {
+	s := n.sessions[key]
+	if s == nil {
+		s = &session{stored: newStored(key, n.now)}
+		n.sessions[key] = s
+	}
+	return s
+}
+
+func (n *Node) handleSessionChange(s *session, r Record) {
+	if r.revision == s.revision {
+		return
+	}
+	if n.hasExpired(s, r) {
+		n.ready.Expired = append(n.ready.Expired, Expiry{Node: s.Node, Dead: s.over, SilentFor: n.now.Sub(s.changedAt)})
+	}
+
+	if r.session.Ended != s.Ended {
+		n.markNaming(s)
+		n.markScheduled()
+	}
+	if s == n.self && s.revision == "" {
+		n.markAllChanged()
+	}
+
+	s.update(r.revision, n.now)
+	s.sessionValue = r.session
+	s.unproved = false
+	if s == n.self {
+		n.confirmRenewal(r.session.Beat)
+	}
+}
+
+// hasExpired reports whether r shows that this node has ended the session of another node,
+// which has not begun a new one since.
+func (n *Node) hasExpired(s *session, r Record) bool {
+	if s.Ended || s.retryAt == 0 || !r.session.Ended || s.Node == n.config.Name {
+		return false
+	}
+	for _, other := range n.sessions {
+		if other != s && other.Node == s.Node && !other.Ended {
+			return false
+		}
+	}
+	return true
+}
+
+// The session of this node.
+
+// beginSession begins a new session. The first renewal writes its record.
+func (n *Node) beginSession() {
+	if n.self != nil {
+		n.self.over = true // all its leases have run out: nobody has to wait for a TTL
+	}
+	n.sessionCount++
+	n.self = n.session(fmt.Sprint(SessionPrefix, n.config.Key, "-", n.sessionCount))
+	n.since = n.timeOfDay()
+	n.beat = 0
+	n.sentAt = map[uint64]Instant{}
+	n.renewedAt = n.now.Add(-MaxRenewInterval(n.config.TTL))
+	n.markAllChanged()
+}
+
+// sessionEnd is the rule Valid: leases end 2 % before the TTL is over, for two clocks that are
+// each within 1 % of the true rate.
+func (n *Node) sessionEnd() Instant { return n.renewedAt.Add(n.config.TTL * 98 / 100) }
+
+func (n *Node) updateOwnSession() Instant {
+	if n.closing {
+		return n.endOwnSession()
+	}
+	if n.self.Ended || n.now >= n.sessionEnd() {
+		n.beginSession()
+	}
+	return min(n.renew(), n.sessionEnd())
+}
+
+// renew is the rule Renew: the node notes its clock before it sends a renewal.
+func (n *Node) renew() Instant {
+	value := n.nextRenewal()
+	next, written := n.write(&n.self.stored, n.renewedAt.Add(n.config.RenewInterval), Record{session: value})
+	if written {
+		n.beat = value.Beat
+		n.sentAt[n.beat] = n.now
+	}
+	return next
+}
+
+func (n *Node) nextRenewal() sessionValue {
+	return sessionValue{Node: n.config.Name, Process: n.process, Since: n.since, TTL: n.config.TTL.Milliseconds(), Beat: n.beat + 1}
+}
+
+// confirmRenewal extends all leases, as the watch has reported a renewal.
+func (n *Node) confirmRenewal(beat uint64) {
+	sentAt, ok := n.sentAt[beat]
+	if !ok {
+		return
+	}
+	maps.DeleteFunc(n.sentAt, func(other uint64, _ Instant) bool { return other <= beat })
+	n.renewedAt = max(n.renewedAt, sentAt)
+	n.ready.Renewed = true
+	n.markAfterRenewal()
+}
+
+// HandleWriteError reports that a write has failed. While leases are running out, the node
+// retries its renewal soon.
+func (n *Node) HandleWriteError() {
+	if n.IsHolding() {
+		n.retryRenewalBy(n.now.Add(QuickRetry(n.config.TTL)))
+	}
+}
+
+func (n *Node) retryRenewalBy(at Instant) {
+	if n.self != nil && n.self.retryAt != 0 {
+		n.self.retryAt = min(n.self.retryAt, at)
+	}
+}
+
+// endOwnSession ends the session of a closing node, which would otherwise stay the heir of ids
+// for a TTL.
+func (n *Node) endOwnSession() Instant {
+	if n.self.Ended || n.self.revision == "" {
+		n.ready.Closed = true
+		return Never
+	}
+	ended := n.nextRenewal()
+	ended.Ended = true
+	next, _ := n.write(&n.self.stored, n.now, Record{session: ended})
+	return next
+}

@@ -1,0 +1,60 @@
+package leasing
+
+import (
+	"math"
+	"time"
+)
+
+// Instant is a reading of a node's own clock, which nobody sets and which keeps running while
+// the machine sleeps. Instants of different nodes cannot be compared.
+type Instant int64
+
+// Never is later than every other instant.
+const Never Instant = math.MaxInt64
+
+// Add returns the instant d after t.
+func (t Instant) Add(d time.Duration) Instant { return t + Instant(d) }
+
+// Sub returns the time from u to t.
+func (t Instant) Sub(u Instant) time.Duration { return time.Duration(t - u) }
+
+const (
+	// MinTTL and MaxTTL limit the TTL of a session.
+	MinTTL = time.Second
+	MaxTTL = 10 * time.Minute
+
+	// StopMargin is how much earlier than necessary a holder is told to stop: goroutines
+	// run late on a busy machine.
+	StopMargin = 100 * time.Millisecond
+
+	// watchPause is how long no lease begins after a watch has started, so that a holder can
+	// restore a record that somebody has deleted.
+	watchPause = 300 * time.Millisecond
+
+	// turnTime is how long a node waits for each other node that may write first.
+	turnTime = 5 * time.Millisecond
+
+	// maxTurnWait limits the wait for all other nodes together: most may not want the id.
+	maxTurnWait = 50 * time.Millisecond
+)
+
+// DefaultRenewInterval returns the default time between two renewals.
+func DefaultRenewInterval(ttl time.Duration) time.Duration {
+	return min(MaxRenewInterval(ttl), max(time.Second, ttl/16))
+}
+
+// MaxRenewInterval returns the longest time between two renewals. Other nodes rely on it.
+func MaxRenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
+
+// MaxStopWithin returns how long a child may take to stop. The rest of the TTL is for the
+// renewals, one of which may be late.
+func MaxStopWithin(ttl time.Duration) time.Duration { return ttl/2 - StopMargin }
+
+// QuickRetry returns how soon a node retries after an error while its leases are running out.
+func QuickRetry(ttl time.Duration) time.Duration { return min(ttl/48, time.Second) }
+
+// writeTimeout returns how long the watch may take to report a write before it is repeated.
+func writeTimeout(ttl time.Duration) time.Duration { return min(ttl/16, 2*time.Second) }
+
+// firstWatchTimeout returns how long a watch may be silent. The one that replaces it gets longer.
+func firstWatchTimeout(ttl time.Duration) time.Duration { return ttl / 3 }

@@ -1,0 +1,105 @@
+package leasing
+
+import "time"
+
+// Changes is what the watch has reported: see store.Changes.
+type Changes struct {
+	All     bool
+	Forgot  bool
+	Records []Record
+
+	// These are read only together with All.
+	Process    string // store.DeathProver.Process
+	TokenFloor uint64 // store.TokenFloor
+}
+
+// HandleChanges applies what the watch has reported.
+func (n *Node) HandleChanges(changes Changes) {
+	n.lastEventAt = n.now
+	n.watchTimeout = firstWatchTimeout(n.config.TTL)
+
+	records := changes.Records
+	forgot := changes.Forgot
+	if changes.All {
+		records = n.withMissing(records)
+		n.handleWatchStart(changes)
+	}
+
+	for _, r := range records {
+		n.longestTTL = max(n.longestTTL, min(time.Duration(r.session.TTL)*time.Millisecond, MaxTTL))
+		forgot = forgot || changes.All && n.isOutdated(r)
+	}
+	if forgot {
+		n.pausedUntil = n.now.Add(n.longestTTL)
+	}
+
+	for _, r := range records {
+		if r.isSession() {
+			n.handleSessionChange(n.session(r.key), r)
+		} else {
+			n.handleIDChange(n.idState(r.key), r)
+		}
+	}
+}
+
+func (n *Node) handleWatchStart(changes Changes) {
+	n.synced = true
+	n.watchStartedAt = n.now
+	n.process = changes.Process
+	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
+	n.pausedUntil = max(n.pausedUntil, n.now.Add(watchPause))
+	n.retryRenewalBy(n.now) // the server is back
+	n.markAllChanged()
+}
+
+// isOutdated reports whether a record is older than the one that this node knows: the server
+// has lost writes, as after a restore from a backup.
+func (n *Node) isOutdated(r Record) bool {
+	if r.revision == "" { // perhaps deleted, and not lost
+		return false
+	}
+	if s := n.sessions[r.key]; s != nil {
+		return r.session.Beat < s.Beat
+	}
+	id := n.ids[r.key]
+	return id != nil && r.id.Token < id.Token
+}
+
+// withMissing adds the records that this node knows and that are not stored any more.
+func (n *Node) withMissing(records []Record) []Record {
+	present := make(map[string]bool, len(records))
+	for _, r := range records {
+		present[r.key] = true
+	}
+	for key := range n.sessions {
+		if !present[key] {
+			records = append(records, Record{key: key})
+		}
+	}
+	for key := range n.ids {
+		if !present[key] {
+			records = append(records, Record{key: key})
+		}
+	}
+	return records
+}
+
+// checkWatch has a silent watch replaced, and returns when to check again.
+func (n *Node) checkWatch() Instant {
+	silentSince := n.lastEventAt
+	if n.self != nil && n.self.revision != "" {
+		// Changes by other nodes do not show that the renewals of this one arrive.
+		late := n.config.TTL / 12
+		silentSince = min(silentSince, max(n.self.changedAt, n.watchStartedAt).Add(late))
+	}
+	if deadline := silentSince.Add(n.watchTimeout); n.now < deadline {
+		return deadline
+	}
+
+	// A server that is too busy to start a watch in time needs longer for the next one.
+	n.ready.WatchTimedOut = n.watchTimeout
+	n.watchTimeout = min(2*n.watchTimeout, n.config.TTL)
+	n.lastEventAt = n.now
+	n.watchStartedAt = n.now
+	return n.now.Add(n.watchTimeout)
+}

@@ -1,0 +1,67 @@
+package leasing
+
+import (
+	"hash/fnv"
+	"io"
+	"time"
+)
+
+// stored is what a node knows of any record.
+type stored struct {
+	key, revision string
+	hash          uint64  // of the key
+	changedAt     Instant // when the watch reported the last change
+	retryAt       Instant // when this node may repeat a write that the watch has not reported; 0 if there is none
+}
+
+func newStored(key string, now Instant) stored {
+	h := fnv.New64a()
+	_, _ = io.WriteString(h, key)
+	return stored{key: key, hash: h.Sum64(), changedAt: now}
+}
+
+func (s *stored) update(revision string, now Instant) {
+	s.revision = revision
+	s.changedAt = now
+	s.retryAt = 0
+}
+
+// isBeingWritten reports whether the watch may still report this node's last write.
+func (s *stored) isBeingWritten(now Instant) bool { return now < s.retryAt }
+
+// write replaces the stored record by r, but not before the instant at, nor while the last
+// write may still be reported. It returns when to decide again.
+func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written bool) {
+	if s.isBeingWritten(n.now) {
+		return s.retryAt, false
+	}
+	if n.now < at {
+		return at, false
+	}
+
+	s.retryAt = n.now.Add(writeTimeout(n.config.TTL))
+	r.key = s.key
+	r.revision = s.revision
+	n.ready.Writes = append(n.ready.Writes, r)
+	return s.retryAt, true
+}
+
+// turn returns how long this node lets others write a record first. To avoid conflicts the heir
+// goes first, then the others, in an order that differs for each record and token.
+func (n *Node) turn(s *stored, heir *session, token uint64) time.Duration {
+	if heir == n.self {
+		return 0
+	}
+
+	draw := func(other *session) uint64 { return (s.hash ^ other.hash ^ token) * 0x9e3779b97f4a7c15 }
+	own := draw(n.self)
+	var wait time.Duration
+	for _, other := range n.sessions {
+		if !other.Ended && (other == heir || draw(other) < own) {
+			if wait += turnTime; wait >= maxTurnWait {
+				break
+			}
+		}
+	}
+	return wait
+}

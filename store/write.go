@@ -1,0 +1,95 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"highlander/internal/leasing"
+)
+
+// maxSwaps is how many calls of Store.Swap run at once: a renewal must not wait for a call
+// that hangs.
+const maxSwaps = 4
+
+// writeQueue holds the records that are to be written. A later write of a key replaces one that
+// is still queued.
+type writeQueue struct {
+	pending map[string]leasing.Record
+	keys    [leasing.Cleanup + 1][]string // by urgency, oldest first; some are no longer pending
+	writing map[string]string             // by key, the revisions of the records that are being written
+	swaps   int                           // running calls of Store.Swap
+}
+
+func (q *writeQueue) add(r leasing.Record) {
+	// A write of an id that is still under way is not repeated. That of a session is: a renewal
+	// must not wait for one that hangs.
+	if revision, ok := q.writing[r.Key()]; ok && revision == r.Revision() && r.Urgency() == leasing.IDChange {
+		return
+	}
+
+	if q.pending == nil {
+		q.pending = map[string]leasing.Record{}
+	}
+	if old, ok := q.pending[r.Key()]; !ok || old.Urgency() != r.Urgency() {
+		q.keys[r.Urgency()] = append(q.keys[r.Urgency()], r.Key())
+	}
+	q.pending[r.Key()] = r
+}
+
+// take removes and returns the most urgent records.
+func (q *writeQueue) take() []Record {
+	if q.writing == nil {
+		q.writing = map[string]string{}
+	}
+
+	var records []Record
+	for urgency := range q.keys {
+		keys := q.keys[urgency]
+		for ; len(keys) > 0 && len(records) < MaxSwap; keys = keys[1:] {
+			r, ok := q.pending[keys[0]]
+			if !ok || r.Urgency() != leasing.Urgency(urgency) {
+				continue
+			}
+			records = append(records, Record(r.Encode()))
+			delete(q.pending, r.Key())
+			q.writing[r.Key()] = r.Revision()
+		}
+		q.keys[urgency] = keys
+	}
+
+	if len(q.pending) == 0 { // a map keeps its memory, which is large after a burst
+		q.pending = nil
+		clear(q.keys[:])
+	}
+	q.swaps++
+	return records
+}
+
+// done notes that a call of Swap has returned. Its records may be written again.
+func (q *writeQueue) done(records []Record) {
+	q.swaps--
+	for _, r := range records {
+		if q.writing[r.Key] == r.Revision {
+			delete(q.writing, r.Key)
+		}
+	}
+}
+
+// write starts to write the queued records.
+func (c *Cluster) write() {
+	for len(c.writes.pending) > 0 && c.writes.swaps < maxSwaps {
+		records := c.writes.take()
+		c.running.Go(func() {
+			ctx, cancel := context.WithTimeout(c.ctx, min(c.config.TTL/4, 5*time.Second))
+			defer cancel()
+			err := c.store.Swap(ctx, records...)
+			c.post(c.ctx, func() {
+				c.writes.done(records)
+				if err != nil {
+					c.node.HandleWriteError()
+					c.handleError(err)
+				}
+			})
+		})
+	}
+}
