@@ -56,6 +56,7 @@ type Cluster struct {
 	outage       outage
 	stopWatch    context.CancelFunc
 	current      bool   // the watch has reported all records
+	watchFailed  bool   // the watch has returned an error, so the server is not silent
 	awaited      string // the process whose death is awaited, or ""
 	stopAwaiting context.CancelFunc
 }

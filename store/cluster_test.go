@@ -196,14 +196,14 @@ func TestErrorOfTheServerReachesPeople(t *testing.T) {
 		if _, err := a.Holders(b.Context()); !errors.Is(err, refused) {
 			b.Errorf("Holders returns %v, want what the server said", err)
 		}
-		time.AfterFunc(time.Minute, allow)
+		time.AfterFunc(50*time.Second, allow)
 		b.acquire(a, "id")
 		a.Close()
 		log := b.log.String()
 		if n := strings.Count(log, "level=WARN"); n != 1 || !strings.Contains(log, refused.Error()) {
 			b.Errorf("the log has %d warnings, want one with the error:\n%s", n, log)
 		}
-		if !strings.Contains(log, "can be used again") {
+		if !strings.Contains(log, "available again") {
 			b.Errorf("the log does not say that the server works again:\n%s", log)
 		}
 	})
@@ -243,11 +243,11 @@ func TestSilentServerIsLogged(t *testing.T) {
 		a := b.node("a")
 		time.Sleep(time.Minute) // before the first call, nothing is asked of the server
 		resume := b.server.Hang()
-		time.AfterFunc(time.Minute, resume)
+		time.AfterFunc(50*time.Second, resume)
 		b.acquire(a, "id")
 		a.Close()
 		log := b.log.String()
-		if strings.Count(log, "level=WARN") != 1 || !strings.Contains(log, "does not answer") || !strings.Contains(log, "can be used again") {
+		if strings.Count(log, "level=WARN") != 1 || !strings.Contains(log, "does not answer") || !strings.Contains(log, "available again") {
 			b.Errorf("the log does not have one warning that the server is silent, and its end:\n%s", log)
 		}
 	})

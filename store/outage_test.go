@@ -2,6 +2,8 @@ package store_test
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,4 +42,40 @@ func TestLeaseSurvivesAnOutageOfEightSeconds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOutageIsLoggedWhenItsCauseChangesAndWhileItLasts(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		a := b.node("a")
+		b.server.Refuse(errors.New("connection refused"))
+		_, _ = a.Holders(b.Context())
+		for port := range 10 { // the same cause each time
+			time.Sleep(2 * time.Second)
+			b.server.Refuse(fmt.Errorf("port %d: wrong password", 40000+port))
+		}
+		time.Sleep(3 * time.Minute)
+		_ = a.Close()
+
+		log := b.log.String()
+		if refused, password := strings.Count(log, "connection refused"), strings.Count(log, "wrong password"); refused != 1 || password != 4 {
+			b.Errorf("want the first cause once, and the second once and then each minute:\n%s", log)
+		}
+	})
+}
+
+func TestPauseAndUnreadableRecordAreLogged(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.server.Edit(func(values map[string]string) { values["id/x"] = `{"token":"17"}` })
+		a := b.node("a")
+		b.acquire(a, "x")
+		b.server.FailOver()
+		time.Sleep(time.Second)
+		_ = a.Close()
+
+		for _, want := range []string{"cannot read a record", "key=id/x", "new leases are paused", "for=12s until="} {
+			if log := b.log.String(); !strings.Contains(log, want) {
+				b.Errorf("%q is missing in the log:\n%s", want, log)
+			}
+		}
+	})
 }

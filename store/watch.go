@@ -13,7 +13,7 @@ import (
 // further pause is twice as long.
 const firstWatchRetry = 10 * time.Millisecond
 
-var errSilent = errors.New("the server of the leases does not answer")
+var errSilent = errors.New("the server does not answer")
 
 // startWatch starts a watch in place of the old one.
 func (c *Cluster) startWatch() {
@@ -21,7 +21,9 @@ func (c *Cluster) startWatch() {
 		c.stopWatch()
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
-	c.stopWatch, c.current = cancel, false
+	c.stopWatch = cancel
+	c.current = false
+	c.watchFailed = false
 	c.running.Go(func() { c.watch(ctx) })
 }
 
@@ -29,7 +31,9 @@ func (c *Cluster) startWatch() {
 // the time of timeout.
 func (c *Cluster) replaceWatch(timeout time.Duration) {
 	if !c.current {
-		c.logFailure(errSilent)
+		if !c.watchFailed {
+			c.logFailure(errSilent)
+		}
 		if timeout == c.config.TTL { // the longest; after a shorter one, the server may only be slow
 			c.answer(errSilent)
 		}
@@ -52,12 +56,13 @@ func (c *Cluster) watch(ctx context.Context) {
 			if changes.Forgot {
 				c.forgot.Store(true) // even if another watch replaces this one now
 			}
-			decoded := leasing.Changes{All: changes.All, Records: records}
+			decoded := leasing.Changes{All: changes.All, Delay: changes.Delay, Records: records}
 			c.post(ctx, func() { c.handleChanges(decoded) })
 		})
 		c.post(ctx, func() {
 			c.current = false
 			if err != nil {
+				c.watchFailed = true
 				c.handleError(err)
 			}
 		})

@@ -116,16 +116,16 @@ func (n *Node) updateLease(id *idState) Instant {
 		return Never
 	case c.stopping:
 		return n.awaitStop(id)
-	case id.holder == n.self:
+	case n.isNamedHolder(id):
 		return n.renewLease(id)
 	}
 
-	if id.Token > max(c.token, id.usedToken) {
+	if id.holder != n.self && id.Token > max(c.token, id.usedToken) {
 		n.loseLease(c, n.leaseEnd(c), true)
 		return n.awaitStop(id)
 	}
 
-	// Valid: the record was deleted or set back. Until it is restored, the lease is not renewed.
+	// Valid: the record was deleted, damaged or set back. Until it is restored, the lease is not renewed.
 	if c.end == 0 {
 		n.setLeaseEnd(c, n.leasesEnd)
 		n.ready.Updated = append(n.ready.Updated, Lease{Claim: c.number, Token: c.token, End: c.end})

@@ -6,12 +6,13 @@ import "cmp"
 type idState struct {
 	stored
 	idValue
-	name        string   // the id as users write it
-	holder      *session // nil for nobody
-	heir        *session // nil for nobody
-	topToken    uint64   // the highest token seen
-	usedToken   uint64   // no lease of this node begins with a token up to this one
-	pausedUntil Instant  // before that, this node neither takes nor releases the id
+	name         string   // the id as users write it
+	holder       *session // nil for nobody
+	heir         *session // nil for nobody
+	topToken     uint64   // the highest token seen
+	usedToken    uint64   // no lease of this node begins with a token up to this one
+	pausedUntil  Instant  // before that, this node neither takes nor releases the id
+	waitReported bool     // the driver knows why the id is paused or unreadable
 
 	waiting   []*claim // the first one is next
 	lease     *claim   // holds the id, or is stopping; nil if there is none
@@ -44,7 +45,8 @@ func (n *Node) handleIDChange(id *idState, r Record) {
 		id.usedToken = id.topToken
 	}
 
-	id.update(r.revision, n.now)
+	id.waitReported = id.waitReported && r.unreadable != nil && id.unreadable != nil // a newer release may rewrite it often
+	id.update(r, n.now)
 	id.idValue = r.id
 	id.topToken = max(id.topToken, r.id.Token)
 	id.name = cmp.Or(r.id.ID, id.name)
@@ -65,3 +67,6 @@ func (n *Node) replaceNamed(old *session, key string) *session {
 	s.names++
 	return s
 }
+
+// isNamedHolder reports whether the record of an id is intact and names this node as its holder.
+func (n *Node) isNamedHolder(id *idState) bool { return id.holder == n.self && id.unreadable == nil }

@@ -22,13 +22,14 @@ type Config struct {
 
 // Node is the protocol state of one process.
 type Node struct {
-	config     Config
-	now        Instant
-	clockZero  time.Time     // the time of day at Instant 0
-	process    string        // Changes.Process
-	tokenFloor uint64        // Changes.TokenFloor
-	longestTTL time.Duration // of all nodes: an unknown node may hold a lease for so long
-	closing    bool
+	config      Config
+	now         Instant
+	clockZero   time.Time                 // the time of day at Instant 0
+	process     string                    // Changes.Process
+	tokenFloor  uint64                    // Changes.TokenFloor
+	longestTTL  time.Duration             // of all nodes: an unknown node may hold a lease for so long
+	retiredTTLs map[time.Duration]Instant // until when the TTLs of former sessions count
+	closing     bool
 
 	// The session of this node.
 	self         *session           // nil before the first Acquire
@@ -44,6 +45,7 @@ type Node struct {
 	lastEventAt    Instant
 	watchStartedAt Instant
 	watchTimeout   time.Duration // how long it may be silent
+	watchDelay     time.Duration // Changes.Delay
 	pausedUntil    Instant       // before that, no lease begins and no silent session expires
 
 	sessions  map[string]*session
@@ -66,8 +68,10 @@ type Ready struct {
 	Moved     []ClaimID // leases whose holder is asked to release them
 	Released  []ClaimID // claims that are over, and that no record shows as the holder any more
 
-	Renewed bool     // the watch has reported a renewal of this node
-	Expired []Expiry // sessions of other nodes that this node has ended
+	Renewed    bool     // the watch has reported a renewal of this node
+	Expired    []Expiry // sessions of other nodes that this node has ended
+	Paused     []Pause
+	Unreadable []Unreadable
 
 	// WatchTimedOut is not zero if the watch has been silent for so long. Start a new one.
 	WatchTimedOut time.Duration
@@ -97,6 +101,19 @@ type Expiry struct {
 	SilentFor time.Duration
 }
 
+// Pause describes a time in which no lease begins, for the log.
+type Pause struct {
+	ID    string // its record was deleted or set back; "" for all ids, as the server may have lost writes
+	Until Instant
+}
+
+// Unreadable describes a record that this node cannot parse, for the log.
+type Unreadable struct {
+	Key     string
+	Release string // of the node that wrote it, if known
+	Err     error
+}
+
 // New returns a node that knows no records yet.
 func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
@@ -108,6 +125,7 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 		lastEventAt:  now,
 		watchTimeout: firstWatchTimeout(config.TTL),
 		sessions:     map[string]*session{},
+		retiredTTLs:  map[time.Duration]Instant{},
 		ids:          map[string]*idState{},
 		claims:       map[ClaimID]*claim{},
 	}

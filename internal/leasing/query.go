@@ -33,7 +33,7 @@ func (n *Node) holderOf(id *idState) (highlander.Holder, bool) {
 	if isGone(id.holder) || id.holder.revision == "" {
 		return highlander.Holder{}, false
 	}
-	holder := highlander.Holder{ID: id.ID, Node: id.holder.Node, Meta: id.Meta, Token: id.Token, Since: id.Since}
+	holder := highlander.Holder{ID: id.name, Node: id.holder.Node, Meta: id.Meta, Token: id.Token, Since: id.Since}
 	if !isGone(id.heir) {
 		holder.Next = id.heir.Node
 	}
@@ -45,7 +45,7 @@ func (n *Node) Members() []highlander.Member {
 	var members []highlander.Member
 	for _, s := range n.sessions {
 		if s.revision != "" && !s.Ended && s.Node != "" {
-			members = append(members, highlander.Member{Node: s.Node, Since: s.Since})
+			members = append(members, highlander.Member{Node: s.Node, Since: s.Since, Release: s.Release})
 		}
 	}
 	slices.SortFunc(members, func(a, b highlander.Member) int { return cmp.Compare(a.Node, b.Node) })
@@ -65,6 +65,10 @@ func (n *Node) RequestMove(id, to string) (MoveRequest, error) {
 	state := n.ids[idKey(id)]
 	if state == nil || isGone(state.holder) {
 		return MoveRequest{}, fmt.Errorf("move %q: %w", id, highlander.ErrNotHeld)
+	}
+
+	if state.unreadable != nil {
+		return MoveRequest{}, fmt.Errorf("move %q: its record cannot be read: %w", id, state.unreadable)
 	}
 
 	request := MoveRequest{Token: state.Token}

@@ -22,6 +22,8 @@ func (n *Node) reap(s *session) Instant {
 	switch {
 	case s.isBeingWritten(n.now):
 		return s.retryAt
+	case isNewerFormat(s.unreadable): // this node cannot know what ends such a session
+		return Never
 	case s.revision == "":
 		return n.recreateSession(s)
 	case s.Ended:
@@ -51,6 +53,12 @@ func (n *Node) expireSession(s *session) Instant {
 func (n *Node) deleteSession(s *session) Instant {
 	if s.names > 0 {
 		return Never
+	}
+
+	// Nodes that each live for less than a TTL would leave their sessions behind for ever.
+	if s.endedEarlier {
+		next, _ := n.write(&s.stored, n.pausedUntil, Record{})
+		return next
 	}
 	return n.writeSession(s, max(n.pausedUntil, s.changedAt.Add(n.timeout(s))), sessionValue{})
 }
@@ -106,7 +114,7 @@ func comesFirst(a, b, start string) bool {
 
 // Ended returns the record with its session ended, if it is a live session of the named node.
 func (r Record) Ended(node string) (Record, bool) {
-	if !r.isSession() || r.session.Node != node || r.session.Ended {
+	if !r.isSession() || r.session.Node != node || r.session.Ended || isNewerFormat(r.unreadable) {
 		return Record{}, false
 	}
 	r.session.Ended = true

@@ -6,6 +6,7 @@ package leasing
 // decide applies all rules to an id.
 func (n *Node) decide(id *idState) Instant {
 	n.confirmReleases(id)
+	n.reportWait(id)
 	return min(n.updateLease(id), n.updateRecord(id))
 }
 
@@ -40,6 +41,9 @@ func (n *Node) updateRecord(id *idState) Instant {
 		return pausedUntil
 	}
 
+	if id.unreadable != nil {
+		return n.repair(id, pausedUntil)
+	}
 	if id.holder == n.self {
 		return n.beginOrRelease(id)
 	}
@@ -54,8 +58,12 @@ func (n *Node) updateRecord(id *idState) Instant {
 
 // keep keeps the record of a lease that this node holds.
 func (n *Node) keep(id *idState) Instant {
-	// Doubt: somebody has deleted the record or set it back.
-	if id.holder != n.self {
+	if isNewerFormat(id.unreadable) {
+		return Never
+	}
+
+	// Doubt: somebody has deleted or damaged the record, or set it back.
+	if !n.isNamedHolder(id) {
 		return n.writeID(id, n.now, n.heldBy(id, n.self, id.lease.Meta))
 	}
 
@@ -152,6 +160,7 @@ func (n *Node) writeID(id *idState, at Instant, value idValue) Instant {
 		value.Since = n.timeOfDay()
 	}
 	value.ID = id.name
+	value.unknown = id.unknown
 	next, _ := n.write(&id.stored, at, Record{id: value})
 	return next
 }

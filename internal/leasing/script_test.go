@@ -1,6 +1,7 @@
 package leasing
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -30,9 +31,13 @@ type actor struct {
 
 	frozen     bool              // the process does nothing, but its child runs on
 	watchHangs bool              // no watch tells it anything
+	delay      time.Duration     // Changes.Delay
 	watches    int               // how many it has begun
 	loses      func(Record) bool // says which of its writes do not arrive; nil for none
 	lost       []Record          // these writes
+
+	paused     []Pause
+	unreadable []Unreadable
 }
 
 func newScript(t *testing.T) *script { return &script{T: t, records: map[string]Record{}} }
@@ -50,7 +55,9 @@ func (a *actor) clock() Instant { return Instant(a.script.now + a.script.now*a.p
 func (a *actor) watch(forgot bool) {
 	all := slices.Collect(maps.Values(a.script.records))
 	a.watches++
-	a.news = []func(){func() { a.HandleChanges(Changes{All: true, Forgot: forgot, Records: all, Process: a.config.Name}) }}
+	a.news = []func(){func() {
+		a.HandleChanges(Changes{All: true, Forgot: forgot, Records: all, Delay: a.delay, Process: a.config.Name})
+	}}
 }
 
 // wants has the node wait for x, with a child that stops within a second.
@@ -81,7 +88,7 @@ func (s *script) put(r Record) {
 	s.writes++
 	r.revision = strconv.Itoa(s.writes)
 	s.records[r.key] = r
-	if r.session == (sessionValue{}) && r.id == (idValue{}) {
+	if r.session == (sessionValue{}) && r.id == (idValue{}) && r.unreadable == nil {
 		delete(s.records, r.key)
 		r.revision = ""
 	}
@@ -89,6 +96,19 @@ func (s *script) put(r Record) {
 		a.news = append(a.news, func() { a.HandleChanges(Changes{Records: []Record{r}}) })
 	}
 }
+
+// edit replaces the value of a record, as a person or a later release may do it.
+func (s *script) edit(key, value string) {
+	s.put(Decode(Encoded{Key: key, Revision: cmp.Or(s.records[key].revision, "new"), Value: value}).at(s.records[key].revision))
+}
+
+func (r Record) at(revision string) Record {
+	r.revision = revision
+	return r
+}
+
+// value returns what is stored under a key.
+func (s *script) value(key string) string { return s.records[key].Encode().Value }
 
 // delete deletes a record, as a person may do it.
 func (s *script) delete(key string) { s.put(Record{key: key, revision: s.records[key].revision}) }
@@ -126,6 +146,8 @@ func (a *actor) step() []Record {
 		a.news = nil
 	}
 	do := a.Ready()
+	a.paused = append(a.paused, do.Paused...)
+	a.unreadable = append(a.unreadable, do.Unreadable...)
 	a.next, a.frozen = do.Next, do.Closed
 	if do.WatchTimedOut > 0 {
 		a.watch(false)

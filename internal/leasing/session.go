@@ -3,16 +3,18 @@ package leasing
 import (
 	"fmt"
 	"maps"
-	"time"
+
+	"highlander/internal/release"
 )
 
 // session is what a node knows of a session.
 type session struct {
 	stored
 	sessionValue
-	names    int  // how many times ids name it as their holder or heir
-	over     bool // its process is dead, or this node has replaced it: nobody waits for its TTL
-	unproved bool // the death of its process could not be proved, and it has not been renewed since
+	names        int  // how many times ids name it as their holder or heir
+	over         bool // its process is dead, or this node has replaced it: nobody waits for its TTL
+	endedEarlier bool // it had ended when this node first saw it
+	unproved     bool // the death of its process could not be proved, and it has not been renewed since
 }
 
 // isGone reports whether a session is nil, for nobody, or has ended.
@@ -22,15 +24,6 @@ func isGone(s *session) bool { return s == nil || s.Ended }
 // be dead.
 func (n *Node) isResponsive(s *session) bool {
 	return !isGone(s) && n.now < s.changedAt.Add(n.timeout(s)/2)
-}
-
-// timeout returns how long a session may go without a renewal: its own TTL, or the longest TTL if
-// its own is unknown.
-func (n *Node) timeout(s *session) time.Duration {
-	if ttl := time.Duration(s.TTL) * time.Millisecond; ttl >= MinTTL {
-		return min(ttl, n.longestTTL)
-	}
-	return n.longestTTL
 }
 
 // session returns the session of a key. An unknown session is added, as it may be alive.
@@ -59,7 +52,13 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		n.markAllChanged()
 	}
 
-	s.update(r.revision, n.now)
+	if isNewerFormat(r.unreadable) && !isNewerFormat(s.unreadable) {
+		n.ready.Unreadable = append(n.ready.Unreadable, Unreadable{Key: s.key, Release: r.session.Release, Err: r.unreadable})
+	}
+
+	n.retireTTL(s, r)
+	s.endedEarlier = r.session.Ended && !n.synced
+	s.update(r, n.now)
 	s.sessionValue = r.session
 	s.unproved = false
 	if s == n.self {
@@ -123,7 +122,16 @@ func (n *Node) renew() Instant {
 }
 
 func (n *Node) nextRenewal() sessionValue {
-	return sessionValue{Node: n.config.Name, Process: n.process, Since: n.since, TTL: n.config.TTL.Milliseconds(), Beat: n.beat + 1}
+	return sessionValue{
+		Node:    n.config.Name,
+		Process: n.process,
+		Since:   n.since,
+		TTL:     n.config.TTL.Milliseconds(),
+		Beat:    n.beat + 1,
+		Format:  release.Format,
+		Release: release.Name(),
+		Delay:   n.watchDelay.Milliseconds(),
+	}
 }
 
 // confirmRenewal extends all leases, as the watch has reported a renewal.

@@ -1,6 +1,9 @@
 package leasing
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Changes is what the watch has reported: see store.Changes.
 type Changes struct {
@@ -9,6 +12,7 @@ type Changes struct {
 	Records []Record
 
 	// These are read only together with All.
+	Delay      time.Duration
 	Process    string // store.DeathProver.Process
 	TokenFloor uint64 // store.TokenFloor
 }
@@ -22,32 +26,39 @@ func (n *Node) HandleChanges(changes Changes) {
 	forgot := changes.Forgot
 	if changes.All {
 		records = n.withMissing(records)
-		n.handleWatchStart(changes)
+		forgot = forgot || slices.ContainsFunc(records, n.isOutdated)
 	}
 
-	for _, r := range records {
-		n.longestTTL = max(n.longestTTL, min(time.Duration(r.session.TTL)*time.Millisecond, MaxTTL))
-		forgot = forgot || changes.All && n.isOutdated(r)
-	}
-	if forgot {
-		n.pausedUntil = n.now.Add(n.longestTTL)
-	}
-
+	// Sessions come first: their TTLs decide how long an id is paused. Records under other
+	// prefixes belong to other releases.
 	for _, r := range records {
 		if r.isSession() {
 			n.handleSessionChange(n.session(r.key), r)
-		} else {
+		}
+	}
+	n.updateLongestTTL()
+	for _, r := range records {
+		if r.isID() {
 			n.handleIDChange(n.idState(r.key), r)
 		}
+	}
+
+	if changes.All {
+		n.handleWatchStart(changes)
+	}
+	if forgot {
+		n.pausedUntil = max(n.pausedUntil, n.now.Add(n.longestTTL))
+		n.ready.Paused = append(n.ready.Paused, Pause{Until: n.pausedUntil})
 	}
 }
 
 func (n *Node) handleWatchStart(changes Changes) {
 	n.synced = true
 	n.watchStartedAt = n.now
+	n.watchDelay = changes.Delay
 	n.process = changes.Process
 	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
-	n.pausedUntil = max(n.pausedUntil, n.now.Add(watchPause))
+	n.pausedUntil = max(n.pausedUntil, n.now.Add(watchPause+n.longestDelay()))
 	n.retryRenewalBy(n.now) // the server is back
 	n.markAllChanged()
 }
@@ -55,11 +66,12 @@ func (n *Node) handleWatchStart(changes Changes) {
 // isOutdated reports whether a record is older than the one that this node knows: the server
 // has lost writes, as after a restore from a backup.
 func (n *Node) isOutdated(r Record) bool {
-	if r.revision == "" { // perhaps deleted, and not lost
+	if r.revision == "" || r.unreadable != nil { // perhaps deleted or edited, and not lost
 		return false
 	}
 	if s := n.sessions[r.key]; s != nil {
-		return r.session.Beat < s.Beat
+		// A store may keep the beat of a live session elsewhere, and so lose it when the session ends.
+		return r.session.Beat != 0 && r.session.Beat < s.Beat
 	}
 	id := n.ids[r.key]
 	return id != nil && r.id.Token < id.Token

@@ -25,6 +25,7 @@ type faults struct {
 	hang, renew   time.Duration // a watch tells nothing any more, or begins anew
 	hand, forget  time.Duration // a record is deleted or set back by hand; a fail-over loses the last writes
 	restore       time.Duration // a backup is restored, and the store does not know
+	poll          time.Duration // half of the nodes poll, at this interval
 	guard         bool          // a crash is that of the program alone, and a guard ends its sessions
 	proof         bool          // the server proves that a process is dead
 }
@@ -78,6 +79,8 @@ type process struct {
 	leases         map[string]*worldLease
 	end            Instant // Ready.LeasesEnd
 	name           string
+	poll           time.Duration     // its interval; 0 if its watch is notified
+	polled         map[string]Record // what its last poll has read
 	seen           map[string]uint64 // the highest token that it was told of, by id and holder
 }
 
@@ -132,6 +135,9 @@ func (w *world) boot(host string, start int) *process {
 	}
 	name := fmt.Sprint(host, start)
 	p.name = name
+	if w.poll > 0 && w.IntN(2) == 0 {
+		p.poll = w.poll
+	}
 	p.Node = New(Config{Name: name, Key: name, TTL: ttl}, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(time.Second)))
 	w.nodes = append(w.nodes, p)
 	w.say(p, "starts")
@@ -411,6 +417,9 @@ func (w *world) send(p *process, r Record) {
 			w.excuse(p, r)
 			w.put(r)
 		}
+		if p.poll > 0 {
+			w.after(w.delay(), func() { w.readSnapshot(p) })
+		}
 	})
 }
 
@@ -428,7 +437,9 @@ func (w *world) put(r Record) {
 	}
 	w.say(nil, "has", r)
 	for _, p := range w.nodes {
-		w.news(p, false, false, []Record{r})
+		if p.poll == 0 {
+			w.news(p, false, false, []Record{r})
+		}
 	}
 }
 
@@ -488,7 +499,44 @@ func (w *world) listen(p *process) {
 			all = append(all, w.records[key])
 		}
 		w.news(p, true, w.forget > 0 && p.primary >= 0 && p.primary != w.primary, all)
+		if p.poll > 0 {
+			p.polled = maps.Clone(w.records)
+			w.keepPolling(p, watch)
+		}
 	})
+}
+
+// keepPolling has p read at its interval, until its watch is replaced.
+func (w *world) keepPolling(p *process, watch int) {
+	w.after(p.poll, func() {
+		if p.watch == watch && !p.dead {
+			w.readSnapshot(p)
+			w.keepPolling(p, watch)
+		}
+	})
+}
+
+// readSnapshot reports to p what has changed since its last poll.
+func (w *world) readSnapshot(p *process) {
+	if p.watchHangs || p.frozen {
+		return
+	}
+	var changed []Record
+	for key, r := range w.records {
+		if p.polled[key].revision != r.revision {
+			changed = append(changed, r)
+		}
+	}
+	for key := range p.polled {
+		if _, stored := w.records[key]; !stored {
+			changed = append(changed, Record{key: key})
+		}
+	}
+	if len(changed) > 0 {
+		slices.SortFunc(changed, func(a, b Record) int { return cmp.Compare(a.key, b.key) })
+		p.polled = maps.Clone(w.records)
+		w.news(p, false, false, changed)
+	}
 }
 
 // news has the watch of p tell of changes, in order.
@@ -508,7 +556,7 @@ func (w *world) news(p *process, all, forgot bool, records []Record) {
 		for _, r := range records {
 			p.seen[r.key+r.id.Holder] = max(p.seen[r.key+r.id.Holder], r.id.Token)
 		}
-		changes := Changes{All: all, Forgot: forgot, Records: records}
+		changes := Changes{All: all, Forgot: forgot, Delay: p.poll, Records: records}
 		if w.proof {
 			changes.Process = p.name
 		}

@@ -9,6 +9,7 @@ import (
 // stored is what a node knows of any record.
 type stored struct {
 	key, revision string
+	unreadable    error   // Record.unreadable
 	hash          uint64  // of the key
 	changedAt     Instant // when the watch reported the last change
 	retryAt       Instant // when this node may repeat a write that the watch has not reported; 0 if there is none
@@ -20,8 +21,9 @@ func newStored(key string, now Instant) stored {
 	return stored{key: key, hash: h.Sum64(), changedAt: now}
 }
 
-func (s *stored) update(revision string, now Instant) {
-	s.revision = revision
+func (s *stored) update(r Record, now Instant) {
+	s.revision = r.revision
+	s.unreadable = r.unreadable
 	s.changedAt = now
 	s.retryAt = 0
 }
@@ -62,6 +64,9 @@ func (n *Node) turn(s *stored, heir *session, token uint64) time.Duration {
 				break
 			}
 		}
+	}
+	if !isGone(heir) { // an heir that polls learns of its turn later
+		wait += delayOf(heir)
 	}
 	return wait
 }

@@ -1,0 +1,50 @@
+package leasing
+
+// The rule Unreadable: a record that cannot be parsed never means that the id is free. A later
+// release may have written it, for a holder that is alive.
+
+// repair replaces the unreadable record of an id once nobody can hold a lease by it.
+func (n *Node) repair(id *idState, notBefore Instant) Instant {
+	if isNewerFormat(id.unreadable) {
+		return Never
+	}
+
+	// A holder of this format restores its record at once, and stops its child within a TTL if
+	// it cannot. Only a node that is named, or that has a newer format, may go on beyond that.
+	if id.holder != n.self && !isGone(id.holder) {
+		return Never
+	}
+	if n.hasNewerPeer() {
+		return n.now.Add(n.config.TTL) // sessions that are silent now may be so for good
+	}
+
+	notBefore = max(notBefore, id.changedAt.Add(n.longestTTL))
+	return n.writeID(id, n.turnFor(id, notBefore), n.heldBy(id, nil, ""))
+}
+
+// hasNewerPeer reports whether a node with a newer format is renewing its session.
+func (n *Node) hasNewerPeer() bool {
+	for _, s := range n.sessions {
+		if isNewerFormat(s.unreadable) && n.now < s.changedAt.Add(n.timeout(s)) {
+			return true
+		}
+	}
+	return false
+}
+
+// reportWait tells the driver, once, why an id that is wanted here has to wait.
+func (n *Node) reportWait(id *idState) {
+	if len(id.waiting) == 0 || id.lease != nil || id.waitReported {
+		return
+	}
+
+	switch {
+	case id.unreadable != nil:
+		n.ready.Unreadable = append(n.ready.Unreadable, Unreadable{Key: id.key, Err: id.unreadable})
+	case id.pausedUntil > max(n.now, n.pausedUntil) && isGone(id.holder):
+		n.ready.Paused = append(n.ready.Paused, Pause{ID: id.name, Until: id.pausedUntil})
+	default:
+		return
+	}
+	id.waitReported = true
+}
