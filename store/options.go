@@ -29,6 +29,13 @@ type Options struct {
 	// a second, or a sixteenth of a longer TTL.
 	RenewInterval time.Duration
 
+	// PollInterval is for stores that can poll: see NewPoller. A store that can also be notified
+	// polls if it is set.
+	PollInterval time.Duration
+
+	// WithoutCreate forbids a store to create its table: an administrator does that.
+	WithoutCreate bool
+
 	// Logger gets outages and take-overs; slog.Default() by default. A log that hangs
 	// delays nothing but Close, by a second.
 	Logger *slog.Logger
@@ -58,6 +65,12 @@ func WithLogger(log *slog.Logger) Option { return func(o *Options) { o.Logger = 
 // WithoutProof sets Options.WithoutProof.
 func WithoutProof() Option { return func(o *Options) { o.WithoutProof = true } }
 
+// WithPollInterval sets Options.PollInterval.
+func WithPollInterval(d time.Duration) Option { return func(o *Options) { o.PollInterval = d } }
+
+// WithoutCreate sets Options.WithoutCreate.
+func WithoutCreate() Option { return func(o *Options) { o.WithoutCreate = true } }
+
 // With returns a copy of the options with other settings.
 func (o Options) With(opts ...Option) Options {
 	for _, set := range opts {
@@ -72,6 +85,9 @@ func (o Options) checkTimes() error {
 	}
 	if most := leasing.MaxRenewInterval(o.TTL); o.RenewInterval < 0 || o.RenewInterval > most {
 		return fmt.Errorf("Options.RenewInterval is %v; with a TTL of %v, at most %v is allowed", o.RenewInterval, o.TTL, most)
+	}
+	if most := o.TTL / 4; o.PollInterval < 0 || o.PollInterval > most {
+		return fmt.Errorf("Options.PollInterval is %v; with a TTL of %v, at most %v is allowed", o.PollInterval, o.TTL, most)
 	}
 	return nil
 }
