@@ -1,0 +1,130 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"strings"
+)
+
+// noLimit overrides the session's sql_select_limit.
+const noLimit = " limit 18446744073709551615"
+
+// withConn lends f a connection of the pool. After an error it closes the connection, which may
+// lead to a former primary, or have settings that were not restored.
+func (s *source) withConn(ctx context.Context, f func(*sql.Conn) error) error {
+	conn, err := s.db.Conn(ctx)
+	if err != nil {
+		if pool := s.db.Stats(); ctx.Err() != nil && pool.MaxOpenConnections > 0 && pool.InUse >= pool.MaxOpenConnections {
+			return fmt.Errorf("%w: all %d connections of the pool are in use; raise SetMaxOpenConns, or give the cluster a pool of its own", err, pool.InUse)
+		}
+		return s.explain(err)
+	}
+	defer func() { _ = conn.Close() }()
+
+	if err := f(conn); err != nil {
+		_ = conn.Raw(func(any) error { return driver.ErrBadConn })
+		return s.explain(err)
+	}
+	return nil
+}
+
+// settings are the session variables that the statements of this package depend on.
+type settings struct {
+	autocommit string // "0" or "1"
+	isolation  string
+	lockWait   string // innodb_lock_wait_timeout, in seconds
+}
+
+// wantedSettings are in force while a node writes. A statement-based binary log needs REPEATABLE
+// READ. The server does not notice that a client has given up on a statement that waits for a row
+// lock: with the default wait of 50 s, renewals would use up max_connections.
+var wantedSettings = settings{autocommit: "1", isolation: "REPEATABLE-READ", lockWait: "2"}
+
+// settingsColumns returns the SQL for the three columns that parseSettings takes.
+func (d *dialect) settingsColumns() string {
+	return "@@autocommit = 1, cast(@@" + d.isolation + " as binary), @@innodb_lock_wait_timeout"
+}
+
+func parseSettings(columns []string) settings {
+	return settings{autocommit: columns[0], isolation: columns[1], lockWait: columns[2]}
+}
+
+// allowsPlainRead reports whether a SELECT sees the latest committed state, and leaves neither a
+// transaction nor a lock behind.
+func (s settings) allowsPlainRead() bool {
+	return s.autocommit == "1" && s.isolation != "READ-UNCOMMITTED"
+}
+
+// withWantedSettings calls f with wantedSettings in force, then restores the current ones. After
+// an error it restores nothing, as withConn closes the connection.
+func (d *dialect) withWantedSettings(ctx context.Context, conn *sql.Conn, current settings, f func() error) error {
+	if current == wantedSettings {
+		return f()
+	}
+	if err := d.changeSettings(ctx, conn, current, wantedSettings); err != nil {
+		return err
+	}
+	if err := f(); err != nil {
+		return err
+	}
+	return d.changeSettings(ctx, conn, wantedSettings, current)
+}
+
+func (d *dialect) changeSettings(ctx context.Context, conn *sql.Conn, from, to settings) error {
+	var changes []string
+	if from.autocommit != to.autocommit {
+		changes = append(changes, "session autocommit = "+to.autocommit)
+	}
+	if from.isolation != to.isolation {
+		changes = append(changes, fmt.Sprintf("session %s = '%s'", d.isolation, to.isolation))
+	}
+	if from.lockWait != to.lockWait {
+		changes = append(changes, "session innodb_lock_wait_timeout = "+to.lockWait)
+	}
+	_, err := conn.ExecContext(ctx, "set "+strings.Join(changes, ", "))
+	return err
+}
+
+// queryRow selects expressions that need no table.
+func queryRow(ctx context.Context, conn *sql.Conn, expressions ...string) ([]string, error) {
+	rows, err := queryRows(ctx, conn, "select "+strings.Join(expressions, ", ")+" limit 1")
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) == 0 {
+		return nil, sql.ErrNoRows
+	}
+	return rows[0], nil
+}
+
+// queryRows returns the result of a query as text, with "" for NULL.
+func queryRows(ctx context.Context, conn *sql.Conn, query string) ([][]string, error) {
+	rows, err := conn.QueryContext(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = rows.Close() }()
+	columns, err := rows.Columns()
+	if err != nil {
+		return nil, err
+	}
+
+	values, pointers := make([]sql.NullString, len(columns)), make([]any, len(columns))
+	for i := range values {
+		pointers[i] = &values[i]
+	}
+	var result [][]string
+	for rows.Next() {
+		if err := rows.Scan(pointers...); err != nil {
+			return nil, err
+		}
+		row := make([]string, len(values))
+		for i, value := range values {
+			row[i] = value.String
+		}
+		result = append(result, row)
+	}
+	return result, rows.Err()
+}

@@ -1,0 +1,6 @@
+// Package mysql keeps the leases of a cluster in a table of MySQL or MariaDB: see docs/mysql.md.
+// Package store describes how leases work.
+//
+// These servers cannot notify a client, so each node polls. Every statement commits by itself:
+// a node that freezes or is cut off never holds a lock that other nodes need.
+package mysql

@@ -1,0 +1,78 @@
+package mysql
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// Error numbers, which MySQL and MariaDB share.
+const (
+	errRecordChanged        = 1020
+	errDatabaseAccessDenied = 1044
+	errLoginDenied          = 1045
+	errNoDatabase           = 1046
+	errUnknownDatabase      = 1049
+	errTableExists          = 1050
+	errTableAccessDenied    = 1142
+	errNoSuchTable          = 1146
+	errPacketTooLarge       = 1153
+	errUnknownVariable      = 1193
+	errLockWaitTimeout      = 1205
+	errDeadlock             = 1213
+	errSubqueryRows         = 1242
+	errReadOnlyTransaction  = 1792
+	errInsecureTransport    = 3159
+)
+
+// errorNumber returns the number of the server's error, or 0 for any other error and for nil.
+func errorNumber(err error) uint16 {
+	if serverErr, ok := errors.AsType[*mysql.MySQLError](err); ok {
+		return serverErr.Number
+	}
+	return 0
+}
+
+// explain adds the remedy to an error that a setting causes.
+func (s *source) explain(err error) error {
+	if remedy := s.remedy(err); remedy != "" {
+		return fmt.Errorf("%w; %s", err, remedy)
+	}
+	return err
+}
+
+func (s *source) remedy(err error) string {
+	_, isUntrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	switch {
+	case isUntrusted:
+		return "name the certificate of the authority with ca-file="
+	case errors.Is(err, mysql.ErrInvalidConn):
+		return "the server or the network has closed the connection"
+	case errors.Is(err, mysql.ErrNoTLS):
+		return "enable TLS on the server, or connect without it"
+	}
+
+	switch errorNumber(err) {
+	case errLoginDenied:
+		return "check the user, the password, and whether the account requires TLS"
+	case errNoDatabase:
+		return "name a database in the DSN"
+	case errUnknownDatabase:
+		return "create the database, or correct its name"
+	case errDatabaseAccessDenied, errTableAccessDenied:
+		return fmt.Sprintf("check the name of the database, and grant SELECT, INSERT, UPDATE and DELETE on table %v", s.table)
+	case errPacketTooLarge:
+		return "raise max_allowed_packet to 16 KiB or more"
+	case errUnknownVariable:
+		return "the driver sends parameters that it does not know to the server: remove this one from the URL or DSN"
+	case errLockWaitTimeout:
+		return fmt.Sprintf("an open transaction has locked rows of table %v: end it", s.table)
+	case errReadOnlyTransaction:
+		return "the sessions of this pool are read-only: use one that may write"
+	case errInsecureTransport:
+		return "add tls=true or ca-file= to the URL or DSN"
+	}
+	return ""
+}

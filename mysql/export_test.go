@@ -1,0 +1,29 @@
+package mysql
+
+import (
+	"database/sql"
+	"log/slog"
+	"time"
+
+	"highlander/store"
+)
+
+// Source lets tests read one snapshot at a time.
+type Source = source
+
+var ScanPause = scanPause
+
+func NewSource(db *sql.DB, table string) *Source {
+	return &source{db: db, table: tableName(table), ttl: store.DefaultTTL, log: slog.New(slog.DiscardHandler)}
+}
+
+func (s *source) Table() string { return s.table.String() }
+
+// ScanNext decides whether a scan is due at the next read.
+func (s *source) ScanNext(due bool) {
+	at := time.Now()
+	if !due {
+		at = at.Add(time.Hour)
+	}
+	s.nextScan.Store(&at)
+}

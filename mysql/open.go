@@ -1,0 +1,93 @@
+package mysql
+
+import (
+	"cmp"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"highlander/internal/async"
+	"highlander/internal/clusterurl"
+	"highlander/store"
+)
+
+// connLifetime lets the connections of Open follow a host name that has moved to another server.
+const connLifetime = 3 * time.Minute
+
+// New returns a cluster in the database of a pool of go-sql-driver/mysql. Its leases are in a
+// table, DefaultTable if empty; other tables are other clusters.
+//
+// The cluster borrows a connection for each poll and each write, and returns it with its settings
+// unchanged. If the program keeps all connections of the pool busy, renewals wait and leases expire.
+// Close the cluster before the pool; the cluster does not close it.
+func New(db *sql.DB, table string, opts ...store.Option) (*store.Cluster, error) {
+	if db == nil {
+		return nil, errors.New("the *sql.DB is nil")
+	}
+	o := withAsyncLogger(store.Options{}.With(opts...))
+	s, err := newSource(table, o)
+	if err != nil {
+		return nil, err
+	}
+	s.db = db
+	return store.New(store.NewPoller(s, o.PollInterval), o)
+}
+
+// Open returns the cluster of a URL, or of a DSN of go-sql-driver/mysql, with a pool of its own:
+//
+//	mysql://USER:PASSWORD@HOST:PORT/DATABASE?name=N&ttl=12s&poll=250ms&table=T
+//	USER:PASSWORD@tcp(HOST:PORT)/DATABASE?name=N
+//
+// The scheme may also be mariadb. docs/mysql.md lists the other parameters. An option overrides
+// what the URL says. An error is a bad URL or option: nothing is sent to the server before the
+// first call.
+func Open(url string, opts ...store.Option) (*store.Cluster, error) {
+	c, err := parseConfig(url)
+	if err != nil {
+		return nil, err
+	}
+	o := withAsyncLogger(c.options.With(opts...))
+	s, err := newSource(c.table, o)
+	if err != nil {
+		return nil, err
+	}
+
+	c.driver.Logger = driverLogger{o.Logger}
+	connector, err := mysql.NewConnector(c.driver)
+	if err != nil {
+		return nil, err
+	}
+	s.db, s.ownsDB = sql.OpenDB(connector), true
+	s.db.SetConnMaxLifetime(connLifetime)
+	return store.New(store.NewPoller(s, o.PollInterval), o)
+}
+
+// newSource returns a source that has no pool yet.
+func newSource(table string, o store.Options) (*source, error) {
+	name, err := tableNamed(table)
+	if err != nil {
+		return nil, err
+	}
+	ttl := cmp.Or(o.TTL, store.DefaultTTL)
+	if err := clusterurl.CheckPoll(o.PollInterval, ttl); err != nil && ttl > 0 { // store.New refuses a bad TTL
+		return nil, err
+	}
+	return &source{table: name, withoutCreate: o.WithoutCreate, ttl: ttl, log: o.Logger}, nil
+}
+
+// withAsyncLogger gives the source and the cluster one log that never blocks.
+func withAsyncLogger(o store.Options) store.Options {
+	o.Logger = async.Logger(cmp.Or(o.Logger, slog.Default()))
+	return o
+}
+
+// driverLogger keeps the driver from writing to standard error. What matters is in its errors.
+type driverLogger struct{ log *slog.Logger }
+
+func (l driverLogger) Print(v ...any) {
+	l.log.Debug("MySQL driver message", "message", fmt.Sprint(v...))
+}

@@ -1,0 +1,132 @@
+package mysql_test
+
+import (
+	"database/sql"
+	"testing"
+
+	"highlander/mysql"
+	"highlander/store"
+)
+
+// sessionStatus returns counters of the only connection of a pool.
+func sessionStatus(t *testing.T, db *sql.DB) map[string]int {
+	t.Helper()
+	rows, err := db.QueryContext(t.Context(), "show session status where variable_name in"+
+		" ('Questions', 'Bytes_sent', 'Bytes_received', 'Handler_read_next', 'Handler_read_key')")
+	must(t, err)
+	status := map[string]int{}
+	for rows.Next() {
+		var name string
+		var n int
+		must(t, rows.Scan(&name, &n))
+		status[name] = n
+	}
+	must(t, rows.Err())
+	return status
+}
+
+// filledSource returns a source, its pool of one connection, and its first snapshot. It scans the
+// table for manual changes only when the test says so.
+func filledSource(t *testing.T, ids int) (*mysql.Source, *sql.DB, *view, store.Snapshot) {
+	t.Helper()
+	server, table := sharedServer(t), newTable()
+	other := watch(t, openStore(t, server.URL()+"?table="+table))
+	other.fill(ids)
+	other.put("node/a", "first")
+
+	db := openDB(t, server.DSN())
+	db.SetMaxOpenConns(1)
+	source := mysql.NewSource(db, table)
+	first, err := source.Read(t.Context(), "")
+	must(t, err)
+	if len(first.Records) != ids+1 {
+		t.Fatalf("the first read has %d records, want %d", len(first.Records), ids+1)
+	}
+	return source, db, other, first
+}
+
+func TestAnIdlePollIsOneQueryThatDoesNotGrowWithTheIDs(t *testing.T) {
+	t.Parallel()
+	cost := func(ids int, scan bool) map[string]int {
+		source, db, other, first := filledSource(t, ids)
+		other.put("node/a", "renewed")
+		source.ScanNext(scan)
+
+		before := sessionStatus(t, db)
+		idle, err := source.Read(t.Context(), first.Digest)
+		must(t, err)
+		after := sessionStatus(t, db)
+		if idle.Digest != first.Digest || len(idle.Records) != 1 || idle.Records[0].Value != "renewed" {
+			t.Errorf("%d ids: an idle poll has %d records and the digest %q, after %q", ids, len(idle.Records), idle.Digest, first.Digest)
+		}
+		for name := range after {
+			after[name] -= before[name]
+		}
+		t.Logf("%d ids, scan %v: %v", ids, scan, after)
+		return after
+	}
+
+	for _, scan := range []bool{false, true} {
+		few, many := cost(10, scan), cost(10_000, scan)
+		if queries := many["Questions"] - 1; queries != 1 { // one is the SHOW STATUS
+			t.Errorf("scan %v: a poll is %d queries", scan, queries)
+		}
+		const digits = 30
+		if many["Bytes_sent"] > few["Bytes_sent"]+digits || many["Bytes_received"] > few["Bytes_received"]+digits {
+			t.Errorf("scan %v: the bytes grow with the ids", scan)
+		}
+		if rows := many["Handler_read_next"] + many["Handler_read_key"]; !scan && rows > 20 {
+			t.Errorf("a poll between scans reads %d rows", rows)
+		}
+	}
+}
+
+func TestALargeTableIsScannedLessOften(t *testing.T) {
+	t.Parallel()
+	const ttl = store.DefaultTTL
+	if pause := mysql.ScanPause(900, ttl); pause >= store.DefaultPollInterval {
+		t.Errorf("900 rows are scanned every %v, not at each poll", pause)
+	}
+	if pause := mysql.ScanPause(10_000, ttl); pause < 8*store.DefaultPollInterval {
+		t.Errorf("10,000 rows are scanned every %v", pause)
+	}
+	if pause := mysql.ScanPause(1_000_000, ttl); pause > ttl/4 {
+		t.Errorf("a holder would take %v to repair its record; other nodes wait for %v", pause, ttl)
+	}
+}
+
+func TestWritesOfNodesAreSeenWithoutAScan(t *testing.T) {
+	t.Parallel()
+	source, db, other, last := filledSource(t, 3)
+	step := func(what string, do func(), key, want string) {
+		t.Helper()
+		do()
+		source.ScanNext(false)
+		next, err := source.Read(t.Context(), last.Digest)
+		must(t, err)
+		got := ""
+		for _, r := range next.Records {
+			if r.Key == key {
+				got = r.Value
+			}
+		}
+		if next.Digest == last.Digest || got != want {
+			t.Errorf("%s: %s is %q, and the digest %q after %q", what, key, got, next.Digest, last.Digest)
+		}
+		last = next
+	}
+	exec := func(statement string) {
+		_, err := db.Exec(statement)
+		must(t, err)
+	}
+
+	step("insert", func() { other.put("id/a", "inserted") }, "id/a", "inserted")
+	step("update", func() { other.put("id/a", "updated") }, "id/a", "updated")
+	step("delete", func() { other.put("id/a", "") }, "id/a", "")
+	step("a manual edit, then a node joins", func() {
+		exec("update " + source.Table() + " set value = 'edited' where record_key = 'id/0'")
+		other.put("node/b", "joins")
+	}, "id/0", "edited")
+	step("the marker is deleted", func() { exec("delete from " + source.Table() + " where record_key = '.marker'") }, "id/1", "filled")
+	step("update without a marker", func() { other.put("id/1", "updated") }, "id/1", "updated")
+}

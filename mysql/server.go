@@ -1,0 +1,78 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"strconv"
+	"strings"
+)
+
+// isWritable is the SQL condition for a primary. The server would let a user with SUPER write
+// despite read_only, and any user read. MariaDB 12 has more values than ON and OFF.
+const isWritable = `(concat(@@global.read_only) in ('0', 'OFF') and @@global.innodb_read_only = 0)`
+
+var errReadOnly = errors.New("the server is read-only, as a replica is: connect to the primary")
+
+// dialect holds the SQL that differs between MySQL and MariaDB and their versions.
+type dialect struct {
+	isolation string // the name of the variable for the isolation level
+	serverID  string // an expression that tells this server and database from all others
+	startTime string // an expression for the time when the server started
+}
+
+// dialectOf returns the dialect of a server whose version() is given.
+func dialectOf(version string) *dialect {
+	// Replicas differ in server_id, unless they were cloned and never replicated.
+	const names = "@@global.server_id, @@hostname, @@port, @@datadir, database()"
+	d := &dialect{isolation: "transaction_isolation"}
+	uniqueNames, status := names+", @@server_uuid", "performance_schema.global_status"
+	if strings.Contains(version, "MariaDB") {
+		uniqueNames, status = names, "information_schema.global_status"
+		if strings.HasPrefix(version, "10.") || strings.HasPrefix(version, "11.0.") {
+			d.isolation = "tx_isolation"
+		}
+	}
+	d.serverID = "cast(concat_ws(' ', " + uniqueNames + ") as binary)"
+	d.startTime = "(select unix_timestamp() - cast(variable_value as signed) from " + status + " where variable_name = 'Uptime')"
+	return d
+}
+
+func detectDialect(ctx context.Context, conn *sql.Conn) (*dialect, error) {
+	row, err := queryRow(ctx, conn, "cast(version() as binary)")
+	if err != nil {
+		return nil, err
+	}
+	return dialectOf(row[0]), nil
+}
+
+// identityColumns returns the SQL for the three columns that parseIdentity takes. A restart
+// changes the identity only on a server that confirms commits before they are on disk.
+func (d *dialect) identityColumns() string {
+	const isDurable = "@@innodb_flush_log_at_trx_commit in (1, 3) and (@@log_bin = 0 or @@sync_binlog = 1)"
+	return fmt.Sprintf("%s, %s, case when %s then 0 else %s end", isWritable, d.serverID, isDurable, d.startTime)
+}
+
+// identity tells a primary from other servers, and from itself before it may have lost writes.
+type identity struct {
+	serverID  string // the value of dialect.serverID
+	startTime string
+}
+
+// parseIdentity returns errReadOnly unless the columns are those of a primary.
+func parseIdentity(columns []string) (identity, error) {
+	if columns[0] != "1" {
+		return identity{}, errReadOnly
+	}
+	return identity{serverID: columns[1], startTime: columns[2]}, nil
+}
+
+// String returns a short hash. It is store.Snapshot.Server, and begins every revision, so that
+// no revision of one server comes back on another.
+func (id identity) String() string {
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(id.serverID + " " + id.startTime))
+	return strconv.FormatUint(hash.Sum64(), 36)
+}

@@ -1,0 +1,34 @@
+package mysql
+
+import (
+	"database/sql"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"highlander/store"
+)
+
+// source implements store.Source. A record is a row.
+type source struct {
+	db            *sql.DB
+	ownsDB        bool // Close closes db
+	table         tableName
+	withoutCreate bool
+	ttl           time.Duration
+	log           *slog.Logger
+
+	dialect     atomic.Pointer[dialect]   // set by the first read of each watch
+	adjustReads atomic.Bool               // a connection of the pool had settings that allow no plain read
+	nextScan    atomic.Pointer[time.Time] // when a read has to look for manual changes again
+}
+
+var _ store.Source = (*source)(nil)
+
+// Close implements store.Source.
+func (s *source) Close() error {
+	if s.ownsDB {
+		return s.db.Close()
+	}
+	return nil
+}

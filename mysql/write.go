@@ -1,0 +1,190 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"highlander/store"
+)
+
+const (
+	// maxStatementSize bounds a statement where max_allowed_packet does not. The driver has a limit
+	// of its own, which a pool does not reveal.
+	maxStatementSize = 256 << 10
+
+	// statementOverhead and recordOverhead bound the SQL around the keys, revisions and values.
+	statementOverhead = 2 << 10
+	recordOverhead    = 200
+
+	// maxAttempts is how often a statement is run that the server rolls back to end a deadlock.
+	maxAttempts = 10
+)
+
+var errServerChanged = errors.New("the connection leads to another server than the last read, as after a fail-over")
+
+// Write implements store.Source.
+func (s *source) Write(ctx context.Context, server string, records ...store.Record) error {
+	d := s.dialect.Load()
+	if d == nil || server == "" {
+		return errors.New("cannot write before the first read")
+	}
+
+	return s.withConn(ctx, func(conn *sql.Conn) error {
+		row, err := queryRow(ctx, conn, d.identityColumns(), d.settingsColumns(),
+			"@@max_allowed_packet", "@@log_bin = 1 and @@binlog_format = 'STATEMENT'")
+		if err != nil {
+			return err
+		}
+		current, err := parseIdentity(row[0:3])
+		if err != nil {
+			return err
+		}
+		if current.String() != server {
+			return errServerChanged
+		}
+		maxPacket, _ := strconv.Atoi(row[6]) // it is a number
+		logsStatements := row[7] == "1"
+
+		// A proxy may send the next statement to another server, so each statement checks again.
+		// It cannot where replicas replay it as text: they would fail the check.
+		w := writer{table: s.table, server: server, maxSize: min(maxPacket, maxStatementSize), guard: "true"}
+		if !logsStatements {
+			w.guard = fmt.Sprintf("(%s and %s = %s)", isWritable, d.serverID, literal(current.serverID))
+		}
+		return d.withWantedSettings(ctx, conn, parseSettings(row[3:6]), func() error {
+			for _, statement := range w.statements(records) {
+				if err := s.exec(ctx, conn, statement); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// exec runs a statement. It creates the table if that is missing.
+func (s *source) exec(ctx context.Context, conn *sql.Conn, statement string) (err error) {
+	for range maxAttempts {
+		_, err = conn.ExecContext(ctx, statement)
+		switch errorNumber(err) {
+		case errDeadlock, errRecordChanged:
+		case errNoSuchTable:
+			if err := s.create(ctx, conn); err != nil {
+				return err
+			}
+		case errSubqueryRows:
+			return errServerChanged
+		default:
+			return err
+		}
+	}
+	return err
+}
+
+// writer builds the statements of one Write. Each compares and swaps in one step, and none needs
+// the number of affected rows.
+type writer struct {
+	table   tableName
+	server  string // begins the revisions that can match
+	guard   string // an SQL condition without which nothing is written
+	maxSize int    // of a statement
+}
+
+// statements returns the statements that swap the records, updates first: renewals are urgent.
+func (w writer) statements(records []store.Record) []string {
+	var updates, deletes, inserts []store.Record
+	for _, r := range records {
+		revision, isOurs := strings.CutPrefix(r.Revision, w.server+"-")
+		r.Revision = revision
+		switch {
+		case r.Revision == "" && r.Value != "":
+			inserts = append(inserts, r)
+		case isOurs && r.Value != "":
+			updates = append(updates, r)
+		case isOurs:
+			deletes = append(deletes, r)
+		}
+	}
+
+	var statements []string
+	for _, batch := range w.batches(updates) {
+		statements = append(statements, w.update(batch))
+	}
+	for _, batch := range w.batches(deletes) {
+		statements = append(statements, w.delete(batch))
+	}
+	for _, batch := range w.batches(inserts) {
+		statements = append(statements, w.insert(batch))
+	}
+	if len(inserts) == 0 && !onlySessions(deletes) {
+		statements = append(statements, w.insert(nil)) // puts back the marker
+	}
+	return statements
+}
+
+// batches splits records so that the statement for each part fits into maxSize.
+func (w writer) batches(records []store.Record) (batches [][]store.Record) {
+	room := 0
+	for _, r := range records {
+		size := recordOverhead + 2*(2*len(r.Key)+len(r.Revision)+len(r.Value)) // in hex, the key twice
+		if size > room {
+			batches = append(batches, nil)
+			room = w.maxSize - statementOverhead
+		}
+		room -= size
+		batches[len(batches)-1] = append(batches[len(batches)-1], r)
+	}
+	return batches
+}
+
+func (w writer) update(records []store.Record) string {
+	var values strings.Builder
+	for _, r := range records {
+		fmt.Fprintf(&values, " when %s then %s", literal(r.Key), literal(r.Value))
+	}
+	return fmt.Sprintf("update %v force index (primary) set value = case record_key%s else value end, write_id = %d where %s",
+		w.table, values.String(), rand.Int64(), w.unchanged(records))
+}
+
+// delete can change the marker only by deleting it. Readers scan the table while it is missing.
+func (w writer) delete(records []store.Record) string {
+	return fmt.Sprintf("delete from %v where %s", w.table, w.unchanged(records))
+}
+
+// unchanged returns the SQL condition for the rows that still have the revisions of the records,
+// and for the marker if it has to change.
+func (w writer) unchanged(records []store.Record) string {
+	var rows []string
+	if !onlySessions(records) {
+		rows = append(rows, "record_key = "+literal(markerKey))
+	}
+	for _, r := range records {
+		rows = append(rows, fmt.Sprintf("(record_key = %s and %s = %s)", literal(r.Key), rowRevision, literal(r.Revision)))
+	}
+	return fmt.Sprintf("%s and (%s)", w.guard, strings.Join(rows, " or "))
+}
+
+// insert changes the marker even for a session. So when a node joins, all others read the whole
+// table, and a holder repairs a manual change before the new node can act on it.
+func (w writer) insert(records []store.Record) string {
+	writeID := rand.Int64()
+
+	// VALUES has no WHERE. Unless the guard holds, this subquery has two rows, which is an error
+	// in every sql_mode.
+	rows := []string{fmt.Sprintf("(%s, '-', (select %d union all select 0 from dual where not %s))", literal(markerKey), writeID, w.guard)}
+	for _, r := range records {
+		rows = append(rows, fmt.Sprintf("(%s, %s, %d)", literal(r.Key), literal(r.Value), writeID))
+	}
+	return fmt.Sprintf("insert into %v (record_key, value, write_id) values %s on duplicate key update write_id = if(record_key = %s, %d, write_id)",
+		w.table, strings.Join(rows, ", "), literal(markerKey), writeID)
+}
+
+func onlySessions(records []store.Record) bool {
+	return !slices.ContainsFunc(records, func(r store.Record) bool { return !strings.HasPrefix(r.Key, store.SessionPrefix) })
+}
