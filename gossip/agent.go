@@ -1,11 +1,9 @@
 package gossip
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"highlander"
@@ -16,13 +14,16 @@ import (
 // agent drives the coordinator.Node of this process. One goroutine owns the node, the
 // leases and the links. It runs the posted inputs, and then does what node.Ready returns.
 type agent struct {
-	c         *Cluster
-	node      *coordinator.Node
-	leases    map[uint64]*lease // by claim number
-	links     map[coordinator.Stream]*link
-	checking  map[string]bool // names of the nodes that a running check asks
-	turnEnded time.Duration   // when the last turn ended
+	c             *Cluster
+	node          *coordinator.Node
+	leases        map[uint64]*lease // by claim number
+	links         map[coordinator.Stream]*link
+	checks        map[string]*check // that are running, by the name of the node
+	starvation    *starvation
+	slowReminders map[string]*reminder // by the name of the node
+	turnEnded     time.Duration        // when the last turn ended
 
+	starved atomic.Bool  // node.IsStarved
 	offset  atomic.Int64 // the cluster's time minus boottime.Now
 	quit    chan struct{}
 	stopped chan struct{} // closed when the goroutine has ended
@@ -47,6 +48,7 @@ type agent struct {
 type state struct {
 	self, coordinator coordinator.Peer
 	members           []coordinator.Peer // this node too
+	slow              []string           // names of the members that are slow, or were a moment ago
 	seen              int                // how many members there were at most at the same time
 	running           bool               // Join has returned, or is about to
 	runningPeers      []string           // on which Join had returned; some may have ended since
@@ -59,7 +61,8 @@ func newAgent(c *Cluster, self coordinator.Peer) *agent {
 	now := boottime.Now()
 	a := &agent{
 		c: c, node: coordinator.New(self, now, c.cfg.peerTimeout), turnEnded: now,
-		leases: map[uint64]*lease{}, links: map[coordinator.Stream]*link{}, checking: map[string]bool{},
+		leases: map[uint64]*lease{}, links: map[coordinator.Stream]*link{}, checks: map[string]*check{},
+		starvation: &starvation{log: c.log, patience: c.cfg.Patience, running: &c.running}, slowReminders: map[string]*reminder{},
 		quit: make(chan struct{}), stopped: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	a.shared = state{self: self, coordinator: self, members: []coordinator.Peer{self}, seen: 1}
@@ -84,13 +87,21 @@ func (a *agent) run() {
 }
 
 // turn runs all inputs. If too much time has passed since the last turn, the process was
-// frozen; the time that a turn itself takes does not count.
+// frozen or starved; the time that a turn itself takes does not count.
 func (a *agent) turn() {
 	now := boottime.Now()
 	a.node.Advance(now)
-	if now-a.turnEnded > a.c.cfg.peerTimeout/4 {
-		a.node.WasFrozen()
+	a.node.Idled(now - a.turnEnded)
+	if a.starvation.check(now, now-a.turnEnded) {
+		a.node.Starved()
 	}
+	a.starved.Store(a.node.IsStarved())
+	for name, ck := range a.checks {
+		if ck.isAccepted(now) {
+			a.node.Accepted(name)
+		}
+	}
+
 	a.mu.Lock()
 	inputs := a.inputs
 	a.inputs = nil
@@ -190,7 +201,20 @@ func (a *agent) carryOut(r coordinator.Ready) {
 		}
 	}
 	for _, p := range r.Check {
-		a.check(p)
+		a.startCheck(p)
+	}
+	for _, p := range r.Slow {
+		a.logSlow(p)
+	}
+}
+
+// logSlow logs that a node is slow, ever more rarely if that repeats.
+func (a *agent) logSlow(p coordinator.Peer) {
+	if a.slowReminders[p.Name] == nil {
+		a.slowReminders[p.Name] = new(reminder)
+	}
+	if a.slowReminders[p.Name].due(0) {
+		a.c.log.Warn("node is slow or frozen; waiting for it", "peer", p.Name, "patience", a.node.PatienceWith(p))
 	}
 }
 
@@ -198,6 +222,9 @@ func (a *agent) carryOut(r coordinator.Ready) {
 // for lost nodes.
 func (a *agent) share() {
 	before, members, leader := a.state(), a.node.Members(), a.node.Coordinator()
+	if slow := a.node.SlowPeers(); !slices.Equal(before.slow, slow) {
+		a.update(func(s *state) { s.slow = slow })
+	}
 	if slices.Equal(before.members, members) && before.coordinator == leader {
 		return
 	}
@@ -218,7 +245,8 @@ func (a *agent) share() {
 			a.c.log.Warn("node does not answer and was given up", "peer", p.Name)
 		}
 		a.c.search.lookFor(p, ended)
-		delete(a.checking, p.Name)
+		delete(a.checks, p.Name)
+		delete(a.slowReminders, p.Name)
 	}
 	if leader.Name != before.coordinator.Name {
 		a.c.log.Info("the coordinator has changed", "coordinator", leader.Name)
@@ -245,34 +273,6 @@ func (a *agent) update(change func(s *state)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change(&a.shared)
-}
-
-// check finds out whether a node is there, unless an earlier check of it still runs.
-func (a *agent) check(p coordinator.Peer) {
-	if a.checking[p.Name] {
-		return
-	}
-	a.checking[p.Name] = true
-	a.c.running.Go(func() {
-		s, err := a.c.reach(p, forChecking)
-		if isErrno(err, syscall.ECONNRESET, 10054) { // its port was closed just now
-			s, err = a.c.reach(p, forChecking)
-		}
-		if err == nil {
-			s.Close()
-		}
-		awaited := false // stays false if the node was given up meanwhile
-		a.do(func() {
-			awaited = a.checking[p.Name]
-			delete(a.checking, p.Name) // before meet, which may be slow: without further checks the node would be given up
-		})
-		switch {
-		case awaited && err == nil:
-			_ = a.c.meet(s.peer) // if this fails, the next check tries again
-		case awaited && errors.Is(err, errEnded):
-			a.do(func() { a.node.Ended(p.Name) })
-		}
-	})
 }
 
 // heard reports a received greeting to a.node.

@@ -30,6 +30,7 @@ import (
 	"highlander/internal/coordinator"
 	leases "highlander/internal/lease"
 	"highlander/internal/nodename"
+	"highlander/internal/release"
 )
 
 const closeTimeout = 500 * time.Millisecond // for the last messages on the links, and again for memberlist's
@@ -53,6 +54,8 @@ type Cluster struct {
 	search     *search
 	keys       *keys
 
+	incompatible incompatiblePeers
+
 	updating  sync.Mutex // held by updateMeta
 	closeOnce sync.Once
 }
@@ -69,9 +72,12 @@ const aloneAfter = 4 * time.Second
 // running cluster, or have found none for 4 seconds: then this node starts a new cluster.
 //
 // The 4 seconds do not begin while no name in Config.Join resolves, while a name server does
-// not answer, or while a node in Config.Join has another label or key. Join fails if the
-// configuration is bad, the address cannot be bound, or ctx ends first. The search for
-// missing nodes goes on until Close.
+// not answer, or while a node in Config.Join has another label or key. A node there that accepts
+// the connection and does not answer is awaited for Config.Patience. Join does not return while
+// it finds a node of a newer, incompatible release, or one whose messages it cannot parse.
+//
+// Join fails if the configuration is bad, the address cannot be bound, or ctx ends first. The
+// search for missing nodes goes on until Close.
 func Join(ctx context.Context, cfg Config) (*Cluster, error) {
 	c, err := open(cfg)
 	if err != nil {
@@ -108,16 +114,19 @@ func open(cfg Config) (opened *Cluster, err error) {
 		}
 	}
 	name := nodename.New(cfg.Name)
-	c := &Cluster{cfg: cfg, name: name, log: cfg.Logger.With("node", name)}
+	c := &Cluster{cfg: cfg, name: name, log: cfg.Logger.With("node", name), incompatible: incompatiblePeers{label: cfg.Label}}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	streams, endStreams := context.WithCancel(context.Background())
 	c.endStreams = endStreams
 	if c.keys, err = newKeys(streams, cfg, c.log); err != nil {
 		return nil, err
 	}
-	c.agent = newAgent(c, coordinator.Peer{Name: name, Born: time.Now().UnixNano(), Addr: firstAddr(cfg)})
+	c.agent = newAgent(c, coordinator.Peer{Name: name, Born: time.Now().UnixNano(), Addr: firstAddr(cfg), Release: release.Name(), Patience: cfg.Patience})
 	c.search = newSearch(c)
-	c.transport = &transport{port: cfg.Port, keys: c.keys, log: c.log, introduce: c.introduce, serve: c.serve}
+	c.transport = &transport{
+		port: cfg.Port, keys: c.keys, log: c.log, introduce: c.introduce, serve: c.serve,
+		patience: cfg.Patience, refuse: c.refuse, acceptError: c.agent.starvation.noteError,
+	}
 	if err := c.startMemberlist(); err != nil {
 		return nil, err
 	}
@@ -130,7 +139,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 func (c *Cluster) waitForOthers(ctx context.Context) error {
 	want := c.cfg.Expect
 	var shown time.Time // since when each round has shown which nodes there are
-	var waiting reminder
+	var waiting, blocked reminder
 	look := time.NewTicker(searchEvery)
 	defer look.Stop()
 	for round := c.search.startRound(); ; {
@@ -142,6 +151,9 @@ func (c *Cluster) waitForOthers(ctx context.Context) error {
 				shown = time.Time{}
 			} else if shown.IsZero() {
 				shown = time.Now()
+				if slices.ContainsFunc(seeds, func(r result) bool { return r.kind == silent }) {
+					shown = shown.Add(-c.cfg.aloneAfter) // this round alone has taken longer
+				}
 			}
 			alone = !shown.IsZero() && time.Since(shown) >= c.cfg.aloneAfter // not during a round: it may find somebody
 		case <-look.C:
@@ -155,7 +167,14 @@ func (c *Cluster) waitForOthers(ctx context.Context) error {
 		if want == 0 {
 			found = alone || slices.ContainsFunc(s.runningPeers, c.isMember)
 		}
+		incompatible := c.incompatible.recent()
 		switch {
+		case ctx.Err() != nil && incompatible != nil:
+			return fmt.Errorf("gossip: join: %v: %w", incompatible, context.Cause(ctx))
+		case incompatible != nil:
+			if blocked.due(0) {
+				c.log.Warn("waiting until an incompatible node is gone", "error", incompatible)
+			}
 		case ctx.Err() != nil && want == 0:
 			return fmt.Errorf("gossip: join: still looking for a running cluster: %w", context.Cause(ctx))
 		case ctx.Err() != nil:
@@ -183,7 +202,7 @@ func (c *Cluster) Members(context.Context) ([]highlander.Member, error) {
 
 func membersOf(peers []coordinator.Peer) (members []highlander.Member) {
 	for _, p := range peers {
-		members = append(members, highlander.Member{Node: p.Name, Addr: p.Addr, Since: time.Unix(0, p.Born)})
+		members = append(members, highlander.Member{Node: p.Name, Addr: p.Addr, Since: time.Unix(0, p.Born), Release: p.Release})
 	}
 	slices.SortFunc(members, func(a, b highlander.Member) int { return strings.Compare(a.Node, b.Node) })
 	return members

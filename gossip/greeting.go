@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,7 @@ import (
 
 	"highlander/internal/coordinator"
 	"highlander/internal/nodename"
+	"highlander/internal/release"
 )
 
 const (
@@ -42,6 +44,9 @@ type greeting struct {
 	RelayTo  string   // the address to which a relay passes the stream on
 	Question question // for a lookup
 
+	Format  int    // release.Format of the sender; zero means 1
+	Release string // release.Name of the sender
+
 	Label string
 	From  coordinator.Peer // only with a name from a process that is no node
 	Clock int64            // the time of the cluster
@@ -60,6 +65,9 @@ func (e *refusedError) Error() string { return e.reason }
 // another error.
 var errEnded = errors.New("its process has ended")
 
+// errSilent says that a connection was accepted, but the greeting was not answered in time.
+var errSilent = errors.New("it accepts connections but does not answer; it is slow, frozen, or no node")
+
 // introduce adds the fields that describe this node to the first greeting on conn.
 func (c *Cluster) introduce(conn net.Conn, g greeting) greeting {
 	c.useAddress(conn)
@@ -67,14 +75,33 @@ func (c *Cluster) introduce(conn net.Conn, g greeting) greeting {
 }
 
 func (c *Cluster) describe(g greeting) greeting {
+	g.Format, g.Release = release.Format, release.Name()
 	g.Label, g.From, g.Clock = c.cfg.Label, c.agent.state().self, c.agent.clock()
 	return g
 }
 
-// canReach says whether a node answers at the address that it has given.
-func (c *Cluster) canReach(p coordinator.Peer) bool {
-	_, err := c.transport.greet(reachTimeout, p.Addr, greeting{For: forReaching, To: p.Name})
-	return err == nil
+// checkReach returns why a node does not answer at the address that it has given, or nil.
+func (c *Cluster) checkReach(p coordinator.Peer) error {
+	// Half the patience: p may be waiting for the result.
+	_, err := c.greet(max(reachTimeout, c.patienceFor(p)/2), p.Addr, greeting{For: forReaching, To: p.Name})
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errSilent):
+		return fmt.Errorf("%s at %s: %w", p.Name, p.Addr, err)
+	case lacksDescriptors(err), c.agent.starved.Load() && errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%s is starved of CPU time or file descriptors, and could not connect to %s: %w", c.name, p.Name, err)
+	}
+	return fmt.Errorf("others cannot reach %s at %s; open that port, TCP and UDP, or set advertise=IP:PORT there", p.Name, p.Addr)
+}
+
+// refuse answers a greeting that this node cannot understand with the reason.
+func (c *Cluster) refuse(s *stream, reason error) {
+	if s.peer.For != forLookup { // a process that only asks holds no id
+		c.incompatible.note(reason)
+	}
+	c.transport.logRefusal(s, reason)
+	_ = s.greet(c.describe(greeting{Refused: reason.Error()})) // if this fails, the other side tries again
 }
 
 // serve answers the greeting on a stream, and does what the stream is for.
@@ -132,14 +159,10 @@ func (c *Cluster) checkGreeting(g greeting) error {
 	if g.Label != c.cfg.Label {
 		return fmt.Errorf("the label differs: %q at %s, %q at %s", g.Label, g.From.Name, c.cfg.Label, c.name)
 	}
-	if g.For == forJoining && g.From.Name != c.name && !c.canReach(g.From) {
-		return errors.New(unreachable(g.From))
+	if g.For == forJoining && g.From.Name != c.name {
+		return c.checkReach(g.From)
 	}
 	return nil
-}
-
-func unreachable(p coordinator.Peer) string {
-	return fmt.Sprintf("others cannot reach %s at %s; open that port, TCP and UDP, or set advertise=IP:PORT there", p.Name, p.Addr)
 }
 
 func isConnRefused(err error) bool {

@@ -4,9 +4,8 @@ import (
 	"bufio"
 	"encoding/gob"
 	"errors"
-	"io"
 	"net"
-	"slices"
+	"os"
 	"sync"
 	"time"
 
@@ -49,7 +48,7 @@ func newLink(a *agent, s coordinator.Stream) *link {
 
 // dial opens the link to a node, and serves it until it ends.
 func (l *link) dial(to coordinator.Peer) {
-	conn, err := l.agent.c.reach(to, forLink)
+	conn, err := l.agent.c.reach(to, forLink, nil)
 	if err == nil {
 		l.serve(conn)
 	}
@@ -81,7 +80,7 @@ func (l *link) serve(conn net.Conn) {
 	}
 	var writing sync.WaitGroup
 	writing.Go(func() { l.write(conn) })
-	packets := gob.NewDecoder(bufio.NewReader(quietConn{conn}))
+	packets := gob.NewDecoder(bufio.NewReader(quietConn{conn, l.grace}))
 	for {
 		var p packet
 		if packets.Decode(&p) != nil {
@@ -96,12 +95,30 @@ func (l *link) serve(conn net.Conn) {
 	writing.Wait()
 }
 
-// quietConn is a connection on which Read fails when nothing has come for readTimeout. A large packet
-// may take longer than that.
-type quietConn struct{ net.Conn }
+// grace returns for how much longer than readTimeout the link may be silent.
+func (l *link) grace() time.Duration {
+	grace := make(chan time.Duration, 1)
+	if !l.agent.do(func() { grace <- l.agent.node.StreamGrace(l.stream) }) {
+		return 0
+	}
+	return <-grace
+}
+
+// quietConn is a connection on which Read fails when nothing has come for readTimeout, and then for
+// the time that grace returns. A large packet may take longer than that.
+type quietConn struct {
+	net.Conn
+	grace func() time.Duration
+}
 
 func (c quietConn) Read(b []byte) (int, error) {
-	c.SetReadDeadline(time.Now().Add(readTimeout))
+	_ = c.SetReadDeadline(time.Now().Add(readTimeout))
+	n, err := c.Conn.Read(b)
+	if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, err
+	}
+
+	_ = c.SetReadDeadline(time.Now().Add(c.grace()))
 	return c.Conn.Read(b)
 }
 
@@ -204,78 +221,4 @@ func (l *link) end() {
 		delete(l.agent.links, l.stream)
 		l.agent.node.Closed(l.stream)
 	})
-}
-
-// If two nodes cannot reach each other, a third node, the relay, passes their streams on.
-
-const (
-	maxRelays    = 2                     // how many relays are tried
-	refuseWithin = 50 * time.Millisecond // how long a host may take to refuse a packet
-)
-
-// reach opens a stream to a member. The error is errEnded if its process has ended.
-func (c *Cluster) reach(to coordinator.Peer, purpose string) (*stream, error) {
-	g := greeting{For: purpose, To: to.Name}
-	s, err := c.transport.dial(handshakeTimeout, to.Addr, g)
-	if err == nil || errors.Is(err, errEnded) || c.ctx.Err() != nil {
-		return s, err
-	}
-	relays := slices.DeleteFunc(slices.Clone(c.agent.state().members), func(p coordinator.Peer) bool { return p.Name == c.name || p.Name == to.Name })
-	for _, relay := range relays[:min(maxRelays, len(relays))] {
-		through, relayErr := c.transport.dial(handshakeTimeout, relay.Addr, greeting{For: forRelay, To: relay.Name, RelayTo: to.Addr})
-		if relayErr != nil {
-			continue
-		}
-		// Both ends still prove to each other that they have a key.
-		if s, relayErr = c.transport.handshake(handshakeTimeout, through, g); relayErr == nil || errors.Is(relayErr, errEnded) {
-			return s, relayErr
-		}
-	}
-	if isConnRefused(err) && c.hasEnded(to) {
-		err = errEnded
-	}
-	return nil, err
-}
-
-// hasEnded says whether the process of a node that has refused a stream has ended. If so, its
-// host refuses packets, too. Otherwise a firewall rejects its streams, and the node answers a
-// ping, unless packets are lost.
-func (c *Cluster) hasEnded(node coordinator.Peer) bool {
-	conn, err := net.Dial("udp", node.Addr)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	for start := time.Now(); time.Since(start) < c.cfg.peerTimeout && c.ctx.Err() == nil; {
-		conn.SetDeadline(time.Now().Add(refuseWithin))
-		_, sent := conn.Write(nil) // an empty packet, which the node ignores; the error is that of an earlier packet
-		_, received := conn.Read(make([]byte, 1))
-		if isConnRefused(sent) || isConnRefused(received) {
-			return true
-		}
-		if _, err := c.memberlist.Ping(node.Name, conn.RemoteAddr()); err == nil {
-			return false
-		}
-	}
-	return false
-}
-
-// relay connects to a member, and returns a function that passes a stream on to it.
-func (c *Cluster) relay(addr string) (func(*stream), error) {
-	if !c.isMemberAt(addr) {
-		return nil, errors.New("the relay knows no such member")
-	}
-	conn, err := c.transport.connect(dialTimeout, addr)
-	if err != nil {
-		return nil, err
-	}
-	to := c.transport.newStream(conn, nil)
-	return func(from *stream) {
-		c.transport.serving.Go(func() {
-			io.Copy(from, to)
-			from.Close()
-		})
-		io.Copy(to, from)
-		to.Close()
-	}, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"highlander"
 	"highlander/internal/coordinator"
+	"highlander/internal/release"
 	"highlander/internal/retry"
 )
 
@@ -85,6 +86,7 @@ func askCluster(ctx context.Context, cfg Config, q question) (answer, error) {
 		return answer{}, err
 	}
 	from := &transport{port: &Port{Dial: new(net.Dialer).DialContext}, keys: keys, introduce: func(_ net.Conn, g greeting) greeting {
+		g.Format, g.Release = release.Format, release.Name()
 		g.Label, g.From.Name = cfg.Label, cfg.Name
 		return g
 	}}
@@ -112,6 +114,9 @@ func askCluster(ctx context.Context, cfg Config, q question) (answer, error) {
 		return answer{}, fmt.Errorf("gossip: %w", context.Cause(ctx))
 	}
 	refused := slices.IndexFunc(errs, func(err error) bool { return errors.As(err, new(*refusedError)) })
+	if refused < 0 {
+		refused = slices.IndexFunc(errs, func(err error) bool { return errors.As(err, new(*incompatibleError)) })
+	}
 	return answer{}, fmt.Errorf("gossip: %w", errs[max(refused, 0)])
 }
 

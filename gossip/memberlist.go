@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"highlander/internal/coordinator"
-	"highlander/internal/nodename"
 )
 
 // startMemberlist starts memberlist, then the goroutines that serve the port.
@@ -25,10 +24,10 @@ func (c *Cluster) startMemberlist() (err error) {
 	return nil
 }
 
-// memberlistConfig makes a small cluster give up a frozen or cut-off node within 3 s: a
+// memberlistConfig makes a small cluster give up an unreachable node within 3 s: a
 // probe round (2 x ProbeInterval), a suspicion of SuspicionMult x ProbeInterval, and a
 // second in which the node may still answer the agent. Thanks to that second, the first two
-// can be short.
+// can be short. Package coordinator counts them towards the patience of a slow node.
 func (c *Cluster) memberlistConfig() *memberlist.Config {
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = c.name
@@ -65,11 +64,10 @@ func (c *Cluster) meet(answer greeting) (err error) {
 // memberlist calls these methods while it holds its locks. So they only post inputs to the
 // agent, and do not wait.
 
-// NodeMeta implements memberlist.Delegate. The metadata of a node is Peer.Born, Peer.Addr, and
-// whether Join has returned.
+// NodeMeta implements memberlist.Delegate.
 func (a *agent) NodeMeta(int) []byte {
 	s := a.state()
-	return fmt.Appendf(nil, "%d %s %t", s.self.Born, s.self.Addr, s.running)
+	return encodeMeta(s.self, s.running)
 }
 
 // NotifyJoin implements memberlist.EventDelegate.
@@ -79,10 +77,15 @@ func (a *agent) NotifyJoin(n *memberlist.Node) { a.notify(n, a.node.Listed) }
 func (a *agent) NotifyUpdate(n *memberlist.Node) { a.notify(n, a.node.AddrChanged) }
 
 func (a *agent) notify(n *memberlist.Node, report func(coordinator.Peer)) {
-	p, running := coordinator.Peer{Name: n.Name}, false
-	_, err := fmt.Sscan(string(n.Meta), &p.Born, &p.Addr, &running)
-	if badName := nodename.CheckFull(n.Name); err != nil || badName != nil || n.Name == a.c.name {
-		return // it is of another version, or this node
+	if n.Name == a.c.name {
+		return
+	}
+	p, running, err := parseMeta(n.Name, n.Meta)
+	if err != nil {
+		a.c.incompatible.note(err)
+		a.c.log.Warn("a member is incompatible; no id is given away while it is there", "peer", p.Name, "error", err)
+		a.post(func() { a.node.ListedUnreadable(p.Name) })
+		return
 	}
 	if running {
 		a.update(func(s *state) {

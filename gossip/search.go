@@ -59,6 +59,7 @@ const (
 	unreachableHost resultKind = iota // the name servers know no such host, or this host has no way to it
 	found                             // a member, this node itself, or a stranger where a lost node was
 	nobody                            // no node answers
+	silent                            // the connection was accepted, but there was no answer within the patience
 	refused                           // there may be a node, but this one must not join it, or cannot look up its address
 )
 
@@ -161,7 +162,7 @@ func showsAll(seeds []result) bool {
 	has := func(kinds ...resultKind) bool {
 		return slices.ContainsFunc(seeds, func(r result) bool { return slices.Contains(kinds, r.kind) })
 	}
-	return len(seeds) == 0 || has(found, nobody) && !has(refused)
+	return len(seeds) == 0 || has(found, nobody, silent) && !has(refused)
 }
 
 // warn logs that a seed did not lead to a node, and again while that lasts. A seed that does
@@ -172,6 +173,8 @@ func (s *seed) warn(r result, log *slog.Logger) {
 	case found:
 		s.reminder = reminder{}
 		return
+	case silent:
+		quiet = 0
 	case refused:
 		text, quiet = "cannot join the node at an address to join", 0
 	}
@@ -231,11 +234,13 @@ func (s *search) visitAddr(addr, name string) result {
 	if s.c.isMemberAt(addr) {
 		return result{kind: found}
 	}
-	answer, err := s.c.transport.greet(answerTimeout, addr, greeting{For: forJoining})
-	refusal := new(refusedError)
+	answer, err := s.c.greet(max(answerTimeout, s.c.cfg.Patience), addr, greeting{For: forJoining})
+	s.c.incompatible.note(err)
 	switch {
-	case errors.As(err, &refusal):
+	case errors.As(err, new(*refusedError)), errors.As(err, new(*incompatibleError)), lacksDescriptors(err):
 		return result{refused, err}
+	case errors.Is(err, errSilent):
+		return result{silent, err}
 	case isErrno(err, syscall.ENETUNREACH, 10051):
 		return result{unreachableHost, err}
 	case err != nil && s.isOwnPort(addr):
@@ -244,8 +249,10 @@ func (s *search) visitAddr(addr, name string) result {
 		return result{nobody, err}
 	case s.c.isMember(answer.From.Name), name != "" && answer.From.Name != name && !s.c.cfg.hasKeys():
 		return result{kind: found}
-	case answer.From.Addr != addr && !s.c.canReach(answer.From):
-		return result{refused, errors.New(unreachable(answer.From))}
+	case answer.From.Addr != addr:
+		if err := s.c.checkReach(answer.From); err != nil {
+			return result{refused, err}
+		}
 	}
 	if err := s.c.meet(answer); err != nil {
 		return result{refused, err} // the node is there, but too busy

@@ -58,7 +58,9 @@ func listen(bind string, within time.Duration) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip: bind address %q: %w", bind, err)
 	}
-	p := &Port{Dial: new(net.Dialer).DialContext}
+	// While a check waits for a slow node, keep-alives show that its machine is still there.
+	dialer := &net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2}}
+	p := &Port{Dial: dialer.DialContext}
 	p.Send = p.send
 	err = p.bind(addr)
 	for begin := time.Now(); isErrno(err, syscall.EADDRINUSE, 10048) && time.Since(begin) < within; err = p.bind(addr) {
@@ -119,6 +121,8 @@ const (
 	// tlsAlert is "handshake failure". It is the answer to a node that does not encrypt its streams,
 	// or that encrypts them where there are no keys.
 	tlsAlert = "\x15\x03\x03\x00\x02\x02\x28"
+
+	tlsHandshake = 0x16 // the first byte that a node with a key sends
 )
 
 // transport opens and serves the streams of a node. Both ends of a stream have proved that they
@@ -130,6 +134,11 @@ type transport struct {
 	introduce func(net.Conn, greeting) greeting // adds the fields that describe this end
 	serve     func(*stream)                     // answers a greeting, and closes the stream in the end
 	serving   sync.WaitGroup
+
+	// For incoming streams.
+	patience    time.Duration        // either end of a handshake may be slow
+	refuse      func(*stream, error) // answers a greeting that cannot be understood
+	acceptError func(error)
 
 	handshakes atomic.Int64 // how many run on incoming connections
 
@@ -176,30 +185,34 @@ func (s *stream) Close() error {
 // greet sends a greeting: a line of JSON, so that another kind of server answers at once.
 func (s *stream) greet(g greeting) error { return json.NewEncoder(s).Encode(g) }
 
-// readGreeting sets s.peer.
+// readGreeting sets s.peer. The error is an *incompatibleError if the other end has sent something
+// that is no greeting of a known format.
 func (s *stream) readGreeting() error {
 	first, err := s.reader.Peek(1)
+	_, hasKey := s.Conn.(*tls.Conn) // then the other end has just proved that it has one, too
 	switch {
 	case err != nil:
 		return err
-	case first[0] == tlsAlert[0]:
+	case !hasKey && (first[0] == tlsAlert[0] || first[0] == tlsHandshake):
 		return errUnknownKey
 	case first[0] != '{':
-		return errors.New("it does not greet as a node does")
+		return &incompatibleError{cause: errors.New("it does not greet as a node does"), foreign: !hasKey}
 	}
-	line, err := s.reader.ReadSlice('\n') // fails after 4 KiB
-	if err == nil {
-		err = json.Unmarshal(line, &s.peer)
+
+	line, err := s.reader.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		return &incompatibleError{cause: fmt.Errorf("its greeting is longer than %d bytes", len(line))}
 	}
+	if err != nil {
+		return err
+	}
+	s.peer, err = parseGreeting(line)
 	return err
 }
 
 // dial opens a stream to the node g.To; any node if that is empty. The error is errEnded if another
 // node is there.
 func (t *transport) dial(within time.Duration, addr string, g greeting) (*stream, error) {
-	if _, err := netip.ParseAddrPort(addr); err != nil { // it may come from a stranger
-		return nil, err
-	}
 	conn, err := t.connect(min(within, dialTimeout), addr)
 	if err != nil {
 		return nil, err
@@ -207,18 +220,11 @@ func (t *transport) dial(within time.Duration, addr string, g greeting) (*stream
 	return t.handshake(within, conn, g)
 }
 
-// greet exchanges greetings with a node, and no more. It returns the answer.
-func (t *transport) greet(within time.Duration, addr string, g greeting) (greeting, error) {
-	s, err := t.dial(within, addr, g)
-	if err != nil {
-		return greeting{}, err
-	}
-	s.Close()
-	return s.peer, nil
-}
-
 // connect opens a connection, unless all streams are to be closed.
 func (t *transport) connect(within time.Duration, addr string) (net.Conn, error) {
+	if _, err := netip.ParseAddrPort(addr); err != nil { // it may come from a stranger
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(t.keys.streams, within)
 	defer cancel()
 	return t.port.Dial(ctx, "tcp", addr)
@@ -235,11 +241,17 @@ func (t *transport) handshake(within time.Duration, conn net.Conn, g greeting) (
 	switch {
 	case errors.Is(err, errUnknownKey), errors.As(err, &remote) && remote.Op == "remote error":
 		err = &refusedError{"the key differs"}
+	case errors.As(err, new(tls.RecordHeaderError)):
+		err = &incompatibleError{cause: errors.New("it does not greet as a node does"), foreign: true}
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		err = errSilent
 	case err != nil:
 	case s.peer.Ended:
 		err = errEnded
 	case s.peer.Refused != "":
 		err = &refusedError{s.peer.Refused}
+	case s.peer.From.Name == "":
+		err = &incompatibleError{release: s.peer.Release, cause: errors.New("its greeting names no node"), label: s.peer.Label, foreign: s.peer.Label == ""}
 	default:
 		s.SetDeadline(time.Time{})
 		return s, nil
@@ -256,9 +268,10 @@ func (t *transport) accept() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // too many open files
+			t.acceptError(err)
 			time.Sleep(10 * time.Millisecond)
 		default:
-			within := handshakeTimeout
+			within := handshakeTimeout + t.patience
 			if t.handshakes.Add(1) > maxHandshakes { // strangers must not use up all file descriptors; members greet at once
 				within = busyTimeout
 			}
@@ -278,7 +291,14 @@ func (t *transport) take(conn net.Conn, within time.Duration) {
 		t.serve(s)
 		return
 	}
-	if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // else it may be a health check that only opens the port
+
+	switch {
+	case errors.As(err, new(*incompatibleError)):
+		t.refuse(s, err)
+	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded),
+		isErrno(err, syscall.ECONNRESET, 10054), errors.Is(err, syscall.EPIPE):
+		// A health check has only opened the port, or one end was too slow. That says nothing about keys.
+	default:
 		t.logRefusal(conn, fmt.Errorf("the key differs, or this is no node: %w", err))
 		_, _ = conn.Write([]byte(tlsAlert))
 	}

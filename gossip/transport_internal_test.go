@@ -58,7 +58,7 @@ func TestLargePacketMayTakeLongerThanTheTimeOut(t *testing.T) {
 		const parts = 4
 		done := make(chan error, 1)
 		go func() {
-			_, err := io.ReadFull(quietConn{here}, make([]byte, parts))
+			_, err := io.ReadFull(quietConn{here, func() time.Duration { return 0 }}, make([]byte, parts))
 			done <- err
 		}()
 		for range parts {

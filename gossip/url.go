@@ -44,28 +44,10 @@ func (cfg *Config) params() []clusterurl.Param {
 			cfg.Insecure = value == "true"
 			return nil
 		}},
+		clusterurl.Removed("quorum", "for never two children keep the leases on a server, such as postgres:// or etcd://; to start only with N nodes use expect=N"),
+		clusterurl.Removed("ttl", "embedded leases do not expire; patience= sets how long the others wait for a slow node"),
+		clusterurl.Removed("observer", `"highlander status", "highlander ui" and gossip.Look read a cluster without joining it`),
 	}
-}
-
-// removedParams are the parameters that earlier releases had, with what to use instead.
-var removedParams = []struct{ name, instead string }{
-	{"quorum", "for never two children keep the leases on a server, such as postgres:// or etcd://; to start only with N nodes use expect=N"},
-	{"ttl", "embedded leases do not expire; patience= sets how long the others wait for a slow node"},
-	{"observer", `"highlander status", "highlander ui" and gossip.Look read a cluster without joining it`},
-}
-
-// checkRemovedParams refuses a URL that has a removed parameter. It leaves other errors to ParseAs.
-func checkRemovedParams(raw string) error {
-	u, err := clusterurl.Parse(raw)
-	if err != nil || u.Scheme != "gossip" {
-		return nil
-	}
-	for _, param := range removedParams {
-		if u.Query().Has(param.name) {
-			return fmt.Errorf("parameter %q was removed: %s", param.name, param.instead)
-		}
-	}
-	return nil
 }
 
 // ParseURL returns the Config that a cluster URL stands for:
@@ -76,10 +58,6 @@ func checkRemovedParams(raw string) error {
 // DefaultPort. gossip:// alone is the cluster of the zero Config. All fields are
 // checked as Join does, the key file included.
 func ParseURL(raw string) (Config, error) {
-	if err := checkRemovedParams(raw); err != nil {
-		return Config{}, fmt.Errorf("gossip: cluster URL: %w", err)
-	}
-
 	var cfg Config
 	u, err := clusterurl.ParseAs("gossip://IP:PORT?key-file=FILE", raw, cfg.params()...)
 	if err == nil {

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strconv"
 
@@ -36,6 +35,9 @@ func (n *Node) receiveHello(s Stream, h Hello, claims []Claim) {
 	case group == n.self.Name && group != p.group:
 		group = "before " + group // it still follows this node, which has given it up; no node name has a space
 	}
+	if p.stream == s && h.Group == n.self.Name && n.self.group == "" {
+		n.self.group = n.self.Name // this node has stalled, and its followers have waited for it
+	}
 	if p.stream != 0 && p.stream != s {
 		n.close(p.stream)
 		delete(n.streams, p.stream)
@@ -66,9 +68,9 @@ func (n *Node) setClaims(p *peer, group string, claims []Claim) {
 
 // forgetClaims removes the claims of p from the list: p is gone, or will send them again.
 func (n *Node) forgetClaims(p *peer) {
-	p.claimsKnown, p.stream, p.checkedAt = false, 0, 0
-	for _, number := range slices.Sorted(maps.Keys(p.claims)) {
-		n.removeClaim(p.claims[number])
+	p.detach()
+	for _, c := range p.sortedClaims() {
+		n.removeClaim(c)
 	}
 	clear(p.claims)
 }
@@ -108,20 +110,37 @@ func (n *Node) markChanged(e *entry) {
 	}
 }
 
-// decide chooses the holders of all ids that have changed. It does nothing until every
-// peer that is there has sent its claims.
-func (n *Node) decide() {
-	sizes := map[string]int{} // of the groups
+// groupSizes counts the nodes of each group. complete is false if the list may lack a lease.
+func (n *Node) groupSizes() (sizes map[string]int, complete bool) {
+	if len(n.unreadable) > 0 {
+		return nil, false
+	}
+
+	sizes = map[string]int{}
+	allKnown := true
 	for _, p := range n.peers {
 		if p.presence == gone {
 			continue
 		}
-		if !p.claimsKnown {
-			return
+		if !p.claimsKnown && !n.canDecideWithout(p) {
+			return nil, false
 		}
+		allKnown = allKnown && p.claimsKnown
 		sizes[p.group]++
 	}
 	delete(sizes, "") // these nodes are new or were frozen: they are no group
+
+	// When groups meet, a slow node may have been in either, and its tokens have to be renewed.
+	return sizes, allKnown || len(sizes) == 1
+}
+
+// decide chooses the holders of all ids that have changed. It does nothing until the list
+// is complete.
+func (n *Node) decide() {
+	sizes, complete := n.groupSizes()
+	if !complete {
+		return
+	}
 	if len(n.newcomers) > 0 {
 		n.renewTokens(sizes)
 	}
@@ -140,8 +159,8 @@ func (n *Node) decide() {
 func (n *Node) renewTokens(sizes map[string]int) {
 	for _, p := range n.peers {
 		if len(sizes) > 1 || p.group == "" {
-			for _, number := range slices.Sorted(maps.Keys(p.claims)) {
-				if c := p.claims[number]; c.Token != 0 {
+			for _, c := range p.sortedClaims() {
+				if c.Token != 0 {
 					c.renew = true
 					n.markChanged(n.ids[c.ID])
 				}
@@ -153,6 +172,11 @@ func (n *Node) renewTokens(sizes map[string]int) {
 // chooseHolder leaves an id with one holder. Of several holders it keeps the one from the
 // larger group, or else the one with the older lease. A free id goes to who is next.
 func (n *Node) chooseHolder(e *entry, sizes map[string]int) {
+	// A slow node may have released its lease meanwhile. Its next Hello marks the id as changed.
+	if slices.ContainsFunc(e.claims, func(c *claim) bool { return c.Token != 0 && !c.peer.claimsKnown }) {
+		return
+	}
+
 	var holder *claim
 	var lost []*claim
 	for _, c := range e.claims {
@@ -217,6 +241,8 @@ func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 	switch {
 	case holder.Won != won:
 		return ""
+	case !holder.peer.claimsKnown:
+		return "its holder does not answer"
 	case next == nil && to == "":
 		return "no other node waits for it"
 	case next == nil:
@@ -250,7 +276,7 @@ type Holder struct {
 // Holders returns the lease of an id, or all leases if id is empty. ok is false if this node
 // is not the coordinator, or if some peers have not sent their claims yet.
 func (n *Node) Holders(id string) (holders []Holder, ok bool) {
-	if n.coordinator != n.self || len(n.changed) > 0 || slices.ContainsFunc(n.peers, func(p *peer) bool { return p.presence != gone && !p.claimsKnown }) {
+	if _, complete := n.groupSizes(); n.coordinator != n.self || len(n.changed) > 0 || !complete {
 		return nil, false
 	}
 	if id != "" {
@@ -285,11 +311,11 @@ func (e *entry) holder() *claim {
 	return nil
 }
 
-// next returns the claim that gets the id next, or nil. It skips the claims of peer except. If to
-// is not empty, it considers only the claims of the node of that name.
+// next returns the claim that gets the id next, or nil. It skips the claims of peer except and of
+// slow peers. If to is not empty, it considers only the claims of the node of that name.
 func (e *entry) next(to string, except *peer) (next *claim) {
 	for _, c := range e.claims {
-		if c.Token == 0 && c.peer != except && (to == "" || nodename.Is(c.peer.Name, to)) && (next == nil || e.isBefore(c, next)) {
+		if c.Token == 0 && c.peer != except && !c.peer.slow && (to == "" || nodename.Is(c.peer.Name, to)) && (next == nil || e.isBefore(c, next)) {
 			next = c
 		}
 	}

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"strings"
+	"time"
 )
 
 // Peer is a node as the others know it.
@@ -10,6 +11,11 @@ type Peer struct {
 	Name string // unique for each start of a process
 	Born int64  // in nanoseconds since 1970, by its own clock; the oldest node is the coordinator
 	Addr string // host:port
+
+	// Both are zero if the node does not announce them, or if a node that does not know these
+	// fields has passed the Peer on.
+	Release  string
+	Patience time.Duration // how long others wait for the node when it is slow
 }
 
 func byAge(p, q Peer) int {

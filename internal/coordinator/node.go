@@ -38,6 +38,10 @@ type Node struct {
 	peerTimeout time.Duration
 	now         time.Duration // by a clock that goes on while the machine is suspended
 	offset      int64         // the cluster's time minus now; the fastest node sets it
+	starvedAt   time.Duration // when this process was last starved, or woke from a stall
+
+	// Members that this node cannot understand, with the time until which it waits for each.
+	unreadable map[string]time.Duration
 
 	// This node and its coordinator.
 	claims   map[uint64]Claim
@@ -45,6 +49,7 @@ type Node struct {
 	upstream Stream        // to the coordinator; zero: there is none
 	answered bool          // the coordinator has sent something on upstream
 	dialed   time.Duration // when upstream was dialed
+	backlog  *backlog      // nil, except right after a stall
 
 	// The coordinator's list.
 	streams   map[Stream]*peer  // opened by other nodes; nil: no Hello was received yet
@@ -64,6 +69,7 @@ type Ready struct {
 	Send    []Send
 	Close   []Stream
 	Check   []Peer  // nodes that may be gone: greet them, and report the answer with Heard or Ended
+	Slow    []Peer  // nodes that have stopped answering, and that this node now waits for
 	Granted []Claim // leases of this node that are new or have a new token
 	Lost    []Claim // leases that this node has lost to another node
 	Moved   []Claim // leases that this node is asked to release, so that another node gets them
@@ -85,7 +91,7 @@ type Send struct {
 // a clock that goes on while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
 	n := &Node{
-		peerTimeout: peerTimeout, now: now, offset: self.Born - int64(now),
+		peerTimeout: peerTimeout, now: now, offset: self.Born - int64(now), starvedAt: longAgo, unreadable: map[string]time.Duration{},
 		claims: map[uint64]Claim{}, streams: map[Stream]*peer{}, ids: map[string]*entry{}, sends: map[Stream]int{},
 	}
 	n.self = n.peerFor(self)
@@ -101,17 +107,6 @@ func (n *Node) hearClock(clock int64) { n.offset = max(n.offset, clock-int64(n.n
 
 // Advance sets the time. Call it before every other input.
 func (n *Node) Advance(now time.Duration) { n.now = now }
-
-// WasFrozen reports that the process was frozen for a quarter of PeerTimeout. Other nodes may
-// have taken over its leases, so this node leaves its group and all claims are sent again.
-func (n *Node) WasFrozen() {
-	n.self.group = ""
-	n.disconnect()
-	for _, p := range n.peers {
-		p.heard, p.dueSince = n.now, n.now // nobody could answer meanwhile
-	}
-	n.askAllForClaims()
-}
 
 // Acquire makes a claim and returns its number.
 func (n *Node) Acquire(id, meta string) uint64 {
@@ -148,11 +143,11 @@ func (n *Node) Upstream() Stream { return n.upstream }
 // Closed reports that a stream has ended, or could not be opened.
 func (n *Node) Closed(s Stream) {
 	if s == n.upstream {
-		n.upstream = 0
+		n.upstream, n.backlog = 0, nil
 		return
 	}
 	if p := n.streams[s]; p != nil {
-		n.forgetClaims(p)
+		p.detach() // its claims stay on the list, in case it is slow
 	}
 	delete(n.streams, s)
 }
@@ -177,6 +172,10 @@ func (n *Node) Receive(s Stream, m Message) {
 		}
 	}
 	switch {
+	case s == n.upstream && n.backlog != nil:
+		n.answered = true
+		n.heardFrom(n.coordinator)
+		n.receiveAfterStall(m)
 	case s == n.upstream:
 		n.receiveFromCoordinator(m)
 	case m.Hello != nil:
@@ -253,17 +252,18 @@ func (m Message) hasOnlyClaims() bool {
 
 func (n *Node) close(s Stream) { n.ready.Close = append(n.ready.Close, s) }
 
-// disconnect closes the stream to the coordinator, which then forgets the claims of this node.
+// disconnect closes the stream to the coordinator, which then waits for the claims of this node.
 func (n *Node) disconnect() {
 	if n.upstream != 0 {
 		n.close(n.upstream)
 	}
-	n.upstream = 0
+	n.upstream, n.backlog = 0, nil
 }
 
 // Ready returns what the driver has to do now.
 func (n *Node) Ready() Ready {
 	n.checkPeers()
+	maps.DeleteFunc(n.unreadable, func(_ string, until time.Duration) bool { return until < n.now })
 	n.followOldest()
 	if n.coordinator == n.self {
 		n.decide()

@@ -1,6 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
+	"maps"
+	"math"
 	"slices"
 	"time"
 )
@@ -14,6 +17,11 @@ type peer struct {
 	checkedAt time.Duration // when the last check of the peer began
 	ended     bool          // it is gone because its process has ended
 
+	slow         bool          // it does not answer, but its machine accepts connections
+	slowReported bool          // in Ready, since it became slow
+	slowAt       time.Duration // when it was last slow
+	acceptedAt   time.Duration // when its machine was last known to accept connections
+
 	// For the coordinator.
 	stream      Stream
 	claimsKnown bool          // the peer has sent its claims
@@ -21,6 +29,13 @@ type peer struct {
 	dueSince    time.Duration // since when the coordinator has waited for the claims
 	group       string        // the coordinator whose list it was on last
 	claims      map[uint64]*claim
+}
+
+// detach notes that the peer has no stream to this node, and so has to send its claims again.
+func (p *peer) detach() { p.claimsKnown, p.stream, p.checkedAt = false, 0, 0 }
+
+func (p *peer) sortedClaims() []*claim {
+	return slices.SortedFunc(maps.Values(p.claims), func(a, b *claim) int { return cmp.Compare(a.Number, b.Number) })
 }
 
 type presence int
@@ -37,9 +52,10 @@ const (
 // messages that name it may be old.
 func (n *Node) peerFor(q Peer) *peer {
 	if p := n.find(q.Name); p != nil {
+		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
 		return p
 	}
-	p := &peer{Peer: q, since: n.now, heard: n.now, dueSince: n.now, claims: map[uint64]*claim{}}
+	p := &peer{Peer: q, since: n.now, heard: n.now, dueSince: n.now, slowAt: longAgo, acceptedAt: longAgo, claims: map[uint64]*claim{}}
 	i, _ := slices.BinarySearchFunc(n.peers, p, func(a, b *peer) int { return byAge(a.Peer, b.Peer) })
 	n.peers = slices.Insert(n.peers, i, p)
 	return p
@@ -53,13 +69,21 @@ func (n *Node) setPresence(p *peer, to presence) {
 
 // Listed reports that memberlist takes a node for alive.
 func (n *Node) Listed(q Peer) {
+	delete(n.unreadable, q.Name)
 	p := n.peerFor(q)
 	n.setPresence(p, listed)
 	n.setAddr(p, q.Addr)
 }
 
+// ListedUnreadable reports that memberlist takes a node for alive whose description this node
+// cannot understand. It may hold any id, so none is given away while it is there.
+func (n *Node) ListedUnreadable(name string) { n.unreadable[name] = math.MaxInt64 }
+
 // AddrChanged reports the address of a node, which may have changed.
 func (n *Node) AddrChanged(q Peer) {
+	if _, ok := n.unreadable[q.Name]; ok {
+		n.Listed(q)
+	}
 	if p := n.find(q.Name); p != nil {
 		n.setAddr(p, q.Addr)
 	}
@@ -94,6 +118,9 @@ func (n *Node) Members() (all []Peer) {
 
 // Failed reports that memberlist takes a node for dead.
 func (n *Node) Failed(name string) {
+	if _, ok := n.unreadable[name]; ok { // there is no way to check it
+		n.unreadable[name] = n.now + n.self.Patience
+	}
 	if p := n.find(name); p != nil && p.presence != gone {
 		n.setPresence(p, failed)
 	}
@@ -101,6 +128,7 @@ func (n *Node) Failed(name string) {
 
 // Ended reports that the process of a node has ended.
 func (n *Node) Ended(name string) {
+	delete(n.unreadable, name)
 	if p := n.find(name); p != nil && p != n.self && p.presence != gone {
 		n.giveUp(p)
 		p.ended = true
@@ -147,17 +175,18 @@ func (n *Node) giveUp(p *peer) {
 
 // checkPeers starts the checks that are due, and gives up the peers that take too long to answer.
 func (n *Node) checkPeers() {
-	claimsTimeout := 5 * n.peerTimeout // a peer may answer and still be unable to open a stream to this node
 	for _, p := range slices.Clone(n.peers) {
 		if n.coordinator != n.self || p.claimsKnown || p.presence == gone {
 			p.dueSince = n.now
 		}
+		n.updateSlow(p)
 		switch {
 		case n.canForget(p):
+			n.forgetClaims(p)
 			n.peers = slices.DeleteFunc(n.peers, func(q *peer) bool { return q == p })
 		case !n.isChecked(p):
 			p.heard = n.now
-		case n.now-p.heard > n.timeoutFor(p), n.now-p.dueSince > claimsTimeout:
+		case n.isOverdue(p):
 			n.giveUp(p)
 			n.askAllForClaims() // a netsplit may have cut off other peers, too
 		case p.checkedAt == 0 || n.now-p.checkedAt >= TickEvery:
@@ -187,7 +216,10 @@ func (n *Node) askAllForClaims() {
 }
 
 func (n *Node) askForClaims(p *peer) {
-	p.claimsKnown, p.heard = false, n.now
+	if !p.slow { // else its patience would begin again
+		p.heard = n.now
+	}
+	p.claimsKnown = false
 	p.requests++
 	n.send(p.stream, Message{Again: true})
 }

@@ -207,8 +207,8 @@ func TestCoordinatorWaitsForTheAnswerToItsLastRequest(t *testing.T) {
 	if !hello() {
 		t.Fatal("the coordinator does not know the claims of a new node")
 	}
-	n.WasFrozen()
-	n.WasFrozen()
+	n.Idled(time.Minute)
+	n.Idled(time.Minute)
 	if hello() {
 		t.Error("the answer to the first request counts for the second one")
 	}

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -27,7 +28,8 @@ const (
 type profile struct {
 	name                                             string
 	kill, killMany, stop, freeze, split, link, stall time.Duration
-	reset                                            time.Duration
+	reset, throttle, exhaust                         time.Duration
+	patience                                         time.Duration // zero: 3 s, which is hardly longer than it takes to notice a silent node
 	late                                             float64
 	together                                         bool    // all start at once and join the first
 	lasting                                          bool    // one link is broken for good
@@ -50,6 +52,10 @@ var profiles = []profile{
 	{name: "broken links", link: 3 * sec, avoidable: 2.5},
 	{name: "false alarm", stall: sec, avoidable: 1},
 	{name: "one link for good", lasting: true, never: true},
+	{name: "freeze within the patience", freeze: 12 * sec, patience: 30 * sec, never: true},
+	{name: "throttled", throttle: 8 * sec, patience: 30 * sec, never: true},
+	{name: "no descriptors", exhaust: 8 * sec, reset: 2 * sec, patience: 30 * sec, never: true},
+	{name: "slow and dying", throttle: 10 * sec, exhaust: 15 * sec, kill: 8 * sec, stop: 8 * sec, patience: 30 * sec, never: true},
 	{name: "all at once", kill: 8 * sec, stop: 8 * sec, freeze: 10 * sec, split: 15 * sec, link: 8 * sec, stall: 4 * sec, reset: 4 * sec, late: 0.01, avoidable: 10, smaller: 0.12},
 }
 
@@ -80,6 +86,7 @@ func newRun(p profile, seed uint64) *run {
 		ids: []string{"a", "b"}[:1+faults.IntN(2)], top: map[string]uint64{}, ended: map[string]time.Duration{},
 	}
 	r.world.late = p.late
+	r.world.patience = cmp.Or(p.patience, r.world.patience)
 	for _, h := range r.hosts {
 		at := r.fault(2 * sec)
 		if p.together {
@@ -95,6 +102,17 @@ func newRun(p profile, seed uint64) *run {
 	})
 	r.every(p.stop, r.stopProcess)
 	r.every(p.freeze, func(h *host) { r.freezeFor(h, r.fault(9*sec)) })
+	r.every(p.throttle, func(h *host) {
+		if until := r.now + r.fault(25*sec); r.isSettled(h) && !h.process.frozen {
+			r.logf("%s is throttled", h.process.name)
+			h.process.throttle(6*sec, until)
+		}
+	})
+	r.every(p.exhaust, func(h *host) {
+		if long := r.fault(20 * sec); r.isSettled(h) && !h.process.exhausted {
+			h.process.exhaust(long)
+		}
+	})
 	r.every(p.split, r.divide)
 	r.every(p.link, r.breakLink)
 	r.every(p.stall, r.falseAlarm)
@@ -119,6 +137,9 @@ func newRun(p profile, seed uint64) *run {
 	r.after(0, r.watch)
 	return r
 }
+
+// isSettled says whether a process runs on h and has joined a cluster.
+func (r *run) isSettled(h *host) bool { return h.process != nil && h.process.joined }
 
 // fault draws a time for a fault, which ends before the calm.
 func (r *run) fault(longest time.Duration) time.Duration {
@@ -168,8 +189,10 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 			found = append(found, q)
 		}
 	}
+	// A node that accepts the connection and does not answer is waited for.
+	slow := slices.ContainsFunc(r.processes(), func(q *process) bool { return q.frozen && !q.paused && r.reach(p.host, q.host) })
 	switch {
-	case p.frozen, len(found) == 0 && !(p.host.number == 0 && first) && r.now <= since+2*sec:
+	case p.frozen, len(found) == 0 && slow && r.now <= since+r.world.patience, len(found) == 0 && !(p.host.number == 0 && first) && r.now <= since+2*sec:
 		r.after(10*ms, func() { r.joinOrStart(p, since) })
 		return
 	case len(found) > 0:
@@ -356,6 +379,7 @@ func (r *run) freezeFor(h *host, long time.Duration) {
 	if p := h.process; p != nil && !p.frozen {
 		r.logf("%s freezes", p.name)
 		p.frozen = true
+		p.paused = !r.never && h.number%2 == 0
 		r.after(long, p.wake)
 	}
 }

@@ -26,6 +26,8 @@ type world struct {
 	starts  int        // of processes
 	running []*process // cache of processes; nil: it is out of date
 	trace   *strings.Builder
+
+	patience time.Duration // of the nodes that start from now on
 }
 
 type host struct {
@@ -44,6 +46,7 @@ type process struct {
 	alive  bool
 	joined bool
 	frozen bool
+	paused bool // its whole machine is frozen: the kernel accepts no connections
 	woke   time.Duration
 	worked time.Duration
 	inbox  []func() // of a frozen process
@@ -53,6 +56,10 @@ type process struct {
 	wants  map[string]*lease
 	moves  int // how often it was asked to release a lease to another node
 	leases leaseEvents
+
+	exhausted bool           // it has no file descriptors: it neither opens nor accepts streams
+	backlog   []func()       // connections that it accepts when it has descriptors again
+	awaits    map[string]int // checks that a machine has accepted and its node has not answered, by node
 }
 
 // leaseEvents is told when a process gets or loses a lease.
@@ -78,10 +85,12 @@ type end struct {
 	queue  []func(q *process, s Stream) // messages on their way to the other end
 	last   time.Duration                // when the newest message arrives
 	closed bool
+
+	accepted bool // false while the owner lacks a descriptor for it
 }
 
 func newWorld(seed uint64, hosts int) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 1))}
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), patience: 3 * time.Second}
 	for i := range hosts {
 		w.hosts = append(w.hosts, &host{number: i, on: true, skew: time.Hour + w.upTo(20*time.Second)})
 		w.cut = append(w.cut, make([]bool, hosts))
@@ -112,7 +121,7 @@ func (w *world) reach(a, b *host) bool {
 // reachAround says whether a host reaches another through a third one, whose node passes streams on.
 func (w *world) reachAround(a, b *host) bool {
 	return slices.ContainsFunc(w.hosts, func(h *host) bool {
-		return h != a && h != b && h.process != nil && !h.process.frozen && w.reach(a, h) && w.reach(h, b)
+		return h != a && h != b && h.process != nil && !h.process.frozen && !h.process.exhausted && w.reach(a, h) && w.reach(h, b)
 	})
 }
 
@@ -134,12 +143,29 @@ func (w *world) start(h *host, leases leaseEvents) *process {
 	p := &process{
 		w: w, host: h, name: fmt.Sprintf("n%03d", w.starts), alive: true, woke: -time.Hour, worked: w.now, leases: leases,
 		ends: map[Stream]*end{}, sees: map[*process]bool{}, news: map[*process]time.Duration{}, wants: map[string]*lease{},
+		awaits: map[string]int{},
 	}
-	p.node = New(Peer{Name: p.name, Born: int64(w.now + h.skew), Addr: strconv.Itoa(h.number)}, w.now, PeerTimeout)
+	p.node = New(Peer{Name: p.name, Born: int64(w.now + h.skew), Addr: strconv.Itoa(h.number), Patience: w.patience}, w.now, PeerTimeout)
 	h.process, w.running = p, nil
 	w.logf("%s starts on host %d", p.name, h.number)
 	w.tick(p)
+	w.heartbeat(p)
 	return p
+}
+
+// heartbeat sends the time on the idle streams of p, twice a second.
+func (w *world) heartbeat(p *process) {
+	if !p.alive {
+		return
+	}
+	if !p.frozen {
+		for _, s := range slices.Sorted(maps.Keys(p.ends)) {
+			if e, m := p.ends[s], (Message{Clock: p.node.offset + int64(w.now)}); len(e.queue) == 0 && e.other.stream != 0 {
+				e.deliver(func(q *process, s Stream) { q.node.Receive(s, m) })
+			}
+		}
+	}
+	w.after(500*ms, func() { w.heartbeat(p) })
 }
 
 func (w *world) tick(p *process) {
@@ -166,13 +192,25 @@ func (p *process) run(f func()) {
 	}
 }
 
+// accept calls f in the process when that can accept a connection.
+func (p *process) accept(f func()) {
+	if p.exhausted {
+		p.backlog = append(p.backlog, f)
+	} else {
+		p.run(f)
+	}
+}
+
 // input reports an event to the node and does what Ready returns.
 func (p *process) input(f func()) {
 	p.node.Advance(p.w.now)
-	if p.w.now-p.worked > PeerTimeout/4 {
-		p.node.WasFrozen()
-	}
+	p.node.Idled(p.w.now - p.worked)
 	p.worked = p.w.now
+	for _, q := range p.w.processes() {
+		if len(p.awaits) > 0 && p.awaits[q.name] > 0 && !q.paused && p.w.reach(p.host, q.host) {
+			p.node.Accepted(q.name)
+		}
+	}
 	f()
 	before := p.node.Coordinator()
 	r := p.node.Ready()
@@ -207,7 +245,7 @@ func (p *process) input(f func()) {
 // dial opens a stream. It goes through a third host where there is no direct way.
 func (p *process) dial(d Dial) {
 	w, to := p.w, p.w.hostOf(d.To)
-	mine := &end{owner: p, stream: d.Stream}
+	mine := &end{owner: p, stream: d.Stream, accepted: true}
 	mine.other = &end{other: mine}
 	p.ends[d.Stream] = mine
 	p.try(to, func(q *process) {
@@ -220,10 +258,12 @@ func (p *process) dial(d Dial) {
 			return
 		}
 		mine.other.owner = q
-		q.run(func() {
+		q.accept(func() {
 			q.input(func() { mine.other.stream = q.node.Accept() })
 			q.ends[mine.other.stream] = mine.other
+			mine.other.accepted = true
 		})
+		mine.other.accepted = mine.other.accepted || !q.exhausted
 		for range mine.queue {
 			w.after(w.delay(), mine.arrive)
 		}
@@ -234,12 +274,17 @@ func (p *process) dial(d Dial) {
 // or silence after a second without an answer.
 func (p *process) try(to *host, answered func(q *process), silence func()) {
 	w := p.w
+	if p.exhausted {
+		p.node.Starved()
+		silence()
+		return
+	}
 	begin := w.now
 	var arrive func()
 	arrive = func() {
 		switch {
 		case !p.alive:
-		case w.reach(p.host, to) || w.now-begin > 300*ms && w.reachAround(p.host, to):
+		case (to.process == nil || !to.process.paused) && (w.reach(p.host, to) || w.now-begin > 300*ms && w.reachAround(p.host, to)):
 			answered(to.process)
 		case w.now-begin > time.Second:
 			silence()
@@ -265,7 +310,11 @@ func (p *process) check(to Peer) {
 			p.gone(to)
 			return
 		}
-		q.run(func() {
+		p.awaits[q.name]++
+		q.accept(func() {
+			if p.awaits[q.name]--; p.awaits[q.name] == 0 {
+				delete(p.awaits, q.name)
+			}
 			q.input(func() { q.node.Heard(p.node.self.Peer, p.node.Clock()) })
 			answer, clock := q.node.self.Peer, q.node.Clock()
 			p.w.after(p.w.delay(), func() {
@@ -295,7 +344,7 @@ func (e *end) arrive() {
 	w, q := e.owner.w, e.other.owner
 	switch {
 	case e.other.closed || len(e.queue) == 0 || q == nil && e.closed:
-	case q == nil || !w.reach(e.owner.host, q.host) && !w.reachAround(e.owner.host, q.host):
+	case q == nil || q.alive && !e.other.accepted || !w.reach(e.owner.host, q.host) && !w.reachAround(e.owner.host, q.host):
 		w.after(20*ms, e.arrive)
 	case !q.alive: // its host resets the stream
 		e.queue = nil
@@ -435,11 +484,38 @@ func (p *process) wake() {
 		return
 	}
 	p.w.logf("%s wakes", p.name)
-	p.frozen, p.woke = false, p.w.now
+	p.frozen, p.paused, p.woke = false, false, p.w.now
 	for inbox := p.inbox; len(p.inbox) > 0; inbox = p.inbox {
 		p.inbox = inbox[1:]
 		p.run(inbox[0])
 	}
+}
+
+// throttle lets the process run for a moment after each stall of up to longest, until a time.
+func (p *process) throttle(longest, until time.Duration) {
+	w := p.w
+	if !p.alive || w.now >= until {
+		return
+	}
+	p.frozen = true
+	w.after(min(w.upTo(longest), until-w.now), func() {
+		p.wake()
+		w.after(w.upTo(2*TickEvery), func() { p.throttle(longest, until) })
+	})
+}
+
+// exhaust takes the file descriptors from the process for a time.
+func (p *process) exhaust(long time.Duration) {
+	p.w.logf("%s has no file descriptors", p.name)
+	p.exhausted = true
+	p.w.after(long, func() {
+		p.w.logf("%s has file descriptors again", p.name)
+		p.exhausted = false
+		for _, f := range p.backlog {
+			p.run(f)
+		}
+		p.backlog = nil
+	})
 }
 
 type event struct {

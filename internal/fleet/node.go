@@ -23,6 +23,9 @@ import (
 // object in a line.
 const nodeMode = "__node"
 
+// patience is short, so that a frozen node of an embedded cluster is replaced while one watches.
+const patience = 2 * time.Second
+
 // Setup says what a node is: one of an embedded cluster, unless it has a URL.
 type Setup struct {
 	Name  string   `json:"name"`
@@ -178,7 +181,7 @@ func (n *node) join(ctx context.Context, open Server, s Setup) (highlander.Clust
 		return nil, err
 	}
 	n.network = netsplit.New(port)
-	config := gossip.Config{Name: s.Name, Label: s.Label, Port: port, Join: s.Join, Logger: quiet}
+	config := gossip.Config{Name: s.Name, Label: s.Label, Port: port, Join: s.Join, Patience: patience, Logger: quiet}
 	if len(s.Join) == 0 {
 		config.Expect = 1
 	}

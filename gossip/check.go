@@ -1,0 +1,75 @@
+package gossip
+
+import (
+	"errors"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"highlander/internal/boottime"
+	"highlander/internal/coordinator"
+)
+
+// check is a running attempt to greet a node that may be gone.
+//
+// If the node is slow, its kernel accepts the connection, and the check stays open until the
+// node answers. One lasting connection does not fill the node's listen queue, as repeated ones
+// would, and TCP keep-alives end it if the machine becomes unreachable.
+type check struct {
+	acceptedAt atomic.Int64 // boottime.Now; zero while no connection is open
+}
+
+// setAccepted notes whether a connection waits for its answer. c may be nil.
+func (c *check) setAccepted(accepted bool) {
+	switch {
+	case c == nil:
+	case accepted:
+		c.acceptedAt.Store(int64(boottime.Now()))
+	default:
+		c.acceptedAt.Store(0)
+	}
+}
+
+// isAccepted says whether a connection has been open for a while. A proxy in front of a dead
+// node accepts connections, too, but closes them at once.
+func (c *check) isAccepted(now time.Duration) bool {
+	at := time.Duration(c.acceptedAt.Load())
+	return at != 0 && now-at >= coordinator.TickEvery
+}
+
+// startCheck finds out whether a node is there, unless an earlier check of it still runs.
+func (a *agent) startCheck(p coordinator.Peer) {
+	if a.checks[p.Name] != nil {
+		return
+	}
+	ck := new(check)
+	a.checks[p.Name] = ck
+
+	a.c.running.Go(func() {
+		s, err := a.c.reach(p, forChecking, ck)
+		if isErrno(err, syscall.ECONNRESET, 10054) { // its port was closed just now
+			s, err = a.c.reach(p, forChecking, ck)
+		}
+		if err == nil {
+			_ = s.Close()
+		}
+
+		var awaited atomic.Bool // stays false if the node was given up meanwhile
+		a.do(func() {
+			if a.checks[p.Name] != ck {
+				return
+			}
+			awaited.Store(true)
+			delete(a.checks, p.Name) // before meet, which may be slow: without further checks the node would be given up
+			switch {
+			case err == nil:
+				a.node.Heard(s.peer.From, s.peer.Clock)
+			case errors.Is(err, errEnded):
+				a.node.Ended(p.Name)
+			}
+		})
+		if awaited.Load() && err == nil {
+			_ = a.c.meet(s.peer) // if this fails, the next check tries again
+		}
+	})
+}

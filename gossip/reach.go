@@ -1,0 +1,134 @@
+package gossip
+
+import (
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"highlander/internal/coordinator"
+)
+
+// If two nodes cannot reach each other, a third node, the relay, passes their streams on.
+
+const (
+	maxRelays    = 2                     // how many relays are tried
+	refuseWithin = 50 * time.Millisecond // how long a host may take to refuse a packet
+)
+
+// connect opens a connection to another node. A starved process learns late that it is open.
+func (c *Cluster) connect(addr string) (net.Conn, error) {
+	within := dialTimeout
+	if c.agent.starved.Load() {
+		within += c.cfg.Patience
+	}
+	conn, err := c.transport.connect(within, addr)
+	c.agent.starvation.noteError(err)
+	return conn, err
+}
+
+// greet exchanges greetings with a node, and no more. It returns the answer.
+func (c *Cluster) greet(within time.Duration, addr string, g greeting) (greeting, error) {
+	conn, err := c.connect(addr)
+	if err != nil {
+		return greeting{}, err
+	}
+	s, err := c.transport.handshake(within, conn, g)
+	if err != nil {
+		return greeting{}, err
+	}
+	_ = s.Close()
+	return s.peer, nil
+}
+
+// patienceFor returns how long an exchange with p may take: either end may be the slow one.
+func (c *Cluster) patienceFor(p coordinator.Peer) time.Duration {
+	return max(p.Patience, c.cfg.Patience)
+}
+
+// reach opens a stream to a member. The error is errEnded if its process has ended. ck, which may
+// be nil, is told while a connection waits for the answer.
+func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stream, err error) {
+	handshake := func(conn net.Conn) (*stream, error) {
+		ck.setAccepted(true)
+		defer ck.setAccepted(false)
+		return c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, greeting{For: purpose, To: to.Name})
+	}
+
+	conn, err := c.connect(to.Addr)
+	if err == nil {
+		s, err = handshake(conn)
+	}
+	if err == nil || errors.Is(err, errEnded) || c.ctx.Err() != nil {
+		return s, err
+	}
+
+	for _, relay := range c.relaysTo(to) {
+		through, relayErr := c.transport.dial(handshakeTimeout, relay.Addr, greeting{For: forRelay, To: relay.Name, RelayTo: to.Addr})
+		if relayErr != nil {
+			continue
+		}
+		// Both ends still prove to each other that they have a key.
+		if s, relayErr = handshake(through); relayErr == nil || errors.Is(relayErr, errEnded) {
+			return s, relayErr
+		}
+	}
+	if isConnRefused(err) && c.hasEnded(to) {
+		err = errEnded
+	}
+	return nil, err
+}
+
+// relaysTo returns the members to try as relays. A slow one would delay the news that a
+// process has ended.
+func (c *Cluster) relaysTo(to coordinator.Peer) []coordinator.Peer {
+	s := c.agent.state()
+	relays := slices.DeleteFunc(slices.Clone(s.members), func(p coordinator.Peer) bool {
+		return p.Name == c.name || p.Name == to.Name || slices.Contains(s.slow, p.Name)
+	})
+	return relays[:min(maxRelays, len(relays))]
+}
+
+// hasEnded says whether the process of a node that has refused a stream has ended. If so, its
+// host refuses packets, too. Otherwise a firewall rejects its streams, and the node answers a
+// ping, unless packets are lost.
+func (c *Cluster) hasEnded(node coordinator.Peer) bool {
+	conn, err := net.Dial("udp", node.Addr)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }()
+	for start := time.Now(); time.Since(start) < c.cfg.peerTimeout && c.ctx.Err() == nil; {
+		_ = conn.SetDeadline(time.Now().Add(refuseWithin))
+		_, sent := conn.Write(nil) // an empty packet, which the node ignores; the error is that of an earlier packet
+		_, received := conn.Read(make([]byte, 1))
+		if isConnRefused(sent) || isConnRefused(received) {
+			return true
+		}
+		if _, err := c.memberlist.Ping(node.Name, conn.RemoteAddr()); err == nil {
+			return false
+		}
+	}
+	return false
+}
+
+// relay connects to a member, and returns a function that passes a stream on to it.
+func (c *Cluster) relay(addr string) (func(*stream), error) {
+	if !c.isMemberAt(addr) {
+		return nil, errors.New("the relay knows no such member")
+	}
+	conn, err := c.transport.connect(dialTimeout, addr)
+	if err != nil {
+		return nil, err
+	}
+	to := c.transport.newStream(conn, nil)
+	return func(from *stream) {
+		c.transport.serving.Go(func() {
+			_, _ = io.Copy(from, to)
+			_ = from.Close()
+		})
+		_, _ = io.Copy(to, from)
+		_ = to.Close()
+	}, nil
+}

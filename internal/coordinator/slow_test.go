@@ -1,0 +1,269 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+)
+
+const patience = 30 * sec
+
+// patientCluster returns a scenario with settled nodes, the coordinator first.
+func patientCluster(t *testing.T, count int) (*scenario, []*process) {
+	s := newScenario(t, count+1)
+	s.patience = patience
+	for _, h := range s.hosts {
+		h.skew = time.Hour
+	}
+	nodes := []*process{s.node()}
+	for len(nodes) < count {
+		s.pass(moment)
+		nodes = append(nodes, s.node(nodes[0]))
+	}
+	s.pass(5 * sec)
+	return s, nodes
+}
+
+// wantInTurn makes the first process the holder, and lets the others wait in their order.
+func (s *scenario) wantInTurn(all ...*process) {
+	for _, p := range all {
+		s.want(p)
+		s.pass(moment)
+	}
+}
+
+func (s *scenario) release(p *process) {
+	p.input(func() { p.node.Release(p.wants["id"].number) })
+	delete(p.wants, "id")
+}
+
+// loseStream breaks the stream of a follower at both ends.
+func (s *scenario) loseStream(p *process) {
+	e := p.ends[p.node.upstream]
+	e.broken()
+	e.other.broken()
+}
+
+// forHolders runs a test in which the coordinator holds the id, and one in which a follower does.
+func forHolders(t *testing.T, test func(t *testing.T, s *scenario, holder, next *process)) {
+	for i, name := range []string{"coordinator", "follower"} {
+		t.Run(name, func(t *testing.T) {
+			s, nodes := patientCluster(t, 3)
+			s.wantInTurn(nodes[i], nodes[2])
+			test(t, s, nodes[i], nodes[2])
+		})
+	}
+}
+
+func TestSlowNodeKeepsItsLeaseAndItsToken(t *testing.T) {
+	forHolders(t, func(t *testing.T, s *scenario, holder, next *process) {
+		token := holder.wants["id"].token
+		holder.frozen = true
+		s.pass(patience - sec)
+		holder.wake()
+		s.pass(patience)
+		s.runsOn(holder)
+		if got := holder.wants["id"].token; s.most > 1 || got != token {
+			t.Errorf("%d had the id at once, and its token went from %d to %d", s.most, token, got)
+		}
+
+		s.release(holder)
+		s.pass(moment)
+		s.runsOn(next)
+	})
+}
+
+func TestSlowNodeIsGivenUpAfterItsOwnPatience(t *testing.T) {
+	for name, test := range map[string]struct{ announced, want time.Duration }{
+		"shorter":        {10 * sec, 10 * sec},
+		"longer":         {2 * time.Minute, 2 * time.Minute},
+		"none announced": {0, patience},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, nodes := patientCluster(t, 1)
+			s.patience = test.announced
+			holder := s.node(nodes[0])
+			s.pass(5 * sec)
+			s.wantInTurn(holder, nodes[0])
+
+			holder.frozen = true
+			s.pass(test.want - sec) // the simulated memberlist may be faster than the real one
+			s.runsOn(holder)
+			s.pass(3 * sec)
+			s.runsOnBoth(holder, nodes[0])
+
+			holder.wake()
+			s.pass(5 * sec)
+			s.runsOn(nodes[0])
+		})
+	}
+}
+
+func TestUnreachableMachineGetsNoPatience(t *testing.T) {
+	forHolders(t, func(_ *testing.T, s *scenario, holder, next *process) {
+		holder.frozen, holder.paused = true, true
+		s.pass(5 * sec)
+		s.runsOnBoth(holder, next)
+
+		holder.wake() // within its patience
+		s.pass(5 * sec)
+		s.runsOn(next)
+	})
+}
+
+func TestPatienceEndsWithTheSlowNode(t *testing.T) {
+	forHolders(t, func(_ *testing.T, s *scenario, holder, next *process) {
+		holder.frozen = true
+		s.pass(10 * sec)
+		holder.kill()
+		s.pass(2 * TickEvery)
+		s.runsOn(next)
+	})
+}
+
+func TestOnlyTheIDsOfASlowNodeWaitForIt(t *testing.T) {
+	s, nodes := patientCluster(t, 4)
+	first, slow, holder, next := nodes[0], nodes[1], nodes[2], nodes[3]
+	slow.wants["its own"] = &lease{}
+	slow.input(func() { slow.node.Acquire("its own", "") })
+	s.wantInTurn(holder, slow, next)
+	first.wants["its own"] = &lease{}
+	first.input(func() { first.node.Acquire("its own", "") })
+
+	slow.frozen = true
+	s.loseStream(slow)
+	s.pass(5 * sec)
+	holder.kill()
+	s.pass(moment)
+	s.runsOn(next) // though the slow node has waited longer
+
+	if first.wants["its own"].has {
+		t.Error("the id of the slow node was given away")
+	}
+	if holders, ok := first.node.Holders("its own"); !ok || len(holders) != 1 || holders[0].Node != slow.name {
+		t.Errorf("a lookup finds %v, %t; want the slow node", holders, ok)
+	}
+}
+
+func TestSlowNodeGetsAFreeIDWhenItAnswersAgain(t *testing.T) {
+	s, nodes := patientCluster(t, 2)
+	s.wantInTurn(nodes[0], nodes[1])
+	nodes[1].frozen = true
+	s.pass(5 * sec)
+	s.release(nodes[0])
+	s.pass(5 * sec)
+	nodes[1].wake()
+	s.pass(sec)
+	s.runsOn(nodes[1])
+}
+
+// The new coordinator has never had the claims of the slow node.
+func TestNextCoordinatorWaitsForASlowNode(t *testing.T) {
+	s, nodes := patientCluster(t, 3)
+	s.wantInTurn(nodes[2], nodes[1])
+	nodes[2].frozen = true
+	nodes[0].kill()
+	s.pass(patience - 2*sec)
+	nodes[2].wake()
+	s.pass(5 * sec)
+	s.runsOn(nodes[2])
+	if s.most > 1 {
+		t.Error("two had the id")
+	}
+}
+
+// The machine of a standby is paused just when the standby is granted the id.
+func TestGrantFromBeforeAStallIsVoidIfTheNodeWasGivenUp(t *testing.T) {
+	s, nodes := patientCluster(t, 3)
+	s.wantInTurn(nodes...)
+	nodes[1].frozen, nodes[1].paused = true, true
+	s.release(nodes[0])
+	s.pass(10 * sec)
+	s.runsOn(nodes[2])
+
+	nodes[1].wake()
+	s.pass(5 * sec)
+	s.runsOn(nodes[2])
+	if s.most > 1 {
+		t.Error("two had the id")
+	}
+}
+
+// stall lets a process run only for an instant every two seconds.
+func (s *scenario) stall(p *process, long time.Duration) {
+	for end := s.now + long; s.now < end; {
+		p.frozen = true
+		s.pass(2 * sec)
+		p.wake()
+		p.input(func() {})
+	}
+}
+
+func TestNodeThatStallsAllTheTimeStillGetsTheID(t *testing.T) {
+	for i, name := range []string{"coordinator", "follower"} {
+		t.Run(name, func(t *testing.T) {
+			s, nodes := patientCluster(t, 3)
+			s.wantInTurn(nodes[2], nodes[i])
+			s.stall(nodes[i], 4*sec)
+			nodes[i].frozen = true
+			s.release(nodes[2])
+			s.stall(nodes[i], 10*sec)
+			s.runsOn(nodes[i])
+		})
+	}
+}
+
+func TestCoordinatorThatStallsAllTheTimeStillGivesUpADeadMachine(t *testing.T) {
+	s, nodes := patientCluster(t, 2)
+	s.wantInTurn(nodes[1], nodes[0])
+	nodes[1].host.on = false
+	nodes[1].kill()
+	nodes[0].miss(nodes[1])
+	s.stall(nodes[0], 3*patience)
+	s.runsOn(nodes[0])
+}
+
+// To a node without descriptors, all others look unreachable.
+func TestNodeWithoutDescriptorsTakesNothingFromTheOthers(t *testing.T) {
+	s, nodes := patientCluster(t, 3)
+	s.wantInTurn(nodes[0], nodes[1])
+	nodes[1].exhaust(5 * patience)
+	s.loseStream(nodes[1])
+	s.pass(6 * patience)
+	s.runsOn(nodes[0])
+	if s.most > 1 {
+		t.Error("two had the id")
+	}
+}
+
+func TestStreamMayBeSilentForLongerOnlyIfOneEndIsSlow(t *testing.T) {
+	s, nodes := patientCluster(t, 2)
+	follower := nodes[1].node
+	if grace := follower.StreamGrace(follower.Upstream()); grace != 0 {
+		t.Errorf("between healthy nodes, the grace is %v", grace)
+	}
+	nodes[0].frozen = true
+	s.pass(5 * sec)
+	if grace := follower.StreamGrace(follower.Upstream()); grace != patience {
+		t.Errorf("to a slow coordinator, the grace is %v", grace)
+	}
+}
+
+func TestNoIDIsGivenAwayBesideAnUnreadableMember(t *testing.T) {
+	n := New(Peer{Name: "a", Born: 1, Patience: patience}, 0, PeerTimeout)
+	grantsAt := func(now time.Duration) bool {
+		n.Advance(now)
+		return len(n.Ready().Granted) > 0
+	}
+	n.ListedUnreadable("b")
+	n.Acquire("id", "")
+	if grantsAt(time.Hour) {
+		t.Fatal("the id was given away while the member was listed")
+	}
+	n.Failed("b")
+	if grantsAt(time.Hour + patience - sec) {
+		t.Fatal("the id was given away within the patience")
+	}
+	if !grantsAt(time.Hour + patience + sec) {
+		t.Error("the id was not given away when the member was gone")
+	}
+}
