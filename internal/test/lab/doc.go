@@ -18,7 +18,7 @@
 //
 //	lab, node, process, child, server   the machines, and what runs on them
 //	namespace, network, tcp, names      what connects them
-//	runner, faults                      draws faults and carries them out
+//	runner, faults, starve              draws faults and carries them out
 //	record, checker, figures            what happened, and what of it was wrong
 //
 // soak_test.go applies faults of all kinds. In the other tests, one thing breaks.

@@ -22,6 +22,8 @@ var scripts = map[Kind]script{
 	KillGuard:      killHelper(Guard),
 	Terminate:      terminate,
 	FreezeOne:      freeze(Highlander),
+	Throttle:       starve((*Node).Throttle),
+	Exhaust:        starve((*Node).Exhaust),
 	Split:          split,
 	SplitUntilWon:  splitUntilWon,
 	Partial:        partial,

@@ -54,6 +54,8 @@ const (
 	Terminate      Kind = "SIGTERM"
 	FreezeOne      Kind = "freeze highlander"
 	FreezeBoth     Kind = "freeze highlander+guard" // not at random: nobody is left to stop the child
+	Throttle       Kind = "throttle the CPU"
+	Exhaust        Kind = "exhaust descriptors"
 	Split          Kind = "split"
 	SplitUntilWon  Kind = "split healed at the win"
 	Partial        Kind = "partial partition"
@@ -69,7 +71,11 @@ const (
 	FreezeServer   Kind = "freeze server"
 )
 
-// Kinds are all kinds of faults.
+// Starvations are the faults that take a resource from highlander. Throttle needs the right to
+// create cgroups.
+var Starvations = []Kind{Throttle, Exhaust}
+
+// Kinds are the other kinds of faults that are drawn at random.
 var Kinds = []Kind{
 	KillHighlander, KillGuard, Terminate, FreezeOne, Split, SplitUntilWon,
 	Partial, OneWay, Loss, Delay, Rolling, KillAll, TerminateAll, FreezeAll, KillServer, RestartServer, FreezeServer,
@@ -83,14 +89,16 @@ func (k Kind) hitsServer() bool { return k == KillServer || k == RestartServer |
 // it splits the network or makes a node miss messages.
 func (k Kind) mayOverlap() bool {
 	switch k {
-	case Split, SplitUntilWon, Partial, OneWay, Loss, Delay, FreezeOne, FreezeBoth, FreezeAll:
+	case Split, SplitUntilWon, Partial, OneWay, Loss, Delay, FreezeOne, FreezeBoth, FreezeAll, Throttle, Exhaust:
 		return true
 	}
 	return false
 }
 
-// freezes says whether highlander is stopped.
-func (k Kind) freezes() bool { return k == FreezeOne || k == FreezeBoth || k == FreezeAll }
+// freezes says whether highlander is stopped, for all of the time or for parts of it.
+func (k Kind) freezes() bool {
+	return k == FreezeOne || k == FreezeBoth || k == FreezeAll || k == Throttle
+}
 
 // Process is the life of one highlander process. What did not happen is zero.
 type Process struct {

@@ -78,6 +78,9 @@ func runLab(t *testing.T, cfg Config, faults int) Record {
 	mode, _, _ := strings.Cut(t.Name(), "/labs")
 	fmt.Fprintf(&log, "the same faults again: go test ./internal/test/lab -run '%s' -timeout 0 -faults %d -seed %d\n", mode, faults, cfg.Seed)
 	kinds := slices.DeleteFunc(slices.Clone(Kinds), func(k Kind) bool { return k.hitsServer() && cfg.Server.Nodes == 0 })
+	if *faultsFlag > 0 && canThrottle() == nil { // they slow down a machine that other tests share
+		kinds = append(kinds, Starvations...)
+	}
 	out, err := l.Run(t.Context(), NewPlan(cfg.Seed, faults, kinds), func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) })
 	if err != nil {
 		t.Error(err)
