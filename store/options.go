@@ -24,9 +24,10 @@ type Options struct {
 	// fit into it: see Cluster.CheckStopWithin.
 	TTL time.Duration
 
-	// RenewInterval is the time between two renewals, at most a quarter of the TTL. The shorter
+	// RenewInterval is the time between two renewals while the node holds a lease. The shorter
 	// it is, the longer an outage of the server that a running child survives. The default is
-	// a second, or a sixteenth of a longer TTL.
+	// a second, or a sixteenth of a longer TTL. The limit is a quarter of the TTL, which is also
+	// how often a standby renews.
 	RenewInterval time.Duration
 
 	// PollInterval is for stores that can poll: see NewPoller. A store that can also be notified

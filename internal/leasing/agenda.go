@@ -66,21 +66,16 @@ func (n *Node) decideIDs() Instant {
 	for len(a.deadlines) > 0 && a.deadlines[0].deadline <= n.now {
 		n.markChanged(heap.Pop(&a.deadlines).(*idState))
 	}
-	if n.self != nil && n.firstStopAt() <= n.now {
+	if n.firstStopAt() <= n.now {
 		n.markAllChanged()
 	}
 
 	for _, id := range a.changed {
 		id.changed = false
-		if n.self != nil {
-			a.schedule(id, n.decide(id))
-		}
+		a.schedule(id, n.decide(id))
 	}
 	a.changed = nil
 
-	if n.self == nil {
-		return Never
-	}
 	n.leasesEnd = n.sessionEnd()
 	if len(a.deadlines) == 0 {
 		return n.firstStopAt()

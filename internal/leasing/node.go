@@ -155,14 +155,13 @@ func (n *Node) Ready() Ready {
 	next := n.checkWatch()
 
 	if n.synced && n.self != nil {
-		next = min(next, n.updateOwnSession())
+		n.replaceOwnSession()
+		n.forgetDeletedSessions()
+		next = min(next, n.reapSessions(), n.decideIDs())
+		next = min(next, n.writeOwnSession()) // last: a new lease makes a renewal due sooner
 	} else {
+		n.forgetDeletedSessions()
 		n.ready.Closed = n.closing
-	}
-
-	if n.synced {
-		next = min(next, n.reapSessions())
-		next = min(next, n.decideIDs())
 	}
 
 	ready := n.ready

@@ -101,3 +101,16 @@ func TestShortLivedNodesLeaveFewRecords(t *testing.T) {
 		t.Errorf("there are %d records", len(s.records))
 	}
 }
+
+func TestPollingNodeNoticesARestoreAmongOrdinaryChanges(t *testing.T) {
+	s, _, b := begin(t)
+	b.delay = 250 * time.Millisecond
+	b.watch(false)
+	backup := s.value("node/a-1")
+	s.advance(ttl)
+	s.edit("node/a-1", backup)
+	s.advance(soon)
+	if len(b.paused) != 1 {
+		t.Errorf("pauses: %+v", b.paused)
+	}
+}

@@ -5,17 +5,21 @@ package leasing
 func (n *Node) reapSessions() Instant {
 	next := Never
 	for _, s := range n.sessions {
+		if s != n.self {
+			next = min(next, n.reap(s))
+		}
+	}
+	return next
+}
+
+// forgetDeletedSessions drops the sessions that are neither stored nor named.
+func (n *Node) forgetDeletedSessions() {
+	for _, s := range n.sessions {
 		if s != n.self && s.revision == "" && s.names == 0 && !s.isBeingWritten(n.now) {
 			delete(n.sessions, s.key)
 			n.markScheduled()
 		}
 	}
-	for _, s := range n.sessions {
-		if s != n.self && n.self != nil {
-			next = min(next, n.reap(s))
-		}
-	}
-	return next
 }
 
 func (n *Node) reap(s *session) Instant {
@@ -70,46 +74,6 @@ func (n *Node) writeSession(s *session, from Instant, value sessionValue) Instan
 	}
 	next, _ := n.write(&s.stored, from.Add(n.turn(&s.stored, nil, 0)), Record{session: value})
 	return next
-}
-
-// HandleDeathProof reports the result of waiting for the death of a process.
-func (n *Node) HandleDeathProof(process string, proved bool) {
-	for _, s := range n.sessions {
-		if s.Process == process {
-			s.over = s.over || proved
-			s.unproved = !proved
-		}
-	}
-}
-
-// Neighbour returns the process whose death this node waits for, or "" if there is none. The
-// sessions form a ring in the order of their keys, and each node watches the next one.
-func (n *Node) Neighbour() string {
-	if n.self == nil || n.process == "" {
-		return ""
-	}
-
-	var next *session
-	for _, s := range n.sessions {
-		if s.Ended || s.over || s.unproved || s.Process == "" || s.Process == n.process {
-			continue
-		}
-		if next == nil || comesFirst(s.key, next.key, n.self.key) {
-			next = s
-		}
-	}
-	if next == nil {
-		return ""
-	}
-	return next.Process
-}
-
-// comesFirst reports whether a comes before b on a ring that begins at start.
-func comesFirst(a, b, start string) bool {
-	if (a < start) != (b < start) {
-		return b < start
-	}
-	return a < b
 }
 
 // Ended returns the record with its session ended, if it is a live session of the named node.

@@ -32,7 +32,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 		return Never
 	}
 	if id.holder != n.self && len(id.waiting) == 0 {
-		return Never
+		return n.resignAsHeir(id)
 	}
 
 	// Pause and Doubt: the last holder may still restore its record.
@@ -93,6 +93,18 @@ func (n *Node) becomeHeir(id *idState, notBefore Instant) Instant {
 	value.Heir = n.self.key
 	value.HeirMeta = id.waiting[0].Meta
 	return n.writeID(id, n.turnFor(id, notBefore), value)
+}
+
+// resignAsHeir makes room for another heir when nobody here waits any more. During a move the
+// holder is about to write the record, and this node will pass the id on.
+func (n *Node) resignAsHeir(id *idState) Instant {
+	if id.heir != n.self || id.Move == id.Token || n.closing {
+		return Never
+	}
+	value := id.idValue
+	value.Heir = ""
+	value.HeirMeta = ""
+	return n.writeID(id, n.now, value)
 }
 
 // beginOrRelease decides about an id whose record names this node while no child runs here.

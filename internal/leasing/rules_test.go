@@ -287,6 +287,34 @@ func TestNodePassesOnALeaseThatItDoesNotWant(t *testing.T) {
 	s.expect("c")
 }
 
+func TestHeirThatStopsWaitingMakesRoom(t *testing.T) {
+	s, _, b := begin(t)
+	s.start("c").wants()
+	s.advance(time.Second)
+	b.Release(b.x().waiting[0].number)
+	s.advance(soon)
+	if holder, _ := b.Holder("x"); holder.Next != "c" {
+		t.Errorf("%q is next", holder.Next)
+	}
+}
+
+func TestFewNodesAwaitDeathsInALargeCluster(t *testing.T) {
+	s := newScript(t)
+	for i := range 30 {
+		s.start(fmt.Sprint("n", 50-i)).wants()
+		s.advance(400 * time.Millisecond)
+	}
+	watched := map[string]bool{}
+	for _, a := range s.actors {
+		watched[a.Neighbour()] = true
+	}
+	delete(watched, "")
+	holder, _ := s.actors[0].Holder("x")
+	if len(watched) != minRing || !watched[holder.Node] || !watched[holder.Next] {
+		t.Errorf("with %+v these are watched: %v", holder, watched)
+	}
+}
+
 func TestLeaseIsNotPassedToAnHeirThatIsSilent(t *testing.T) {
 	s, a, b := begin(t)
 	s.start("c").wants()
@@ -303,10 +331,11 @@ func TestLeaseDoesNotBeginOnceItsReleaseWasSent(t *testing.T) {
 	b.Release(b.x().waiting[0].number)
 	b.loses = isID
 	a.childReturns()
-	s.advance(soon) // b gets a lease that it does not want, and releases it
+	s.advance(time.Second) // b gets a lease that it does not want, and releases it
+	release := b.lost[len(b.lost)-1]
 	b.wants()
 	s.advance(time.Second)
-	s.put(b.lost[0]) // the release arrives late
+	s.put(release) // the release arrives late
 	a.wants()
 	s.advance(time.Second)
 	s.expect("a")

@@ -3,6 +3,7 @@ package leasing
 import (
 	"fmt"
 	"maps"
+	"time"
 
 	"highlander/internal/release"
 )
@@ -100,12 +101,16 @@ func (n *Node) beginSession() {
 // each within 1 % of the true rate.
 func (n *Node) sessionEnd() Instant { return n.renewedAt.Add(n.config.TTL * 98 / 100) }
 
-func (n *Node) updateOwnSession() Instant {
+// replaceOwnSession begins a new session if the last one has ended or run out.
+func (n *Node) replaceOwnSession() {
+	if !n.closing && (n.self.Ended || n.now >= n.sessionEnd()) {
+		n.beginSession()
+	}
+}
+
+func (n *Node) writeOwnSession() Instant {
 	if n.closing {
 		return n.endOwnSession()
-	}
-	if n.self.Ended || n.now >= n.sessionEnd() {
-		n.beginSession()
 	}
 	return min(n.renew(), n.sessionEnd())
 }
@@ -113,12 +118,20 @@ func (n *Node) updateOwnSession() Instant {
 // renew is the rule Renew: the node notes its clock before it sends a renewal.
 func (n *Node) renew() Instant {
 	value := n.nextRenewal()
-	next, written := n.write(&n.self.stored, n.renewedAt.Add(n.config.RenewInterval), Record{session: value})
+	next, written := n.write(&n.self.stored, n.renewedAt.Add(n.renewInterval()), Record{session: value})
 	if written {
 		n.beat = value.Beat
 		n.sentAt[n.beat] = n.now
 	}
 	return next
+}
+
+// renewInterval returns the time between two renewals. Only a running child gains from a short one.
+func (n *Node) renewInterval() time.Duration {
+	if n.IsHolding() {
+		return n.config.RenewInterval
+	}
+	return MaxRenewInterval(n.config.TTL)
 }
 
 func (n *Node) nextRenewal() sessionValue {

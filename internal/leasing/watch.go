@@ -26,7 +26,9 @@ func (n *Node) HandleChanges(changes Changes) {
 	forgot := changes.Forgot
 	if changes.All {
 		records = n.withMissing(records)
-		forgot = forgot || slices.ContainsFunc(records, n.isOutdated)
+	}
+	if changes.All || n.watchDelay > 0 { // a watch that polls reports a restore as ordinary changes
+		forgot = forgot || n.hasLostWrites(records, changes.All)
 	}
 
 	// Sessions come first: their TTLs decide how long an id is paused. Records under other
@@ -61,6 +63,14 @@ func (n *Node) handleWatchStart(changes Changes) {
 	n.pausedUntil = max(n.pausedUntil, n.now.Add(watchPause+n.longestDelay()))
 	n.retryRenewalBy(n.now) // the server is back
 	n.markAllChanged()
+}
+
+// hasLostWrites reports whether records show that the server has gone back in time. Among
+// ordinary changes only sessions count: a holder mends an id that was set back by hand.
+func (n *Node) hasLostWrites(records []Record, all bool) bool {
+	return slices.ContainsFunc(records, func(r Record) bool {
+		return (all || r.isSession() && r.session.Node != "") && n.isOutdated(r)
+	})
 }
 
 // isOutdated reports whether a record is older than the one that this node knows: the server

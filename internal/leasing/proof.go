@@ -1,0 +1,64 @@
+package leasing
+
+import (
+	"cmp"
+	"slices"
+)
+
+// minRing is the number of nodes that watch each other even if they hold nothing, so that
+// somebody is left to notice when a holder and its heir die together.
+const minRing = 4
+
+// HandleDeathProof reports the result of waiting for the death of a process.
+func (n *Node) HandleDeathProof(process string, proved bool) {
+	for _, s := range n.sessions {
+		if s.Process == process {
+			s.over = s.over || proved
+			s.unproved = !proved
+		}
+	}
+}
+
+// Neighbour returns the process whose death this node waits for, or "" if there is none. Each
+// node of the ring watches the next one.
+func (n *Node) Neighbour() string {
+	if n.self == nil || n.process == "" {
+		return ""
+	}
+
+	ring := n.ring()
+	own := slices.Index(ring, n.self)
+	if own < 0 {
+		return ""
+	}
+	for _, s := range slices.Concat(ring[own+1:], ring[:own]) {
+		if s.Process != n.process {
+			return s.Process
+		}
+	}
+	return ""
+}
+
+// ring returns the sessions whose nodes watch each other, in the order of their keys. Watching
+// costs a connection, and the death of a node that is neither holder nor heir blocks nothing,
+// so most of those stay out.
+func (n *Node) ring() []*session {
+	var named, others []*session
+	for _, s := range n.sessions {
+		switch {
+		case s != n.self && (s.Ended || s.over || s.unproved || s.Process == ""):
+		case s.names > 0:
+			named = append(named, s)
+		default:
+			others = append(others, s)
+		}
+	}
+
+	byKey := func(a, b *session) int { return cmp.Compare(a.key, b.key) }
+	if missing := minRing - len(named); missing > 0 {
+		slices.SortFunc(others, byKey)
+		named = append(named, others[:min(missing, len(others))]...)
+	}
+	slices.SortFunc(named, byKey)
+	return named
+}
