@@ -51,6 +51,9 @@ type AcquireOptions struct {
 	// OnMove is called when somebody asks for the lease to move to another node. The
 	// holder should release it soon. It may be called more than once, and must not block.
 	OnMove func()
+
+	// Placement says which node should get the id next.
+	Placement Placement
 }
 
 // Validate returns an error, in one line, for options that no cluster accepts.
@@ -62,7 +65,7 @@ func (o AcquireOptions) Validate() error {
 	if o.StopWithin < 0 {
 		return fmt.Errorf("AcquireOptions.StopWithin is %v; it must not be negative", o.StopWithin)
 	}
-	return nil
+	return o.Placement.validate()
 }
 
 // Holder is who has the lease of an id.
