@@ -14,9 +14,7 @@ type PgBouncer struct {
 	*Process
 	Addr string // host:port
 
-	// Server is the address of the Postgres. A change takes effect at the next start.
-	Server string
-
+	server   string // host:port
 	settings []string
 }
 
@@ -24,7 +22,7 @@ type PgBouncer struct {
 // "pool_mode = session" override its defaults. PostgresUser may also use its console, the
 // database "pgbouncer".
 func StartPgBouncer(server *Postgres, settings ...string) (*PgBouncer, error) {
-	s := &PgBouncer{Addr: FreeAddr(), Server: server.Addr, settings: settings}
+	s := &PgBouncer{Addr: FreeAddr(), server: server.Addr, settings: settings}
 	var err error
 	if s.Process, err = Start("pgbouncer", s.command, logSays("process up")); err != nil {
 		return nil, err
@@ -35,7 +33,7 @@ func StartPgBouncer(server *Postgres, settings ...string) (*PgBouncer, error) {
 // pgBouncerConfig retries a server that is down at once. By default, PgBouncer refuses
 // clients for 15 s after a failed login.
 const pgBouncerConfig = `[databases]
-* = host=%s port=%s
+` + postgresDatabase + ` = host=%s port=%s
 [pgbouncer]
 listen_addr = %s
 listen_port = %s
@@ -52,18 +50,27 @@ log_disconnections = 0
 `
 
 func (s *PgBouncer) command(p *Process) (*exec.Cmd, error) {
-	serverHost, serverPort, _ := net.SplitHostPort(s.Server)
+	cmd := exec.Command("pgbouncer", "pgbouncer.ini")
+	cmd.Dir = p.File("")
+	return cmd, errors.Join(s.configure(p), runUnprivileged(cmd)) // PgBouncer refuses to run as root
+}
+
+func (s *PgBouncer) configure(p *Process) error {
+	serverHost, serverPort, _ := net.SplitHostPort(s.server)
 	host, port, _ := net.SplitHostPort(s.Addr)
 	config := fmt.Sprintf(pgBouncerConfig, serverHost, serverPort, host, port, strings.Join(s.settings, "\n"))
 	users := fmt.Sprintf("%q %q\n", PostgresUser, PostgresPassword)
-
-	cmd := exec.Command("pgbouncer", "pgbouncer.ini")
-	cmd.Dir = p.File("")
-	return cmd, errors.Join(
+	return errors.Join(
 		os.WriteFile(p.File("pgbouncer.ini"), []byte(config), 0o644),
 		os.WriteFile(p.File("users"), []byte(users), 0o644),
-		runUnprivileged(cmd), // PgBouncer refuses to run as root
 	)
+}
+
+// Repoint configures another server, as in a fail-over. It takes effect with RELOAD on the console,
+// or at the next start.
+func (s *PgBouncer) Repoint(server *Postgres) error {
+	s.server = server.Addr
+	return s.configure(s.Process)
 }
 
 // URL is for clients: PostgresUser, over TCP.

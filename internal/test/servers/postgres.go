@@ -30,10 +30,18 @@ const (
 func StartPostgres(settings ...string) (*Postgres, error) {
 	s := &Postgres{Addr: FreeAddr(), settings: settings}
 	var err error
-	if s.Process, err = Start("postgres", s.command, logSays("ready to accept connections")); err != nil {
+	if s.Process, err = Start("postgres", s.command, isPostgresReady); err != nil {
 		return nil, err
 	}
 	return s, nil
+}
+
+// isPostgresReady reports whether the server takes connections: for writing, unless it is meant to be a standby.
+func isPostgresReady(p *Process) bool {
+	if _, err := os.Stat(p.File("data/standby.signal")); err == nil {
+		return logSays("ready to accept read-only connections")(p)
+	}
+	return logSays("ready to accept connections")(p)
 }
 
 // makePostgres makes the database in the working directory. In single-user mode, the server reads
