@@ -1,6 +1,9 @@
 package postgres_test
 
 import (
+	"fmt"
+	"net"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -29,12 +32,28 @@ func TestBadURLsAndOptionsAreRefusedInOneLine(t *testing.T) {
 		{good + "?sslmode=disable&connect_timeout=soon", nil, "connect_timeout"},
 		{"postgres://app@localhost:99999/app?password=secret", nil, "invalid port"},
 		{"postgres:app", nil, "postgres://USER@HOST"},
-		{good + "#x", nil, "'#' is not allowed"},
 		{"postgres://app:secret@local host/app", nil, "invalid"},
 		{"postgres://app:secret/1@localhost/app", nil, "%2F"},
 		{"postgres://app:secret/1=@localhost/app", nil, "%2F"},
-		{"postgres://app:secret#1@localhost/app", nil, "%23"},
-		{"postgres://app:secret?1@localhost/app", nil, "%3F"},
+		{"postgres://app:1@2?secret@localhost/app", nil, "%3F"},
+		{"postgres://app:secret/1?a=b@localhost/app", nil, "%2F"},
+		{"postgres://app:secret%zz@localhost/app", nil, "percent-encoded"},
+		{"postgres://app@localhost/app?password=a&secret", nil, "%26"},
+		{good + "?shema=jobs", nil, `unknown parameter "shema"; allowed are name, ttl, schema, poll, create`},
+		{good + "?sslmod=require", nil, `unknown parameter "sslmod"`},
+		{good + "?sslcrl=/etc/crl.pem", nil, "sslcrl=/etc/crl.pem is not supported"},
+		{good + "?gssencmode=require", nil, "use sslmode=require"},
+		{good + "?hostaddr=127.0.0.1,127.0.0.2", nil, "one address for each of the 1 hosts"},
+		{good + "?pool_max_conns=1&poll=often", nil, "poll=often: 10ms to 1m"},
+		{good + "?poll=4s", nil, "at most 3s"},
+		{good + "?create=never", nil, "create=never: true and false"},
+		{good, store.WithPollInterval(-time.Second), "PollInterval is -1s"},
+		{"host=localhost password=secret shema=jobs", nil, `unknown parameter "shema"`},
+		{"host=localhost password=secret ttl=soon", nil, "ttl=soon"},
+		{"host=localhost password=secret sslmode = 'nonsense'", nil, "sslmode=nonsense: disable, allow"},
+		{"host=localhost password=my secret user=app", nil, "single quotes"},
+		{"host=localhost password='secret", nil, "single quotes"},
+		{"", nil, "postgres://USER@HOST"},
 		{"postgres://app:1/secret@localhost/app", nil, "%2F"},
 		{"postgres://app:1@2/secret@localhost/app", nil, "%40"},
 		{good, store.WithTTL(time.Hour), "1h0m0s"},
@@ -94,5 +113,103 @@ func TestURLHasOptions(t *testing.T) {
 	defer c.Close()
 	if !strings.HasPrefix(c.Node(), "me#") || c.CheckStopWithin(14*time.Second) != nil {
 		t.Errorf("node %s has another name or TTL", c.Node())
+	}
+}
+
+// The names of the first release.
+func TestDeprecatedNames(t *testing.T) {
+	//nolint:staticcheck // these are the deprecated names
+	opts := []postgres.Option{postgres.WithName("me"), postgres.WithTTL(2 * postgres.DefaultTTL), postgres.WithLogger(nil), postgres.WithoutProof()}
+	if got, want := (store.Options{}).With(opts...), (store.Options{Name: "me", TTL: 24 * time.Second, WithoutProof: true}); !reflect.DeepEqual(got, want) {
+		t.Errorf("the options are %+v, want %+v", got, want)
+	}
+}
+
+func TestIsDSN(t *testing.T) {
+	for text, want := range map[string]bool{
+		"host=db user=app":                     true,
+		" dbname = app":                        true,
+		"password=a://b host=db":               true,
+		"postgres://db/app?sslmode=disable":    false,
+		"app:secret@tcp(db)/app?timeout=1s":    false,
+		"/app?timeout=1s":                      false,
+		"gossip://10.0.0.1:7946?join=10.0.0.2": false,
+		"db":                                   false,
+	} {
+		if got := postgres.IsDSN(text); got != want {
+			t.Errorf("IsDSN(%q) = %v, want %v", text, got, want)
+		}
+	}
+}
+
+func TestSchemaFor(t *testing.T) {
+	for text, schema := range map[string]string{
+		"host=db schema='my jobs'":                 "my jobs",
+		"postgres://app:a^b@db/app?schema=my+jobs": "my jobs",
+		"postgres://db/app":                        postgres.DefaultSchema,
+	} {
+		if got, err := postgres.SchemaFor(text); err != nil || got != postgres.Schema(schema) {
+			t.Errorf("SchemaFor(%q) = %.50q, %v; want the SQL for %q", text, got, err, schema)
+		}
+	}
+	_, err := postgres.SchemaFor("host=db shema=jobs")
+	wantLine(t, err, "shema")
+}
+
+func TestConnectionStringsOfOtherClientsWork(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	host, port, _ := net.SplitHostPort(server.Addr)
+	adminExec(t, server, `create role caret login password 'a^b#c?d|e'; create role at login password 'a@b'; create role space login password 'a b''c'`)
+	at := "@" + server.Addr + "/app"
+	keywords := fmt.Sprintf("host=%s port=%s dbname=app ", host, port)
+	for _, text := range []string{
+		keywords + "user=app password=secret",
+		keywords + `user=space password='a b\'c' ttl=30s schema='my jobs' name=me poll=1s create=false TimeZone=UTC pool_max_conns=3`,
+		"postgres://caret:a^b#c?d|e" + at,
+		"postgres://at:a@b" + at,
+		"postgres://" + server.Addr + "?dbname=app&password=a@b&user=at",
+		"postgres://app:secret@db.invalid:" + port + "/app?hostaddr=" + host,
+		"hostaddr=" + host + " port=" + port + " user=app password=secret",
+		server.URL() + "&pool_max_conns=10&pool_max_conn_lifetime=1h&default_query_exec_mode=simple_protocol",
+		server.URL() + "&keepalives=1&keepalives_idle=30&gssencmode=disable&client_encoding=auto&fallback_application_name=x",
+		server.URL() + "&pgbouncer=true&connection_limit=1&pool_timeout=10",
+		server.URL() + "&currentSchema=app&prepareThreshold=0&binary_parameters=yes&x-migrations-table=m",
+		server.URL() + "&search_path=app&statement_timeout=1&options=-c%20work_mem%3D1MB&my.setting=1",
+	} {
+		if _, err := openCluster(t, text).Holders(t.Context()); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestEverySettingOfTheServerIsAccepted(t *testing.T) {
+	t.Parallel()
+	names := admin[[]string](t, sharedServer(t), `select array_agg(name) from pg_settings
+		where context in ('user', 'superuser', 'backend', 'superuser-backend') and name not in ('extension_destdir')`) // Debian's own
+	if len(names) < 100 {
+		t.Fatalf("the server has only these settings: %v", names)
+	}
+	for _, name := range names {
+		if _, err := postgres.SchemaFor("host=db " + name + "=1"); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestErrorsOfTheServerNameTheRemedy(t *testing.T) {
+	t.Parallel()
+	server := sharedServer(t)
+	limited := role(t, server, "limited", newSchema())
+	adminExec(t, server, "alter role limited connection limit 0")
+	defer adminExec(t, server, "drop role limited")
+	for url, want := range map[string]string{
+		strings.Replace(server.URL(), "secret", "secret2", 1):            "PGPASSWORD",
+		strings.Replace(server.URL(), "/app?", "/missing?", 1):           "name a database that exists",
+		strings.Replace(server.URL(), "disable", "require", 1):           "sslmode=prefer",
+		strings.Replace(limited, "disable", "prefer", 1):                 "poll=250ms",
+		strings.Replace(server.URL(), "app:", "nobody:", 1) + "&poll=1s": "check the user",
+	} {
+		wantLine(t, watchError(t, openStore(t, url)), want)
 	}
 }

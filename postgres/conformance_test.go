@@ -11,19 +11,30 @@ import (
 	"highlander"
 	"highlander/highlandertest"
 	"highlander/internal/test/netproxy"
+	"highlander/internal/test/servers"
 	"highlander/postgres"
 	"highlander/store"
 )
 
 func TestCluster(t *testing.T) {
 	server := startServer(t)
+	testCluster(t, server, server.Addr)
+}
+
+func TestClusterBehindAPooler(t *testing.T) {
+	server := startServer(t)
+	testCluster(t, server, startPooler(t, server).Addr, store.WithPollInterval(50*time.Millisecond))
+}
+
+// testCluster runs the conformance suite with nodes that reach the server at addr.
+func testCluster(t *testing.T, server *servers.Postgres, addr string, common ...store.Option) {
 	highlandertest.TestCluster(t, func(t *testing.T) highlandertest.Fixture {
 		schema := newSchema()
-		f := netproxy.Fixture(t, server, server.Addr, 2500*time.Millisecond, func(addr string, options ...store.Option) (*store.Cluster, error) {
+		f := netproxy.Fixture(t, server, addr, 2500*time.Millisecond, func(addr string, options ...store.Option) (*store.Cluster, error) {
 			pool, err := pgxpool.New(t.Context(), strings.Replace(server.URL(), server.Addr, addr, 1))
 			must(t, err)
 			defer pool.Close() // the cluster needs its settings alone
-			return postgres.New(pool, schema, options...)
+			return postgres.New(pool, schema, append(options, common...)...)
 		})
 		const endSessions = `select pg_terminate_backend(pid) from pg_stat_activity where usename = 'app'`
 		deny := func(t *testing.T, _ highlander.Cluster, _ string) (allow func()) {

@@ -12,92 +12,150 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgconn/ctxwatch"
 )
 
-// settings override the defaults of the user and of the database: writes survive a
-// crash, a statement that nobody waits for any more ends, and the server notices within
-// half a minute that the machine of a client is gone.
-const settings = `set statement_timeout = %d; set idle_session_timeout = 0; set default_transaction_isolation = 'read committed';
-set tcp_keepalives_idle = 15; set tcp_keepalives_interval = 5; set tcp_keepalives_count = 3;
-select set_config('synchronous_commit', 'on', false) where current_setting('synchronous_commit') in ('off', 'local')`
+// conn is a connection, of pgx or of database/sql. Statements are plain text, without
+// parameters: some drivers bind those in a second round trip, which a pooler may send to another
+// session.
+type conn interface {
+	// query runs a statement that returns one value.
+	query(ctx context.Context, sql string) ([]byte, error)
+
+	// exec runs statements in one transaction. It does not cancel them when ctx ends: if the commit
+	// waits for a synchronous standby, that would make a write visible that a fail-over can lose.
+	exec(ctx context.Context, sql string) error
+
+	close()
+}
+
+// setUpSession changes the session only if it is this connection's own: a pooler tells its
+// clients process IDs that no backend has. Then it returns a row. The application_name is no
+// startup parameter, because PgBouncer would pass it on to clients that have none.
+//
+// With these settings a statement that nobody waits for any more ends, and the server notices
+// within half a minute that the machine of a client is gone.
+const setUpSession = `select set_config('application_name', %s, false), set_config('statement_timeout', '%d', false),
+	set_config('idle_session_timeout', '0', false), set_config('default_transaction_isolation', 'read committed', false),
+	set_config('tcp_keepalives_idle', '15', false), set_config('tcp_keepalives_interval', '5', false), set_config('tcp_keepalives_count', '3', false)
+where pg_backend_pid() = %d`
 
 var errNoCancel = errors.New("a statement is not cancelled")
 
-// connect opens a connection to the primary.
-func (s *postgresStore) connect(ctx context.Context) (*pgx.Conn, error) {
-	c, err := s.config(ctx)
+// connector opens pgx connections to the primary.
+type connector struct {
+	config       func(context.Context) (*pgx.ConnConfig, error) // called for each connection
+	afterConnect func(context.Context, *pgx.Conn) error         // may be nil
+	process      string                                         // application_name of all connections that have a session of their own
+	ttl          time.Duration
+}
+
+// pgxConn implements conn.
+type pgxConn struct {
+	*pgx.Conn
+	ttl           time.Duration
+	pooled        bool                   // other clients may use its session, so it must keep no state there
+	notifications []*pgconn.Notification // received, and not yet reported
+}
+
+func (c *connector) connect(ctx context.Context) (*pgxConn, error) {
+	config, err := c.config(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c.RuntimeParams["application_name"] = s.process
-	c.OnNotification, c.Tracer = nil, nil // of a pool
-	c.DefaultQueryExecMode, c.StatementCacheCapacity = pgx.QueryExecModeCacheStatement, 16
-	if c.ValidateConnect == nil {
-		c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
-	}
-	// pgx lists a host twice, with TLS and without.
-	otherHost := func(f *pgconn.FallbackConfig) bool { return f.Host != c.Host || f.Port != c.Port }
-	if slices.ContainsFunc(c.Fallbacks, otherHost) { // a host that hangs must leave time for the others
-		c.ConnectTimeout = min(cmp.Or(c.ConnectTimeout, s.ttl/16), s.ttl/8, 2*time.Second)
-	}
+	conn := &pgxConn{ttl: c.ttl}
+	c.adjust(config)
+	config.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) { conn.notifications = append(conn.notifications, n) }
 
-	// pgx dials again to cancel a statement whose context has ended. If that statement
-	// waits for a synchronous standby, the cancel would make a write visible that a
-	// fail-over can lose. So only the first dial is allowed.
+	// pgx dials again to cancel a statement whose context has ended, which conn.exec must not do.
 	var connected atomic.Bool
-	dial := c.DialFunc
-	c.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := config.DialFunc
+	config.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if connected.Load() {
 			return nil, errNoCancel
 		}
 		return dial(ctx, network, addr)
 	}
-	conn, err := pgx.ConnectConfig(ctx, c)
-	if err != nil {
+	if conn.Conn, err = pgx.ConnectConfig(ctx, config); err != nil {
 		return nil, err
 	}
 	connected.Store(true)
-	if err := conn.PgConn().Exec(ctx, fmt.Sprintf(settings, s.ttl.Milliseconds()/4)).Close(); err != nil {
-		closeConn(conn)
-		return nil, explain(err)
+
+	if err := c.setUp(ctx, conn); err != nil {
+		conn.close()
+		return nil, err
 	}
 	return conn, nil
 }
 
-// closeConn closes a connection. It does not wait long for a server that hangs.
-func closeConn(conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-	defer cancel()
-	_ = conn.Close(ctx) // the connection is not used again
+// adjust adapts the user's settings to the needs of a cluster.
+func (c *connector) adjust(config *pgx.ConnConfig) {
+	delete(config.RuntimeParams, "client_encoding") // records are UTF-8, and quote relies on it
+	config.Tracer = nil
+
+	// A write interrupts the wait for notifications through its context. That has to take effect
+	// at once, and leave the connection open.
+	config.BuildContextWatcherHandler = func(conn *pgconn.PgConn) ctxwatch.Handler {
+		return &pgconn.DeadlineContextWatcherHandler{Conn: conn.Conn()}
+	}
+	if config.ValidateConnect == nil {
+		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	}
+
+	// A host that hangs must leave time for the others.
+	isOtherHost := func(f *pgconn.FallbackConfig) bool { return f.Host != config.Host || f.Port != config.Port }
+	if slices.ContainsFunc(config.Fallbacks, isOtherHost) {
+		config.ConnectTimeout = min(cmp.Or(config.ConnectTimeout, c.ttl/16), c.ttl/8, 2*time.Second)
+	}
 }
 
-// closeIdle closes the connections that Swap would use again.
-func (s *postgresStore) closeIdle() {
-	for {
-		select {
-		case conn := <-s.idle:
-			closeConn(conn)
-		default:
-			return
+func (c *connector) setUp(ctx context.Context, conn *pgxConn) error {
+	if c.afterConnect != nil {
+		if err := c.afterConnect(ctx, conn.Conn); err != nil {
+			return fmt.Errorf("AfterConnect of the pool: %w", err)
 		}
 	}
-}
-
-// sqlState returns the code of an error of the server, and "" for any other.
-func sqlState(err error) string {
-	if pgErr := (*pgconn.PgError)(nil); errors.As(err, &pgErr) {
-		return pgErr.Code
-	}
-	return ""
-}
-
-// explain adds to an error of the server how to fix it.
-func explain(err error) error {
-	switch sqlState(err) {
-	case "42501": // insufficient_privilege
-		return fmt.Errorf("%w: docs/postgres.md lists the rights that are needed", err)
-	case "42704": // undefined_object: a setting
+	sql := fmt.Sprintf(setUpSession, quote(c.process), statementTimeout(c.ttl), conn.PgConn().PID())
+	results, err := conn.PgConn().Exec(ctx, sql).ReadAll()
+	if sqlState(err) == codeUndefinedObject {
 		return fmt.Errorf("%w: PostgreSQL 14 or later is needed", err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	conn.pooled = len(results[0].Rows) == 0
+	return nil
 }
+
+// statementTimeout returns the milliseconds after which nobody waits for a statement any more.
+func statementTimeout(ttl time.Duration) int64 { return ttl.Milliseconds() / 4 }
+
+func (c *pgxConn) query(ctx context.Context, sql string) ([]byte, error) {
+	if c.pooled {
+		sql = fmt.Sprintf("set local statement_timeout = %d; %s", statementTimeout(c.ttl), sql)
+	}
+	results, err := c.PgConn().Exec(ctx, sql).ReadAll()
+	if err != nil {
+		return nil, err
+	}
+	rows := results[len(results)-1].Rows
+	if len(rows) == 0 {
+		return nil, pgx.ErrNoRows
+	}
+	return rows[0][0], nil
+}
+
+func (c *pgxConn) exec(ctx context.Context, sql string) error {
+	return c.PgConn().Exec(ctx, sql).Close()
+}
+
+// close does not wait long for a server that hangs.
+func (c *pgxConn) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+	defer cancel()
+	_ = c.Close(ctx) // the connection is not used again
+}
+
+// busyTimeout returns how long a statement waits for the connection that a node shares between
+// reads and writes. Then it opens another one: a renewal must not wait for a statement that hangs.
+func busyTimeout(ttl time.Duration) time.Duration { return min(ttl/32, time.Second) }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"strconv"
 	"strings"
@@ -29,8 +30,7 @@ import (
 // others, and no administrator has ended a session meanwhile. PostgreSQL 15 and later
 // count the end of a session before it disappears from pg_stat_activity.
 const (
-	// PgBouncer gives its clients pids of its own.
-	checkDirect = `select current_setting('server_version_num')::int >= 150000 and pg_backend_pid() = $1, coalesce(host(inet_client_addr()), ''), coalesce(inet_client_port(), 0)`
+	describeSession = `select current_setting('server_version_num')::int, coalesce(host(inet_client_addr()), ''), coalesce(inet_client_port(), 0)`
 
 	// How many sessions administrators have ended, and how many their clients have dropped.
 	countEnds = `select array[sessions_killed, sessions_abandoned] from pg_stat_database where datname = current_database()`
@@ -52,63 +52,103 @@ end $$`
 const endsWithin = 2 * time.Second
 
 // ask returns the answer to a query.
-func ask[T any](ctx context.Context, conn *pgx.Conn, sql string, args ...any) (answer T, err error) {
+func ask[T any](ctx context.Context, conn *pgxConn, sql string, args ...any) (answer T, err error) {
 	err = conn.QueryRow(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...).Scan(&answer)
 	return answer, err
 }
 
+func logNoProof(log *slog.Logger, reason string) {
+	log.Info("proof of death is off; if this process is killed, the next holder waits for the TTL", "reason", reason)
+}
+
 // openLifeConnection opens the life connection, unless the server still has the last
-// one. There is none if it would prove nothing: behind a proxy, and before PostgreSQL 15.
-func (s *postgresStore) openLifeConnection(ctx context.Context, watch *pgx.Conn) error {
+// one. There is none if it would prove nothing.
+func (s *postgresStore) openLifeConnection(ctx context.Context, watch *pgxConn) error {
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	if s.withoutProof {
 		return nil
 	}
+	lock := lifeLock(s.connector.process)
 	old := s.life.Load()
 	if old != nil {
-		if ended, err := ask[bool](ctx, watch, isFree, lifeLock(s.process)); err != nil || !ended {
+		if ended, err := ask[bool](ctx, watch, isFree, lock); err != nil || !ended {
 			return err
 		}
 	}
-	conn, err := s.connect(ctx)
+
+	conn, err := s.connector.connect(ctx)
 	if err != nil {
 		return err
 	}
-	if taken, err := s.takeLifeLock(ctx, conn); err != nil || !taken {
-		s.withoutProof = err == nil && old == nil // for good
-		closeConn(conn)
+	obstacle, err := obstacleToProof(ctx, conn)
+	if obstacle != "" {
+		logNoProof(s.table.log, obstacle)
+		s.withoutProof = old == nil // if it has never worked, do not try again
+	}
+	taken := false
+	if err == nil && obstacle == "" {
+		taken, err = takeLifeLock(ctx, conn, lock)
+	}
+	if !taken {
+		conn.close()
 		return err
 	}
+
 	s.life.Store(conn)
 	if old != nil {
-		closeConn(old)
+		old.close()
 	}
 	return nil
 }
 
-// takeLifeLock makes a connection the life connection, if it leads directly to the
-// server, and there is no other.
-func (s *postgresStore) takeLifeLock(ctx context.Context, conn *pgx.Conn) (ok bool, err error) {
-	var port int
+// obstacleToProof returns why the end of a connection would not prove the death of this process, or
+// "" if it would.
+func obstacleToProof(ctx context.Context, conn *pgxConn) (string, error) {
+	if conn.pooled {
+		return "a pooler is between this process and the server", nil
+	}
+	var version, port int
 	var client string
-	err = conn.QueryRow(ctx, checkDirect, pgx.QueryExecModeExec, int64(conn.PgConn().PID())).Scan(&ok, &client, &port)
-	here := conn.PgConn().Conn().LocalAddr()
-	sameAddr := here.String() == net.JoinHostPort(client, strconv.Itoa(port)) || here.Network() == "unix" && client == ""
-	if err != nil || !ok || !sameAddr {
+	if err := conn.QueryRow(ctx, describeSession, pgx.QueryExecModeExec).Scan(&version, &client, &port); err != nil {
+		return "", err
+	}
+	if version < 150000 {
+		return "it needs PostgreSQL 15 or later", nil
+	}
+
+	// A Unix socket has no address by which the server could tell this process from a proxy.
+	if socket, ok := socketOf(conn).(*net.UnixConn); ok {
+		if client != "" || !isPostmaster(socket, int(conn.PgConn().PID())) {
+			return "the peer of the Unix socket cannot be shown to be the server", nil
+		}
+		return "", nil
+	}
+	here, seen := socketOf(conn).LocalAddr().String(), net.JoinHostPort(client, strconv.Itoa(port))
+	if here != seen {
+		return fmt.Sprintf("a proxy or NAT is between this process and the server, which sees %s as %s", here, seen), nil
+	}
+	return "", nil
+}
+
+// takeLifeLock makes a connection the life connection, unless there is another one.
+func takeLifeLock(ctx context.Context, conn *pgxConn, lock int64) (bool, error) {
+	if err := conn.exec(ctx, "set tcp_keepalives_idle = 7200; unlisten *"); err != nil { // AfterConnect may have listened
 		return false, err
 	}
-	if err := conn.PgConn().Exec(ctx, "set tcp_keepalives_idle = 7200").Close(); err != nil {
-		return false, err
-	}
-	tcp := conn.PgConn().Conn()
-	if secure, ok := tcp.(*tls.Conn); ok {
-		tcp = secure.NetConn()
-	}
-	if tcp, ok := tcp.(*net.TCPConn); ok {
+	if tcp, ok := socketOf(conn).(*net.TCPConn); ok {
 		_ = tcp.SetKeepAlive(false) // Go's would end it two minutes after the network was cut
 	}
-	return ask[bool](ctx, conn, "select pg_try_advisory_lock($1)", lifeLock(s.process))
+	return ask[bool](ctx, conn, "select pg_try_advisory_lock($1)", lock)
+}
+
+// socketOf returns the network connection below TLS.
+func socketOf(conn *pgxConn) net.Conn {
+	socket := conn.PgConn().Conn()
+	if secure, ok := socket.(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return socket
 }
 
 // lifeLock returns the advisory lock of a process: the number at the end of its name.
@@ -122,17 +162,20 @@ func (s *postgresStore) Process() string {
 	if s.life.Load() == nil {
 		return ""
 	}
-	return s.process
+	return s.connector.process
 }
 
 // AwaitDeath implements store.DeathProver. It uses one connection only, so a restart of
 // the server ends it.
 func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
-	conn, err := s.connect(ctx)
+	conn, err := s.connector.connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer closeConn(conn)
+	defer conn.close()
+	if conn.pooled {
+		return errors.New("a pooler is between this process and the server")
+	}
 	if err := conn.PgConn().Exec(ctx, "set application_name = 'highlander'; set statement_timeout = 0; set lock_timeout = '3s'").Close(); err != nil {
 		return err
 	}

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http/httptest"
 	neturl "net/url"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +49,9 @@ func TestKilledProcessIsSucceededLongBeforeItsLeaseRunsOut(t *testing.T) {
 	server := startServer(t)
 	for name, url := range map[string]string{"TCP": server.URL(), "TLS": withTLS(t, server), "unix socket": server.SocketURL(), "a name that is not ASCII": server.URL() + "&application_name=B%C3%BCcher"} {
 		t.Run(name, func(t *testing.T) {
+			if name == "unix socket" && runtime.GOOS != "linux" {
+				t.Skip("only Linux shows that the peer of the socket is the server")
+			}
 			url += "&ttl=10m&schema=" + neturl.QueryEscape(newSchema())
 			cmd := exec.Command(os.Args[0])
 			cmd.Env = append(os.Environ(), processEnv+"="+url)
@@ -255,26 +260,66 @@ func TestDeathCanBeProvedAgainAfterARestart(t *testing.T) {
 	}
 }
 
+const proofIsOff = "proof of death is off"
+
 func TestDeathBehindAProxyCannotBeProved(t *testing.T) {
 	t.Parallel()
 	server := sharedServer(t)
 	proxy, err := netproxy.New(server.Addr)
 	must(t, err)
 	t.Cleanup(proxy.Close)
-	if l := newLiving(t, strings.Replace(server.URL(), server.Addr, proxy.Addr(), 1)); l.process != "" {
+	var log logBuffer
+	l := newLiving(t, strings.Replace(server.URL(), server.Addr, proxy.Addr(), 1), log.option())
+	storetest.First(t, l)
+	if l.process != "" {
 		t.Errorf("the process is %q", l.process)
+	}
+	if log.count(proofIsOff) != 1 || log.count("a proxy or NAT") != 1 {
+		t.Errorf("the log does not say once why proof is off:\n%s", &log.text)
+	}
+}
+
+// The server sees a Unix socket, and the client a backend's own process ID. But the end of the proxy
+// would look like the death of the client.
+func TestDeathBehindASocketProxyCannotBeProved(t *testing.T) {
+	t.Parallel()
+	servers.Need(t, "haproxy")
+	server := sharedServer(t)
+	_, port, _ := net.SplitHostPort(server.Addr)
+	socket := ".s.PGSQL." + port
+	proxy, err := servers.Start("haproxy", func(p *servers.Process) (*exec.Cmd, error) {
+		config := fmt.Sprintf("listen postgres\n mode tcp\n bind %s\n server db %s\n", p.File(socket), server.File(socket))
+		return exec.Command("haproxy", "-db", "-f", p.File("config")), os.WriteFile(p.File("config"), []byte(config), 0o600)
+	}, func(p *servers.Process) bool {
+		_, err := os.Stat(p.File(socket))
+		return err == nil
+	})
+	must(t, err)
+	t.Cleanup(func() { must(t, proxy.Close()) })
+
+	var log logBuffer
+	url := strings.Replace(server.SocketURL(), neturl.QueryEscape(server.File("")), neturl.QueryEscape(proxy.File("")), 1)
+	if l := newLiving(t, url, log.option()); l.process != "" {
+		t.Errorf("the process is %q", l.process)
+	}
+	if log.count("the peer of the Unix socket") != 1 {
+		t.Errorf("the log does not say why proof is off:\n%s", &log.text)
 	}
 }
 
 func TestWithoutProofThereIsNoLifeConnection(t *testing.T) {
 	t.Parallel()
-	l := newLiving(t, sharedServer(t).URL(), store.WithoutProof())
+	var log logBuffer
+	l := newLiving(t, sharedServer(t).URL(), store.WithoutProof(), log.option())
 	if l.process != "" || postgres.LifeConnection(l.Store) != nil {
 		t.Errorf("process %q has a life connection", l.process)
 	}
+	if log.count(proofIsOff) != 0 {
+		t.Error("the log tells the program what it has asked for")
+	}
 }
 
-// Such as when the program's own AfterConnect sets another application_name.
+// Such as when somebody has changed a session record by hand.
 func TestDeathOfAProcessWhoseConnectionsHaveAnotherNameCannotBeProved(t *testing.T) {
 	t.Parallel()
 	server := sharedServer(t)

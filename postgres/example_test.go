@@ -2,6 +2,7 @@ package postgres_test
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"log"
 	"os"
@@ -28,11 +29,32 @@ func ExampleNew() {
 
 	worker := highlander.ServiceFunc(func(ctx context.Context) error {
 		lease, _ := highlander.FromContext(ctx)
+		// The column is "token bigint not null default 0": tokens do not fit into an integer.
 		_, err := pool.Exec(ctx, "update job set state = 'running', token = $1 where token <= $1", int64(lease.Token()))
 		<-ctx.Done()
 		return err
 	})
 	err = highlander.Wrap(cluster, highlander.ChildSpec{ID: "worker", Service: worker}).Serve(ctx)
+	log.Print(err)
+}
+
+// The program uses database/sql, directly or through GORM or sqlx.
+func ExampleNewDB() {
+	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // or "postgres", for lib/pq
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = db.Close() }()
+	cluster, err := postgres.NewDB(db, "highlander")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = cluster.Close() }()
+
+	err = highlander.Run(context.Background(), cluster, "migrate", func(ctx context.Context) error {
+		_, err := db.ExecContext(ctx, "create table if not exists job (state text, token bigint not null default 0)")
+		return err
+	})
 	log.Print(err)
 }
 

@@ -7,4 +7,9 @@ import (
 )
 
 // LifeConnection returns the connection whose end shows the death of a process.
-func LifeConnection(s store.Store) *pgx.Conn { return s.(*postgresStore).life.Load() }
+func LifeConnection(s store.Store) *pgx.Conn {
+	if life := s.(*postgresStore).life.Load(); life != nil {
+		return life.Conn
+	}
+	return nil
+}

@@ -3,7 +3,10 @@ package postgres_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"net/url"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,8 +14,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"highlander"
+	"highlander/internal/async"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
+	"highlander/postgres"
+	"highlander/store"
 )
 
 func TestMain(m *testing.M) {
@@ -63,6 +70,86 @@ func startServer(t *testing.T, settings ...string) *servers.Postgres {
 		}
 	})
 	return s
+}
+
+// startPooler starts a PgBouncer for one test, by default in transaction mode.
+func startPooler(t *testing.T, server *servers.Postgres, settings ...string) *servers.PgBouncer {
+	t.Helper()
+	servers.Need(t, "pgbouncer")
+	p, err := servers.StartPgBouncer(server, settings...)
+	must(t, err)
+	t.Cleanup(func() { must(t, p.Close()) })
+	return p
+}
+
+// inSchema returns a URL with a schema.
+func inSchema(at, schema string) string { return at + "&schema=" + url.QueryEscape(schema) }
+
+// openCluster opens a node, and closes it at the end of the test.
+func openCluster(t *testing.T, url string, opts ...store.Option) *store.Cluster {
+	t.Helper()
+	c, err := postgres.Open(url, append([]store.Option{store.WithLogger(suite.Logger())}, opts...)...)
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func acquire(t *testing.T, c *store.Cluster, id string) highlander.Lease {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	lease, err := c.Acquire(ctx, id, highlander.AcquireOptions{})
+	must(t, err)
+	return lease
+}
+
+// watchError returns the error with which a Watch fails before it has reported anything.
+func watchError(t *testing.T, s store.Store) error {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	return s.Watch(ctx, func(c store.Changes) {
+		t.Errorf("the Watch reports %+v", c)
+		cancel()
+	})
+}
+
+// wantLine checks that an error is one line with all the given texts, and without the password.
+func wantLine(t *testing.T, err error, texts ...string) {
+	t.Helper()
+	if err == nil {
+		t.Fatalf("no error; want one with %q", texts)
+	}
+	for _, text := range texts {
+		if !strings.Contains(err.Error(), text) {
+			t.Errorf("the error %q lacks %q", err, text)
+		}
+	}
+	if strings.Contains(err.Error(), "\n") || strings.Contains(err.Error(), servers.PostgresPassword) {
+		t.Errorf("the error %q has several lines or shows the password", err)
+	}
+}
+
+// logBuffer collects a log.
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *logBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *logBuffer) option() store.Option {
+	return store.WithLogger(async.AtOnce(slog.New(slog.NewTextHandler(l, nil))))
+}
+
+func (l *logBuffer) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), text)
 }
 
 // admin has the superuser ask for something.

@@ -3,17 +3,18 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"highlander/internal/async"
 	"highlander/internal/clusterurl"
 	"highlander/store"
 )
@@ -25,10 +26,37 @@ const DefaultSchema = "highlander"
 // into an identifier.
 const maxSchemaLen = 55
 
-// New returns a cluster at the database of a pool, with its table in a schema,
-// DefaultSchema if empty. Other schemas are other clusters. It takes the settings of the pool,
-// BeforeConnect included, but opens connections of its own, so that renewals do not wait for
-// those of the program. It does not close the pool, nor need it to stay open.
+// Open returns the cluster of a connection string, in either form that psql accepts:
+//
+//	postgres://USER:PASSWORD@HOST:PORT/DATABASE?ttl=12s&schema=S
+//	host=HOST user=USER dbname=DATABASE ttl=12s schema=S
+//
+// Its own parameters are name, ttl, schema, poll and create; see docs/postgres.md. An option
+// overrides the connection string. An error means a bad connection string or option: nothing is
+// sent to the server before the first call.
+func Open(url string, opts ...store.Option) (*store.Cluster, error) {
+	parsed, err := parseDSN(url)
+	if err != nil {
+		return nil, err
+	}
+	first, err := parsed.connConfig()
+	if err != nil {
+		return nil, err
+	}
+	o := parsed.options.With(opts...)
+	if err := clusterurl.CheckPoll(o.PollInterval, cmp.Or(o.TTL, store.DefaultTTL)); err != nil && o.PollInterval != 0 {
+		return nil, err
+	}
+
+	// Parse again for each connection, so that rotated passwords and certificates are read.
+	config := func(context.Context) (*pgx.ConnConfig, error) { return parsed.connConfig() }
+	return open(&connector{config: config, process: processName(first)}, parsed.schema, o)
+}
+
+// New returns a cluster at the database of a pool, with its table in a schema, DefaultSchema if
+// empty. Other schemas are other clusters. It takes the settings of the pool, BeforeConnect and
+// AfterConnect included, but opens connections of its own, so that renewals do not wait for the
+// program's queries. It does not close the pool, nor need it to stay open.
 func New(pool *pgxpool.Pool, schema string, opts ...store.Option) (*store.Cluster, error) {
 	if pool == nil {
 		return nil, errors.New("the pool is nil")
@@ -43,66 +71,85 @@ func New(pool *pgxpool.Pool, schema string, opts ...store.Option) (*store.Cluste
 		}
 		return c, nil
 	}
-	return open(settings.ConnConfig.RuntimeParams, config, schema, store.Options{}.With(opts...))
+	c := &connector{config: config, afterConnect: settings.AfterConnect, process: processName(settings.ConnConfig)}
+	return open(c, schema, store.Options{}.With(opts...))
 }
 
-// Open returns the cluster of a URL:
+// NewDB returns a cluster at the database of db, with its table in a schema, DefaultSchema if
+// empty. The driver may be lib/pq or pgx's stdlib, also under GORM or sqlx.
 //
-//	postgres://USER:PASSWORD@HOST:PORT/DATABASE?name=N&ttl=12s&schema=S
-//
-// All other parameters go to pgx, such as sslmode and sslrootcert. An option overrides
-// what the URL says. An error is a bad URL or option: nothing is sent to the server
-// before the first call.
-func Open(url string, opts ...store.Option) (*store.Cluster, error) {
-	schema, o := "", store.Options{}
-	u, err := clusterurl.Parse(url)
-	switch {
-	case err != nil:
-		return nil, err
-	case u.Scheme != "postgres" && u.Scheme != "postgresql", u.Opaque != "":
-		return nil, errors.New("postgres://USER@HOST:PORT/DATABASE is allowed")
-	case u.Host == "" && u.Path == "":
-		u.Path = "/" // without a path pgx does not take it for a URL
+// The cluster polls, as database/sql has no notifications. It reserves one connection of db until
+// it is closed, so that renewals do not wait for the program's queries. Close the cluster before
+// db.
+func NewDB(db *sql.DB, schema string, opts ...store.Option) (*store.Cluster, error) {
+	if db == nil {
+		return nil, errors.New("the database is nil")
 	}
-	if err := clusterurl.TakeParams(u,
-		clusterurl.String("name", &o.Name),
-		clusterurl.TTL(&o.TTL),
-		clusterurl.String("schema", &schema),
-	); err != nil {
-		return nil, err
+	if db.Stats().MaxOpenConnections == 1 {
+		return nil, errors.New("SetMaxOpenConns(1): 2 or more are needed, as the cluster reserves one connection")
 	}
-	sslModes := []string{"disable", "allow", "prefer", "require", "verify-ca", "verify-full"}
-	if mode := u.Query().Get("sslmode"); mode != "" && !slices.Contains(sslModes, mode) { // pgx names neither the mode nor what is allowed
-		return nil, fmt.Errorf("sslmode=%s: %s are allowed", mode, strings.Join(sslModes, ", "))
-	}
-	conn, err := pgx.ParseConfig(u.String())
-	if detail := (*pgconn.ParseConfigError)(nil); errors.As(err, &detail) {
-		if _, reason, ok := strings.Cut(err.Error(), "`: "); ok { // after the URL, which may have a password
-			return nil, errors.New(reason)
-		}
-	}
+	o := store.Options{}.With(opts...)
+	t, err := newTable(schema, o)
 	if err != nil {
 		return nil, err
 	}
-	config := func(context.Context) (*pgx.ConnConfig, error) { return pgx.ParseConfig(u.String()) } // it reads passwords and certificates anew
-	return open(conn.RuntimeParams, config, schema, o.With(opts...))
+	pool := newSQLPool(db, t.ttl)
+	s := &dbStore{polling: newPolling(t, pool.connect, o), pool: pool}
+	return newCluster(s, t, o)
 }
 
-func open(params map[string]string, config func(context.Context) (*pgx.ConnConfig, error), schema string, o store.Options) (*store.Cluster, error) {
+func open(c *connector, schema string, o store.Options) (*store.Cluster, error) {
+	t, err := newTable(schema, o)
+	if err != nil {
+		return nil, err
+	}
+	c.ttl = t.ttl
+	s := &postgresStore{
+		table:        t,
+		connector:    c,
+		polling:      newPolling(t, func(ctx context.Context) (conn, error) { return c.connect(ctx) }, o),
+		writes:       make(chan writeRequest),
+		withoutProof: o.WithoutProof,
+	}
+	s.polls.Store(o.PollInterval != 0)
+	return newCluster(s, t, o)
+}
+
+func newTable(schema string, o store.Options) (*table, error) {
 	schema = cmp.Or(schema, DefaultSchema)
+	if err := checkSchema(schema); err != nil {
+		return nil, err
+	}
+	ttl := cmp.Or(o.TTL, store.DefaultTTL)
+	return &table{schema: schema, ttl: ttl, mayCreate: !o.WithoutCreate, log: async.Logger(cmp.Or(o.Logger, slog.Default()))}, nil
+}
+
+func checkSchema(schema string) error {
 	switch {
 	case len(schema) > maxSchemaLen:
-		return nil, fmt.Errorf("schema %q has %d bytes; 1 to %d are allowed", schema, len(schema), maxSchemaLen)
+		return fmt.Errorf("schema %q has %d bytes; 1 to %d are allowed", schema, len(schema), maxSchemaLen)
 	case strings.HasPrefix(schema, "pg_"):
-		return nil, fmt.Errorf("schema %q: names that begin with pg_ are PostgreSQL's own", schema)
+		return fmt.Errorf("schema %q: names that begin with pg_ are PostgreSQL's own", schema)
+	case strings.ContainsRune(schema, 0):
+		return fmt.Errorf("schema %q: a zero byte is not allowed", schema)
 	}
-	name := cmp.Or(params["application_name"], "highlander")
-	return store.New(&postgresStore{
-		config:       config,
-		schema:       schema,
-		ttl:          cmp.Or(o.TTL, store.DefaultTTL),
-		withoutProof: o.WithoutProof,
-		idle:         make(chan *pgx.Conn, 2),
-		process:      fmt.Sprintf("%.40s %d", strings.Trim(strconv.QuoteToASCII(name), `"`), rand.Int64()), // the server changes other characters
-	}, o)
+	return nil
+}
+
+// newCluster returns the cluster of a store. Both log through one queue, which Close flushes.
+func newCluster(s store.Store, t *table, o store.Options) (*store.Cluster, error) {
+	o.Logger = t.log
+	cluster, err := store.New(s, o)
+	if err != nil {
+		return nil, err
+	}
+	t.log = t.log.With("node", cluster.Node())
+	return cluster, nil
+}
+
+// processName returns a new application_name: the configured one, and a random number.
+func processName(c *pgx.ConnConfig) string {
+	name := cmp.Or(c.RuntimeParams["application_name"], "highlander")
+	name = strings.Trim(strconv.QuoteToASCII(name), `"`) // the server changes other characters
+	return fmt.Sprintf("%.40s %d", name, rand.Int64())
 }

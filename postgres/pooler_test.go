@@ -2,177 +2,164 @@ package postgres_test
 
 import (
 	"context"
-	"io"
-	"net"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgproto3"
 
+	"highlander"
 	"highlander/internal/test/servers"
 	"highlander/store"
+	"highlander/store/storetest"
 )
 
-// pooler is a proxy that gives a client a session of the server for one
-// transaction at a time, as pgbouncer does with pool_mode = transaction.
-type pooler struct {
-	listener net.Listener
-	running  sync.WaitGroup
-
-	mu    sync.Mutex
-	conns []net.Conn
-	idle  []*pgconn.HijackedConn
-	last  bool // use again what was used last, as pgbouncer does, and not first
+func TestStoreBehindAPooler(t *testing.T) {
+	t.Parallel()
+	url := inSchema(startPooler(t, sharedServer(t)).URL(), newSchema()) + "&poll=10ms&ttl=10m"
+	storetest.TestStore(t, func(t *testing.T) store.Store { return openStore(t, url) })
 }
 
-// newPooler starts one with so many sessions.
-func newPooler(t *testing.T, server *servers.Postgres, sessions int, last bool) *pooler {
+// sessionState returns all that a client can leave in a session.
+func sessionState(t *testing.T, url string) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	conn, err := pgx.Connect(t.Context(), url)
 	must(t, err)
-	p := &pooler{listener: listener, last: last}
-	for range sessions {
-		conn, err := pgx.Connect(t.Context(), server.URL())
-		must(t, err)
-		session, err := conn.PgConn().Hijack()
-		must(t, err)
-		p.conns = append(p.conns, session.Conn)
-		p.idle = append(p.idle, session)
-	}
-	p.running.Go(p.accept)
-	t.Cleanup(p.close)
-	return p
+	defer func() { _ = conn.Close(context.Background()) }()
+	var state string
+	must(t, conn.QueryRow(t.Context(), `select concat_ws(e'\n',
+		'backend ' || pg_backend_pid(),
+		(select string_agg(name || '=' || setting, e'\n' order by name) from pg_settings where name not like 'plpgsql.%'),
+		(select string_agg('listen ' || c, ',') from pg_listening_channels() c),
+		(select string_agg('prepared ' || statement, ',') from pg_prepared_statements),
+		(select string_agg('lock ' || objid, ',') from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()))`,
+		pgx.QueryExecModeSimpleProtocol).Scan(&state))
+	return state
 }
 
-func (p *pooler) close() {
-	_ = p.listener.Close()
-	p.mu.Lock()
-	for _, conn := range p.conns {
-		_ = conn.Close()
-	}
-	p.mu.Unlock()
-	p.running.Wait()
-}
-
-func (p *pooler) accept() {
-	for {
-		client, err := p.listener.Accept()
-		if err != nil {
-			return
+// With a pool of one session, the application gets the very session that the node has used.
+func TestNodeLeavesNoStateInPooledSessions(t *testing.T) {
+	t.Parallel()
+	server := startServer(t, "default_transaction_isolation=serializable", "synchronous_commit=off")
+	for _, mode := range []string{"transaction", "statement"} {
+		url := startPooler(t, server, "pool_mode = "+mode, "default_pool_size = 1").URL()
+		nodes := map[string]func(t *testing.T) *store.Cluster{
+			"URL": func(t *testing.T) *store.Cluster { return openCluster(t, inSchema(url, newSchema())+"&ttl=10m") },
 		}
-		p.mu.Lock()
-		p.conns = append(p.conns, client)
-		p.mu.Unlock()
-		p.running.Go(func() {
-			defer func() { _ = client.Close() }()
-			_ = p.serve(client) // its end is seen by the client
+		for _, driver := range drivers {
+			nodes[driver] = func(t *testing.T) *store.Cluster { return newDBCluster(t, openDB(t, driver, url), newSchema()) }
+		}
+
+		for name, open := range nodes {
+			t.Run(mode+"/"+name, func(t *testing.T) {
+				before := sessionState(t, url)
+				node := open(t)
+				acquire(t, node, "id")
+				for line := range strings.Lines(sessionState(t, url)) {
+					if !strings.Contains(before, line) {
+						t.Errorf("the application's session now has %s", line)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestPooledAndDirectNodesFormOneCluster(t *testing.T) {
+	t.Parallel()
+	server, schema := sharedServer(t), newSchema()
+	pooler := startPooler(t, server)
+	var log logBuffer
+	nodes := []*store.Cluster{
+		openCluster(t, inSchema(pooler.URL(), schema)+"&ttl=10m", log.option()),
+		openCluster(t, inSchema(server.URL(), schema)+"&ttl=10m"),
+		newDBCluster(t, openDB(t, "postgres", pooler.URL()), schema),
+	}
+
+	held := acquire(t, nodes[0], "id")
+	for i := range nodes {
+		holder, next := nodes[i], nodes[(i+1)%len(nodes)]
+		acquired := make(chan highlander.Lease, 1)
+		go func() {
+			lease, _ := next.Acquire(t.Context(), "id", highlander.AcquireOptions{})
+			acquired <- lease
+		}()
+		eventually(t, "the holder knows its heir", func() bool {
+			h, _ := holder.Lookup(t.Context(), "id")
+			return h.Node == holder.Node() && h.Next == next.Node()
+		})
+		if len(acquired) > 0 {
+			t.Fatal("two nodes hold the id")
+		}
+
+		token := held.Token()
+		must(t, held.Release(t.Context()))
+		eventually(t, "the heir has the id", func() bool { return len(acquired) > 0 })
+		if held = <-acquired; held.Token() <= token {
+			t.Errorf("token %d follows %d", held.Token(), token)
+		}
+	}
+	if log.count("connected through a pooler") != 1 || log.count(proofIsOff) != 1 {
+		t.Errorf("the log does not say once that the node polls, without proof of death:\n%s", &log.text)
+	}
+}
+
+// repoint has a pooler lead to another server, while its clients stay connected.
+func repoint(t *testing.T, pooler *servers.PgBouncer, server *servers.Postgres) {
+	t.Helper()
+	must(t, pooler.Repoint(server))
+	console, err := pgx.Connect(t.Context(), strings.Replace(pooler.URL(), "/app?", "/pgbouncer?", 1))
+	must(t, err)
+	defer func() { _ = console.Close(context.Background()) }()
+	for _, command := range []string{"reload", "wait_close"} {
+		must(t, console.PgConn().Exec(t.Context(), command).Close())
+	}
+}
+
+func TestFailOverBehindAPoolerIsNoticed(t *testing.T) {
+	t.Parallel()
+	first, second, schema := sharedServer(t), startServer(t), newSchema()
+	for _, server := range []*servers.Postgres{first, second} {
+		must(t, openStore(t, inSchema(server.URL(), schema)).Swap(t.Context(), store.Record{Key: "id/a", Value: "1"}))
+	}
+	pooler := startPooler(t, first)
+	url := inSchema(pooler.URL(), schema) + "&poll=10ms&ttl=10m"
+	reader, writer := openStore(t, url), openStore(t, url)
+	w := storetest.Watch(t, reader)
+	storetest.First(t, writer)
+
+	repoint(t, pooler, second)
+	if told := w.Next(); !told.All || !told.Forgot {
+		t.Errorf("on another server, the Watch reports %+v", told)
+	}
+
+	// No revision protects the creation of a record.
+	must(t, writer.Swap(t.Context(), store.Record{Key: "id/b", Value: "meant for the first server"}))
+	if all := storetest.First(t, writer); !all.Forgot || len(all.Records) != 1 {
+		t.Errorf("after a write that was meant for another server, a Watch reports %+v", all)
+	}
+	must(t, writer.Swap(t.Context(), store.Record{Key: "id/b", Value: "new"}))
+	if told := w.Next(); len(told.Records) != 1 || told.Records[0].Value != "new" {
+		t.Errorf("after a write to the new server, the Watch reports %+v", told)
+	}
+}
+
+func TestStandbyBehindAPoolerIsRefused(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	url := startPooler(t, server).URL()
+	s := newDBCluster(t, openDB(t, "postgres", url), "").Store()
+	must(t, s.Swap(t.Context(), store.Record{Key: "id/a", Value: "1"}))
+
+	becomeStandby(t, server)
+	for _, s := range []store.Store{s, openStore(t, url), openStore(t, server.URL())} {
+		eventually(t, "the error names the standby", func() bool {
+			return strings.Contains(watchError(t, s).Error(), "connect to the primary")
 		})
 	}
 }
 
-// take returns a session. There are more of them than clients.
-func (p *pooler) take() *pgconn.HijackedConn {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	i := 0
-	if p.last {
-		i = len(p.idle) - 1
-	}
-	session := p.idle[i]
-	p.idle = append(p.idle[:i:i], p.idle[i+1:]...)
-	return session
-}
-
-func (p *pooler) giveBack(session *pgconn.HijackedConn) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.idle = append(p.idle, session)
-}
-
-func (p *pooler) serve(client net.Conn) error {
-	c := pgproto3.NewBackend(client, client)
-	if _, err := c.ReceiveStartupMessage(); err != nil {
-		return err
-	}
-	c.Send(&pgproto3.AuthenticationOk{})
-	c.Send(&pgproto3.ParameterStatus{Name: "standard_conforming_strings", Value: "on"})
-	c.Send(&pgproto3.ParameterStatus{Name: "client_encoding", Value: "UTF8"})
-	c.Send(&pgproto3.BackendKeyData{ProcessID: 1, SecretKey: []byte{0, 0, 0, 1}})
-	c.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
-	if err := c.Flush(); err != nil {
-		return err
-	}
-	for {
-		first, err := c.Receive()
-		if err != nil {
-			return err
-		}
-		session := p.take()
-		err = transaction(c, session, first)
-		p.giveBack(session)
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// transaction passes messages on until the session is out of a transaction.
-func transaction(c *pgproto3.Backend, session *pgconn.HijackedConn, message pgproto3.FrontendMessage) error {
-	for {
-		switch message.(type) {
-		case *pgproto3.Terminate:
-			return io.EOF
-		case *pgproto3.Query, *pgproto3.Sync:
-			session.Frontend.Send(message)
-			if err := session.Frontend.Flush(); err != nil {
-				return err
-			}
-			status, err := answer(c, session.Frontend)
-			if err != nil || status == 'I' {
-				return err
-			}
-		default:
-			session.Frontend.Send(message)
-		}
-		var err error
-		if message, err = c.Receive(); err != nil {
-			return err
-		}
-	}
-}
-
-// answer passes on what the server says until it is ready for more.
-func answer(c *pgproto3.Backend, session *pgproto3.Frontend) (status byte, err error) {
-	for {
-		message, err := session.Receive()
-		if err != nil {
-			return 0, err
-		}
-		c.Send(message)
-		if ready, is := message.(*pgproto3.ReadyForQuery); is {
-			return ready.TxStatus, c.Flush()
-		}
-	}
-}
-
-func (p *pooler) url() string {
-	return "postgres://app@" + p.listener.Addr().String() + "/app?sslmode=disable"
-}
-
-func TestTransactionPoolerIsRefused(t *testing.T) {
+func TestPoolerThatRefusesASettingIsExplained(t *testing.T) {
 	t.Parallel()
-	for _, sessions := range []int{2, 3, 4} {
-		for _, last := range []bool{true, false} {
-			s := openStore(t, newPooler(t, sharedServer(t), sessions, last).url())
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			err := s.Watch(ctx, func(store.Changes) {})
-			if err == nil || !strings.Contains(err.Error(), "pool_mode = session") {
-				t.Errorf("%d sessions: the error is %v; want one that says what to do", sessions, err)
-			}
-		}
-	}
+	url := startPooler(t, sharedServer(t)).URL() + "&work_mem=1MB"
+	wantLine(t, watchError(t, openStore(t, url)), "work_mem", "ignore_startup_parameters")
 }

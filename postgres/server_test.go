@@ -2,12 +2,14 @@ package postgres_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,10 +24,7 @@ import (
 
 func openStore(t *testing.T, url string, opts ...store.Option) store.Store {
 	t.Helper()
-	c, err := postgres.Open(url, opts...)
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c.Store()
+	return openCluster(t, url, opts...).Store()
 }
 
 // failOver has a server crash, and go on as one that was promoted does: on a timeline of
@@ -35,6 +34,14 @@ func failOver(t *testing.T, server *servers.Postgres) {
 	data := admin[string](t, server, "show data_directory")
 	must(t, server.Crash())
 	must(t, os.WriteFile(filepath.Join(data, "recovery.signal"), nil, 0o600))
+	must(t, server.Start())
+}
+
+// becomeStandby restarts a server as a standby that takes queries.
+func becomeStandby(t *testing.T, server *servers.Postgres) {
+	t.Helper()
+	must(t, server.End(syscall.SIGINT))
+	must(t, os.WriteFile(filepath.Join(server.File("data"), "standby.signal"), nil, 0o600))
 	must(t, server.Start())
 }
 
@@ -91,39 +98,63 @@ func TestRestartCountsAsFailOverWhereTheServerHidesItsTimeline(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	adminExec(t, server, "revoke execute on function pg_control_system() from public")
-	s := openStore(t, server.URL())
-	w := storetest.Watch(t, s)
-	must(t, server.Restart())
-	if restarted := w.Again().All; !restarted.Forgot {
-		t.Error("the server may be another one, and Forgot is false")
+	for _, mode := range bothModes {
+		s := openStore(t, server.URL()+mode)
+		w := storetest.Watch(t, s)
+		must(t, server.Restart())
+		if restarted := w.Again().All; !restarted.Forgot {
+			t.Errorf("%q: the server may be another one, and Forgot is false", mode)
+		}
 	}
 }
 
-// pgx would cancel a statement that nobody waits for any more, and with it the wait for
+// The drivers would cancel a statement that nobody waits for any more, and with it the wait for
 // the standby.
 func TestWriteThatIsNotOnTheStandbyIsNotTold(t *testing.T) {
 	t.Parallel()
-	server := startServer(t)
-	s := openStore(t, server.URL())
-	must(t, s.Swap(t.Context(), store.Record{Key: "id/a", Value: "on the standby"}))
-	adminExec(t, server, "alter system set synchronous_standby_names = 'standby'")
-	adminExec(t, server, "select pg_reload_conf()")
-	eventually(t, "there is a standby", func() bool { return admin[string](t, server, "show synchronous_standby_names") != "" })
-
-	waits := "select count(*) from pg_stat_activity where wait_event = 'SyncRep'"
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	written := make(chan error)
-	go func() { written <- s.Swap(ctx, store.Record{Key: "id/b", Value: "not on the standby"}) }()
-	eventually(t, "the write waits for the standby", func() bool { return admin[int](t, server, waits) == 1 })
-	cancel()
-	if err := <-written; err == nil {
-		t.Error("a write succeeds that is not on the standby")
+	server := startServer(t, "synchronous_commit=off") // the writes of a node wait nevertheless
+	stores := map[string]store.Store{
+		"alone":     openStore(t, inSchema(server.URL(), newSchema())),
+		"listening": openStore(t, inSchema(server.URL(), newSchema())),
 	}
-	for range 20 { // a cancel request would come now
-		if admin[int](t, server, waits) != 1 {
-			t.Fatal("the write does not wait for the standby any more")
+	for _, driver := range drivers {
+		stores[driver] = newDBCluster(t, openDB(t, driver, server.URL()), newSchema()).Store()
+	}
+	for _, s := range stores {
+		must(t, s.Swap(t.Context(), store.Record{Key: "id/a", Value: "on the standby"}))
+	}
+	adminExec(t, server, "alter system set synchronous_standby_names = 'standby'")
+	must(t, errors.Join(server.End(syscall.SIGINT), server.Start())) // so that every session has the setting
+	for name, s := range stores {
+		if w := storetest.Watch(t, s); name == "alone" {
+			w.Stop()
 		}
+	}
+
+	waits := func() int {
+		return admin[int](t, server, "select count(*) from pg_stat_activity where wait_event = 'SyncRep'")
+	}
+	for name, s := range stores {
+		ctx, cancel := context.WithCancel(t.Context())
+		written := make(chan error, 1)
+		go func() { written <- s.Swap(ctx, store.Record{Key: "id/b", Value: "not on the standby"}) }()
+		eventually(t, "the write waits for the standby", func() bool { return waits() == 1 || len(written) > 0 })
+		if len(written) > 0 {
+			t.Fatalf("%s: the write has not waited for the standby: %v", name, <-written)
+		}
+		cancel()
+		if err := <-written; err == nil {
+			t.Errorf("%s: a write succeeds that is not on the standby", name)
+		}
+		for range 20 { // a cancel request would come now
+			if waits() != 1 {
+				t.Fatalf("%s: the write does not wait for the standby any more", name)
+			}
+		}
+
+		// Transactions that notify commit one after the other, so make way for the next.
+		adminExec(t, server, "select pg_terminate_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'")
+		eventually(t, "the write has ended", func() bool { return waits() == 0 })
 	}
 }
 

@@ -4,155 +4,98 @@ package postgres
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"highlander/store"
 )
 
-// postgresStore implements store.Store and store.DeathProver. A record is a row.
+// postgresStore implements store.Store, store.TokenFloor and store.DeathProver on connections of its
+// own. A record is a row. It listens for notifications, or polls if it is told to or finds a pooler.
 type postgresStore struct {
-	config func(context.Context) (*pgx.ConnConfig, error) // is asked for each connection
-	schema string
-	ttl    time.Duration
+	table     *table
+	connector *connector
 
-	idle    chan *pgx.Conn // for exec
-	history atomic.Value   // table.history of the newest Watch
+	polling *polling
+	polls   atomic.Bool // once true, it stays so
 
-	process      string                   // application_name of all connections
-	opening      sync.Mutex               // of the life connection
-	withoutProof bool                     // open no life connection: nobody wants it, or its end would not prove a death
-	life         atomic.Pointer[pgx.Conn] // the life connection: see death.go
+	listeners atomic.Int32      // calls of listen that run
+	writes    chan writeRequest // to one of them
+	server    atomic.Value      // string: identity of the server that listen has last reported
+	switched  atomic.Bool       // from listening to polling, and the node has not been told yet
+
+	opening      sync.Mutex              // of the life connection
+	withoutProof bool                    // open no life connection: nobody wants it, or its end would not prove a death
+	life         atomic.Pointer[pgxConn] // the life connection: see death.go
 }
 
-// Swap implements store.Store.
+// Swap implements store.Store. It uses the connection of the watch, unless there is none or that
+// stays busy.
 func (s *postgresStore) Swap(ctx context.Context, records ...store.Record) error {
-	var keys, revisions, values []string
-	for _, r := range records {
-		keys, revisions, values = append(keys, r.Key), append(revisions, r.Revision), append(values, r.Value)
+	if s.polls.Load() {
+		return s.polling.Swap(ctx, records...)
 	}
-	err := s.exec(ctx, s.sql(swap), keys, revisions, values)
-	if isMissing(err) {
-		failed := s.createTable(ctx)
-		if err = s.exec(ctx, s.sql(swap), keys, revisions, values); isMissing(err) {
-			err = failed
+	if s.listeners.Load() > 0 {
+		request := writeRequest{ctx: ctx, records: records, done: make(chan error, 1)}
+		select {
+		case s.writes <- request:
+			return explain(<-request.done)
+		case <-time.After(busyTimeout(s.table.ttl)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		}
 	}
-	return explain(err)
-}
 
-// exec runs a statement on an idle connection, or on a new one.
-func (s *postgresStore) exec(ctx context.Context, sql string, args ...any) (err error) {
-	var conn *pgx.Conn
-	select {
-	case conn = <-s.idle:
-	default:
-		if conn, err = s.connect(ctx); err != nil {
-			return err
-		}
+	conn, err := s.connector.connect(ctx)
+	if err != nil {
+		return explain(err)
 	}
-	_, err = conn.Exec(ctx, sql, args...)
-	if conn.IsClosed() {
-		return err
-	}
-	select {
-	case s.idle <- conn:
-	default:
-		closeConn(conn)
-	}
-	return err
+	defer conn.close()
+	server, _ := s.server.Load().(string)
+	return explain(s.table.write(ctx, conn, server, records))
 }
 
 // Watch implements store.Store.
 func (s *postgresStore) Watch(ctx context.Context, tell func(store.Changes)) error {
-	s.closeIdle() // these connections may lead to an old primary
-	conn, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer closeConn(conn)
-	if err := s.listen(ctx, conn); err != nil {
-		return err
-	}
-	if err := s.openLifeConnection(ctx, conn); err != nil && (ctx.Err() != nil || conn.IsClosed()) {
-		return err // after other errors, nodes notice a death only after the TTL, until the next Watch
-	}
-	for {
-		t, err := s.readTable(ctx, conn)
+	if !s.polls.Load() {
+		conn, err := s.connector.connect(ctx)
 		if err != nil {
-			return err
+			return explain(err)
 		}
-		before, _ := s.history.Swap(t.history).(string)
-		tell(store.Changes{All: true, Forgot: before != "" && before != t.history, Records: t.records})
-		if err := t.follow(ctx, conn, tell); err != nil {
-			return err
+		if !conn.pooled {
+			defer conn.close()
+			return explain(s.listen(ctx, conn, tell))
 		}
+		conn.close()
+		s.switchToPolling()
+	}
+
+	return s.polling.Watch(ctx, func(changes store.Changes) {
+		if s.switched.Swap(false) {
+			changes.Forgot = true // the poller does not know the server that came before
+		}
+		tell(changes)
+	})
+}
+
+// switchToPolling is for a pooler, where notifications get lost without an error.
+func (s *postgresStore) switchToPolling() {
+	if server, _ := s.server.Load().(string); server != "" {
+		s.switched.Store(true)
+	}
+	if !s.polls.Swap(true) {
+		s.table.log.Info("connected through a pooler; polling instead of listening", "interval", store.DefaultPollInterval)
 	}
 }
 
-// follow tells of changes until the table has to be read again: it was emptied or made anew. A
-// new Watch would take too long, as holders have to put their records back before others begin.
-func (t table) follow(ctx context.Context, conn *pgx.Conn, tell func(store.Changes)) error {
-	for {
-		var changed []store.Record
-		// All notifications that have arrived are told at once: thousands of calls
-		// would take long.
-		for more := true; more; more = conn.PgConn().Frontend().ReadBufferLen() > 0 {
-			n, err := conn.WaitForNotification(ctx)
-			if err != nil {
-				return err
-			}
-			r, isNews := t.change(n.Payload)
-			if isNews && r.Key == "" {
-				return nil
-			}
-			if isNews {
-				changed = append(changed, r)
-			}
-		}
-		if len(changed) > 0 {
-			tell(store.Changes{Records: changed})
-		}
-	}
-}
-
-// listen begins to listen, and checks that notifications arrive.
-func (s *postgresStore) listen(ctx context.Context, conn *pgx.Conn) error {
-	own := "highlander " + rand.Text()
-	listen := "listen " + pgx.Identifier{s.channel()}.Sanitize() + "; listen " + pgx.Identifier{own}.Sanitize()
-	if err := conn.PgConn().Exec(ctx, listen).Close(); err != nil {
-		return err
-	}
-	if err := s.exec(ctx, "select pg_notify($1, '')", pgx.QueryExecModeExec, own); err != nil {
-		return err
-	}
-	within := s.ttl / 8
-	soon, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	for {
-		n, err := conn.WaitForNotification(soon)
-		switch {
-		case err != nil && soon.Err() != nil && ctx.Err() == nil:
-			return fmt.Errorf("no notification has arrived from the server within %v: if a pooler lends connections for one transaction "+
-				"(PgBouncer with pool_mode = transaction), let it use pool_mode = session, or connect to the server itself", within)
-		case err != nil:
-			return err
-		case n.Channel == own:
-			return nil
-		}
-	}
-}
+// TokenFloor implements store.TokenFloor.
+func (s *postgresStore) TokenFloor() uint64 { return s.table.floor.Load() }
 
 // Close implements store.Store.
 func (s *postgresStore) Close() error {
-	s.closeIdle()
 	if life := s.life.Load(); life != nil {
-		closeConn(life)
+		life.close()
 	}
-	return nil
+	return s.polling.Close()
 }

@@ -3,15 +3,27 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
-	"slices"
-	"strconv"
+	"log/slog"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"highlander/store"
 )
+
+// table reads and writes the records of one cluster, through any conn. None of its statements
+// leaves state in the session.
+type table struct {
+	schema    string
+	ttl       time.Duration
+	mayCreate bool
+	log       *slog.Logger
+
+	hidesTimeline atomic.Bool   // the server refuses timelineIdentity
+	floor         atomic.Uint64 // see floor.go
+}
 
 // revision is the SQL for the revision of a row: the transaction that wrote the row,
 // and the time when the server started, as the server may reuse transaction numbers
@@ -19,11 +31,21 @@ import (
 // primary before Watch has read it there.
 const revision = `xmin || '.' || extract(epoch from pg_postmaster_start_time())`
 
+// The identity of the server changes when it may have lost writes.
 const (
-	makeSchema = `create schema if not exists $schema;
+	// A fail-over and a restore begin a new timeline. Restoring a dump creates a new table. It is
+	// empty while there is no table.
+	timelineIdentity = `(select coalesce(system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) || '/' || to_regclass($table)::oid, '') from pg_control_system())`
+
+	// Aurora does not tell its timeline. There, each restart counts as a fail-over.
+	startIdentity = `extract(epoch from pg_postmaster_start_time())::text`
+)
+
+const (
+	createSchema = `create schema if not exists $schema;
 `
 	// A notification has at most 7999 bytes: a record fits.
-	makeTable = `create or replace function $schema.tell() returns trigger language plpgsql as $$
+	createTable = `create or replace function $schema.tell() returns trigger language plpgsql as $$
 begin
 	perform pg_notify($channel, concat_ws(' ', pg_current_xact_id(), coalesce(new.key, old.key), new.$revision, new.value));
 	return null;
@@ -34,93 +56,142 @@ create trigger tell_truncate after truncate on $schema.records for each statemen
 select pg_notify($channel, pg_current_xact_id()::text);
 `
 
-	// The advisory lock prevents a deadlock of nodes that lock the same rows in
-	// different orders.
-	swap = `with turn as materialized (select pg_advisory_xact_lock(hashtextextended($channel, 0))),
-	change as materialized (select c.* from turn, unnest($1::text[], $2::text[], $3::text[]) as c(key, revision, value)),
-	deleted as (delete from $schema.records r using change c where r.key = c.key and r.$revision = c.revision and c.value = ''),
-	updated as (update $schema.records r set value = c.value from change c where r.key = c.key and r.$revision = c.revision and c.value <> '')
-insert into $schema.records select key, value from change where revision = '' and value <> '' on conflict do nothing`
+	// The trigger shows that the table is ours, and that other nodes are notified of writes.
+	hasTrigger = `exists (select from pg_trigger where tgrelid = to_regclass($table) and tgname = 'tell'
+	and tgenabled in ('A', case current_setting('session_replication_role') when 'replica' then 'R' else 'O' end))`
 
-	read = `select pg_snapshot_xmax(s)::text::bigint, array(select pg_snapshot_xip(s)::text::bigint), keys, revisions, values
-from pg_current_snapshot() s, (select array_agg(key) keys, array_agg($revision) revisions, array_agg(value) "values" from $schema.records) r`
-
-	// A fail-over and a restore begin a new timeline. Restoring a dump makes a new
-	// table.
-	history = `select coalesce(system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) || '/' || to_regclass($1)::oid, '') from pg_control_system()`
+	// After the schema was renamed, the function still notifies the old channel. Its source is compared
+	// without the characters that quoting doubles.
+	inspectTable = `select pg_is_in_recovery() as standby, to_regclass($table) is not null as "exists", ` + hasTrigger + ` as triggered,
+	(select count(*) = 2 from pg_attribute where attrelid = to_regclass($table) and attname in ('key', 'value') and atttypid = 'text'::regtype) as columns,
+	exists (select from pg_proc where oid = to_regprocedure($function) and strpos(translate(prosrc, E'''\\', ''), translate($channel, E'''\\', '')) > 0) as notifies`
 )
 
-// Schema returns the SQL that makes the table, in DefaultSchema if schema is empty. If
-// the user of the cluster has no right to run it, an administrator does, and grants the
-// rights that docs/postgres.md lists. Otherwise the first Acquire runs it.
+// Schema returns the SQL that creates the table, in DefaultSchema if schema is empty. The first
+// Acquire runs it, unless that is turned off or the user lacks the right. Then an administrator
+// runs it, and grants the rights that docs/postgres.md lists.
 func Schema(schema string) string {
-	return (&postgresStore{schema: cmp.Or(schema, DefaultSchema)}).sql(makeSchema + makeTable)
+	return (&table{schema: cmp.Or(schema, DefaultSchema)}).sql(createSchema + createTable)
+}
+
+// SchemaFor returns Schema for the schema that a connection string of Open names. It does not
+// connect.
+func SchemaFor(url string) (string, error) {
+	parsed, err := parseDSN(url)
+	if err != nil {
+		return "", err
+	}
+	if _, err := parsed.connConfig(); err != nil {
+		return "", err
+	}
+	if err := checkSchema(parsed.schema); err != nil {
+		return "", err
+	}
+	return Schema(parsed.schema), nil
 }
 
 // channel returns the name of the notification channel.
-func (s *postgresStore) channel() string { return s.schema + ".records" }
+func (t *table) channel() string { return t.schema + ".records" }
 
-// sql replaces $schema, $channel and $revision.
-func (s *postgresStore) sql(statement string) string {
-	return strings.NewReplacer(
-		"$schema", pgx.Identifier{s.schema}.Sanitize(),
-		"$channel", "'"+strings.ReplaceAll(s.channel(), "'", "''")+"'",
-		"$revision", revision,
-	).Replace(statement)
+// qualified returns the quoted name of something in the schema.
+func (t *table) qualified(name string) string {
+	return pgx.Identifier{t.schema}.Sanitize() + "." + name
 }
 
-// createTable makes the table. It fails if another node is faster.
-func (s *postgresStore) createTable(ctx context.Context) error {
-	denied := s.exec(ctx, s.sql(makeSchema), pgx.QueryExecModeSimpleProtocol) // needs the right to create schemas, even if this one exists
-	err := s.exec(ctx, s.sql(makeTable), pgx.QueryExecModeSimpleProtocol)
+// sql fills in a statement: the table's own placeholders, such as $schema, and more pairs of a
+// placeholder and its SQL. It makes one pass, so inserted text is never taken for a placeholder.
+func (t *table) sql(statement string, more ...string) string {
+	identity := timelineIdentity
+	if t.hidesTimeline.Load() {
+		identity = startIdentity
+	}
+	return strings.NewReplacer(append([]string{
+		"$schema", pgx.Identifier{t.schema}.Sanitize(),
+		"$table", quote(t.qualified("records")),
+		"$channel", quote(t.channel()),
+		"$revision", revision,
+	}, more...)...).Replace(strings.ReplaceAll(statement, "$identity", identity))
+}
+
+// quote returns a string constant, whatever standard_conforming_strings is.
+func quote(s string) string {
+	s = "'" + strings.ReplaceAll(s, "'", "''") + "'"
+	if strings.Contains(s, `\`) {
+		return "E" + strings.ReplaceAll(s, `\`, `\\`)
+	}
+	return s
+}
+
+// queryRow decodes the only row of a query into the fields of a struct. JSON reads the same through
+// every driver.
+func queryRow(ctx context.Context, c conn, sql string, row any) error {
+	text, err := c.query(ctx, "select to_json(q)::text from ("+sql+") q")
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, row)
+}
+
+// inspect reports whether the table exists. It returns an error if the table cannot be used.
+func (t *table) inspect(ctx context.Context, c conn) (exists bool, err error) {
+	var found struct{ Standby, Exists, Columns, Triggered, Notifies bool }
+	sql := t.sql(inspectTable, "$function", quote(t.qualified("tell()")))
+	if err := queryRow(ctx, c, sql, &found); err != nil {
+		return false, err
+	}
+
+	name := t.qualified("records")
+	switch {
+	case found.Standby:
+		return false, errStandby
+	case !found.Exists:
+		return false, nil
+	case !found.Columns:
+		return true, fmt.Errorf("table %s is not Highlander's, as it lacks the text columns key and value: choose another schema", name)
+	case !found.Triggered, !found.Notifies:
+		return true, fmt.Errorf(`table %s has no working trigger "tell": if the table is not Highlander's, choose another schema; `+
+			`otherwise enable the trigger, or create it and its function as "highlander schema" prints them`, name)
+	}
+	return true, nil
+}
+
+// identify returns the identity of the server, and notes how to ask for it.
+func (t *table) identify(ctx context.Context, c conn) (string, error) {
+	identity, err := c.query(ctx, t.sql("select "+timelineIdentity))
+	hidden := isRefusal(err)
+	if hidden {
+		identity, err = c.query(ctx, "select "+startIdentity)
+	}
+	if err != nil {
+		return "", err
+	}
+	t.hidesTimeline.Store(hidden)
+	return string(identity), nil
+}
+
+// create creates the table. It fails if another node is faster.
+func (t *table) create(ctx context.Context, c conn) error {
+	const remedy = `have an administrator run what "highlander schema" prints`
+	name := t.qualified("records")
+	if !t.mayCreate {
+		return fmt.Errorf("table %s does not exist, and creating it is turned off; %s", name, remedy)
+	}
+
+	// This needs the right to create schemas even if the schema exists, so it may fail.
+	denied := c.exec(ctx, t.transaction(t.sql(createSchema)))
+	err := c.exec(ctx, t.transaction(t.sql(createTable)))
 	if isMissing(err) && denied != nil {
 		err = denied
 	}
 	if err != nil {
-		return fmt.Errorf("create the table of the leases: %w; let somebody who may do it run what \"highlander schema\" prints", err)
+		return fmt.Errorf("create table %s: %w; %s", name, err, remedy)
+	}
+	t.log.Info("created the lease table", "table", name)
+
+	publications, err := c.query(ctx, t.sql(`select coalesce(string_agg(pubname, ', '), '') from pg_publication_tables
+		where schemaname = $name and tablename = 'records'`, "$name", quote(t.schema)))
+	if err == nil && len(publications) > 0 {
+		t.log.Warn("the new lease table is published; subscribers halt until they have it too", "table", name, "publications", string(publications))
 	}
 	return nil
-}
-
-// isMissing reports whether a statement failed because there is no table.
-func isMissing(err error) bool {
-	state := sqlState(err)
-	return state == "42P01" || state == "3F000" // undefined_table, invalid_schema_name
-}
-
-// table is what a Watch has read of the table.
-type table struct {
-	history string // of the server and the table; "" if there is no table
-	records []store.Record
-
-	// It was read with the writes of all transactions before next, except those that were
-	// running.
-	next    int64
-	running []int64
-}
-
-// readTable returns all records, and none if there is no table: only Swap makes it.
-func (s *postgresStore) readTable(ctx context.Context, conn *pgx.Conn) (t table, err error) {
-	var keys, revisions, values []string
-	err = conn.QueryRow(ctx, s.sql(read), pgx.QueryExecModeExec).Scan(&t.next, &t.running, &keys, &revisions, &values)
-	if err != nil && !isMissing(err) {
-		return t, explain(err)
-	}
-	for i, key := range keys {
-		t.records = append(t.records, store.Record{Key: key, Revision: revisions[i], Value: values[i]})
-	}
-	err = conn.QueryRow(ctx, history, pgx.QueryExecModeExec, s.sql("$schema.records")).Scan(&t.history)
-	if sqlState(err) != "" { // Aurora does not allow this: there each restart counts as a fail-over
-		err = conn.QueryRow(ctx, "select pg_postmaster_start_time()::text", pgx.QueryExecModeExec).Scan(&t.history)
-	}
-	return t, err
-}
-
-// change returns the record that a notification tells of. The record has no key if the table was
-// emptied or made anew. It is not news if readTable has already returned it.
-func (t table) change(payload string) (r store.Record, isNews bool) {
-	fields := append(strings.SplitN(payload, " ", 4), "", "", "")
-	transaction, err := strconv.ParseInt(fields[0], 10, 64)
-	isNews = err == nil && (transaction >= t.next || slices.Contains(t.running, transaction))
-	return store.Record{Key: fields[1], Revision: fields[2], Value: fields[3]}, isNews
 }

@@ -1,0 +1,215 @@
+package postgres
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"highlander/internal/clusterurl"
+	"highlander/store"
+)
+
+var (
+	keywordForm = regexp.MustCompile(`^\s*[A-Za-z_]+\s*=`)
+
+	// A query that follows the host without a slash. libpq would take it for part of the user if
+	// it contains an '@'.
+	queryAfterHost = regexp.MustCompile(`^([^:@/?]*(?::\d+)?)\?(\w+=)`)
+
+	sslModeParam = regexp.MustCompile(`[?&\s]sslmode\s*=\s*'?([\w-]*)`)
+
+	errURLForm           = errors.New("postgres://USER@HOST:PORT/DATABASE or host=HOST user=USER dbname=DATABASE is allowed")
+	errUnescapedPassword = errors.New("'@' is not allowed after the host; in a user or a password '/', '?', '#' and '@' are written %2F, %3F, %23 and %40")
+)
+
+// IsDSN reports whether s has the keyword/value form of a connection string, such as
+// "host=db user=app". Open accepts that form as well as a URL.
+func IsDSN(s string) bool { return keywordForm.MatchString(s) }
+
+// dsn is a parsed connection string.
+type dsn struct {
+	text    string // for pgx
+	schema  string
+	options store.Options
+}
+
+// parseDSN reads our own parameters from a connection string. It leaves the rest to pgx, which
+// follows libpq: package url refuses much that psql accepts. Errors never show the password.
+func parseDSN(text string) (*dsn, error) {
+	d := &dsn{text: text}
+	params := []clusterurl.Param{
+		clusterurl.String("name", &d.options.Name),
+		clusterurl.TTL(&d.options.TTL),
+		clusterurl.String("schema", &d.schema),
+		clusterurl.Poll(&d.options.PollInterval),
+		{Name: "create", Set: d.setCreate},
+	}
+
+	take := d.takeFromURL
+	if IsDSN(text) {
+		take = d.takeFromKeywords
+	}
+	query, err := take()
+	if err != nil {
+		return nil, err
+	}
+	return d, clusterurl.TakeParams(&url.URL{RawQuery: query}, params...)
+}
+
+func (d *dsn) setCreate(value string) error {
+	create, err := strconv.ParseBool(value)
+	if err != nil {
+		return fmt.Errorf("create=%s: true and false are allowed", value)
+	}
+	d.options.WithoutCreate = !create
+	return nil
+}
+
+// takeFromKeywords returns our own parameters as a URL query.
+func (d *dsn) takeFromKeywords() (query string, err error) {
+	c, err := pgconn.ParseConfig(d.text)
+	if err != nil {
+		return "", d.explainParseError(err)
+	}
+	own := url.Values{}
+	for _, name := range ownParams {
+		if value, ok := c.RuntimeParams[name]; ok {
+			own.Set(name, value)
+		}
+	}
+	return own.Encode(), nil
+}
+
+// takeFromURL removes our own parameters from the URL, and returns them as a query. It also
+// escapes what package url tolerates and libpq does not: a space in the database, and an '@' in
+// the password.
+func (d *dsn) takeFromURL() (query string, err error) {
+	scheme, rest, _ := strings.Cut(d.text, "://")
+	scheme = strings.ToLower(scheme)
+	if scheme != "postgres" && scheme != "postgresql" || !strings.Contains(d.text, "://") {
+		return "", errURLForm
+	}
+
+	user, rest := cutUser(queryAfterHost.ReplaceAllString(rest, "$1/?$2"))
+	location, query, _ := strings.Cut(rest, "?")
+	firstName, _, _ := strings.Cut(query, "=")
+	if strings.Contains(location+firstName, "@") { // errors would show part of the password as a port or a database
+		return "", errUnescapedPassword
+	}
+	host, database, _ := strings.Cut(location, "/")
+	if strings.Contains(host, " ") {
+		return "", fmt.Errorf("invalid host %q: a space is not allowed", host)
+	}
+
+	var own, others []string
+	for pair := range strings.SplitSeq(query, "&") {
+		name, _, _ := strings.Cut(pair, "=")
+		if slices.Contains(ownParams, name) {
+			own = append(own, pair)
+		} else if pair != "" {
+			others = append(others, pair)
+		}
+	}
+	d.text = scheme + "://" + user + host + "/" + strings.ReplaceAll(database, " ", "%20") + "?" + strings.Join(others, "&")
+	return strings.Join(own, "&"), nil
+}
+
+// cutUser splits a URL without its scheme after "USER:PASSWORD@". Any other '@' in that part is
+// escaped.
+func cutUser(s string) (user, rest string) {
+	first := strings.IndexAny(s, "@/")
+	if first < 0 || s[first] != '@' {
+		return "", s
+	}
+	end := len(s)
+	if i := strings.IndexAny(s[first:], "/?"); i >= 0 {
+		end = first + i
+	}
+	last := strings.LastIndexByte(s[:end], '@')
+	return strings.ReplaceAll(s[:last], "@", "%40") + "@", s[last+1:]
+}
+
+// connConfig returns the settings of a connection. It reads the files that they name.
+func (d *dsn) connConfig() (*pgx.ConnConfig, error) {
+	c, err := pgx.ParseConfig(d.text)
+	if err != nil {
+		return nil, d.explainParseError(err)
+	}
+	if addrs := c.RuntimeParams["hostaddr"]; addrs != "" {
+		if c, err = d.withHostAddrs(c, addrs); err != nil {
+			return nil, err
+		}
+	}
+	if c.RuntimeParams["ssl_min_protocol_version"] == "TLSv1.3" { // Go's own minimum is 1.2
+		for _, host := range hostsOf(c) {
+			if host.TLSConfig != nil {
+				host.TLSConfig.MinVersion = tls.VersionTLS13
+			}
+		}
+	}
+	return c, keepServerSettings(c.RuntimeParams)
+}
+
+// withHostAddrs implements libpq's hostaddr: the addresses replace the lookup of the hosts, whose
+// names still count for TLS and the password file.
+func (d *dsn) withHostAddrs(c *pgx.ConnConfig, list string) (*pgx.ConnConfig, error) {
+	if network, _ := pgconn.NetworkAddress(c.Host, c.Port); network == "unix" { // the default, as no host is named
+		separator := "&"
+		if IsDSN(d.text) {
+			separator = " "
+		}
+		c, err := pgx.ParseConfig(d.text + separator + "host=" + list)
+		return c, d.explainParseError(err)
+	}
+
+	var hosts []string
+	for _, host := range hostsOf(c) {
+		hosts = append(hosts, host.Host)
+	}
+	hosts = slices.Compact(hosts)
+	addrs := strings.Split(list, ",")
+	if len(addrs) != len(hosts) {
+		return nil, fmt.Errorf("hostaddr=%s: one address for each of the %d hosts is needed", list, len(hosts))
+	}
+	c.LookupFunc = func(_ context.Context, host string) ([]string, error) {
+		return []string{addrs[slices.Index(hosts, host)]}, nil
+	}
+	return c, nil
+}
+
+// hostsOf returns all that pgx tries. It lists a host twice if that may be used with TLS and
+// without.
+func hostsOf(c *pgx.ConnConfig) []*pgconn.FallbackConfig {
+	return append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
+}
+
+// explainParseError returns pgx's reason without the connection string.
+func (d *dsn) explainParseError(err error) error {
+	var parseErr *pgconn.ParseConfigError
+	if !errors.As(err, &parseErr) {
+		return err
+	}
+	parseErr.ConnString = ""
+	_, reason, _ := strings.Cut(parseErr.Error(), "`: ")
+
+	switch mode := sslModeParam.FindStringSubmatch(" " + d.text); {
+	case strings.Contains(reason, "sslmode is invalid") && mode != nil:
+		return fmt.Errorf("sslmode=%s: disable, allow, prefer, require, verify-ca, verify-full are allowed", mode[1])
+	case strings.HasPrefix(reason, "failed to parse as keyword/value"): // pgx would quote the rest of a password that contains a space
+		return errors.New(`KEYWORD=VALUE pairs are allowed, separated by spaces; put a value that contains a space in single quotes, and write \' and \\ in it`)
+	case strings.HasPrefix(reason, "failed to parse as URL") && strings.Contains(d.text, "password="):
+		return errors.New("the parameters cannot be parsed; in a value '&', '=', '%' and a space are written %26, %3D, %25 and %20")
+	case reason == "invalid port":
+		return errors.New("invalid port: 1 to 65535 are allowed; in a password '/' is written %2F")
+	}
+	return errors.New(reason)
+}

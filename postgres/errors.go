@@ -1,0 +1,104 @@
+package postgres
+
+import (
+	"errors"
+	"strings"
+)
+
+// SQLSTATE codes.
+const (
+	codeReadOnly              = "25006"
+	codeInvalidPassword       = "28P01"
+	codeUndefinedDatabase     = "3D000"
+	codeUndefinedSchema       = "3F000"
+	codeInsufficientPrivilege = "42501"
+	codeUndefinedObject       = "42704"
+	codeUndefinedTable        = "42P01"
+	codeTooManyConnections    = "53300"
+)
+
+var errStandby = errors.New("the server is a standby: connect to the primary, or list all hosts")
+
+// sqlState returns the code of an error of the server, through any driver, and "" for any other
+// error.
+func sqlState(err error) string {
+	var serverErr interface{ SQLState() string }
+	if errors.As(err, &serverErr) {
+		return serverErr.SQLState()
+	}
+	return ""
+}
+
+// isMissing reports whether a statement failed because there is no table.
+func isMissing(err error) bool {
+	state := sqlState(err)
+	return state == codeUndefinedTable || state == codeUndefinedSchema
+}
+
+// isRefusal reports whether the server rejects the statement itself, rather than failing for the
+// moment.
+func isRefusal(err error) bool {
+	state := sqlState(err)
+	for _, class := range []string{"08", "40", "53", "57"} { // connection, rollback, resources, intervention
+		if strings.HasPrefix(state, class) {
+			return false
+		}
+	}
+	return state != ""
+}
+
+// explainedError is an error in one line, with its remedy.
+type explainedError struct {
+	cause  error
+	remedy string
+}
+
+func (e *explainedError) Error() string {
+	line := strings.Join(strings.Fields(e.cause.Error()), " ") // pgx writes a line for each attempt
+	if e.remedy == "" {
+		return line
+	}
+	return line + ": " + e.remedy
+}
+
+func (e *explainedError) Unwrap() error { return e.cause }
+
+// explain returns err in one line, with a remedy if one is known.
+func explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	remedy := remedyFor(err)
+	if remedy == "" && !strings.Contains(err.Error(), "\n") {
+		return err
+	}
+	return &explainedError{cause: err, remedy: remedy}
+}
+
+func remedyFor(err error) string {
+	switch sqlState(err) {
+	case codeInsufficientPrivilege:
+		return "docs/postgres.md lists the rights that are needed"
+	case codeInvalidPassword:
+		return "check the user, and the password in the connection string, PGPASSWORD or the password file"
+	case codeUndefinedDatabase:
+		return "name a database that exists"
+	case codeTooManyConnections:
+		return "raise the limit, or add poll=250ms, with which a node needs one connection"
+	case codeReadOnly:
+		return "connect to the primary, as a user that may write"
+	}
+
+	// These have no code of their own.
+	switch text := err.Error(); {
+	case strings.Contains(text, "unsupported startup parameter"):
+		return "remove it from the connection string, or add it to the pooler's ignore_startup_parameters"
+	case strings.Contains(text, "server is in standby mode"):
+		return "connect to the primary, or list all hosts"
+	case strings.Contains(text, "server refused TLS connection") && !strings.Contains(text, "\n"):
+		return "turn on ssl on the server, or use sslmode=prefer"
+	case strings.Contains(text, "certificate signed by unknown authority"):
+		return "name the server's CA certificate with sslrootcert="
+	}
+	return ""
+}

@@ -1,0 +1,172 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"highlander/store"
+)
+
+// errWriteAbandoned says that the connection was closed because a caller stopped waiting for its
+// write. That is no failure of the watch, which only has to begin again.
+var errWriteAbandoned = errors.New("a write was abandoned")
+
+// writeRequest asks the goroutine that owns the listening connection to write on it.
+type writeRequest struct {
+	ctx     context.Context
+	records []store.Record
+	done    chan error // has room for the result
+}
+
+// listen is Watch on a connection that has a session of its own. Between notifications, it also
+// does the writes of the node.
+func (s *postgresStore) listen(ctx context.Context, conn *pgxConn, tell func(store.Changes)) error {
+	s.listeners.Add(1)
+	defer s.listeners.Add(-1)
+
+	if err := conn.exec(ctx, "listen "+pgx.Identifier{s.table.channel()}.Sanitize()); err != nil {
+		return err
+	}
+	if err := s.openLifeConnection(ctx, conn); err != nil {
+		if ctx.Err() != nil || conn.IsClosed() {
+			return err
+		}
+		logNoProof(s.table.log, explain(err).Error()) // the next Watch tries again
+	}
+
+	for {
+		all, err := s.table.read(ctx, conn, "")
+		if err != nil {
+			return err
+		}
+		seen, err := parseTransactions(all.transactions)
+		if err != nil {
+			return err
+		}
+		before, _ := s.server.Swap(all.Server).(string)
+		tell(store.Changes{All: true, Forgot: before != "" && before != all.Server, Records: all.Records})
+
+		switch err := s.follow(ctx, conn, seen, tell); {
+		case errors.Is(err, errWriteAbandoned):
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+}
+
+// follow reports changes until the table has to be read again, because it was truncated or created. A
+// new Watch would take too long, as holders have to put their records back before others begin.
+func (s *postgresStore) follow(ctx context.Context, conn *pgxConn, seen transactions, tell func(store.Changes)) error {
+	for {
+		var changed []store.Record
+		notifications := conn.notifications
+		conn.notifications = nil
+		for _, n := range notifications {
+			r, transaction, ok := parseNotification(n.Payload)
+			if !ok || n.Channel != s.table.channel() || seen.includes(transaction) {
+				continue
+			}
+			if r.Key == "" {
+				return nil
+			}
+			changed = append(changed, r)
+		}
+		if len(changed) > 0 {
+			tell(store.Changes{Records: changed})
+		}
+
+		if err := s.serveNext(ctx, conn); err != nil {
+			return err
+		}
+	}
+}
+
+// serveNext waits for notifications, or for a write, which it then does. An error means that the
+// connection is lost.
+func (s *postgresStore) serveNext(ctx context.Context, conn *pgxConn) error {
+	waitCtx, interrupt := context.WithCancel(ctx)
+	requested := make(chan writeRequest, 1)
+	go func() {
+		defer close(requested)
+		select {
+		case request := <-s.writes:
+			requested <- request
+			interrupt()
+		case <-waitCtx.Done():
+		}
+	}()
+
+	// Receive all notifications that have arrived: reporting thousands one by one would take long.
+	err := conn.PgConn().WaitForNotification(waitCtx)
+	for err == nil && conn.PgConn().Frontend().ReadBufferLen() > 0 {
+		err = conn.PgConn().WaitForNotification(waitCtx)
+	}
+	interrupt()
+
+	request, ok := <-requested
+	if !ok {
+		return err
+	}
+	if !conn.IsClosed() {
+		err = s.serveWrite(ctx, conn, request)
+	}
+	request.done <- err
+	switch {
+	case !conn.IsClosed():
+		return nil
+	case request.ctx.Err() != nil:
+		return errWriteAbandoned
+	}
+	return err
+}
+
+// serveWrite writes until the context of the request or of the watch ends. It need not check the
+// identity of the server, as the watch has read the table in this session.
+func (s *postgresStore) serveWrite(watchCtx context.Context, conn *pgxConn, request writeRequest) error {
+	ctx, cancel := context.WithCancel(request.ctx)
+	defer cancel()
+	defer context.AfterFunc(watchCtx, cancel)()
+	return s.table.write(ctx, conn, "", request.records)
+}
+
+// parseNotification returns the record that the trigger has sent, and the transaction that wrote it.
+// The record has no key if the table was truncated or created.
+func parseNotification(payload string) (r store.Record, transaction int64, ok bool) {
+	fields := append(strings.SplitN(payload, " ", 4), "", "", "")
+	transaction, err := strconv.ParseInt(fields[0], 10, 64)
+	return store.Record{Key: fields[1], Revision: fields[2], Value: fields[3]}, transaction, err == nil
+}
+
+// transactions are those whose writes a read has seen: all before next, except the running ones.
+type transactions struct {
+	next    int64
+	running []int64
+}
+
+// parseTransactions parses a pg_snapshot, which is XMIN:XMAX:RUNNING,RUNNING. An empty one includes no
+// transaction.
+func parseTransactions(text string) (transactions, error) {
+	var numbers []int64
+	for field := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ':' || r == ',' }) {
+		n, err := strconv.ParseInt(field, 10, 64)
+		if err != nil {
+			return transactions{}, fmt.Errorf("snapshot %q: %w", text, err)
+		}
+		numbers = append(numbers, n)
+	}
+	if len(numbers) < 2 {
+		return transactions{}, nil
+	}
+	return transactions{next: numbers[1], running: numbers[2:]}, nil
+}
+
+func (t transactions) includes(transaction int64) bool {
+	return transaction < t.next && !slices.Contains(t.running, transaction)
+}

@@ -1,0 +1,123 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"highlander/store"
+)
+
+const (
+	// These settings override the defaults of the user and the database until the commit: a write
+	// sees the rows of the writer that it has waited for, and survives a crash.
+	beginWrite = `set transaction isolation level read committed; set local statement_timeout = %d;
+select set_config('synchronous_commit', 'on', true) where current_setting('synchronous_commit') in ('off', 'local');
+`
+
+	// The advisory lock prevents a deadlock of nodes that lock the same rows in different orders.
+	// Nothing is written to an unexpected server or table; the watch reports why.
+	swapRecords = `with turn as materialized (select pg_advisory_xact_lock(hashtextextended($channel, 0)) where $isExpectedServer and ` + hasTrigger + `),
+	change as materialized (select c.* from turn, (values $records) as c(key, revision, value)),
+	deleted as (delete from $schema.records r using change c where r.key = c.key and r.$revision = c.revision and c.value = ''),
+	updated as (update $schema.records r set value = c.value from change c where r.key = c.key and r.$revision = c.revision and c.value <> '')
+insert into $schema.records select key, value from change where revision = '' and value <> '' on conflict do nothing`
+
+	isSession = `starts_with(key, '` + store.SessionPrefix + `')`
+	asJSON    = `json_build_object('key', key, 'revision', $revision, 'value', value)`
+
+	// The digest covers both parts of the revisions.
+	readRecords = `select $identity as server, pg_is_in_recovery() as standby, digest, sessions,
+	case when digest <> $digest then (select json_agg(` + asJSON + `) from $schema.records where not ` + isSession + `) end as others,
+	case when $digest = '' then pg_current_snapshot()::text end as transactions
+from (select json_agg(` + asJSON + `) filter (where ` + isSession + `) as sessions,
+	concat(` + startIdentity + `, '/', sum(hashtextextended(key, xmin::text::bigint)) filter (where not ` + isSession + `)) as digest
+	from $schema.records) r`
+)
+
+// noTable is the digest while there is no table.
+const noTable = "none"
+
+// snapshot is the table at one moment.
+type snapshot struct {
+	store.Snapshot
+
+	// transactions is the pg_snapshot of a first read, and "" if there is no table.
+	transactions string
+}
+
+// read implements store.Source.Read. A first read also checks the table. If there is no table,
+// there are no records: only a write creates it.
+func (t *table) read(ctx context.Context, c conn, digest string) (snapshot, error) {
+	if digest != "" && digest != noTable {
+		if s, err := t.readRecords(ctx, c, digest); !isMissing(err) {
+			return s, err
+		}
+	}
+
+	exists, err := t.inspect(ctx, c)
+	if err != nil {
+		return snapshot{}, err
+	}
+	server, err := t.identify(ctx, c)
+	if err != nil {
+		return snapshot{}, err
+	}
+	if err := t.readFloor(ctx, c); err != nil {
+		return snapshot{}, err
+	}
+	if !exists {
+		return snapshot{Snapshot: store.Snapshot{Server: server, Digest: noTable}}, nil
+	}
+	return t.readRecords(ctx, c, digest)
+}
+
+func (t *table) readRecords(ctx context.Context, c conn, digest string) (snapshot, error) {
+	var row struct {
+		Server, Digest, Transactions string
+		Standby                      bool
+		Sessions, Others             []store.Record
+	}
+	if err := queryRow(ctx, c, t.sql(readRecords, "$digest", quote(digest)), &row); err != nil {
+		return snapshot{}, err
+	}
+	if row.Standby {
+		return snapshot{}, errStandby
+	}
+	return snapshot{
+		Snapshot:     store.Snapshot{Server: row.Server, Digest: row.Digest, Records: append(row.Sessions, row.Others...)},
+		transactions: row.Transactions,
+	}, nil
+}
+
+// write implements store.Source.Write. It creates the table if that is missing.
+func (t *table) write(ctx context.Context, c conn, server string, records []store.Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	rows := make([]string, len(records))
+	for i, r := range records {
+		rows[i] = "(" + quote(r.Key) + ", " + quote(r.Revision) + ", " + quote(r.Value) + ")"
+	}
+	isExpectedServer := "true"
+	if server != "" {
+		isExpectedServer = t.sql("$identity = $server", "$server", quote(server))
+	}
+	sql := t.transaction(t.sql(swapRecords, "$isExpectedServer", isExpectedServer, "$records", strings.Join(rows, ", ")))
+
+	err := c.exec(ctx, sql)
+	if !isMissing(err) {
+		return err
+	}
+	createErr := t.create(ctx, c)
+	if err = c.exec(ctx, sql); isMissing(err) && createErr != nil {
+		return createErr
+	}
+	return err
+}
+
+// transaction puts the settings of a write before its statements. The server runs the statements
+// of one message as one transaction, so it needs no BEGIN, and an error leaves none open.
+func (t *table) transaction(sql string) string {
+	return fmt.Sprintf(beginWrite, statementTimeout(t.ttl)) + sql
+}

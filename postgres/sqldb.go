@@ -1,0 +1,156 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// closeTimeout is how long Close waits for a driver that is blocked on a silent server.
+const closeTimeout = time.Second
+
+// dbStore is the store of NewDB.
+type dbStore struct {
+	*polling
+	pool *sqlPool
+}
+
+// Close implements store.Store.
+func (s *dbStore) Close() error {
+	defer s.pool.close()
+	return s.polling.Close()
+}
+
+// sqlPool takes connections from a sql.DB. Each call of the driver runs in a goroutine, because
+// lib/pq does not return when its context ends while the server is silent.
+type sqlPool struct {
+	db  *sql.DB
+	ttl time.Duration
+
+	ctx     context.Context // ends all calls of the driver
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+func newSQLPool(db *sql.DB, ttl time.Duration) *sqlPool {
+	p := &sqlPool{db: db, ttl: ttl}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	return p
+}
+
+// call runs f, and returns when f has returned or ctx has ended. In the second case, the context of f
+// ends after the grace period.
+func (p *sqlPool) call(ctx context.Context, grace time.Duration, f func(context.Context) error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	callCtx, cancel := context.WithCancel(p.ctx)
+	done := make(chan error, 1)
+	p.running.Go(func() {
+		defer cancel()
+		done <- f(callCtx)
+	})
+
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		time.AfterFunc(grace, cancel)
+		return context.Cause(ctx)
+	}
+}
+
+func (p *sqlPool) connect(ctx context.Context) (conn, error) {
+	// The connection is handed over by a channel, as nobody may be waiting for it any more.
+	type result struct {
+		conn *sqlConn
+		err  error
+	}
+	done := make(chan result)
+	p.running.Go(func() {
+		c, err := p.open(ctx)
+		select {
+		case done <- result{c, err}:
+		case <-ctx.Done():
+			if err == nil {
+				c.discard()
+			}
+		}
+	})
+
+	select {
+	case r := <-done:
+		return r.conn, r.err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func (p *sqlPool) open(ctx context.Context) (*sqlConn, error) {
+	raw, err := p.db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &sqlConn{pool: p, conn: raw}
+
+	// By default pgx prepares each query, and keeps it in the session. An extra argument prevents that,
+	// but other drivers refuse it. Trying it also recognises pgx inside a tracing wrapper.
+	var one int
+	if raw.QueryRowContext(ctx, "select 1", pgx.QueryExecModeExec).Scan(&one) == nil {
+		c.queryArgs = []any{pgx.QueryExecModeExec}
+	}
+	return c, nil
+}
+
+func (p *sqlPool) close() {
+	p.cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		p.running.Wait()
+	}()
+	select {
+	case <-done:
+	case <-time.After(closeTimeout):
+	}
+}
+
+// sqlConn implements conn.
+type sqlConn struct {
+	pool      *sqlPool
+	conn      *sql.Conn
+	queryArgs []any
+}
+
+func (c *sqlConn) query(ctx context.Context, sql string) ([]byte, error) {
+	var value []byte
+	err := c.pool.call(ctx, 0, func(ctx context.Context) error {
+		return c.conn.QueryRowContext(ctx, sql, c.queryArgs...).Scan(&value)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return value, nil
+}
+
+// exec cannot end a statement without the driver cancelling it, so it waits for a TTL first. By then
+// a renewal is too old to extend any lease.
+func (c *sqlConn) exec(ctx context.Context, sql string) error {
+	return c.pool.call(ctx, c.pool.ttl, func(ctx context.Context) error {
+		_, err := c.conn.ExecContext(ctx, sql)
+		return err
+	})
+}
+
+func (c *sqlConn) close() { c.pool.running.Go(c.discard) }
+
+// discard waits for the last statement, and has database/sql close the connection. Back in the pool,
+// one that leads to a former primary would be handed out again.
+func (c *sqlConn) discard() {
+	_ = c.conn.Raw(func(any) error { return driver.ErrBadConn })
+	_ = c.conn.Close()
+}

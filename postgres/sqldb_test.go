@@ -1,0 +1,101 @@
+package postgres_test
+
+import (
+	"context"
+	"database/sql"
+	"strings"
+	"testing"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "github.com/lib/pq"
+
+	"highlander/internal/test/netproxy"
+	"highlander/internal/test/suite"
+	"highlander/postgres"
+	"highlander/store"
+	"highlander/store/storetest"
+)
+
+// drivers are lib/pq and pgx.
+var drivers = []string{"postgres", "pgx"}
+
+func openDB(t *testing.T, driver, url string) *sql.DB {
+	t.Helper()
+	db, err := sql.Open(driver, url)
+	must(t, err)
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+func newDBCluster(t *testing.T, db *sql.DB, schema string) *store.Cluster {
+	t.Helper()
+	c, err := postgres.NewDB(db, schema, store.WithLogger(suite.Logger()), store.WithTTL(10*time.Minute), store.WithPollInterval(10*time.Millisecond))
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func TestStoreOnADB(t *testing.T) {
+	t.Parallel()
+	suite.NeedLong(t)
+	url := startPooler(t, sharedServer(t)).URL()
+	for _, driver := range drivers {
+		t.Run(driver, func(t *testing.T) {
+			db, schema := openDB(t, driver, url), newSchema()
+			storetest.TestStore(t, func(t *testing.T) store.Store { return newDBCluster(t, db, schema).Store() })
+		})
+	}
+}
+
+func TestUnusableDBIsRefused(t *testing.T) {
+	_, err := postgres.NewDB(nil, "")
+	wantLine(t, err, "nil")
+
+	db := openDB(t, "postgres", "")
+	db.SetMaxOpenConns(1)
+	_, err = postgres.NewDB(db, "")
+	wantLine(t, err, "SetMaxOpenConns(1)", "2 or more")
+}
+
+func TestClusterDoesNotWaitForTheProgramsQueries(t *testing.T) {
+	t.Parallel()
+	for _, driver := range drivers {
+		db := openDB(t, driver, sharedServer(t).URL())
+		db.SetMaxOpenConns(2)
+		node := newDBCluster(t, db, newSchema())
+		acquire(t, node, "first")
+
+		busy, err := db.Conn(t.Context())
+		must(t, err)
+		acquire(t, node, "second")
+		must(t, busy.Close())
+
+		must(t, node.Close())
+		eventually(t, "the connection is given back", func() bool { return db.Stats().InUse == 0 })
+		must(t, db.Ping())
+	}
+}
+
+// lib/pq itself does not return while the server is silent.
+func TestSilentServerDoesNotBlockADBStore(t *testing.T) {
+	t.Parallel()
+	server := sharedServer(t)
+	for _, driver := range drivers {
+		proxy, err := netproxy.New(server.Addr)
+		must(t, err)
+		s := newDBCluster(t, openDB(t, driver, strings.Replace(server.URL(), server.Addr, proxy.Addr(), 1)), newSchema()).Store()
+		t.Cleanup(proxy.Close)
+		w := storetest.Watch(t, s)
+
+		proxy.CutReceive()
+		for range 2 { // on the open connection or while waiting for it, then on a new one
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			if err := s.Swap(ctx, store.Record{Key: "id/a", Value: "1"}); err == nil {
+				t.Errorf("%s: a write succeeds without an answer", driver)
+			}
+			cancel()
+			w.Stop()
+		}
+	}
+}
