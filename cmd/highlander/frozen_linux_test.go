@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/gossip"
 	"highlander/internal/test/servers"
 )
 
@@ -44,8 +45,12 @@ func TestCommandOfAFrozenHighlanderIsKilledBeforeAnotherStarts(t *testing.T) {
 	t.Parallel()
 	lock := filepath.Join(t.TempDir(), "lock")
 	first, others := startThree(t, func(t *testing.T, url string) *process { return startLocked(t, url, lock) })
+	frozenAt := time.Now()
 	must(t, servers.Freeze(first.cmd.Process.Pid))
 	oneRuns(t, others...)
+	if took := time.Since(frozenAt); took >= gossip.DefaultPatience {
+		t.Errorf("the take-over took %v: the node has the patience of the library", took)
+	}
 	thaw(t, first.cmd.Process.Pid)
 	first.stderr.next("lease lost")
 	mustNotOverlap(t, append(others, first)...)
