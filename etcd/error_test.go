@@ -1,6 +1,8 @@
 package etcd_test
 
 import (
+	"crypto/tls"
+	"encoding/pem"
 	"io"
 	"log"
 	"net/http/httptest"
@@ -19,6 +21,12 @@ func TestErrorsSayWhatToChange(t *testing.T) {
 	web.StartTLS()
 	defer web.Close()
 	secured := web.Listener.Addr().String()
+	strict := httptest.NewUnstartedServer(nil)
+	strict.EnableHTTP2, strict.Config.ErrorLog, strict.TLS = true, web.Config.ErrorLog, &tls.Config{ClientAuth: tls.RequireAnyClientCert}
+	strict.StartTLS()
+	defer strict.Close()
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	must(t, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: strict.Certificate().Raw}), 0o600))
 	server := startServer(t, 1)
 	user := addUser(t, server, "/test/")
 	wrong := filepath.Join(t.TempDir(), "password")
@@ -28,6 +36,7 @@ func TestErrorsSayWhatToChange(t *testing.T) {
 		"etcd://" + secured:                                "write etcds://",
 		"etcds://" + secured:                               "set ca-file to the certificate of its CA",
 		"etcd://https://" + secured:                        "certificate signed by unknown authority",
+		"etcd://" + strict.URL + "?ca-file=" + ca:          "set cert-file and key-file",
 		"etcds://" + server.Endpoints()[0]:                 "if it does not use TLS, write etcd://",
 		server.URL():                                       "etcd requires a login; add user=USER&password-file=FILE",
 		server.URL() + "?" + user:                          "permission denied: the user needs the permission readwrite for the prefix /highlander/",

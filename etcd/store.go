@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -169,42 +168,3 @@ func (s *etcdStore) warnOfLongHistory(ctx context.Context, revision int64) {
 
 // Close implements store.Store.
 func (s *etcdStore) Close() error { return s.close() }
-
-// explain adds to an error how an administrator can fix it.
-func (s *etcdStore) explain(ctx context.Context, err error) error {
-	if i := strings.LastIndex(err.Error(), "etcdserver: "); i >= 0 { // a watch wraps it as text
-		err = rpctypes.Error(errors.New(err.Error()[i:]))
-	}
-	switch {
-	case errors.Is(err, rpctypes.ErrPermissionDenied):
-		return fmt.Errorf("%w: the user needs the permission readwrite for the prefix %s", err, s.prefix)
-	case errors.Is(err, rpctypes.ErrUserEmpty):
-		return fmt.Errorf("%w: etcd requires a login; add user=USER&password-file=FILE to the URL, or set Username and Password of the client", err)
-	case errors.Is(err, rpctypes.ErrAuthFailed):
-		return fmt.Errorf("%w: check the user and the password", err)
-	case errors.Is(err, rpctypes.ErrNoSpace):
-		return fmt.Errorf("%w: compact and defragment etcd, and set --auto-compaction-retention", err)
-	case ctx.Err() != nil:
-		return fmt.Errorf("no answer from %s: %w", strings.Join(s.client.Endpoints(), ", "), context.Cause(ctx))
-	case status.Code(err) == codes.Unavailable:
-		message := status.Convert(err).Message()
-		return fmt.Errorf("no member of etcd can be reached: %s%s", message, tlsAdvice(message))
-	}
-	return err
-}
-
-// tlsAdvice returns the remedy for a connection that failed because of its TLS settings, or "".
-// gRPC reports the cause only as text.
-func tlsAdvice(message string) string {
-	switch {
-	case strings.Contains(message, "remote error: tls:"):
-		return ": it needs a client certificate that it trusts; set cert-file and key-file"
-	case strings.Contains(message, "unknown authority"):
-		return ": set ca-file to the certificate of its CA"
-	case strings.Contains(message, "does not look like a TLS handshake"), strings.Contains(message, "handshake failed: EOF"):
-		return ": if it does not use TLS, write etcd:// without https://, ca-file and cert-file"
-	case strings.Contains(message, "server preface"):
-		return ": if it wants TLS, write etcds://, or give a ca-file"
-	}
-	return ""
-}
