@@ -14,7 +14,8 @@ metadata:
 rules:
   - apiGroups: ["coordination.k8s.io"]
     resources: ["leases"]
-    # highlander status does with list and watch.
+    # No resourceNames: each node has a Lease with a random name.
+    # highlander status needs only list and watch.
     verbs: ["get", "list", "watch", "create", "update", "delete"]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
