@@ -55,6 +55,7 @@ func manName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandP
 // manPage returns the help of a command in the format of man(7).
 func manPage(cmd *cobra.Command) string {
 	page := fmt.Sprintf(".TH %s 1 \"\" \"Highlander %s\"\n", strings.ToUpper(manName(cmd)), release.Name())
+	page += ".nh\n.ad l\n" // hyphenation and justification would break up flags and URLs
 	section := func(title, body string) {
 		if body != "" {
 			page += ".SH " + title + "\n" + body
