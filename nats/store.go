@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -65,10 +66,31 @@ func (s *natsStore) Swap(ctx context.Context, records ...store.Record) error {
 	errs := make([]error, len(records))
 	var writing sync.WaitGroup
 	for n, r := range records {
-		writing.Go(func() { errs[n] = s.write(ctx, c, r) })
+		write := s.write
+		if n == 0 && r.Revision != "" {
+			write = s.writeUrgently
+		}
+		writing.Go(func() { errs[n] = write(ctx, c, r) })
 	}
 	writing.Wait()
-	return c.explain(cmp.Or(errs...))
+
+	err = cmp.Or(errs...)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%w: %w", errNoAnswer, err)
+	}
+	return c.explain(err)
+}
+
+// writeUrgently repeats a write, such as a renewal, until one is answered: those that went to
+// a hung leader are lost. The record has a revision, so at most one of them takes effect.
+func (s *natsStore) writeUrgently(ctx context.Context, c *connection, r store.Record) error {
+	_, errs := race[struct{}]{
+		attempts:    int(requestTimeout / requestInterval),
+		interval:    requestInterval,
+		stopAtError: true,
+		try:         func(ctx context.Context, _ int) (struct{}, error) { return struct{}{}, s.write(ctx, c, r) },
+	}.run(ctx)
+	return cmp.Or(errs...)
 }
 
 // write writes one record if it has the revision that is stored.

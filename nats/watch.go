@@ -30,16 +30,19 @@ var (
 	errLost   = errors.New("messages were lost between the servers")
 )
 
-// Watch implements store.Store. After any error but that of ctx it closes the
-// connection, and the next call makes a new one.
+// Watch implements store.Store. After an error it closes the connection, and the next call
+// makes a new one, unless ctx is done or only the consumer was lost.
 func (s *natsStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
 	err = s.watch(ctx, c, tell)
-	if ctx.Err() != nil || err == nil {
+	switch {
+	case ctx.Err() != nil:
 		return context.Cause(ctx)
+	case err == nil, errors.Is(err, errSilent):
+		return err // the connection may be fine, and the next consumer on another server
 	}
 	err = c.explain(err)
 	c.Close()
@@ -70,7 +73,7 @@ func (s *natsStore) watch(ctx context.Context, c *connection, tell func(store.Ch
 		m, number, err := messages.next(ctx)
 		switch {
 		case errors.Is(err, errSilent):
-			return nil // the connection may be fine: the next Watch gets a consumer on another server
+			return nil // if more than the consumer is gone, the next Watch reports it
 		case err != nil:
 			return err
 		case m != nil:
