@@ -161,8 +161,10 @@ func (l *locator) askClusterNode(ctx context.Context, node *redis.Client, at *lo
 		return err
 	}
 
-	slots, _ := node.ClusterSlots(ctx).Result() // the hosts of the URL are enough
-	for _, slot := range slots {
+	// Unlike CLUSTER SHARDS, this leaves out failed replicas, and names the port that this client needs.
+	slots := redis.NewClusterSlotsCmd(ctx, "cluster", "slots")
+	_ = node.Process(ctx, slots) // the hosts of the URL are enough
+	for _, slot := range slots.Val() {
 		for _, n := range slot.Nodes {
 			if peer := announced(n.Addr, at.informant); len(at.peers) < maxPeers && !slices.Contains(at.peers, peer) {
 				at.peers = append(at.peers, peer)

@@ -272,7 +272,7 @@ func TestSentinelSettings(t *testing.T) {
 		"redis://:secret-of-sentinel@" + locked.addr():          `monitors the masters ["main" "other"]; name one with master_name=`,
 		"redis://app:secret@" + locked.addr():                   "cannot list the masters of the Sentinel; name one with master_name=",
 		"redis://" + locked.addr():                              "check the user and the password",
-		"redis+sentinel://" + open.addr() + "/mymaster":     `knows no master "mymaster"; it monitors ["main"]`,
+		"redis+sentinel://" + open.addr() + "/mymaster":         `knows no master "mymaster"; it monitors ["main"]`,
 		"redis+cluster://app:secret@" + open.addr():             "runs in sentinel mode, not in cluster mode",
 		"redis+sentinel://app:secret2@" + open.addr() + "/main": "check the user and the password",
 	})
