@@ -49,7 +49,7 @@ func countLogins(t *testing.T, s *servers.Etcd) int {
 	return n
 }
 
-// etcd 3.4 refuses a login that carries an invalid token, such as one from before a restart.
+// etcd 3.4 refuses a login that carries an invalid token, such as an expired one.
 func TestLoginOnAnOldServer(t *testing.T) {
 	t.Parallel()
 	server := startEtcd34(t)
@@ -59,15 +59,17 @@ func TestLoginOnAnOldServer(t *testing.T) {
 	defer cancel()
 	must(t, s.Swap(ctx, store.Record{Key: "a", Value: "1"}))
 
-	must(t, server.Restart())
+	_, err := admin(t, server).UserChangePassword(ctx, "user", "secret") // this revokes the user's tokens
+	must(t, err)
+	before := countLogins(t, server)
 	must(t, s.Swap(ctx, store.Record{Key: "b", Value: "1"}))
 	w := storetest.Watch(t, s)
 	must(t, s.Swap(ctx, store.Record{Key: "c", Value: "1"}))
 	if c := w.Next(); len(c.Records) != 1 || c.Records[0].Key != "c" {
 		t.Errorf("the watch reports %+v, want the record c", c)
 	}
-	if n := countLogins(t, server); n > 2 {
-		t.Errorf("%d logins since the restart, want at most 2", n)
+	if n := countLogins(t, server) - before; n != 1 {
+		t.Errorf("%d logins since the token was revoked, want 1", n)
 	}
 }
 
