@@ -206,7 +206,7 @@ type LeaseInfo struct {
 // that keeps the largest token seen and refuses smaller ones: then a child that
 // was frozen while another took over does no harm when it wakes. It may grow
 // while the lease lasts, so ask for it each time. It may be called at any time
-// and concurrently.
+// and concurrently. Tokens do not fit into 32 bits: in SQL, use a bigint column.
 func (i LeaseInfo) Token() uint64 {
 	if i.lease == nil {
 		return 0

@@ -102,7 +102,8 @@ type StopLimiter interface {
 type Lease interface {
 	// Token returns the fencing token. It is larger than that of every
 	// earlier lease of the id. After a healed netsplit the cluster may raise it
-	// while the lease lasts, so call Token each time you use it.
+	// while the lease lasts, so call Token each time you use it. It does not fit
+	// into 32 bits.
 	Token() uint64
 
 	// Done is closed when the lease is lost or about to run out, and after

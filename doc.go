@@ -5,7 +5,7 @@
 //	sup.Add(highlander.Wrap(cluster, highlander.ChildSpec{ID: "worker", Service: worker}))
 //
 // The cluster is where leases come from: package highlander/gossip embeds one in
-// the program, with no infrastructure; packages highlander/postgres, etcd,
+// the program, with no infrastructure; packages highlander/postgres, mysql, etcd,
 // kubernetes, nats and redis, each a module of its own, use a server that you run,
 // and package highlander/store any other; package highlander/highlandertest has one
 // in memory, for tests.
@@ -18,6 +18,7 @@
 //
 //   - ErrShutdown: the program ends. The lease is still held.
 //   - ErrMoved: another node is to run the child. The lease is still held.
+//   - ErrUnhealthy: the child has failed its health checks. The lease is still held.
 //   - ErrConflict: a netsplit healed, and the other side's child goes on. It runs
 //     while this one cleans up.
 //   - ErrLeaseLost: the lease is about to run out, or gone. Another child may
@@ -27,11 +28,22 @@
 //
 // A goroutine cannot be killed. If a child takes longer than ChildSpec.Shutdown,
 // Serve waits for it, and reports it in the log and as EventOverrun. If the
-// lease is lost, WithExitOnOverrun ends the process instead.
+// lease is lost or the child is unhealthy, WithExitOnOverrun ends the process instead.
 //
 // A process can be frozen, or cut off, at any moment, and wake up after another
 // has taken over. Where that must not do harm, send the fencing token with
-// every write: see LeaseInfo.Token.
+// every write: see LeaseInfo.Token. In SQL, store it in a bigint column.
+//
+// # Failing and hung children
+//
+// A child that fails is restarted. If it keeps failing, it moves to another node, and
+// if it fails too fast, Serve returns ErrTooManyRestarts: see ChildSpec.MaxRestarts.
+// Most long-running children want one or more of these options:
+//
+//   - WithBackoff retries with growing pauses instead of returning, so that the
+//     replicas outlast an outage of the child's database.
+//   - WithHealthCheck stops a child that hangs, and starts it on another node.
+//   - WithEligibility keeps a node that cannot run the child out of the queue.
 //
 // # How Serve ends
 //

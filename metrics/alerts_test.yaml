@@ -28,7 +28,7 @@ tests:
           - exp_labels: {id: a}
             exp_annotations:
               summary: "a has run nowhere for a minute"
-              description: "The replicas are up, and none runs it. Look for `the server of the leases cannot be used` or `child failed` in their logs."
+              description: "The replicas are up, and none runs it. Look for `lease store unavailable` or `child failed` in their logs."
 
   - name: it is done
     interval: 15s
