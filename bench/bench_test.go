@@ -27,10 +27,12 @@ func TestBenchPrintsARowForEachMeasurement(t *testing.T) {
 	}{
 		"embedded":   {only: "embedded/hand-over,embedded/kill,embedded/run,embedded/heal", rows: 4},
 		"many ids":   {only: "embedded/1000", rows: 2},
-		"PostgreSQL": {need: "postgres", only: "postgres/hand-over,postgres/kill", rows: 4},
+		"PostgreSQL": {need: "postgres", only: "postgres/hand-over,postgres/kill,postgres/lock", rows: 6},
 		"etcd":       {only: "etcd/hand-over,etcd/1000", rows: 3},
 		"Kubernetes": {need: "kube-apiserver", only: "kubernetes/hand-over", rows: 2},
 		"NATS":       {only: "nats/hand-over", rows: 1},
+		"health":     {only: "embedded/health", rows: 2},
+		"MySQL":      {need: servers.MySQLProgram(), only: "mysql/hand-over,mysql/lock", rows: 3},
 		"Redis":      {need: "redis-server", only: "redis/hand-over", rows: 1},
 	} {
 		t.Run(name, func(t *testing.T) {

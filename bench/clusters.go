@@ -3,6 +3,7 @@ package main
 import (
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"highlander/etcd"
 	"highlander/internal/fleet"
 	"highlander/kubernetes"
+	"highlander/mysql"
 	"highlander/nats"
 	"highlander/postgres"
 	"highlander/redis"
@@ -19,78 +21,145 @@ import (
 // Who competes, if it is not the library highlander.
 const (
 	command        = "highlander run"
+	checkedCommand = "highlander run with a health check"
+	checkedLibrary = "the library with a health check"
 	polling        = "polling"
+	advisoryLock   = "pg_advisory_lock"
+	mysqlLock      = "GET_LOCK"
+	redsyncMutex   = "redsync"
 	election       = "concurrency.Election"
 	leaderElection = "leaderelection"
 )
 
-// peers are what users would take instead of highlander.
-var peers = map[string]fleet.Peer{polling: pollLock, election: campaign, leaderElection: elect}
+// peers are what users would take instead of highlander, and highlander with more options.
+var peers = map[string]fleet.Peer{
+	checkedLibrary: runChecked,
+	polling:        pollLock,
+	advisoryLock:   waitForLock,
+	mysqlLock:      getLock,
+	redsyncMutex:   redsyncLock,
+	election:       campaign,
+	leaderElection: elect,
+}
 
 // open opens a cluster on a server, by the scheme of its URL.
 var open = map[string]func(url string, opts ...store.Option) (*store.Cluster, error){
 	"postgres":   postgres.Open,
+	"mysql":      mysql.Open,
 	"etcd":       etcd.Open,
 	"kubernetes": kubernetes.Open,
 	"nats":       nats.Open,
 	"redis":      redis.Open,
 }
 
-func openServer(url, name string) (highlander.Cluster, error) {
+func openURL(url string, opts ...store.Option) (*store.Cluster, error) {
 	scheme, _, _ := strings.Cut(url, "://")
+	return open[scheme](url, opts...)
+}
+
+func openServer(url, name string) (highlander.Cluster, error) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	return open[scheme](url, store.WithName(name), store.WithLogger(log))
+	return openURL(url, store.WithName(name), store.WithLogger(log))
 }
 
 // cluster is where nodes compete.
 type cluster struct {
 	name, title  string
-	start        func() (server, error) // nil: embedded
+	start        func() (*server, error)
 	measurements []measurement
+	noBaseline   bool // older commands do not support it
+}
+
+const ms = time.Millisecond
+
+// handOver measures the time from the end of the child on a node that stops to its next start.
+func handOver(name, title, who string, rest time.Duration) measurement {
+	return measurement{name: name, title: title, who: who, ids: 1, rest: rest, do: (*fleet.Fleet).Stop}
+}
+
+// kill measures the time from a kill -9 to the next start of the child.
+func kill(name, title, who string, rest time.Duration) measurement {
+	return measurement{name: name, title: title, who: who, ids: 1, rest: rest, do: (*fleet.Fleet).Kill}
+}
+
+// common returns what is measured on each cluster.
+func common(rest time.Duration) []measurement {
+	return []measurement{
+		handOver("hand-over", "graceful hand-over: end of the child to its start elsewhere", "", rest),
+		handOver("command", "end of a command of `highlander run`, to the first line of the next one", command, 500*ms),
+		kill("run", "`kill -9` of `highlander run`, to the first line of the next command", command, 2000*ms),
+		{name: "health", title: "last failed health check, to the start of the child elsewhere", who: checkedLibrary, ids: 1, rest: 500 * ms},
+		{name: "health", title: "last failed `--health-cmd`, to the first line of the next command", who: checkedCommand, ids: 1, rest: 500 * ms},
+	}
+}
+
+// outages returns the rows for the outages that a child survives. who continues their titles.
+func outages(name, who string, compete fleet.Peer) []measurement {
+	return []measurement{
+		{name: name, title: "longest outage that stops no child" + who + ": the server hangs", figure: outage{(*relay).hang, compete}.measure},
+		{name: name, title: "longest outage that stops no child" + who + ": the server refuses connections", figure: outage{(*relay).refuse, compete}.measure},
+	}
+}
+
+// onServer returns what is measured on each server, and what only some have. The many ids come
+// last, as a server keeps their records.
+func onServer(more ...measurement) []measurement {
+	return slices.Concat(common(500*ms), more, outages("outage", "", library),
+		[]measurement{{name: "1000", title: "1,000 ids start on one node", ids: 1000}})
+}
+
+func embedded() []measurement {
+	kill9 := (*fleet.Fleet).Kill
+	return append(common(20*ms), []measurement{
+		kill("kill", "`kill -9` of the holder, which is the coordinator", "", 2000*ms),
+		{name: "freeze", title: "SIGSTOP of the holder", ids: 1, rest: 20 * ms, do: (*fleet.Fleet).Freeze},
+		{name: "heal", title: "a netsplit is healed, until one child is left", ids: 1, rest: 20 * ms, do: (*fleet.Fleet).CutOff},
+		{name: "1000", title: "1,000 ids start on one node", ids: 1000},
+		{name: "1000", title: "1,000 ids are taken over after its kill -9", ids: 1000, rest: 3000 * ms, do: kill9},
+		{name: "10000", title: "10,000 ids start on one node", ids: 10_000},
+		{name: "10000", title: "10,000 ids are taken over after its kill -9", ids: 10_000, rest: 3000 * ms, do: kill9},
+		{name: "100000", title: "100,000 ids start on one node", ids: 100_000},
+		{name: "100000", title: "100,000 ids are taken over after its kill -9", ids: 100_000, rest: 10_000 * ms, do: kill9},
+		{name: "idle", title: "a node that holds 10,000 ids and does nothing, 10 s after a garbage collection", ids: 10_000, rest: 3000 * ms},
+	}...)
 }
 
 // clusters are all that there is to measure.
 func clusters() []cluster {
-	const ms = time.Millisecond
-	stop, kill, freeze := (*fleet.Fleet).Stop, (*fleet.Fleet).Kill, (*fleet.Fleet).Freeze
-	embedded := []measurement{
-		{"hand-over", "graceful hand-over: end of the child to its start elsewhere", "", 1, 20 * ms, stop},
-		{"kill", "`kill -9` of the holder, which is the coordinator", "", 1, 2000 * ms, kill},
-		{"command", "end of a command of `highlander run`, to the first line of the next one", command, 1, 500 * ms, stop},
-		{"run", "`kill -9` of `highlander run`, to the first line of the next command", command, 1, 2000 * ms, kill},
-		{"freeze", "SIGSTOP of the holder", "", 1, 20 * ms, freeze},
-		{"heal", "a netsplit is healed, until one child is left", "", 1, 20 * ms, (*fleet.Fleet).CutOff},
-		{"1000", "1,000 ids start on one node", "", 1000, 0, nil},
-		{"1000", "1,000 ids are taken over after its kill -9", "", 1000, 3000 * ms, kill},
-		{"10000", "10,000 ids start on one node", "", 10_000, 0, nil},
-		{"10000", "10,000 ids are taken over after its kill -9", "", 10_000, 3000 * ms, kill},
-		{"100000", "100,000 ids start on one node", "", 100_000, 0, nil},
-		{"100000", "100,000 ids are taken over after its kill -9", "", 100_000, 10_000 * ms, kill},
-		{"idle", "a node that holds 10,000 ids and does nothing, 10 s after a garbage collection", "", 10_000, 3000 * ms, nil},
-	}
-	// on returns what is measured on each server, and what only some have. The many ids come last,
-	// as a server keeps their records.
-	on := func(more ...measurement) []measurement {
-		all := append([]measurement{
-			{"hand-over", "graceful hand-over: end of the child to its start elsewhere", "", 1, 500 * ms, stop},
-			{"run", "`kill -9` of `highlander run`, to the first line of the next command", command, 1, 2000 * ms, kill},
-		}, more...)
-		return append(all, measurement{"1000", "1,000 ids start on one node", "", 1000, 0, nil})
-	}
-	tenThousand := measurement{"10000", "10,000 ids start on one node", "", 10_000, 0, nil}
+	killHolder := kill("kill", "`kill -9` of the holder", "", 1000*ms)
+	tenThousand := measurement{name: "10000", title: "10,000 ids start on one node", ids: 10_000}
+	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
+	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
 	return []cluster{
-		{"embedded", "Embedded", nil, embedded},
-		{"postgres", "PostgreSQL", startPostgres, append(on(
-			measurement{"hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 1, 500 * ms, stop},
-			measurement{"kill", "`kill -9` of the holder", "", 1, 1000 * ms, kill},
-			measurement{"kill", "`kill -9` of the holder of such a lock", polling, 1, 500 * ms, kill},
+		{name: "embedded", title: "Embedded", start: noServer, measurements: embedded()},
+		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: append(onServer(
+			handOver("hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 500*ms),
+			handOver("lock", "hand-over with a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
+			killHolder,
+			kill("kill", "`kill -9` of the holder of an advisory lock that others try each 300 ms", polling, 500*ms),
+			kill("lock", "`kill -9` of the holder of a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
+			measurement{name: "connections", title: "connections of 30 replicas", figure: connections(""), ownServer: true},
+			measurement{name: "connections", title: "connections of 30 replicas with `poll=250ms`", figure: connections("&poll=250ms"), ownServer: true},
 		), tenThousand)},
-		{"etcd", "etcd, three members", startEtcd, append(on(
-			measurement{"hand-over", "hand-over with `concurrency.Election`", election, 1, 500 * ms, stop},
+		{name: "pgbouncer", title: "PostgreSQL through PgBouncer", start: startPgBouncer, noBaseline: true, measurements: onServer(pollFew, pollMany)},
+		{name: "mysql", title: "MySQL or MariaDB", start: startMySQL, noBaseline: true, measurements: onServer(
+			handOver("lock", "hand-over with `GET_LOCK`", mysqlLock, 500*ms),
+			killHolder,
+			kill("lock", "`kill -9` of the holder of a `GET_LOCK`", mysqlLock, 500*ms),
+			pollFew, pollMany,
+		)},
+		{name: "etcd", title: "etcd, three members", start: startEtcd, measurements: append(onServer(
+			handOver("hand-over", "hand-over with `concurrency.Election`", election, 500*ms),
 		), tenThousand)},
-		{"kubernetes", "Kubernetes", startKubernetes, on(
-			measurement{"hand-over", "hand-over with `leaderelection` of client-go, `ReleaseOnCancel`", leaderElection, 1, 1000 * ms, stop})},
-		{"nats", "NATS", startNATS, on()},
-		{"redis", "Redis", startRedis, on()},
+		{name: "kubernetes", title: "Kubernetes", start: startKubernetes, measurements: onServer(append(
+			[]measurement{handOver("hand-over", "hand-over with `leaderelection` of client-go, `ReleaseOnCancel`", leaderElection, 1000*ms)},
+			outages("client-go-outage", " of `leaderelection`", elect)...,
+		)...)},
+		{name: "nats", title: "NATS", start: startNATS, measurements: onServer()},
+		{name: "redis", title: "Redis", start: startRedis, measurements: onServer(
+			handOver("redsync", "hand-over with redsync", redsyncMutex, 500*ms),
+			killHolder,
+			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
+		)},
 	}
 }

@@ -3,13 +3,17 @@ module highlander/bench
 go 1.26.0
 
 require (
+	github.com/go-redsync/redsync/v4 v4.18.1
+	github.com/go-sql-driver/mysql v1.11.0
 	github.com/jackc/pgx/v5 v5.12.0
 	github.com/nats-io/nats-server/v2 v2.15.3
+	github.com/redis/go-redis/v9 v9.24.0
 	go.etcd.io/etcd/client/v3 v3.7.3
 	go.uber.org/zap v1.27.1
 	highlander v0.0.0
 	highlander/etcd v0.0.0
 	highlander/kubernetes v0.0.0
+	highlander/mysql v0.0.0
 	highlander/nats v0.0.0
 	highlander/postgres v0.0.0
 	highlander/redis v0.0.0
@@ -19,6 +23,7 @@ require (
 )
 
 require (
+	filippo.io/edwards25519 v1.2.0 // indirect
 	github.com/antithesishq/antithesis-sdk-go v0.9.0-default-no-op // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/coreos/go-semver v0.3.1 // indirect
@@ -61,7 +66,6 @@ require (
 	github.com/nats-io/nkeys v0.4.17 // indirect
 	github.com/nats-io/nuid v1.0.1 // indirect
 	github.com/pmezard/go-difflib v1.0.1-0.20181226105442-5d4384ee4fb2 // indirect
-	github.com/redis/go-redis/v9 v9.24.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/spf13/pflag v1.0.10 // indirect
 	github.com/x448/float16 v0.8.4 // indirect
@@ -100,6 +104,7 @@ replace (
 	highlander => ../
 	highlander/etcd => ../etcd
 	highlander/kubernetes => ../kubernetes
+	highlander/mysql => ../mysql
 	highlander/nats => ../nats
 	highlander/postgres => ../postgres
 	highlander/redis => ../redis

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
@@ -23,14 +22,16 @@ import (
 )
 
 const (
-	roundLimit = 2 * time.Minute
-	enough     = 30 * time.Second // after which a measurement ends with fewer rounds, but not less than five
+	roundLimit  = 2 * time.Minute
+	figureLimit = 5 * time.Minute
+	enough      = 30 * time.Second // after which a measurement ends with fewer rounds, but not less than five
 )
 
 func main() {
 	fleet.Main(openServer, peers)
 	rounds := flag.Int("rounds", 30, "how often each measurement is made, if it is fast")
 	only := flag.String("only", "", "measure only these, with commas between: "+strings.Join(names(), ", "))
+	baseline := flag.String("baseline", "", "path of another highlander `program`, such as an older release, to measure in turns with this one")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		flag.Usage()
@@ -38,7 +39,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	b := &bench{out: os.Stdout, rounds: max(1, *rounds)}
+	b := &bench{out: os.Stdout, rounds: max(1, *rounds), baseline: *baseline}
 	if *only != "" {
 		b.only = strings.Split(*only, ",")
 	}
@@ -54,6 +55,7 @@ type bench struct {
 	rounds     int
 	only       []string // names; empty: all
 	highlander string   // the program
+	baseline   string   // another program to compare it with; may be empty
 }
 
 // names are the words that -only takes.
@@ -75,21 +77,34 @@ func (b *bench) run(ctx context.Context) error {
 			return fmt.Errorf("-only %q: %s are allowed", name, strings.Join(names(), ", "))
 		}
 	}
+	if b.baseline != "" {
+		if _, err := exec.LookPath(b.baseline); err != nil {
+			return fmt.Errorf("-baseline: %w", err)
+		}
+	}
+	selected := clusters()
+	needsCommand := false
+	for i, c := range selected {
+		selected[i].measurements = slices.DeleteFunc(c.measurements, func(m measurement) bool {
+			return len(b.only) > 0 && !slices.Contains(b.only, c.name) && !slices.Contains(b.only, c.name+"/"+m.name)
+		})
+		needsCommand = needsCommand || slices.ContainsFunc(selected[i].measurements, measurement.runsCommand)
+	}
+
 	dir, err := os.MkdirTemp("", "highlander-bench-*")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
 	b.highlander = filepath.Join(dir, "highlander")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", b.highlander, "highlander/cmd/highlander").CombinedOutput(); err != nil {
-		return fmt.Errorf("go build highlander/cmd/highlander: %w\n%s", err, out)
+	if needsCommand {
+		if out, err := exec.CommandContext(ctx, "go", "build", "-o", b.highlander, "highlander/cmd/highlander").CombinedOutput(); err != nil {
+			return fmt.Errorf("go build highlander/cmd/highlander: %w\n%s", err, out)
+		}
 	}
 	fmt.Fprintln(b.out, machine())
 	var failed []error
-	for _, c := range clusters() {
-		c.measurements = slices.DeleteFunc(c.measurements, func(m measurement) bool {
-			return len(b.only) > 0 && !slices.Contains(b.only, c.name) && !slices.Contains(b.only, c.name+"/"+m.name)
-		})
+	for _, c := range selected {
 		if len(c.measurements) == 0 {
 			continue
 		}
@@ -105,41 +120,75 @@ func (b *bench) run(ctx context.Context) error {
 
 // measure prints each row when it is there.
 func (b *bench) measure(ctx context.Context, c cluster) (err error) {
-	url := ""
-	if c.start != nil {
-		s, err := c.start()
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, s.Close()) }()
-		url = s.URL()
+	s, err := c.start()
+	if err != nil {
+		return err
 	}
+	defer func() { err = errors.Join(err, s.close()) }()
 	fmt.Fprintf(b.out, "\n| %s | median | slowest | rounds |\n| --- | --- | --- | --- |\n", c.title)
 	for _, m := range c.measurements {
 		fmt.Fprintf(os.Stderr, "measuring %s/%s: %s\n", c.name, m.name, m.title)
-		cells, err := b.cells(ctx, m, url)
+		if m.figure != nil {
+			err = b.printFigure(ctx, c, m, s)
+		} else {
+			err = b.printTimes(ctx, c, m, s.url)
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.name, err)
 		}
-		fmt.Fprintf(b.out, "| %s | %s |\n", m.title, cells)
 	}
 	return nil
 }
 
-// cells returns the row of a measurement, without its title.
-func (b *bench) cells(ctx context.Context, m measurement, url string) (string, error) {
-	var all []time.Duration
-	for begin := time.Now(); len(all) < b.rounds && (len(all) < 5 || time.Since(begin) < enough); {
-		took, cost, err := b.once(ctx, m, url)
-		if err != nil {
-			return "", fmt.Errorf("round %d: %w", len(all)+1, err)
+func (b *bench) printRow(title, cells string) error {
+	_, err := fmt.Fprintf(b.out, "| %s | %s |\n", title, cells)
+	return err
+}
+
+// printFigure prints a row that is measured once.
+func (b *bench) printFigure(ctx context.Context, c cluster, m measurement, s *server) (err error) {
+	if m.ownServer {
+		if s, err = c.start(); err != nil {
+			return err
 		}
-		if cost != "" {
-			return cost + " | |", nil
-		}
-		all = append(all, took)
+		defer func() { err = errors.Join(err, s.close()) }()
 	}
-	return summary(all), nil
+	ctx, cancel := context.WithTimeout(ctx, figureLimit)
+	defer cancel()
+	text, err := m.figure(ctx, s)
+	if err != nil {
+		return err
+	}
+	return b.printRow(m.title, text+" | |")
+}
+
+// printTimes prints a row that is measured in rounds, and a second one for the baseline. The two
+// programs take turns, so that a change in the load of the machine affects both.
+func (b *bench) printTimes(ctx context.Context, c cluster, m measurement, url string) error {
+	programs, titles := []string{b.highlander}, []string{m.title, "the same with the baseline"}
+	if m.who == command && b.baseline != "" && !c.noBaseline {
+		programs = append(programs, b.baseline)
+	}
+	times := make([][]time.Duration, len(programs))
+	deadline := time.Now().Add(enough * time.Duration(len(programs)))
+	for round := 1; round <= b.rounds && (round <= 5 || time.Now().Before(deadline)); round++ {
+		for i, program := range programs {
+			took, cost, err := once(ctx, m, program, url)
+			if err != nil {
+				return fmt.Errorf("round %d: %w", round, err)
+			}
+			if cost != "" {
+				return b.printRow(m.title, cost+" | |")
+			}
+			times[i] = append(times[i], took)
+		}
+	}
+	for i := range programs {
+		if err := b.printRow(titles[i], summary(times[i])); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func summary(times []time.Duration) string {
@@ -148,10 +197,10 @@ func summary(times []time.Duration) string {
 	return fmt.Sprintf("%s | %s | %d", fleet.Format(times[n/2]), fleet.Format(times[n-1]), n)
 }
 
-// command returns the command line of a node that is highlander run. Its shells print the events
+// commandLine returns the command line of a node that is highlander run. Its shells print the events
 // that a node would print, and the command ends with its input. It counts as running when this
 // process has read its first line.
-func (b *bench) command(url, id string) []string {
+func commandLine(program, url, id string, flags []string) []string {
 	if url == "" {
 		url = "gossip://?label=" + id
 	}
@@ -160,26 +209,26 @@ func (b *bench) command(url, id string) []string {
 		return fmt.Sprintf(`echo '{"event": %q, "id": %q}'`, event, id)
 	}
 	child := tell(fleet.Started) + "; cat >/dev/null; " + tell(fleet.Stopped)
-	return []string{"sh", "-c", tell(fleet.Ready) + `; exec "$@"`, "sh", // exec, so that kill -9 hits highlander and not the shell
-		b.highlander, "run", "--id", id, "--log-level", "error", "--", "sh", "-c", child}
+	shell := []string{"sh", "-c", tell(fleet.Ready) + `; exec "$@"`, "sh"} // exec, so that kill -9 hits highlander and not the shell
+	return slices.Concat(shell, []string{program, "run", "--id", id, "--log-level", "error"}, flags, []string{"--", "sh", "-c", child})
 }
 
 // once makes a round with a fleet and ids of its own: the leases of the round before may last.
-func (b *bench) once(ctx context.Context, m measurement, url string) (took time.Duration, cost string, err error) {
+func once(ctx context.Context, m measurement, program, url string) (took time.Duration, cost string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, roundLimit)
 	defer cancel()
-	ids, round := make([]string, m.ids), strings.ToLower(rand.Text()[:8])
-	for i := range ids {
-		ids[i] = fmt.Sprintf("bench-%s-%d", round, i)
-	}
+	ids := newIDs(m.ids)
 	setup := fleet.Setup{URL: url, Peer: m.who}
-	if m.who == command {
-		setup.Command = b.command(url, ids[0])
+	switch m.who {
+	case command:
+		setup.Command = commandLine(program, url, ids[0], nil)
+	case checkedCommand:
+		setup.Command = commandLine(program, url, ids[0], healthFlags(ids[0]))
 	}
 	f := fleet.New(setup)
 	defer f.Close()
 	took, err = m.round(ctx, f, ids)
-	if err == nil && m.rest > 0 && m.do == nil {
+	if err == nil && m.rest > 0 && m.do == nil && !m.failsCheck() {
 		cost, err = idle(ctx, f)
 	}
 	return took, cost, err

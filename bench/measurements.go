@@ -20,10 +20,20 @@ type measurement struct {
 
 	// do is what happens to the node that runs the children, the oldest one. The others have waited
 	// for rest, or up to twice that. The time is random, as nodes poll and renew at intervals: else
-	// each fault would come at the same point of an interval. Without do, the start is measured.
+	// each fault would come at the same point of an interval. Without do, the start is measured,
+	// or a failed health check if the nodes have one.
 	rest time.Duration
 	do   func(*fleet.Fleet, *fleet.Node)
+
+	figure    figure // if set, it is measured instead of all that, once
+	ownServer bool   // the figure needs a server that no other row has used
 }
+
+// figure measures something other than the time of a take-over, and returns the text of its cell.
+type figure func(context.Context, *server) (string, error)
+
+func (m measurement) runsCommand() bool { return m.who == command || m.who == checkedCommand }
+func (m measurement) failsCheck() bool  { return m.who == checkedLibrary || m.who == checkedCommand }
 
 // round measures once, with a fleet that has no nodes yet and ids that nobody has had. After a
 // netsplit it measures how long two children run once it has ended.
@@ -37,8 +47,13 @@ func (m measurement) round(ctx context.Context, f *fleet.Fleet, ids []string) (t
 	}
 	holder := f.Holders(ids[0])[0]
 	f.Compete(f.Others(holder), ids...)
-	if err := f.StaysOn(ctx, ids[0], holder, m.rest+rand.N(m.rest)); err != nil || m.do == nil {
+	switch err := f.StaysOn(ctx, ids[0], holder, m.rest+rand.N(m.rest)); {
+	case err != nil:
 		return 0, err
+	case m.failsCheck():
+		return failCheck(ctx, f, holder, ids[0])
+	case m.do == nil:
+		return 0, nil
 	}
 	t, err := f.TakeOver(ctx, m.do, ids...)
 	if err == nil && t.From.State == fleet.CutOff {

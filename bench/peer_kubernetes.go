@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"log/slog"
 	"net/url"
 	"time"
 
@@ -17,9 +16,10 @@ import (
 	"highlander"
 )
 
+func init() { klog.SetSlogLogger(quiet) } // client-go logs every step
+
 // elect uses client-go as its example does.
 func elect(ctx context.Context, server, id string, child highlander.ServiceFunc) error {
-	klog.SetSlogLogger(slog.New(slog.DiscardHandler)) // it tells of every step
 	at, err := url.Parse(server)
 	if err != nil {
 		return err

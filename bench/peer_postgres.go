@@ -41,3 +41,18 @@ func pollLock(ctx context.Context, url, id string, child highlander.ServiceFunc)
 		}
 	}
 }
+
+// waitForLock waits in pg_advisory_lock on a connection of its own, runs the child, and unlocks.
+func waitForLock(ctx context.Context, url, id string, child highlander.ServiceFunc) error {
+	conn, err := pgx.Connect(ctx, url)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+	if _, err := conn.Exec(ctx, "select pg_advisory_lock(2, hashtext($1))", id); err != nil {
+		return fmt.Errorf("take the lock: %w", err)
+	}
+	_ = child(ctx)
+	_, err = conn.Exec(context.WithoutCancel(ctx), "select pg_advisory_unlock_all()")
+	return err
+}
