@@ -47,6 +47,8 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 
 	if r.session.Ended != s.Ended {
 		n.markNaming(s)
+	}
+	if r.session.Ended != s.Ended || r.session.Delay != s.Delay {
 		n.markScheduled()
 	}
 	if s == n.self && s.revision == "" {
