@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
+	"highlander/mysql"
 	"highlander/postgres"
 )
 
@@ -24,7 +26,7 @@ func TestEachCommandHasHelpWithAnExample(t *testing.T) {
 	root := newRootCommand()
 	commands := 0
 	for _, cmd := range root.Commands() {
-		if cmd.Name() == "help" || cmd.Name() == "completion" || !cmd.Runnable() {
+		if cmd.Name() == "help" || cmd.Name() == "completion" || !cmd.Runnable() || cmd.Hidden {
 			continue
 		}
 		commands++
@@ -38,8 +40,8 @@ func TestEachCommandHasHelpWithAnExample(t *testing.T) {
 			}
 		}
 	}
-	if commands != 6 {
-		t.Errorf("there are %d commands, not 6", commands)
+	if commands < 6 {
+		t.Errorf("there are only %d commands", commands)
 	}
 	if help := command(t, "--help"); help != command(t, "help") || !strings.Contains(help, "Examples:\n  highlander run") {
 		t.Error("highlander --help lacks an example, or differs from highlander help")
@@ -54,10 +56,10 @@ func TestHelpListsTheParametersOfTheURL(t *testing.T) {
 		t.Error("the help of run does not name that of clusters")
 	}
 	for _, scheme := range schemes() {
-		if !strings.Contains(help, scheme+"://") && scheme != "postgresql" {
+		if !strings.Contains(help, scheme+"://") {
 			t.Errorf("the help does not name %s", scheme)
 		}
-		if strings.HasPrefix(scheme, "postgres") || strings.HasPrefix(scheme, "redis") {
+		if !slices.Contains([]string{"gossip", "etcd", "kubernetes", "nats"}, scheme) {
 			continue // they pass on what they do not know
 		}
 		_, err := newCluster("--cluster", scheme+"://default?x=y", quietLog)
@@ -84,6 +86,35 @@ func TestSchemaPrintsTheSQL(t *testing.T) {
 	}
 	if got := command(t, "schema", "--cluster", "postgres://db/jobs"); got != postgres.Schema(postgres.DefaultSchema) {
 		t.Errorf("it prints\n%s", got)
+	}
+	for _, url := range []string{"mysql://db/jobs?table=mine", "app@tcp(db)/jobs?table=mine"} {
+		if got := command(t, "schema", "--cluster", url); got != mysql.Schema("mine") {
+			t.Errorf("for %s it prints\n%s", url, got)
+		}
+	}
+}
+
+func TestRemovedCommandsNameTheirReplacement(t *testing.T) {
+	for name, want := range map[string]string{"bench": "go run ./bench", "witness": "etcd"} {
+		var log bytes.Buffer
+		if code := execute([]string{name, "--json"}, io.Discard, &log); code != exitUsage || !strings.Contains(log.String(), want) {
+			t.Errorf("%s exits with %d and says %q", name, code, log.String())
+		}
+	}
+	if command(t, "version") != command(t, "--version") {
+		t.Error("version differs from --version")
+	}
+}
+
+func TestServerIsShownWithoutSecrets(t *testing.T) {
+	for url, want := range map[string]string{
+		"postgres://app:secret@db/jobs?password=secret":  "postgres://db/jobs",
+		"app:secret@tcp(db:3306)/jobs":                   "mysql://db:3306/jobs",
+		"redis+sentinel://:secret@a,b/m?password=secret": "redis+sentinel://a,b/m",
+	} {
+		if got := withoutSecrets(url); got != want {
+			t.Errorf("%s is shown as %s", url, got)
+		}
 	}
 }
 

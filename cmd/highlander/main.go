@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/url"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,7 +21,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/async"
 	"highlander/internal/fleet"
-	"highlander/postgres"
+	"highlander/internal/release"
 )
 
 // Exit codes, beyond those of the command that is run.
@@ -101,6 +99,7 @@ the same way, one runs it, the others watch and take over when it goes.`,
 		Example: `  highlander run --id hello -- sh -c 'while :; do date; sleep 1; done'
   highlander status
   highlander demo`,
+		Version:       release.Name(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.NoArgs,
@@ -109,11 +108,9 @@ the same way, one runs it, the others watch and take over when it goes.`,
 			return &exitError{code: exitUsage, err: cmd.Help()}
 		},
 	}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		root.Version = info.Main.Version
-	}
 	root.SetFlagErrorFunc(flagError)
-	root.AddCommand(newRunCommand(), newStatusCommand(), newMoveCommand(), newUICommand(), newDemoCommand(), newSchemaCommand(), newClustersHelp())
+	root.AddCommand(newRunCommand(), newStatusCommand(), newMoveCommand(), newUICommand(), newDemoCommand(), newSchemaCommand(), newClustersHelp(), newManCommand())
+	root.AddCommand(formerCommands()...)
 	return root
 }
 
@@ -142,34 +139,4 @@ func untilSignal(ctx context.Context, f func(context.Context) error) error {
 		return context.Cause(ctx)
 	}
 	return err
-}
-
-func newSchemaCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "schema",
-		Short: "Print the SQL that makes the table, for PostgreSQL",
-		Long: `Schema prints the SQL that makes the table of a cluster in PostgreSQL. Highlander
-runs it itself when the table is missing: print it where highlander's user may not
-create the table, let somebody run it who may, and grant the user what
-docs/postgres.md lists. It asks nothing of the server.`,
-		Example: `  highlander schema --cluster postgres://db.internal/jobs | psql -h db.internal -U postgres jobs`,
-		Args:    cobra.NoArgs,
-	}
-	addClusterFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := clusterOf(cmd, quietLog)
-		if err != nil {
-			return err
-		}
-		if !strings.HasPrefix(schemeOf(c.url), "postgres") {
-			return usageErrorf("%s: only postgres:// has a schema; name the one to print, as in --cluster postgres://HOST/DATABASE", c.source)
-		}
-		u, err := url.Parse(c.url)
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprint(cmd.OutOrStdout(), postgres.Schema(u.Query().Get("schema")))
-		return err
-	}
-	return cmd
 }

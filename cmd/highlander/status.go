@@ -122,13 +122,6 @@ func (c *cluster) places() string {
 	return cmp.Or(strings.Trim(strings.Join(named, ", "), ", "), "127.0.0.1:7946 to 7977")
 }
 
-// withoutSecrets removes the parameters, the user and the password from a valid URL.
-func withoutSecrets(url string) string {
-	url, _, _ = strings.Cut(url, "?")
-	scheme, rest, _ := strings.Cut(url, "://")
-	return scheme + "://" + rest[strings.LastIndex(rest, "@")+1:] // the user, too: with NATS it may be a token
-}
-
 // status returns what the cluster looks like now, as a line of JSON or as tables.
 func (c *cluster) status(ctx context.Context, asJSON bool) (string, error) {
 	v, err := c.look(ctx)
@@ -153,9 +146,9 @@ func (c *cluster) status(ctx context.Context, asJSON bool) (string, error) {
 	if v.Expect > 0 {
 		count += fmt.Sprintf(" of %d", v.Expect)
 	}
-	fmt.Fprintf(t, "\nMEMBERS (%s)\t%s\n", count, where)
+	fmt.Fprintf(t, "\nMEMBERS (%s)\t%s\tRELEASE\n", count, where)
 	for _, m := range v.Members {
-		fmt.Fprintf(t, "%s\t%s\n", oneLine(m.Node), cmp.Or(m.Addr, m.Since.Local().Format(time.DateTime)))
+		fmt.Fprintf(t, "%s\t%s\t%s\n", oneLine(m.Node), cmp.Or(m.Addr, m.Since.Local().Format(time.DateTime)), oneLine(cmp.Or(m.Release, "-")))
 	}
 	fmt.Fprintf(t, "\nID (%d)\tHOLDER\tTOKEN\tSINCE\tNEXT\tMETA\n", len(v.Holders))
 	for _, h := range v.Holders {

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9/logging"
+
+	"highlander/etcd"
+	"highlander/kubernetes"
+	"highlander/mysql"
+	"highlander/nats"
+	"highlander/postgres"
+	"highlander/redis"
+	"highlander/store"
+)
+
+// openServer opens the cluster on a server, by the scheme of its URL.
+var openServer = map[string]func(url string, opts ...store.Option) (*store.Cluster, error){
+	"postgres":   postgres.Open,
+	"postgresql": postgres.Open,
+	"mysql":      mysql.Open,
+	"mariadb":    mysql.Open,
+	"etcd":       etcd.Open,
+	"etcds":      etcd.Open,
+	"kubernetes": kubernetes.Open,
+	"nats":       nats.Open,
+	"tls":        nats.Open,
+	"redis":      redis.Open,
+	"rediss":     redis.Open,
+	"valkey":     redis.Open,
+	"valkeys":    redis.Open,
+	"unix":       redis.Open,
+}
+
+func init() { logging.Disable() } // the client of Redis writes each failure to standard error
+
+// openForGuard opens the server on which a guard ends the session of its highlander.
+func openForGuard(url string) (store.Store, error) {
+	c, err := openServer[schemeOf(url)](url, store.WithoutProof())
+	if err != nil {
+		return nil, err
+	}
+	return c.Store(), nil
+}
+
+// schemes are those of the URLs that name a cluster.
+func schemes() []string { return append([]string{"gossip"}, slices.Sorted(maps.Keys(openServer))...) }
+
+// schemeOf returns the scheme of a URL without a variant such as +sentinel, or the scheme that
+// a driver's own connection string stands for.
+func schemeOf(url string) string {
+	if mysql.IsDSN(url) {
+		return "mysql"
+	}
+	scheme, _, _ := strings.Cut(url, "://")
+	scheme, _, _ = strings.Cut(scheme, "+")
+	return scheme
+}
+
+// withoutSecrets removes the parameters, the user and the password from a valid URL.
+func withoutSecrets(url string) string {
+	if mysql.IsDSN(url) {
+		url = mysql.Redacted(url)
+	}
+	url, _, _ = strings.Cut(url, "?")
+	scheme, rest, _ := strings.Cut(url, "://")
+	return scheme + "://" + rest[strings.LastIndex(rest, "@")+1:] // the user, too: with NATS it may be a token
+}
