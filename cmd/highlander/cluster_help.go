@@ -35,7 +35,7 @@ gossip://IP:PORT      the nodes themselves; IP:PORT is what to listen on. With n
                       addresses (NAT)
   insecure=true       do without a key
 
-postgres://USER@HOST:PORT/DATABASE  or postgresql://, or "host=HOST user=USER ..."
+postgres://USER@HOST:PORT/DATABASE  or postgresql://, or "host=HOST ..."
   schema=SCHEMA       where its table is (highlander); created on first use
   create=false        never create it; "highlander schema" prints the SQL
   ttl=TIME            (12s)
@@ -44,7 +44,7 @@ postgres://USER@HOST:PORT/DATABASE  or postgresql://, or "host=HOST user=USER ..
   Other parameters are those of psql: sslmode, sslrootcert, PGPASSFILE, ...
   In a password in the URL write %2F for /, %3F for ?, %23 for # and %40 for @
 
-mysql://USER@HOST:PORT/DATABASE     or mariadb://, or USER@tcp(HOST:PORT)/DATABASE
+mysql://USER@HOST:PORT/DATABASE     or mariadb://, or USER@tcp(HOST:PORT)/DB
   table=TABLE         its table (highlander_records); created on first use
   create=false        never create it; "highlander schema" prints the SQL
   ttl=TIME            (12s)
