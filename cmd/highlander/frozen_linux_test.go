@@ -93,3 +93,23 @@ func TestWithHighlanderAndGuardFrozenOnlyTheTokenProtects(t *testing.T) {
 	}
 	pulse.stops()
 }
+
+func TestPatienceLetsTheCommandOutliveAFreezeOfHighlander(t *testing.T) {
+	t.Parallel()
+	first, second := patientPair(t)
+	frozen := newMarker(t)
+	holder := startNode(t, first, "echo up; "+frozen.await()+"; sleep 5; echo survived\n"+forever)
+	holder.stdout.next("up")
+	standby := startStandby(t, second, forever)
+
+	must(t, servers.Freeze(holder.cmd.Process.Pid))
+	frozen.set()
+	holder.stdout.next("survived")
+	standby.mustHavePrinted("")
+	thaw(t, holder.cmd.Process.Pid)
+
+	holder.stdout.next("runs on")
+	holder.signal(syscall.SIGTERM)
+	holder.exits(7)
+	standby.stdout.next("runs on")
+}
