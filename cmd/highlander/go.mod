@@ -87,6 +87,8 @@ require (
 )
 
 require (
+	filippo.io/edwards25519 v1.2.0 // indirect
+	github.com/go-sql-driver/mysql v1.11.0 // indirect
 	github.com/google/btree v1.1.3 // indirect
 	github.com/hashicorp/errwrap v1.1.0 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
@@ -101,6 +103,7 @@ require (
 	golang.org/x/net v0.61.0 // indirect
 	highlander/etcd v0.0.0
 	highlander/kubernetes v0.0.0
+	highlander/mysql v0.0.0
 	highlander/postgres v0.0.0
 )
 
@@ -117,3 +120,5 @@ replace highlander/nats => ../../nats
 replace highlander/redis => ../../redis
 
 replace highlander/metrics => ../../metrics
+
+replace highlander/mysql => ../../mysql
