@@ -118,7 +118,8 @@ func parseDriverParams(query string) (*mysql.Config, error) {
 		}
 		pairs = append(pairs, pair)
 	}
-	pairs = append(pairs, "autocommit="+wantedSettings.autocommit, "innodb_lock_wait_timeout="+wantedSettings.lockWait)
+	pairs = append(pairs, "autocommit="+wantedSettings.autocommit,
+		"innodb_lock_wait_timeout="+wantedSettings.rowLockWait, "lock_wait_timeout="+wantedSettings.tableLockWait)
 
 	c, err := mysql.ParseDSN("/?" + strings.Join(pairs, "&"))
 	if err != nil {

@@ -32,23 +32,24 @@ func (s *source) withConn(ctx context.Context, f func(*sql.Conn) error) error {
 
 // settings are the session variables that the statements of this package depend on.
 type settings struct {
-	autocommit string // "0" or "1"
-	isolation  string
-	lockWait   string // innodb_lock_wait_timeout, in seconds
+	autocommit    string // "0" or "1"
+	isolation     string
+	rowLockWait   string // innodb_lock_wait_timeout, in seconds
+	tableLockWait string // lock_wait_timeout, in seconds
 }
 
 // wantedSettings are in force while a node writes. A statement-based binary log needs REPEATABLE
-// READ. The server does not notice that a client has given up on a statement that waits for a row
-// lock: with the default wait of 50 s, renewals would use up max_connections.
-var wantedSettings = settings{autocommit: "1", isolation: "REPEATABLE-READ", lockWait: "2"}
+// READ. The server does not notice that a client has given up on a statement that waits for a
+// lock: with the default waits, renewals would use up max_connections during a backup.
+var wantedSettings = settings{autocommit: "1", isolation: "REPEATABLE-READ", rowLockWait: "2", tableLockWait: "2"}
 
-// settingsColumns returns the SQL for the three columns that parseSettings takes.
+// settingsColumns returns the SQL for the four columns that parseSettings takes.
 func (d *dialect) settingsColumns() string {
-	return "@@autocommit = 1, cast(@@" + d.isolation + " as binary), @@innodb_lock_wait_timeout"
+	return "@@autocommit = 1, cast(@@" + d.isolation + " as binary), @@innodb_lock_wait_timeout, @@lock_wait_timeout"
 }
 
 func parseSettings(columns []string) settings {
-	return settings{autocommit: columns[0], isolation: columns[1], lockWait: columns[2]}
+	return settings{autocommit: columns[0], isolation: columns[1], rowLockWait: columns[2], tableLockWait: columns[3]}
 }
 
 // allowsPlainRead reports whether a SELECT sees the latest committed state, and leaves neither a
@@ -80,8 +81,11 @@ func (d *dialect) changeSettings(ctx context.Context, conn *sql.Conn, from, to s
 	if from.isolation != to.isolation {
 		changes = append(changes, fmt.Sprintf("session %s = '%s'", d.isolation, to.isolation))
 	}
-	if from.lockWait != to.lockWait {
-		changes = append(changes, "session innodb_lock_wait_timeout = "+to.lockWait)
+	if from.rowLockWait != to.rowLockWait {
+		changes = append(changes, "session innodb_lock_wait_timeout = "+to.rowLockWait)
+	}
+	if from.tableLockWait != to.tableLockWait {
+		changes = append(changes, "session lock_wait_timeout = "+to.tableLockWait)
 	}
 	_, err := conn.ExecContext(ctx, "set "+strings.Join(changes, ", "))
 	return err

@@ -68,7 +68,7 @@ func (s *source) remedy(err error) string {
 	case errUnknownVariable:
 		return "the driver sends parameters that it does not know to the server: remove this one from the URL or DSN"
 	case errLockWaitTimeout:
-		return fmt.Sprintf("an open transaction has locked rows of table %v: end it", s.table)
+		return fmt.Sprintf("table %v is locked by a backup, LOCK TABLES or an open transaction", s.table)
 	case errReadOnlyTransaction:
 		return "the sessions of this pool are read-only: use one that may write"
 	case errInsecureTransport:

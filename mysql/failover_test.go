@@ -51,6 +51,7 @@ func (p *pair) awaitReplica(t *testing.T, where string) {
 	t.Helper()
 	query := "select concat(count(*), ' ', sum(crc32(concat(record_key, value, write_id, written_at)))) from " + mysql.DefaultTable + " where " + where
 	primary, replica := openDB(t, p.primary.AdminDSN()), openDB(t, p.replica.AdminDSN())
+	primary.SetMaxIdleConns(0) // the test may crash it, and may have turned autocommit off
 	eventually(t, "the replica catches up", func() bool {
 		var got string
 		return replica.QueryRow(query).Scan(&got) == nil && got == value[string](t, primary, query)
@@ -168,7 +169,8 @@ func TestAFailOverThatForgetsALeaseStartsNoSecondHolder(t *testing.T) {
 func TestAStatementBasedBinaryLogAndSmallPackets(t *testing.T) {
 	suite.NeedLong(t)
 	t.Parallel()
-	p := startPair(t, "--binlog-format=STATEMENT", "--transaction-isolation=READ-COMMITTED", "--autocommit=0", "--max-allowed-packet=16K")
+	p := startPair(t, "--binlog-format=STATEMENT", "--max-allowed-packet=16K")
+	admin(t, p.primary, "set global transaction isolation level read committed", "set global autocommit = 0")
 	storetest.TestStore(t, func(t *testing.T) store.Store { return poolStore(t, p.pool(t), "") })
 
 	p.awaitReplica(t, "true")
@@ -187,6 +189,7 @@ func TestARestartCountsAsAFailOverOnlyIfCommitsAreNotDurable(t *testing.T) {
 	restart := func(statement string) store.Changes {
 		// Start times have whole seconds.
 		db := openDB(t, server.AdminDSN())
+		db.SetMaxIdleConns(0)
 		eventually(t, "the server has run for a second", func() bool {
 			var name string
 			var uptime int

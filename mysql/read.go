@@ -117,17 +117,17 @@ func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, scope sc
 		return store.Snapshot{}, err
 	}
 
-	// The header is the row without a key. It has the state of the server and the table.
+	// The header is the one row with the state of the server. UNION promises no order.
 	at := slices.IndexFunc(rows, func(row []string) bool { return row[3] != "" })
 	if at < 0 {
 		return store.Snapshot{}, sql.ErrNoRows
 	}
 	header := rows[at]
-	server, err := parseIdentity(header[3:6])
+	server, session, err := parseState(header[3:])
 	if err != nil {
 		return store.Snapshot{}, err
 	}
-	if !parseSettings(header[6:9]).allowsPlainRead() {
+	if !session.allowsPlainRead() {
 		return store.Snapshot{}, errUnfitSettings
 	}
 
@@ -157,13 +157,13 @@ func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, scope sc
 func (s *source) selectStatement(d *dialect, scope scope) string {
 	totals := "select 0 as n, 0 as total"
 	if scope != sessionsOnly {
-		totals = fmt.Sprintf("select count(*) as n, sum(crc32(concat(record_key, %s))) as total from %v where not %s", rowRevision, s.table, isSession)
+		totals = fmt.Sprintf("select count(*) as n, sum(%s) as total from %v where not %s", rowChecksum, s.table, isSession)
 	}
 	records := s.table.String()
 	if scope != allRecords {
 		records += fmt.Sprintf(" where record_key = %s or %s", literal(markerKey), isSession)
 	}
-	return fmt.Sprintf("select null as k, cast(n as binary) as r, cast(total as binary) as v, %s, %s from (%s) totals"+
-		" union all select record_key, %s, value, null, null, null, null, null, null from %s%s",
-		d.identityColumns(), d.settingsColumns(), totals, rowRevision, records, noLimit)
+	return fmt.Sprintf("select %s null as k, cast(n as binary) as r, cast(total as binary) as v, %s, %s from (%s) totals"+
+		" union all select record_key, %s, value, null, null, null, null, null, null, null from %s%s",
+		d.readHint, d.identityColumns(), d.settingsColumns(), totals, rowRevision, records, noLimit)
 }

@@ -21,16 +21,18 @@ type dialect struct {
 	isolation string // the name of the variable for the isolation level
 	serverID  string // an expression that tells this server and database from all others
 	startTime string // an expression for the time when the server started
+	readHint  string // limits the wait of a SELECT for a table lock; MariaDB ends it with the connection
 }
 
 // dialectOf returns the dialect of a server whose version() is given.
 func dialectOf(version string) *dialect {
 	// Replicas differ in server_id, unless they were cloned and never replicated.
 	const names = "@@global.server_id, @@hostname, @@port, @@datadir, database()"
-	d := &dialect{isolation: "transaction_isolation"}
+	d := &dialect{isolation: "transaction_isolation", readHint: "/*+ SET_VAR(lock_wait_timeout = " + wantedSettings.tableLockWait + ") */"}
 	uniqueNames, status := names+", @@server_uuid", "performance_schema.global_status"
 	if strings.Contains(version, "MariaDB") {
 		uniqueNames, status = names, "information_schema.global_status"
+		d.readHint = ""
 		if strings.HasPrefix(version, "10.") || strings.HasPrefix(version, "11.0.") {
 			d.isolation = "tx_isolation"
 		}
@@ -67,6 +69,12 @@ func parseIdentity(columns []string) (identity, error) {
 		return identity{}, errReadOnly
 	}
 	return identity{serverID: columns[1], startTime: columns[2]}, nil
+}
+
+// parseState parses identityColumns followed by settingsColumns.
+func parseState(columns []string) (identity, settings, error) {
+	id, err := parseIdentity(columns[:3])
+	return id, parseSettings(columns[3:]), err
 }
 
 // String returns a short hash. It is store.Snapshot.Server, and begins every revision, so that

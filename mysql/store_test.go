@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"highlander/internal/test/servers"
+	"highlander/mysql"
 	"highlander/store"
 	"highlander/store/storetest"
 )
@@ -188,20 +189,47 @@ func TestASwapSurvivesADeadlock(t *testing.T) {
 	}
 }
 
-// Otherwise each renewal would leave a server thread behind that waits for the lock.
-func TestTheServerGivesUpOnALockedRow(t *testing.T) {
+// Otherwise each renewal would leave a thread behind on the server that waits for the lock.
+func TestTheServerGivesUpOnALock(t *testing.T) {
+	t.Parallel()
+	for _, lock := range []string{"begin; delete from %s", "lock tables %s read"} {
+		t.Run(lock, func(t *testing.T) {
+			t.Parallel()
+			server, table := sharedServer(t), newTable()
+			v := watch(t, poolStore(t, openDB(t, server.DSN()+"?innodb_lock_wait_timeout=3600"), table))
+			session := v.put("node/a", "first")
+			_, err := openDB(t, server.AdminDSN()+"?multiStatements=true").Exec(fmt.Sprintf(lock, table))
+			must(t, err)
+
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			session.Value = "second"
+			wantError(t, v.Swap(ctx, session), table+"` is locked")
+		})
+	}
+}
+
+func TestAnAbandonedReadStopsWaitingForALock(t *testing.T) {
 	t.Parallel()
 	server, table := sharedServer(t), newTable()
-	v := watch(t, poolStore(t, openDB(t, server.DSN()+"?innodb_lock_wait_timeout=3600"), table))
-	session := v.put("node/a", "first")
-	tx, err := openDB(t, server.AdminDSN()).BeginTx(t.Context(), nil)
+	admin(t, server, mysql.Schema(table))
+	source := mysql.NewSource(openDB(t, server.DSN()), table)
+	first, err := source.Read(t.Context(), "")
 	must(t, err)
-	defer func() { _ = tx.Rollback() }()
-	_, err = tx.Exec("delete from " + table)
+	_, err = openDB(t, server.AdminDSN()).Exec("lock tables " + table + " write")
 	must(t, err)
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	session.Value = "second"
-	wantError(t, v.Swap(ctx, session), "an open transaction has locked rows", table)
+	ctx, abandon := context.WithCancel(t.Context())
+	defer abandon()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := source.Read(ctx, first.Digest)
+		ended <- err
+	}()
+	db := openDB(t, server.AdminDSN())
+	waiting := "select count(*) from information_schema.processlist where user = 'app' and locate('`" + table + "`', info) > 0"
+	eventually(t, "the read waits", func() bool { return value[int](t, db, waiting) > 0 || len(ended) > 0 })
+	abandon()
+	wantError(t, <-ended)
+	eventually(t, "the server ends the read", func() bool { return value[int](t, db, waiting) == 0 })
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,7 +44,9 @@ func TestTLS(t *testing.T) {
 	server := startServer(t, "--ssl-ca="+cert, "--ssl-cert="+cert, "--ssl-key="+key, "--require-secure-transport=ON")
 	url := server.URL() + "?"
 
-	wantError(t, watchError(t, openStore(t, url)), "TLS")
+	if err := watchError(t, openStore(t, url)); !strings.Contains(strings.ToUpper(err.Error()), "TLS") {
+		t.Errorf("the error %q does not mention TLS", err)
+	}
 	wantError(t, watchError(t, openStore(t, url+"ca-file="+cert)), "certificate is valid for 192.0.2.1")
 
 	host, _, _ := net.SplitHostPort(server.Addr)

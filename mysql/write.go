@@ -36,20 +36,20 @@ func (s *source) Write(ctx context.Context, server string, records ...store.Reco
 	}
 
 	return s.withConn(ctx, func(conn *sql.Conn) error {
-		row, err := queryRow(ctx, conn, d.identityColumns(), d.settingsColumns(),
-			"@@max_allowed_packet", "@@log_bin = 1 and @@binlog_format = 'STATEMENT'")
+		row, err := queryRow(ctx, conn, "@@max_allowed_packet", "@@log_bin = 1 and @@binlog_format = 'STATEMENT'",
+			d.identityColumns(), d.settingsColumns())
 		if err != nil {
 			return err
 		}
-		current, err := parseIdentity(row[0:3])
+		maxPacket, _ := strconv.Atoi(row[0]) // it is a number
+		logsStatements := row[1] == "1"
+		current, session, err := parseState(row[2:])
 		if err != nil {
 			return err
 		}
 		if current.String() != server {
 			return errServerChanged
 		}
-		maxPacket, _ := strconv.Atoi(row[6]) // it is a number
-		logsStatements := row[7] == "1"
 
 		// A proxy may send the next statement to another server, so each statement checks again.
 		// It cannot where replicas replay it as text: they would fail the check.
@@ -57,7 +57,7 @@ func (s *source) Write(ctx context.Context, server string, records ...store.Reco
 		if !logsStatements {
 			w.guard = fmt.Sprintf("(%s and %s = %s)", isWritable, d.serverID, literal(current.serverID))
 		}
-		return d.withWantedSettings(ctx, conn, parseSettings(row[3:6]), func() error {
+		return d.withWantedSettings(ctx, conn, session, func() error {
 			for _, statement := range w.statements(records) {
 				if err := s.exec(ctx, conn, statement); err != nil {
 					return err
