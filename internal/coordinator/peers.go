@@ -106,10 +106,11 @@ func (n *Node) SetAddr(addr string) {
 	n.disconnect()
 }
 
-// Members returns the nodes that are there, this one too, without those that only other nodes have named.
+// Members returns the nodes that are there, this one too, without those that only other nodes
+// have named, unless they have turned out to be slow.
 func (n *Node) Members() (all []Peer) {
 	for _, p := range n.peers {
-		if p.presence != gone && p.presence != rumored {
+		if p.presence != gone && (p.presence != rumored || p.slow) {
 			all = append(all, p.Peer)
 		}
 	}
@@ -181,8 +182,7 @@ func (n *Node) checkPeers() {
 		}
 		n.updateSlow(p)
 		switch {
-		case n.canForget(p):
-			n.forgetClaims(p)
+		case p.presence == gone && n.now-p.since > forgetAfter:
 			n.peers = slices.DeleteFunc(n.peers, func(q *peer) bool { return q == p })
 		case !n.isChecked(p):
 			p.heard = n.now
@@ -194,16 +194,6 @@ func (n *Node) checkPeers() {
 			n.ready.Check = append(n.ready.Check, p.Peer)
 		}
 	}
-}
-
-// canForget says whether p has been gone for long, or is a node that memberlist has not reported
-// and that this node neither checks nor has a stream from.
-func (n *Node) canForget(p *peer) bool {
-	age := n.now - p.since
-	if p.presence == gone {
-		return age > forgetAfter
-	}
-	return p.presence < listed && age > n.peerTimeout && !n.isChecked(p) && p.stream == 0
 }
 
 // askAllForClaims makes all nodes that follow this one send their claims again.
@@ -243,5 +233,6 @@ func (n *Node) isChecked(p *peer) bool {
 	case n.coordinator == p:
 		return p.presence < listed || !n.answered
 	}
-	return false
+	// memberlist does not tell a newcomer of a slow node, which it takes for dead.
+	return p.presence < listed && n.now-p.since > n.peerTimeout
 }

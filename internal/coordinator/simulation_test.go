@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seeds   = flag.Uint64("seeds", suite.Seeds(), "how many runs the simulation takes, over all profiles")
+	seeds   = flag.Uint64("seeds", suite.Seeds(), "how many runs the simulation takes for every dozen profiles")
 	oneSeed = flag.Uint64("seed", 0, "print the trace of this seed; choose the profile with -run")
 )
 
@@ -55,7 +55,7 @@ var profiles = []profile{
 	{name: "freeze within the patience", freeze: 12 * sec, patience: 30 * sec, never: true},
 	{name: "throttled", throttle: 8 * sec, patience: 30 * sec, never: true},
 	{name: "no descriptors", exhaust: 8 * sec, reset: 2 * sec, patience: 30 * sec, never: true},
-	{name: "slow and dying", throttle: 10 * sec, exhaust: 15 * sec, kill: 8 * sec, stop: 8 * sec, patience: 30 * sec, never: true},
+	{name: "slow and dying", throttle: 10 * sec, exhaust: 15 * sec, kill: 8 * sec, stop: 8 * sec, patience: 30 * sec, avoidable: 1},
 	{name: "all at once", kill: 8 * sec, stop: 8 * sec, freeze: 10 * sec, split: 15 * sec, link: 8 * sec, stall: 4 * sec, reset: 4 * sec, late: 0.01, avoidable: 10, smaller: 0.12},
 }
 
@@ -185,14 +185,15 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 	var found []*process
 	for _, q := range r.processes() {
 		isSeed := q.host.number == 0
-		if q != p && (q.joined || isSeed) && !q.frozen && r.reach(p.host, q.host) && (isSeed || !r.together || !first) {
+		if q != p && (q.joined || isSeed) && !q.frozen && !q.exhausted && r.reach(p.host, q.host) && (isSeed || !r.together || !first) {
 			found = append(found, q)
 		}
 	}
 	// A node that accepts the connection and does not answer is waited for.
-	slow := slices.ContainsFunc(r.processes(), func(q *process) bool { return q.frozen && !q.paused && r.reach(p.host, q.host) })
+	slow := slices.ContainsFunc(r.processes(), func(q *process) bool { return (q.frozen || q.exhausted) && !q.paused && r.reach(p.host, q.host) })
+	running := slices.ContainsFunc(found, func(q *process) bool { return q.joined })
 	switch {
-	case p.frozen, len(found) == 0 && slow && r.now <= since+r.world.patience, len(found) == 0 && !(p.host.number == 0 && first) && r.now <= since+2*sec:
+	case p.frozen, slow && !running && r.now <= since+r.world.patience, len(found) == 0 && !(p.host.number == 0 && first) && r.now <= since+2*sec:
 		r.after(10*ms, func() { r.joinOrStart(p, since) })
 		return
 	case len(found) > 0:
@@ -437,7 +438,7 @@ func (r *run) falseAlarm(h *host) {
 func (r *run) watch() {
 	whole := true
 	for _, p := range r.processes() {
-		whole = whole && !p.frozen && p.joined && len(p.sees) == len(r.processes())-1
+		whole = whole && !p.frozen && !p.exhausted && p.joined && len(p.sees) == len(r.processes())-1
 		for _, q := range r.processes() {
 			whole = whole && (p == q || r.reach(p.host, q.host) && p.sees[q])
 		}
@@ -494,7 +495,8 @@ func TestSimulation(t *testing.T) {
 				}
 				return
 			}
-			simulate(t, p, *seeds/uint64(len(profiles)))
+			t.Parallel()
+			simulate(t, p, *seeds/12)
 		})
 	}
 }

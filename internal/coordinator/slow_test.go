@@ -267,3 +267,56 @@ func TestNoIDIsGivenAwayBesideAnUnreadableMember(t *testing.T) {
 		t.Error("the id was not given away when the member was gone")
 	}
 }
+
+// A rolling deploy replaces all other nodes while the holder is slow.
+func TestNewcomerKnowsASlowNode(t *testing.T) {
+	s, nodes := patientCluster(t, 2)
+	s.wantInTurn(nodes[1])
+	nodes[1].frozen = true
+	s.pass(5 * sec)
+	newcomer := s.node(nodes[0])
+	s.want(newcomer)
+	s.pass(10 * sec)
+	nodes[0].kill()
+	s.pass(10 * sec)
+	s.runsOn(nodes[1])
+}
+
+// slowHolder returns a coordinator on whose list b holds the id, has lost its stream, and is slow.
+func slowHolder(t *testing.T) (n *Node, b Peer) {
+	n, b = New(Peer{Name: "a", Born: 1, Patience: patience}, 0, PeerTimeout), Peer{Name: "b", Born: 2}
+	stream := n.Accept()
+	n.Receive(stream, Message{Hello: &Hello{From: b}, Claims: []Claim{{Number: 1, ID: "id"}}})
+	n.Ready()
+	n.Closed(stream)
+	n.Advance(2 * sec)
+	n.Accepted(b.Name)
+	if r := n.Ready(); len(r.Slow) != 1 {
+		t.Fatalf("b is not slow: %+v", r)
+	}
+	return n, b
+}
+
+// The slow node may have released its lease since.
+func TestOldClaimOfASlowNodeDisplacesNoHolder(t *testing.T) {
+	n, _ := slowHolder(t)
+	n.Receive(n.Accept(), Message{Hello: &Hello{From: Peer{Name: "c", Born: 3}}, Claims: []Claim{{Number: 1, ID: "id", Token: 1}}})
+	for _, sent := range n.Ready().Send {
+		if len(sent.Message.Claims) > 0 {
+			t.Errorf("the coordinator has decided: %v", sent.Message)
+		}
+	}
+}
+
+// The slow node would miss the new token for its lease.
+func TestGroupsDoNotMergeWithoutASlowNode(t *testing.T) {
+	n, b := slowHolder(t)
+	const otherToken = 1 << 60
+	n.Receive(n.Accept(), Message{Hello: &Hello{Peer{Name: "c", Born: 3}, "c"}, Claims: []Claim{{Number: 1, ID: "other", Token: otherToken}}})
+	n.Ready()
+	n.Receive(n.Accept(), Message{Hello: &Hello{b, "a"}, Claims: []Claim{{Number: 1, ID: "id", Token: 1}}})
+	n.Ready()
+	if holders, _ := n.Holders("id"); len(holders) != 1 || holders[0].Token <= otherToken {
+		t.Errorf("the lease is %+v, want a token above that of the other group", holders)
+	}
+}
