@@ -51,6 +51,7 @@ type Cluster struct {
 	node         *leasing.Node
 	leaving      bool // the node was told to close
 	leases       map[leasing.ClaimID]*clusterLease
+	operations   map[leasing.OperationID]chan<- leasing.Completion
 	writes       writeQueue
 	questions    []func(error) // called when the watch has reported all records, or has failed
 	outage       outage
@@ -62,8 +63,11 @@ type Cluster struct {
 }
 
 var (
-	_ highlander.Cluster     = (*Cluster)(nil)
-	_ highlander.StopLimiter = (*Cluster)(nil)
+	_ highlander.Cluster       = (*Cluster)(nil)
+	_ highlander.StopLimiter   = (*Cluster)(nil)
+	_ highlander.Inspector     = (*Cluster)(nil)
+	_ highlander.Placer        = (*Cluster)(nil)
+	_ highlander.MessageSender = (*Cluster)(nil)
 )
 
 // New returns a node that keeps its leases in a store, which Close closes. An error
@@ -78,13 +82,14 @@ func New(s Store, o Options) (*Cluster, error) {
 	name := nodename.New(host)
 	_, incarnation, _ := strings.Cut(name, "#")
 	c := &Cluster{
-		store:   s,
-		config:  leasing.Config{Name: name, Key: leasing.Slug(host, 60) + "-" + incarnation, TTL: o.TTL, RenewInterval: o.RenewInterval},
-		log:     async.Logger(cmp.Or(o.Logger, slog.Default())).With("node", name),
-		clock:   o.Clock,
-		wake:    make(chan struct{}, 1),
-		closing: make(chan struct{}),
-		leases:  map[leasing.ClaimID]*clusterLease{},
+		store:      s,
+		config:     leasing.Config{Name: name, Key: leasing.Slug(host, 60) + "-" + incarnation, TTL: o.TTL, RenewInterval: o.RenewInterval},
+		log:        async.Logger(cmp.Or(o.Logger, slog.Default())).With("node", name),
+		clock:      o.Clock,
+		wake:       make(chan struct{}, 1),
+		closing:    make(chan struct{}),
+		operations: map[leasing.OperationID]chan<- leasing.Completion{},
+		leases:     map[leasing.ClaimID]*clusterLease{},
 	}
 	if c.clock == nil {
 		c.clock = boottime.Now
@@ -104,9 +109,13 @@ func (c *Cluster) Node() string { return c.config.Name }
 // Store returns the store of the cluster, for EndNode. Close it, or the cluster, but not both.
 func (c *Cluster) Store() Store { return c.store }
 
+// SpreadQuietTime implements highlander.Placer.
+func (c *Cluster) SpreadQuietTime() time.Duration { return leasing.SpreadQuietTime }
+
 // Acquire implements highlander.Cluster. If the server cannot be reached, or rights are
 // missing, Acquire logs that and goes on waiting. The node that waited first is the
-// heir, and gets the lease next; the order of the others is random.
+// heir, and gets the lease next; the order of the others is random. AcquireOptions.Placement
+// comes before both.
 func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
 	if err := highlander.ValidateID(id); err != nil {
 		return nil, fmt.Errorf("acquire: %w", err)
@@ -123,7 +132,7 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 
 	l := newLease(c, opts.OnMove)
 	if err := c.call(func() {
-		l.claim = c.node.Acquire(leasing.Request{ID: id, Meta: opts.Meta, StopWithin: opts.StopWithin})
+		l.claim = c.node.Acquire(leasing.Want{Placement: opts.Placement, ID: id, Meta: opts.Meta, StopWithin: opts.StopWithin})
 		c.leases[l.claim] = l
 	}); err != nil {
 		return nil, err

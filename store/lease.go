@@ -22,11 +22,22 @@ type clusterLease struct {
 	token atomic.Uint64 // zero before the lease begins
 	end   atomic.Int64  // leasing.Lease.End
 
+	makeMessages sync.Once // most leases get none
+	messages     chan string
+
 	release  sync.Once
 	released chan struct{} // closed when the release is stored; made by Release
 }
 
-var _ highlander.Lease = (*clusterLease)(nil)
+var (
+	_ highlander.Lease           = (*clusterLease)(nil)
+	_ highlander.ConditionSetter = (*clusterLease)(nil)
+	_ highlander.Checkpointer    = (*clusterLease)(nil)
+	_ highlander.MessageReceiver = (*clusterLease)(nil)
+)
+
+// messageBuffer is how many messages wait for a holder.
+const messageBuffer = 4
 
 func newLease(c *Cluster, onMove func()) *clusterLease {
 	return &clusterLease{cluster: c, onMove: onMove, granted: make(chan struct{})}
@@ -51,6 +62,20 @@ func (l *clusterLease) currentEnd() leasing.Instant {
 		return leasing.Instant(own)
 	}
 	return leasing.Instant(sessionEnd)
+}
+
+// SetCondition implements highlander.ConditionSetter.
+func (l *clusterLease) SetCondition(condition highlander.Condition) {
+	c := l.cluster
+	c.post(c.ctx, func() { c.node.SetCondition(l.claim, condition) })
+}
+
+// Messages implements highlander.MessageReceiver.
+func (l *clusterLease) Messages() <-chan string { return l.inbox() }
+
+func (l *clusterLease) inbox() chan string {
+	l.makeMessages.Do(func() { l.messages = make(chan string, messageBuffer) })
+	return l.messages
 }
 
 // Release implements highlander.Lease.
@@ -118,6 +143,12 @@ func (c *Cluster) updateLeases(ready leasing.Ready) {
 	for _, claim := range ready.Moved {
 		if l := c.leases[claim]; l.onMove != nil {
 			l.onMove()
+		}
+	}
+	for _, message := range ready.Messages {
+		select {
+		case c.leases[message.Claim].inbox() <- message.Text:
+		default:
 		}
 	}
 	for _, claim := range ready.Released {

@@ -22,9 +22,10 @@ const (
 
 // outage is the time since the store has failed and not worked again.
 type outage struct {
-	since      leasing.Instant // zero while the store works
-	remindedAt leasing.Instant
-	causes     []string // logged since remindedAt
+	since       leasing.Instant // zero while the store works
+	remindedAt  leasing.Instant
+	recoveredAt leasing.Instant // from the last outage
+	causes      []string        // logged since remindedAt
 }
 
 // logFailure warns when an outage begins, when its cause changes, and now and then while it lasts.
@@ -57,7 +58,7 @@ func causeOf(err error) string {
 func (c *Cluster) logRecovery() {
 	if c.outage.since != 0 {
 		c.log.Info("lease store available again", "after", c.now().Sub(c.outage.since).Round(10*time.Millisecond))
-		c.outage = outage{}
+		c.outage = outage{recoveredAt: c.now()}
 	}
 }
 

@@ -112,6 +112,7 @@ func (c *Cluster) step() leasing.Instant {
 	}
 
 	c.updateLeases(ready)
+	c.completeOperations(ready.Completed)
 	c.report(ready)
 	if ready.Closed {
 		c.cancel()

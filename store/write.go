@@ -79,13 +79,14 @@ func (q *writeQueue) done(records []Record) {
 func (c *Cluster) write() {
 	for len(c.writes.pending) > 0 && c.writes.swaps < maxSwaps {
 		records := c.writes.take()
+		startedAt := c.now()
 		c.running.Go(func() {
 			ctx, cancel := context.WithTimeout(c.ctx, min(c.config.TTL/4, 5*time.Second))
 			defer cancel()
 			err := c.store.Swap(ctx, records...)
 			c.post(c.ctx, func() {
 				c.writes.done(records)
-				if err != nil {
+				if err != nil && c.outage.recoveredAt <= startedAt { // not one that hung in an outage that is over
 					c.node.HandleWriteError()
 					c.handleError(err)
 				}

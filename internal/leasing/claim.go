@@ -3,13 +3,16 @@ package leasing
 import (
 	"slices"
 	"time"
+
+	"highlander"
 )
 
 // ClaimID identifies a call of Acquire on one node.
 type ClaimID uint64
 
-// Request is what a claim asks for.
-type Request struct {
+// Want is what a claim asks for.
+type Want struct {
+	Placement  highlander.Placement
 	ID         string
 	Meta       string
 	StopWithin time.Duration
@@ -17,29 +20,36 @@ type Request struct {
 
 // claim waits for the lease of an id, and then holds it.
 type claim struct {
-	Request
+	Want
+	since  Instant
 	number ClaimID
 	id     *idState
 
 	// Once it is granted.
-	token      uint64
-	end        Instant // zero while the lease is renewed with the session
-	stopping   bool    // the child was told to stop
-	movedToken uint64  // the token for which the child was last asked to move
+	token       uint64
+	end         Instant // zero while the lease is renewed with the session
+	stopping    bool    // the child was told to stop
+	movedToken  uint64  // the token for which the child was last asked to move
+	condition   highlander.Condition
+	conditionAt Instant // when it last changed
+	lastMessage message
+	saves       uint64 // the number of its last checkpoint
 }
 
 // Acquire makes a claim, which waits until Ready grants it.
-func (n *Node) Acquire(request Request) ClaimID {
+func (n *Node) Acquire(want Want) ClaimID {
 	if n.self == nil {
 		n.beginSession()
 	}
 
-	id := n.idState(idKey(request.ID))
-	id.name = request.ID
+	id := n.idState(idKey(want.ID))
+	id.name = want.ID
 	n.lastClaim++
-	c := &claim{Request: request, number: n.lastClaim, id: id}
+	c := &claim{Want: want, since: n.now, number: n.lastClaim, id: id}
 	n.claims[c.number] = c
 	id.waiting = append(id.waiting, c)
+	n.spreading.wanted = n.spreading.wanted || want.Placement.Spread
+	n.spreading.changed = n.spreading.changed || want.Placement.Spread
 	n.markChanged(id)
 	return c.number
 }
@@ -77,9 +87,10 @@ func (n *Node) beginLease(id *idState) {
 }
 
 func (n *Node) endLease(id *idState) {
-	if id.lease != nil {
-		n.setLeaseEnd(id.lease, n.leaseEnd(id.lease))
+	if c := id.lease; c != nil {
+		n.setLeaseEnd(c, n.leaseEnd(c))
 		id.lease = nil
+		id.ended = &endedLease{token: c.token, end: n.ownEnd(c), failures: c.condition.Failures}
 	}
 }
 
@@ -147,7 +158,8 @@ func (n *Node) renewLease(id *idState) Instant {
 		n.ready.Updated = append(n.ready.Updated, Lease{Claim: c.number, Token: c.token})
 	}
 
-	if id.Move == id.Token && id.Move != c.movedToken {
+	n.deliverMessage(id)
+	if id.isMoving() && id.Move != c.movedToken {
 		c.movedToken = id.Move
 		n.ready.Moved = append(n.ready.Moved, c.number)
 	}

@@ -1,6 +1,11 @@
 package leasing
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+
+	"highlander"
+)
 
 // idState is what a node knows of an id, with its own claims for it.
 type idState struct {
@@ -14,14 +19,28 @@ type idState struct {
 	pausedUntil  Instant  // before that, this node neither takes nor releases the id
 	waitReported bool     // the driver knows why the id is paused or unreadable
 
-	waiting   []*claim // the first one is next
-	lease     *claim   // holds the id, or is stopping; nil if there is none
-	releasing []*claim // have returned, and the record may still show their lease
+	waiting       []*claim      // the first one is next
+	lease         *claim        // holds the id, or is stopping; nil if there is none
+	releasing     []*claim      // have returned, and the record may still show their lease
+	ended         *endedLease   // the last lease of this node, while the record shows it
+	loadTurn      time.Duration // caches Node.loadTurn for this revision
+	loadTurnKnown bool
+	askedToMove   bool // the last write of this node asks the holder to move
+
+	checkpoint *checkpoint // nil if there is none, and nobody here has asked for it
+	operations []*operation
 
 	// For the agenda.
 	changed   bool
 	deadline  Instant
 	heapIndex int
+}
+
+// endedLease is what the release of a lease adds to the record.
+type endedLease struct {
+	token    uint64
+	end      highlander.LeaseEnd
+	failures int
 }
 
 func (n *Node) idState(key string) *idState {
@@ -46,13 +65,27 @@ func (n *Node) handleIDChange(id *idState, r Record) {
 	}
 
 	id.waitReported = id.waitReported && r.unreadable != nil && id.unreadable != nil // a newer release may rewrite it often
+	n.countSpread(id, -1)
 	id.update(r, n.now)
 	id.idValue = r.id
+	id.loadTurnKnown = false
 	id.topToken = max(id.topToken, r.id.Token)
 	id.name = cmp.Or(r.id.ID, id.name)
 	id.holder = n.replaceNamed(id.holder, r.id.Holder)
 	id.heir = n.replaceNamed(id.heir, r.id.Heir)
+	n.countSpread(id, +1)
+	if id.ended != nil && id.Token > id.ended.token {
+		id.ended = nil
+	}
 	n.markChanged(id)
+}
+
+// countSpread adds to the number of spread ids that the holder of an id has.
+func (n *Node) countSpread(id *idState, delta int) {
+	if id.HolderRank.Spread && id.holder != nil {
+		id.holder.spreadHeld += delta
+		n.spreading.changed = true
+	}
 }
 
 // replaceNamed returns the session of a key, which an id now names in place of old.

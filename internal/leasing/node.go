@@ -32,13 +32,15 @@ type Node struct {
 	closing     bool
 
 	// The session of this node.
-	self         *session           // nil before the first Acquire
-	sessionCount int                // sessions so far
-	since        time.Time          // when self began
-	beat         uint64             // of the last renewal sent
-	sentAt       map[uint64]Instant // by beat, the renewals that the watch has not reported yet
-	renewedAt    Instant            // when the newest renewal that the watch has reported was sent
-	leasesEnd    Instant            // the last Ready.LeasesEnd
+	self           *session  // nil before the first Acquire
+	sessionCount   int       // sessions so far
+	since          time.Time // when self began
+	sessionBeganAt Instant
+	flapCount      int                // caches flaps; negative if it is not known yet
+	beat           uint64             // of the last renewal sent
+	sentAt         map[uint64]Instant // by beat, the renewals that the watch has not reported yet
+	renewedAt      Instant            // when the newest renewal that the watch has reported was sent
+	leasesEnd      Instant            // the last Ready.LeasesEnd
 
 	// The watch.
 	synced         bool // it has reported all records
@@ -48,12 +50,14 @@ type Node struct {
 	watchDelay     time.Duration // Changes.Delay
 	pausedUntil    Instant       // before that, no lease begins and no silent session expires
 
-	sessions  map[string]*session
-	ids       map[string]*idState
-	claims    map[ClaimID]*claim
-	lastClaim ClaimID
-	agenda    agenda
-	ready     Ready
+	sessions      map[string]*session
+	ids           map[string]*idState
+	claims        map[ClaimID]*claim
+	lastClaim     ClaimID
+	lastOperation OperationID
+	spreading     spreading
+	agenda        agenda
+	ready         Ready
 }
 
 // Ready is what the driver has to do. It applies Updated and Lost before LeasesEnd, which must
@@ -67,6 +71,8 @@ type Ready struct {
 	Granted   []Lease   // new leases
 	Moved     []ClaimID // leases whose holder is asked to release them
 	Released  []ClaimID // claims that are over, and that no record shows as the holder any more
+	Messages  []Message
+	Completed []Completion // results of Save and Load
 
 	Renewed    bool     // the watch has reported a renewal of this node
 	Expired    []Expiry // sessions of other nodes that this node has ended
@@ -158,6 +164,7 @@ func (n *Node) Ready() Ready {
 		n.replaceOwnSession()
 		n.forgetDeletedSessions()
 		next = min(next, n.reapSessions(), n.decideIDs())
+		next = min(next, n.spread())
 		next = min(next, n.writeOwnSession()) // last: a new lease makes a renewal due sooner
 	} else {
 		n.forgetDeletedSessions()

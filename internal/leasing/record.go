@@ -1,16 +1,10 @@
 package leasing
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"reflect"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,19 +13,21 @@ import (
 
 const (
 	// SessionPrefix begins the keys of sessions.
-	SessionPrefix = "node/"
-	idPrefix      = "id/"
+	SessionPrefix    = "node/"
+	checkpointPrefix = "checkpoint/"
+	idPrefix         = "id/"
 
 	// maxValueLen is the longest Record.Value.
 	maxValueLen = 4000
 )
 
-// Record is a decoded store.Record: a session or an id, as its key says. A record with neither
-// value is not stored, or is to be deleted.
+// Record is a decoded store.Record: a session, an id or a checkpoint, as its key says. A record
+// with no value is not stored, or is to be deleted.
 type Record struct {
 	key, revision string
 	session       sessionValue
 	id            idValue
+	checkpoint    checkpointValue
 
 	// unreadable says why the value could not be parsed. The value then has only the fields
 	// that decode could salvage.
@@ -45,7 +41,7 @@ type sessionValue struct {
 	Process string    `json:"process,omitempty"` // DeathProver.Process
 	Since   time.Time `json:"since"`
 	TTL     int64     `json:"ttl_ms"`
-	Beat    uint64    `json:"beat"`               // counts the renewals
+	Beat    uint64    `json:"beat"`               // grows with each renewal: with a Format, its time in Unix milliseconds
 	Ended   bool      `json:"ended,omitempty"`    // for good
 	Format  int       `json:"format,omitempty"`   // release.Format; 0 means 1
 	Release string    `json:"release,omitempty"`  // release.Name
@@ -66,7 +62,27 @@ type idValue struct {
 	Move     uint64    `json:"move,omitempty"`      // the token of a lease that somebody wants to be released
 	Format   int       `json:"format,omitempty"`    // release.Format; 0 means 1
 
+	// Hints, which the first release drops when it rewrites the record.
+	HolderRank rank    `json:"holder_rank,omitzero"`
+	HeirRank   rank    `json:"heir_rank,omitzero"`
+	Finished   bool    `json:"finished,omitempty"`  // the holder's child is done
+	Failures   int     `json:"failures,omitempty"`  // highlander.IDStatus.Failures
+	Forgotten  bool    `json:"forgotten,omitempty"` // an operator has retired the id
+	Message    message `json:"message,omitzero"`
+	History    history `json:"history,omitempty"`
+
 	unknown unknownFields
+}
+
+func (v *idValue) setHeir(key, meta string, r rank) {
+	v.Heir = key
+	v.HeirMeta = meta
+	v.HeirRank = r
+}
+
+// recordValue is the value of any kind of record.
+type recordValue interface {
+	sessionValue | idValue | checkpointValue
 }
 
 // unknownFields are the members of a stored JSON object that this release does not know, as
@@ -86,6 +102,12 @@ func isNewerFormat(err error) bool { return err != nil && errors.As(err, new(new
 func (r Record) isSession() bool { return strings.HasPrefix(r.key, SessionPrefix) }
 
 func (r Record) isID() bool { return strings.HasPrefix(r.key, idPrefix) }
+
+func (r Record) isCheckpoint() bool { return strings.HasPrefix(r.key, checkpointPrefix) }
+
+func (r Record) isEmpty() bool {
+	return r.session == sessionValue{} && r.id == idValue{} && r.checkpoint == checkpointValue{}
+}
 
 // Encoded is a record as it is stored. It converts to and from store.Record.
 type Encoded struct{ Key, Revision, Value string }
@@ -116,123 +138,6 @@ func (r Record) Urgency() Urgency {
 		return Cleanup
 	default:
 		return IDChange
-	}
-}
-
-// Encode returns what is to be stored.
-func (r Record) Encode() Encoded {
-	encoded := Encoded{Key: r.key, Revision: r.revision}
-	switch {
-	case r.session == sessionValue{} && r.id == idValue{}:
-	case r.isSession():
-		encoded.Value = encodeObject(r.session, r.session.unknown)
-	default:
-		encoded.Value = encodeObject(r.id, r.id.unknown)
-	}
-	return encoded
-}
-
-func encodeObject[T sessionValue | idValue](value T, unknown unknownFields) string {
-	var buffer bytes.Buffer
-	encoder := json.NewEncoder(&buffer)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(value) // these types can always be encoded
-	text := strings.TrimSpace(buffer.String())
-
-	// A record that is too long could never be written, and the id would be stuck.
-	if unknown == "" || len(text)+len(unknown) > maxValueLen {
-		return text
-	}
-	return strings.TrimSuffix(text, "}") + string(unknown) + "}"
-}
-
-// Decode parses a stored record.
-func Decode(stored Encoded) Record {
-	r := Record{key: stored.Key, revision: stored.Revision}
-	switch {
-	case stored.Revision == "":
-	case r.isSession():
-		r.session.unknown, r.unreadable = decodeObject(stored.Value, &r.session, sessionFields)
-	case r.isID():
-		r.id.unknown, r.unreadable = decodeObject(stored.Value, &r.id, idFields)
-		if r.unreadable == nil && r.id.Token == 0 {
-			r.unreadable = errors.New("it has no token")
-		}
-	}
-	if r.unreadable != nil || max(r.session.Format, r.id.Format) > release.Format {
-		r.salvage(stored.Value)
-	}
-	return r
-}
-
-var (
-	sessionFields = fieldNames[sessionValue]()
-	idFields      = fieldNames[idValue]()
-)
-
-// fieldNames returns the JSON names of the fields of T.
-func fieldNames[T sessionValue | idValue]() []string {
-	var names []string
-	for field := range reflect.TypeFor[T]().Fields() {
-		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-func decodeObject[T sessionValue | idValue](text string, value *T, known []string) (unknownFields, error) {
-	// Most records have no unknown fields, and are parsed once.
-	strict := json.NewDecoder(strings.NewReader(text))
-	strict.DisallowUnknownFields()
-	if strict.Decode(value) == nil && strict.InputOffset() == int64(len(text)) {
-		return "", nil
-	}
-
-	var members map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(text), &members); err != nil {
-		return "", err
-	}
-	if err := json.Unmarshal([]byte(text), value); err != nil {
-		return "", err
-	}
-
-	var unknown bytes.Buffer
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if slices.ContainsFunc(known, func(field string) bool { return strings.EqualFold(field, name) }) {
-			continue
-		}
-		quoted, _ := json.Marshal(name)
-		fmt.Fprintf(&unknown, ",%s:", quoted)
-		_ = json.Compact(&unknown, members[name]) // it was just parsed
-	}
-	return unknownFields(strings.ToValidUTF8(unknown.String(), "\ufffd")), nil
-}
-
-// salvage replaces the value of an unreadable record by those fields that make a node more
-// careful: who may hold the id, its token, and how long a session may be silent.
-func (r *Record) salvage(text string) {
-	var members map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(text), &members) // if it is no object, nothing is salvaged
-	str := func(name string) (s string) {
-		_ = json.Unmarshal(members[name], &s)
-		return s
-	}
-	number := func(name string) int64 {
-		n, err := strconv.ParseInt(strings.Trim(string(members[name]), `"`), 10, 64)
-		if err != nil {
-			return 0
-		}
-		return max(n, 0)
-	}
-
-	if format := int(number("format")); format > release.Format {
-		r.unreadable = newerFormatError{format}
-	}
-	if r.isSession() {
-		r.session = sessionValue{Node: str("node"), Release: str("release"), TTL: number("ttl_ms")}
-	} else {
-		r.id = idValue{ID: str("id"), Holder: str("holder"), Token: uint64(number("token"))}
 	}
 }
 

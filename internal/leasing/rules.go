@@ -1,5 +1,10 @@
 package leasing
 
+import "highlander"
+
+// firstToken is in the record of an id that was never held.
+const firstToken = 1
+
 // The rules for an id. Their names are those of docs/servers.md. Each function returns when the
 // id has to be looked at again, if nothing changes before.
 
@@ -7,7 +12,7 @@ package leasing
 func (n *Node) decide(id *idState) Instant {
 	n.confirmReleases(id)
 	n.reportWait(id)
-	return min(n.updateLease(id), n.updateRecord(id))
+	return min(n.updateLease(id), n.updateRecord(id), n.updateCheckpoint(id))
 }
 
 // updateRecord makes the record of an id agree with the claims of this node.
@@ -50,60 +55,84 @@ func (n *Node) updateRecord(id *idState) Instant {
 	if isGone(id.holder) {
 		return n.take(id, pausedUntil)
 	}
-	if isGone(id.heir) {
-		return n.becomeHeir(id, pausedUntil)
-	}
-	return Never
+	return n.compete(id, pausedUntil)
 }
 
 // keep keeps the record of a lease that this node holds.
 func (n *Node) keep(id *idState) Instant {
+	c := id.lease
 	if isNewerFormat(id.unreadable) {
 		return Never
 	}
 
 	// Doubt: somebody has deleted or damaged the record, or set it back.
 	if !n.isNamedHolder(id) {
-		return n.writeID(id, n.now, n.heldBy(id, n.self, id.lease.Meta))
+		return n.writeID(id, n.now, n.heldBySelf(id, c))
 	}
 
-	// The record has the meta of another claim, which was the heir.
-	if id.Meta != id.lease.Meta {
-		value := id.idValue
-		value.Meta = id.lease.Meta
-		return n.writeID(id, n.now, value)
+	// The record may describe another claim, which was the heir, or an earlier condition.
+	value := id.idValue
+	value.Meta = c.Meta
+	value.HolderRank = c.holderRank()
+	at := n.now
+	if value == id.idValue {
+		at = max(c.conditionAt, id.changedAt).Add(conditionDelay)
 	}
-	return Never
+	value.Finished = c.condition.Reason == highlander.ReasonFinished
+	value.Failures = c.condition.Failures
+	value.Forgotten = false
+	if value == id.idValue {
+		return Never
+	}
+	return n.writeID(id, at, value)
 }
 
 // create is the rule Missing. A missing record does not mean that the id is free: it is written
 // first, which gives a holder the chance to object.
 func (n *Node) create(id *idState) Instant {
-	return n.writeID(id, n.turnFor(id, id.changedAt), idValue{Token: 1})
+	return n.writeID(id, n.turnFor(id, id.changedAt), idValue{Token: firstToken})
 }
 
 // take is the rule Take: the id has no holder, or its session has ended.
 func (n *Node) take(id *idState, notBefore Instant) Instant {
-	return n.writeID(id, n.turnFor(id, notBefore), n.heldBy(id, n.self, id.waiting[0].Meta))
+	c := id.waiting[0]
+	at := n.turnFor(id, notBefore).Add(n.headStart(id))
+	if c.Placement.Spread && isGone(id.heir) {
+		at = at.Add(n.loadTurn(id))
+	}
+	if n.now < at {
+		return min(at, n.rankChangesAt(c))
+	}
+
+	value := n.heldBySelf(id, c)
+	switch {
+	case id.ended != nil && id.ended.token == id.Token: // an earlier session of this node held it
+		value.History = value.History.with(id.ended.end)
+	case id.holder != nil && !id.Forgotten:
+		value.History = value.History.with(deathOf(id))
+	}
+	return n.writeID(id, at, value)
 }
 
 // becomeHeir is the rule Heir.
 func (n *Node) becomeHeir(id *idState, notBefore Instant) Instant {
+	return min(n.rankChangesAt(id.waiting[0]), n.writeID(id, n.turnFor(id, notBefore), n.withOwnHeir(id)))
+}
+
+func (n *Node) withOwnHeir(id *idState) idValue {
 	value := id.idValue
-	value.Heir = n.self.key
-	value.HeirMeta = id.waiting[0].Meta
-	return n.writeID(id, n.turnFor(id, notBefore), value)
+	value.setHeir(n.self.key, id.waiting[0].Meta, n.rankOf(id.waiting[0]))
+	return value
 }
 
 // resignAsHeir makes room for another heir when nobody here waits any more. During a move the
 // holder is about to write the record, and this node will pass the id on.
 func (n *Node) resignAsHeir(id *idState) Instant {
-	if id.heir != n.self || id.Move == id.Token || n.closing {
+	if id.heir != n.self || id.isMoving() || n.closing {
 		return Never
 	}
 	value := id.idValue
-	value.Heir = ""
-	value.HeirMeta = ""
+	value.setHeir("", "", rank{})
 	return n.writeID(id, n.now, value)
 }
 
@@ -143,21 +172,38 @@ func (n *Node) begin(id *idState) Instant {
 func (n *Node) release(id *idState) Instant {
 	id.usedToken = id.topToken
 
-	if n.isResponsive(id.heir) {
-		return n.writeID(id, n.now, n.heldBy(id, id.heir, id.HeirMeta))
+	value := n.vacated(id)
+	switch {
+	case n.isResponsive(id.heir):
+		value.Holder = id.heir.key
+		value.Meta = id.HeirMeta
+		value.HolderRank = id.HeirRank
+		value.HolderRank.Last = false
+	case len(id.waiting) > 0:
+		value = n.heldBySelf(id, id.waiting[0])
 	}
-	if len(id.waiting) > 0 {
-		return n.writeID(id, n.now, n.heldBy(id, n.self, id.waiting[0].Meta))
+
+	// Without a lease of its own, this node only passes the id on.
+	if id.ended != nil && id.ended.token == id.Token {
+		value.History = value.History.with(id.ended.end)
+		if value.Holder == "" {
+			value.Failures = id.ended.failures
+		}
 	}
-	return n.writeID(id, n.now, n.heldBy(id, nil, ""))
+	return n.writeID(id, n.now, value)
 }
 
-// heldBy returns the value of an id with a new holder, or none, and a new token.
-func (n *Node) heldBy(id *idState, holder *session, meta string) idValue {
-	value := idValue{Token: n.nextToken(id), Meta: meta}
-	if holder != nil {
-		value.Holder = holder.key
-	}
+// vacated returns the value of an id with a new token, and neither holder nor heir.
+func (n *Node) vacated(id *idState) idValue {
+	return idValue{Token: n.nextToken(id), History: id.History}
+}
+
+// heldBySelf returns the value of an id with a new token, for a claim of this node.
+func (n *Node) heldBySelf(id *idState, c *claim) idValue {
+	value := n.vacated(id)
+	value.Holder = n.self.key
+	value.Meta = c.Meta
+	value.HolderRank = c.holderRank()
 	return value
 }
 
@@ -173,7 +219,10 @@ func (n *Node) writeID(id *idState, at Instant, value idValue) Instant {
 	}
 	value.ID = id.name
 	value.unknown = id.unknown
-	next, _ := n.write(&id.stored, at, Record{id: value})
+	next, written := n.write(&id.stored, at, Record{id: value})
+	if written {
+		id.askedToMove = value.Move == value.Token
+	}
 	return next
 }
 

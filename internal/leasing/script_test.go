@@ -36,6 +36,7 @@ type actor struct {
 	loses      func(Record) bool // says which of its writes do not arrive; nil for none
 	lost       []Record          // these writes
 
+	completed  map[OperationID]Completion
 	paused     []Pause
 	unreadable []Unreadable
 }
@@ -43,7 +44,7 @@ type actor struct {
 func newScript(t *testing.T) *script { return &script{T: t, records: map[string]Record{}} }
 
 func (s *script) start(name string) *actor {
-	a := &actor{script: s}
+	a := &actor{script: s, completed: map[OperationID]Completion{}}
 	a.Node = New(Config{Name: name, Key: name, TTL: ttl}, a.clock(), time.Unix(1e9, 0).Add(s.now))
 	a.watch(false)
 	s.actors = append(s.actors, a)
@@ -63,7 +64,7 @@ func (a *actor) watch(forgot bool) {
 // wants has the node wait for x, with a child that stops within a second.
 func (a *actor) wants() *claim {
 	a.Advance(a.clock())
-	return a.claims[a.Acquire(Request{ID: "x", Meta: a.config.Name, StopWithin: time.Second})]
+	return a.claims[a.Acquire(Want{ID: "x", Meta: a.config.Name, StopWithin: time.Second})]
 }
 
 func (a *actor) x() *idState { return a.idState(idKey("x")) }
@@ -88,7 +89,7 @@ func (s *script) put(r Record) {
 	s.writes++
 	r.revision = strconv.Itoa(s.writes)
 	s.records[r.key] = r
-	if r.session == (sessionValue{}) && r.id == (idValue{}) && r.unreadable == nil {
+	if r.isEmpty() && r.unreadable == nil {
 		delete(s.records, r.key)
 		r.revision = ""
 	}
@@ -146,6 +147,9 @@ func (a *actor) step() []Record {
 		a.news = nil
 	}
 	do := a.Ready()
+	for _, done := range do.Completed {
+		a.completed[done.Operation] = done
+	}
 	a.paused = append(a.paused, do.Paused...)
 	a.unreadable = append(a.unreadable, do.Unreadable...)
 	a.next, a.frozen = do.Next, do.Closed

@@ -13,6 +13,8 @@ type session struct {
 	stored
 	sessionValue
 	names        int  // how many times ids name it as their holder or heir
+	spreadHeld   int  // how many spread ids it holds
+	seenRenewed  bool // this node has seen it change
 	over         bool // its process is dead, or this node has replaced it: nobody waits for its TTL
 	endedEarlier bool // it had ended when this node first saw it
 	unproved     bool // the death of its process could not be proved, and it has not been renewed since
@@ -48,6 +50,10 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	if r.session.Ended != s.Ended {
 		n.markNaming(s)
 	}
+	if wasLive, isLive := s.revision != "" && !s.Ended, r.revision != "" && !r.session.Ended; wasLive != isLive {
+		n.spreading.nodesChangedAt = n.now
+		n.spreading.changed = true
+	}
 	if r.session.Ended != s.Ended || r.session.Delay != s.Delay {
 		n.markScheduled()
 	}
@@ -61,6 +67,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 
 	n.retireTTL(s, r)
 	s.endedEarlier = r.session.Ended && !n.synced
+	s.seenRenewed = n.synced
 	s.update(r, n.now)
 	s.sessionValue = r.session
 	s.unproved = false
@@ -93,6 +100,8 @@ func (n *Node) beginSession() {
 	n.sessionCount++
 	n.self = n.session(fmt.Sprint(SessionPrefix, n.config.Key, "-", n.sessionCount))
 	n.since = n.timeOfDay()
+	n.sessionBeganAt = n.now
+	n.flapCount = -1
 	n.beat = 0
 	n.sentAt = map[uint64]Instant{}
 	n.renewedAt = n.now.Add(-MaxRenewInterval(n.config.TTL))
@@ -142,7 +151,7 @@ func (n *Node) nextRenewal() sessionValue {
 		Process: n.process,
 		Since:   n.since,
 		TTL:     n.config.TTL.Milliseconds(),
-		Beat:    n.beat + 1,
+		Beat:    max(n.beat+1, uint64(max(0, n.timeOfDay().UnixMilli()))),
 		Format:  release.Format,
 		Release: release.Name(),
 		Delay:   n.watchDelay.Milliseconds(),

@@ -34,6 +34,8 @@ var profiles = map[string]faults{
 	"poll":        {poll: time.Second, lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL, guard: true},
 	"poll-hand":   {poll: 250 * time.Millisecond, hand: worldTTL, renew: 3 * worldTTL, crash: 5 * worldTTL},
 	"poll-forget": {poll: 250 * time.Millisecond, forget: 2 * worldTTL, crash: 5 * worldTTL},
+	"placed":      {placed: true, lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL},
+	"saves":       {saves: true, poll: 250 * time.Millisecond, lost: .1, late: .05, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 3 * worldTTL},
 	"wild": {lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, renew: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL,
 		hand: 2 * worldTTL, forget: 4 * worldTTL},
 }
@@ -45,7 +47,7 @@ func simulate(profile string, seed uint64, tell func(string)) *world {
 	w.run(w.calm)
 	w.heal()
 	w.run(w.calm + 3*worldTTL)
-	if w.recovery > worldTTL*3/2 {
+	if w.recovery > worldTTL*3/2 && !w.placed { // moves leave gaps
 		w.breaks("somebody runs it", "an id was not held for ", w.recovery)
 	}
 	return w
@@ -74,7 +76,7 @@ func TestOneHolderWhateverHappens(t *testing.T) {
 func simulateMany(t *testing.T, profile string, seeds uint64) {
 	var mu sync.Mutex
 	var recovery []time.Duration
-	leases, hidden := 0, 0
+	var leases, hidden, saves, moves int
 	var workers sync.WaitGroup
 	each := uint64(runtime.GOMAXPROCS(0))
 	for first := range each {
@@ -85,6 +87,8 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 				report(t, w, profile, seed)
 				recovery = append(recovery, w.recovery)
 				leases, hidden = leases+w.leases, hidden+w.hidden
+				saves += w.checkpoints.confirmedSaves
+				moves += w.moves
 				mu.Unlock()
 			}
 		})
@@ -93,6 +97,9 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 	slices.Sort(recovery)
 	t.Logf("%d seeds, %d leases; recovery: median %v, longest %v; %d times nobody could know of the first holder",
 		seeds, leases, recovery[len(recovery)/2], recovery[len(recovery)-1], hidden)
+	if profiles[profile].saves && saves == 0 || profiles[profile].placed && moves == 0 {
+		t.Errorf("%d saves were confirmed, and %d moves asked for", saves, moves)
+	}
 	if leases == 0 {
 		t.Error("no lease has begun")
 	}

@@ -19,7 +19,7 @@ func (n *Node) repair(id *idState, notBefore Instant) Instant {
 	}
 
 	notBefore = max(notBefore, id.changedAt.Add(n.longestTTL))
-	return n.writeID(id, n.turnFor(id, notBefore), n.heldBy(id, nil, ""))
+	return n.writeID(id, n.turnFor(id, notBefore), n.vacated(id))
 }
 
 // hasNewerPeer reports whether a node with a newer format is renewing its session.

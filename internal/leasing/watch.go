@@ -43,6 +43,9 @@ func (n *Node) HandleChanges(changes Changes) {
 		if r.isID() {
 			n.handleIDChange(n.idState(r.key), r)
 		}
+		if r.isCheckpoint() {
+			n.handleCheckpointChange(r)
+		}
 	}
 
 	if changes.All {
@@ -51,6 +54,7 @@ func (n *Node) HandleChanges(changes Changes) {
 	if forgot {
 		n.pausedUntil = max(n.pausedUntil, n.now.Add(n.longestTTL))
 		n.ready.Paused = append(n.ready.Paused, Pause{Until: n.pausedUntil})
+		n.markAllChanged()
 	}
 }
 
@@ -98,9 +102,12 @@ func (n *Node) withMissing(records []Record) []Record {
 			records = append(records, Record{key: key})
 		}
 	}
-	for key := range n.ids {
+	for key, id := range n.ids {
 		if !present[key] {
 			records = append(records, Record{key: key})
+		}
+		if id.checkpoint != nil && !present[id.checkpoint.key] {
+			records = append(records, Record{key: id.checkpoint.key})
 		}
 	}
 	return records

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"highlander"
 )
 
 // worldTTL is the TTL of most nodes of a world.
@@ -26,6 +28,8 @@ type faults struct {
 	hand, forget  time.Duration // a record is deleted or set back by hand; a fail-over loses the last writes
 	restore       time.Duration // a backup is restored, and the store does not know
 	poll          time.Duration // half of the nodes poll, at this interval
+	placed        bool          // claims have priorities, preempt and spread
+	saves         bool          // children load and save checkpoints
 	guard         bool          // a crash is that of the program alone, and a guard ends its sessions
 	proof         bool          // the server proves that a process is dead
 }
@@ -52,8 +56,11 @@ type world struct {
 	top    map[string]uint64 // of each id, the highest token of a lease
 	blind  map[string]uint64 // of each id, a token: leases up to it do not count (see excuse)
 
+	checkpoints checkpointChecker
+
 	broken   []string      // promises that were not kept
 	hidden   int           // two had a lease, and the second could not know of the first
+	moves    int           // that placement has asked for
 	leases   int           // that have begun
 	recovery time.Duration // from the end of the faults until each id was held for good
 }
@@ -175,7 +182,20 @@ func (w *world) boot(host string, start int) *process {
 
 // acquire has p wait for an id, with a child that may take its time to stop.
 func (w *world) acquire(p *process, id string) {
-	p.Acquire(Request{ID: id, Meta: []string{"", "meta"}[w.IntN(2)], StopWithin: w.upTo(MaxStopWithin(p.config.TTL))})
+	p.Acquire(Want{Placement: w.placement(), ID: id, Meta: []string{"", "meta"}[w.IntN(2)], StopWithin: w.upTo(MaxStopWithin(p.config.TTL))})
+}
+
+// placement draws what a claim asks for.
+func (w *world) placement() highlander.Placement {
+	if !w.placed {
+		return highlander.Placement{}
+	}
+	return highlander.Placement{
+		Priority:     int64(w.IntN(2)),
+		PreemptAfter: time.Duration(w.IntN(2)) * time.Second,
+		Spread:       w.IntN(4) > 0,
+		GoLastFor:    time.Duration(w.IntN(2)) * 2 * time.Second,
+	}
 }
 
 // step has p decide, and does what it wants.
@@ -199,6 +219,13 @@ func (w *world) step(p *process) {
 		w.granted(p, p.claims[l.Claim])
 	}
 	w.checkAlone(p)
+	for _, done := range do.Completed {
+		w.completed(p, done)
+	}
+	for _, number := range do.Moved {
+		w.moves++
+		w.returns(p, p.claims[number], w.upTo(p.claims[number].StopWithin))
+	}
 	if w.freeze > 0 && w.IntN(2000) == 0 {
 		w.freezes(p) // it has decided, and has done nothing yet
 	}
@@ -326,6 +353,9 @@ func (w *world) granted(p *process, c *claim) {
 	}
 	w.top[id.name] = max(w.top[id.name], c.token)
 	p.leases[id.name] = &worldLease{claim: c, token: c.token}
+	if w.saves {
+		w.useCheckpoint(p, c, false)
+	}
 	if d := w.upTo(4 * worldTTL); w.now+d < w.calm {
 		w.returns(p, c, d)
 	}
@@ -414,7 +444,9 @@ func (w *world) send(p *process, r Record) {
 	}
 	w.after(w.delay(), func() {
 		if (primary < 0 || primary == w.primary) && w.records[r.key].revision == r.revision {
-			w.excuse(p, r)
+			if r.isID() {
+				w.excuse(p, r)
+			}
 			w.put(r)
 		}
 		if p.poll > 0 {
@@ -428,7 +460,7 @@ func (w *world) put(r Record) {
 	before.key = r.key
 	w.undo = append(w.undo, undo{w.now, before})
 	w.revision++
-	if r.session == (sessionValue{}) && r.id == (idValue{}) {
+	if r.isEmpty() {
 		delete(w.records, r.key)
 		r.revision = ""
 	} else {

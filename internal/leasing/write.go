@@ -55,7 +55,7 @@ func (n *Node) turn(s *stored, heir *session, token uint64) time.Duration {
 		return 0
 	}
 
-	draw := func(other *session) uint64 { return (s.hash ^ other.hash ^ token) * 0x9e3779b97f4a7c15 }
+	draw := func(other *session) uint64 { return mix(s.hash ^ other.hash ^ token) }
 	own := draw(n.self)
 	var wait time.Duration
 	for _, other := range n.sessions {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/leasing"
 	"highlander/internal/retry"
 )
 
@@ -48,6 +47,37 @@ func (c *Cluster) Members(ctx context.Context) ([]highlander.Member, error) {
 	return members, nil
 }
 
+// Inspect implements highlander.Inspector. If all nodes have died, nobody has expired their
+// sessions. Inspect then watches them for up to 3.5 s, to tell a dead node from one whose clock
+// is behind.
+func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
+	if err := c.probeSessions(ctx); err != nil {
+		return highlander.Report{}, err
+	}
+	var report highlander.Report
+	if err := c.ask(ctx, func() { report = c.node.Inspect() }); err != nil {
+		return highlander.Report{}, err
+	}
+	return report, nil
+}
+
+// probeSessions waits until the node can tell which sessions are alive.
+func (c *Cluster) probeSessions(ctx context.Context) error {
+	const checkInterval = 50 * time.Millisecond
+	for {
+		var wait time.Duration
+		if err := c.ask(ctx, func() { wait = c.node.CanInspectIn() }); err != nil {
+			return err
+		}
+		if wait <= 0 {
+			return nil
+		}
+		if !retry.Sleep(ctx, min(wait, checkInterval)) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
 // ask runs look in the goroutine of loop once the watch has told of all records: after an
 // outage, what the node knows may be old. After an error look may still run, so the
 // caller must not read what look writes.
@@ -85,49 +115,4 @@ func (c *Cluster) answer(err error) {
 		answer(err)
 	}
 	c.questions = nil
-}
-
-// moveAgain is how long Move waits before it looks whether its request was stored.
-const moveAgain = 20 * time.Millisecond
-
-// Move asks the holder of an id to release it to the node named to, with or without the
-// part after "#", or to the heir if to is empty. If the node named to does not wait
-// for the id, another one gets it. Move returns when the request is stored. The error
-// matches highlander.ErrNotHeld if nobody has the id.
-func (c *Cluster) Move(ctx context.Context, id, to string) error {
-	token := uint64(0) // of the lease that is to be released
-	for {
-		var request leasing.MoveRequest
-		var refused error
-		if err := c.ask(ctx, func() { request, refused = c.node.RequestMove(id, to) }); err != nil {
-			return err
-		}
-		switch {
-		case token != 0 && request.Token != token: // the holder has released it
-			return nil
-		case refused != nil:
-			return refused
-		case request.Stored:
-			return nil
-		}
-		token = request.Token
-		if err := c.swap(ctx, Record(request.Record.Encode())); err != nil {
-			return err
-		}
-		if !retry.Sleep(ctx, moveAgain) {
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// swap calls Store.Swap, and makes Close wait until that has returned.
-func (c *Cluster) swap(ctx context.Context, r Record) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.ctx, cancel)()
-	written := make(chan error, 1)
-	if err := c.call(func() { c.running.Go(func() { written <- c.store.Swap(ctx, r) }) }); err != nil {
-		return err
-	}
-	return <-written
 }

@@ -1,0 +1,148 @@
+package leasing
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"highlander/internal/release"
+)
+
+// Encode returns what is to be stored.
+func (r Record) Encode() Encoded {
+	encoded := Encoded{Key: r.key, Revision: r.revision}
+	switch {
+	case r.isEmpty():
+	case r.isCheckpoint():
+		encoded.Value = encodeObject(r.checkpoint, r.checkpoint.unknown)
+	case r.isSession():
+		encoded.Value = encodeObject(r.session, r.session.unknown)
+	default:
+		encoded.Value = encodeObject(r.id, r.id.unknown)
+		if len(encoded.Value) > maxValueLen { // an id and metas of the greatest length
+			r.id.History = ""
+			encoded.Value = encodeObject(r.id, r.id.unknown)
+		}
+	}
+	return encoded
+}
+
+func encodeObject[T recordValue](value T, unknown unknownFields) string {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(value) // these types can always be encoded
+	text := strings.TrimSpace(buffer.String())
+
+	// A record that is too long could never be written, and the id would be stuck.
+	if unknown == "" || len(text)+len(unknown) > maxValueLen {
+		return text
+	}
+	return strings.TrimSuffix(text, "}") + string(unknown) + "}"
+}
+
+// Decode parses a stored record.
+func Decode(stored Encoded) Record {
+	r := Record{key: stored.Key, revision: stored.Revision}
+	switch {
+	case stored.Revision == "":
+	case r.isSession():
+		r.session.unknown, r.unreadable = decodeObject(stored.Value, &r.session, sessionFields)
+	case r.isID():
+		r.id.unknown, r.unreadable = decodeObject(stored.Value, &r.id, idFields)
+		if r.unreadable == nil && r.id.Token == 0 {
+			r.unreadable = errors.New("it has no token")
+		}
+	case r.isCheckpoint():
+		r.checkpoint.unknown, r.unreadable = decodeObject(stored.Value, &r.checkpoint, checkpointFields)
+		if r.unreadable == nil {
+			_, r.unreadable = base64.StdEncoding.DecodeString(r.checkpoint.Data)
+		}
+	}
+	if r.unreadable != nil || max(r.session.Format, r.id.Format, r.checkpoint.Format) > release.Format {
+		r.salvage(stored.Value)
+	}
+	return r
+}
+
+var (
+	sessionFields    = fieldNames[sessionValue]()
+	checkpointFields = fieldNames[checkpointValue]()
+	idFields         = fieldNames[idValue]()
+)
+
+// fieldNames returns the JSON names of the fields of T.
+func fieldNames[T recordValue]() []string {
+	var names []string
+	for field := range reflect.TypeFor[T]().Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func decodeObject[T recordValue](text string, value *T, known []string) (unknownFields, error) {
+	// Most records have no unknown fields, and are parsed once.
+	strict := json.NewDecoder(strings.NewReader(text))
+	strict.DisallowUnknownFields()
+	if strict.Decode(value) == nil && strict.InputOffset() == int64(len(text)) {
+		return "", nil
+	}
+
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(text), &members); err != nil {
+		return "", err
+	}
+	if err := json.Unmarshal([]byte(text), value); err != nil {
+		return "", err
+	}
+
+	var unknown bytes.Buffer
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if slices.ContainsFunc(known, func(field string) bool { return strings.EqualFold(field, name) }) {
+			continue
+		}
+		quoted, _ := json.Marshal(name)
+		fmt.Fprintf(&unknown, ",%s:", quoted)
+		_ = json.Compact(&unknown, members[name]) // it was just parsed
+	}
+	return unknownFields(strings.ToValidUTF8(unknown.String(), "\ufffd")), nil
+}
+
+// salvage replaces the value of an unreadable record by those fields that make a node more
+// careful: who may hold the id, its token, and how long a session may be silent.
+func (r *Record) salvage(text string) {
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(text), &members) // if it is no object, nothing is salvaged
+	str := func(name string) (s string) {
+		_ = json.Unmarshal(members[name], &s)
+		return s
+	}
+	number := func(name string) int64 {
+		n, err := strconv.ParseInt(strings.Trim(string(members[name]), `"`), 10, 64)
+		if err != nil {
+			return 0
+		}
+		return max(n, 0)
+	}
+
+	if format := int(number("format")); format > release.Format {
+		r.unreadable = newerFormatError{format}
+	}
+	switch {
+	case r.isSession():
+		r.session = sessionValue{Node: str("node"), Release: str("release"), TTL: number("ttl_ms")}
+	case r.isCheckpoint():
+		r.checkpoint = checkpointValue{}
+	default:
+		r.id = idValue{ID: str("id"), Holder: str("holder"), Token: uint64(number("token"))}
+	}
+}

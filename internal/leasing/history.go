@@ -1,0 +1,91 @@
+package leasing
+
+import (
+	"encoding/json"
+	"time"
+
+	"highlander"
+)
+
+// An id's record carries how its child is doing and how its last leases ended. Both ride on
+// writes that happen anyway, or follow them, so they delay no hand-over. They are only hints: a
+// node of the first release drops them when it rewrites the record.
+
+// conditionDelay is how long a holder waits before it stores a new condition. A release often
+// follows at once, and must not wait for that write.
+const conditionDelay = 100 * time.Millisecond
+
+// history is the JSON text of a []highlander.LeaseEnd, the newest first. It is parsed only when
+// it is needed, and keeps idValue comparable.
+type history string
+
+func (h history) MarshalJSON() ([]byte, error) { return []byte(h), nil }
+
+func (h *history) UnmarshalJSON(text []byte) error {
+	*h = history(text)
+	return nil
+}
+
+func (h history) ends() []highlander.LeaseEnd {
+	var ends []highlander.LeaseEnd
+	if h == "" || json.Unmarshal([]byte(h), &ends) != nil {
+		return nil
+	}
+	return ends
+}
+
+// with returns the history with one more end.
+func (h history) with(end highlander.LeaseEnd) history {
+	text, err := json.Marshal(prependEnd(h.ends(), end))
+	if err != nil { // a time from a damaged record
+		return h
+	}
+	return history(text)
+}
+
+func prependEnd(ends []highlander.LeaseEnd, end highlander.LeaseEnd) []highlander.LeaseEnd {
+	ends = append([]highlander.LeaseEnd{end}, ends...)
+	return ends[:min(len(ends), highlander.MaxHistory)]
+}
+
+// SetCondition sets how the child of a lease is doing.
+func (n *Node) SetCondition(number ClaimID, condition highlander.Condition) {
+	if c := n.claims[number]; c != nil && c.condition != condition {
+		c.condition = condition
+		c.conditionAt = n.now
+		n.markChanged(c.id)
+	}
+}
+
+// ownEnd returns the end of a lease of this node.
+func (n *Node) ownEnd(c *claim) highlander.LeaseEnd {
+	end := highlander.LeaseEnd{Time: n.timeOfDay(), Node: n.config.Name, Reason: c.condition.Reason}
+	switch {
+	case end.Reason != "":
+	case c.stopping: // it could not renew in time
+		end.Reason = highlander.ReasonDied
+	default:
+		end.Reason = highlander.ReasonStopped
+	}
+	return end
+}
+
+// deathOf returns the end of a lease whose holder has not released it.
+func deathOf(id *idState) highlander.LeaseEnd {
+	end := highlander.LeaseEnd{Time: id.holder.lastRenewal(), Node: id.holder.Node, Reason: highlander.ReasonDied}
+	if end.Time.Before(id.Since) {
+		end.Time = id.Since
+	}
+	if id.Finished {
+		end.Reason = highlander.ReasonFinished
+	}
+	return end
+}
+
+// lastRenewal returns when a session was last renewed, by the clock of its node.
+func (s *session) lastRenewal() time.Time {
+	if s.Format == 0 { // the first release counts its renewals, four to a TTL
+		return s.Since.Add(time.Duration(max(s.Beat, 1)-1) * MaxRenewInterval(ttlOf(s.sessionValue)))
+	}
+	return time.UnixMilli(int64(s.Beat)).UTC()
+}

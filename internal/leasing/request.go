@@ -1,0 +1,94 @@
+package leasing
+
+import (
+	"fmt"
+
+	"highlander"
+	"highlander/internal/nodename"
+)
+
+// Request is a change of an id's record that an operator asks for. The driver writes it, and asks
+// again until it is Stored.
+type Request struct {
+	Token  uint64 // of the id's current lease
+	Record Record // to be written, unless Stored
+	Stored bool   // the record has the change already
+}
+
+func (id *idState) request(value idValue) (Request, error) {
+	if id.unreadable != nil {
+		return Request{}, fmt.Errorf("the record of %q cannot be read: %w", id.name, id.unreadable)
+	}
+	return Request{Token: id.Token, Record: Record{key: id.key, revision: id.revision, id: value}, Stored: value == id.idValue}, nil
+}
+
+// RequestMove returns the request that moves an id to the node named to, or to its heir if to
+// is empty. The Token is set even with an error, if the id has a holder.
+func (n *Node) RequestMove(name, to string) (Request, error) {
+	id := n.ids[idKey(name)]
+	if id == nil || isGone(id.holder) {
+		return Request{}, fmt.Errorf("move %q: %w", name, highlander.ErrNotHeld)
+	}
+
+	value := id.idValue
+	value.Move = id.Token
+	if to == "" && isGone(id.heir) {
+		return Request{Token: id.Token}, fmt.Errorf("move %q: no other node waits for it", name)
+	}
+	if to != "" {
+		heir := n.latestSession(to, id.holder)
+		if heir == nil {
+			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q", name, to)
+		}
+		if heir != id.heir {
+			value.setHeir(heir.key, "", rank{})
+		}
+	}
+	return id.request(value)
+}
+
+// latestSession returns the session of the latest start of the named node, but not the
+// holder's; nil if there is none.
+func (n *Node) latestSession(name string, holder *session) (latest *session) {
+	for _, s := range n.sessions {
+		if s == holder || s.revision == "" || s.Ended || !nodename.Is(s.Node, name) {
+			continue
+		}
+		if latest == nil || s.Since.After(latest.Since) {
+			latest = s
+		}
+	}
+	return latest
+}
+
+// message is the last message for the holder of an id. It is dropped when the holder changes.
+type message struct {
+	Nonce uint32 `json:"nonce"` // tells it from an earlier message with the same text
+	Text  string `json:"text"`
+}
+
+// Message is a message for a lease of this node.
+type Message struct {
+	Claim ClaimID
+	Text  string
+}
+
+// RequestMessage returns the request that passes a message to the holder of an id. The nonce is
+// random, and the same in each attempt.
+func (n *Node) RequestMessage(name, text string, nonce uint32) (Request, error) {
+	id := n.ids[idKey(name)]
+	if id == nil || isGone(id.holder) {
+		return Request{}, fmt.Errorf("send to %q: %w", name, highlander.ErrNotHeld)
+	}
+	value := id.idValue
+	value.Message = message{Nonce: nonce, Text: text}
+	return id.request(value)
+}
+
+// deliverMessage passes on a message that the holder has not seen yet.
+func (n *Node) deliverMessage(id *idState) {
+	if c := id.lease; id.Message.Text != "" && id.Message != c.lastMessage {
+		c.lastMessage = id.Message
+		n.ready.Messages = append(n.ready.Messages, Message{Claim: c.number, Text: id.Message.Text})
+	}
+}

@@ -1,0 +1,251 @@
+package leasing
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Spreading needs to compare all ids, so it runs in rounds, and only while something has changed.
+// In each round a node looks at the ids that it waits for. It becomes the heir of some, so that
+// the ids of any node would spread evenly if that node died. After a quiet time it also asks for
+// moves from nodes that hold at least two more than it does. Each move makes the counts more even,
+// so the moves come to an end.
+
+const (
+	// SpreadQuietTime is how long the set of nodes must have been stable before ids move.
+	SpreadQuietTime = 10 * time.Second
+
+	// maxQuietWait limits how long other nodes that come and go can put moves off.
+	maxQuietWait = 6 * SpreadQuietTime
+
+	// roundInterval is the mean time between two rounds of a node.
+	roundInterval = 250 * time.Millisecond
+
+	// maxMoves is how many moves to one node are under way at most.
+	maxMoves = 100
+
+	// maxNewHeirs is of how many ids a node becomes the heir in one round.
+	maxNewHeirs = 1000
+)
+
+// spreading is the state of the rounds.
+type spreading struct {
+	wanted         bool    // a claim of this node has asked for Placement.Spread
+	changed        bool    // since the last round
+	earliestRound  Instant // limits the rate
+	retryAt        Instant // a round is due then, even if nothing has changed; zero for never
+	nodesChangedAt Instant
+}
+
+// census is the state of all spread ids at the start of a round.
+type census struct {
+	load       map[*session]int        // ids held, once the moves under way are done
+	heirs      map[[2]*session]int     // by holder and heir
+	candidates map[*session][]*idState // by holder, the ids that this node waits for with an equal rank
+	incoming   int                     // moves to this node that are under way
+	settlesAt  Instant                 // when the next claim stops going last
+}
+
+// spread runs a round if one is due, and returns when the next one may be.
+func (n *Node) spread() Instant {
+	s := &n.spreading
+	if !s.wanted || n.closing || n.self.revision == "" {
+		return Never
+	}
+	if !s.changed && s.retryAt == 0 {
+		return Never
+	}
+	due := max(s.earliestRound, n.pausedUntil)
+	if !s.changed {
+		due = max(due, s.retryAt)
+	}
+	if n.now < due {
+		return due
+	}
+
+	// The jitter keeps nodes from acting on the same counts at the same moment.
+	jitter := time.Duration(mix(n.self.hash^uint64(n.now)) % uint64(roundInterval))
+	s.earliestRound = n.now.Add(roundInterval/2 + jitter)
+	s.changed = false
+	s.retryAt = 0
+
+	writes := len(n.ready.Writes)
+	c := n.takeCensus()
+	next := min(c.settlesAt, n.requestMoves(c))
+	n.balanceHeirs(c)
+	if len(n.ready.Writes) > writes { // they may be lost
+		next = min(next, n.now.Add(writeTimeout(n.config.TTL)))
+	}
+	if next != Never {
+		s.retryAt = next
+	}
+	return next
+}
+
+func (n *Node) takeCensus() *census {
+	c := &census{load: map[*session]int{n.self: 0}, heirs: map[[2]*session]int{}, candidates: map[*session][]*idState{}, settlesAt: Never}
+	for _, id := range n.ids {
+		if !id.HolderRank.Spread || isGone(id.holder) || id.Finished {
+			continue
+		}
+
+		// A write of this node that the watch has not reported yet counts as done.
+		heir, moving := id.heir, id.isMoving()
+		writing := id.isBeingWritten(n.now) && id.holder != n.self
+		if writing {
+			heir, moving = n.self, id.askedToMove
+			c.settlesAt = min(c.settlesAt, id.retryAt)
+		}
+
+		if moving && !isGone(heir) {
+			c.load[heir]++
+			if heir == n.self {
+				c.incoming++
+			}
+			continue
+		}
+		c.load[id.holder]++
+		c.heirs[[2]*session{id.holder, heir}]++
+		if !writing && id.holder != n.self {
+			n.addCandidate(c, id)
+		}
+	}
+
+	// Each node prefers other ids, so that they rarely write the same record.
+	for _, ids := range c.candidates {
+		slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^n.self.hash), mix(b.hash^n.self.hash)) })
+	}
+	return c
+}
+
+func (n *Node) addCandidate(c *census, id *idState) {
+	if len(id.waiting) == 0 || id.lease != nil || id.unreadable != nil {
+		return
+	}
+	own := n.rankOf(id.waiting[0])
+	if own.Last {
+		c.settlesAt = min(c.settlesAt, id.waiting[0].goesLastUntil())
+		return
+	}
+	if own.Spread && (isGone(id.heir) || !id.HeirRank.outranks(own)) {
+		c.candidates[id.holder] = append(c.candidates[id.holder], id)
+	}
+}
+
+// fairShare returns how much of a difference this node evens out in one round. Other nodes act on
+// the same counts, so it leaves the rest for later rounds.
+func (n *Node) fairShare(difference int) int { return max(1, difference/(2*len(n.sessions))) }
+
+// holders returns the nodes that hold candidates, in a fixed order.
+func (c *census) holders() []*session {
+	var holders []*session
+	for holder := range c.candidates {
+		holders = append(holders, holder)
+	}
+	slices.SortFunc(holders, func(a, b *session) int { return cmp.Compare(a.key, b.key) })
+	return holders
+}
+
+// requestMoves asks the nodes with the most ids for some of them. It returns when a move that is
+// not allowed yet will be.
+func (n *Node) requestMoves(c *census) (next Instant) {
+	next = Never
+	quietAt := min(n.spreading.nodesChangedAt.Add(SpreadQuietTime), n.sessionBeganAt.Add(maxQuietWait))
+	holders := c.holders()
+	unseen := map[*session]int{} // by holder, the index of its next candidate
+
+	for budget := -1; budget != 0 && c.incoming < maxMoves && len(holders) > 0; {
+		holder := slices.MaxFunc(holders, func(a, b *session) int { return cmp.Compare(c.load[a], c.load[b]) })
+		difference := c.load[holder] - c.load[n.self]
+		if difference < 2 {
+			break
+		}
+		if unseen[holder] == len(c.candidates[holder]) || !n.isResponsive(holder) {
+			holders = slices.DeleteFunc(holders, func(s *session) bool { return s == holder })
+			continue
+		}
+
+		id := c.candidates[holder][unseen[holder]]
+		unseen[holder]++
+		if n.rankOf(id.waiting[0]).Priority < id.HolderRank.Priority {
+			continue
+		}
+		if at := max(quietAt, n.settledAt(id.waiting[0], SpreadQuietTime)); n.now < at {
+			next = min(next, at)
+			continue
+		}
+
+		if budget < 0 {
+			budget = n.fairShare(difference)
+		}
+		budget--
+		c.load[holder]--
+		c.load[n.self]++
+		c.heirs[[2]*session{holder, id.heir}]--
+		c.incoming++
+		n.claimAsHeir(id, true)
+	}
+	return next
+}
+
+// balanceHeirs replaces heirs that would end up with at least two more ids than this node, if the
+// holder died.
+func (n *Node) balanceHeirs(c *census) {
+	left := maxNewHeirs
+	for _, holder := range c.holders() {
+		after := func(heir *session) int { return c.load[heir] + c.heirs[[2]*session{holder, heir}] }
+		budget := -1
+		for _, id := range c.candidates[holder] {
+			if budget == 0 || left == 0 {
+				break
+			}
+			difference := after(id.heir) - after(n.self)
+			if isGone(id.heir) || difference < 2 || id.isBeingWritten(n.now) {
+				continue
+			}
+
+			if budget < 0 {
+				budget = n.fairShare(difference)
+			}
+			budget--
+			left--
+			c.heirs[[2]*session{holder, id.heir}]--
+			c.heirs[[2]*session{holder, n.self}]++
+			n.claimAsHeir(id, false)
+		}
+	}
+}
+
+// claimAsHeir writes this node as the heir of an id, and may ask for a move.
+func (n *Node) claimAsHeir(id *idState, move bool) {
+	value := n.withOwnHeir(id)
+	if move {
+		value.Move = id.Token
+	}
+	n.agenda.schedule(id, n.writeID(id, n.now, value))
+}
+
+// loadTurn returns how long this node leaves a free spread id without an heir to nodes that hold
+// clearly fewer. Among nodes with about the same count the usual turns decide, which spreads a
+// burst of new ids at once. The counts are those of the moment at which the id became free.
+func (n *Node) loadTurn(id *idState) time.Duration {
+	if id.loadTurnKnown {
+		return id.loadTurn
+	}
+	var wait time.Duration
+	for _, s := range n.sessions {
+		if !s.Ended && s.spreadHeld*11 < n.self.spreadHeld*10 {
+			wait += maxTurnWait
+		}
+	}
+	id.loadTurn = min(wait, 4*maxTurnWait)
+	id.loadTurnKnown = true
+	return id.loadTurn
+}
+
+// mix scatters the bits of a hash.
+func mix(h uint64) uint64 {
+	h = (h ^ h>>31) * 0x9e3779b97f4a7c15
+	return h ^ h>>29
+}

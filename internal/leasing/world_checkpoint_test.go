@@ -1,0 +1,97 @@
+package leasing
+
+import (
+	"strconv"
+	"time"
+)
+
+// checkpointChecker checks the promise of checkpoints in a world. Each save has a number of its
+// own as its data; later saves have higher numbers.
+type checkpointChecker struct {
+	saves          []save // by number
+	confirmedSaves int
+	confirmed      map[string]save // by id, the last confirmed save
+	loaded         map[string]save // by id, the token of the latest holder that has loaded, and the number that it got
+	calls          map[call]checkpointCall
+}
+
+// save is ordered by the token of its lease, then by its number.
+type save struct {
+	token  uint64
+	number int
+}
+
+func (s save) isBefore(other save) bool {
+	return s.token < other.token || s.token == other.token && s.number < other.number
+}
+
+type call struct {
+	*process
+	OperationID
+}
+
+type checkpointCall struct {
+	claim   *claim
+	save    save // zero for a Load
+	atLeast save // the last confirmed save when the call began
+}
+
+// useCheckpoint has the child of a claim load or save after a while, and then again. Some calls
+// give up early. The child goes on after its lease is lost, as one that was frozen does.
+func (w *world) useCheckpoint(p *process, c *claim, maySave bool) {
+	k := &w.checkpoints
+	if k.calls == nil {
+		*k = checkpointChecker{saves: []save{{}}, confirmed: map[string]save{}, loaded: map[string]save{}, calls: map[call]checkpointCall{}}
+	}
+	w.input(p, w.upTo(2*time.Second), func() {
+		if p.claims[c.number] == nil {
+			return
+		}
+		started := checkpointCall{claim: c, atLeast: k.confirmed[c.ID]}
+		var op OperationID
+		if maySave && w.IntN(4) > 0 {
+			started.save = save{c.token, len(k.saves)}
+			k.saves = append(k.saves, started.save)
+			op = p.Save(c.number, []byte(strconv.Itoa(started.save.number)))
+		} else {
+			op = p.Load(c.number)
+		}
+		k.calls[call{p, op}] = started
+		if w.IntN(5) == 0 {
+			w.input(p, w.upTo(10*time.Millisecond), func() { p.Abandon(c.number, op) })
+		}
+		w.useCheckpoint(p, c, true)
+	})
+}
+
+func (w *world) completed(p *process, done Completion) {
+	k := &w.checkpoints
+	started := k.calls[call{p, done.Operation}]
+	delete(k.calls, call{p, done.Operation})
+	if done.Err != nil {
+		return
+	}
+
+	id, token := started.claim.ID, started.claim.token
+	loaded := k.loaded[id]
+	if started.save == (save{}) {
+		number, _ := strconv.Atoi(string(done.Data))
+		w.say(p, "loads", number, "of", id)
+		if k.saves[number].isBefore(started.atLeast) {
+			w.breaks("loads the last save", id, " has ", number, " after ", started.atLeast.number)
+		}
+		if token > loaded.token {
+			k.loaded[id] = save{token, number}
+		}
+		return
+	}
+
+	w.say(p, "has saved", started.save.number, "of", id)
+	k.confirmedSaves++
+	if token < loaded.token && k.saves[loaded.number].isBefore(started.save) {
+		w.breaks("no late save", id, " has save ", started.save.number, ", which the next holder has not loaded")
+	}
+	if k.confirmed[id].isBefore(started.save) {
+		k.confirmed[id] = started.save
+	}
+}

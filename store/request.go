@@ -1,0 +1,82 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"highlander"
+	"highlander/internal/leasing"
+	"highlander/internal/retry"
+)
+
+// requestCheckInterval is how long a request waits before it checks whether it was stored.
+const requestCheckInterval = 20 * time.Millisecond
+
+// Move asks the holder of an id to release it to the node named to, with or without the
+// part after "#", or to the heir if to is empty. If the node named to does not wait
+// for the id, another one gets it. Move returns when the request is stored. The error
+// matches highlander.ErrNotHeld if nobody has the id.
+func (c *Cluster) Move(ctx context.Context, id, to string) error {
+	return c.request(ctx, func() (leasing.Request, error) { return c.node.RequestMove(id, to) })
+}
+
+// Send implements highlander.MessageSender.
+func (c *Cluster) Send(ctx context.Context, id, message string) error {
+	if err := highlander.ValidateMessage(message); err != nil {
+		return fmt.Errorf("send to %q: %w", id, err)
+	}
+	nonce := rand.Uint32()
+	return c.request(ctx, func() (leasing.Request, error) { return c.node.RequestMessage(id, message, nonce) })
+}
+
+// Forget implements highlander.Inspector. The id keeps a small record with its token, and its
+// checkpoint.
+func (c *Cluster) Forget(ctx context.Context, id string) error {
+	if err := c.probeSessions(ctx); err != nil {
+		return err
+	}
+	return c.request(ctx, func() (leasing.Request, error) { return c.node.RequestForget(id) })
+}
+
+// request writes the record that prepare returns, until the watch shows the change or the lease
+// that it was meant for has ended. It calls prepare in the goroutine of loop.
+func (c *Cluster) request(ctx context.Context, prepare func() (leasing.Request, error)) error {
+	var token uint64
+	for {
+		var request leasing.Request
+		var refused error
+		if err := c.ask(ctx, func() { request, refused = prepare() }); err != nil {
+			return err
+		}
+		switch {
+		case token != 0 && request.Token != token:
+			return nil
+		case refused != nil:
+			return refused
+		case request.Stored:
+			return nil
+		}
+
+		token = request.Token
+		if err := c.swap(ctx, Record(request.Record.Encode())); err != nil {
+			return err
+		}
+		if !retry.Sleep(ctx, requestCheckInterval) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// swap calls Store.Swap, and makes Close wait until that has returned.
+func (c *Cluster) swap(ctx context.Context, r Record) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	written := make(chan error, 1)
+	if err := c.call(func() { c.running.Go(func() { written <- c.store.Swap(ctx, r) }) }); err != nil {
+		return err
+	}
+	return <-written
+}
