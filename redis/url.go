@@ -168,6 +168,10 @@ func (c *config) setClient(o *redis.Options, primary credentials) {
 	// Package store retries, and by then the primary may be another server.
 	o.MaxRetries = cmp.Or(o.MaxRetries, -1)
 	o.DialerRetries = cmp.Or(o.DialerRetries, 1)
+
+	// After PoolSize failed dials, go-redis dials only once a second, which would prolong an
+	// outage. Connections are opened on demand, so a large pool costs none.
+	o.PoolSize = cmp.Or(o.PoolSize, 500)
 	c.client = *o
 }
 
