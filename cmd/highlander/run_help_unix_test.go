@@ -78,8 +78,7 @@ type marker struct {
 
 func newMarker(t *testing.T) marker { return marker{t, filepath.Join(t.TempDir(), "marker")} }
 
-func (m marker) set()   { must(m.t, os.WriteFile(m.path, nil, 0o644)) }
-func (m marker) clear() { must(m.t, os.Remove(m.path)) }
+func (m marker) set() { must(m.t, os.WriteFile(m.path, nil, 0o644)) }
 
 // isSet and await return shell commands.
 func (m marker) isSet() string { return "test -e '" + m.path + "'" }
