@@ -193,7 +193,7 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 	slow := slices.ContainsFunc(r.processes(), func(q *process) bool { return (q.frozen || q.exhausted) && !q.paused && r.reach(p.host, q.host) })
 	running := slices.ContainsFunc(found, func(q *process) bool { return q.joined })
 	switch {
-	case p.frozen, slow && !running && r.now <= since+r.world.patience, len(found) == 0 && !(p.host.number == 0 && first) && r.now <= since+2*sec:
+	case p.frozen, slow && !running && r.now <= since+r.world.patience, len(found) == 0 && (p.host.number != 0 || !first) && r.now <= since+2*sec:
 		r.after(10*ms, func() { r.joinOrStart(p, since) })
 		return
 	case len(found) > 0:

@@ -207,7 +207,7 @@ func (p *process) input(f func()) {
 	p.node.Idled(p.w.now - p.worked)
 	p.worked = p.w.now
 	for _, q := range p.w.processes() {
-		if len(p.awaits) > 0 && p.awaits[q.name] > 0 && !q.paused && p.w.reach(p.host, q.host) {
+		if p.awaits[q.name] > 0 && !q.paused && p.w.reach(p.host, q.host) {
 			p.node.Accepted(q.name)
 		}
 	}

@@ -65,11 +65,12 @@ func computingChild(id string, goroutines int) highlander.ServiceFunc {
 		defer fmt.Println("stopped", id)
 
 		var stop atomic.Bool
+		var result atomic.Int64
 		var computing sync.WaitGroup
 		for range goroutines {
 			computing.Go(func() {
 				for !stop.Load() {
-					compute()
+					result.Store(compute())
 				}
 			})
 		}
@@ -80,9 +81,8 @@ func computingChild(id string, goroutines int) highlander.ServiceFunc {
 	}
 }
 
-//go:noinline
-func compute() (sum int) {
-	for i := range 100_000 {
+func compute() (sum int64) {
+	for i := range int64(100_000) {
 		sum += i * i
 	}
 	return sum
