@@ -73,7 +73,8 @@ const aloneAfter = 4 * time.Second
 //
 // The 4 seconds do not begin while no name in Config.Join resolves, while a name server does
 // not answer, or while a node in Config.Join has another label or key. A node there that accepts
-// the connection and does not answer is awaited for Config.Patience. Join does not return while
+// the connection and does not answer is tried twice, for Config.Patience each time.
+// Join does not return while
 // it finds a node of a newer, incompatible release, or one whose messages it cannot parse.
 //
 // Join fails if the configuration is bad, the address cannot be bound, or ctx ends first. The
@@ -151,9 +152,6 @@ func (c *Cluster) waitForOthers(ctx context.Context) error {
 				shown = time.Time{}
 			} else if shown.IsZero() {
 				shown = time.Now()
-				if slices.ContainsFunc(seeds, func(r result) bool { return r.kind == silent }) {
-					shown = shown.Add(-c.cfg.aloneAfter) // this round alone has taken longer
-				}
 			}
 			alone = !shown.IsZero() && time.Since(shown) >= c.cfg.aloneAfter // not during a round: it may find somebody
 		case <-look.C:
