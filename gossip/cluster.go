@@ -73,9 +73,9 @@ const aloneAfter = 4 * time.Second
 //
 // The 4 seconds do not begin while no name in Config.Join resolves, while a name server does
 // not answer, or while a node in Config.Join has another label or key. A node there that accepts
-// the connection and does not answer is tried twice, for Config.Patience each time.
-// Join does not return while
-// it finds a node of a newer, incompatible release, or one whose messages it cannot parse.
+// the connection and does not answer is tried twice, for Config.Patience each time. Join does not
+// return while it finds a node of a newer, incompatible release, or one whose messages it cannot
+// parse.
 //
 // Join fails if the configuration is bad, the address cannot be bound, or ctx ends first. The
 // search for missing nodes goes on until Close.
