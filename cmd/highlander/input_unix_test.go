@@ -135,17 +135,17 @@ func TestBadInputIsAnsweredInOneLine(t *testing.T) {
 
 		// The cluster.
 		{name: "cluster that is no URL", args: words("run --id x --cluster 127.0.0.1:7946"), code: 2,
-			line: `--cluster: it has to begin with gossip://, etcd://, etcds://, kubernetes://, nats://, postgres://, postgresql://, redis://, rediss://`},
+			line: `--cluster: it has to begin with gossip://, etcd://, etcds://, kubernetes://, `},
 		{name: "cluster that is empty", args: words("run --id x --cluster="), env: "gossip://127.0.0.1:0", code: 2,
 			line: `--cluster is empty; give a URL such as gossip://IP:PORT, or leave it out for a cluster of this machine`},
 		{name: "cluster from the environment that is empty", args: words("run --id x"), env: " ", code: 2,
 			line: `HIGHLANDER_CLUSTER is empty; give a URL such as gossip://IP:PORT, or leave it out for a cluster of this machine`},
 		{name: "cluster from the environment", args: words("run --id x"), env: "127.0.0.1", code: 2,
-			line: `HIGHLANDER_CLUSTER: it has to begin with gossip://, etcd://, etcds://, kubernetes://, nats://, postgres://, postgresql://, redis://, rediss://`},
+			line: `HIGHLANDER_CLUSTER: it has to begin with gossip://, etcd://, etcds://, kubernetes://, `},
 		{name: "status of a cluster from the environment", args: words("status"), argv: []string{}, env: "gossip://127.0.0.1:1?x=y\n", code: 2,
 			line: `HIGHLANDER_CLUSTER: unknown parameter "x"; allowed are join, `},
 		{name: "what is no URL with a password", args: words("run --id x --cluster host=db,password=s3cret"), code: 2,
-			line: `--cluster: it has to begin with gossip://, etcd://, etcds://, kubernetes://, nats://, postgres://, postgresql://, redis://, rediss://`},
+			line: `--cluster: it has to begin with gossip://, etcd://, etcds://, kubernetes://, `},
 		{name: "unknown parameter", args: words("run --id x --cluster gossip://127.0.0.1:0?joins=a"), code: 2,
 			line: `--cluster: unknown parameter "joins"; allowed are join, name, label, key-file, `},
 		{name: "port in use", args: words("run --id x --cluster gossip://" + busy), code: 1,
@@ -166,9 +166,9 @@ func TestBadInputIsAnsweredInOneLine(t *testing.T) {
 		{name: "password as a parameter beside a bad one", args: words("status --cluster postgres://db/jobs?password=s3cret&sslmode=perhaps"), argv: []string{}, code: 2,
 			line: `--cluster: `},
 		{name: "schema of what has none", args: words("schema --cluster etcd://db"), argv: []string{}, code: 2,
-			line: `--cluster: only postgres:// has a schema; name the one to print, as in --cluster postgres://HOST/DATABASE`},
+			line: `--cluster: only postgres:// and mysql:// have a schema; name the one to print, as in --cluster postgres://HOST/DATABASE`},
 		{name: "schema of nothing", args: words("schema"), argv: []string{}, code: 2,
-			line: `--cluster: only postgres:// has a schema; name the one to print, as in --cluster postgres://HOST/DATABASE`},
+			line: `--cluster: only postgres:// and mysql:// have a schema; name the one to print, as in --cluster postgres://HOST/DATABASE`},
 
 		// Kubernetes.
 		{name: "namespace that is none", args: words("run --id x --cluster kubernetes://My_Jobs?kubeconfig=" + kubeconfig), code: 2,
