@@ -31,14 +31,15 @@ func StartPgBouncer(server *Postgres, settings ...string) (*PgBouncer, error) {
 }
 
 // pgBouncerConfig retries a server that is down at once. By default, PgBouncer refuses
-// clients for 15 s after a failed login.
+// clients for 15 s after a failed login. With SCRAM and a plain password in its file, it would
+// derive a key for each login, which is slow on a busy machine.
 const pgBouncerConfig = `[databases]
 ` + postgresDatabase + ` = host=%s port=%s
 [pgbouncer]
 listen_addr = %s
 listen_port = %s
 unix_socket_dir =
-auth_type = scram-sha-256
+auth_type = md5
 auth_file = users
 admin_users = ` + PostgresUser + `
 pool_mode = transaction
