@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,16 +19,18 @@ import (
 
 func TestCluster(t *testing.T) {
 	server := startServer(t)
-	testCluster(t, server, server.Addr)
+	testCluster(t, server, server.Addr, nil)
 }
 
 func TestClusterBehindAPooler(t *testing.T) {
 	server := startServer(t)
-	testCluster(t, server, startPooler(t, server).Addr, store.WithPollInterval(50*time.Millisecond))
+	faults := []string{"a short restart", "the server hangs", "the table is dropped"} // each takes seconds
+	testCluster(t, server, startPooler(t, server).Addr, faults, store.WithPollInterval(50*time.Millisecond))
 }
 
-// testCluster runs the conformance suite with nodes that reach the server at addr.
-func testCluster(t *testing.T, server *servers.Postgres, addr string, common ...store.Option) {
+// testCluster runs the conformance suite with nodes that reach the server at addr. It is limited to
+// the named faults, if there are any.
+func testCluster(t *testing.T, server *servers.Postgres, addr string, faults []string, common ...store.Option) {
 	highlandertest.TestCluster(t, func(t *testing.T) highlandertest.Fixture {
 		schema := newSchema()
 		f := netproxy.Fixture(t, server, addr, 2500*time.Millisecond, func(addr string, options ...store.Option) (*store.Cluster, error) {
@@ -54,6 +57,9 @@ func testCluster(t *testing.T, server *servers.Postgres, addr string, common ...
 			harm("its record is deleted", `delete from $schema.records where key = 'id/$id'`),
 			harm("the table is dropped", `drop schema $schema cascade`),
 		)
+		if faults != nil {
+			f.Faults = slices.DeleteFunc(f.Faults, func(f highlandertest.Fault) bool { return !slices.Contains(faults, f.Name) })
+		}
 		return f
 	})
 }

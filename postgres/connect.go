@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -42,6 +41,9 @@ where pg_backend_pid() = %d`
 
 var errNoCancel = errors.New("a statement is not cancelled")
 
+// connecting is the key that marks the context of a new connection.
+type connecting struct{}
+
 // connector opens pgx connections to the primary.
 type connector struct {
 	config       func(context.Context) (*pgx.ConnConfig, error) // called for each connection
@@ -53,9 +55,17 @@ type connector struct {
 // pgxConn implements conn.
 type pgxConn struct {
 	*pgx.Conn
-	ttl           time.Duration
-	pooled        bool                   // other clients may use its session, so it must keep no state there
-	notifications []*pgconn.Notification // received, and not yet reported
+	ttl      time.Duration
+	pooled   bool     // other clients may use its session, so it must keep no state there
+	channel  string   // that it listens to, or ""
+	payloads []string // of the notifications that it has received, and not yet reported
+}
+
+// receive drops the notifications of other channels, to which a pool's AfterConnect may listen.
+func (c *pgxConn) receive(_ *pgconn.PgConn, n *pgconn.Notification) {
+	if n.Channel == c.channel {
+		c.payloads = append(c.payloads, n.Payload)
+	}
 }
 
 func (c *connector) connect(ctx context.Context) (*pgxConn, error) {
@@ -65,21 +75,20 @@ func (c *connector) connect(ctx context.Context) (*pgxConn, error) {
 	}
 	conn := &pgxConn{ttl: c.ttl}
 	c.adjust(config)
-	config.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) { conn.notifications = append(conn.notifications, n) }
+	config.OnNotification = conn.receive
 
-	// pgx dials again to cancel a statement whose context has ended, which conn.exec must not do.
-	var connected atomic.Bool
+	// pgx dials again to cancel a statement whose context has ended, which conn.exec must not do. It
+	// uses a context of its own for that.
 	dial := config.DialFunc
 	config.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if connected.Load() {
+		if ctx.Value(connecting{}) == nil {
 			return nil, errNoCancel
 		}
 		return dial(ctx, network, addr)
 	}
-	if conn.Conn, err = pgx.ConnectConfig(ctx, config); err != nil {
+	if conn.Conn, err = pgx.ConnectConfig(context.WithValue(ctx, connecting{}, true), config); err != nil {
 		return nil, err
 	}
-	connected.Store(true)
 
 	if err := c.setUp(ctx, conn); err != nil {
 		conn.close()
@@ -155,7 +164,3 @@ func (c *pgxConn) close() {
 	defer cancel()
 	_ = c.Close(ctx) // the connection is not used again
 }
-
-// busyTimeout returns how long a statement waits for the connection that a node shares between
-// reads and writes. Then it opens another one: a renewal must not wait for a statement that hangs.
-func busyTimeout(ttl time.Duration) time.Duration { return min(ttl/32, time.Second) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,11 +12,53 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"highlander"
 	"highlander/internal/test/suite"
 	"highlander/postgres"
 	"highlander/store"
 	"highlander/store/storetest"
 )
+
+func TestThirtyReplicasUseFewConnections(t *testing.T) {
+	t.Parallel()
+	const replicas = 30
+	server := startServer(t)
+	for mode, limit := range map[string]int{"": 65, "&poll=250ms": 35} {
+		t.Run("ttl=10m"+mode, func(t *testing.T) {
+			name := strings.ReplaceAll(newSchema(), " ", "")
+			url := inSchema(server.URL(), name) + "&ttl=10m&application_name=" + name + mode
+			holder := openCluster(t, url)
+			acquire(t, holder, "id")
+
+			ctx, cancel := context.WithCancel(t.Context())
+			var standbys sync.WaitGroup
+			defer standbys.Wait()
+			defer cancel()
+			for range replicas - 1 {
+				node := openCluster(t, url)
+				standbys.Go(func() { _, _ = node.Acquire(ctx, "id", highlander.AcquireOptions{}) })
+			}
+			eventually(t, "all replicas wait", func() bool {
+				members, _ := holder.Members(ctx)
+				h, _ := holder.Lookup(ctx, "id")
+				return len(members) == replicas && h.Next != ""
+			})
+
+			// Several samples in a row, as the connections that wait for a death are opened last.
+			samples := 0
+			eventually(t, "the connections are within the limit", func() bool {
+				n := admin[int](t, server, "select count(*) from pg_stat_activity where usename = 'app'")
+				if samples++; n > limit {
+					samples = 0
+				}
+				if samples == 20 {
+					t.Logf("%d connections", n)
+				}
+				return samples == 20
+			})
+		})
+	}
+}
 
 // A renewal must not wait for a write that hangs on the node's connection.
 func TestWriteDoesNotWaitForOneThatHangs(t *testing.T) {
@@ -63,6 +106,42 @@ func TestIdlePollingDoesNotGrowWithTheIDs(t *testing.T) {
 	t.Logf("a poll receives %d bytes with 10 ids, and %d with 10,000", few, many)
 	if many > 2*few {
 		t.Error("an idle poll grows with the ids")
+	}
+}
+
+// An overloaded pooler would never recover if each retry abandoned one login and began another.
+func TestSlowLoginIsNotAbandoned(t *testing.T) {
+	t.Parallel()
+	settings, err := pgxpool.ParseConfig(sharedServer(t).URL())
+	must(t, err)
+	var logins atomic.Int32
+	proceed := make(chan struct{})
+	settings.BeforeConnect = func(ctx context.Context, _ *pgx.ConnConfig) error {
+		logins.Add(1)
+		select {
+		case <-proceed:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), settings)
+	must(t, err)
+	defer pool.Close()
+	node, err := postgres.New(pool, newSchema(), store.WithLogger(suite.Logger()), store.WithTTL(10*time.Minute), store.WithPollInterval(time.Second))
+	must(t, err)
+	defer func() { _ = node.Close() }()
+
+	record := store.Record{Key: "id/a", Value: "1"}
+	for range 10 {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		_ = node.Store().Swap(ctx, record) // it times out
+		cancel()
+	}
+	close(proceed)
+	must(t, node.Store().Swap(t.Context(), record))
+	if n := logins.Load(); n > 2 {
+		t.Errorf("%d logins, want at most those of the main and the spare connection", n)
 	}
 }
 

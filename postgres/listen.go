@@ -30,7 +30,8 @@ func (s *postgresStore) listen(ctx context.Context, conn *pgxConn, tell func(sto
 	s.listeners.Add(1)
 	defer s.listeners.Add(-1)
 
-	if err := conn.exec(ctx, "listen "+pgx.Identifier{s.table.channel()}.Sanitize()); err != nil {
+	conn.channel = s.table.channel()
+	if err := conn.exec(ctx, "listen "+pgx.Identifier{conn.channel}.Sanitize()); err != nil {
 		return err
 	}
 	if err := s.openLifeConnection(ctx, conn); err != nil {
@@ -66,11 +67,11 @@ func (s *postgresStore) listen(ctx context.Context, conn *pgxConn, tell func(sto
 func (s *postgresStore) follow(ctx context.Context, conn *pgxConn, seen transactions, tell func(store.Changes)) error {
 	for {
 		var changed []store.Record
-		notifications := conn.notifications
-		conn.notifications = nil
-		for _, n := range notifications {
-			r, transaction, ok := parseNotification(n.Payload)
-			if !ok || n.Channel != s.table.channel() || seen.includes(transaction) {
+		payloads := conn.payloads
+		conn.payloads = nil
+		for _, payload := range payloads {
+			r, transaction, ok := parseNotification(payload)
+			if !ok || seen.includes(transaction) {
 				continue
 			}
 			if r.Key == "" {

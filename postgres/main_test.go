@@ -78,7 +78,12 @@ func startPooler(t *testing.T, server *servers.Postgres, settings ...string) *se
 	servers.Need(t, "pgbouncer")
 	p, err := servers.StartPgBouncer(server, settings...)
 	must(t, err)
-	t.Cleanup(func() { must(t, p.Close()) })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("log of the pooler:\n%s", p.LogTail(4000))
+		}
+		must(t, p.Close())
+	})
 	return p
 }
 

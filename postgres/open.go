@@ -104,10 +104,12 @@ func open(c *connector, schema string, o store.Options) (*store.Cluster, error) 
 		return nil, err
 	}
 	c.ttl = t.ttl
+	p := newPolling(t, func(ctx context.Context) (conn, error) { return c.connect(ctx) }, o)
 	s := &postgresStore{
 		table:        t,
 		connector:    c,
-		polling:      newPolling(t, func(ctx context.Context) (conn, error) { return c.connect(ctx) }, o),
+		spare:        p.source.spare,
+		polling:      p,
 		writes:       make(chan writeRequest),
 		withoutProof: o.WithoutProof,
 	}

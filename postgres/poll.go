@@ -12,16 +12,15 @@ import (
 // store.TokenFloor.
 type polling struct {
 	*store.Poller
-	table    *table
+	source   *source
 	announce func() // logs, once, that deaths cannot be proved
 }
 
 func newPolling(t *table, connect func(context.Context) (conn, error), o store.Options) *polling {
-	s := &source{table: t, connect: connect, shared: make(chan conn, 1)}
-	s.shared <- nil
+	s := &source{table: t, main: newSlot(connect, t.ttl), spare: newSpareSlot(connect, t.ttl)}
 	return &polling{
 		Poller: store.NewPoller(s, o.PollInterval),
-		table:  t,
+		source: s,
 		announce: sync.OnceFunc(func() {
 			if !o.WithoutProof {
 				logNoProof(t.log, "the node polls")
@@ -37,13 +36,12 @@ func (p *polling) Watch(ctx context.Context, tell func(store.Changes)) error {
 }
 
 // TokenFloor implements store.TokenFloor.
-func (p *polling) TokenFloor() uint64 { return p.table.floor.Load() }
+func (p *polling) TokenFloor() uint64 { return p.source.table.floor.Load() }
 
 // source implements store.Source. Reads and writes take turns on one connection.
 type source struct {
-	table   *table
-	connect func(context.Context) (conn, error)
-	shared  chan conn // holds the connection while it is free; nil if it has yet to be opened
+	table       *table
+	main, spare *slot
 }
 
 // Read implements store.Source.
@@ -61,44 +59,27 @@ func (s *source) Write(ctx context.Context, server string, records ...store.Reco
 	return explain(s.use(ctx, func(c conn) error { return s.table.write(ctx, c, server, records) }))
 }
 
-// use calls f with the shared connection, or with one of its own if that stays busy.
+// use calls f with the main connection, or with the spare one if that stays busy.
 func (s *source) use(ctx context.Context, f func(conn) error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-
-	var c conn
-	isShared := false
-	select {
-	case c = <-s.shared:
-		isShared = true
-		defer func() { s.shared <- c }()
-	case <-time.After(busyTimeout(s.table.ttl)):
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-
-	if c == nil {
-		opened, err := s.connect(ctx)
-		if err != nil {
-			return err
+	var spare <-chan conn
+	busy := time.After(busyTimeout(s.table.ttl))
+	for {
+		select {
+		case c := <-s.main.free:
+			return s.main.use(ctx, c, f)
+		case <-busy:
+			spare = s.spare.free
+		case c := <-spare:
+			return s.spare.use(ctx, c, f)
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		}
-		c = opened
 	}
-	err := f(c)
-	if err != nil || !isShared { // after an error, it may lead to a former primary
-		c.close()
-		c = nil
-	}
-	return err
 }
 
 // Close implements store.Source.
 func (s *source) Close() error {
-	c := <-s.shared
-	if c != nil {
-		c.close()
-	}
-	s.shared <- nil
+	s.main.close()
+	s.spare.close()
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 type postgresStore struct {
 	table     *table
 	connector *connector
+	spare     *slot // shared with polling, which closes it
 
 	polling *polling
 	polls   atomic.Bool // once true, it stays so
@@ -30,34 +31,37 @@ type postgresStore struct {
 	life         atomic.Pointer[pgxConn] // the life connection: see death.go
 }
 
-// Swap implements store.Store. It uses the connection of the watch, unless there is none or that
-// stays busy.
+// Swap implements store.Store. It uses the connection of the watch, or the spare one if there is
+// no watch or its connection stays busy.
 func (s *postgresStore) Swap(ctx context.Context, records ...store.Record) error {
 	if s.polls.Load() {
 		return s.polling.Swap(ctx, records...)
 	}
-	if s.listeners.Load() > 0 {
-		request := writeRequest{ctx: ctx, records: records, done: make(chan error, 1)}
+
+	var spare <-chan conn
+	if s.listeners.Load() == 0 {
+		spare = s.spare.free
+	}
+	busy := time.After(busyTimeout(s.table.ttl))
+	request := writeRequest{ctx: ctx, records: records, done: make(chan error, 1)}
+	for {
 		select {
 		case s.writes <- request:
 			return explain(<-request.done)
-		case <-time.After(busyTimeout(s.table.ttl)):
+		case <-busy:
+			spare = s.spare.free
+		case c := <-spare:
+			server, _ := s.server.Load().(string)
+			return explain(s.spare.use(ctx, c, func(c conn) error { return s.table.write(ctx, c, server, records) }))
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
-
-	conn, err := s.connector.connect(ctx)
-	if err != nil {
-		return explain(err)
-	}
-	defer conn.close()
-	server, _ := s.server.Load().(string)
-	return explain(s.table.write(ctx, conn, server, records))
 }
 
 // Watch implements store.Store.
 func (s *postgresStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	s.spare.closeIdle() // it may lead to a former primary
 	if !s.polls.Load() {
 		conn, err := s.connector.connect(ctx)
 		if err != nil {
