@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"regexp"
 	"slices"
@@ -34,6 +35,26 @@ var (
 // IsDSN reports whether s has the keyword/value form of a connection string, such as
 // "host=db user=app". Open accepts that form as well as a URL.
 func IsDSN(s string) bool { return keywordForm.MatchString(s) }
+
+// Redacted returns the server and the database of a connection string as a URL, without the user,
+// the password and the parameters. It returns "postgres://" for one that it cannot parse.
+func Redacted(url string) string {
+	d, err := parseDSN(url)
+	if err != nil {
+		return "postgres://"
+	}
+	if !IsDSN(url) {
+		scheme, rest, _ := strings.Cut(d.text, "://")
+		_, rest = cutUser(rest)
+		location, _, _ := strings.Cut(rest, "?")
+		return scheme + "://" + strings.TrimSuffix(location, "/")
+	}
+	c, err := d.connConfig()
+	if err != nil {
+		return "postgres://"
+	}
+	return "postgres://" + net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))) + "/" + c.Database
+}
 
 // dsn is a parsed connection string.
 type dsn struct {

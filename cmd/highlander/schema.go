@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -41,11 +40,7 @@ docs/postgres.md or docs/mysql.md lists. Schema does not connect to the server.`
 func (c *cluster) schema() (string, error) {
 	switch schemeOf(c.url) {
 	case "postgres", "postgresql":
-		u, err := url.Parse(c.url)
-		if err != nil {
-			return "", err
-		}
-		return postgres.Schema(u.Query().Get("schema")), nil
+		return postgres.SchemaFor(c.url)
 	case "mysql", "mariadb":
 		table, err := mysql.Table(c.url)
 		return mysql.Schema(table), err

@@ -51,7 +51,10 @@ func schemes() []string { return append([]string{"gossip"}, slices.Sorted(maps.K
 // schemeOf returns the scheme of a URL without a variant such as +sentinel, or the scheme that
 // a driver's own connection string stands for.
 func schemeOf(url string) string {
-	if mysql.IsDSN(url) {
+	switch {
+	case postgres.IsDSN(url):
+		return "postgres"
+	case mysql.IsDSN(url):
 		return "mysql"
 	}
 	scheme, _, _ := strings.Cut(url, "://")
@@ -61,6 +64,9 @@ func schemeOf(url string) string {
 
 // withoutSecrets removes the parameters, the user and the password from a valid URL.
 func withoutSecrets(url string) string {
+	if strings.HasPrefix(schemeOf(url), "postgres") { // its passwords may contain '?'
+		return postgres.Redacted(url)
+	}
 	if mysql.IsDSN(url) {
 		url = mysql.Redacted(url)
 	}
