@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
 
@@ -44,6 +45,11 @@ func TestFaults(t *testing.T) {
 	t.Run("postgres", func(t *testing.T) {
 		onServers(t)
 		runLabs(t, Config{TTL: serverTTL, Server: PostgreSQL(postgres(t))}, faults, labs)
+	})
+	t.Run("mysql", func(t *testing.T) {
+		onServers(t)
+		servers.Need(t, "mariadbd")
+		runLabs(t, Config{TTL: serverTTL, Server: MariaDB()}, faults, labs)
 	})
 	t.Run("etcd", func(t *testing.T) {
 		onServers(t)
