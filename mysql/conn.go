@@ -91,6 +91,23 @@ func (d *dialect) changeSettings(ctx context.Context, conn *sql.Conn, from, to s
 	return err
 }
 
+// retryWhileLocked calls f again whenever the server has given up waiting for a lock: only ctx
+// limits the wait of a client that is still there. If ctx ends it, the error names the lock.
+func retryWhileLocked(ctx context.Context, f func() error) error {
+	var locked error
+	for {
+		err := f()
+		switch {
+		case errorNumber(err) == errLockWaitTimeout:
+			locked = err
+		case err != nil && locked != nil && ctx.Err() != nil:
+			return locked
+		default:
+			return err
+		}
+	}
+}
+
 // queryRow selects expressions that need no table.
 func queryRow(ctx context.Context, conn *sql.Conn, expressions ...string) ([]string, error) {
 	rows, err := queryRows(ctx, conn, "select "+strings.Join(expressions, ", ")+" limit 1")

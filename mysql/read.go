@@ -67,7 +67,11 @@ func (s *source) Read(ctx context.Context, digest string) (snapshot store.Snapsh
 
 // read is Read on a connection. A missing table has no records: only Write creates it.
 func (s *source) read(ctx context.Context, conn *sql.Conn, d *dialect, digest string) (store.Snapshot, error) {
-	snapshot, err := s.readTable(ctx, conn, d, digest)
+	var snapshot store.Snapshot
+	err := retryWhileLocked(ctx, func() (err error) {
+		snapshot, err = s.readTable(ctx, conn, d, digest)
+		return err
+	})
 	if errorNumber(err) != errNoSuchTable {
 		return snapshot, err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"highlander/internal/test/servers"
 	"highlander/mysql"
@@ -158,35 +159,28 @@ func TestASwapSurvivesADeadlock(t *testing.T) {
 	db := openDB(t, server.AdminDSN())
 	lock := "select 1 from " + table + " where record_key = '%s' for update"
 
-	for attempt := 0; ; attempt++ {
-		a, b, value := v.put("id/a", fmt.Sprint(attempt)), v.put("id/b", fmt.Sprint(attempt)), "swapped"
-		a.Value, b.Value = value, value
-		tx, err := db.BeginTx(t.Context(), nil)
-		must(t, err)
-		_, err = tx.Exec("update " + table + " force index (primary) set value = 'large' where record_key between 'id/0' and 'id/98'")
-		must(t, err)
-		_, err = tx.Exec(fmt.Sprintf(lock, "id/b"))
-		must(t, err)
+	a, b := v.put("id/a", "first"), v.put("id/b", "first")
+	a.Value, b.Value = "swapped", "swapped"
+	tx, err := db.BeginTx(t.Context(), nil)
+	must(t, err)
+	_, err = tx.Exec("update " + table + " force index (primary) set value = 'large' where record_key between 'id/0' and 'id/98'")
+	must(t, err)
+	_, err = tx.Exec(fmt.Sprintf(lock, "id/b"))
+	must(t, err)
 
-		swapped := make(chan error, 1)
-		go func() { swapped <- v.Swap(t.Context(), a, b) }()
-		eventually(t, "the swap has locked id/a and waits for id/b", func() bool {
-			_, err := db.Exec(fmt.Sprintf(lock, "id/a") + " nowait")
-			return err != nil || len(swapped) > 0
-		})
-		_, err = tx.Exec(fmt.Sprintf(lock, "id/a"))
-		must(t, err)
-		must(t, tx.Rollback())
+	swapped := make(chan error, 1)
+	go func() { swapped <- v.Swap(t.Context(), a, b) }()
+	eventually(t, "the swap has locked id/a and waits for id/b", func() bool {
+		_, err := db.Exec(fmt.Sprintf(lock, "id/a") + " nowait")
+		return err != nil
+	})
+	_, err = tx.Exec(fmt.Sprintf(lock, "id/a"))
+	must(t, err)
+	must(t, tx.Rollback())
 
-		if err := <-swapped; err != nil && strings.Contains(err.Error(), "Lock wait timeout") {
-			continue // the machine was too busy
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		v.await("id/a", value)
-		v.await("id/b", value)
-		return
-	}
+	must(t, <-swapped)
+	v.await("id/a", "swapped")
+	v.await("id/b", "swapped")
 }
 
 // Otherwise each renewal would leave a thread behind on the server that waits for the lock.
@@ -201,10 +195,14 @@ func TestTheServerGivesUpOnALock(t *testing.T) {
 			_, err := openDB(t, server.AdminDSN()+"?multiStatements=true").Exec(fmt.Sprintf(lock, table))
 			must(t, err)
 
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
 			session.Value = "second"
-			wantError(t, v.Swap(ctx, session), table+"` is locked")
+			eventually(t, "a swap fails with the server's error", func() bool {
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				defer cancel()
+				err := v.Swap(ctx, session)
+				wantError(t, err)
+				return strings.Contains(err.Error(), table+"` is locked")
+			})
 		})
 	}
 }

@@ -59,7 +59,7 @@ func (s *source) Write(ctx context.Context, server string, records ...store.Reco
 		}
 		return d.withWantedSettings(ctx, conn, session, func() error {
 			for _, statement := range w.statements(records) {
-				if err := s.exec(ctx, conn, statement); err != nil {
+				if err := retryWhileLocked(ctx, func() error { return s.exec(ctx, conn, statement) }); err != nil {
 					return err
 				}
 			}
