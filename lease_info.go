@@ -1,0 +1,116 @@
+package highlander
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// LeaseInfo describes the lease under which a child runs.
+type LeaseInfo struct {
+	ID    string
+	Node  string    // Cluster.Node of this node
+	Since time.Time // when this node got the lease
+
+	lease Lease
+}
+
+// Token returns the fencing token now. Send it with every write to a system
+// that keeps the largest token seen and refuses smaller ones: then a child that
+// was frozen while another took over does no harm when it wakes. It may grow
+// while the lease lasts, so ask for it each time. It may be called at any time
+// and concurrently. Tokens do not fit into 32 bits: in SQL, use a bigint column.
+func (i LeaseInfo) Token() uint64 {
+	if i.lease == nil {
+		return 0
+	}
+	return i.lease.Token()
+}
+
+// Expires returns the earliest time at which another node may start the child: work
+// that must not overlap with the next child has to end by then. It is zero while the
+// cluster knows of no such time. Each renewal moves it, so call Expires each time, and
+// compute the time left at once: a time.Time that you keep is wrong after the machine
+// was suspended. It may be called at any time and concurrently.
+func (i LeaseInfo) Expires() time.Time {
+	if i.lease == nil {
+		return time.Time{}
+	}
+	return i.lease.Expires()
+}
+
+// Done returns a channel that is closed when the lease is lost or released. The child's context
+// ends on a loss, too, but it ends only once: a child that goes on working after a planned stop,
+// such as ErrShutdown or ErrMoved, must also watch Done.
+func (i LeaseInfo) Done() <-chan struct{} {
+	if i.lease == nil {
+		return nil
+	}
+	return i.lease.Done()
+}
+
+// Save stores a checkpoint of at most MaxCheckpointLen bytes for the next holder, and returns
+// when the cluster has confirmed it. After an error, the data may have been saved or not.
+//
+// After a new holder has loaded, no earlier holder's Save succeeds: the error matches
+// ErrLeaseLost or ErrConflict. On a server, a checkpoint is as durable as the server. The
+// embedded cluster keeps it in memory: each side of a netsplit has its own, and it is lost when
+// all nodes stop.
+//
+// Save waits while the cluster cannot be reached, until ctx ends. It works while the child
+// stops, but then needs another context than the child's: see context.WithoutCancel. On a cluster
+// without checkpoints, the error matches errors.ErrUnsupported.
+func (i LeaseInfo) Save(ctx context.Context, data []byte) error {
+	checkpointer, err := i.checkpointer()
+	if err == nil {
+		err = checkpointer.Save(ctx, data)
+	}
+	if err != nil {
+		return fmt.Errorf("highlander: save the checkpoint of %q: %w", i.ID, err)
+	}
+	return nil
+}
+
+// Load returns the last checkpoint that any holder of the id saw confirmed, or a later one. It
+// returns nil if there is none. It waits and fails as Save does.
+func (i LeaseInfo) Load(ctx context.Context) (data []byte, err error) {
+	checkpointer, err := i.checkpointer()
+	if err == nil {
+		data, err = checkpointer.Load(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("highlander: load the checkpoint of %q: %w", i.ID, err)
+	}
+	return data, nil
+}
+
+func (i LeaseInfo) checkpointer() (Checkpointer, error) {
+	if i.lease == nil {
+		return nil, fmt.Errorf("the context is not that of a child: %w", ErrNotHeld)
+	}
+	checkpointer, ok := i.lease.(Checkpointer)
+	if !ok {
+		return nil, fmt.Errorf("this cluster has no checkpoints (%T is no Checkpointer): %w", i.lease, errors.ErrUnsupported)
+	}
+	return checkpointer, nil
+}
+
+// Messages returns the messages that are sent to the holder of the id: see MessageSender. The
+// channel is never closed. On a cluster without messages it is nil, so nothing arrives.
+func (i LeaseInfo) Messages() <-chan string {
+	if receiver, ok := i.lease.(MessageReceiver); ok {
+		return receiver.Messages()
+	}
+	return nil
+}
+
+type leaseInfoKey struct{}
+
+// FromContext returns the lease that the child runs under, given the context
+// of its Serve or one derived from it. It reports false outside of a child. In
+// nested singletons it is the lease of the innermost.
+func FromContext(ctx context.Context) (LeaseInfo, bool) {
+	info, ok := ctx.Value(leaseInfoKey{}).(LeaseInfo)
+	return info, ok
+}
