@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"highlander"
 )
@@ -14,17 +15,26 @@ import (
 // have one holder per id, first come, first served; a side that is cut off gets
 // a holder of its own if somebody there asks for it; when sides meet again, the
 // holder from the larger one stays. All methods may be called concurrently.
+//
+// Its nodes and leases implement the optional interfaces for placement, checkpoints, messages and
+// inspection. Each side of a partition has its own checkpoints and history; when sides meet, those
+// of the holder that stays win. Unlike in the embedded cluster, they outlast all nodes.
 type Cluster struct {
 	mu     sync.Mutex
 	nodes  []*node             // all that were ever started
 	sides  map[string]int      // by the name of a node; those not in it are on side 0
 	claims map[string][]*claim // by id, the oldest first
 	tokens map[string]uint64   // the newest one of each id
+
+	records map[string]map[int]*record // by id and side
+	version uint64                     // of the newest record
+	changed chan struct{}              // closed when a node or a claim changes; nil unless somebody waits
+	placer  placer
 }
 
 // New returns a cluster without nodes.
 func New() *Cluster {
-	return &Cluster{claims: map[string][]*claim{}, tokens: map[string]uint64{}}
+	return &Cluster{claims: map[string][]*claim{}, tokens: map[string]uint64{}, records: map[string]map[int]*record{}}
 }
 
 // Node returns the node of that name, and starts it if it is not running. A
@@ -43,8 +53,9 @@ func (c *Cluster) Node(name string) highlander.Cluster {
 			starts++
 		}
 	}
-	n := &node{cluster: c, base: name, name: fmt.Sprintf("%s#%d", name, starts)}
+	n := &node{cluster: c, base: name, name: fmt.Sprintf("%s#%d", name, starts), since: time.Now()}
 	c.nodes = append(c.nodes, n)
+	c.nodesChanged()
 	return n
 }
 
@@ -87,7 +98,7 @@ func (c *Cluster) Heal() {
 //	c.Crash("a")
 //
 // Until then the leases of the node stay as they are, Acquire waits, and Lookup
-// and Holders return highlander.ErrClosed.
+// and Holders return highlander.ErrClosed. Save and Load wait.
 func (c *Cluster) Crash(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,8 +108,8 @@ func (c *Cluster) Crash(name string) {
 
 // Freeze stops a node as SIGSTOP stops a process: others give it up and take
 // over its ids, of which it learns only in Unfreeze. Until then the node sees nobody
-// but itself: its leases stay as they are, its Acquires wait. It panics if no such node
-// is running.
+// but itself: its leases stay as they are, and Acquire, Save and Load wait. It panics if no
+// such node is running.
 func (c *Cluster) Freeze(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -106,8 +117,8 @@ func (c *Cluster) Freeze(name string) {
 	c.change(func() { n.frozen = true })
 }
 
-// Unfreeze wakes a frozen node. Its leases of ids that others hold now are done with
-// highlander.ErrConflict; it keeps the others. It panics if no such node is running.
+// Unfreeze wakes a frozen node. Its leases of ids that others hold now, or whose checkpoint others
+// have used, are done with highlander.ErrConflict; it keeps the rest. It panics if no such node is running.
 func (c *Cluster) Unfreeze(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,7 +159,10 @@ func (c *Cluster) change(do func()) {
 	for _, n := range c.nodes {
 		n.weight = c.size(n.side())
 	}
+	before := c.sides
 	do()
+	c.nodesChanged()
+	c.notify()
 	for _, id := range slices.Sorted(maps.Keys(c.claims)) {
 		stays := map[int]*claim{} // by side
 		for _, cl := range c.claims[id] {
@@ -156,16 +170,26 @@ func (c *Cluster) change(do func()) {
 				stays[side] = cl
 			}
 		}
+		c.regroupRecords(id, before, stays)
 		for _, cl := range slices.Clone(c.claims[id]) {
 			switch side := cl.node.side(); {
 			case cl.token == 0 || side == alone:
-			case cl != stays[side]:
+			case cl != stays[side] || cl.record().usedBy > cl.token:
 				cl.end(highlander.ErrConflict)
 			case c.size(side) > cl.node.weight && cl.token < c.tokens[id]: // those it meets may have seen a higher token
 				cl.token = c.nextToken(id)
 			}
 		}
+		c.noteHolders(id)
 		c.grant(id)
+	}
+}
+
+// notify wakes the calls that wait for a change.
+func (c *Cluster) notify() {
+	if c.changed != nil {
+		close(c.changed)
+		c.changed = nil
 	}
 }
 
@@ -179,7 +203,7 @@ func (c *Cluster) size(side int) (size int) {
 	return size
 }
 
-// grant gives an id to the first that waits on each side where nobody holds it.
+// grant gives an id to the next in line on each side where nobody holds it.
 func (c *Cluster) grant(id string) {
 	held := map[int]bool{alone: true} // by side
 	for _, cl := range c.claims[id] {
@@ -188,9 +212,11 @@ func (c *Cluster) grant(id string) {
 	for _, cl := range c.claims[id] {
 		if side := cl.node.side(); !held[side] {
 			held[side] = true
-			cl.win(c.nextToken(id))
+			_, waiting := cl.node.seen(id)
+			nextInLine(waiting).win(c.nextToken(id))
 		}
 	}
+	c.reviewPlacement()
 }
 
 func (c *Cluster) nextToken(id string) uint64 {

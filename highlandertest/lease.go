@@ -23,7 +23,22 @@ type claim struct {
 	since   time.Time
 	expires time.Time
 	timer   *time.Timer // ends the claim at expires
+
+	queuedAt  time.Time
+	chosen    bool // a move has made it the next in line
+	ended     bool // it has left the queue
+	condition highlander.Condition
+	messages  chan string
 }
+
+var (
+	_ highlander.Checkpointer    = (*claim)(nil)
+	_ highlander.ConditionSetter = (*claim)(nil)
+	_ highlander.MessageReceiver = (*claim)(nil)
+)
+
+// messageBuffer is how many messages wait for a holder.
+const messageBuffer = 4
 
 // outweighs says whether this holder stays when it meets another one: the one from the larger
 // side does, or else the one that has held the id longer.
@@ -34,21 +49,35 @@ func (cl *claim) outweighs(other *claim) bool {
 // win makes the claim the holder.
 func (cl *claim) win(token uint64) {
 	cl.token, cl.since = token, time.Now()
+	cl.messages = make(chan string, messageBuffer)
+	if cl.opts.Placement.Spread {
+		cl.node.load++
+	}
+	cl.recordStart()
 	close(cl.granted)
 }
 
 // end takes the claim out of the queue. Only the first reason counts.
 func (cl *claim) end(reason error) {
+	if cl.ended {
+		return
+	}
+	cl.ended = true
+	if cl.token != 0 && cl.opts.Placement.Spread {
+		cl.node.load--
+	}
 	if cl.timer != nil {
 		cl.timer.Stop()
 	}
 	claims := cl.node.cluster.claims
 	claims[cl.id] = slices.DeleteFunc(claims[cl.id], func(other *claim) bool { return other == cl })
 	cl.Finish(reason)
+	cl.node.cluster.notify()
 }
 
 // quit ends the claim and hands over to the next in line.
 func (cl *claim) quit() {
+	cl.recordRelease()
 	cl.end(highlander.ErrClosed)
 	cl.node.cluster.grant(cl.id)
 }
@@ -77,6 +106,18 @@ func (cl *claim) Expires() time.Time {
 	defer cl.node.cluster.mu.Unlock()
 	return cl.expires
 }
+
+// SetCondition implements highlander.ConditionSetter.
+func (cl *claim) SetCondition(condition highlander.Condition) {
+	cl.node.cluster.mu.Lock()
+	defer cl.node.cluster.mu.Unlock()
+	if !cl.ended {
+		cl.condition = condition
+	}
+}
+
+// Messages implements highlander.MessageReceiver.
+func (cl *claim) Messages() <-chan string { return cl.messages }
 
 // Release hands over to the next in line. It never fails.
 func (cl *claim) Release(context.Context) error {

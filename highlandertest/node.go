@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"highlander"
 	ending "highlander/internal/lease"
@@ -19,12 +20,20 @@ type node struct {
 	cluster *Cluster
 	base    string // the name the test gave it
 	name    string // unique per start
+	since   time.Time
 
 	frozen  bool
 	crashed bool
 	closed  bool
 	weight  int // how many nodes its side had before the last change
+	load    int // how many ids with Placement.Spread it holds
 }
+
+var (
+	_ highlander.Inspector     = (*node)(nil)
+	_ highlander.MessageSender = (*node)(nil)
+	_ highlander.Placer        = (*node)(nil)
+)
 
 // runs says whether the node was neither crashed nor closed.
 func (n *node) runs() bool { return !n.crashed && !n.closed }
@@ -49,10 +58,11 @@ func (n *node) Acquire(ctx context.Context, id string, opts highlander.AcquireOp
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	c, cl := n.cluster, &claim{Ending: ending.NewEnding(), node: n, id: id, opts: opts, granted: make(chan struct{})}
+	c, cl := n.cluster, &claim{Ending: ending.NewEnding(), node: n, id: id, opts: opts, granted: make(chan struct{}), queuedAt: time.Now()}
 	c.mu.Lock()
 	if !n.closed {
 		c.claims[id] = append(c.claims[id], cl)
+		c.placer.wanted = c.placer.wanted || opts.Placement.Spread || opts.Placement.PreemptAfter > 0
 		c.grant(id)
 		c.mu.Unlock()
 		select {
@@ -95,7 +105,7 @@ func (n *node) lookup(id string) (highlander.Holder, error) {
 	}
 	holder := highlander.Holder{ID: id, Node: cl.node.name, Meta: cl.opts.Meta, Token: cl.token, Since: cl.since}
 	if len(waiting) > 0 {
-		holder.Next = waiting[0].node.name
+		holder.Next = nextInLine(waiting).node.name
 	}
 	return holder, nil
 }
@@ -129,7 +139,7 @@ func (n *node) Holders(ctx context.Context) (holders []highlander.Holder, err er
 }
 
 // Move asks the holder of id to let another node have it: the one that is named, or, with
-// an empty name, the one that has waited longest.
+// an empty name, the next in line.
 func (n *node) Move(ctx context.Context, id, to string) error {
 	c := n.cluster
 	c.mu.Lock()
@@ -141,16 +151,33 @@ func (n *node) Move(ctx context.Context, id, to string) error {
 	if holder == nil {
 		return highlander.ErrNotHeld
 	}
-	i := slices.IndexFunc(waiting, func(cl *claim) bool {
-		return cl.node != holder.node && (to == "" || to == cl.node.name || to == cl.node.base)
+	waiting = slices.DeleteFunc(waiting, func(cl *claim) bool {
+		return cl.node == holder.node || to != "" && to != cl.node.name && to != cl.node.base
 	})
-	if i < 0 {
+	if len(waiting) == 0 {
 		return fmt.Errorf("highlandertest: move: no such node waits for %q", id)
 	}
-	others := slices.DeleteFunc(c.claims[id], func(cl *claim) bool { return cl == waiting[i] })
-	c.claims[id] = append([]*claim{waiting[i]}, others...)
-	if ask := holder.opts.OnMove; ask != nil {
-		go ask()
+	holder.moveTo(nextInLine(waiting))
+	return nil
+}
+
+// Send implements highlander.MessageSender.
+func (n *node) Send(ctx context.Context, id, message string) error {
+	if err := cmp.Or(highlander.ValidateID(id), highlander.ValidateMessage(message)); err != nil {
+		return fmt.Errorf("highlandertest: send: %w", err)
+	}
+	n.cluster.mu.Lock()
+	defer n.cluster.mu.Unlock()
+	if err := n.usable(ctx); err != nil {
+		return err
+	}
+	holder, _ := n.seen(id)
+	if holder == nil {
+		return highlander.ErrNotHeld
+	}
+	select {
+	case holder.messages <- message:
+	default:
 	}
 	return nil
 }
@@ -174,13 +201,18 @@ func (n *node) Close() error {
 	if n.closed {
 		return nil
 	}
-	c.change(func() { n.closed = true })
+	var own []*claim
 	for _, id := range slices.Sorted(maps.Keys(c.claims)) {
-		for _, cl := range slices.Clone(c.claims[id]) {
+		for _, cl := range c.claims[id] {
 			if cl.node == n {
-				cl.end(highlander.ErrClosed)
+				cl.recordRelease()
+				own = append(own, cl)
 			}
 		}
+	}
+	c.change(func() { n.closed = true })
+	for _, cl := range own {
+		cl.end(highlander.ErrClosed)
 	}
 	return nil
 }
