@@ -28,6 +28,12 @@ type question struct {
 	Members bool   // the answer has the members, too
 	MoveWon int64  // Claim.Won of the lease of ID that is to move; zero: this is no request to move
 	To      string // the node that gets ID next; empty: the one that has waited longest
+
+	// A node of the first release ignores these, and its answer is not Extended.
+	Inspect bool   `json:",omitempty"` // the answer has IDs in place of Holders
+	Forget  bool   `json:",omitempty"` // retire ID
+	Message string `json:",omitempty"` // for the holder of ID
+	Nonce   uint32 `json:",omitempty"` // tells Message from an earlier one with the same text
 }
 
 type answer struct {
@@ -36,6 +42,12 @@ type answer struct {
 	Holders     []coordinator.Holder
 	Members     []coordinator.Peer
 	Coordinator string
+
+	Extended bool // the coordinator has seen the whole question
+	IDs      []highlander.IDStatus
+	Failure  *failure // of Forget or Message
+
+	from string // the address of the node that was asked
 }
 
 // View is a cluster as its coordinator sees it.
@@ -75,6 +87,11 @@ func move(id, to string, ask func(question) (answer, error)) error {
 
 // askCluster asks the coordinator of a cluster that this process has not joined.
 func askCluster(ctx context.Context, cfg Config, q question) (answer, error) {
+	return askAt(ctx, cfg, nil, q)
+}
+
+// askAt is askCluster for the nodes at seeds; for those of cfg if there are none.
+func askAt(ctx context.Context, cfg Config, seeds []string, q question) (answer, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return answer{}, err
@@ -90,9 +107,11 @@ func askCluster(ctx context.Context, cfg Config, q question) (answer, error) {
 		g.Label, g.From.Name = cfg.Label, cfg.Name
 		return g
 	}}
-	seeds := cfg.Join
-	if cfg.Bind != "" && !strings.HasSuffix(cfg.Bind, ":0") {
-		seeds = append(seeds, cfg.Bind) // to dial 0.0.0.0 is to dial this machine
+	if len(seeds) == 0 {
+		seeds = slices.Clone(cfg.Join)
+		if cfg.Bind != "" && !strings.HasSuffix(cfg.Bind, ":0") {
+			seeds = append(seeds, cfg.Bind) // to dial 0.0.0.0 is to dial this machine
+		}
 	}
 	if len(seeds) == 0 {
 		return answer{}, errors.New("gossip: there is nobody to ask: join names no node, and the bind address no port")
@@ -139,6 +158,7 @@ func askNode(from *transport, addr string, q question) (a answer, err error) {
 	defer s.Close()
 	s.SetDeadline(time.Now().Add(answerTimeout))
 	err = gob.NewDecoder(s).Decode(&a)
+	a.from = addr
 	return a, err
 }
 

@@ -1,0 +1,139 @@
+package gossip
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"highlander"
+)
+
+var (
+	_ highlander.Inspector     = (*Cluster)(nil)
+	_ highlander.MessageSender = (*Cluster)(nil)
+)
+
+// asker sends a question to the coordinator.
+type asker func(question) (answer, error)
+
+// Inspect implements highlander.Inspector. It asks the coordinator. A coordinator of a release
+// that keeps no history reports only the ids that have a holder.
+func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
+	return inspect(c.asker(ctx))
+}
+
+// Forget implements highlander.Inspector. The error matches errors.ErrUnsupported if the
+// coordinator runs a release that keeps no history.
+func (c *Cluster) Forget(ctx context.Context, id string) error { return forget(id, c.asker(ctx)) }
+
+// Send implements highlander.MessageSender. The error matches errors.ErrUnsupported if the
+// coordinator or the holder runs a release without messages.
+func (c *Cluster) Send(ctx context.Context, id, message string) error {
+	return send(id, message, c.asker(ctx))
+}
+
+// Inspect is Cluster.Inspect without joining the cluster. It asks the same nodes as Look.
+func Inspect(ctx context.Context, cfg Config) (highlander.Report, error) {
+	return inspect(outsideAsker(ctx, cfg))
+}
+
+// Forget is Cluster.Forget without joining the cluster. It asks the same nodes as Look.
+func Forget(ctx context.Context, cfg Config, id string) error {
+	return forget(id, outsideAsker(ctx, cfg))
+}
+
+// Send is Cluster.Send without joining the cluster. It asks the same nodes as Look.
+func Send(ctx context.Context, cfg Config, id, message string) error {
+	return send(id, message, outsideAsker(ctx, cfg))
+}
+
+func inspect(ask asker) (highlander.Report, error) {
+	a, err := ask(question{Members: true, Inspect: true})
+	if err != nil {
+		return highlander.Report{}, fmt.Errorf("inspect: %w", err)
+	}
+
+	report := highlander.Report{Members: membersOf(a.Members), IDs: a.IDs}
+	if !a.Extended {
+		for _, h := range a.holders() {
+			report.IDs = append(report.IDs, highlander.IDStatus{ID: h.ID, State: highlander.IDRunning, Holder: h})
+		}
+	}
+	slices.SortFunc(report.IDs, func(a, b highlander.IDStatus) int { return cmp.Compare(a.ID, b.ID) })
+	return report, nil
+}
+
+func forget(id string, ask asker) error {
+	if err := highlander.ValidateID(id); err != nil {
+		return fmt.Errorf("forget: %w", err)
+	}
+	if err := request(question{ID: id, Forget: true}, ask); err != nil {
+		return fmt.Errorf("forget %q: %w", id, err)
+	}
+	return nil
+}
+
+func send(id, message string, ask asker) error {
+	if err := cmp.Or(highlander.ValidateID(id), highlander.ValidateMessage(message)); err != nil {
+		return fmt.Errorf("send: %w", err)
+	}
+	if err := request(question{ID: id, Message: message, Nonce: rand.Uint32()}, ask); err != nil {
+		return fmt.Errorf("send to %q: %w", id, err)
+	}
+	return nil
+}
+
+// request asks the coordinator for a change that a node of the first release does not know.
+func request(q question, ask asker) error {
+	q.Members = true // for the name of the coordinator
+	a, err := ask(q)
+	switch {
+	case err != nil:
+		return err
+	case !a.Extended:
+		return fmt.Errorf("%w: the coordinator %s, or the node that was asked, runs an older release; upgrade all nodes", errors.ErrUnsupported, a.Coordinator)
+	case a.Failure != nil:
+		return a.Failure
+	}
+	return nil
+}
+
+// failure is an error on its way from the coordinator.
+type failure struct {
+	Text string
+	Kind string // the text of the one of failureKinds that it matches
+}
+
+var failureKinds = []error{highlander.ErrHeld, highlander.ErrNotHeld, highlander.ErrUnknownID, errors.ErrUnsupported}
+
+func (f *failure) Error() string { return f.Text }
+
+func (f *failure) Is(target error) bool {
+	return slices.Contains(failureKinds, target) && target.Error() == f.Kind
+}
+
+func (c *Cluster) asker(ctx context.Context) asker {
+	return func(q question) (answer, error) { return c.lookUp(ctx, q) }
+}
+
+// outsideAsker returns the asker of a process that is no member. It first finds a node that
+// answers, so that only one node receives the question.
+func outsideAsker(ctx context.Context, cfg Config) asker {
+	return func(q question) (answer, error) {
+		found, err := askCluster(ctx, cfg, question{ID: cmp.Or(q.ID, "any"), Members: true})
+		if err != nil {
+			return found, err
+		}
+
+		// A node of the first release does not pass the question on whole, so go around it.
+		if addr := addrOf(found.Coordinator, found.Members); !found.Extended && addr != "" && addr != found.from {
+			if a, err := askAt(ctx, cfg, []string{addr}, q); err == nil {
+				return a, nil
+			}
+		}
+		return askAt(ctx, cfg, []string{found.from}, q)
+	}
+}
