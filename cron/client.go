@@ -1,0 +1,157 @@
+package cron
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"highlander"
+	"highlander/internal/retry"
+)
+
+var (
+	// ErrRunning is matched by the error of Client.Trigger if a run is going.
+	ErrRunning = errors.New("the last run is still going")
+
+	// ErrNotAhead is matched by the error of Client.Reset if there is nothing to reset.
+	ErrNotAhead = errors.New("its last tick is not in the future")
+)
+
+// Client reads and controls the jobs of a cluster, on whichever node they are.
+//
+// A request goes to the job's holder, and is sent again until its effect is saved; it takes effect
+// once. While the job has no holder the request waits, so give ctx a deadline. If ctx ends first,
+// the request may have taken effect or not.
+type Client struct {
+	// Inspect and Send are the methods of highlander.Inspector and highlander.MessageSender.
+	Inspect func(ctx context.Context) (highlander.Report, error)
+	Send    func(ctx context.Context, id, message string) error
+}
+
+// NewClient returns a client for the jobs of c. If c lacks one of the two interfaces, the methods
+// that need it return an error that matches errors.ErrUnsupported.
+func NewClient(c highlander.Cluster) *Client {
+	return &Client{
+		Inspect: func(ctx context.Context) (highlander.Report, error) {
+			if inspector, ok := c.(highlander.Inspector); ok {
+				return inspector.Inspect(ctx)
+			}
+			return highlander.Report{}, fmt.Errorf("%w: the cluster is no highlander.Inspector", errors.ErrUnsupported)
+		},
+		Send: func(ctx context.Context, id, message string) error {
+			if sender, ok := c.(highlander.MessageSender); ok {
+				return sender.Send(ctx, id, message)
+			}
+			return fmt.Errorf("%w: the cluster is no highlander.MessageSender", errors.ErrUnsupported)
+		},
+	}
+}
+
+// Status returns the status of a job. The error matches highlander.ErrUnknownID or ErrNotJob if
+// there is no such job.
+func (c *Client) Status(ctx context.Context, id string) (Status, error) {
+	s, err := c.read(ctx, id)
+	if err != nil {
+		return Status{}, fmt.Errorf("job %q: %w", id, err)
+	}
+	return s.status(), nil
+}
+
+// Trigger starts a run now, even if the job is paused, and does not wait for its end. If a run is
+// going, the trigger is recorded as skipped, and the error matches ErrRunning.
+func (c *Client) Trigger(ctx context.Context, id string) error {
+	return c.request(ctx, id, actionTrigger, ErrRunning)
+}
+
+// Pause keeps ticks and retries from starting, on every node and across restarts, until Resume. A
+// run that is going is not stopped.
+func (c *Client) Pause(ctx context.Context, id string) error {
+	return c.request(ctx, id, actionPause, nil)
+}
+
+// Resume ends a pause. The job does not catch up.
+func (c *Client) Resume(ctx context.Context, id string) error {
+	return c.request(ctx, id, actionResume, nil)
+}
+
+// Reset lets a job whose last tick is in the future go on from now: see Status.IsAhead. Ticks up
+// to that time may then start a second time. Reset also discards a checkpoint that is damaged or
+// not a job's. Otherwise it changes nothing, and the error matches ErrNotAhead.
+func (c *Client) Reset(ctx context.Context, id string) error {
+	return c.request(ctx, id, actionReset, ErrNotAhead)
+}
+
+const (
+	replyCheckInterval = 100 * time.Millisecond
+	resendInterval     = time.Second
+)
+
+// request sends a request until the job's state has a reply. It returns refusal if the holder did
+// not apply it.
+func (c *Client) request(ctx context.Context, id string, a action, refusal error) error {
+	refused, err := c.deliver(ctx, id, newRequest(a))
+	if refused {
+		err = refusal
+	}
+	if err != nil {
+		return fmt.Errorf("%s %q: %w", a, id, err)
+	}
+	return nil
+}
+
+func (c *Client) deliver(ctx context.Context, id string, r request) (refused bool, err error) {
+	checkpoint, err := c.checkpoint(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	if _, err := decodeState(checkpoint); err != nil && (r.action != actionReset || len(checkpoint) == 0) {
+		return false, err
+	}
+
+	var sentAt time.Time
+	var obstacle error
+	for {
+		if time.Since(sentAt) >= resendInterval {
+			sentAt = time.Now()
+			switch err := c.Send(ctx, id, r.String()); {
+			case errors.Is(err, errors.ErrUnsupported), errors.Is(err, highlander.ErrClosed):
+				return false, err
+			case ctx.Err() == nil:
+				obstacle = err
+			}
+		}
+		if !retry.Sleep(ctx, replyCheckInterval) {
+			return false, fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(obstacle, errNoReply))
+		}
+		if s, err := c.read(ctx, id); err == nil {
+			if reply, ok := s.replyTo(r); ok {
+				return reply.Refused, nil
+			}
+		}
+	}
+}
+
+var errNoReply = errors.New("the holder has not confirmed the request, which may still take effect")
+
+func (c *Client) read(ctx context.Context, id string) (*state, error) {
+	checkpoint, err := c.checkpoint(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return decodeState(checkpoint)
+}
+
+func (c *Client) checkpoint(ctx context.Context, id string) ([]byte, error) {
+	report, err := c.Inspect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, status := range report.IDs {
+		if status.ID == id {
+			return status.Checkpoint, nil
+		}
+	}
+	return nil, highlander.ErrUnknownID
+}

@@ -1,0 +1,235 @@
+package cron
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+)
+
+const (
+	// maxReruns keeps a job that kills its node from killing all of them for ever.
+	maxReruns = 3
+
+	maxRetryDelay = time.Hour
+)
+
+// ledger decides what becomes of each tick, and records that in a state. Apart from logging, it
+// does no I/O and reads no clock. The holder saves the state after each change, and only then starts
+// an attempt that the ledger has begun.
+type ledger struct {
+	*state
+	plan *plan
+	node string
+	log  *slog.Logger
+
+	changed bool // since the last save
+}
+
+// newState returns the state of a first deploy, which does not catch up.
+func newState(p *plan, now time.Time) *state {
+	s := &state{Format: stateFormat, Since: milliOf(now), Last: now.UTC()}
+	s.setSchedule(p)
+	return s
+}
+
+func (s *state) setSchedule(p *plan) {
+	s.Schedule = clip(p.text, maxScheduleLen)
+	s.Zone = clip(p.Zone.String(), maxZoneLen)
+	s.Digest = p.digest
+	s.setLast(p, s.Last)
+}
+
+func (s *state) setLast(p *plan, last time.Time) {
+	s.Last = last.UTC()
+	s.Next = time.Time{}
+	if !s.Paused {
+		s.Next = nextTick(p.schedule, s.Last).UTC()
+	}
+}
+
+// takeOver continues the state of an earlier holder.
+func (l *ledger) takeOver(now time.Time) {
+	if l.isRunning() {
+		l.endAttempt(now, Interrupted, 0, "the node died or lost the lease")
+	}
+	if !l.scheduleChanged() {
+		return
+	}
+
+	l.log.Info("job has a new schedule; not catching up", "old", l.Schedule, "old_zone", l.Zone)
+	if isDue(l.Next, now) { // the only tick of the old schedule that is known here
+		l.pass(Missed, l.Next, 1)
+	}
+	if now.After(l.Last) {
+		l.Last = now
+	}
+	l.setSchedule(l.plan)
+	l.changed = true
+}
+
+func (l *ledger) scheduleChanged() bool {
+	if l.Digest != l.plan.digest {
+		return true
+	}
+	// The text of a custom schedule may say nothing about its ticks.
+	return l.plan.Custom != nil && !l.Paused && !l.Next.Equal(nextTick(l.plan.schedule, l.Last))
+}
+
+func (l *ledger) isRunning() bool   { return l.Run != nil && l.Run.Outcome == "" }
+func (l *ledger) awaitsRetry() bool { return l.Run != nil && l.Run.Outcome != "" }
+
+// advance deals with all that is due, and may begin an attempt.
+func (l *ledger) advance(now time.Time) {
+	if l.awaitsRetry() {
+		switch {
+		case l.Paused:
+			l.closeRun()
+		case l.Run.Outcome == Interrupted:
+			l.beginAttempt(now)
+		case isDue(l.Next, now): // the next tick replaces the retries
+			l.closeRun()
+		case isDue(l.RetryAt.time(), now):
+			l.beginAttempt(now)
+		}
+	}
+	if !isDue(l.Next, now) {
+		return
+	}
+
+	first := l.Next
+	count, latest := ticksBetween(l.plan.schedule, l.Last, now)
+	l.changed = true
+	if count == 0 { // the earlier holder had other zone data
+		l.setLast(l.plan, l.Last)
+		return
+	}
+	l.setLast(l.plan, latest)
+
+	switch {
+	case l.Run != nil:
+		l.pass(Skipped, first, count)
+	case l.plan.isTooLate(latest, now):
+		l.pass(Missed, first, count)
+	default:
+		l.pass(Missed, first, count-1)
+		l.Run = &entry{Tick: milliOf(latest)}
+		l.beginAttempt(now)
+	}
+}
+
+func (p *plan) isTooLate(tick, now time.Time) bool { return p.MaxLate > 0 && now.Sub(tick) > p.MaxLate }
+
+// dropIfLate records a run as missed if saving its tick has taken too long, and reports that.
+func (l *ledger) dropIfLate(now time.Time) bool {
+	run := l.Run
+	if run.Manual || run.Attempts > 1 || !l.plan.isTooLate(run.Tick.time(), now) {
+		return false
+	}
+	l.Run = nil
+	l.pass(Missed, run.Tick.time(), 1)
+	return true
+}
+
+// wakeAt returns when advance has something to do next; zero if never.
+func (l *ledger) wakeAt() time.Time {
+	if retryAt := l.RetryAt.time(); l.awaitsRetry() && (l.Next.IsZero() || retryAt.Before(l.Next)) {
+		return retryAt
+	}
+	return l.Next
+}
+
+func (l *ledger) beginAttempt(now time.Time) {
+	run := l.Run
+	run.Attempts++
+	run.Node = clip(l.node, maxNodeLen)
+	run.Late = int64(milliOf(now) - run.Tick)
+	run.Outcome = ""
+	run.Millis = 0
+	run.Error = ""
+	l.RetryAt = 0
+	l.changed = true
+}
+
+// endAttempt records how an attempt has ended, and plans another one if the job asks for that.
+func (l *ledger) endAttempt(now time.Time, outcome Outcome, took time.Duration, cause string) {
+	run := l.Run
+	run.Outcome = outcome
+	run.Millis = took.Milliseconds()
+	run.Error = clip(cause, maxErrorLen)
+	l.changed = true
+
+	attrs := []any{"tick", l.format(run.Tick.time()), "attempt", run.Attempts, "duration", took.Round(time.Millisecond)}
+	if outcome == Succeeded {
+		l.log.Info("run succeeded", attrs...)
+		l.closeRun()
+		return
+	}
+
+	attrs = append(attrs, "outcome", outcome, "ran_on", run.Node, "error", cause)
+	if pause, again := l.plan.retryPause(outcome, run.Attempts); again {
+		l.log.Warn("run did not succeed; it will be tried again", append(attrs, "pause", pause)...)
+		l.RetryAt = milliOf(now.Add(pause))
+		return
+	}
+	l.log.Error("run did not succeed", attrs...)
+	l.closeRun()
+}
+
+// retryPause returns how long after an unsuccessful attempt the next one is due, if there is one.
+func (p *plan) retryPause(outcome Outcome, attempts int) (pause time.Duration, again bool) {
+	if outcome == Interrupted {
+		return 0, p.Rerun && attempts-maxReruns <= p.Retries
+	}
+	pause = p.RetryDelay
+	for n := 1; n < attempts && pause < maxRetryDelay; n++ {
+		pause = min(2*pause, maxRetryDelay)
+	}
+	return pause, attempts <= p.Retries
+}
+
+// closeRun makes the outcome of the last attempt that of the run.
+func (l *ledger) closeRun() {
+	l.record(*l.Run)
+	l.Run = nil
+	l.RetryAt = 0
+}
+
+// pass records a series of ticks that do not run.
+func (l *ledger) pass(outcome Outcome, first time.Time, count int64) {
+	switch {
+	case count == 0:
+		return
+	case outcome == Skipped:
+		l.log.Warn("tick skipped: the last run is still going", "tick", l.format(first), "ticks", count)
+	default:
+		l.log.Warn("tick missed", "tick", l.format(first), "ticks", count)
+	}
+	l.record(entry{Tick: milliOf(first), Ticks: count, Outcome: outcome})
+}
+
+// record counts a result and adds it to the last ones. It extends a series of the same outcome,
+// so that a run that hangs does not push all others out.
+func (l *ledger) record(e entry) {
+	l.count(string(e.Outcome), max(e.Ticks, 1))
+	if e.Manual {
+		l.count(countTriggered, 1)
+	}
+
+	if e.Ticks > 0 && len(l.Results) > 0 {
+		if newest := &l.Results[0]; newest.Ticks > 0 && newest.Outcome == e.Outcome {
+			newest.Ticks += e.Ticks
+			return
+		}
+	}
+	l.Results = slices.Insert(l.Results[:min(len(l.Results), MaxResults-1)], 0, e)
+}
+
+func (l *ledger) count(name string, n int64) {
+	if l.Counts == nil {
+		l.Counts = map[string]int64{}
+	}
+	l.Counts[name] += n
+	l.changed = true
+}
+
+func (l *ledger) format(tick time.Time) string { return tick.In(l.plan.Zone).Format(time.RFC3339) }

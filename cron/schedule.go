@@ -1,0 +1,177 @@
+package cron
+
+import (
+	"fmt"
+	"math/bits"
+	"time"
+)
+
+// Schedule says when a job is due. Parse returns one; so do the parsers of most cron libraries.
+type Schedule interface {
+	// Next returns the first tick that is later than after, or the zero time if there is none.
+	// It must return the same result on every node.
+	Next(after time.Time) time.Time
+}
+
+// LoadZone returns the time zone with an IANA name, such as Europe/Berlin. Unlike
+// time.LoadLocation it refuses "Local", which may differ between hosts.
+func LoadZone(name string) (*time.Location, error) {
+	zone, err := time.LoadLocation(name)
+	if err != nil || name == "" || name == "Local" {
+		return nil, fmt.Errorf("unknown time zone %.60q; a name such as UTC or Europe/Berlin is allowed", name)
+	}
+	return zone, nil
+}
+
+// interval is an @every schedule: its ticks are the multiples of seconds since the Unix epoch.
+type interval struct {
+	seconds int64
+	zone    *time.Location
+}
+
+func (i interval) Next(after time.Time) time.Time {
+	return time.Unix(floorTo(after.Unix(), i.seconds)+i.seconds, 0).In(i.zone)
+}
+
+// floorTo rounds n down to a multiple of step.
+func floorTo(n, step int64) int64 { return n - (n%step+step)%step }
+
+// set has one bit for each value of a field.
+type set uint64
+
+func (s set) has(value int) bool { return s&(1<<value) != 0 }
+
+// from returns the smallest member that is at least value, or 64 if there is none.
+func (s set) from(value int) int { return bits.TrailingZeros64(uint64(s) >> value << value) }
+
+// calendar is a schedule of five fields.
+type calendar struct {
+	minutes, hours, days, months, weekdays set
+
+	bothDays  bool // a day field begins with *, so both must match
+	fixedTime bool // neither the minute nor the hour begins with *
+	zone      *time.Location
+}
+
+// searchYears is longer than any gap between two ticks: 29 February may take 40 years to
+// fall on the same weekday again.
+const searchYears = 50
+
+// Next goes through the periods in which the zone's offset is constant. At a clock change it does
+// what cron does: a schedule with a wildcard follows the clock, while a fixed time runs right after
+// a gap that it falls into, and only in the first pass of a repeated hour.
+func (c *calendar) Next(after time.Time) time.Time {
+	limit := after.AddDate(searchYears, 0, 0).Unix()
+	for from := after.Unix() + 1; from < limit; {
+		start, end, offset := c.period(from, limit)
+		earliest := from + offset
+		if c.fixedTime {
+			before := c.offsetAt(start - 1)
+			if from == start && before < offset && c.nextOnClock(start+before) < start+offset {
+				return time.Unix(start, 0).In(c.zone)
+			}
+			earliest = max(earliest, start+before)
+		}
+
+		if tick := c.nextOnClock(earliest) - offset; tick < end {
+			return time.Unix(tick, 0).In(c.zone)
+		}
+		from = end
+	}
+	return time.Time{}
+}
+
+// period returns the bounds of a span around at in which the zone's offset is constant. All
+// values are in seconds.
+func (c *calendar) period(at, limit int64) (start, end, offset int64) {
+	first, next := time.Unix(at, 0).In(c.zone).ZoneBounds()
+	switch {
+	case next.IsZero():
+		end = limit
+	case next.Unix() <= at: // ZoneBounds ends a leap year one day early
+		end = at + 3600
+	default:
+		end = next.Unix()
+	}
+	return first.Unix(), end, c.offsetAt(at)
+}
+
+func (c *calendar) offsetAt(at int64) int64 {
+	_, offset := time.Unix(at, 0).In(c.zone).Zone()
+	return int64(offset)
+}
+
+// nextOnClock returns the first matching clock reading from earliest on, or one that is
+// searchYears later if there is none. A reading is in seconds, as if the zone were UTC.
+func (c *calendar) nextOnClock(earliest int64) int64 {
+	t := time.Unix(floorTo(earliest+59, 60), 0).UTC()
+	for lastYear := t.Year() + searchYears + 1; t.Year() <= lastYear; {
+		year, month, day := t.Date()
+		hour, minute, _ := t.Clock()
+		switch {
+		case !c.months.has(int(month)):
+			t = time.Date(year, month+1, 1, 0, 0, 0, 0, time.UTC)
+		case !c.matchesDay(day, t.Weekday()):
+			t = time.Date(year, month, day+1, 0, 0, 0, 0, time.UTC)
+		case !c.hours.has(hour):
+			t = time.Date(year, month, day, min(c.hours.from(hour), 24), 0, 0, 0, time.UTC)
+		case !c.minutes.has(minute):
+			t = time.Date(year, month, day, hour, min(c.minutes.from(minute), 60), 0, 0, time.UTC)
+		default:
+			return t.Unix()
+		}
+	}
+	return t.Unix()
+}
+
+func (c *calendar) matchesDay(day int, weekday time.Weekday) bool {
+	if c.bothDays {
+		return c.days.has(day) && c.weekdays.has(int(weekday))
+	}
+	return c.days.has(day) || c.weekdays.has(int(weekday))
+}
+
+// nextTick calls s.Next, and takes a result that is not later than after for the end of the
+// schedule: a foreign Schedule must not make a tick repeat.
+func nextTick(s Schedule, after time.Time) time.Time {
+	if next := s.Next(after).Round(0); next.After(after) {
+		return next
+	}
+	return time.Time{}
+}
+
+// maxCounted bounds the work of ticksBetween after a clock has jumped by years.
+const maxCounted = 1 << 20
+
+// ticksBetween returns how many ticks are later than after and not later than until, and the last
+// of them. Beyond maxCounted the count may be too low.
+func ticksBetween(s Schedule, after, until time.Time) (count int64, last time.Time) {
+	if i, ok := s.(interval); ok {
+		first, latest := i.Next(after).Unix(), floorTo(until.Unix(), i.seconds)
+		if latest < first {
+			return 0, time.Time{}
+		}
+		return (latest-first)/i.seconds + 1, time.Unix(latest, 0).In(i.zone)
+	}
+
+	for tick := nextTick(s, after); isDue(tick, until); tick = nextTick(s, tick) {
+		count++
+		last = tick
+		if count == maxCounted {
+			tick = skipAhead(s, tick, until)
+		}
+	}
+	return count, last
+}
+
+// skipAhead returns a time from after on that is shortly before the last tick up to until.
+func skipAhead(s Schedule, after, until time.Time) time.Time {
+	for back := time.Second; back > 0 && until.Add(-back).After(after); back *= 2 {
+		if from := until.Add(-back); isDue(nextTick(s, from), until) {
+			return from
+		}
+	}
+	return after
+}
+
+func isDue(tick, now time.Time) bool { return !tick.IsZero() && !tick.After(now) }

@@ -1,0 +1,238 @@
+package cron
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"highlander"
+)
+
+// stateFormat is raised only for a change that older nodes must not work with. They keep fields
+// and counts that they do not know, so adding one needs no new format.
+const stateFormat = 1
+
+// state is the checkpoint of a job. It is stored as JSON.
+type state struct {
+	Format   int    `json:"cron"` // also tells a job from other checkpoints
+	Schedule string `json:"schedule"`
+	Zone     string `json:"zone"`
+	Digest   string `json:"digest"` // of the whole schedule and zone
+	Paused   bool   `json:"paused,omitempty"`
+
+	Since unixMilli `json:"since"`
+	Last  time.Time `json:"last"` // in full precision, or a tick could repeat
+	Next  time.Time `json:"next,omitzero"`
+
+	Run     *entry    `json:"run,omitempty"`
+	RetryAt unixMilli `json:"retry,omitempty"`
+
+	Results []entry          `json:"results,omitempty"` // the newest first
+	Counts  map[string]int64 `json:"counts,omitempty"`  // by Outcome, countPaused and countTriggered
+	Replies []reply          `json:"replies,omitempty"` // to the last requests, the newest first
+
+	unknown unknownFields
+}
+
+const (
+	countPaused    = "paused"
+	countTriggered = "triggered"
+)
+
+// entry is a Result as it is stored. The names are short, as eleven have to fit.
+type entry struct {
+	Tick     unixMilli `json:"t"`
+	Ticks    int64     `json:"c,omitempty"`
+	Outcome  Outcome   `json:"o,omitempty"`
+	Manual   bool      `json:"m,omitempty"`
+	Node     string    `json:"n,omitempty"`
+	Late     int64     `json:"l,omitempty"` // from the tick to the start, in milliseconds
+	Millis   int64     `json:"d,omitempty"`
+	Attempts int       `json:"a,omitempty"`
+	Error    string    `json:"e,omitempty"`
+
+	unknown unknownFields
+}
+
+func (e entry) started() time.Time {
+	if e.Attempts == 0 {
+		return time.Time{}
+	}
+	return (e.Tick + unixMilli(e.Late)).time()
+}
+
+// unixMilli is a time in milliseconds since the Unix epoch; 0 is none.
+type unixMilli int64
+
+func milliOf(t time.Time) unixMilli { return unixMilli(t.UnixMilli()) }
+
+func (m unixMilli) time() time.Time {
+	if m == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(m)).UTC()
+}
+
+var errNewerFormat = errors.New("a newer release has written the job's state; upgrade this node")
+
+func decodeState(data []byte) (*state, error) {
+	var head struct {
+		Format int `json:"cron"`
+	}
+	if json.Unmarshal(data, &head) != nil || head.Format < 1 {
+		return nil, ErrNotJob
+	}
+	if head.Format > stateFormat {
+		return nil, fmt.Errorf("%w (format %d, known here: %d)", errNewerFormat, head.Format, stateFormat)
+	}
+
+	s := new(state)
+	var err error
+	if s.unknown, err = unmarshalKeeping(data, s); err != nil {
+		return nil, fmt.Errorf("the job's state is damaged: %w", err)
+	}
+	if s.Last.IsZero() {
+		return nil, errors.New("the job's state is damaged: it has no last tick")
+	}
+	return s, nil
+}
+
+// The longest texts in a state, in bytes. A node name may get shorter still: see shrink.
+const (
+	maxScheduleLen = 80
+	maxZoneLen     = 40
+	maxNodeLen     = 100
+	maxErrorLen    = 200
+)
+
+// encode returns the state in at most highlander.MaxCheckpointLen bytes. It shortens the
+// results as far as that requires.
+func (s *state) encode() ([]byte, error) {
+	for {
+		data, err := marshalKeeping(s, s.unknown)
+		if err != nil || len(data) <= highlander.MaxCheckpointLen {
+			return data, err
+		}
+		if !s.shrink() {
+			return nil, highlander.ValidateCheckpoint(data)
+		}
+	}
+}
+
+// shrink gives up the least useful detail, and reports whether there was one. It drops a
+// whole result only to make room for the fields of a later release.
+func (s *state) shrink() bool {
+	steps := []struct{ spared, errorLen, nodeLen int }{
+		{spared: 1, errorLen: 40, nodeLen: maxNodeLen},
+		{spared: 1, errorLen: 40, nodeLen: 40},
+		{spared: 1, errorLen: 0, nodeLen: 40},
+		{spared: 0, errorLen: 80, nodeLen: 24},
+		{spared: 0, errorLen: 0, nodeLen: 12},
+	}
+	for _, step := range steps {
+		for i := len(s.Results) - 1; i >= step.spared; i-- {
+			if s.Results[i].shorten(step.errorLen, step.nodeLen) {
+				return true
+			}
+		}
+		if step.spared == 0 && s.Run != nil && s.Run.shorten(step.errorLen, step.nodeLen) {
+			return true
+		}
+	}
+
+	if len(s.Results) == 0 {
+		return false
+	}
+	s.Results = s.Results[:len(s.Results)-1]
+	return true
+}
+
+func (e *entry) shorten(errorLen, nodeLen int) bool {
+	before := len(e.Error) + len(e.Node)
+	e.Error = clip(e.Error, errorLen)
+	e.Node = clip(e.Node, nodeLen)
+	return len(e.Error)+len(e.Node) < before
+}
+
+// clip returns text as one line of at most limit bytes. It cuts out the middle, since the names
+// of replicas differ at their end, and errors have their cause there.
+func clip(text string, limit int) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r // Map replaces invalid UTF-8
+	}, text)
+
+	const mark = "…"
+	switch {
+	case len(text) <= limit:
+		return text
+	case limit <= len(mark):
+		return ""
+	}
+	head := (limit - len(mark)) / 3
+	tail := len(text) - (limit - len(mark) - head)
+	for !utf8.RuneStart(text[head]) {
+		head--
+	}
+	for tail < len(text) && !utf8.RuneStart(text[tail]) {
+		tail++
+	}
+	return text[:head] + mark + text[tail:]
+}
+
+// plainEntry is an entry without its JSON methods.
+type plainEntry entry
+
+func (e entry) MarshalJSON() ([]byte, error) { return marshalKeeping(plainEntry(e), e.unknown) }
+
+func (e *entry) UnmarshalJSON(data []byte) (err error) {
+	e.unknown, err = unmarshalKeeping(data, (*plainEntry)(e))
+	return err
+}
+
+// unknownFields are the members of a JSON object that a later release has added.
+type unknownFields map[string]json.RawMessage
+
+// unmarshalKeeping decodes an object into the struct *v, and returns the members that T lacks.
+func unmarshalKeeping[T any](data []byte, v *T) (unknownFields, error) {
+	var unknown unknownFields
+	if err := json.Unmarshal(data, &unknown); err != nil {
+		return nil, err
+	}
+	for field := range reflect.TypeFor[T]().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		delete(unknown, name)
+	}
+	return unknown, json.Unmarshal(data, v)
+}
+
+// marshalKeeping encodes the struct v, with the unknown members beside its own.
+func marshalKeeping(v any, unknown unknownFields) ([]byte, error) {
+	data, err := marshal(v)
+	if err != nil || len(unknown) == 0 {
+		return data, err
+	}
+	all := maps.Clone(unknown)
+	if err := json.Unmarshal(data, &all); err != nil {
+		return nil, err
+	}
+	return marshal(all)
+}
+
+// marshal is json.Marshal without the escapes for HTML, which take six bytes each.
+func marshal(v any) ([]byte, error) {
+	var data bytes.Buffer
+	encoder := json.NewEncoder(&data)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(v)
+	return bytes.TrimSpace(data.Bytes()), err
+}

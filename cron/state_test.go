@@ -1,0 +1,127 @@
+package cron
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"highlander"
+)
+
+func newTestLedger(t *testing.T, job Job, now time.Time) *ledger {
+	t.Helper()
+	job.ID = "job"
+	job.Run = func(context.Context) error { return nil }
+	p, err := newPlan(job)
+	must(t, err)
+	return &ledger{state: newState(p, now), plan: p, node: "a#1", log: slog.New(slog.DiscardHandler)}
+}
+
+func TestTenResultsFitWithLongNamesAndErrors(t *testing.T) {
+	for _, filler := range []string{"x", "\"", "<", "語", "\u2028", "\xff\n"} {
+		zone, err := LoadZone("America/Argentina/ComodRivadavia")
+		must(t, err)
+		now := at("2027-01-01T00:00:00Z")
+		l := newTestLedger(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Zone: zone, Retries: 1}, now)
+		l.node = strings.Repeat(filler, 255) + "#7"
+		for _, name := range []Outcome{Succeeded, Failed, TimedOut, Interrupted, Missed, Skipped, countPaused, countTriggered} {
+			l.count(string(name), 9_999_999_999)
+		}
+
+		for range 2 * MaxResults {
+			l.handleRequest(now, newRequest(actionTrigger))
+			now = now.Add(1000 * time.Hour)
+			l.endAttempt(now, Failed, 1000*time.Hour, strings.Repeat(filler, 5000))
+			l.Run.Late = l.Run.Millis
+			data, err := l.encode()
+			must(t, err)
+			must(t, highlander.ValidateCheckpoint(data))
+			l.state, err = decodeState(data)
+			must(t, err)
+		}
+
+		results := l.status().Results
+		if len(results) != MaxResults || filler == "x" && results[0].Error == "" {
+			t.Errorf("with %q: %d results, the newest with the error %q", filler, len(results), results[0].Error)
+		}
+		for _, r := range results {
+			if !strings.HasSuffix(r.Node, "#7") || !utf8.ValidString(r.Node) || r.Duration != 1000*time.Hour || r.Outcome != Failed {
+				t.Errorf("with %q: result %+v", filler, r)
+			}
+		}
+	}
+}
+
+// storedState is of format 1, with additions of a later release. It must stay readable.
+const storedState = `{"cron":1,"schedule":"@hourly","zone":"UTC","digest":"00000000","since":1798761600000,` +
+	`"last":"2027-01-01T03:00:00Z","next":"2027-01-01T04:00:00Z","owner":{"team":"a"},"counts":{"failed":1,"missed":2,"vetoed":7},` +
+	`"results":[{"t":1798772400000,"o":"failed","n":"a#1","l":5,"d":1500,"a":2,"e":"boom","rss":42},{"t":1798765200000,"c":2,"o":"missed"}]}`
+
+func TestStoredStateIsReadAndUnknownDataKept(t *testing.T) {
+	status, err := DecodeStatus([]byte(storedState))
+	must(t, err)
+	tick := at("2027-01-01T03:00:00Z")
+	want := Result{
+		Tick: tick, Ticks: 1, Outcome: Failed, Node: "a#1", Started: tick.Add(5 * time.Millisecond),
+		Duration: 1500 * time.Millisecond, Attempts: 2, Error: "boom",
+	}
+	if status.Results[0] != want || status.Results[1].Ticks != 2 || status.Counts.Ticks() != 3 || !status.Next.Equal(tick.Add(time.Hour)) {
+		t.Errorf("status %+v", status)
+	}
+
+	l := newTestLedger(t, Job{Schedule: "@hourly"}, tick)
+	l.state, err = decodeState([]byte(storedState))
+	must(t, err)
+	l.advance(tick.Add(time.Hour))
+	l.endAttempt(tick.Add(time.Hour), Succeeded, 0, "")
+	data, err := l.encode()
+	must(t, err)
+	for _, kept := range []string{`"owner":{"team":"a"}`, `"vetoed":7`, `"rss":42`, `"succeeded":1`} {
+		if !strings.Contains(string(data), kept) {
+			t.Errorf("%s is not in %s", kept, data)
+		}
+	}
+}
+
+func TestOtherCheckpointsAreNoJobs(t *testing.T) {
+	for _, data := range []string{"", "12345", `{"cursor":7}`, `{"cron":"@daily"}`, "\xff"} {
+		if _, err := DecodeStatus([]byte(data)); !errors.Is(err, ErrNotJob) {
+			t.Errorf("%q: error %v", data, err)
+		}
+	}
+	for _, data := range []string{`{"cron":2}`, `{"cron":1}`, `{"cron":1,"last":7}`} {
+		if _, err := DecodeStatus([]byte(data)); err == nil || errors.Is(err, ErrNotJob) {
+			t.Errorf("%q: error %v", data, err)
+		}
+	}
+}
+
+// Virtual time cannot be set, so the clock changes are tested on the ledger.
+func TestNoTickRepeatsWhenTheClockIsSetBack(t *testing.T) {
+	start := at("2027-01-01T00:00:00Z")
+	l := newTestLedger(t, Job{Schedule: "@hourly"}, start)
+	var started []int
+	for _, hour := range []int{1, 2, 0, 1, 2, 3} {
+		now := start.Add(time.Duration(hour) * time.Hour)
+		if l.advance(now); l.isRunning() {
+			started = append(started, l.Run.Tick.time().Hour())
+			l.endAttempt(now, Succeeded, 0, "")
+		}
+	}
+	if len(started) != 3 || started[2] != 3 {
+		t.Errorf("the ticks of the hours %v have started, want 1, 2 and 3", started)
+	}
+}
+
+func TestSlowSaveCountsAgainstMaxLate(t *testing.T) {
+	tick := at("2027-01-01T01:00:00Z")
+	l := newTestLedger(t, Job{Schedule: "@hourly", MaxLate: time.Second}, tick.Add(-time.Minute))
+	l.advance(tick)
+	if l.dropIfLate(tick.Add(time.Second)) || !l.dropIfLate(tick.Add(2*time.Second)) || l.status().Counts != (Counts{Missed: 1}) {
+		t.Errorf("status %+v", l.status())
+	}
+}

@@ -1,0 +1,179 @@
+package cron
+
+import (
+	"errors"
+	"time"
+)
+
+// MaxResults is the length of the longest Status.Results.
+const MaxResults = 10
+
+// Outcome says what became of a tick. Later releases may add values.
+type Outcome string
+
+// The outcomes of a tick.
+const (
+	Succeeded   Outcome = "succeeded"   // Run returned nil
+	Failed      Outcome = "failed"      // Run returned an error or panicked
+	TimedOut    Outcome = "timed-out"   // the run was stopped after Job.Timeout
+	Interrupted Outcome = "interrupted" // the node died, lost the lease, or stopped the run after Job.Drain
+	Missed      Outcome = "missed"      // no node could start the tick in time
+	Skipped     Outcome = "skipped"     // the previous run was still going
+)
+
+// IsFailure reports whether the outcome is that of a run which did not succeed.
+func (o Outcome) IsFailure() bool { return o == Failed || o == TimedOut || o == Interrupted }
+
+// Result is one run, or a series of ticks that did not run.
+type Result struct {
+	Tick    time.Time `json:"tick"`              // the planned time; of a series, the first one
+	Ticks   int64     `json:"ticks"`             // the length of a series; 1 for a run
+	Outcome Outcome   `json:"outcome,omitempty"` // empty while the run is going
+	Manual  bool      `json:"manual,omitempty"`  // it was triggered by hand
+
+	// These describe the last attempt of a run. A long Node or Error is shortened. Duration is
+	// zero if the node died.
+	Node     string        `json:"node,omitempty"`
+	Started  time.Time     `json:"started,omitzero"`
+	Duration time.Duration `json:"duration_ns,omitempty"`
+	Attempts int           `json:"attempts,omitempty"`
+	Error    string        `json:"error,omitempty"`
+}
+
+// Counts accounts for the ticks of a job since its first deploy. Each tick up to Status.Last and
+// each trigger is counted under one outcome or under Paused, except for Status.Running.
+type Counts struct {
+	Succeeded   int64 `json:"succeeded"`
+	Failed      int64 `json:"failed"`
+	TimedOut    int64 `json:"timed_out"`
+	Interrupted int64 `json:"interrupted"`
+	Missed      int64 `json:"missed"`
+	Skipped     int64 `json:"skipped"`
+	Paused      int64 `json:"paused"` // counted when the job is resumed
+
+	// Triggered is how many of the above were triggers, not ticks of the schedule.
+	Triggered int64 `json:"triggered"`
+}
+
+// Ticks returns how many ticks of the schedule are counted.
+func (c Counts) Ticks() int64 {
+	return c.Succeeded + c.Failed + c.TimedOut + c.Interrupted + c.Missed + c.Skipped + c.Paused - c.Triggered
+}
+
+// Status is a job as its last holder has saved it. Its times are in UTC.
+type Status struct {
+	Schedule string `json:"schedule"` // shortened if it is long
+	Zone     string `json:"zone"`
+	Paused   bool   `json:"paused"`
+
+	// Since is the first deploy. Last is the time up to which all ticks are dealt with: the last
+	// tick, or else the time of the first deploy or of a change of schedule.
+	Since time.Time `json:"since"`
+	Last  time.Time `json:"last"`
+
+	// Next is the first tick after Last. It is in the past while no node serves the job, and zero
+	// if the job is paused or its schedule has ended.
+	Next time.Time `json:"next,omitzero"`
+
+	// Running is the run that is going, or nil. If the id has no holder, its node has died. If it
+	// has an Outcome, that is of its last attempt, and the next one is due at RetryAt.
+	Running *Result   `json:"running,omitempty"`
+	RetryAt time.Time `json:"retry_at,omitzero"`
+
+	Results []Result `json:"results"` // the newest first, at most MaxResults
+	Counts  Counts   `json:"counts"`
+}
+
+// ErrNotJob is matched by the error for an id whose checkpoint is absent or not that of a job.
+var ErrNotJob = errors.New("not a scheduled job")
+
+// DecodeStatus returns the status in a highlander.IDStatus.Checkpoint. An error other than
+// ErrNotJob means that the id is a job, but its state is damaged or of a newer format.
+func DecodeStatus(checkpoint []byte) (Status, error) {
+	s, err := decodeState(checkpoint)
+	if err != nil {
+		return Status{}, err
+	}
+	return s.status(), nil
+}
+
+// clockTolerance is how far the clocks of two nodes may differ before that is reported.
+const clockTolerance = 5 * time.Second
+
+// IsAhead reports whether Last is in the future, because a clock was set back or was far ahead.
+// No tick starts until that time has passed, or Client.Reset is called.
+func (s Status) IsAhead(now time.Time) bool { return isAhead(s.Last, now) }
+
+func isAhead(last, now time.Time) bool { return last.Sub(now) > clockTolerance }
+
+// Due returns since when a run should have started, or when the next one should: the first tick
+// that was skipped for the run that is going, or else Next.
+func (s Status) Due() time.Time {
+	due := s.Next
+	if s.Running == nil || s.Paused {
+		return due
+	}
+	for _, r := range s.Results {
+		if r.Outcome != Skipped || !r.Tick.After(s.Running.Tick) {
+			break
+		}
+		if !r.Manual {
+			due = r.Tick
+		}
+	}
+	return due
+}
+
+// LastRun returns the newest result that is a run, and false if there is none.
+func (s Status) LastRun() (Result, bool) {
+	for _, r := range s.Results {
+		if r.Attempts > 0 {
+			return r, true
+		}
+	}
+	return Result{}, false
+}
+
+func (s *state) status() Status {
+	status := Status{
+		Schedule: s.Schedule,
+		Zone:     s.Zone,
+		Paused:   s.Paused,
+		Since:    s.Since.time(),
+		Last:     s.Last,
+		Next:     s.Next,
+		RetryAt:  s.RetryAt.time(),
+		Results:  make([]Result, len(s.Results)),
+		Counts: Counts{
+			Succeeded:   s.Counts[string(Succeeded)],
+			Failed:      s.Counts[string(Failed)],
+			TimedOut:    s.Counts[string(TimedOut)],
+			Interrupted: s.Counts[string(Interrupted)],
+			Missed:      s.Counts[string(Missed)],
+			Skipped:     s.Counts[string(Skipped)],
+			Paused:      s.Counts[countPaused],
+			Triggered:   s.Counts[countTriggered],
+		},
+	}
+	if s.Run != nil {
+		status.Running = new(s.Run.result())
+	}
+	for i, e := range s.Results {
+		status.Results[i] = e.result()
+	}
+	return status
+}
+
+func (e entry) result() Result {
+	return Result{
+		Tick:     e.Tick.time(),
+		Ticks:    max(e.Ticks, 1),
+		Outcome:  e.Outcome,
+		Manual:   e.Manual,
+		Node:     e.Node,
+		Started:  e.started(),
+		Duration: time.Duration(e.Millis) * time.Millisecond,
+		Attempts: e.Attempts,
+		Error:    e.Error,
+	}
+}
