@@ -112,7 +112,7 @@ func embedded() []measurement {
 	kill9 := (*fleet.Fleet).Kill
 	return append(common(20*ms), []measurement{
 		kill("kill", "`kill -9` of the holder, which is the coordinator", "", 2000*ms),
-		{name: "freeze", title: "SIGSTOP of the holder", ids: 1, rest: 20 * ms, do: (*fleet.Fleet).Freeze},
+		{name: "freeze", title: "SIGSTOP of the holder, with a patience of 2 s", ids: 1, rest: 20 * ms, do: (*fleet.Fleet).Freeze},
 		{name: "heal", title: "a netsplit is healed, until one child is left", ids: 1, rest: 20 * ms, do: (*fleet.Fleet).CutOff},
 		{name: "1000", title: "1,000 ids start on one node", ids: 1000},
 		{name: "1000", title: "1,000 ids are taken over after its kill -9", ids: 1000, rest: 3000 * ms, do: kill9},

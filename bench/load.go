@@ -17,7 +17,7 @@ import (
 
 const (
 	settleTime   = 3 * time.Second // from the start of the nodes to the start of a sample
-	sampleTime   = 5 * time.Second
+	sampleTime   = 6 * time.Second
 	manyReplicas = 30
 )
 

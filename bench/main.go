@@ -200,7 +200,7 @@ func summary(times []time.Duration) string {
 // commandLine returns the command line of a node that is highlander run. Its shells print the events
 // that a node would print, and the command ends with its input. It counts as running when this
 // process has read its first line.
-func commandLine(program, url, id string, flags []string) []string {
+func commandLine(program, url, id string, checked bool) []string {
 	if url == "" {
 		url = "gossip://?label=" + id
 	}
@@ -209,6 +209,10 @@ func commandLine(program, url, id string, flags []string) []string {
 		return fmt.Sprintf(`echo '{"event": %q, "id": %q}'`, event, id)
 	}
 	child := tell(fleet.Started) + "; cat >/dev/null; " + tell(fleet.Stopped)
+	var flags []string
+	if checked { // highlander exits if it has to stop a command that has read from a pipe
+		child, flags = tell(fleet.Started)+"; exec sleep 3600", healthFlags(id)
+	}
 	shell := []string{"sh", "-c", tell(fleet.Ready) + `; exec "$@"`, "sh"} // exec, so that kill -9 hits highlander and not the shell
 	return slices.Concat(shell, []string{program, "run", "--id", id, "--log-level", "error"}, flags, []string{"--", "sh", "-c", child})
 }
@@ -219,11 +223,8 @@ func once(ctx context.Context, m measurement, program, url string) (took time.Du
 	defer cancel()
 	ids := newIDs(m.ids)
 	setup := fleet.Setup{URL: url, Peer: m.who}
-	switch m.who {
-	case command:
-		setup.Command = commandLine(program, url, ids[0], nil)
-	case checkedCommand:
-		setup.Command = commandLine(program, url, ids[0], healthFlags(ids[0]))
+	if m.runsCommand() {
+		setup.Command = commandLine(program, url, ids[0], m.failsCheck())
 	}
 	f := fleet.New(setup)
 	defer f.Close()

@@ -10,10 +10,13 @@ import (
 	"github.com/go-redsync/redsync/v4"
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"highlander"
 	"highlander/internal/retry"
 )
+
+func init() { logging.Disable() } // go-redis logs every failed dial during an outage
 
 // extendInterval is a quarter of redsync's default expiry.
 const extendInterval = 2 * time.Second
