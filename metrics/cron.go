@@ -1,0 +1,89 @@
+package metrics
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"highlander"
+	"highlander/cron"
+)
+
+// OfJobs returns the metrics of scheduled jobs; cron_alerts.yaml has rules for them. Register
+// Of(job.Singleton()) as well.
+//
+// They come from the jobs' saved state, so every replica reports the same values: aggregate them
+// with max, not with sum. Each scrape asks the cluster, which takes a second at most. Without an
+// answer the last values are reported, so that a job becomes overdue during an outage.
+func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector {
+	j := &jobStatuses{client: cron.NewClient(c), wanted: map[string]bool{}, last: map[string]cron.Status{}}
+	for _, job := range jobs {
+		j.wanted[job.ID()] = true
+	}
+	return collector(func(metrics chan<- prometheus.Metric) {
+		for id, status := range j.refresh() {
+			collectJob(id, status, metrics)
+		}
+	})
+}
+
+// jobStatuses remembers the last known status of some jobs.
+type jobStatuses struct {
+	client *cron.Client
+	wanted map[string]bool // by id
+
+	mu   sync.Mutex
+	last map[string]cron.Status
+}
+
+func (j *jobStatuses) refresh() map[string]cron.Status {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	report, _ := j.client.Inspect(ctx) // it is empty after an error
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, id := range report.IDs {
+		if !j.wanted[id.ID] {
+			continue
+		}
+		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil {
+			j.last[id.ID] = status
+		}
+	}
+	return maps.Clone(j.last)
+}
+
+var ticksDesc = prometheus.NewDesc("highlander_cron_ticks_total",
+	"Ticks and triggers of the job in the whole cluster, by outcome.", []string{"id", "outcome"}, nil)
+
+func collectJob(id string, status cron.Status, metrics chan<- prometheus.Metric) {
+	for outcome, count := range map[cron.Outcome]int64{
+		cron.Succeeded:   status.Counts.Succeeded,
+		cron.Failed:      status.Counts.Failed,
+		cron.TimedOut:    status.Counts.TimedOut,
+		cron.Interrupted: status.Counts.Interrupted,
+		cron.Missed:      status.Counts.Missed,
+		cron.Skipped:     status.Counts.Skipped,
+	} {
+		metrics <- prometheus.MustNewConstMetric(ticksDesc, prometheus.CounterValue, float64(count), id, string(outcome))
+	}
+
+	gauge := func(name string, value float64, help string) {
+		desc := prometheus.NewDesc("highlander_cron_"+name, help, []string{"id"}, nil)
+		metrics <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, id)
+	}
+	gauge("paused", oneIf(status.Paused), "1 if the job is paused, else 0.")
+	gauge("running", oneIf(status.Running != nil), "1 if a run is going or waits for a retry, else 0.")
+	gauge("clock_ahead", oneIf(status.IsAhead(time.Now())), "1 if the job's last tick is in the future, else 0.")
+	if due := status.Due(); !due.IsZero() {
+		gauge("due_timestamp_seconds", float64(due.Unix()), "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused.")
+	}
+	if run, ok := status.LastRun(); ok {
+		gauge("last_run_failed", oneIf(run.Outcome.IsFailure()), "1 if the last run failed, timed out or was interrupted, else 0.")
+		gauge("last_run_duration_seconds", run.Duration.Seconds(), "How long the last run took.")
+	}
+}

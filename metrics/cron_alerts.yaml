@@ -1,0 +1,27 @@
+# Rules for scheduled jobs. Load alerts.yaml, too: it reports when all replicas are gone.
+# Every replica reports the same values, except one that is cut off from the cluster.
+groups:
+  - name: highlander-cron
+    rules:
+      # Until a run succeeds, and for 15 minutes at least, so that a frequent job cannot hide a failure.
+      - alert: HighlanderJobFailed
+        expr: >
+          min by (id) (highlander_cron_last_run_failed) == 1
+          or max by (id) (increase(highlander_cron_ticks_total{outcome=~"failed|timed-out|interrupted"}[15m])) > 0
+        annotations:
+          summary: "a run of {{ $labels.id }} has failed, timed out or was interrupted"
+          description: "`highlander cron list` shows the node and the error."
+
+      - alert: HighlanderJobOverdue
+        expr: time() - max by (id) (highlander_cron_due_timestamp_seconds) > 300 unless max by (id) (highlander_cron_paused) == 1
+        for: 1m
+        annotations:
+          summary: "{{ $labels.id }} should have started more than five minutes ago"
+          description: "No node can serve it, or its last run is still going. See `highlander cron list`."
+
+      - alert: HighlanderJobClockAhead
+        expr: min by (id) (highlander_cron_clock_ahead) == 1
+        for: 5m
+        annotations:
+          summary: "{{ $labels.id }} does not run, because its last tick is in the future"
+          description: "Correct the clocks, then use `highlander cron reset`."

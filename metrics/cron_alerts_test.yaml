@@ -1,0 +1,61 @@
+# promtool test rules cron_alerts_test.yaml
+rule_files: [cron_alerts.yaml]
+evaluation_interval: 1m
+tests:
+  - name: a failure is reported until a run succeeds, and for 15 minutes at least
+    interval: 1m
+    input_series:
+      - {series: 'highlander_cron_last_run_failed{id="nightly", instance="x"}', values: "0x9 1x40 0x10"}
+      - {series: 'highlander_cron_ticks_total{id="nightly", instance="x", outcome="failed"}', values: "0x9 1x51"}
+      - {series: 'highlander_cron_last_run_failed{id="frequent", instance="x"}', values: "0x61"}
+      - {series: 'highlander_cron_ticks_total{id="frequent", instance="x", outcome="interrupted"}', values: "3x9 4x51"}
+      - {series: 'highlander_cron_ticks_total{id="frequent", instance="x", outcome="succeeded"}', values: "0+60x61"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: HighlanderJobFailed}
+      - eval_time: 12m
+        alertname: HighlanderJobFailed
+        exp_alerts:
+          - &nightly
+            exp_labels: {id: nightly}
+            exp_annotations:
+              summary: "a run of nightly has failed, timed out or was interrupted"
+              description: "`highlander cron list` shows the node and the error."
+          - exp_labels: {id: frequent}
+            exp_annotations:
+              summary: "a run of frequent has failed, timed out or was interrupted"
+              description: "`highlander cron list` shows the node and the error."
+      - {eval_time: 45m, alertname: HighlanderJobFailed, exp_alerts: [*nightly]}
+      - {eval_time: 55m, alertname: HighlanderJobFailed}
+
+  - name: a job is overdue, but not one that is paused or has a replica with old values
+    interval: 1m
+    input_series:
+      - {series: 'highlander_cron_due_timestamp_seconds{id="stuck", instance="x"}', values: "600x30"}
+      - {series: 'highlander_cron_paused{id="stuck", instance="x"}', values: "0x30"}
+      - {series: 'highlander_cron_due_timestamp_seconds{id="good", instance="x"}', values: "60+60x30"}
+      - {series: 'highlander_cron_due_timestamp_seconds{id="good", instance="cut off"}', values: "60x30"}
+      - {series: 'highlander_cron_due_timestamp_seconds{id="paused", instance="cut off"}', values: "60x30"}
+      - {series: 'highlander_cron_paused{id="paused", instance="x"}', values: "1x30"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: HighlanderJobOverdue}
+      - eval_time: 18m
+        alertname: HighlanderJobOverdue
+        exp_alerts:
+          - exp_labels: {id: stuck}
+            exp_annotations:
+              summary: "stuck should have started more than five minutes ago"
+              description: "No node can serve it, or its last run is still going. See `highlander cron list`."
+
+  - name: the last tick is in the future
+    interval: 1m
+    input_series:
+      - {series: 'highlander_cron_clock_ahead{id="a", instance="x"}', values: "0x4 1x10"}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: HighlanderJobClockAhead}
+      - eval_time: 11m
+        alertname: HighlanderJobClockAhead
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations:
+              summary: "a does not run, because its last tick is in the future"
+              description: "Correct the clocks, then use `highlander cron reset`."
