@@ -51,6 +51,8 @@ type Fault struct {
 // need a noticeable part of it.
 var patience = 2 * time.Minute
 
+var groups = []string{"Leases", "Nodes", "Optional", "Faults"}
+
 // check is one behaviour of a cluster.
 type check struct {
 	name string
@@ -60,7 +62,8 @@ type check struct {
 // TestCluster checks that a cluster behaves as highlander.Cluster says, and that
 // its nodes know who is next (Holder.Next), if that is another node than the
 // holder's. The checks under Leases do no harm, those under Nodes end nodes, and those under
-// Faults have one of Fixture.Faults meet a holder.
+// Faults have one of Fixture.Faults meet a holder. Those under Optional are for the optional
+// interfaces, such as highlander.Checkpointer, and are skipped if the cluster lacks them.
 //
 // Each check gets a cluster of its own: newFixture makes an empty one, which shares
 // nothing with an earlier one (another schema, prefix, port), and
@@ -69,7 +72,7 @@ type check struct {
 // clusters of this module do. TestCluster must not run in parallel
 // with other tests.
 func TestCluster(t *testing.T, newFixture func(t *testing.T) Fixture) {
-	for _, group := range []string{"Leases", "Nodes", "Faults"} {
+	for _, group := range groups {
 		t.Run(group, func(t *testing.T) {
 			for _, check := range checksOf(t, group, newFixture) {
 				t.Run(check.name, func(t *testing.T) { check.run(open(t, newFixture)) })
@@ -85,6 +88,8 @@ func checksOf(t *testing.T, group string, newFixture func(t *testing.T) Fixture)
 		return leaseChecks
 	case "Nodes":
 		return nodeChecks
+	case "Optional":
+		return optionalChecks
 	}
 	return faultChecks(newFixture(t).Faults)
 }

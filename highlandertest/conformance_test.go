@@ -25,7 +25,7 @@ func TestServerPasses(t *testing.T) { virtually(t, onServer) }
 
 // virtually runs all checks, each in a bubble of virtual time.
 func virtually(t *testing.T, newFixture func(*testing.T) Fixture) {
-	for _, group := range []string{"Leases", "Nodes", "Faults"} {
+	for _, group := range groups {
 		t.Run(group, func(t *testing.T) {
 			for _, check := range checksOf(t, group, newFixture) {
 				t.Run(check.name, func(t *testing.T) {
@@ -130,6 +130,12 @@ var wrongClusters = []struct {
 	{"an acquire survives close", spoilNodes(surviveClose), "Nodes/close", "Done is open after its end"},
 	{"a node that comes back is alone", aloneIf("a"), "Nodes/a crashed node", "sees: who has"},
 	{"a crash is not noticed", crashUnnoticed, "Nodes/a crashed node", inVain},
+
+	{"an earlier holder can save", alter(alteredNode{lease: func(l *claim) highlander.Lease { return savesLate{l} }}), "Optional/a checkpoint", "Save of an earlier holder"},
+	{"messages are dropped", alter(alteredNode{lease: func(l *claim) highlander.Lease { return getsNoMessages{l} }}), "Optional/a message", "waited in vain: the message"},
+	{"conditions are ignored", alter(alteredNode{lease: func(l *claim) highlander.Lease { return ignoresCondition{l} }}), "Optional/a report", "2 failures"},
+	{"nobody goes last", alter(alteredNode{options: func(o *highlander.AcquireOptions) { o.Placement.GoLastFor = 0 }}), "Optional/placement", "c#1 is next"},
+	{"nobody preempts", alter(alteredNode{options: func(o *highlander.AcquireOptions) { o.Placement.PreemptAfter = 0 }}), "Optional/placement", "for a higher priority"},
 
 	{"a restart lasts", hangForGood, "Faults/a short restart", "it was not renewed"},
 	{"a lease is not renewed", spoilLeases(neverRenew), "Faults/a short restart", "it was not renewed"},

@@ -1,0 +1,191 @@
+package highlandertest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"highlander"
+)
+
+var optionalChecks = []check{
+	{"a checkpoint goes to the next holder", passCheckpoint},
+	{"a message reaches the holder", sendMessage},
+	{"a report tells how leases ended", inspect},
+	{"placement chooses who is next", place},
+}
+
+// need returns value as an optional interface, or skips the check.
+func need[T any](s *script, value any) T {
+	s.t.Helper()
+	optional, ok := value.(T)
+	if !ok {
+		s.t.Skipf("%T does not implement %v", value, fmt.Sprintf("%T", new(T))[1:])
+	}
+	return optional
+}
+
+func passCheckpoint(s *script) {
+	var earlier highlander.Checkpointer
+	var saved []byte
+	l := s.acquire(s.nodes[0], "id")
+	for i, data := range [][]byte{bytes.Repeat([]byte{0, 0xff}, highlander.MaxCheckpointLen/2), nil, []byte("last")} {
+		holder := need[highlander.Checkpointer](s, l.Lease)
+		s.mustLoad(holder, saved)
+		if earlier != nil {
+			err := earlier.Save(s.ctx, []byte("late"))
+			if !errors.Is(err, highlander.ErrLeaseLost) && !errors.Is(err, highlander.ErrConflict) {
+				s.t.Fatalf("Save of an earlier holder returns %v, want ErrLeaseLost or ErrConflict", err)
+			}
+		}
+
+		nextNode := s.nodes[(i+1)%len(s.nodes)]
+		next := s.start(nextNode, "id")
+		s.awaitNext("id", nextNode)
+		s.must(holder.Save(s.ctx, data))
+		if holder.Save(s.ctx, make([]byte, highlander.MaxCheckpointLen+1)) == nil {
+			s.t.Fatal("Save accepts more than MaxCheckpointLen bytes")
+		}
+		s.release(l)
+		l, earlier, saved = next.lease(), holder, data
+	}
+	s.mustLoad(need[highlander.Checkpointer](s, l.Lease), saved)
+}
+
+func (s *script) mustLoad(holder highlander.Checkpointer, want []byte) {
+	s.t.Helper()
+	if data, err := holder.Load(s.ctx); err != nil || !bytes.Equal(data, want) {
+		s.t.Fatalf("Load returns %.20q (%d bytes), %v, want the last save: %.20q", data, len(data), err, want)
+	}
+}
+
+func sendMessage(s *script) {
+	const message = `größe '"%s\ 🗡`
+	sender := need[highlander.MessageSender](s, s.nodes[1])
+	if err := sender.Send(s.ctx, "id", message); !errors.Is(err, highlander.ErrNotHeld) {
+		s.t.Errorf("Send to a free id returns %v, want ErrNotHeld", err)
+	}
+
+	l := s.acquire(s.nodes[0], "id")
+	messages := need[highlander.MessageReceiver](s, l.Lease).Messages()
+	if sender.Send(s.ctx, "id", "bad\nmessage") == nil {
+		s.t.Error("Send accepts a control character")
+	}
+	s.eventually("the message arrives", func() error {
+		if err := sender.Send(s.ctx, "id", message); err != nil {
+			return err
+		}
+		select {
+		case got := <-messages:
+			if got != message {
+				s.t.Errorf("the message is %q, want %q", got, message)
+			}
+			return nil
+		case <-time.After(2 * time.Second):
+			return errors.New("it was lost")
+		}
+	})
+}
+
+func inspect(s *script) {
+	a, b := s.nodes[0], s.nodes[1]
+	inspector := need[highlander.Inspector](s, s.nodes[2])
+	first := s.acquire(a, "id")
+	condition := need[highlander.ConditionSetter](s, first.Lease)
+	condition.SetCondition(highlander.Condition{Failures: 2})
+	s.seeStatus("id", "running on "+a.Node()+", 2 failures")
+	if err := inspector.Forget(s.ctx, "id"); !errors.Is(err, highlander.ErrHeld) {
+		s.t.Errorf("Forget of a held id returns %v, want ErrHeld", err)
+	}
+	if err := inspector.Forget(s.ctx, "other"); !errors.Is(err, highlander.ErrUnknownID) {
+		s.t.Errorf("Forget of an unknown id returns %v, want ErrUnknownID", err)
+	}
+
+	condition.SetCondition(highlander.Condition{Reason: highlander.ReasonFailed, Failures: 3})
+	s.release(first)
+	history := "; " + a.Node() + " failed"
+	s.seeStatus("id", "vacant, 3 failures"+history)
+
+	second := s.acquire(b, "id")
+	need[highlander.ConditionSetter](s, second.Lease).SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
+	s.seeStatus("id", "finished on "+b.Node()+", 0 failures"+history)
+	s.release(second)
+	s.seeStatus("id", "finished, 0 failures; "+b.Node()+" finished"+history)
+
+	s.must(inspector.Forget(s.ctx, "id"))
+	s.seeStatus("id", notListed)
+	s.acquire(a, "id") // it checks that the token has grown
+}
+
+const notListed = "not listed"
+
+// seeStatus waits until the reports of all nodes show an id in the same way.
+func (s *script) seeStatus(id, want string) {
+	s.t.Helper()
+	s.allSee(fmt.Sprintf("%q is %s", id, want), func(viewer highlander.Cluster) error {
+		report, err := need[highlander.Inspector](s, viewer).Inspect(s.ctx)
+		if got := describe(report, id); err == nil && got != want {
+			err = fmt.Errorf("it sees: %s", got)
+		}
+		return err
+	})
+}
+
+func describe(report highlander.Report, id string) string {
+	i := slices.IndexFunc(report.IDs, func(status highlander.IDStatus) bool { return status.ID == id })
+	if i < 0 {
+		return notListed
+	}
+	status := report.IDs[i]
+	text := string(status.State)
+	if status.Holder.Node != "" {
+		text += " on " + status.Holder.Node
+	}
+	text += fmt.Sprintf(", %d failures", status.Failures)
+	for _, end := range status.History {
+		text += fmt.Sprintf("; %s %s", end.Node, end.Reason)
+		if end.Time.IsZero() {
+			text += " at no time"
+		}
+	}
+	return text
+}
+
+func place(s *script) {
+	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
+	need[highlander.Placer](s, a)
+	start := func(node highlander.Cluster, placement highlander.Placement) *waiter {
+		s.opts = highlander.AcquireOptions{Placement: placement}
+		return s.start(node, "id")
+	}
+	asked := make(chan struct{})
+	s.opts.OnMove = sync.OnceFunc(func() { close(asked) })
+	l := s.acquire(a, "id")
+
+	goesLast := start(b, highlander.Placement{Priority: 9, PreemptAfter: time.Millisecond, GoLastFor: time.Hour})
+	s.awaitNext("id", b)
+	usual := start(c, highlander.Placement{Priority: 1})
+	s.awaitNext("id", c)
+	s.staysHeld(l, goesLast, usual)
+	select {
+	case <-asked:
+		s.t.Fatal("the holder is asked to move for a node that may not preempt it")
+	default:
+	}
+
+	goesLast.cancel(errEnough)
+	goesLast.failsWith(errEnough)
+	preempts := start(b, highlander.Placement{Priority: 2, PreemptAfter: time.Millisecond})
+	s.awaitNext("id", b)
+	select {
+	case <-asked:
+	case <-s.ctx.Done():
+		s.t.Fatal("waited in vain: the holder is asked to move for a higher priority")
+	}
+	s.staysHeld(l, usual, preempts)
+	s.release(l)
+	s.eachHasItsTurn(usual, preempts)
+}

@@ -1,0 +1,55 @@
+package highlandertest
+
+import (
+	"context"
+	"testing"
+
+	"highlander"
+)
+
+// alteredNode is a node in memory, with all its optional interfaces, whose Acquire is altered.
+type alteredNode struct {
+	*node
+	options func(*highlander.AcquireOptions)
+	lease   func(*claim) highlander.Lease
+}
+
+func (n alteredNode) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
+	if n.options != nil {
+		n.options(&opts)
+	}
+	l, err := n.node.Acquire(ctx, id, opts)
+	if err != nil || n.lease == nil {
+		return l, err
+	}
+	return n.lease(l.(*claim)), nil
+}
+
+func alter(altered alteredNode) func(Fixture) Fixture {
+	return func(f Fixture) Fixture {
+		open := f.Node
+		f.Node = func(t *testing.T, name string) highlander.Cluster {
+			n := altered
+			n.node = open(t, name).(*node)
+			return &n
+		}
+		return f
+	}
+}
+
+type (
+	savesLate        struct{ *claim }
+	ignoresCondition struct{ *claim }
+	getsNoMessages   struct{ *claim }
+)
+
+func (l savesLate) Save(ctx context.Context, data []byte) error {
+	if l.Err() != nil {
+		return nil
+	}
+	return l.claim.Save(ctx, data)
+}
+
+func (ignoresCondition) SetCondition(highlander.Condition) {}
+
+func (getsNoMessages) Messages() <-chan string { return nil }
