@@ -34,12 +34,14 @@ type streak struct {
 	pauses   retry.Backoff
 }
 
-// noteRun ends the streak if the child has run long enough.
-func (s *streak) noteRun(ranFor time.Duration) {
+// noteRun forgets earlier failures if the child has run long enough.
+func (l *life) noteRun(ranFor time.Duration) {
 	if ranFor >= stableAfter {
-		s.failures = 0
-		s.pauses.Reset()
+		l.failedInRow = 0
+		l.streak.failures = 0
+		l.streak.pauses.Reset()
 	}
+	l.demotion.noteRun(ranFor)
 }
 
 // anotherNodeWaits reports whether the cluster knows of a node that would take the lease.

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
+
+	"highlander/internal/child"
 )
 
 // childRun is one run of the child, in a goroutine of its own.
@@ -53,8 +55,10 @@ func (r *childRun) hasReturned() bool { return isClosed(r.returned) }
 
 // isDone reports whether a child that ended by itself with err is done.
 func (r Restart) isDone(err error) bool {
-	return r == Temporary || r == Transient && err == nil
+	return r == Temporary || r == Transient && err == nil || isFinal(err)
 }
+
+func isFinal(err error) bool { return errors.As(err, new(child.FinalError)) }
 
 var (
 	errReturned = errors.New("the child returned without an error, but is to run all the time")

@@ -133,7 +133,7 @@ var (
 	// The error of Serve and Run then matches ErrShutdown, too; no failure does.
 	ErrShutdown = errors.New("highlander: shutdown")
 
-	// ErrMoved is the cause when Singleton.Move or the command highlander move has
+	// ErrMoved is the cause when Singleton.Move, the command highlander move or placement has
 	// another node run the child: the lease is still held while the child cleans up.
 	ErrMoved error = stopCause("highlander: moved to another node")
 

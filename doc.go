@@ -45,6 +45,17 @@
 //   - WithHealthCheck stops a child that hangs, and starts it on another node.
 //   - WithEligibility keeps a node that cannot run the child out of the queue.
 //
+// # Which node runs the child
+//
+// By default the node that has waited longest, or any node, is next. WithPriority and
+// WithPriorityNewest rank the nodes, WithPreempt moves the child back to a preferred
+// one, and WithSpread evens out many ids.
+//
+// # Checkpoints
+//
+// A child can leave up to 2 KiB, such as a cursor, for the next one: see LeaseInfo.Save
+// and LeaseInfo.Load.
+//
 // # How Serve ends
 //
 // When its context has ended, the child has returned and its lease is released,

@@ -55,6 +55,9 @@ type held struct {
 	since time.Time
 
 	moving chan struct{} // has an element when another node is to have the lease
+
+	reason    Reason    // why the child does not run, for the release; empty if it runs or was shut down
+	condition Condition // as the cluster knows it
 }
 
 // askToMove has the state running stop the child, so that another node gets the lease. A child that
@@ -191,6 +194,8 @@ func (l *life) starting() step {
 	l.emit(EventStarted, nil)
 	l.child = startChild(l.leaseContext(), l.spec.Service)
 	l.startChecks()
+	l.held.reason = ""
+	l.setCondition("")
 	return l.running
 }
 
@@ -198,6 +203,10 @@ func (l *life) starting() step {
 // first in this order counts: the child is done, the lease is lost, ctx ended, a move, the child
 // failed, a health check failed. After a loss, ErrShutdown would tell the child that it still has the lease.
 func (l *life) running() step {
+	var stable <-chan time.Time
+	if l.failedInRow > 0 {
+		stable = time.After(stableAfter)
+	}
 	for moves := false; ; {
 		var check failedCheck
 		var look <-chan time.Time
@@ -212,10 +221,13 @@ func (l *life) running() step {
 			moves = true
 		case check = <-l.monitor.failures:
 		case <-look:
+		case <-stable:
+			l.failedInRow = 0
+			l.setCondition("")
 		}
 		switch {
 		case l.child.hasReturned() && l.spec.Restart.isDone(l.child.err):
-			l.finished = l.forgetChild()
+			l.noteDone(l.forgetChild())
 			l.emit(EventDone, l.finished.err)
 			return l.done
 		case l.leaseEnded():
@@ -241,6 +253,8 @@ func (l *life) failing() step {
 		err = errReturned
 	}
 	l.emit(EventFailed, err)
+	l.held.reason = ReasonFailed
+	l.failedInRow++
 	tooFast := !l.intensity.allow(time.Now())
 	if tooFast && l.options.maxBackoff == 0 {
 		l.err = fmt.Errorf("%w of child %q: more than %d within %v; the last failure: %w",
@@ -257,6 +271,8 @@ func (l *life) failing() step {
 func (l *life) unhealthy() step {
 	err := l.child.unhealthy
 	return l.stopWithLease(ErrUnhealthy, func() step {
+		l.held.reason = ReasonUnhealthy
+		l.failedInRow++
 		return l.afterFailure(err, l.countFailure(), true)
 	})
 }
@@ -304,13 +320,21 @@ func (l *life) yielding(pause time.Duration) step {
 // stopping stops the child because ctx ended. This node still has the lease.
 func (l *life) stopping() step {
 	l.err = l.interrupted()
-	return l.stopWithLease(ErrShutdown, l.releasing)
+	run := l.child
+	return l.stopWithLease(ErrShutdown, func() step {
+		if isFinal(run.err) {
+			l.held.reason = ReasonFailed
+			l.failedInRow++
+		}
+		return l.releasing
+	})
 }
 
 // moving stops the child because another node is to run it, then waits for the
 // lease again. This node still has the lease.
 func (l *life) moving() step {
 	return l.stopWithLease(ErrMoved, func() step {
+		l.held.reason = ReasonMoved
 		l.releaseLease()
 		return l.joining
 	})
@@ -362,13 +386,15 @@ func (l *life) lost() step {
 
 // done keeps the lease of a child that has run, so that it runs nowhere else.
 func (l *life) done() step {
+	l.held.reason = l.doneReason()
 	if l.options.releaseWhenDone {
 		l.err = failure(l.finished.err)
-		if l.ctx.Err() != nil && errors.Is(l.finished.err, l.ctx.Err()) { // the child looked at Serve's ctx, too
+		if l.held.reason == ReasonStopped {
 			l.err = l.interrupted()
 		}
 		return l.releasing
 	}
+	l.setCondition(ReasonFinished) // also after an error, which shows in Failures: the child does not run
 	l.show(Done, l.held)
 	select {
 	case <-l.held.lease.Done():
@@ -391,6 +417,8 @@ func (l *life) releasing() step {
 // releaseLease releases the lease for the next node.
 func (l *life) releaseLease() {
 	l.show(Stopping, l.held)
+	l.setCondition(l.held.reason)
+	l.demotion.noteRelease(l.held.reason)
 	if l.leaseEnded() {
 		l.emit(EventLost, l.lossCause())
 		_ = l.release(0) // nothing is left to release
@@ -458,7 +486,7 @@ func (l *life) forgetChild() *childRun {
 	l.child = nil
 	l.stopChecks()
 	l.showHung(false)
-	l.streak.noteRun(time.Since(run.startedAt))
+	l.noteRun(time.Since(run.startedAt))
 	l.waitingSince = time.Now()
 	return run
 }
@@ -494,6 +522,7 @@ func (l *life) cleanUp() {
 		l.forgetChild()
 	}
 	if l.held != nil {
+		l.setCondition(ReasonFailed)
 		_ = l.release(releaseWithin)
 		l.letGo()
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"highlander/internal/boottime"
+	"highlander/internal/child"
 )
 
 const (
@@ -84,10 +85,16 @@ func (l *life) stopWithin() time.Duration {
 
 // logStopLimit says so if a child whose lease is lost gets less than ChildSpec.Shutdown.
 func (l *life) logStopLimit() {
-	if afterLoss := l.stopWithin() - l.margin(); afterLoss < l.spec.Shutdown {
-		l.log.Info("the shutdown time applies to planned stops; after a lost lease the child has only what is left of the lease",
-			"shutdown", l.spec.Shutdown, "after_loss", max(0, afterLoss))
+	shutdown, afterLoss := l.spec.Shutdown, l.stopWithin()-l.margin()
+	if afterLoss >= shutdown {
+		return
 	}
+	if killer, ok := l.spec.Service.(child.Killer); ok {
+		shutdown -= killer.KillMargin()
+		afterLoss -= killer.KillMargin()
+	}
+	l.log.Info("the shutdown time applies to planned stops; after a lost lease the child has only what is left of the lease",
+		"shutdown", shutdown, "after_loss", max(0, afterLoss))
 }
 
 // timeToStop returns a function that says how much time a child has left to return once

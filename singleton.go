@@ -30,6 +30,10 @@ type Singleton struct {
 	healthChecker      checker
 	eligibilityChecker checker
 
+	// They outlive a call of Serve, as a supervisor calls it again after ErrTooManyRestarts.
+	failedInRow int // for Condition.Failures
+	demotion    demotion
+
 	mu        sync.Mutex // guards what follows
 	state     State
 	node      string
@@ -58,7 +62,7 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster given to Wrap is nil; a singleton needs one", spec.ID)
 	}
-	if err := s.options.validate(); s.invalid == nil && err != nil {
+	if err := s.options.validate(c); s.invalid == nil && err != nil {
 		s.invalid = fmt.Errorf("highlander: child %q: %w", spec.ID, err)
 	}
 	if h := s.options.health; h != nil {
@@ -163,13 +167,14 @@ type options struct {
 	observer        func(Event)  // nil: none
 	releaseWhenDone bool
 	exitOnOverrun   bool
-	maxBackoff      time.Duration  // zero: no back-off
-	maxWait         *time.Duration // nil: no limit
-	health          *HealthCheck   // nil: none
-	eligibility     *Eligibility   // nil: always eligible
+	maxBackoff      time.Duration     // zero: no back-off
+	maxWait         *time.Duration    // nil: no limit
+	health          *HealthCheck      // nil: none
+	eligibility     *Eligibility      // nil: always eligible
+	placement       *placementOptions // nil: none
 }
 
-func (o *options) validate() error {
+func (o *options) validate(c Cluster) error {
 	err := notNegative("the argument of WithBackoff", o.maxBackoff)
 	if o.maxWait != nil {
 		err = cmp.Or(err, notNegative("the argument of WithMaxWait", *o.maxWait))
@@ -179,6 +184,9 @@ func (o *options) validate() error {
 	}
 	if o.eligibility != nil {
 		err = cmp.Or(err, o.eligibility.validate())
+	}
+	if o.placement != nil {
+		err = cmp.Or(err, o.placement.validate(c))
 	}
 	return err
 }

@@ -99,7 +99,8 @@ func (l *life) acquire(onMove func()) (Lease, error) {
 	if left, limited := l.waitLeft(); limited {
 		watchers.Go(func() { leave(l.watchHolder(ctx, left)) })
 	}
-	lease, err := l.cluster.Acquire(ctx, l.spec.ID, AcquireOptions{Meta: l.spec.Meta, StopWithin: l.stopWithin(), OnMove: onMove})
+	opts := AcquireOptions{Meta: l.spec.Meta, StopWithin: l.stopWithin(), OnMove: onMove, Placement: l.placement()}
+	lease, err := l.cluster.Acquire(ctx, l.spec.ID, opts)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

@@ -53,7 +53,7 @@ func (c *Cluster) Node(name string) highlander.Cluster {
 			starts++
 		}
 	}
-	n := &node{cluster: c, base: name, name: fmt.Sprintf("%s#%d", name, starts), since: time.Now()}
+	n := &node{cluster: c, base: name, name: fmt.Sprintf("%s#%d", name, starts), since: time.Now(), processStart: c.nextProcessStart()}
 	c.nodes = append(c.nodes, n)
 	c.nodesChanged()
 	return n

@@ -20,7 +20,9 @@ type node struct {
 	cluster *Cluster
 	base    string // the name the test gave it
 	name    string // unique per start
-	since   time.Time
+
+	since        time.Time
+	processStart time.Time
 
 	frozen  bool
 	crashed bool

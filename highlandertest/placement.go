@@ -26,6 +26,20 @@ type placer struct {
 // SpreadQuietTime implements highlander.Placer.
 func (*node) SpreadQuietTime() time.Duration { return spreadQuietTime }
 
+// ProcessStart returns the time that highlander.WithPriorityNewest uses for this node. It grows by
+// at least a millisecond from node to node, even if no time has passed.
+func (n *node) ProcessStart() time.Time { return n.processStart }
+
+func (c *Cluster) nextProcessStart() time.Time {
+	start := time.Now()
+	if len(c.nodes) > 0 {
+		if earliest := c.nodes[len(c.nodes)-1].processStart.Add(time.Millisecond); start.Before(earliest) {
+			return earliest
+		}
+	}
+	return start
+}
+
 // nextInLine returns the claim that gets the id next. waiting is not empty, and has the oldest first.
 func nextInLine(waiting []*claim) *claim {
 	return bestOf(waiting, func(n *node) int { return n.load })
