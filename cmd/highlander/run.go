@@ -144,7 +144,7 @@ func (r *runner) serve(ctx, helping context.Context) error {
 	input := guard.NewInput(r.program.inherited)
 	defer input.Close()
 	service := &commandService{program: r.program, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
-	observe, err := r.eventObserver(service)
+	observe, err := r.eventObserver()
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (r *runner) giveUpOnCluster() {
 	r.stop(&exitError{code: exitFailure, err: fmt.Errorf("--wait %v: no answer from the cluster within %v", r.flags.wait, r.answerLimit())})
 }
 
-func (r *runner) eventObserver(service *commandService) (func(highlander.Event), error) {
+func (r *runner) eventObserver() (func(highlander.Event), error) {
 	var file *eventFile
 	if r.flags.events != "" {
 		var err error
@@ -213,7 +213,7 @@ func (r *runner) eventObserver(service *commandService) (func(highlander.Event),
 			r.systemd.report(true, describeRunning(e.ID))
 		}
 		if file != nil {
-			file.write(service.explain(e))
+			file.write(e)
 		}
 	}, nil
 }

@@ -51,7 +51,8 @@ type runFlags struct {
 	stopSignal string
 	signalMain bool
 
-	checks checkFlags
+	checks    checkFlags
+	placement placementFlags
 
 	events    string
 	http      string
@@ -82,6 +83,7 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 	set.BoolVar(&f.signalMain, "signal-main", false, "send the stop signal to the main process first, and to the others when that has ended")
 
 	f.checks.add(set)
+	f.placement.add(set)
 
 	set.StringVar(&f.events, "events", "", "append the events to this file, a JSON object a line")
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
@@ -103,6 +105,7 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 		f.checkValues(cmd),
 		checkNotNegative(cmd),
 		f.checks.parse(cmd.Flags()),
+		f.placement.parse(cmd.Flags()),
 	)
 	if err != nil {
 		return err
@@ -185,7 +188,7 @@ func (f *runFlags) childSpec(service highlander.Service) highlander.ChildSpec {
 
 // options returns the options that follow from the flags alone.
 func (f *runFlags) options() []highlander.Option {
-	opts := []highlander.Option{highlander.WithBackoff(f.backoff)}
+	opts := append([]highlander.Option{highlander.WithBackoff(f.backoff)}, f.placement.options...)
 	if f.waitLimited {
 		opts = append(opts, highlander.WithMaxWait(f.wait))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/internal/child"
 	"highlander/internal/retry"
 )
 
@@ -50,9 +51,16 @@ func (s *commandService) Serve(ctx context.Context) error {
 	}
 
 	cause := context.Cause(ctx)
-	s.refuseRerunOnConsumedInput(exit, err, cause)
-	return s.result(exit, err, cause)
+	refused := s.refuseRerunOnConsumedInput(exit, err, cause)
+	err = s.result(exit, err, cause)
+	if refused && err != nil {
+		return child.FinalError{Err: err}
+	}
+	return err
 }
+
+// KillMargin implements child.Killer.
+func (s *commandService) KillMargin() time.Duration { return killMargin }
 
 // isDone reports whether a command that ended by itself is not to run again.
 func (s *commandService) isDone(exit guard.Exit) bool {
@@ -62,10 +70,10 @@ func (s *commandService) isDone(exit guard.Exit) bool {
 // refuseRerunOnConsumedInput ends highlander if the command is to run again, but has read from a
 // pipe. The next run would get the rest of the input, or none, and might report success. With
 // --restart always the input is taken for a stream, which the next run continues.
-func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause error) {
+func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause error) (refused bool) {
 	endedByItself := err == nil && cause == nil
 	if s.restart == restartAlways || cause == highlander.ErrShutdown || endedByItself && s.isDone(exit) {
-		return
+		return false
 	}
 	pipe := s.input.Consumed()
 	switch {
@@ -76,6 +84,7 @@ func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause 
 	default:
 		s.stop(&exitError{code: exitFailure, err: fmt.Errorf("the command was interrupted and cannot be run again: it has read from %s, which is a pipe", pipe)})
 	}
+	return pipe != ""
 }
 
 // result returns what Serve returns, and records the exit of a command that will not run again.
@@ -92,19 +101,13 @@ func (s *commandService) result(exit guard.Exit, err, cause error) error {
 		s.exit = exit
 	}
 
-	if exit.Code == 0 || s.restart == restartNo {
+	switch {
+	case exit.Code == 0 || s.restart == restartNo && shutDown:
 		return nil
+	case s.restart == restartNo:
+		return child.FinalError{Err: exit}
 	}
 	return exit
-}
-
-// explain adds the exit code to the event of a command that failed and is not restarted,
-// for which Serve returns no error.
-func (s *commandService) explain(e highlander.Event) highlander.Event {
-	if e.Kind == highlander.EventDone && s.exit.Code != 0 {
-		e.Err = s.exit
-	}
-	return e
 }
 
 // withExitCode adds an exit code to the error of Singleton.Serve: that of the command, if it
@@ -115,7 +118,7 @@ func (s *commandService) withExitCode(err error) error {
 	switch {
 	case errors.As(err, &notStarted):
 		return &exitError{code: exitCannotStart, err: notStarted}
-	case errors.As(err, &failed): // too many restarts
+	case errors.As(err, &failed): // too many restarts, or none allowed
 		return &exitError{code: failed.Code}
 	case s.exit.Code != 0:
 		return &exitError{code: s.exit.Code}

@@ -22,7 +22,7 @@ func TestResultOfACommand(t *testing.T) {
 		"done":                       {},
 		"failed":                     {exit: failed, want: "the command exited with code 3"},
 		"unhealthy":                  {exit: failed, cause: highlander.ErrUnhealthy},
-		"failed, no restart":         {restart: "no", exit: failed, code: 3},
+		"failed, no restart":         {restart: "no", exit: failed, code: 3, want: "the command exited with code 3"},
 		"frozen":                     {exit: failed, err: guard.ErrDeadline, want: guard.ErrDeadline.Error()},
 		"frozen, then shut down":     {exit: failed, err: guard.ErrDeadline, cause: highlander.ErrShutdown, code: 3, want: "the command exited with code 3"},
 		"too slow to stop":           {exit: failed, err: guard.ErrDeadline, cause: highlander.ErrLeaseLost},
