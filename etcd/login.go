@@ -3,9 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"strings"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"highlander/internal/retry"
+	"highlander/internal/smallfile"
 )
 
 // login authenticates the requests of a client. It replaces the authentication of clientv3,
@@ -41,14 +40,14 @@ type refusal struct {
 
 // loginOptions returns the dial options for a user whose password is in a file, or none for
 // no user.
-func loginOptions(user, passwordFile string) ([]grpc.DialOption, error) {
+func loginOptions(user, passwordFile string, log *slog.Logger) ([]grpc.DialOption, error) {
 	switch {
 	case user == "" && passwordFile == "":
 		return nil, nil
 	case user == "" || passwordFile == "":
 		return nil, errors.New("user and password-file go together")
 	}
-	if _, err := readPassword(passwordFile); err != nil {
+	if err := smallfile.CheckPassword(passwordFile, log); err != nil {
 		return nil, err
 	}
 	l := &login{user: user, passwordFile: passwordFile, backoff: retry.Backoff{First: time.Second, Max: 10 * time.Second}}
@@ -99,7 +98,7 @@ func (l *login) withToken(ctx context.Context) context.Context {
 // logIn gets a new token. It reads the password each time, so that a new password needs no
 // restart.
 func (l *login) logIn(ctx context.Context, conn *grpc.ClientConn) error {
-	password, err := readPassword(l.passwordFile)
+	password, err := smallfile.Password(l.passwordFile)
 	if err != nil {
 		return err
 	}
@@ -124,16 +123,4 @@ func (l *login) logIn(ctx context.Context, conn *grpc.ClientConn) error {
 		l.refused = refusal{password: password, err: err, retryAt: time.Now().Add(l.backoff.Next())}
 	}
 	return err
-}
-
-func readPassword(file string) (string, error) {
-	raw, err := os.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("password-file: %w", err)
-	}
-	password := strings.TrimRight(string(raw), "\r\n")
-	if password == "" {
-		return "", fmt.Errorf("password-file: %s is empty", file)
-	}
-	return password, nil
 }

@@ -2,15 +2,18 @@ package etcd
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"time"
 
-	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
 	"highlander/internal/clusterurl"
+	"highlander/internal/smallfile"
 	"highlander/store"
 )
 
@@ -54,7 +57,11 @@ func newCluster(client *clientv3.Client, prefix string, closeClient func() error
 func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	o := store.Options{TTL: DefaultTTL}
 	prefix, user, passwords := "", "", ""
-	files := transport.TLSInfo{} // read again for each connection
+	var files smallfile.TLS
+	url, err := clusterurl.Clean(url)
+	if err != nil {
+		return nil, err
+	}
 	url, scheme, err := cutSchemes(url)
 	if err != nil {
 		return nil, err
@@ -62,16 +69,21 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	u, hosts, err := clusterurl.ParseHosts("etcd://HOST:PORT,HOST:PORT/PREFIX?user=USER&password-file=FILE", url, "2379",
 		clusterurl.String("name", &o.Name),
 		clusterurl.TTL(&o.TTL),
-		clusterurl.String("prefix", &prefix), // in place of the path
-		clusterurl.String("ca-file", &files.TrustedCAFile),
-		clusterurl.String("cert-file", &files.CertFile),
-		clusterurl.String("key-file", &files.KeyFile),
+		clusterurl.Selector("prefix", &prefix), // in place of the path
+		clusterurl.String("ca-file", &files.CA),
+		clusterurl.String("cert-file", &files.Cert),
+		clusterurl.String("key-file", &files.Key),
 		clusterurl.String("user", &user),
 		clusterurl.String("password-file", &passwords),
 	)
 	if err != nil {
 		return nil, err
 	}
+	if path := strings.TrimRight(u.EscapedPath(), "/"); strings.Contains(path, "//") {
+		return nil, fmt.Errorf("path %q has an empty part; is a variable empty? (a '/' that is meant is written %%2F)", path)
+	}
+	o = o.With(opts...)
+
 	cfg := clientv3.Config{
 		// The client leaves a member that has not answered a ping. gRPC allows no
 		// shorter interval.
@@ -79,25 +91,25 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		DialKeepAliveTimeout: 3 * time.Second,
 		Logger:               zap.NewNop(), // what matters is in the errors
 	}
-	hasFiles := files.TrustedCAFile != "" || !files.Empty()
+	hasFiles := !files.IsZero()
 	if hasFiles && scheme == plain {
 		return nil, errors.New("ca-file and cert-file are for TLS, but a host begins with http://: write https://")
 	}
 	if hasFiles || scheme == secure {
-		scheme = secure
-		if cfg.TLS, err = files.ClientConfig(); err != nil {
-			return nil, fmt.Errorf("ca-file, cert-file, key-file: %w", err)
+		scheme, cfg.TLS = secure, &tls.Config{MinVersion: tls.VersionTLS12}
+		if err := files.Apply(cfg.TLS); err != nil {
+			return nil, err
 		}
 	}
 	for _, host := range hosts {
 		cfg.Endpoints = append(cfg.Endpoints, cmp.Or(scheme, plain)+host)
 	}
-	if cfg.DialOptions, err = loginOptions(user, passwords); err != nil {
+	if cfg.DialOptions, err = loginOptions(user, passwords, cmp.Or(o.Logger, slog.Default())); err != nil {
 		return nil, err
 	}
 	client, err := clientv3.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return newCluster(client, cmp.Or(prefix, u.Path), client.Close, o.With(opts...))
+	return newCluster(client, cmp.Or(prefix, u.Path), client.Close, o)
 }

@@ -42,6 +42,7 @@ func TestHostsMayBeWrittenAsForEtcdctl(t *testing.T) {
 		"etcd://http://HOST,http://HOST/p",
 		"etcd://http://HOST/,http://HOST/?prefix=/p",
 		"etcd://HOST,etcd://HOST/p",
+		"'ETCD://HTTP://HOST, http://HOST, HOST/p'\n",
 	} {
 		s := openStore(t, strings.ReplaceAll(form, "HOST", server.Endpoints()[0]))
 		if all := storetest.First(t, s); len(all.Records) != 1 {
@@ -67,7 +68,7 @@ func TestBadURLsAreRefusedInOneLine(t *testing.T) {
 		"etcd://a?password=secret":               `unknown parameter "password"; allowed are`,
 		"etcd://::1":                             `host "::1": HOST or HOST:PORT is allowed, with an IPv6 address in brackets`,
 		"etcd://a:client":                        `host "a:client": HOST or HOST:PORT is allowed`,
-		"etcd://a, b":                            `host " b": HOST or HOST:PORT is allowed`,
+		"etcd://a b":                             `host "a b": HOST or HOST:PORT is allowed`,
 		"etcd://u:secret@a":                      "etcd://HOST:PORT,HOST:PORT/PREFIX?user=USER&password-file=FILE is allowed",
 		"etcd://u:secret/1@a/p":                  "'@' is not allowed after the host",
 		"etcd://a#b":                             "'#' is not allowed",
@@ -75,8 +76,8 @@ func TestBadURLsAreRefusedInOneLine(t *testing.T) {
 		"etcd://a?ttl=soon":                      "ttl=soon: 1s to 10m are allowed, such as 12s",
 		"etcd://a?ttl=1h":                        "TTL is 1h0m0s; 1s to 10m0s are allowed",
 		"etcd://a?user=u":                        "user and password-file go together",
-		"etcd://a?cert-file=c":                   "ca-file, cert-file, key-file: KeyFile and CertFile must both be present",
-		"etcd://a?ca-file=/no/ca":                "ca-file, cert-file, key-file: open /no/ca: no such file or directory",
+		"etcd://a?cert-file=c":                   "cert-file and key-file are needed together",
+		"etcd://a?ca-file=/no/ca":                "ca-file: open /no/ca: no such file or directory",
 		"etcd://a?user=u&password-file=" + empty: "password-file: " + empty + " is empty",
 		"etcd://a?user=u&password-file=/no/pw":   "password-file: open /no/pw",
 	} {

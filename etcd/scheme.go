@@ -14,10 +14,10 @@ const (
 
 var (
 	// hostScheme matches the schemes before a host: at the start of a URL or after a comma.
-	hostScheme = regexp.MustCompile(`(^|/?,)((?:(?:etcds?|https?)://)+)`)
+	hostScheme = regexp.MustCompile(`(^|/?, *)((?:(?:etcds?|https?)://)+)`)
 
 	// pathBetweenHosts matches a list of URLs in which one before the last has a path.
-	pathBetweenHosts = regexp.MustCompile(`[^:/]/[^,/][^,]*,(?:etcds?|https?)://`)
+	pathBetweenHosts = regexp.MustCompile(`[^:/]/[^,/][^,]*, *(?:etcds?|https?)://`)
 )
 
 // cutSchemes rewrites a URL such as etcd://https://a,https://b or etcds://a,b as etcd://a,b.

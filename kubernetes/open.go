@@ -62,10 +62,14 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	prefix := ""
 	o := store.Options{TTL: defaultTTL}
 	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{}
+	url, err := clusterurl.Clean(url)
+	if err != nil {
+		return nil, err
+	}
 	u, err := clusterurl.ParseAs("kubernetes://NAMESPACE/PREFIX", url,
 		clusterurl.String("name", &o.Name),
 		clusterurl.TTL(&o.TTL),
-		clusterurl.String("prefix", &prefix), // in place of the path
+		clusterurl.Selector("prefix", &prefix), // in place of the path
 		clusterurl.String("kubeconfig", &rules.ExplicitPath),
 		clusterurl.String("context", &overrides.CurrentContext),
 	)
@@ -81,6 +85,9 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		return nil, err
 	}
 	config := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
+	if err := checkFiles(config, rules.GetLoadingPrecedence(), overrides.CurrentContext); err != nil {
+		return nil, kubeconfigError(err)
+	}
 	namespace := u.Host
 	if namespace == "" {
 		if namespace, _, err = config.Namespace(); err != nil {

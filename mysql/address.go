@@ -56,6 +56,10 @@ func Redacted(urlOrDSN string) string {
 
 // parseAddress splits a URL or DSN. Its errors quote nothing that may be part of a password.
 func parseAddress(s string) (address, error) {
+	s, err := clusterurl.Clean(s)
+	if err != nil {
+		return address{}, err
+	}
 	scheme := urlScheme.FindStringSubmatch(s)
 	if scheme == nil {
 		return parseDSN(s)
@@ -77,6 +81,9 @@ func parseDSN(s string) (address, error) {
 	if parts == nil {
 		return address{}, errForm
 	}
+	if err := clusterurl.CheckName("database", parts[5]); err != nil {
+		return address{}, err
+	}
 	database, err := url.PathUnescape(parts[5])
 	if err != nil {
 		return address{}, errForm
@@ -93,6 +100,10 @@ func parseURL(s string) (address, error) {
 		if !strings.Contains(s, "@") { // what looks like a port may be a password
 			return address{}, errForm
 		}
+		return address{}, err
+	}
+
+	if err := clusterurl.CheckLocation(clusterurl.Location(s)); err != nil {
 		return address{}, err
 	}
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,14 +12,16 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"highlander/internal/clusterurl"
+	"highlander/internal/smallfile"
 	"highlander/store"
 )
 
 // config is what a URL or DSN says.
 type config struct {
-	driver  *mysql.Config
-	table   string
-	options store.Options
+	driver       *mysql.Config
+	table        string
+	passwordFile string
+	options      store.Options
 }
 
 // ignoredParams are parameters of Prisma, JDBC and Rails that mean nothing here. They are accepted
@@ -42,7 +43,7 @@ func Table(urlOrDSN string) (string, error) {
 		return "", err
 	}
 	var table string
-	if err := clusterurl.TakeParams(&url.URL{RawQuery: a.query}, clusterurl.String("table", &table)); err != nil {
+	if err := clusterurl.TakeParams(&url.URL{RawQuery: a.query}, clusterurl.Selector("table", &table)); err != nil {
 		return "", err
 	}
 	name, err := tableNamed(table)
@@ -59,19 +60,19 @@ func parseConfig(urlOrDSN string) (config, error) {
 	}
 
 	var (
-		c                    config
-		security             tlsParams
-		socket, passwordFile string
+		c        config
+		security tlsParams
+		socket   string
 	)
 	rest := &url.URL{RawQuery: a.query}
 	if err := clusterurl.TakeParams(rest, append(security.params(),
 		clusterurl.String("name", &c.options.Name),
 		clusterurl.TTL(&c.options.TTL),
 		clusterurl.Poll(&c.options.PollInterval),
-		clusterurl.String("table", &c.table),
-		createParam(&c.options.WithoutCreate),
+		clusterurl.Selector("table", &c.table),
+		clusterurl.Bool("create", func(create bool) { c.options.WithoutCreate = !create }),
 		clusterurl.String("socket", &socket),
-		clusterurl.String("password-file", &passwordFile),
+		clusterurl.String("password-file", &c.passwordFile),
 	)...); err != nil {
 		return config{}, err
 	}
@@ -87,20 +88,10 @@ func parseConfig(urlOrDSN string) (config, error) {
 	if err := security.apply(c.driver); err != nil {
 		return config{}, err
 	}
-	if passwordFile != "" {
-		err = usePasswordFile(c.driver, passwordFile)
+	if c.passwordFile != "" {
+		err = usePasswordFile(c.driver, c.passwordFile)
 	}
 	return c, err
-}
-
-func createParam(withoutCreate *bool) clusterurl.Param {
-	return clusterurl.Param{Name: "create", Set: func(value string) error {
-		if value != "true" && value != "false" {
-			return fmt.Errorf("create=%s: true and false are allowed", value)
-		}
-		*withoutCreate = value == "false"
-		return nil
-	}}
 }
 
 // parseDriverParams returns the driver's configuration for the parameters of a query. It has the
@@ -156,16 +147,8 @@ func usePasswordFile(c *mysql.Config, file string) error {
 	if c.Passwd != "" {
 		return errors.New("both a password and password-file are given; one is allowed")
 	}
-	read := func(_ context.Context, c *mysql.Config) error {
-		password, err := os.ReadFile(file)
-		if err != nil {
-			return fmt.Errorf("password-file: %w", err)
-		}
-		c.Passwd = strings.TrimRight(string(password), "\r\n")
-		return nil
-	}
-	if err := read(context.Background(), c); err != nil {
+	return c.Apply(mysql.BeforeConnect(func(_ context.Context, c *mysql.Config) (err error) {
+		c.Passwd, err = smallfile.Password(file)
 		return err
-	}
-	return c.Apply(mysql.BeforeConnect(read))
+	}))
 }

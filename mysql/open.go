@@ -12,6 +12,7 @@ import (
 
 	"highlander/internal/async"
 	"highlander/internal/clusterurl"
+	"highlander/internal/smallfile"
 	"highlander/store"
 )
 
@@ -51,6 +52,11 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		return nil, err
 	}
 	o := withAsyncLogger(c.options.With(opts...))
+	if c.passwordFile != "" {
+		if err := smallfile.CheckPassword(c.passwordFile, o.Logger); err != nil {
+			return nil, err
+		}
+	}
 	s, err := newSource(c.table, o)
 	if err != nil {
 		return nil, err

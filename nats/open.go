@@ -2,10 +2,8 @@ package nats
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -16,6 +14,7 @@ import (
 
 	"highlander/internal/async"
 	"highlander/internal/clusterurl"
+	"highlander/internal/smallfile"
 	"highlander/store"
 )
 
@@ -57,19 +56,7 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	}
 
 	client, bucket, o := nats.GetDefaultOptions(), jetstream.KeyValueConfig{}, store.Options{}
-	file := func(name string, use func(file string) nats.Option) clusterurl.Param {
-		return clusterurl.Param{Name: name, Set: func(file string) error {
-			_, err := os.Stat(file)
-			if err == nil {
-				err = use(file)(&client)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-			return nil
-		}}
-	}
-	var certFile, keyFile string
+	var files smallfile.TLS
 	u, hosts, err := clusterurl.ParseHosts(scheme+"://USER:PASSWORD@HOST:PORT,HOST:PORT/BUCKET", url, "4222",
 		clusterurl.String("name", &o.Name),
 		clusterurl.TTL(&o.TTL),
@@ -79,15 +66,17 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 			}
 			return nil
 		}},
-		file("creds-file", func(file string) nats.Option { return nats.UserCredentials(file) }),
-		file("ca-file", func(file string) nats.Option { return nats.RootCAs(file) }),
-		clusterurl.String("cert-file", &certFile),
-		clusterurl.String("key-file", &keyFile),
+		clusterurl.Param{Name: "creds-file", Set: func(path string) error {
+			return nats.UserJWT(credsFile(path).jwt, credsFile(path).sign)(&client)
+		}},
+		clusterurl.String("ca-file", &files.CA),
+		clusterurl.String("cert-file", &files.Cert),
+		clusterurl.String("key-file", &files.Key),
 	)
 	if err != nil {
 		return nil, err
 	}
-	if err := useClientCert(&client, certFile, keyFile); err != nil {
+	if err := useTLSFiles(&client, files); err != nil {
 		return nil, err
 	}
 
@@ -97,19 +86,6 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		client.Servers = append(client.Servers, u.String())
 	}
 	return open(client, bucket, o.With(opts...))
-}
-
-func useClientCert(client *nats.Options, certFile, keyFile string) error {
-	switch {
-	case certFile == "" && keyFile == "":
-		return nil
-	case certFile == "" || keyFile == "":
-		return errors.New("cert-file and key-file are needed together")
-	}
-	if err := nats.ClientCert(certFile, keyFile)(client); err != nil {
-		return fmt.Errorf("cert-file and key-file: %w", err)
-	}
-	return nil
 }
 
 var bucketName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,100}$`)

@@ -1,10 +1,12 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"regexp"
@@ -22,14 +24,21 @@ import (
 var (
 	keywordForm = regexp.MustCompile(`^\s*[A-Za-z_]+\s*=`)
 
+	// A keyword whose value is missing, as after an empty variable.
+	emptyKeyword = regexp.MustCompile(`(?:^|\s)(\w+)=\s+\w+=`)
+
+	// A value that includes the next pair, after a separator other than a space.
+	joinedKeywords = regexp.MustCompile(`[,;&?:|]\s*\w+=`)
+
+	spacesAtComma = regexp.MustCompile(` *, *`)
+
 	// A query that follows the host without a slash. libpq would take it for part of the user if
 	// it contains an '@'.
 	queryAfterHost = regexp.MustCompile(`^([^:@/?]*(?::\d+)?)\?(\w+=)`)
 
 	sslModeParam = regexp.MustCompile(`[?&\s]sslmode\s*=\s*'?([\w-]*)`)
 
-	errURLForm           = errors.New("postgres://USER@HOST:PORT/DATABASE or host=HOST user=USER dbname=DATABASE is allowed")
-	errUnescapedPassword = errors.New("'@' is not allowed after the host; in a user or a password '/', '?', '#' and '@' are written %2F, %3F, %23 and %40")
+	errURLForm = errors.New("postgres://USER@HOST:PORT/DATABASE or host=HOST user=USER dbname=DATABASE is allowed")
 )
 
 // IsDSN reports whether s has the keyword/value form of a connection string, such as
@@ -43,7 +52,7 @@ func Redacted(url string) string {
 	if err != nil {
 		return "postgres://"
 	}
-	if !IsDSN(url) {
+	if !IsDSN(d.text) {
 		scheme, rest, _ := strings.Cut(d.text, "://")
 		_, rest = cutUser(rest)
 		location, _, _ := strings.Cut(rest, "?")
@@ -59,6 +68,7 @@ func Redacted(url string) string {
 // dsn is a parsed connection string.
 type dsn struct {
 	text    string // for pgx
+	query   string // of text, if that is a URL
 	schema  string
 	options store.Options
 }
@@ -66,13 +76,17 @@ type dsn struct {
 // parseDSN reads our own parameters from a connection string. It leaves the rest to pgx, which
 // follows libpq: package url refuses much that psql accepts. Errors never show the password.
 func parseDSN(text string) (*dsn, error) {
+	text, err := clusterurl.Clean(text)
+	if err != nil {
+		return nil, err
+	}
 	d := &dsn{text: text}
 	params := []clusterurl.Param{
 		clusterurl.String("name", &d.options.Name),
 		clusterurl.TTL(&d.options.TTL),
-		clusterurl.String("schema", &d.schema),
+		clusterurl.Selector("schema", &d.schema),
 		clusterurl.Poll(&d.options.PollInterval),
-		{Name: "create", Set: d.setCreate},
+		clusterurl.Bool("create", func(create bool) { d.options.WithoutCreate = !create }),
 	}
 
 	take := d.takeFromURL
@@ -86,20 +100,25 @@ func parseDSN(text string) (*dsn, error) {
 	return d, clusterurl.TakeParams(&url.URL{RawQuery: query}, params...)
 }
 
-func (d *dsn) setCreate(value string) error {
-	create, err := strconv.ParseBool(value)
-	if err != nil {
-		return fmt.Errorf("create=%s: true and false are allowed", value)
-	}
-	d.options.WithoutCreate = !create
-	return nil
-}
-
 // takeFromKeywords returns our own parameters as a URL query.
 func (d *dsn) takeFromKeywords() (query string, err error) {
-	c, err := pgconn.ParseConfig(d.text)
+	if pair := emptyKeyword.FindStringSubmatch(d.text); pair != nil {
+		return "", fmt.Errorf("parameter %q has no value, so the next one would become its value; leave it out or give one", pair[1])
+	}
+	settings := d.settings()
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if name != "options" && !strings.Contains(name, "password") && joinedKeywords.MatchString(settings[name]) {
+			return "", fmt.Errorf("parameter %q: another one has become part of it; separate KEYWORD=VALUE pairs with spaces", name)
+		}
+	}
+	for _, name := range []string{"host", "dbname", "schema"} {
+		if err := clusterurl.CheckName(name, settings[name]); err != nil {
+			return "", err
+		}
+	}
+	c, err := d.parse("")
 	if err != nil {
-		return "", d.explainParseError(err)
+		return "", err
 	}
 	own := url.Values{}
 	for _, name := range ownParams {
@@ -115,7 +134,6 @@ func (d *dsn) takeFromKeywords() (query string, err error) {
 // the password.
 func (d *dsn) takeFromURL() (query string, err error) {
 	scheme, rest, _ := strings.Cut(d.text, "://")
-	scheme = strings.ToLower(scheme)
 	if scheme != "postgres" && scheme != "postgresql" || !strings.Contains(d.text, "://") {
 		return "", errURLForm
 	}
@@ -124,9 +142,13 @@ func (d *dsn) takeFromURL() (query string, err error) {
 	location, query, _ := strings.Cut(rest, "?")
 	firstName, _, _ := strings.Cut(query, "=")
 	if strings.Contains(location+firstName, "@") { // errors would show part of the password as a port or a database
-		return "", errUnescapedPassword
+		return "", clusterurl.ErrUnescapedPassword
+	}
+	if err := cmp.Or(clusterurl.CheckLocation(location), clusterurl.CheckQuery(query)); err != nil {
+		return "", err
 	}
 	host, database, _ := strings.Cut(location, "/")
+	host = spacesAtComma.ReplaceAllString(host, ",")
 	if strings.Contains(host, " ") {
 		return "", fmt.Errorf("invalid host %q: a space is not allowed", host)
 	}
@@ -140,7 +162,8 @@ func (d *dsn) takeFromURL() (query string, err error) {
 			others = append(others, pair)
 		}
 	}
-	d.text = scheme + "://" + user + host + "/" + strings.ReplaceAll(database, " ", "%20") + "?" + strings.Join(others, "&")
+	d.query = strings.Join(others, "&")
+	d.text = scheme + "://" + user + host + "/" + strings.ReplaceAll(database, " ", "%20") + "?" + d.query
 	return strings.Join(own, "&"), nil
 }
 
@@ -159,11 +182,25 @@ func cutUser(s string) (user, rest string) {
 	return strings.ReplaceAll(s[:last], "@", "%40") + "@", s[last+1:]
 }
 
+// parse has pgx parse the connection string, with another host unless that is empty.
+func (d *dsn) parse(host string) (*pgx.ConnConfig, error) {
+	text, removeCopies, err := d.prepareFiles()
+	defer removeCopies()
+	if err != nil {
+		return nil, err
+	}
+	if host != "" {
+		text = withSetting(text, "host", host)
+	}
+	c, err := pgx.ParseConfig(text)
+	return c, d.explainParseError(err)
+}
+
 // connConfig returns the settings of a connection. It reads the files that they name.
 func (d *dsn) connConfig() (*pgx.ConnConfig, error) {
-	c, err := pgx.ParseConfig(d.text)
+	c, err := d.parse("")
 	if err != nil {
-		return nil, d.explainParseError(err)
+		return nil, err
 	}
 	if addrs := c.RuntimeParams["hostaddr"]; addrs != "" {
 		if c, err = d.withHostAddrs(c, addrs); err != nil {
@@ -184,12 +221,7 @@ func (d *dsn) connConfig() (*pgx.ConnConfig, error) {
 // names still count for TLS and the password file.
 func (d *dsn) withHostAddrs(c *pgx.ConnConfig, list string) (*pgx.ConnConfig, error) {
 	if network, _ := pgconn.NetworkAddress(c.Host, c.Port); network == "unix" { // the default, as no host is named
-		separator := "&"
-		if IsDSN(d.text) {
-			separator = " "
-		}
-		c, err := pgx.ParseConfig(d.text + separator + "host=" + list)
-		return c, d.explainParseError(err)
+		return d.parse(list)
 	}
 
 	var hosts []string

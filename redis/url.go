@@ -2,12 +2,8 @@ package redis
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"net/url"
-	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -15,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/clusterurl"
+	"highlander/internal/smallfile"
 	"highlander/store"
 )
 
@@ -56,7 +53,7 @@ func parseURL(raw string) (*config, error) {
 	if err != nil {
 		return nil, err
 	}
-	scheme := schemeForm.FindStringSubmatch(strings.ToLower(raw))
+	scheme := schemeForm.FindStringSubmatch(raw)
 	if scheme == nil {
 		return nil, errors.New("the scheme must be redis, rediss, valkey or valkeys, with or without +sentinel or +cluster, or redis+unix")
 	}
@@ -74,19 +71,22 @@ func parseURL(raw string) (*config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := clusterurl.CheckLocation(clusterurl.Location(raw)); err != nil {
+		return nil, err
+	}
 	c := &config{mode: mode(scheme[2])}
-	var files tlsFiles
+	var files smallfile.TLS
 	var primary credentials
 	if err := clusterurl.TakeParams(u,
 		clusterurl.String("name", &c.store.Name),
 		clusterurl.TTL(&c.store.TTL),
-		clusterurl.String("prefix", &c.prefix),
-		clusterurl.String("master_name", &c.masterName),
+		clusterurl.Selector("prefix", &c.prefix),
+		clusterurl.Selector("master_name", &c.masterName),
 		clusterurl.String("username", &primary.user),
 		clusterurl.String("password", &primary.password),
-		clusterurl.String("ca-file", &files.ca),
-		clusterurl.String("cert-file", &files.cert),
-		clusterurl.String("key-file", &files.key),
+		clusterurl.String("ca-file", &files.CA),
+		clusterurl.String("cert-file", &files.Cert),
+		clusterurl.String("key-file", &files.Key),
 	); err != nil {
 		return nil, err
 	}
@@ -113,7 +113,10 @@ func parseURL(raw string) (*config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := files.load(client.TLSConfig); err != nil {
+	if client.TLSConfig == nil && !files.IsZero() {
+		return nil, errors.New("ca-file, cert-file and key-file need TLS: use rediss:// or valkeys://")
+	}
+	if err := files.Apply(client.TLSConfig); err != nil {
 		return nil, err
 	}
 	c.setClient(client, primary)
@@ -173,41 +176,4 @@ func (c *config) setClient(o *redis.Options, primary credentials) {
 	// outage. Connections are opened on demand, so a large pool costs none.
 	o.PoolSize = cmp.Or(o.PoolSize, 500)
 	c.client = *o
-}
-
-// tlsFiles are the PEM files that a URL names.
-type tlsFiles struct{ ca, cert, key string }
-
-func (f tlsFiles) load(to *tls.Config) error {
-	switch {
-	case f == tlsFiles{}:
-		return nil
-	case to == nil:
-		return errors.New("ca-file, cert-file and key-file need TLS: use rediss:// or valkeys://")
-	case (f.cert == "") != (f.key == ""):
-		return errors.New("cert-file and key-file are needed together")
-	}
-	if f.ca != "" {
-		pem, err := os.ReadFile(f.ca)
-		if err != nil {
-			return fmt.Errorf("ca-file: %w", err)
-		}
-		to.RootCAs = x509.NewCertPool()
-		if !to.RootCAs.AppendCertsFromPEM(pem) {
-			return fmt.Errorf("ca-file: %s has no certificate in PEM format", f.ca)
-		}
-	}
-	if f.cert == "" {
-		return nil
-	}
-	// The files are read for each connection, so that they can be renewed.
-	to.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		cert, err := tls.LoadX509KeyPair(f.cert, f.key)
-		if err != nil {
-			return nil, fmt.Errorf("cert-file and key-file: %w", err)
-		}
-		return &cert, nil
-	}
-	_, err := to.GetClientCertificate(nil)
-	return err
 }

@@ -23,12 +23,36 @@ type Param struct {
 	Set  func(value string) error
 
 	removed string // what replaces a parameter that was removed
+	selects bool   // it selects the cluster
 }
 
 // String is a parameter that may be any text.
 func String(name string, to *string) Param {
 	return Param{Name: name, Set: func(value string) error {
 		*to = value
+		return nil
+	}}
+}
+
+// Selector is a parameter that selects one of several clusters, such as a prefix. CheckName
+// applies to it.
+func Selector(name string, to *string) Param {
+	param := String(name, to)
+	param.selects = true
+	return param
+}
+
+// Bool is a parameter that is true or false, in any common spelling.
+func Bool(name string, set func(bool)) Param {
+	return Param{Name: name, Set: func(value string) error {
+		switch strings.ToLower(value) {
+		case "true", "t", "yes", "on", "1":
+			set(true)
+		case "false", "f", "no", "off", "0":
+			set(false)
+		default:
+			return fmt.Errorf("%s=%s: true and false are allowed", name, value)
+		}
 		return nil
 	}}
 }
@@ -73,7 +97,7 @@ func Removed(name, instead string) Param {
 	return Param{Name: name, removed: instead}
 }
 
-// ParseAs parses a URL, and sets its parameters. The URL may have a user and a path only if
+// ParseAs parses a URL that Clean has returned, and sets its parameters. The URL may have a user and a path only if
 // the form has them, which is such as nats://USER:PASSWORD@HOST:PORT/BUCKET.
 func ParseAs(form, raw string, params ...Param) (*url.URL, error) {
 	u, err := Parse(raw)
@@ -85,10 +109,19 @@ func ParseAs(form, raw string, params ...Param) (*url.URL, error) {
 	if !strings.HasPrefix(raw, scheme+"://") || tooMuch {
 		return nil, fmt.Errorf("%s is allowed", form)
 	}
+	if err := CheckLocation(Location(raw)); err != nil {
+		return nil, err
+	}
 	return u, setParams(u.RawQuery, params)
 }
 
 var hostsInURL = regexp.MustCompile(`^([^:]*://(?:[^/?#]*@)?)([^/?#]*)(.*)$`)
+
+// Location returns the hosts and the path of a URL that Parse accepts, as they are written.
+func Location(raw string) string {
+	location, _, _ := strings.Cut(raw[len(schemeAtUser.FindString(raw)):], "?")
+	return location
+}
 
 // ParseHosts is ParseAs for a URL that may have several hosts, as package url supports only
 // one. It returns them as HOST:PORT.
@@ -100,24 +133,44 @@ func ParseHosts(form, raw, defaultPort string, params ...Param) (u *url.URL, hos
 	if u, err = ParseAs(form, parts[1]+parts[3], params...); err != nil {
 		return nil, nil, err
 	}
-	for host := range strings.SplitSeq(parts[2], ",") {
+	hosts, err = splitHosts(parts[2], defaultPort)
+	if err != nil && strings.Contains(parts[3], "@") {
+		err = ErrUnescapedPassword
+	}
+	return u, hosts, err
+}
+
+func splitHosts(list, defaultPort string) (hosts []string, err error) {
+	if err := CheckLocation(list); err != nil {
+		return nil, err
+	}
+	for host := range strings.SplitSeq(list, ",") {
+		host = strings.TrimSpace(host)
 		at, err := url.Parse("x://" + host)
 		if err != nil || at.Hostname() == "" || strings.HasSuffix(host, ":") || strings.Contains(at.Hostname(), ":") != strings.HasPrefix(host, "[") {
-			return nil, nil, fmt.Errorf("host %q: HOST or HOST:PORT is allowed, with an IPv6 address in brackets", host)
+			return nil, fmt.Errorf("host %q: HOST or HOST:PORT is allowed, with an IPv6 address in brackets", host)
 		}
 		hosts = append(hosts, net.JoinHostPort(at.Hostname(), cmp.Or(at.Port(), defaultPort)))
 	}
-	return u, hosts, nil
+	return hosts, nil
 }
+
+// ErrUnescapedPassword is returned in place of an error that would show part of a password.
+var ErrUnescapedPassword = errors.New("'@' is not allowed after the host; in a user or a password '/', '?', '#' and '@' are written %2F, %3F, %23 and %40")
 
 // Parse is url.Parse, but refuses a '#': cluster URLs have no fragments, so it is part
 // of a value that was not escaped.
 func Parse(raw string) (*url.URL, error) {
 	u, err := url.Parse(raw)
 	if hasUnescapedPassword(raw, err != nil) {
-		return nil, errors.New("'@' is not allowed after the host; in a user or a password '/', '?', '#' and '@' are written %2F, %3F, %23 and %40")
+		return nil, ErrUnescapedPassword
 	}
 	if err != nil {
+		if strings.Contains(raw, "://") {
+			if err := CheckLocation(Location(raw)); err != nil { // it names the cause better
+				return nil, err
+			}
+		}
 		var detail *url.Error
 		if errors.As(err, &detail) {
 			err = detail.Err
@@ -167,6 +220,12 @@ func setParams(query string, allowed []Param) error {
 
 // TakeParams sets those of params that a URL has, and removes them there.
 func TakeParams(u *url.URL, params ...Param) error {
+	if err := CheckQuery(u.RawQuery); err != nil {
+		return err
+	}
+	if err := checkSelectors(u.RawQuery, params); err != nil {
+		return err
+	}
 	values, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
 		return fmt.Errorf("parameters: %w", err)
@@ -179,7 +238,7 @@ func TakeParams(u *url.URL, params ...Param) error {
 		case len(given) > 1:
 			return fmt.Errorf("parameter %q is given %d times; once is allowed", param.Name, len(given))
 		case len(given) == 1 && given[0] == "":
-			return fmt.Errorf("parameter %q has no value; leave it out or give one", param.Name)
+			return noValueError(param.Name)
 		case len(given) == 1:
 			if err := param.Set(given[0]); err != nil {
 				return err

@@ -54,7 +54,7 @@ func TestBadParametersAreRefusedInOneLine(t *testing.T) {
 		"where=&where=":            `parameter "where" is given 2 times; once is allowed`,
 		"size=large":               `size=large: small is allowed`,
 		"where=%zz":                `parameters: invalid URL escape "%zz"`,
-		"where=a;size=small":       `parameters: invalid semicolon separator in query`,
+		"where=a;size=small":       `parameter "where": size= has become part of it; write '?' before the first parameter and '&' before each other one`,
 		"a%0ab=c":                  `unknown parameter "a\nb"; allowed are where, size`,
 		"size=small&where=a&=none": `unknown parameter ""; allowed are where, size`,
 	} {
@@ -140,7 +140,7 @@ func TestOnlyThePartsOfTheFormAreAllowed(t *testing.T) {
 
 func TestSeveralHosts(t *testing.T) {
 	const form = "x://USER@HOST:PORT,HOST:PORT/PATH"
-	u, hosts, err := clusterurl.ParseHosts(form, "x://me@a,b:2,[::1],[::1]:3/path?", "1")
+	u, hosts, err := clusterurl.ParseHosts(form, "x://me@a, b:2 ,[::1],[::1]:3/path?", "1")
 	if want := []string{"a:1", "b:2", "[::1]:1", "[::1]:3"}; err != nil || u.User.Username() != "me" || u.Path != "/path" || !slices.Equal(hosts, want) {
 		t.Errorf("%v, hosts %q, %v", u, hosts, err)
 	}
@@ -152,7 +152,7 @@ func TestSeveralHosts(t *testing.T) {
 		"x://a,x://b":      `host "x:": `,
 		"x://a:b":          `host "a:b": `,
 		"x://::1":          `host "::1": `,
-		"x://a, b":         `host " b": `,
+		"x://a b":          `host "a b": `,
 		"x://me:secret/@a": "'@' is not allowed after the host",
 	} {
 		if _, _, err := clusterurl.ParseHosts(form, raw, "1"); err == nil || !strings.HasPrefix(err.Error(), want) {

@@ -12,8 +12,15 @@ var (
 )
 
 // JoinList turns a list of URLs, as other clients take it, into one URL with several hosts:
-// "nats://a,nats://b/jobs" becomes "nats://a,b/jobs". Anything else is returned as it is.
+// "nats://a,nats://b/jobs" becomes "nats://a,b/jobs". Anything else is returned as Clean returns it.
 func JoinList(raw string) (string, error) {
+	raw, err := Clean(raw)
+	if err != nil {
+		return "", err
+	}
+	if strings.Contains(raw, "\x00") {
+		return "", errors.New("a zero byte is not allowed")
+	}
 	list, query, hasQuery := strings.Cut(raw, "?")
 	urls := strings.Split(nextInList.ReplaceAllString(list, "\x00$1"), "\x00")
 	first := schemeAtUser.FindString(urls[0])

@@ -1,0 +1,119 @@
+// Package smallfile reads the files that a cluster URL names: keys, passwords and certificates.
+// It limits their size, never waits for a pipe or a device, and accepts text as editors and
+// shells save it. Its errors are one line, and show nothing of a file's content.
+package smallfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf16"
+)
+
+// The sizes of the largest files, in bytes.
+const (
+	MaxSecret     = 64 << 10 // a password, or the keys of an embedded cluster
+	MaxPEM        = 4 << 20  // certificates, a private key or credentials; a system's roots have about 250 KB
+	MaxKubeconfig = 16 << 20
+)
+
+const byteOrderMark = "\ufeff"
+
+var errNotRegular = errors.New("it is not a regular file")
+
+// Read returns the text of a file in UTF-8. A path may begin with "~/". Errors are of type
+// *fs.PathError.
+func Read(path string, limit int64) ([]byte, error) {
+	data, err := ReadRaw(expandHome(path), limit)
+	return Decode(data), err
+}
+
+// Stat is os.Stat for a path that Read accepts.
+func Stat(path string) (fs.FileInfo, error) { return os.Stat(expandHome(path)) }
+
+// ReadRaw returns the bytes of a regular file of at most limit bytes.
+func ReadRaw(path string, limit int64) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil { // otherwise Open reports the error
+		if err := checkInfo(path, info, limit); err != nil {
+			return nil, err
+		}
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+
+	data, err := io.ReadAll(io.LimitReader(file, limit+1))
+	if int64(len(data)) > limit { // it has grown, or the system does not report its size
+		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("it has more than the %d bytes that are allowed", limit)}
+	}
+	return data, err
+}
+
+// Check refuses a file that a driver is about to read, if that could block or exhaust the memory.
+// It leaves a missing file, a directory and the null device to the driver.
+func Check(path string, limit int64) error {
+	info, err := os.Stat(path)
+	if err != nil || info.IsDir() || path == os.DevNull {
+		return nil
+	}
+	return checkInfo(path, info, limit)
+}
+
+func checkInfo(path string, info fs.FileInfo, limit int64) error {
+	switch {
+	case !info.Mode().IsRegular():
+		return &fs.PathError{Op: "read", Path: path, Err: errNotRegular}
+	case info.Size() > limit:
+		return &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("it has %d bytes; at most %d are allowed", info.Size(), limit)}
+	}
+	return nil
+}
+
+// expandHome expands "~/", which a shell leaves alone inside a URL.
+func expandHome(path string) string {
+	rest, isInHome := strings.CutPrefix(path, "~/")
+	if home, err := os.UserHomeDir(); isInHome && err == nil {
+		return filepath.Join(home, rest)
+	}
+	return path
+}
+
+// Decode converts UTF-16, which PowerShell writes, to UTF-8, and removes byte order marks. They
+// may be anywhere in files that were concatenated.
+func Decode(data []byte) []byte {
+	if order := utf16Order(data); order != nil {
+		units := make([]uint16, len(data)/2)
+		for i := range units {
+			units[i] = order.Uint16(data[2*i:])
+		}
+		data = []byte(string(utf16.Decode(units)))
+	}
+	return bytes.ReplaceAll(data, []byte(byteOrderMark), nil)
+}
+
+// utf16Order returns the byte order of a text in UTF-16, and nil for any other. Without a byte
+// order mark, the text has to begin with a character of ASCII.
+func utf16Order(data []byte) binary.ByteOrder {
+	if len(data) < 2 {
+		return nil
+	}
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if first := order.Uint16(data); first == 0xfeff || first > 0 && first < 0x80 {
+			return order
+		}
+	}
+	return nil
+}
+
+// Lines splits a text whose lines end with LF, CRLF or CR.
+func Lines(text string) []string {
+	return strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n")
+}

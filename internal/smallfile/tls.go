@@ -1,0 +1,88 @@
+package smallfile
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// TLS has the paths of the parameters ca-file, cert-file and key-file. Each may be empty.
+type TLS struct{ CA, Cert, Key string }
+
+// IsZero reports whether no file is named.
+func (f TLS) IsZero() bool { return f == TLS{} }
+
+// Apply checks the files and has config use them. The client's certificate is read again for
+// each handshake, so that it can be renewed.
+func (f TLS) Apply(config *tls.Config) (err error) {
+	if (f.Cert == "") != (f.Key == "") {
+		return errors.New("cert-file and key-file are needed together")
+	}
+	if f.CA != "" {
+		if config.RootCAs, err = f.Roots(); err != nil {
+			return err
+		}
+	}
+	if f.Cert != "" {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return f.certificate() }
+		_, err = f.certificate()
+	}
+	return err
+}
+
+// Roots reads the certificates in the ca-file.
+func (f TLS) Roots() (*x509.CertPool, error) {
+	text, err := Read(f.CA, MaxPEM)
+	if err != nil {
+		return nil, fmt.Errorf("ca-file: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(RepairPEM(text)) {
+		return nil, fmt.Errorf("ca-file: %s has no certificate in PEM format", f.CA)
+	}
+	return roots, nil
+}
+
+func (f TLS) certificate() (*tls.Certificate, error) {
+	cert, err := Read(f.Cert, MaxPEM)
+	if err != nil {
+		return nil, fmt.Errorf("cert-file: %w", err)
+	}
+	key, err := Read(f.Key, MaxPEM)
+	if err != nil {
+		return nil, fmt.Errorf("key-file: %w", err)
+	}
+
+	pair, err := tls.X509KeyPair(RepairPEM(cert), RepairPEM(key))
+	switch {
+	case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
+		return nil, fmt.Errorf("key-file: %s is encrypted; a key without a passphrase is needed", f.Key)
+	case err != nil:
+		return nil, fmt.Errorf("cert-file and key-file: %w", err)
+	}
+	return &pair, nil
+}
+
+var pemBoundary = regexp.MustCompile(`-----(?:BEGIN|END) [A-Z0-9 ]+-----`)
+
+// RepairPEM restores the lines of PEM text that was indented, as in YAML, or joined into one
+// line, as in an environment variable. Package pem would skip such blocks.
+func RepairPEM(text []byte) []byte {
+	lines := slices.DeleteFunc(Lines(string(text)), func(line string) bool {
+		return strings.HasPrefix(strings.TrimSpace(line), "#") // a block that is commented out stays so
+	})
+	joined := strings.NewReplacer(`\r`, "", `\n`, "\n").Replace(strings.Join(lines, "\n"))
+
+	var repaired bytes.Buffer
+	for line := range strings.Lines(pemBoundary.ReplaceAllString(joined, "\n$0\n")) {
+		if line = strings.TrimSpace(line); line != "" {
+			repaired.WriteString(line + "\n")
+		}
+	}
+	return repaired.Bytes()
+}
