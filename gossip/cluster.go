@@ -131,6 +131,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 	if err := c.startMemberlist(); err != nil {
 		return nil, err
 	}
+	cfg.logIfLocal(c.log)
 	go c.agent.run()
 	c.running.Go(func() { c.keys.watch(c.ctx) })
 	return c, nil

@@ -67,9 +67,9 @@ type Config struct {
 	// -256. The first one encrypts, all of them decrypt.
 	Keys [][]byte
 
-	// KeyFile names a file that has the keys, in place of Keys: one per line,
-	// base64 or hex; blank lines and lines that start with '#' are skipped. Only the
-	// owner and the group may read the file. It is read every second, so keys can be
+	// KeyFile names a file that has the keys, in place of Keys: one per line, base64
+	// or hex; a '#' begins a comment. A file that all users can read causes a warning,
+	// and one that they can write an error. It is read every second, so keys can be
 	// changed while the node runs. If it is invalid then, the error is logged and the
 	// keys stay as they are.
 	KeyFile string
@@ -206,6 +206,9 @@ func (cfg Config) checkKeys() error {
 		return errors.New("keys and key-file are both set; one of them is allowed")
 	}
 	if _, err := readKeyFile(cfg.KeyFile); err != nil {
+		if isKeyItself(cfg.KeyFile) {
+			return errors.New("key-file is a key, not the path of a file; put the key into a file, or into " + KeyEnv)
+		}
 		return fmt.Errorf("key-file %s: %w", cfg.KeyFile, err)
 	}
 	return nil

@@ -11,17 +11,12 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math/big"
-	"os"
-	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -58,6 +53,7 @@ func newKeys(ctx context.Context, cfg Config, log *slog.Logger) (*keys, error) {
 		if list, err = readKeyFile(k.path); err != nil {
 			return nil, fmt.Errorf("gossip: key-file %s: %w", k.path, err)
 		}
+		k.warnIfExposed()
 	}
 	k.use(list)
 	return k, nil
@@ -83,6 +79,7 @@ func (k *keys) watch(ctx context.Context) {
 		case err != nil:
 		case k.use(list):
 			k.log.Info("changed the keys", "file", k.path, "keys", len(list), "first", fingerprint(list[0]))
+			k.warnIfExposed()
 			problem = ""
 		case problem != "":
 			k.log.Info("the key file is in order again", "file", k.path)
@@ -177,66 +174,4 @@ func newTLSConfig(list [][]byte) *tls.Config {
 func privateKey(key []byte) ed25519.PrivateKey {
 	seed, _ := hkdf.Key(sha256.New, key, nil, "highlander gossip stream", ed25519.SeedSize) // fails only for much longer seeds
 	return ed25519.NewKeyFromSeed(seed)
-}
-
-// maxKeyFile is the size of the largest key file, in bytes.
-const maxKeyFile = 64 << 10
-
-// readKeyFile returns the keys in a file, at least one. It refuses a file that all users can read,
-// or that others than its owner can write. On Windows, the mode does not show that.
-func readKeyFile(path string) ([][]byte, error) {
-	info, err := os.Stat(path)
-	var text []byte
-	switch {
-	case err != nil:
-	case !info.Mode().IsRegular(): // to read a pipe would block
-		err = errors.New("it is not a regular file")
-	case info.Size() > maxKeyFile:
-		err = fmt.Errorf("it has %d bytes; at most %d are allowed", info.Size(), maxKeyFile)
-	case runtime.GOOS != "windows" && info.Mode().Perm()&0o037 != 0: // the group may read: that is how a pod gets a Secret
-		err = fmt.Errorf("its mode is %04o, others can get at the keys; run: chmod 600 %s", info.Mode().Perm(), path)
-	default:
-		text, err = os.ReadFile(path)
-	}
-	if detail := new(fs.PathError); errors.As(err, &detail) {
-		err = detail.Err // the caller adds the path
-	}
-	if err != nil {
-		return nil, err
-	}
-	return parseKeys(string(text))
-}
-
-func parseKeys(text string) (keys [][]byte, err error) {
-	for i, line := range strings.Split(text, "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-		key, err := parseKey(line)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) == 0 {
-		return nil, errors.New("there is no key in it; one per line is needed, 16, 24 or 32 bytes in base64 or hex")
-	}
-	return keys, nil
-}
-
-// parseKey tries hex first: 32 hex digits are valid base64, too, but a random key in base64
-// practically never consists of hex digits.
-func parseKey(line string) ([]byte, error) {
-	key, err := hex.DecodeString(line)
-	if err != nil {
-		key, err = base64.StdEncoding.DecodeString(line)
-	}
-	switch {
-	case err != nil: // err would put a part of the key into the log
-		return nil, errors.New("it is neither base64 nor hex")
-	case len(key) != 16 && len(key) != 24 && len(key) != 32:
-		return nil, fmt.Errorf("the key has %d bytes; 16, 24 and 32 are allowed", len(key))
-	}
-	return key, nil
 }

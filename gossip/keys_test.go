@@ -148,7 +148,7 @@ func TestKeyFileIsFollowed(t *testing.T) {
 		{"rubbish", func() { replaceFile(t, file, "rubbish") }, nil},
 		{"truncated", func() { must(os.Truncate(file, 0)) }, nil},
 		{"one in the middle removed", func() { replaceFile(t, file, keyText(otherKey, oldKey)) }, [][]byte{otherKey, oldKey}},
-		{"readable by others", func() { must(os.Chmod(file, 0o644)) }, nil},
+		{"writable by others", func() { must(os.Chmod(file, 0o666)) }, nil},
 		{"no longer", func() { must(os.Chmod(file, 0o600)) }, [][]byte{otherKey, oldKey}},
 		{"removed", func() { must(os.Remove(file)) }, nil},
 		{"a directory", func() { link(dir) }, nil},
@@ -182,7 +182,7 @@ func TestKeyFileIsFollowed(t *testing.T) {
 	log := strings.Join(w.logged(""), "")
 	for what, want := range map[string]int{
 		"changed the keys": changes, "cannot use the key file": 5, "level=ERROR": 5,
-		"line 1: it is neither base64 nor hex": 1, "there is no key in it": 1, "its mode is 0644": 1,
+		"line 1: it is neither base64 nor hex": 1, "there is no key in it": 1, "its mode is 0666": 1,
 		"no such file": 1, "not a regular file": 1,
 	} {
 		if got := strings.Count(log, what); got != want {

@@ -1,8 +1,11 @@
 package gossip
 
 import (
+	"cmp"
 	"fmt"
 	"net"
+	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -13,12 +16,9 @@ import (
 // params are the parameters of a cluster URL, in the order of the documentation.
 func (cfg *Config) params() []clusterurl.Param {
 	return []clusterurl.Param{
-		{Name: "join", Set: func(value string) error {
-			cfg.Join = strings.Split(value, ",")
-			return nil
-		}},
+		{Name: "join", Set: cfg.setJoin},
 		clusterurl.String("name", &cfg.Name),
-		clusterurl.String("label", &cfg.Label),
+		clusterurl.Selector("label", &cfg.Label),
 		clusterurl.String("key-file", &cfg.KeyFile),
 		{Name: "expect", Set: func(value string) error {
 			n, err := strconv.ParseUint(value, 10, 16)
@@ -37,38 +37,73 @@ func (cfg *Config) params() []clusterurl.Param {
 			return nil
 		}},
 		clusterurl.String("advertise", &cfg.Advertise),
-		{Name: "insecure", Set: func(value string) error {
-			if value != "true" && value != "false" {
-				return fmt.Errorf("insecure=%s: true and false are allowed", value)
-			}
-			cfg.Insecure = value == "true"
-			return nil
-		}},
+		clusterurl.Bool("insecure", func(insecure bool) { cfg.Insecure = insecure }),
 		clusterurl.Removed("quorum", "for never two children keep the leases on a server, such as postgres:// or etcd://; to start only with N nodes use expect=N"),
 		clusterurl.Removed("ttl", "embedded leases do not expire; patience= sets how long the others wait for a slow node"),
 		clusterurl.Removed("observer", `"highlander status", "highlander ui" and gossip.Look read a cluster without joining it`),
 	}
 }
 
+var (
+	joinSeparator = regexp.MustCompile(`\s*,\s*|\s+`)
+	joinAddress   = regexp.MustCompile(`^(?:\[[\w:.%-]+]|[\pL\w:.%-]*)(?::\d+)?$`)
+)
+
+// setJoin refuses what cannot be an address. The node would fail to resolve it, and start alone.
+func (cfg *Config) setJoin(list string) error {
+	cfg.Join = joinSeparator.Split(strings.TrimSuffix(strings.TrimSpace(list), ","), -1)
+	for _, addr := range cfg.Join {
+		if err := clusterurl.CheckName("join", addr); err != nil {
+			return err
+		}
+		if !joinAddress.MatchString(addr) {
+			return fmt.Errorf("join %q: HOST and HOST:PORT are allowed, separated by commas", addr)
+		}
+	}
+	return nil
+}
+
 // ParseURL returns the Config that a cluster URL stands for:
 //
 //	gossip://IP:PORT?join=A,B&name=N&label=L&key-file=F&expect=3&patience=30s&advertise=IP:PORT&insecure=true
 //
-// All parts but the scheme may be left out; a port that is left out is
-// DefaultPort. gossip:// alone is the cluster of the zero Config. All fields are
-// checked as Join does, the key file included.
+// All parts but the scheme may be left out; a port that is left out is DefaultPort, and
+// gossip://:PORT listens on all addresses. gossip:// alone is the cluster of the zero Config.
+// Without a key-file, the Keys are those in the environment variable HIGHLANDER_KEY, if it is set.
+// All fields are checked as Join does, the key file included.
 func ParseURL(raw string) (Config, error) {
-	var cfg Config
-	u, err := clusterurl.ParseAs("gossip://IP:PORT?key-file=FILE", raw, cfg.params()...)
-	if err == nil {
-		cfg.Bind = u.Host
-		if u.Host != "" && u.Port() == "" {
-			cfg.Bind = net.JoinHostPort(u.Hostname(), strconv.Itoa(DefaultPort))
-		}
-		err = cfg.check()
-	}
+	cfg, err := parseURL(raw)
 	if err != nil {
 		return Config{}, fmt.Errorf("gossip: cluster URL: %w", err)
 	}
 	return cfg, nil
+}
+
+func parseURL(raw string) (cfg Config, err error) {
+	if raw, err = clusterurl.Clean(raw); err != nil {
+		return cfg, err
+	}
+	u, err := clusterurl.ParseAs("gossip://IP:PORT?key-file=FILE", raw, cfg.params()...)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Bind = bindAddress(u)
+	if cfg.KeyFile == "" {
+		if cfg.Keys, err = keysFromEnv(); err != nil {
+			return cfg, err
+		}
+	}
+	return cfg, cfg.check()
+}
+
+// bindAddress returns the IP:PORT that the host of a URL stands for, or "" if it has none.
+func bindAddress(u *url.URL) string {
+	if u.Host == "" {
+		return ""
+	}
+	host := cmp.Or(u.Hostname(), "0.0.0.0")
+	if strings.EqualFold(host, "localhost") {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, cmp.Or(u.Port(), strconv.Itoa(DefaultPort)))
 }

@@ -26,6 +26,9 @@ func TestParseURL(t *testing.T) {
 		{"gossip://127.0.0.1", gossip.Config{Bind: "127.0.0.1:7946"}},
 		{"gossip://[::1]:7000", gossip.Config{Bind: "[::1]:7000"}},
 		{"gossip://0.0.0.0:7946?insecure=true", gossip.Config{Bind: "0.0.0.0:7946", Insecure: true}},
+		{"gossip://:7946?insecure=TRUE", gossip.Config{Bind: "0.0.0.0:7946", Insecure: true}},
+		{"gossip://localhost", gossip.Config{Bind: "127.0.0.1:7946"}},
+		{"\ufeff\"GOSSIP://?join=a:1, b:2 ,[::1]:3 ::2,\"\r\n", gossip.Config{Join: []string{"a:1", "b:2", "[::1]:3", "::2"}}},
 		{"gossip://?patience=1m", gossip.Config{Patience: time.Minute}},
 		{"gossip://?insecure=false", gossip.Config{}},
 		{"gossip://?join=a,b:1,10.0.0.1:7&expect=3", gossip.Config{Join: []string{"a", "b:1", "10.0.0.1:7"}, Expect: 3}},
@@ -48,7 +51,7 @@ func TestParseURLSaysWhatIsWrong(t *testing.T) {
 		"gossip://127.0.0.1:7946/x":        `gossip://IP:PORT?key-file=FILE is allowed`,
 		"gossip://127.0.0.1:7946#x":        `'#' is not allowed (in a value it is written %23)`,
 		"gossip://127.0.0.1:7946#":         `'#' is not allowed (in a value it is written %23)`,
-		"gossip://:7946":                   `bind address ":7946": IP:PORT is allowed, such as 127.0.0.1:7946`,
+		"gossip://db:7946":                 `bind address "db:7946": IP:PORT is allowed, such as 127.0.0.1:7946`,
 		"gossip://127.0.0.1:port":          `invalid port ":port" after host`,
 		"gossip://u:secret@127.0.0.1:port": `invalid port ":port" after host`,
 		"gossip://0.0.0.0:7946":            `bind address 0.0.0.0:7946 is reachable from other machines, and there is no key; set key-file, or insecure=true to do without`,
@@ -64,7 +67,7 @@ func TestParseURLSaysWhatIsWrong(t *testing.T) {
 		"gossip://?name=a%23b":             `name "a#b": '#', spaces and control characters are not allowed`,
 		"gossip://?expect=x":               `expect=x: a number of nodes, 0 to 65535, is allowed`,
 		"gossip://?expect=-1":              `expect=-1: a number of nodes, 0 to 65535, is allowed`,
-		"gossip://?insecure=1":             `insecure=1: true and false are allowed`,
+		"gossip://?insecure=2":             `insecure=2: true and false are allowed`,
 	} {
 		_, err := gossip.ParseURL(url)
 		if want = "gossip: cluster URL: " + want; err == nil || err.Error() != want {
@@ -99,10 +102,9 @@ func TestKeyFileSaysWhatIsWrong(t *testing.T) {
 		{good + "\n" + good + "ab", 0o600, "line 2: the key has 17 bytes; 16, 24 and 32 are allowed"},
 		{"# old\n" + base64.StdEncoding.EncodeToString(make([]byte, 20)), 0o600, "line 2: the key has 20 bytes; 16, 24 and 32 are allowed"},
 		{"not a key", 0o600, "line 1: it is neither base64 nor hex"},
-		{good + " # trailing", 0o600, "line 1: it is neither base64 nor hex"},
+		{(good + good)[:43], 0o600, "line 1: it is neither base64 nor hex"},
 		{strings.Repeat("\n", 64<<10+1), 0o600, "it has 65537 bytes; at most 65536 are allowed"},
-		{good, 0o604, "its mode is 0604, others can get at the keys; run: chmod 600 FILE"},
-		{good, 0o620, "its mode is 0620, others can get at the keys; run: chmod 600 FILE"},
+		{good, 0o666, "its mode is 0666, all users can replace the keys; run: chmod 600 FILE"},
 	} {
 		file := keyFile(t, test.text, test.mode)
 		_, err := gossip.ParseURL("gossip://?key-file=" + file)

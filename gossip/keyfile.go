@@ -1,0 +1,121 @@
+package gossip
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+
+	"highlander/internal/clusterurl"
+	"highlander/internal/smallfile"
+)
+
+// KeyEnv is the environment variable from which ParseURL takes the keys if the URL has no
+// key-file. It has the format of a key file.
+const KeyEnv = "HIGHLANDER_KEY"
+
+// keysFromEnv returns the keys in KeyEnv, or nil if that is not set.
+func keysFromEnv() ([][]byte, error) {
+	text, isSet := os.LookupEnv(KeyEnv)
+	if !isSet {
+		return nil, nil
+	}
+	keys, err := parseKeys(clusterurl.Trim(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", KeyEnv, err)
+	}
+	return keys, nil
+}
+
+// readKeyFile returns the keys in a file, at least one. It refuses a file that all users can write.
+func readKeyFile(path string) ([][]byte, error) {
+	text, err := smallfile.Read(path, smallfile.MaxSecret)
+	if detail := new(fs.PathError); errors.As(err, &detail) {
+		err = detail.Err // the caller adds the path
+	}
+	if err != nil {
+		return nil, err
+	}
+	if mode := keyFileMode(path); mode&0o002 != 0 {
+		return nil, fmt.Errorf("its mode is %04o, all users can replace the keys; run: chmod 600 %s", mode, path)
+	}
+	return parseKeys(string(text))
+}
+
+// keyFileMode returns the permissions of a file, or zero if they are unknown, as on Windows.
+func keyFileMode(path string) fs.FileMode {
+	info, err := smallfile.Stat(path)
+	if err != nil || runtime.GOOS == "windows" {
+		return 0
+	}
+	return info.Mode().Perm()
+}
+
+// warnIfExposed warns of a key file that all users can read, or that its group can write. That is
+// no error, because Kubernetes mounts a Secret with mode 0644.
+func (k *keys) warnIfExposed() {
+	if mode := keyFileMode(k.path); mode&0o024 != 0 {
+		k.log.Warn("other users have access to the key file", "file", k.path, "mode", fmt.Sprintf("%04o", mode),
+			"remedy", "chmod 600, or in Kubernetes defaultMode: 0440 and an fsGroup")
+	}
+}
+
+// isKeyItself reports whether a key was given in place of a path. Many paths are valid base64
+// without padding, so that form does not count.
+func isKeyItself(path string) bool {
+	_, err := parseKey(strings.ReplaceAll(path, " ", "+")) // a URL turns '+' into a space
+	return err == nil && (hexDigits.MatchString(path) || strings.HasSuffix(path, "="))
+}
+
+// parseKeys returns the keys in a text, which line breaks or commas separate. A '#' begins a
+// comment.
+func parseKeys(text string) (keys [][]byte, err error) {
+	for i, line := range smallfile.Lines(text) {
+		line, _, _ = strings.Cut(line, "#")
+		for field := range strings.SplitSeq(line, ",") {
+			if field = clusterurl.Trim(field); field == "" {
+				continue
+			}
+			key, err := parseKey(field)
+			if err != nil {
+				return nil, fmt.Errorf("line %d: %w", i+1, err)
+			}
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil, errors.New("there is no key in it; one per line is needed, 16, 24 or 32 bytes in base64 or hex")
+	}
+	return keys, nil
+}
+
+var (
+	hexDigits     = regexp.MustCompile(`^[0-9A-Fa-f]+$`)
+	fromURLBase64 = strings.NewReplacer("-", "+", "_", "/")
+)
+
+// parseKey decodes hex, or base64 in either alphabet, padded or not. Hex digits are valid base64,
+// too, but a random key in base64 practically never consists of them.
+func parseKey(text string) (key []byte, err error) {
+	switch digits := strings.TrimPrefix(text, "0x"); {
+	case hexDigits.MatchString(digits):
+		key, err = hex.DecodeString(digits)
+	case len(text)%4 == 0:
+		key, err = base64.StdEncoding.DecodeString(fromURLBase64.Replace(text))
+	default: // Strict refuses most words, and most keys that were cut off
+		key, err = base64.RawStdEncoding.Strict().DecodeString(fromURLBase64.Replace(text))
+	}
+
+	switch {
+	case err != nil: // err would put a part of the key into the log
+		return nil, errors.New("it is neither base64 nor hex")
+	case len(key) != 16 && len(key) != 24 && len(key) != 32:
+		return nil, fmt.Errorf("the key has %d bytes; 16, 24 and 32 are allowed", len(key))
+	}
+	return key, nil
+}

@@ -1,0 +1,107 @@
+package gossip
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"reflect"
+	"runtime"
+	"strings"
+	"testing"
+
+	"highlander/internal/smallfile"
+)
+
+// sampleKey has '+', '/' and padding in base64.
+var sampleKey = bytes.Repeat([]byte{0xfb, 0xff}, 16)
+
+func formsOfKey(key []byte) []string {
+	text := base64.StdEncoding.EncodeToString(key)
+	return []string{
+		text, base64.RawStdEncoding.EncodeToString(key), base64.URLEncoding.EncodeToString(key), base64.RawURLEncoding.EncodeToString(key),
+		hex.EncodeToString(key), "0x" + strings.ToUpper(hex.EncodeToString(key)),
+		"\ufeff" + text + "\r\n", "# today\r" + text + "\r", `"` + text + `"`, "\t'" + text + "' # today", text + ",",
+	}
+}
+
+func TestKeysInEveryForm(t *testing.T) {
+	path, want := filepath.Join(t.TempDir(), "key"), [][]byte{sampleKey}
+	for _, text := range formsOfKey(sampleKey) {
+		t.Setenv(KeyEnv, text)
+		if cfg, err := ParseURL("gossip://:7946"); !reflect.DeepEqual(cfg.Keys, want) {
+			t.Errorf("%q in the environment: %x, %v", text, cfg.Keys, err)
+		}
+
+		inUTF16 := "\xff\xfe" + strings.Join(strings.Split(strings.TrimPrefix(text, "\ufeff"), ""), "\x00") + "\x00"
+		for _, text := range []string{text, inUTF16} {
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if keys, err := readKeyFile(path); !reflect.DeepEqual(keys, want) {
+				t.Errorf("%q in a file: %x, %v", text, keys, err)
+			}
+		}
+	}
+
+	t.Setenv(KeyEnv, "rubbish")
+	if cfg, err := ParseURL("gossip://:7946?key-file=" + path); err != nil || cfg.Keys != nil {
+		t.Errorf("key-file does not override the environment: %x, %v", cfg.Keys, err)
+	}
+}
+
+func TestMisplacedKeyIsNotShown(t *testing.T) {
+	key := base64.StdEncoding.EncodeToString(sampleKey)
+	for _, test := range []struct{ env, query, want string }{
+		{"", "insecure=true", "HIGHLANDER_KEY: there is no key in it; one per line is needed, 16, 24 or 32 bytes in base64 or hex"},
+		{key + "!", "", "HIGHLANDER_KEY: line 1: it is neither base64 nor hex"},
+		{"", "key-file=" + key, "key-file is a key, not the path of a file; put the key into a file, or into HIGHLANDER_KEY"},
+	} {
+		t.Setenv(KeyEnv, test.env)
+		if _, err := ParseURL("gossip://?" + test.query); err == nil || err.Error() != "gossip: cluster URL: "+test.want {
+			t.Errorf("%v, want %s", err, test.want)
+		}
+	}
+}
+
+func TestExposedKeyFileIsUsedWithAWarning(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the mode says nothing on Windows")
+	}
+	for mode, warns := range map[os.FileMode]bool{0o600: false, 0o440: false, 0o644: true, 0o660: true} {
+		path := filepath.Join(t.TempDir(), "key")
+		if os.WriteFile(path, []byte(hex.EncodeToString(sampleKey)), 0o600) != nil || os.Chmod(path, mode) != nil {
+			t.Fatal("cannot write", path)
+		}
+		var log bytes.Buffer
+		k, err := newKeys(t.Context(), Config{KeyFile: path}, slog.New(slog.NewTextHandler(&log, nil)))
+		if err != nil || len(k.list) != 1 || strings.Contains(log.String(), "level=WARN") != warns {
+			t.Errorf("mode %04o: %v; the log is %q", mode, err, &log)
+		}
+	}
+}
+
+// Any text gives valid keys or an error, and every form of a key gives that key.
+func FuzzKeys(f *testing.F) {
+	for _, text := range append(formsOfKey(sampleKey), "", "\xff\xfea", "'", "0x") {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		keys, err := parseKeys(string(smallfile.Decode(data)))
+		if (err == nil) != (len(keys) > 0) || (Config{Keys: keys}).checkKeys() != nil {
+			t.Fatalf("%x, %v", keys, err)
+		}
+		for _, key := range keys {
+			for _, text := range formsOfKey(key) {
+				if hexDigits.MatchString(strings.TrimPrefix(base64.RawStdEncoding.EncodeToString(key), "0x")) {
+					continue // it is taken for hex
+				}
+				if again, err := parseKeys(text); !reflect.DeepEqual(again, [][]byte{key}) {
+					t.Errorf("%q gives %x, %v; want %x", text, again, err, key)
+				}
+			}
+		}
+	})
+}
