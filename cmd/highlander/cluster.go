@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/gossip"
+	"highlander/internal/clusterurl"
 	"highlander/store"
 )
 
@@ -44,15 +46,22 @@ func clusterOf(cmd *cobra.Command, log *slog.Logger) (*cluster, error) {
 			source = clusterEnv
 		}
 	}
-	if url = strings.TrimSpace(url); url == "" && given { // a file in a Kubernetes Secret often ends with a newline
+	if !given {
+		if err := checkCutVariable(); err != nil {
+			return nil, err
+		}
+	} else if clusterurl.Trim(url) == "" {
 		return nil, usageErrorf("%s is empty; give a URL such as gossip://IP:PORT, or leave it out for a cluster of this machine", source)
 	}
 	return newCluster(source, url, log)
 }
 
 func newCluster(source, url string, log *slog.Logger) (*cluster, error) {
+	url, err := clusterurl.Clean(url)
+	if err != nil {
+		return nil, usageErrorf("%s: %w", source, err)
+	}
 	c := &cluster{source: source, url: url}
-	var err error
 	switch scheme := schemeOf(url); {
 	case openServer[scheme] != nil:
 		// The server would report this node dead when its connections end, but the command lives
@@ -62,6 +71,8 @@ func newCluster(source, url string, log *slog.Logger) (*cluster, error) {
 		c.gossip, err = gossip.ParseURL(url)
 	case scheme == "http" || scheme == "https":
 		err = fmt.Errorf("%s:// does not say which server it is; for etcd, write etcd://%[1]s://HOST:2379", scheme)
+	case !strings.Contains(url, "://") && strings.Contains(url, "@"):
+		err = errors.New("it has to begin with a scheme, such as postgres:// or mysql://; a DSN of MySQL has the form USER:PASSWORD@tcp(HOST:PORT)/DATABASE")
 	case url != "": // the error does not show the URL, which may have a password in it
 		err = fmt.Errorf("it has to begin with %s://", strings.Join(schemes(), "://, "))
 	}

@@ -19,13 +19,16 @@ All clusters:
 All servers:
   ttl=TIME            how long a lease lasts unless it is renewed
 
-gossip://IP:PORT      the nodes themselves; IP:PORT is what to listen on. With no
-                      URL at all the processes of this machine form a cluster.
+gossip://IP:PORT      the nodes themselves; IP:PORT is what to listen on, and
+                      :PORT is all addresses. With no URL at all the processes of
+                      this machine, or of this container, form a cluster.
                       Each side of a netsplit runs the command; with the leases
                       on a server, only one does
   join=HOST:PORT,...  nodes to join; one of them is enough
   key-file=FILE       encrypt with the first key, decrypt with all; required
-                      beyond loopback; read again when it changes
+                      beyond loopback; read again when it changes. Without it,
+                      the key is taken from HIGHLANDER_KEY, if that is set; the
+                      command that is run does not inherit this variable
   label=LABEL         name of the cluster; others stay apart
   expect=N            start as soon as N nodes are there, and not before;
                       without it, a node that finds no running cluster waits 4 s
@@ -40,7 +43,7 @@ postgres://USER@HOST:PORT/DATABASE  or postgresql://, or "host=HOST ..."
   create=false        never create it; "highlander schema" prints the SQL
   ttl=TIME            (12s)
   poll=TIME           read the table this often instead of using LISTEN; behind
-                      a transaction pooler it does so by itself (250ms)
+                      a pooler it does so by itself (250ms)
   Other parameters are those of psql: sslmode, sslrootcert, PGPASSFILE, ...
   In a password in the URL write %2F for /, %3F for ?, %23 for # and %40 for @
 

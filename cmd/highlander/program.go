@@ -5,13 +5,16 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/gossip"
 )
 
 const (
@@ -78,9 +81,11 @@ func (p *program) signal(sig syscall.Signal) {
 	}
 }
 
-// environ returns the environment of a command that runs under a lease.
+// environ returns the environment of a command that runs under a lease. It lacks the key of the
+// cluster.
 func environ(lease highlander.LeaseInfo) []string {
-	env := append(os.Environ(),
+	isKey := func(variable string) bool { return strings.HasPrefix(variable, gossip.KeyEnv+"=") }
+	env := append(slices.DeleteFunc(os.Environ(), isKey),
 		"HIGHLANDER_ID="+lease.ID,
 		"HIGHLANDER_NODE="+lease.Node,
 		"HIGHLANDER_TOKEN="+strconv.FormatUint(lease.Token(), 10),

@@ -100,6 +100,7 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 
 	err := cmp.Or(
 		checkSwallowedFlags(cmd),
+		checkCutFlag(cmd, args),
 		checkID(cmd, f.id),
 		checkLateCluster(cmd, args),
 		f.checkValues(cmd),
