@@ -1,0 +1,65 @@
+// Package digest puts a highlander.Report into words, for "highlander status" and the page: what
+// is wrong now, and what has happened. Many ids with the same story share one line.
+package digest
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"highlander"
+)
+
+// maxNamed is the size of the largest group whose ids still get a line each.
+const maxNamed = 3
+
+// Priority returns a priority for people. One above math.MaxInt32 is the start time of a process.
+func Priority(priority int64) string {
+	if priority > math.MaxInt32 {
+		return "newest"
+	}
+	return strconv.FormatInt(priority, 10)
+}
+
+// Host returns the name of a node without the part that tells its starts apart.
+func Host(node string) string {
+	host, _, _ := strings.Cut(node, "#")
+	return host
+}
+
+// countIDs returns a text such as "2,000 ids".
+func countIDs(n int) string {
+	digits := strconv.Itoa(n)
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits + " ids"
+}
+
+// Cause says why a lease has ended, as a clause about its node: "m1 stopped renewing".
+func Cause(end highlander.LeaseEnd) string {
+	if end.Node == "" { // an earlier release did not record it
+		return "the holder released the lease"
+	}
+	return end.Node + " " + predicate(end.Reason)
+}
+
+// predicate says what a node did that ended a lease for a reason.
+func predicate(reason highlander.Reason) string {
+	switch reason {
+	case highlander.ReasonDied:
+		return "stopped renewing"
+	case highlander.ReasonStopped:
+		return "was stopped"
+	case highlander.ReasonMoved:
+		return "was asked to move it"
+	case highlander.ReasonFailed:
+		return "gave up after the child failed"
+	case highlander.ReasonUnhealthy:
+		return "found the child unhealthy"
+	case highlander.ReasonFinished:
+		return "finished it"
+	}
+	return fmt.Sprintf("released it (%s)", reason)
+}

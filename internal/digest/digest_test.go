@@ -1,0 +1,109 @@
+package digest
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+var night = time.Date(2027, 3, 1, 3, 12, 0, 0, time.Local)
+
+func ended(minute int, node string, reason highlander.Reason) highlander.LeaseEnd {
+	return highlander.LeaseEnd{Time: night.Add(time.Duration(minute) * time.Minute), Node: node, Reason: reason}
+}
+
+func vacant(id string, history ...highlander.LeaseEnd) highlander.IDStatus {
+	return highlander.IDStatus{ID: id, State: highlander.IDVacant, History: history}
+}
+
+func running(id, node, next string, history ...highlander.LeaseEnd) highlander.IDStatus {
+	return highlander.IDStatus{ID: id, State: highlander.IDRunning, Holder: highlander.Holder{ID: id, Node: node, Next: next, Since: night}, History: history}
+}
+
+func failing(failures int, id highlander.IDStatus) highlander.IDStatus {
+	id.Failures = failures
+	return id
+}
+
+func expectLines[T any](t *testing.T, values []T, text func(T) string, want ...string) {
+	t.Helper()
+	var got []string
+	for _, v := range values {
+		got = append(got, text(v))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got  %q\nwant %q", got, want)
+	}
+}
+
+func textOf(item Item) string { return item.Text }
+
+func TestProblemsComeByUrgency(t *testing.T) {
+	failedTwice := []highlander.LeaseEnd{ended(-1, "b#1", "failed"), ended(-2, "a#1", "unhealthy")}
+	expectLines(t, Problems([]highlander.IDStatus{
+		running("alone", "a#1", ""),
+		failing(2, running("blip", "a#1", "b#1")),
+		{ID: "done", State: highlander.IDFinished},
+		{ID: "once", State: highlander.IDFinished, Failures: 1},
+		failing(3, running("loop", "a#1", "")),
+		vacant("mailer", ended(0, "m1#1", "died")),
+		vacant("of-an-earlier-release", ended(-5, "", "stopped")),
+		failing(4, vacant("pausing", failedTwice...)),
+		running("recovered", "a#1", "b#1", failedTwice...),
+		failing(1, running("roaming", "a#1", "b#1", failedTwice...)),
+	}), Problem.String,
+		"mailer: no holder since 2027-03-01 03:12:00, last on m1, which stopped renewing",
+		"pausing: no holder since 2027-03-01 03:11:00, last on b, which gave up after the child failed (crash loop)",
+		"of-an-earlier-release: no holder since 2027-03-01 03:07:00",
+		"loop: crash loop, failed 3 times in a row on a",
+		"roaming: crash loop, failed on a as on its last two holders",
+		"once: failed, and will not run again",
+		"alone: no standby, no other node would take over")
+}
+
+func TestNewsTellsEachEndOfALease(t *testing.T) {
+	expectLines(t, NewsOf([]highlander.IDStatus{
+		running("x", "c", "", ended(-10, "b", "died"), ended(-20, "b", "unhealthy"), ended(-30, "a", "moved")),
+		vacant("y", ended(-15, "a", "evicted"), ended(-25, "b", "finished")),
+	}), textOf,
+		"x moved from b to c after 10m0s: b stopped renewing",
+		"y runs nowhere: a released it (evicted)",
+		"x returned to b: b found the child unhealthy",
+		"y finished on b",
+		"x moved from a to b: a was asked to move it")
+}
+
+func TestManyIDsShareALine(t *testing.T) {
+	var ids []highlander.IDStatus
+	for i := range 2000 {
+		ids = append(ids, vacant(fmt.Sprint("t", i), ended(0, "b", "died"), ended(-9, "a", "stopped")))
+	}
+	ids = append(ids, running("earlier", "b", "c", ended(-60, "a", "stopped")))
+
+	expectLines(t, Problems(ids), Problem.String,
+		"2,000 ids (t0, t1, t2, ...): no holder since 2027-03-01 03:12:00, last on b, which stopped renewing")
+	expectLines(t, NewsOf(ids), textOf,
+		"2,000 ids run nowhere: b stopped renewing",
+		"2,000 ids moved from a to b: a was stopped",
+		"earlier moved from a to b after 1h0m0s: a was stopped")
+}
+
+func TestNewsOfAFlappingIDIsBoundedAndNotGrouped(t *testing.T) {
+	var news News
+	for i := range 1000 {
+		news.Add([]Change{{ID: "x", Time: night.Add(time.Duration(i)), Story: Story{To: fmt.Sprint("n", i%2)}}})
+	}
+	items := news.Items()
+	if len(news.events) != maxNews || len(items) != maxNews {
+		t.Fatalf("%d events and %d items", len(news.events), len(items))
+	}
+	expectLines(t, items[:3], textOf, "x runs on n1", "x runs on n0", "x runs on n1")
+}
+
+func TestStartTimeIsShownAsNewest(t *testing.T) {
+	expectLines(t, []int64{-1, math.MaxInt32, night.UnixMilli()}, Priority, "-1", "2147483647", "newest")
+}

@@ -1,0 +1,165 @@
+package digest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"highlander"
+)
+
+const (
+	maxNews     = 50
+	groupWindow = 30 * time.Second // like changes that are further apart are separate events
+)
+
+// Change is a change of the holder of one id.
+type Change struct {
+	ID   string
+	Time time.Time
+	Gap  time.Duration // for how long the id had no holder; zero if unknown
+	Story
+}
+
+// Story is what the changes of one event have in common.
+type Story struct {
+	From     string // the node that lost the id, if any
+	To       string // the node that holds it then, if any
+	Beside   string // a second node that holds it at the same time
+	Cause    string // why From lost it
+	Finished bool   // the child was done on From
+}
+
+// Changes returns the changes in the history of an id, the oldest first, except for the known
+// ends of leases.
+func Changes(id highlander.IDStatus, known []highlander.LeaseEnd) []Change {
+	var changes []Change
+	for i, end := range slices.Backward(id.History) {
+		if slices.ContainsFunc(known, func(k highlander.LeaseEnd) bool { return k.Node == end.Node && k.Time.Equal(end.Time) }) {
+			continue
+		}
+
+		c := Change{ID: id.ID, Time: end.Time, Story: Story{From: end.Node, Cause: Cause(end)}}
+		switch {
+		case end.Reason == highlander.ReasonFinished:
+			c.Finished = true
+		case i > 0:
+			c.To = id.History[i-1].Node
+		case id.Holder.Node != "":
+			c.To = id.Holder.Node
+			// The two times come from different clocks, so fractions of a second mean nothing.
+			c.Gap = max(0, id.Holder.Since.Sub(end.Time).Truncate(time.Second))
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
+
+// Item is a line of news.
+type Item struct {
+	Time  time.Time `json:"time"`
+	Text  string    `json:"text"`
+	Bad   bool      `json:"bad,omitempty"` // the ids ran nowhere or twice afterwards
+	Count int       `json:"count"`         // of ids
+}
+
+// item describes the change as one that happened to count ids.
+func (c Change) item(count int) Item {
+	subject, runs := c.ID, "runs"
+	if count > 1 {
+		subject, runs = countIDs(count), "run"
+	}
+	after := ""
+	if c.Gap > 0 {
+		after = fmt.Sprintf(" after %v", c.Gap.Round(time.Millisecond/10))
+	}
+
+	item := Item{Time: c.Time, Count: count}
+	switch {
+	case c.Finished:
+		item.Text = fmt.Sprintf("%s finished on %s", subject, c.From)
+	case c.Beside != "":
+		item.Text = fmt.Sprintf("%s %s on %s and %s at once", subject, runs, c.To, c.Beside)
+		item.Bad = true
+	case c.To == "":
+		item.Text = fmt.Sprintf("%s %s nowhere: %s", subject, runs, c.Cause)
+		item.Bad = true
+	case c.From == "":
+		item.Text = fmt.Sprintf("%s %s on %s", subject, runs, c.To)
+	case c.From == c.To:
+		item.Text = fmt.Sprintf("%s returned to %s%s: %s", subject, c.To, after, c.Cause)
+	default:
+		item.Text = fmt.Sprintf("%s moved from %s to %s%s: %s", subject, c.From, c.To, after, c.Cause)
+	}
+	return item
+}
+
+// News keeps the latest events. The zero value is empty.
+type News struct {
+	events []*event // the oldest first
+}
+
+// event is like changes of different ids at about the same time.
+type event struct {
+	named []Change // the first maxNamed
+	ids   map[string]bool
+}
+
+// Add adds changes. It sorts the slice.
+func (n *News) Add(changes []Change) {
+	slices.SortStableFunc(changes, func(a, b Change) int { return a.Time.Compare(b.Time) })
+	for _, c := range changes {
+		e := n.eventFor(c)
+		e.ids[c.ID] = true
+		if len(e.named) < maxNamed {
+			e.named = append(e.named, c)
+		}
+	}
+}
+
+// eventFor returns the event that a change belongs to, which may be a new one.
+func (n *News) eventFor(c Change) *event {
+	for _, e := range slices.Backward(n.events) {
+		// A change never joins an event that is older than the id's previous change.
+		if e.ids[c.ID] {
+			break
+		}
+		if first := e.named[0]; first.Story == c.Story && c.Time.Sub(first.Time).Abs() <= groupWindow {
+			return e
+		}
+	}
+
+	if len(n.events) == maxNews {
+		n.events = slices.Delete(n.events, 0, 1)
+	}
+	e := &event{ids: map[string]bool{}}
+	n.events = append(n.events, e)
+	return e
+}
+
+// Items returns the news, the latest first. The result is not nil.
+func (n *News) Items() []Item {
+	items := []Item{}
+	for _, e := range slices.Backward(n.events) {
+		if len(e.ids) > maxNamed {
+			items = append(items, e.named[0].item(len(e.ids)))
+			continue
+		}
+		for _, c := range e.named {
+			items = append(items, c.item(1))
+		}
+	}
+	slices.SortStableFunc(items, func(a, b Item) int { return b.Time.Compare(a.Time) })
+	return items[:min(len(items), maxNews)]
+}
+
+// NewsOf returns the news in the histories of ids.
+func NewsOf(ids []highlander.IDStatus) []Item {
+	var changes []Change
+	for _, id := range ids {
+		changes = append(changes, Changes(id, nil)...)
+	}
+	var news News
+	news.Add(changes)
+	return news.Items()
+}
