@@ -5,18 +5,23 @@ import (
 	"context"
 	"embed"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"sync"
 	"time"
 
+	"highlander/internal/digest"
 	"highlander/internal/retry"
 )
 
 const (
 	lookEvery  = 10 * time.Second // while nobody has the page open, so that the history has no gap
-	lookWithin = 5 * time.Second
+	lookWithin = 10 * time.Second // a cluster whose nodes have all died takes seconds to inspect
 	actWithin  = 30 * time.Second
+
+	maxFormSize = 16 << 10 // bytes
 )
 
 //go:embed static
@@ -47,11 +52,17 @@ type Page struct {
 	mu      sync.Mutex
 	message message
 	looked  time.Time // when the last look at the cluster ended
+	encoded []byte    // message as JSON, shared by the requests that waited for one look; nil until needed
 }
 
 // New returns a page that follows a source until Close.
 func New(source Source, o Options) *Page {
-	p := &Page{source: source, message: message{Title: cmp.Or(o.Title, "Highlander"), Moves: o.Move != nil, Nodes: []Node{}, IDs: []*row{}, News: []news{}}}
+	p := &Page{source: source, message: message{
+		Title: cmp.Or(o.Title, "Highlander"),
+		Moves: o.Move != nil,
+		// An empty list is not null.
+		Problems: []digest.Problem{}, Nodes: []Node{}, IDs: []*row{}, News: []digest.Item{},
+	}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	files, _ := fs.Sub(static, "static") // it cannot fail: the directory is embedded
 	mux := http.NewServeMux()
@@ -92,6 +103,7 @@ func (p *Page) look() {
 	defer cancel()
 	view, err := p.source(ctx)
 	p.looked = time.Now()
+	p.encoded = nil
 	if err != nil {
 		p.message.Error = err.Error()
 		return
@@ -105,8 +117,11 @@ func (p *Page) state(w http.ResponseWriter, _ *http.Request) {
 	if p.looked.Before(asked) { // else the page has just looked for somebody else
 		p.look()
 	}
-	p.message.Time = time.Now()
-	text, _ := json.Marshal(p.message) // structs of texts, numbers and times
+	if p.encoded == nil {
+		p.message.Time = time.Now()
+		p.encoded, _ = json.Marshal(p.message) // structs of texts, numbers and times
+	}
+	text := p.encoded
 	p.mu.Unlock()
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(text) // a browser that does not get the answer asks again
@@ -119,6 +134,13 @@ func change(f func(ctx context.Context, first, second string) error, first, seco
 			http.Error(w, "this page changes nothing", http.StatusForbidden)
 			return
 		}
+		r.Body = http.MaxBytesReader(w, r.Body, maxFormSize)
+		// ParseMultipartForm drops the error of ParseForm if the form is not multipart.
+		if tooLarge := new(http.MaxBytesError); errors.As(errors.Join(r.ParseForm(), r.ParseMultipartForm(maxFormSize)), &tooLarge) {
+			http.Error(w, fmt.Sprintf("the request body is too large; at most %d bytes are allowed", maxFormSize), http.StatusRequestEntityTooLarge)
+			return
+		}
+
 		ctx, cancel := context.WithTimeout(r.Context(), actWithin)
 		defer cancel()
 		if err := f(ctx, r.FormValue(first), r.FormValue(second)); err != nil {

@@ -67,8 +67,17 @@ func acquire(t *testing.T, n highlander.Cluster, id string) highlander.Lease {
 }
 
 func TestPageFollowsATakeOver(t *testing.T) {
+	t.Run("inspector", func(t *testing.T) {
+		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return c })
+	})
+	t.Run("no inspector", func(t *testing.T) {
+		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return struct{ highlander.Cluster }{c} })
+	})
+}
+
+func followTakeOver(t *testing.T, wrap func(highlander.Cluster) highlander.Cluster) {
 	c := highlandertest.New()
-	watcher := c.Node("watcher")
+	watcher := wrap(c.Node("watcher"))
 	a, other := acquire(t, c.Node("a"), "mailer"), acquire(t, c.Node("b"), "other")
 	defer other.Release(t.Context())
 	url := serve(t, ui.Of(watcher), ui.Options{})
@@ -154,7 +163,7 @@ func TestPageChangesNothingUnlessItMay(t *testing.T) {
 
 func TestFilesOfThePage(t *testing.T) {
 	at := serve(t, ui.Of(highlandertest.New().Node("a")), ui.Options{})
-	for file, want := range map[string]string{"": "text/html", "page.js": "javascript", "style.css": "text/css", "icon.svg": "image/svg", "api/state": "application/json"} {
+	for file, want := range map[string]string{"": "text/html", "page.js": "javascript", "job.js": "javascript", "style.css": "text/css", "icon.svg": "image/svg", "api/state": "application/json"} {
 		answer, err := http.Get(at + file)
 		if err != nil {
 			t.Fatal(err)

@@ -18,6 +18,10 @@ type View struct {
 	// Gaps says how long nobody ran a child before its present holder, by id, where that is
 	// known exactly.
 	Gaps map[string]time.Duration
+
+	// IDs is what the cluster remembers, also of ids without a holder. Without it the page shows
+	// only what it has seen itself.
+	IDs []highlander.IDStatus
 }
 
 // Node is a node of the cluster.
@@ -27,22 +31,47 @@ type Node struct {
 	Actions []string `json:"actions,omitempty"` // what Options.Act can do with it
 }
 
-// Of returns a Source that asks a cluster. The nodes are missing if the cluster has no method
-// Members.
+// ViewOf returns the view of a report.
+func ViewOf(report highlander.Report) View {
+	v := View{Nodes: nodesOf(report.Members), IDs: report.IDs}
+	for _, id := range report.IDs {
+		if id.Holder.Node != "" {
+			v.Holders = append(v.Holders, id.Holder)
+		}
+	}
+	return v
+}
+
+type memberLister interface {
+	Members(context.Context) ([]highlander.Member, error)
+}
+
+// Of returns a Source that asks a cluster. Of a cluster that is no highlander.Inspector it has
+// the holders, and the nodes if the cluster has a method Members.
 func Of(c highlander.Cluster) Source {
-	return func(ctx context.Context) (v View, err error) {
-		if v.Holders, err = c.Holders(ctx); err != nil {
-			return v, err
+	if inspector, ok := c.(highlander.Inspector); ok {
+		return func(ctx context.Context) (View, error) {
+			report, err := inspector.Inspect(ctx)
+			return ViewOf(report), err
+		}
+	}
+	return func(ctx context.Context) (View, error) {
+		holders, err := c.Holders(ctx)
+		if err != nil {
+			return View{}, err
 		}
 		var members []highlander.Member
-		if lister, ok := c.(interface {
-			Members(context.Context) ([]highlander.Member, error)
-		}); ok {
+		if lister, ok := c.(memberLister); ok {
 			members, err = lister.Members(ctx)
 		}
-		for _, m := range members {
-			v.Nodes = append(v.Nodes, Node{Member: m})
-		}
-		return v, err
+		return View{Nodes: nodesOf(members), Holders: holders}, err
 	}
+}
+
+func nodesOf(members []highlander.Member) []Node {
+	var nodes []Node
+	for _, m := range members {
+		nodes = append(nodes, Node{Member: m})
+	}
+	return nodes
 }

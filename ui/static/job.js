@@ -1,0 +1,45 @@
+"use strict";
+// Scheduled jobs: row.job is a cron.Status. The helpers are in page.js.
+
+// results returns the run that is going, if any, and the last results, the newest first.
+function results(row) {
+  const run = row.job.running;
+  if (!run) return row.job.results;
+  // Without a holder the run's node has died, and nobody has recorded that yet.
+  const outcome = run.outcome ? "retrying" : running(row).length ? "running" : "interrupted";
+  return [{ ...run, outcome }, ...row.job.results];
+}
+
+function runTime(result) {
+  const ms = (result.duration_ns || 0) / 1e6;
+  if (!result.attempts || result.outcome === "running" || (!ms && result.outcome === "interrupted")) return "";
+  if (ms < 1000) return Math.round(ms) + " ms";
+  return ms < 60_000 ? (ms / 1000).toFixed(1) + " s" : duration(ms);
+}
+
+const outcomeOf = (result) => (result.ticks > 1 ? `${result.ticks.toLocaleString()} ${result.outcome}` : result.outcome);
+
+function nextTick(job) {
+  if (job.paused) return ["paused"];
+  if (!job.next) return ["no further tick"];
+  const wait = Date.parse(job.next) - now();
+  if (wait < -5000) return ["overdue since ", clock(job.next)];
+  return ["next tick ", clock(job.next), `, in ${duration(wait)}`];
+}
+
+// drawJob shows the schedule, the next tick, and a label for each result.
+function drawJob(row) {
+  const labels = results(row).map((result) => {
+    const title = [new Date(result.tick).toLocaleString(), outcomeOf(result), result.error].filter(Boolean).join(", ");
+    const words = [result.outcome === "succeeded" ? "✓" : outcomeOf(result), short(result.node || ""), runTime(result)];
+    return make("span", { class: "result " + result.outcome, title }, words.filter(Boolean).join(" "));
+  });
+  return make("p", { class: "wide job" }, make("span", {}, make("code", {}, row.job.schedule), ` (${row.job.zone}): `, ...nextTick(row.job)), ...labels);
+}
+
+function drawResults(row) {
+  return table(["tick", "node", "duration", "outcome", ""], results(row).map((result) => {
+    const notes = [result.manual && "triggered", result.attempts > 1 && result.attempts + " attempts", result.error];
+    return [clock(result.tick), short(result.node || ""), runTime(result), outcomeOf(result), notes.filter(Boolean).join(", ")];
+  }));
+}
