@@ -43,8 +43,8 @@ func awaitHeir(t *testing.T, url string) {
 	c, err := newCluster("--cluster", url, quietLog)
 	must(t, err)
 	pollUntil(t, "a node to be next", func() bool {
-		v, err := c.look(t.Context())
-		return err == nil && len(v.Holders) == 1 && v.Holders[0].Next != ""
+		report, err := c.inspect(t.Context())
+		return err == nil && len(report.IDs) == 1 && report.IDs[0].Holder.Next != ""
 	})
 }
 

@@ -3,11 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -24,14 +20,14 @@ func newUICommand() *cobra.Command {
 		Use:   "ui",
 		Short: "Show the cluster as a web page",
 		Long: `Ui serves a page that shows whether each id has one holder, which node it is, since
-when, who is next, and what has happened. The same facts are at /api/state as JSON. It
-does not take part in the cluster.`,
+when, who is next, what has happened, and the runs of scheduled jobs. The same facts are
+at /api/state as JSON. It does not take part in the cluster.`,
 		Example: `  highlander ui --cluster postgres://mailer@db.internal/jobs
   highlander ui --http 0.0.0.0:7980 --allow-move`,
 		Args: cobra.NoArgs,
 	}
 	addClusterFlag(cmd)
-	addr := cmd.Flags().String("http", "127.0.0.1:7980", "the address to serve at")
+	addr := cmd.Flags().String("http", "127.0.0.1:7980", "the address to serve at; a port alone means 127.0.0.1")
 	moves := cmd.Flags().Bool("allow-move", false, "let whoever opens the page by its IP address, or as localhost, move ids")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return withCluster(cmd, func(ctx context.Context, c *cluster) error {
@@ -54,49 +50,8 @@ does not take part in the cluster.`,
 
 // uiView is a ui.Source.
 func (c *cluster) uiView(ctx context.Context) (ui.View, error) {
-	seen, err := c.look(ctx)
-	v := ui.View{Holders: seen.Holders}
-	for _, m := range seen.Members {
-		v.Nodes = append(v.Nodes, ui.Node{Member: m})
-	}
-	return v, err
-}
-
-// listenHTTP opens the port of --http.
-func listenHTTP(ctx context.Context, addr string) (net.Listener, error) {
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
-	if err != nil {
-		return nil, fmt.Errorf("--http: %w", err)
-	}
-	return ln, nil
-}
-
-// refuseRebinding prevents DNS rebinding: a stranger's web page may send requests here if the
-// stranger lets the host name of that page resolve to the address of this server. So requests for
-// the name of another host are refused: on loopback all, elsewhere those that change something.
-func refuseRebinding(h http.Handler, loopback bool) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name := r.Host
-		if host, _, err := net.SplitHostPort(name); err == nil {
-			name = host
-		}
-		if (loopback || r.Method == http.MethodPost) && name != "localhost" && net.ParseIP(strings.Trim(name, "[]")) == nil {
-			http.Error(w, "ask for localhost or an IP address, not for "+strconv.Quote(name), http.StatusForbidden)
-			return
-		}
-		h.ServeHTTP(w, r)
-	})
-}
-
-// serveHTTP serves until ctx ends.
-func serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
-	addr, isTCP := ln.Addr().(*net.TCPAddr)
-	server := &http.Server{Handler: refuseRebinding(h, isTCP && addr.IP.IsLoopback()), ReadHeaderTimeout: 10 * time.Second, BaseContext: func(net.Listener) context.Context { return ctx }}
-	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	if err := server.Serve(ln); ctx.Err() == nil {
-		return err
-	}
-	return nil
+	report, err := c.inspect(ctx)
+	return ui.ViewOf(report), err
 }
 
 // joining answers until this node has joined the cluster, which may take long: /healthz alone with

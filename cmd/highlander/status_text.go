@@ -1,0 +1,139 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"highlander"
+	"highlander/internal/digest"
+)
+
+// maxNewsLines is how much news the tables have. The JSON has more.
+const maxNewsLines = 10
+
+// table is rows of cells; the first is the heading.
+type table [][]string
+
+// String aligns the cells, and escapes their control characters.
+func (t table) String() string {
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, row := range t {
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = oneLine(cell)
+		}
+		_, _ = fmt.Fprintln(w, strings.Join(cells, "\t")) // a strings.Builder does not fail
+	}
+	_ = w.Flush()
+	return text.String()
+}
+
+// dropIfEmpty removes the column with a heading if no row has a value in it.
+func (t table) dropIfEmpty(heading string) {
+	column := slices.Index(t[0], heading)
+	if slices.ContainsFunc(t[1:], func(row []string) bool { return row[column] != "" }) {
+		return
+	}
+	for i := range t {
+		t[i] = slices.Delete(t[i], column, column+1)
+	}
+}
+
+// text returns the view as tables, the most urgent first.
+func (v view) text() string {
+	sections := []string{oneLine(cmp.Or(v.Server, "coordinator: "+v.Coordinator)) + "\n"}
+	if len(v.IDs) == 0 {
+		sections = append(sections, "Nothing runs: the cluster has no ids.\n")
+	}
+	if len(v.Problems) > 0 {
+		sections = append(sections, v.problemTable().String())
+	}
+	if len(v.News) > 0 {
+		sections = append(sections, "WHAT HAPPENED\n"+v.newsTable().String())
+	}
+	sections = append(sections, v.memberTable().String(), v.idTable().String())
+	return strings.Join(sections, "\n")
+}
+
+func (v view) problemTable() table {
+	t := table{{"PROBLEMS"}}
+	for _, p := range v.Problems {
+		t = append(t, []string{p.String()})
+	}
+	return t
+}
+
+func (v view) newsTable() table {
+	var t table
+	for _, item := range v.News[:min(len(v.News), maxNewsLines)] {
+		t = append(t, []string{localTime(item.Time), item.Text})
+	}
+	return t
+}
+
+func (v view) memberTable() table {
+	count := strconv.Itoa(len(v.Members))
+	if v.Expect > 0 {
+		count += fmt.Sprintf(" of %d", v.Expect)
+	}
+	where := "ADDRESS"
+	if v.Server != "" {
+		where = "SINCE"
+	}
+
+	t := table{{"MEMBERS (" + count + ")", where, "RELEASE", "IDS"}}
+	for _, m := range v.Members {
+		t = append(t, []string{m.Node, cmp.Or(m.Addr, localTime(m.Since)), cmp.Or(m.Release, "-"), strconv.Itoa(m.IDs)})
+	}
+	return t
+}
+
+func (v view) idTable() table {
+	t := table{{fmt.Sprintf("ID (%d)", len(v.IDs)), "HOLDER", "TOKEN", "SINCE", "NEXT", "PRIORITY", "STATE", "META"}}
+	for _, id := range v.IDs {
+		h := id.Holder
+		since := h.Since
+		if h.Node == "" && len(id.History) > 0 {
+			since = id.History[0].Time
+		}
+		t = append(t, []string{id.ID, cmp.Or(h.Node, "-"), cmp.Or(h.TokenString, "-"), localTime(since), cmp.Or(h.Next, "-"), id.priorities(), id.state(), h.Meta})
+	}
+	t.dropIfEmpty("PRIORITY")
+	t.dropIfEmpty("STATE")
+	return t
+}
+
+// priorities returns the priorities of the holder and the next node, if either has one.
+func (id idView) priorities() string {
+	if id.Priority == 0 && id.NextPriority == 0 {
+		return ""
+	}
+	if id.Holder.Next == "" {
+		return digest.Priority(id.Priority)
+	}
+	return digest.Priority(id.Priority) + ", next " + digest.Priority(id.NextPriority)
+}
+
+// state is empty for an id that runs and has no problem.
+func (id idView) state() string {
+	switch {
+	case id.State == highlander.IDFinished && id.Problem == "":
+		return string(id.State)
+	case id.Problem == digest.NoHolder && len(id.History) > 0 && id.History[0].Node != "":
+		return fmt.Sprintf("%s (%s on %s)", id.Problem, id.History[0].Reason, digest.Host(id.History[0].Node))
+	}
+	return string(id.Problem)
+}
+
+func localTime(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.Local().Format(time.DateTime)
+}
