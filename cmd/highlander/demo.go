@@ -30,7 +30,8 @@ the node that runs it, kills the next one with SIGKILL, cuts the network between
 the nodes and heals it, and prints how long each take-over took. It exits with
 an error if a take-over fails or takes too long.
 
-With --ui it serves a page on which you kill, freeze and cut off the nodes.`,
+With --ui it serves a page on which you kill, freeze and cut off the nodes, which
+run two workers and a job that is due every three seconds.`,
 		Example: `  highlander demo
   highlander demo --ui`,
 		Args: cobra.NoArgs,

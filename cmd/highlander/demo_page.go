@@ -21,9 +21,9 @@ type pageDemo struct {
 	mu    sync.Mutex
 	fleet *fleet.Fleet
 
-	// holders is what each side of a netsplit last answered, by Node.State of its nodes. Only look
+	// reports is what each side of a netsplit last answered, by Node.State of its nodes. Only look
 	// uses it, and ui.Page makes one call at a time.
-	holders map[string][]highlander.Holder
+	reports map[string]highlander.Report
 }
 
 // What the buttons of a node say.
@@ -49,7 +49,11 @@ func playOnPage(ctx context.Context, addr string, out io.Writer) error {
 		return err
 	}
 	defer ln.Close()
-	s := &pageDemo{ids: []string{"mailer", "nightly report", "cleanup"}, fleet: fleet.New(fleet.Setup{}), holders: map[string][]highlander.Holder{}}
+	s := &pageDemo{
+		ids:     []string{"mailer", "report", "cleanup"},
+		fleet:   fleet.New(fleet.Setup{Schedules: map[string]string{"report": "@every 3s"}}),
+		reports: map[string]highlander.Report{},
+	}
 	defer s.fleet.Close()
 	fmt.Fprintln(out, "Starting three node processes on loopback ...")
 	if err := s.begin(ctx); err != nil {
@@ -91,13 +95,20 @@ func (s *pageDemo) look(ctx context.Context) (v ui.View, err error) {
 			continue
 		}
 		within, cancel := context.WithTimeout(ctx, time.Second)
-		seen, err := s.fleet.Look(within, sides[state])
+		report, err := s.fleet.Inspect(within, sides[state])
 		cancel()
 		if err == nil || state == fleet.CutOff { // else the coordinator is frozen; the other nodes will replace it
-			s.holders[state] = seen.Holders
+			s.reports[state] = report
 		}
-		v.Holders = append(v.Holders, s.holders[state]...)
+		v.Holders = append(v.Holders, ui.ViewOf(s.reports[state]).Holders...)
 	}
+	// The page is to describe the changes from the view, which has both sides and the exact
+	// gaps. The history of one side would call a node that is cut off dead.
+	for _, id := range s.reports[""].IDs {
+		id.History = nil
+		v.IDs = append(v.IDs, id)
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.fleet.During(ctx, 10*time.Millisecond); err != nil {

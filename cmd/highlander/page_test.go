@@ -17,9 +17,10 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// screenshot is where to write what the page looks like, for the README:
+// screenshot is where to write what the page looks like, for docs/page.png. Pictures of other
+// states go into the same directory:
 //
-//	go test ./cmd/highlander -run TestPageShowsATakeOver -screenshot ../../docs/page.png
+//	go test ./cmd/highlander -run TestPageShows -screenshot /tmp/page.png
 var screenshot = flag.String("screenshot", "", "write a picture of the page to this file")
 
 // browser opens a real browser; the test is skipped where there is none.
@@ -72,18 +73,23 @@ func TestPageShowsATakeOver(t *testing.T) {
 	if want := "moved from " + first + " to "; !strings.Contains(news, want) || !strings.Contains(news, first+" is gone") {
 		t.Errorf("the page says %q, not %q", news, want)
 	}
-	if *screenshot != "" {
-		// A picture with a netsplit in it, and a second take-over.
-		cut := ask(t, page, chromedp.Poll[string](holder))
-		for _, step := range []struct {
-			button string
-			pause  time.Duration
-		}{{"", 8 * time.Second}, {"cut off " + cut, 9 * time.Second}, {"heal " + cut, 6 * time.Second}, {"kill -9 " + cut, 4 * time.Second}} {
-			if step.button != "" {
-				must(t, chromedp.Do(page, chromedp.Click(`[aria-label="`+step.button+`"]`)))
-			}
-			time.Sleep(step.pause)
+
+	expectText(t, page, ".job", `^@every 3s \(UTC\): next tick .*✓ node-\d+ \d`)
+
+	cut := ask(t, page, chromedp.Poll[string](holder))
+	press := func(button string, screenshotPause time.Duration) {
+		if *screenshot != "" { // let the timelines grow
+			time.Sleep(screenshotPause)
 		}
+		must(t, chromedp.Do(page, chromedp.Click(`[aria-label="`+button+`"]`)))
+	}
+	press("cut off "+cut, 8*time.Second)
+	expectText(t, page, "#verdict.bad", `^(mailer runs|(2 of|All) 3 ids run) twice$`)
+	if *screenshot != "" {
+		saveScreenshot(t, page, "netsplit")
+		press("heal "+cut, 5*time.Second)
+		press("kill -9 "+cut, 6*time.Second)
+		time.Sleep(4 * time.Second)
 		must(t, os.WriteFile(*screenshot, ask(t, page, chromedp.FullScreenshot(100)), 0o644))
 	}
 }

@@ -176,7 +176,16 @@ func (f *Fleet) take(n *Node, e Event) {
 // Look returns what the nodes of an embedded cluster say that n can reach. It may be called
 // while another goroutine uses the fleet.
 func (f *Fleet) Look(ctx context.Context, n highlander.Member) (gossip.View, error) {
-	return gossip.Look(ctx, gossip.Config{Label: f.setup.Label, Join: []string{n.Addr}, Logger: quiet})
+	return gossip.Look(ctx, f.configFor(n))
+}
+
+// Inspect is like Look, but returns a report.
+func (f *Fleet) Inspect(ctx context.Context, n highlander.Member) (highlander.Report, error) {
+	return gossip.Inspect(ctx, f.configFor(n))
+}
+
+func (f *Fleet) configFor(n highlander.Member) gossip.Config {
+	return gossip.Config{Label: f.setup.Label, Join: []string{n.Addr}, Logger: quiet}
 }
 
 // settle waits until the nodes of an embedded cluster see all others that they can reach, and

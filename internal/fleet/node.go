@@ -34,6 +34,9 @@ type Setup struct {
 	URL   string   `json:"url,omitempty"`   // of a server
 	Peer  string   `json:"peer,omitempty"`  // who competes there; empty: highlander
 
+	// Schedules makes scheduled jobs of the ids that it has.
+	Schedules map[string]string `json:"schedules,omitempty"`
+
 	// Command, if set, runs as the node in place of this binary: it prints Events, and ends
 	// when its standard input does.
 	Command []string `json:"-"`
@@ -136,6 +139,9 @@ func (n *node) run(open Server, peers map[string]Peer) error {
 			ready.Member = highlander.Member{Node: embedded.Node(), Addr: embedded.Addr()}
 		}
 		compete = func(ctx context.Context, _, id string, child highlander.ServiceFunc) error {
+			if schedule := s.Schedules[id]; schedule != "" {
+				return n.serveJob(ctx, cluster, id, schedule)
+			}
 			return highlander.Wrap(cluster, highlander.ChildSpec{ID: id, Service: child}, highlander.WithLogger(quiet)).Serve(ctx)
 		}
 	}
