@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-
-	"highlander/internal/nodename"
 )
 
 // entry is an id on the coordinator's list.
@@ -13,7 +11,8 @@ type entry struct {
 	id      string
 	claims  []*claim
 	changed bool
-	movesTo string // the node that gets the id next, even if others have waited longer; AskToMove sets it
+	placed  bool   // the rebalancer looks at it
+	movesTo string // the node that gets the id next, even if others have waited longer; a move sets it
 }
 
 // claim is a Claim on the coordinator's list, with the peer that made it.
@@ -25,9 +24,11 @@ type claim struct {
 
 // receiveHello replaces the claims of the sender. If the sender was frozen so briefly that its
 // last stream is still open, the sender stays in its group.
-func (n *Node) receiveHello(s Stream, h Hello, claims []Claim) {
+func (n *Node) receiveHello(s Stream, m Message) {
+	h := m.Hello
 	p := n.peerFor(h.From)
 	n.heardFrom(p)
+	p.lastMessageAt = n.now
 	group := h.Group
 	switch {
 	case group == "" && p.stream != 0:
@@ -44,9 +45,10 @@ func (n *Node) receiveHello(s Stream, h Hello, claims []Claim) {
 	}
 	if p.stream != s {
 		p.requests = 0
+		p.resetStream(generationOf(m))
 	}
 	p.requests = max(p.requests-1, 0)
-	n.setClaims(p, group, claims)
+	n.setClaims(p, group, m.Claims)
 	p.claimsKnown = p.requests == 0 // else these claims may be older than the last request
 	p.stream, n.streams[s] = s, p
 	if n.coordinator == n.self {
@@ -78,6 +80,9 @@ func (n *Node) forgetClaims(p *peer) {
 // updateClaim puts a claim of p on the list, or removes it if it is over.
 func (n *Node) updateClaim(p *peer, c Claim) {
 	if old := p.claims[c.Number]; old != nil {
+		if c.Over && old.Token != 0 {
+			n.noteRelease(old, c.Condition)
+		}
 		n.removeClaim(old)
 		delete(p.claims, c.Number)
 	}
@@ -92,6 +97,8 @@ func (n *Node) updateClaim(p *peer, c Claim) {
 	added := &claim{Claim: c, peer: p}
 	p.claims[c.Number] = added
 	e.claims = append(e.claims, added)
+	p.load += added.load()
+	n.watchPlacement(e, c)
 	n.topToken = max(n.topToken, c.Token)
 	n.markChanged(e)
 }
@@ -99,11 +106,15 @@ func (n *Node) updateClaim(p *peer, c Claim) {
 func (n *Node) removeClaim(c *claim) {
 	e := n.ids[c.ID]
 	e.claims = slices.DeleteFunc(e.claims, func(o *claim) bool { return o == c })
+	c.peer.load -= c.load()
 	n.markChanged(e)
 }
 
 // markChanged makes the next decide choose the holder of an id again.
 func (n *Node) markChanged(e *entry) {
+	if e.placed {
+		n.rebalancer.passAt = 0
+	}
 	if !e.changed {
 		e.changed = true
 		n.changed = append(n.changed, e)
@@ -132,6 +143,16 @@ func (n *Node) groupSizes() (sizes map[string]int, complete bool) {
 
 	// When groups meet, a slow node may have been in either, and its tokens have to be renewed.
 	return sizes, allKnown || len(sizes) == 1
+}
+
+// hasCompleteList reports whether this node is the coordinator, knows all leases, and has decided
+// about all changes.
+func (n *Node) hasCompleteList() bool {
+	if n.coordinator != n.self || len(n.changed) > 0 {
+		return false
+	}
+	_, complete := n.groupSizes()
+	return complete
 }
 
 // decide chooses the holders of all ids that have changed. It does nothing until the list
@@ -173,7 +194,7 @@ func (n *Node) renewTokens(sizes map[string]int) {
 // larger group, or else the one with the older lease. A free id goes to who is next.
 func (n *Node) chooseHolder(e *entry, sizes map[string]int) {
 	// A slow node may have released its lease meanwhile. Its next Hello marks the id as changed.
-	if slices.ContainsFunc(e.claims, func(c *claim) bool { return c.Token != 0 && !c.peer.claimsKnown }) {
+	if slices.ContainsFunc(e.claims, isUnsettledHolder) {
 		return
 	}
 
@@ -191,20 +212,25 @@ func (n *Node) chooseHolder(e *entry, sizes map[string]int) {
 		}
 	}
 	for _, c := range lost {
-		n.updateClaim(c.peer, Claim{Number: c.Number, Over: true})
+		n.noteConflict(c)
+		n.removeClaim(c)
+		delete(c.peer.claims, c.Number)
 		n.sendClaim(c.peer, Claim{Number: c.Number, Over: true})
 	}
-	next := e.next("", nil)
+	next := n.next(e, "", nil)
 	switch {
 	case holder == nil && next != nil:
 		e.movesTo, next.Won = "", n.Clock()
 		n.grant(next)
-	case holder != nil && holder.renew:
+	case holder != nil && (holder.renew || holder.Token < n.table.get(e.id).Checkpoint.Token):
 		n.grant(holder)
 	case len(e.claims) == 0 && !e.changed:
 		delete(n.ids, e.id)
 	}
+	n.updateRecord(e.id)
 }
+
+func isUnsettledHolder(c *claim) bool { return c.Token != 0 && !c.peer.claimsKnown }
 
 func compareAge(a, b *claim) int {
 	return cmp.Or(cmp.Compare(a.Since, b.Since), byAge(a.peer.Peer, b.peer.Peer), cmp.Compare(a.Number, b.Number))
@@ -212,8 +238,10 @@ func compareAge(a, b *claim) int {
 
 // grant gives a claim a token above all others.
 func (n *Node) grant(c *claim) {
-	n.topToken = max(n.topToken+1, uint64(n.Clock()))
+	n.topToken = max(n.topToken+1, uint64(n.Clock()), n.table.get(c.ID).Checkpoint.Token+1)
+	c.peer.load -= c.load()
 	c.Token, c.renew = n.topToken, false
+	c.peer.load += c.load()
 	n.self.group = n.self.Name
 	n.sendClaim(c.peer, Claim{Number: c.Number, Token: c.Token, Won: c.Won})
 }
@@ -229,7 +257,7 @@ func (n *Node) sendClaim(p *peer, c Claim) {
 
 // AskToMove asks the holder of id to release its lease, if that is still the lease won at the time
 // won: so a request may be repeated. Node to gets id next; if to is
-// empty, the node that has waited longest. refused says why the lease cannot move, or is "".
+// empty, the node that is next in order. refused says why the lease cannot move, or is "".
 // Only the coordinator may call AskToMove.
 func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 	e := n.ids[id]
@@ -237,7 +265,7 @@ func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 		return "no node has it"
 	}
 	holder := e.holder()
-	next := e.next(to, holder.peer)
+	next := n.next(e, to, holder.peer)
 	switch {
 	case holder.Won != won:
 		return ""
@@ -276,32 +304,40 @@ type Holder struct {
 // Holders returns the lease of an id, or all leases if id is empty. ok is false if this node
 // is not the coordinator, or if some peers have not sent their claims yet.
 func (n *Node) Holders(id string) (holders []Holder, ok bool) {
-	if _, complete := n.groupSizes(); n.coordinator != n.self || len(n.changed) > 0 || !complete {
+	if !n.hasCompleteList() {
 		return nil, false
 	}
 	if id != "" {
 		if e := n.ids[id]; e != nil {
-			holders = e.lease()
+			holders = n.lease(e)
 		}
 		return holders, true
 	}
 	for _, e := range n.ids {
-		holders = append(holders, e.lease()...)
+		holders = append(holders, n.lease(e)...)
 	}
 	return holders, true
 }
 
 // lease returns the lease of the id, if a node has it.
-func (e *entry) lease() []Holder {
+func (n *Node) lease(e *entry) []Holder {
 	holder := e.holder()
 	if holder == nil {
 		return nil
 	}
 	h := Holder{Claim: holder.Claim, Node: holder.peer.Name}
-	if next := e.next("", nil); next != nil {
+	if next := n.next(e, "", nil); next != nil {
 		h.Next = next.peer.Name
 	}
 	return []Holder{h}
+}
+
+// holderOf returns the holder of an id on the list, or nil.
+func (n *Node) holderOf(id string) *claim {
+	if e := n.ids[id]; e != nil {
+		return e.holder()
+	}
+	return nil
 }
 
 func (e *entry) holder() *claim {
@@ -309,23 +345,4 @@ func (e *entry) holder() *claim {
 		return e.claims[i]
 	}
 	return nil
-}
-
-// next returns the claim that gets the id next, or nil. It skips the claims of peer except and of
-// slow peers. If to is not empty, it considers only the claims of the node of that name.
-func (e *entry) next(to string, except *peer) (next *claim) {
-	for _, c := range e.claims {
-		if c.Token == 0 && c.peer != except && !c.peer.slow && (to == "" || nodename.Is(c.peer.Name, to)) && (next == nil || e.isBefore(c, next)) {
-			next = c
-		}
-	}
-	return next
-}
-
-// isBefore says whether claim a gets the id before b: by a move, or because it has waited longer.
-func (e *entry) isBefore(a, b *claim) bool {
-	if moves := a.peer.Name == e.movesTo; moves != (b.peer.Name == e.movesTo) {
-		return moves
-	}
-	return compareAge(a, b) < 0
 }

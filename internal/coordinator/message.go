@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 	"time"
+
+	"highlander"
 )
 
 // Peer is a node as the others know it.
@@ -32,6 +34,10 @@ type Claim struct {
 	Won    int64  // when it got the lease, by the clock of the cluster
 	Over   bool   // the claim has ended: the lease was released or lost
 	Move   bool   // from the coordinator: the node should release the lease soon
+
+	// A node of the first release neither sends nor reads these.
+	Placement highlander.Placement
+	Condition highlander.Condition
 }
 
 // Message is sent on a stream between a node and its coordinator.
@@ -42,6 +48,17 @@ type Message struct {
 	Peers  []Peer  // nodes that the sender knows to be there
 	Again  bool    // from the coordinator: say Hello again
 	Group  string  // from the coordinator: its name, once all nodes have sent their claims
+
+	// A node of the first release ignores the rest. It takes any of Claims from the coordinator for
+	// a decision, so nothing else may travel there.
+	Extended   bool      // the sender knows these fields; not set in a heartbeat
+	Records    []Record  // in both directions
+	Conditions []Claim   // to the coordinator: only Number and Condition
+	Uploaded   bool      // to the coordinator: the sender has sent all its checkpoints
+	Requests   []Request // to the coordinator
+	Confirm    []uint64  // from the coordinator with Records, and back once they are stored
+	Replies    []Reply   // from the coordinator
+	Notes      []Note    // from the coordinator
 }
 
 // Hello introduces a node to its coordinator.

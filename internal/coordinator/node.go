@@ -1,6 +1,6 @@
 // Package coordinator is the protocol of the embedded cluster. The oldest node is the
 // coordinator. Each node tells the coordinator which ids the node has and wants; a free id
-// goes to the node that has waited longest.
+// goes to the node that placement prefers, or else to the one that has waited longest.
 //
 // A Node is a state machine without goroutines, clocks and sockets. Its driver
 // reports events to it, calls Ready, and does what Ready returns. docs/protocol.md
@@ -12,6 +12,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"highlander"
 )
 
 const (
@@ -51,12 +53,29 @@ type Node struct {
 	dialed   time.Duration // when upstream was dialed
 	backlog  *backlog      // nil, except right after a stall
 
+	upstreamGeneration generation
+	upstreamFeed       feed
+
 	// The coordinator's list.
 	streams   map[Stream]*peer  // opened by other nodes; nil: no Hello was received yet
 	ids       map[string]*entry // ids that a node wants or has
 	changed   []*entry          // ids whose holder must be chosen again
 	newcomers []Peer            // have said Hello since the last mergeGroups
 	topToken  uint64            // the highest token so far
+
+	// History and checkpoints.
+	table       table
+	roundAt     time.Duration             // when the next round is due
+	uses        map[uint64]*checkpointUse // by claim number
+	requestSeq  uint64                    // of the newest request
+	updatedUpTo uint64                    // the coordinator has compared the table with its list up to this change
+	queue       []queuedRequest
+	unconfirmed map[uint64]unconfirmedSave // by Request.Seq
+
+	// Placement.
+	rebalancer     rebalancer
+	nodesChangedAt time.Duration
+	deaths         []death // within flapMemory
 
 	streamCount Stream
 	ready       Ready
@@ -68,11 +87,13 @@ type Ready struct {
 	Dial    []Dial
 	Send    []Send
 	Close   []Stream
-	Check   []Peer  // nodes that may be gone: greet them, and report the answer with Heard or Ended
-	Slow    []Peer  // nodes that have stopped answering, and that this node now waits for
-	Granted []Claim // leases of this node that are new or have a new token
-	Lost    []Claim // leases that this node has lost to another node
-	Moved   []Claim // leases that this node is asked to release, so that another node gets them
+	Check   []Peer   // nodes that may be gone: greet them, and report the answer with Heard or Ended
+	Slow    []Peer   // nodes that have stopped answering, and that this node now waits for
+	Granted []Claim  // leases of this node that are new or have a new token
+	Lost    []Claim  // leases that this node has lost to another node
+	Moved   []Claim  // leases that this node is asked to release, so that another node gets them
+	Results []Result // of Load and Save
+	Notes   []Note   // for leases of this node
 }
 
 // Dial is a stream to be opened. Call Closed when it ends or cannot be opened.
@@ -93,6 +114,8 @@ func New(self Peer, now, peerTimeout time.Duration) *Node {
 	n := &Node{
 		peerTimeout: peerTimeout, now: now, offset: self.Born - int64(now), starvedAt: longAgo, unreadable: map[string]time.Duration{},
 		claims: map[uint64]Claim{}, streams: map[Stream]*peer{}, ids: map[string]*entry{}, sends: map[Stream]int{},
+		table: newTable(), uses: map[uint64]*checkpointUse{}, unconfirmed: map[uint64]unconfirmedSave{},
+		rebalancer: rebalancer{surplus: map[*peer][]*entry{}},
 	}
 	n.self = n.peerFor(self)
 	n.self.presence, n.self.claimsKnown = listed, true
@@ -110,17 +133,28 @@ func (n *Node) Advance(now time.Duration) { n.now = now }
 
 // Acquire makes a claim and returns its number.
 func (n *Node) Acquire(id, meta string) uint64 {
+	return n.AcquirePlaced(id, meta, highlander.Placement{})
+}
+
+// AcquirePlaced is Acquire with a placement.
+func (n *Node) AcquirePlaced(id, meta string, placement highlander.Placement) uint64 {
 	n.last++
-	n.change(Claim{Number: n.last, ID: id, Meta: meta, Since: n.Clock()})
+	n.change(Claim{Number: n.last, ID: id, Meta: meta, Since: n.Clock(), Placement: placement})
 	return n.last
 }
 
 // Release ends a claim.
 func (n *Node) Release(number uint64) {
-	if c, ok := n.claims[number]; ok {
-		c.Over = true
-		n.change(c)
+	c, ok := n.claims[number]
+	if !ok {
+		return
 	}
+	if c.Token != 0 && n.coordinator != n.self {
+		n.table.mergeQuietly(n.releaseRecord(n.self.Name, c), n.upstream)
+	}
+	n.failRequests(number, highlander.ErrLeaseLost)
+	c.Over = true
+	n.change(c)
 }
 
 func (n *Node) change(c Claim) {
@@ -171,6 +205,9 @@ func (n *Node) Receive(s Stream, m Message) {
 			n.mayHaveLeft(p)
 		}
 	}
+	if s == n.upstream {
+		n.coordinator.lastMessageAt = n.now
+	}
 	switch {
 	case s == n.upstream && n.backlog != nil:
 		n.answered = true
@@ -179,12 +216,30 @@ func (n *Node) Receive(s Stream, m Message) {
 	case s == n.upstream:
 		n.receiveFromCoordinator(m)
 	case m.Hello != nil:
-		n.receiveHello(s, *m.Hello, m.Claims)
+		n.receiveHello(s, m)
 	case p != nil:
-		p.heard = n.now
-		for _, c := range m.Claims {
-			n.updateClaim(p, c)
-		}
+		n.receiveFromFollower(p, m)
+	}
+}
+
+// receiveFromFollower handles a message, other than a Hello, on the stream of p.
+func (n *Node) receiveFromFollower(p *peer, m Message) {
+	p.heard = n.now
+	p.lastMessageAt = n.now
+	for _, c := range m.Claims {
+		n.updateClaim(p, c)
+	}
+	for _, c := range m.Conditions {
+		n.updateCondition(p, c)
+	}
+
+	n.receiveRecords(p.stream, m.Records)
+	p.uploaded = p.uploaded || m.Uploaded
+	for _, r := range m.Requests {
+		n.queue = append(n.queue, queuedRequest{Request: r, from: p, stream: p.stream})
+	}
+	for _, seq := range m.Confirm {
+		n.confirm(seq)
 	}
 }
 
@@ -212,6 +267,22 @@ func (n *Node) receiveFromCoordinator(m Message) {
 	if m.Again {
 		n.sayHello()
 	}
+	if len(m.Peers) > 0 && n.upstreamGeneration == unknownGeneration { // the answer to the first Hello
+		n.upstreamGeneration = generationOf(m)
+		if m.Extended {
+			n.uploadCheckpoints()
+		}
+		n.resubmitAll()
+	}
+
+	n.receiveRecords(n.upstream, m.Records)
+	if len(m.Confirm) > 0 {
+		n.send(n.upstream, Message{Confirm: m.Confirm})
+	}
+	for _, r := range m.Replies {
+		n.receiveReply(r)
+	}
+	n.ready.Notes = append(n.ready.Notes, m.Notes...)
 }
 
 // applyDecision applies what the coordinator has decided about a claim of this node.
@@ -222,6 +293,7 @@ func (n *Node) applyDecision(told Claim) {
 	}
 	if told.Over {
 		delete(n.claims, c.Number)
+		n.failRequests(c.Number, highlander.ErrConflict)
 		n.ready.Lost = append(n.ready.Lost, c)
 		return
 	}
@@ -232,11 +304,13 @@ func (n *Node) applyDecision(told Claim) {
 	c.Token, c.Won = told.Token, told.Won
 	n.claims[c.Number] = c
 	n.ready.Granted = append(n.ready.Granted, c)
+	n.restoreCheckpoint(c.Number)
 }
 
 // send adds a message to ready. Claims for the same stream are put into one message.
 func (n *Node) send(s Stream, m Message) {
 	m.Clock = n.Clock()
+	m.Extended = true
 	if i, ok := n.sends[s]; ok && m.hasOnlyClaims() && n.ready.Send[i].Message.hasOnlyClaims() {
 		last := &n.ready.Send[i].Message
 		last.Claims = append(last.Claims, m.Claims...)
@@ -246,9 +320,8 @@ func (n *Node) send(s Stream, m Message) {
 	n.ready.Send = append(n.ready.Send, Send{s, m})
 }
 
-func (m Message) hasOnlyClaims() bool {
-	return m.Hello == nil && m.Peers == nil && !m.Again && m.Group == ""
-}
+// hasOnlyClaims relies on the fact that only a Hello carries claims beside something else.
+func (m Message) hasOnlyClaims() bool { return len(m.Claims) > 0 && m.Hello == nil }
 
 func (n *Node) close(s Stream) { n.ready.Close = append(n.ready.Close, s) }
 
@@ -267,7 +340,9 @@ func (n *Node) Ready() Ready {
 	n.followOldest()
 	if n.coordinator == n.self {
 		n.decide()
+		n.serveRequests()
 	}
+	n.round()
 	r := n.ready
 	n.ready = Ready{}
 	clear(n.sends)
@@ -280,19 +355,30 @@ func (n *Node) followOldest() {
 	if oldest != n.coordinator {
 		n.disconnect()
 		if n.coordinator == n.self {
-			n.forgetClaims(n.self)
+			n.stopCoordinating()
 		}
 		n.coordinator, n.dialed = oldest, 0
 		if oldest == n.self {
 			n.setClaims(n.self, n.self.group, n.allClaims())
+			n.updatedUpTo = 0
+			n.resubmitAll()
 		}
 	}
 	if n.coordinator != n.self && n.upstream == 0 && (n.answered || n.now-n.dialed >= TickEvery) {
 		n.streamCount++
 		n.upstream, n.answered, n.dialed = n.streamCount, false, n.now
+		n.upstreamGeneration = unknownGeneration
+		n.upstreamFeed = feed{}
 		n.ready.Dial = append(n.ready.Dial, Dial{n.upstream, oldest.Peer})
 		n.sayHello()
 	}
+}
+
+// stopCoordinating takes this node off its own list. The others stay until their streams end.
+func (n *Node) stopCoordinating() {
+	n.forgetClaims(n.self)
+	clear(n.unconfirmed)
+	n.queue = slices.DeleteFunc(n.queue, func(q queuedRequest) bool { return q.from == n.self })
 }
 
 func (n *Node) sayHello() {

@@ -22,6 +22,16 @@ type peer struct {
 	slowAt       time.Duration // when it was last slow
 	acceptedAt   time.Duration // when its machine was last known to accept connections
 
+	left          bool          // it is gone because it has left in good order
+	lastMessageAt time.Duration // on a stream; zero if there was none
+	arrivedAt     time.Duration // when it was first known, or was last back after being gone
+	flaps         int           // how often its host had died shortly before that
+
+	// Of the newest stream that the peer has opened to this node.
+	generation generation
+	feed       feed
+	uploaded   bool // the peer has sent its checkpoints
+
 	// For the coordinator.
 	stream      Stream
 	claimsKnown bool          // the peer has sent its claims
@@ -29,6 +39,15 @@ type peer struct {
 	dueSince    time.Duration // since when the coordinator has waited for the claims
 	group       string        // the coordinator whose list it was on last
 	claims      map[uint64]*claim
+	load        int // how many ids it holds that ask to be spread
+	movingLoad  int // what the moves under way add to load
+}
+
+// resetStream notes that the peer has opened a new stream to this node.
+func (p *peer) resetStream(g generation) {
+	p.generation = g
+	p.feed = feed{}
+	p.uploaded = false
 }
 
 // detach notes that the peer has no stream to this node, and so has to send its claims again.
@@ -58,10 +77,14 @@ func (n *Node) peerFor(q Peer) *peer {
 	p := &peer{Peer: q, since: n.now, heard: n.now, dueSince: n.now, slowAt: longAgo, acceptedAt: longAgo, claims: map[uint64]*claim{}}
 	i, _ := slices.BinarySearchFunc(n.peers, p, func(a, b *peer) int { return byAge(a.Peer, b.Peer) })
 	n.peers = slices.Insert(n.peers, i, p)
+	n.noteArrival(p)
 	return p
 }
 
 func (n *Node) setPresence(p *peer, to presence) {
+	if p.presence == gone && to != gone {
+		n.noteArrival(p)
+	}
 	if p.presence != to {
 		p.presence, p.since, p.heard, p.ended = to, n.now, n.now, false
 	}
@@ -136,6 +159,14 @@ func (n *Node) Ended(name string) {
 	}
 }
 
+// Left reports that a node has ended its leases and its process in good order.
+func (n *Node) Left(name string) {
+	if p := n.find(name); p != nil && p != n.self {
+		p.left = true
+	}
+	n.Ended(name)
+}
+
 // HasEnded says whether a node is gone because its process has ended.
 func (n *Node) HasEnded(name string) bool {
 	p := n.find(name)
@@ -166,6 +197,7 @@ func (n *Node) find(name string) *peer {
 
 func (n *Node) giveUp(p *peer) {
 	n.setPresence(p, gone)
+	n.noteDeparture(p)
 	p.group = ""
 	if p.stream != 0 {
 		n.close(p.stream)

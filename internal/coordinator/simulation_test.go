@@ -72,6 +72,8 @@ type run struct {
 	healed  time.Duration
 	divided bool
 
+	features *features // nil: the processes only acquire and release
+
 	violations                  []string
 	grants, overlaps, avoidable int
 	heals, smallerStays         int
@@ -172,7 +174,9 @@ func (r *run) boot(h *host) {
 		return
 	}
 	h.on, r.whole, r.sides = true, -1, nil
-	r.joinOrStart(r.start(h, r), r.now)
+	p := r.start(h, r)
+	p.basic = r.features.isBasic(h)
+	r.joinOrStart(p, r.now)
 }
 
 // joinOrStart joins a running process. If there is none, the first host starts a cluster at
@@ -211,7 +215,7 @@ func (r *run) want(p *process, id string) {
 	if p.wants[id] == nil && p.alive {
 		l := &lease{asked: r.now}
 		p.wants[id] = l
-		p.input(func() { l.number = p.node.Acquire(id, "") })
+		p.input(func() { l.number = p.node.AcquirePlaced(id, "", r.features.placement(p)) })
 	}
 }
 

@@ -28,6 +28,9 @@ type world struct {
 	trace   *strings.Builder
 
 	patience time.Duration // of the nodes that start from now on
+
+	hostNames bool                      // nodes are named after their hosts
+	onReady   func(p *process, r Ready) // may be nil
 }
 
 type host struct {
@@ -56,6 +59,8 @@ type process struct {
 	wants  map[string]*lease
 	moves  int // how often it was asked to release a lease to another node
 	leases leaseEvents
+
+	basic bool // it runs the first release, as far as other nodes can tell
 
 	exhausted bool           // it has no file descriptors: it neither opens nor accepts streams
 	backlog   []func()       // connections that it accepts when it has descriptors again
@@ -144,6 +149,9 @@ func (w *world) start(h *host, leases leaseEvents) *process {
 		w: w, host: h, name: fmt.Sprintf("n%03d", w.starts), alive: true, woke: -time.Hour, worked: w.now, leases: leases,
 		ends: map[Stream]*end{}, sees: map[*process]bool{}, news: map[*process]time.Duration{}, wants: map[string]*lease{},
 		awaits: map[string]int{},
+	}
+	if w.hostNames {
+		p.name = fmt.Sprintf("h%d#%s", h.number, p.name)
 	}
 	p.node = New(Peer{Name: p.name, Born: int64(w.now + h.skew), Addr: strconv.Itoa(h.number), Patience: w.patience}, w.now, PeerTimeout)
 	h.process, w.running = p, nil
@@ -240,6 +248,9 @@ func (p *process) input(f func()) {
 	for _, q := range r.Check {
 		p.check(q)
 	}
+	if p.w.onReady != nil {
+		p.w.onReady(p, r)
+	}
 }
 
 // dial opens a stream. It goes through a third host where there is no direct way.
@@ -328,8 +339,20 @@ func (p *process) check(to Peer) {
 func (e *end) send(m Message) {
 	e.deliver(func(q *process, s Stream) {
 		q.w.logf("    %s to %s: %s", e.owner.name, q.name, m)
+		if e.owner.basic || q.basic {
+			m = m.asBasic()
+		}
 		q.node.Receive(s, m)
 	})
+}
+
+// asBasic returns the fields of a message that the first release knows.
+func (m Message) asBasic() Message {
+	basic := Message{Clock: m.Clock, Hello: m.Hello, Peers: m.Peers, Again: m.Again, Group: m.Group}
+	for _, c := range m.Claims {
+		basic.Claims = append(basic.Claims, Claim{Number: c.Number, ID: c.ID, Meta: c.Meta, Since: c.Since, Token: c.Token, Won: c.Won, Over: c.Over, Move: c.Move})
+	}
+	return basic
 }
 
 func (e *end) deliver(f func(q *process, s Stream)) {

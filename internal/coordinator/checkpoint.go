@@ -1,0 +1,299 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"highlander"
+)
+
+// Every Load and Save goes through the coordinator, which serves only the holder on its list, and
+// only after all followers have uploaded their checkpoints. A save is confirmed when two nodes
+// have it: the holder and the coordinator, or a follower if those two are the same node.
+
+const (
+	// uploadBatch is how many checkpoints one message carries.
+	uploadBatch = 256
+
+	// confirmRetry is how long the coordinator waits for a standby to store a save of its own,
+	// before it tries all followers.
+	confirmRetry = 500 * time.Millisecond
+)
+
+// Request is a Load or a Save on its way to the coordinator. It may be repeated.
+type Request struct {
+	Seq   uint64 // grows with each request of a node
+	Claim uint64
+	Token uint64 // of the lease, as its holder knows it
+	Save  bool
+	Data  []byte
+}
+
+// Reply says that a request has succeeded.
+type Reply struct {
+	Seq        uint64
+	Claim      uint64
+	Checkpoint Checkpoint // that was loaded; without Data after a save
+}
+
+// Result is the outcome of a Load or a Save.
+type Result struct {
+	Seq  uint64
+	Data []byte // that was loaded; it must not be modified
+	Err  error
+}
+
+// checkpointUse is the state of a lease of this node that has called Load or Save.
+type checkpointUse struct {
+	pending []Request
+	latest  Request // saves what the lease saved last, or else loaded first; zero before that
+}
+
+// queuedRequest is a request that the coordinator has not served yet.
+type queuedRequest struct {
+	Request
+	from   *peer
+	stream Stream
+}
+
+// unconfirmedSave is a save of the coordinator's own lease that no follower has stored yet.
+type unconfirmedSave struct {
+	reply  Reply
+	id     string
+	sentAt time.Duration
+}
+
+// Load asks for the checkpoint of a lease. It returns the Seq of the Result.
+func (n *Node) Load(number uint64) uint64 { return n.request(Request{Claim: number}) }
+
+// Save replaces the checkpoint of a lease, and keeps data. It returns the Seq of the Result.
+func (n *Node) Save(number uint64, data []byte) uint64 {
+	return n.request(Request{Claim: number, Save: true, Data: data})
+}
+
+// Cancel gives up a request, which then has no Result. A save may still take effect.
+func (n *Node) Cancel(number, seq uint64) {
+	if use := n.uses[number]; use != nil {
+		use.take(seq)
+	}
+}
+
+// take removes a request from the pending ones.
+func (u *checkpointUse) take(seq uint64) (r Request, found bool) {
+	i := slices.IndexFunc(u.pending, func(r Request) bool { return r.Seq == seq })
+	if i < 0 {
+		return r, false
+	}
+	r = u.pending[i]
+	u.pending = slices.Delete(u.pending, i, i+1)
+	return r, true
+}
+
+func (n *Node) request(r Request) uint64 {
+	n.requestSeq++
+	r.Seq = n.requestSeq
+	if n.claims[r.Claim].Token == 0 {
+		n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: highlander.ErrLeaseLost})
+		return r.Seq
+	}
+
+	use := n.uses[r.Claim]
+	if use == nil {
+		use = new(checkpointUse)
+		n.uses[r.Claim] = use
+	}
+	if r.Save {
+		use.latest = r
+	}
+	use.pending = append(use.pending, r)
+	n.submit(r)
+	return r.Seq
+}
+
+// submit sends a pending request to the coordinator. Without a stream, resubmitAll does so later.
+func (n *Node) submit(r Request) {
+	r.Token = n.claims[r.Claim].Token
+	switch {
+	case n.coordinator == n.self:
+		n.queue = append(n.queue, queuedRequest{Request: r, from: n.self})
+	case n.upstream == 0:
+	case n.upstreamGeneration == extended:
+		n.send(n.upstream, Message{Requests: []Request{r}})
+	case n.upstreamGeneration == basic:
+		n.Cancel(r.Claim, r.Seq)
+		err := fmt.Errorf("%w: the coordinator %s runs a release without checkpoints; upgrade all nodes", errors.ErrUnsupported, n.coordinator.Name)
+		n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: err})
+	}
+}
+
+func (n *Node) resubmit(use *checkpointUse) {
+	for _, r := range slices.Clone(use.pending) {
+		n.submit(r)
+	}
+}
+
+func (n *Node) resubmitAll() {
+	for _, number := range slices.Sorted(maps.Keys(n.uses)) {
+		n.resubmit(n.uses[number])
+	}
+}
+
+// restoreCheckpoint handles a new token for a lease of this node. Another holder may have saved
+// meanwhile, on the other side of a netsplit, so the lease saves its own checkpoint again.
+func (n *Node) restoreCheckpoint(number uint64) {
+	use := n.uses[number]
+	if use == nil {
+		return
+	}
+	if use.latest.Save {
+		use.take(use.latest.Seq)
+		use.pending = slices.Insert(use.pending, 0, use.latest)
+	}
+	n.resubmit(use)
+}
+
+// failRequests ends the requests of a lease that is over.
+func (n *Node) failRequests(number uint64, err error) {
+	use := n.uses[number]
+	if use == nil {
+		return
+	}
+	for _, r := range use.pending {
+		n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: err})
+	}
+	delete(n.uses, number)
+}
+
+// receiveReply completes a request, and keeps a copy of the checkpoint.
+func (n *Node) receiveReply(reply Reply) {
+	use := n.uses[reply.Claim]
+	if use == nil {
+		return
+	}
+	r, found := use.take(reply.Seq)
+	if !found {
+		return
+	}
+
+	checkpoint := reply.Checkpoint
+	if r.Save {
+		checkpoint.Data = r.Data
+	} else if !use.latest.Save {
+		use.latest = Request{Seq: r.Seq, Claim: r.Claim, Save: true, Data: checkpoint.Data}
+	}
+	n.table.mergeQuietly(Record{ID: n.claims[r.Claim].ID, Checkpoint: checkpoint}, n.upstream)
+	n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Data: reply.Checkpoint.Data})
+}
+
+// uploadCheckpoints sends all checkpoints that this node has to a new coordinator.
+func (n *Node) uploadCheckpoints() {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(n.table.checkpoints)), uploadBatch) {
+		records := make([]Record, len(ids))
+		for i, id := range ids {
+			records[i] = Record{ID: id, Checkpoint: n.table.get(id).Checkpoint}
+		}
+		n.send(n.upstream, Message{Records: records})
+	}
+	n.send(n.upstream, Message{Uploaded: true})
+}
+
+// serveRequests serves the queued requests, if the coordinator knows all leases and checkpoints.
+func (n *Node) serveRequests() {
+	if len(n.queue) == 0 || !n.hasCompleteList() || slices.ContainsFunc(n.peers, (*peer).owesUpload) {
+		return
+	}
+	n.queue = slices.DeleteFunc(n.queue, n.serve)
+}
+
+func (p *peer) owesUpload() bool {
+	return p.presence != gone && p.generation == extended && !p.uploaded
+}
+
+// serve serves or drops a request. It returns false if the request has to wait.
+func (n *Node) serve(q queuedRequest) (done bool) {
+	// The lease is over; or its holder repeats the request on a new stream or with a new token.
+	c := q.from.claims[q.Claim]
+	if c == nil || c.Token == 0 || q.stream != q.from.stream || q.Token < c.Token {
+		return true
+	}
+	if slices.ContainsFunc(n.ids[c.ID].claims, isUnsettledHolder) {
+		return false
+	}
+
+	reply := Reply{Seq: q.Seq, Claim: q.Claim, Checkpoint: n.table.get(c.ID).Checkpoint}
+	if !q.Save {
+		n.reply(q.from, reply)
+		return true
+	}
+
+	reply.Checkpoint = Checkpoint{Token: q.Token, Seq: q.Seq}
+	n.table.merge(Record{ID: c.ID, Checkpoint: Checkpoint{Token: q.Token, Seq: q.Seq, Data: q.Data}}, 0)
+	if q.from != n.self {
+		n.copyTo(n.standbysOf(c), c.ID, nil)
+		n.reply(q.from, reply)
+		return true
+	}
+
+	to := n.standbysOf(c)
+	if len(to) == 0 {
+		to = n.replicas()
+	}
+	n.askToConfirm(unconfirmedSave{reply: reply, id: c.ID}, to)
+	return true
+}
+
+func (n *Node) reply(to *peer, reply Reply) {
+	if to == n.self {
+		n.receiveReply(reply)
+	} else {
+		n.send(to.stream, Message{Replies: []Reply{reply}})
+	}
+}
+
+// standbysOf returns the followers that wait for the id of a holder.
+func (n *Node) standbysOf(holder *claim) (standbys []*peer) {
+	for _, c := range n.ids[holder.ID].claims {
+		if c.peer != holder.peer && c.peer.isReplica() {
+			standbys = append(standbys, c.peer)
+		}
+	}
+	return standbys
+}
+
+// copyTo sends the record of an id to followers, without waiting for the next round.
+func (n *Node) copyTo(followers []*peer, id string, confirm []uint64) {
+	for _, p := range followers {
+		n.send(p.stream, Message{Records: []Record{n.table.get(id)}, Confirm: confirm})
+	}
+}
+
+// askToConfirm sends a save of the coordinator's own lease to followers. It confirms the save at
+// once if no other node could store it.
+func (n *Node) askToConfirm(save unconfirmedSave, followers []*peer) {
+	save.sentAt = n.now
+	n.unconfirmed[save.reply.Seq] = save
+	n.copyTo(followers, save.id, []uint64{save.reply.Seq})
+
+	isSecond := func(p *peer) bool { return p != n.self && p.presence != gone && p.generation == extended }
+	if !slices.ContainsFunc(n.peers, isSecond) {
+		n.confirm(save.reply.Seq)
+	}
+}
+
+func (n *Node) confirm(seq uint64) {
+	if save, ok := n.unconfirmed[seq]; ok {
+		delete(n.unconfirmed, seq)
+		n.receiveReply(save.reply)
+	}
+}
+
+func (n *Node) retryConfirmations() {
+	for _, seq := range slices.Sorted(maps.Keys(n.unconfirmed)) {
+		if save := n.unconfirmed[seq]; n.now-save.sentAt >= confirmRetry {
+			n.askToConfirm(save, n.replicas())
+		}
+	}
+}

@@ -1,0 +1,215 @@
+package coordinator
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+// features adds placement and checkpoints to a run. Each holder loads the checkpoint, and then
+// saves ever higher numbers.
+type features struct {
+	*run
+	random *rand.Rand
+	mixed  bool // the nodes on odd hosts run the first release
+
+	calls     map[callKey]call
+	saved     int
+	confirmed map[string]call   // by id, the last save that was confirmed
+	loadedBy  map[string]*lease // by id, the last lease that has loaded
+	loads     int
+}
+
+type callKey struct {
+	process *process
+	seq     uint64
+}
+
+// call is a Load or a Save.
+type call struct {
+	id     string
+	lease  *lease
+	value  int // zero for a Load
+	at     time.Duration
+	deaths int  // how many processes had ended by then
+	alone  bool // no second node was there when it was confirmed
+}
+
+func withFeatures(r *run, seed uint64) *features {
+	f := &features{
+		run: r, random: rand.New(rand.NewPCG(seed, 3)), mixed: seed%4 == 0,
+		calls: map[callKey]call{}, confirmed: map[string]call{}, loadedBy: map[string]*lease{},
+	}
+	r.features = f
+	r.onReady = f.handleReady
+	return f
+}
+
+func (f *features) isBasic(h *host) bool { return f != nil && f.mixed && h.number%2 == 1 }
+
+func (f *features) placement(p *process) highlander.Placement {
+	if f == nil || p.basic {
+		return highlander.Placement{}
+	}
+	return highlander.Placement{
+		Priority:     int64(p.host.number % 3),
+		PreemptAfter: time.Duration(f.random.IntN(2)) * 100 * ms,
+		Spread:       f.random.IntN(2) == 0,
+		GoLastFor:    time.Duration(f.random.IntN(2)) * sec,
+	}
+}
+
+func (f *features) deaths() int { return f.starts - len(f.processes()) }
+
+func (f *features) handleReady(p *process, r Ready) {
+	for _, c := range r.Moved {
+		f.whileHeld(p, c.ID, p.wants[c.ID], func() { f.release(p, c.ID) })
+	}
+	for _, c := range r.Granted {
+		if l := p.wants[c.ID]; !p.basic && l != nil && l.granted == f.now {
+			f.begin(p, call{id: c.ID, lease: l})
+		}
+	}
+	for _, result := range r.Results {
+		if c, ok := f.calls[callKey{p, result.Seq}]; ok {
+			delete(f.calls, callKey{p, result.Seq})
+			f.finish(p, c, result)
+		}
+	}
+}
+
+// whileHeld calls do a little later, if p still has the lease and the run is not about to end.
+func (f *features) whileHeld(p *process, id string, l *lease, do func()) {
+	f.after(time.Duration(f.random.IntN(1<<f.random.IntN(11)))*ms, func() {
+		p.run(func() {
+			if l != nil && p.wants[id] == l && f.now < endAt-10*sec {
+				do()
+			}
+		})
+	})
+}
+
+func (f *features) begin(p *process, c call) {
+	f.whileHeld(p, c.id, c.lease, func() {
+		c.at = f.now
+		c.deaths = f.deaths()
+		p.input(func() {
+			if c.value == 0 {
+				f.calls[callKey{p, p.node.Load(c.lease.number)}] = c
+				return
+			}
+			f.saved++
+			c.value = f.saved
+			f.calls[callKey{p, p.node.Save(c.lease.number, []byte(strconv.Itoa(c.value)))}] = c
+		})
+	})
+}
+
+func (f *features) finish(p *process, c call, result Result) {
+	f.logf("%s has the result of %d for %s: %q, %v", p.name, c.value, c.id, result.Data, result.Err)
+	if result.Err != nil {
+		if p.wants[c.id] == c.lease && (!f.mixed || !errors.Is(result.Err, errors.ErrUnsupported)) {
+			f.violation("a call of %s has failed while it holds %s: %v", p.name, c.id, result.Err)
+		}
+		return
+	}
+
+	if c.value == 0 {
+		f.loads++
+		f.checkLoad(p, c, number(result.Data))
+	} else {
+		if by := f.loadedBy[c.id]; f.never && by != c.lease {
+			f.violation("%s has saved %s after a later holder has loaded", p.name, c.id)
+		}
+		c.alone = len(p.node.Members()) == 1
+		if c.value > f.confirmed[c.id].value {
+			f.confirmed[c.id] = c
+		}
+	}
+	f.begin(p, call{id: c.id, lease: c.lease, value: -1})
+}
+
+func number(data []byte) int {
+	n, _ := strconv.Atoi(string(data))
+	return n
+}
+
+// checkLoad checks that a confirmed save is lost only with all nodes that had it, and that those
+// were two if there were two.
+func (f *features) checkLoad(p *process, c call, loaded int) {
+	f.loadedBy[c.id] = c.lease
+	last := f.confirmed[c.id]
+	if !f.never || loaded >= last.value {
+		return
+	}
+
+	copies := 2
+	if last.alone || f.mixed {
+		copies = 1
+	}
+	survives := slices.ContainsFunc(f.processes(), func(q *process) bool { return number(q.node.table.get(c.id).Checkpoint.Data) >= last.value })
+	if survives || f.deaths()-last.deaths < copies {
+		f.violation("%s has loaded %d for %s, though %d was confirmed", p.name, loaded, c.id, last.value)
+	}
+	delete(f.confirmed, c.id)
+}
+
+// checkEnd checks that no call hangs, and that all nodes have the same, true records.
+func (f *features) checkEnd() {
+	for key, c := range f.calls {
+		if key.process.alive {
+			f.violation("the call of %s for %s at %v has not returned", key.process.name, c.id, c.at)
+		}
+	}
+	if f.mixed {
+		return
+	}
+
+	for _, id := range f.ids {
+		for _, p := range f.processes() {
+			r := p.node.table.get(id)
+			if first := f.processes()[0]; !r.equal(first.node.table.get(id)) {
+				f.violation("%s has the record %+v, and %s has %+v", p.name, r, first.name, first.node.table.get(id))
+			}
+			if holders := f.holders(id); r.isOpen() != (len(holders) > 0) || r.isOpen() && r.Last.Node != holders[0].name {
+				f.violation("%s has the record %+v, and the holders are %s", p.name, r, names(holders))
+			}
+		}
+	}
+}
+
+func TestSimulationWithPlacementAndCheckpoints(t *testing.T) {
+	for _, p := range profiles {
+		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
+			first, last := uint64(1), max(*seeds/60, 8)
+			if *oneSeed > 0 {
+				first, last = *oneSeed, *oneSeed
+			}
+
+			loads := 0
+			for seed := first; seed <= last; seed++ {
+				f := withFeatures(newRun(p, seed), seed)
+				if *oneSeed > 0 {
+					f.trace = &strings.Builder{}
+					t.Cleanup(func() { t.Log("\n" + f.trace.String()) })
+				}
+				f.run.run()
+				f.checkEnd()
+				if len(f.violations) > 0 {
+					t.Fatalf("seed %d: %s", seed, f.violations[0])
+				}
+				loads += f.loads
+			}
+			if loads == 0 {
+				t.Error("no checkpoint was loaded")
+			}
+		})
+	}
+}

@@ -1,0 +1,173 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"highlander"
+)
+
+// The coordinator notes each lease and its end in the id's record. A holder notes the end of its
+// own lease, too, in case the coordinator dies before it has passed that on.
+
+// SetCondition sets how the child of a lease is doing.
+func (n *Node) SetCondition(number uint64, condition highlander.Condition) {
+	c, ok := n.claims[number]
+	if !ok || c.Condition == condition {
+		return
+	}
+	c.Condition = condition
+	n.claims[number] = c
+
+	// Not as a whole claim: its token may be older than the one on the list.
+	update := Claim{Number: number, Condition: condition}
+	if n.coordinator == n.self {
+		n.updateCondition(n.self, update)
+	} else if n.upstream != 0 {
+		n.send(n.upstream, Message{Conditions: []Claim{update}})
+	}
+}
+
+func (n *Node) updateCondition(p *peer, update Claim) {
+	c := p.claims[update.Number]
+	if c == nil {
+		return
+	}
+	p.load -= c.load()
+	c.Condition = update.Condition
+	p.load += c.load()
+	n.markChanged(n.ids[c.ID])
+}
+
+// releaseRecord returns the record of a lease that its holder has just released.
+func (n *Node) releaseRecord(node string, c Claim) Record {
+	end := End{Node: node, Won: c.Won, Time: n.Clock(), Reason: cmp.Or(c.Condition.Reason, highlander.ReasonStopped)}
+	return Record{ID: c.ID, Ends: []End{end}}
+}
+
+// noteRelease records that the holder c has released its lease in the given condition.
+func (n *Node) noteRelease(c *claim, condition highlander.Condition) {
+	c.Condition = condition
+	n.noteLease(c)
+	n.table.merge(n.releaseRecord(c.peer.Name, c.Claim), 0)
+}
+
+// noteConflict records that c has lost its lease to another holder.
+func (n *Node) noteConflict(c *claim) {
+	end := End{Node: c.peer.Name, Won: c.Won, Time: n.Clock(), Reason: highlander.ReasonDied}
+	n.table.merge(Record{ID: c.ID, Ends: []End{end}}, 0)
+}
+
+// noteLease makes c the last lease in the record of its id.
+func (n *Node) noteLease(c *claim) {
+	r := n.table.get(c.ID)
+	last := LastLease{Node: c.peer.Name, Won: c.Won, Condition: c.Condition, Stamp: r.Last.Stamp}
+	for _, end := range r.Ends {
+		if end.Guessed && end.isOf(last.Node, last.Won) {
+			last.Survived = end.Time
+		}
+	}
+	if last != r.Last {
+		last.Stamp = max(n.Clock(), r.changedAt()+1)
+		n.table.merge(Record{ID: c.ID, Last: last}, 0)
+	}
+}
+
+// updateRecord makes the record of an id agree with the list, which must be complete.
+func (n *Node) updateRecord(id string) {
+	holder := n.holderOf(id)
+	r := n.table.get(id)
+	if r.isOpen() && (holder == nil || holder.peer.Name != r.Last.Node || holder.Won != r.Last.Won) {
+		n.table.merge(Record{ID: id, Ends: []End{n.guessEnd(r.Last)}}, 0)
+	}
+	if holder != nil {
+		n.noteLease(holder)
+	}
+}
+
+// guessEnd returns the end of a lease that is no longer on the list, though no release was seen.
+func (n *Node) guessEnd(last LastLease) End {
+	end := End{Node: last.Node, Won: last.Won, Time: max(n.Clock(), last.Stamp), Reason: highlander.ReasonDied, Guessed: true}
+	p := n.find(last.Node)
+	if p != nil && p.presence == gone {
+		end.Time = max(n.offset+int64(cmp.Or(p.lastMessageAt, p.since)), last.Stamp)
+	}
+	if p != nil && (p.presence != gone || p.left) || last.Condition.Reason == highlander.ReasonFinished {
+		end.Reason = cmp.Or(last.Condition.Reason, highlander.ReasonStopped)
+	}
+	return end
+}
+
+// closeRecords updates up to limit records that this coordinator has not looked at yet. They may
+// be of ids that nobody claims any more.
+func (n *Node) closeRecords(limit int) {
+	_, changes := n.table.split(n.updatedUpTo)
+	for _, c := range changes[:min(len(changes), limit)] {
+		if c.isCurrent() {
+			n.updateRecord(c.row.ID)
+		}
+		n.updatedUpTo = c.seq
+	}
+}
+
+// Inspect returns the status of all ids, in no order. ok is as for Holders.
+func (n *Node) Inspect() (ids []highlander.IDStatus, ok bool) {
+	if !n.hasCompleteList() {
+		return nil, false
+	}
+
+	n.closeRecords(len(n.table.log))
+	for id := range n.table.rows {
+		if status, listed := n.statusOf(id); listed {
+			ids = append(ids, status)
+		}
+	}
+	n.sendRecords() // what has been reported should outlive this node
+	return ids, true
+}
+
+func (n *Node) statusOf(id string) (status highlander.IDStatus, listed bool) {
+	r, holder := n.table.get(id), n.holderOf(id)
+	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.Last.Condition.Failures, Checkpoint: r.Checkpoint.Data}
+	for _, end := range r.Ends {
+		// The other side of a netsplit may have taken the holder for dead.
+		if holder == nil || !end.isOf(holder.peer.Name, holder.Won) {
+			status.History = append(status.History, highlander.LeaseEnd{Time: time.Unix(0, end.Time), Node: end.Node, Reason: end.Reason})
+		}
+	}
+	if holder == nil {
+		if len(r.Ends) > 0 && r.Ends[0].Reason == highlander.ReasonFinished {
+			status.State = highlander.IDFinished
+		}
+		return status, len(r.Ends) > 0
+	}
+
+	status.State = highlander.IDRunning
+	if holder.isFinished() {
+		status.State = highlander.IDFinished
+	}
+	status.Holder = highlander.Holder{ID: id, Node: holder.peer.Name, Meta: holder.Meta, Token: holder.Token, Since: time.Unix(0, holder.Won)}
+	status.Priority = holder.Placement.Priority
+	if next := n.next(n.ids[id], "", nil); next != nil {
+		status.Holder.Next = next.peer.Name
+		status.NextPriority = next.Placement.Priority
+	}
+	return status, true
+}
+
+// Forget retires an id that has no holder. Call it only when Holders is ok.
+func (n *Node) Forget(id string) error {
+	if holder := n.holderOf(id); holder != nil {
+		return fmt.Errorf("%w by %s", highlander.ErrHeld, holder.peer.Name)
+	}
+
+	n.updateRecord(id)
+	r := n.table.get(id)
+	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
+		return highlander.ErrUnknownID
+	}
+	n.table.merge(Record{ID: id, ForgottenAt: max(n.Clock(), r.changedAt())}, 0)
+	n.sendRecords()
+	return nil
+}

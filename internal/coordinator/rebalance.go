@@ -1,0 +1,183 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+)
+
+// The coordinator asks for moves in passes, and only after something has changed. A pass first
+// scans the ids that ask for placement, then moves those that qualify, from the node with the
+// highest load first. Both steps are spread over rounds, so that they never hold up a hand-over.
+//
+// A move either raises the priority of an id's holder, or keeps it and takes the id from a node
+// that has at least two more than the next holder. So the moves come to an end.
+
+const (
+	// scanBudget is how many claims one round looks at.
+	scanBudget = 5000
+
+	// movesPerRound and maxMoves, the number under way at one time, limit the rate of moves.
+	movesPerRound = 25
+	maxMoves      = 250
+
+	// moveTimeout is how long the coordinator counts on a move. Then it may ask again.
+	moveTimeout = time.Minute
+)
+
+// rebalancer is the state of the passes.
+type rebalancer struct {
+	entries []*entry      // ids with a claim that asks for Spread or PreemptAfter
+	passAt  time.Duration // when the next pass is due
+	moves   []move        // under way
+
+	// The current pass.
+	unscanned []*entry
+	preempted []*entry           // ids that may have to go to a higher priority
+	surplus   map[*peer][]*entry // by holder, ids that may have to go to a lower load
+}
+
+// move is a request of placement that a holder has not carried out yet.
+type move struct {
+	entry    *entry
+	won      int64 // identifies the lease
+	from, to *peer
+	load     int
+	askedAt  time.Duration
+}
+
+// watchPlacement makes the passes look at the id of a claim, if the claim may cause a move.
+func (n *Node) watchPlacement(e *entry, c Claim) {
+	if !e.placed && (c.Placement.Spread || c.Placement.PreemptAfter > 0) {
+		e.placed = true
+		n.rebalancer.entries = append(n.rebalancer.entries, e)
+	}
+}
+
+// place does one round's part of a pass. The list must be complete.
+func (n *Node) place() {
+	r := &n.rebalancer
+	r.moves = slices.DeleteFunc(r.moves, n.settleMove)
+
+	idle := len(r.unscanned) == 0 && len(r.preempted) == 0 && len(r.surplus) == 0
+	if idle && n.now >= r.passAt {
+		r.unscanned = r.entries
+		r.entries = nil
+		r.passAt = never
+	}
+
+	budget := scanBudget
+	for ; len(r.unscanned) > 0 && budget > 0; r.unscanned = r.unscanned[1:] {
+		budget -= 1 + len(r.unscanned[0].claims)
+		n.scan(r.unscanned[0])
+	}
+	if len(r.unscanned) > 0 {
+		return
+	}
+
+	limit := min(len(r.moves)+movesPerRound, maxMoves)
+	for budget > 0 && len(r.moves) < limit {
+		e := n.takeCandidate()
+		if e == nil {
+			return
+		}
+		budget -= 1 + len(e.claims)
+		if to, _ := n.moveTarget(e); to != nil {
+			n.startMove(e, to)
+		}
+	}
+}
+
+// scan notes whether an id should move now, or when it may.
+func (n *Node) scan(e *entry) {
+	r := &n.rebalancer
+	if n.ids[e.id] != e {
+		return // nobody claims it any more
+	}
+	r.entries = append(r.entries, e)
+
+	switch to, preempts := n.moveTarget(e); {
+	case to == nil:
+	case preempts:
+		r.preempted = append(r.preempted, e)
+	default:
+		from := e.holder().peer
+		r.surplus[from] = append(r.surplus[from], e)
+	}
+}
+
+// takeCandidate returns the next id of the pass that may have to move, or nil.
+func (n *Node) takeCandidate() *entry {
+	r := &n.rebalancer
+	if len(r.preempted) > 0 {
+		e := r.preempted[0]
+		r.preempted = r.preempted[1:]
+		return e
+	}
+
+	var from *peer
+	for p := range r.surplus {
+		if from == nil || byLoad(p, from) > 0 || byLoad(p, from) == 0 && byAge(p.Peer, from.Peer) < 0 {
+			from = p
+		}
+	}
+	if from == nil {
+		return nil
+	}
+	e := r.surplus[from][0]
+	if r.surplus[from] = r.surplus[from][1:]; len(r.surplus[from]) == 0 {
+		delete(r.surplus, from)
+	}
+	return e
+}
+
+// moveTarget returns the claim to which an id should move now, or nil. It schedules a pass for
+// the claims that have not waited long enough.
+func (n *Node) moveTarget(e *entry) (to *claim, preempts bool) {
+	holder := e.holder()
+	if holder == nil || holder.isFinished() || !holder.peer.claimsKnown || e.movesTo != "" {
+		return nil, false
+	}
+
+	isDue := func(at time.Duration) bool {
+		if at > n.now {
+			n.rebalancer.passAt = min(n.rebalancer.passAt, at)
+		}
+		return at <= n.now
+	}
+	if to := n.best(e, func(c *claim) bool { return c.peer != holder.peer && isDue(n.preemptsAt(c, holder)) }); to != nil {
+		return to, true
+	}
+	to = n.best(e, func(c *claim) bool { return c.peer != holder.peer && isDue(n.sharesAt(c, holder)) })
+	if to != nil && holder.peer.expectedLoad()-to.peer.expectedLoad() >= 2 {
+		return to, false
+	}
+	return nil, false
+}
+
+func (n *Node) startMove(e *entry, to *claim) {
+	holder := e.holder()
+	m := move{entry: e, won: holder.Won, from: holder.peer, to: to.peer, load: holder.load(), askedAt: n.now}
+	m.from.movingLoad -= m.load
+	m.to.movingLoad += m.load
+	n.rebalancer.moves = append(n.rebalancer.moves, m)
+
+	e.movesTo = to.peer.Name
+	n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
+}
+
+// settleMove stops counting on a move that is done or has timed out, and reports whether it has.
+func (n *Node) settleMove(m move) bool {
+	holder := m.entry.holder()
+	if holder != nil && holder.peer == m.from && holder.Won == m.won {
+		if n.now-m.askedAt < moveTimeout {
+			return false
+		}
+		if m.entry.movesTo == m.to.Name {
+			m.entry.movesTo = ""
+		}
+	}
+	m.from.movingLoad += m.load
+	m.to.movingLoad -= m.load
+	n.rebalancer.passAt = 0
+	return true
+}

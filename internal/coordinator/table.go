@@ -1,0 +1,122 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// MaxIdleIDs is how many ids without a holder a node remembers. Beyond that it drops those that
+// have been idle for longest, with their checkpoints.
+const MaxIdleIDs = 25_000
+
+// table has the records of a node, and a log of the order in which they changed.
+type table struct {
+	rows        map[string]*row
+	checkpoints map[string]*row // the rows that have a checkpoint
+	log         []change        // sorted by seq
+	seq         uint64          // of the newest change
+	evictAt     int             // the number of rows at which evict next looks at them
+}
+
+type row struct {
+	Record
+	seq  uint64 // of its last change; zero once it is evicted
+	from Stream // the other end of this stream has the same record
+}
+
+type change struct {
+	seq uint64
+	row *row
+}
+
+func (c change) isCurrent() bool { return c.seq == c.row.seq }
+
+func newTable() table {
+	return table{rows: map[string]*row{}, checkpoints: map[string]*row{}, evictAt: MaxIdleIDs + 1}
+}
+
+// get returns the record of an id, which is empty if there is none.
+func (t *table) get(id string) Record {
+	if r := t.rows[id]; r != nil {
+		return r.Record
+	}
+	return Record{ID: id}
+}
+
+// merge merges a record into the table. from is the stream on which it arrived, or zero.
+func (t *table) merge(record Record, from Stream) {
+	old := t.get(record.ID)
+	merged := old.merge(record)
+	if merged.equal(old) {
+		return
+	}
+
+	r := t.rows[record.ID]
+	if r == nil {
+		r = new(row)
+		t.rows[record.ID] = r
+	}
+	if old.Checkpoint.Token == 0 && merged.Checkpoint.Token != 0 {
+		t.checkpoints[record.ID] = r
+	}
+	if !merged.equal(record) {
+		from = 0
+	}
+	t.seq++
+	*r = row{Record: merged, seq: t.seq, from: from}
+	t.log = append(t.log, change{t.seq, r})
+}
+
+// mergeQuietly merges a record that the other end of the stream learns in another way, so the
+// change need not be sent there.
+func (t *table) mergeQuietly(record Record, s Stream) {
+	r := t.rows[record.ID]
+	if r == nil {
+		t.merge(record, s)
+		return
+	}
+	r.Record = r.merge(record)
+	if r.Checkpoint.Token != 0 {
+		t.checkpoints[r.ID] = r
+	}
+}
+
+// split returns the changes up to and including seq, and those after it.
+func (t *table) split(seq uint64) (upTo, after []change) {
+	i, _ := slices.BinarySearchFunc(t.log, seq+1, func(c change, seq uint64) int { return cmp.Compare(c.seq, seq) })
+	return t.log[:i], t.log[i:]
+}
+
+// compact drops the changes that later ones have replaced, if there are many.
+func (t *table) compact() {
+	if len(t.log) > 2*len(t.rows)+1000 {
+		t.log = slices.DeleteFunc(t.log, func(c change) bool { return !c.isCurrent() })
+	}
+}
+
+// evict drops the idle records beyond MaxIdleIDs. It looks at all records, so it waits until the
+// table has grown by a tenth.
+func (t *table) evict(isClaimed func(id string) bool) {
+	if len(t.rows) < t.evictAt {
+		return
+	}
+
+	var idle []*row
+	for _, r := range t.rows {
+		if !r.isOpen() && !isClaimed(r.ID) {
+			idle = append(idle, r)
+		}
+	}
+	if len(idle) > MaxIdleIDs {
+		slices.SortFunc(idle, func(a, b *row) int {
+			return cmp.Or(cmp.Compare(b.changedAt(), a.changedAt()), strings.Compare(a.ID, b.ID))
+		})
+		for _, r := range idle[MaxIdleIDs:] {
+			delete(t.rows, r.ID)
+			delete(t.checkpoints, r.ID)
+			*r = row{}
+		}
+	}
+	t.evictAt = len(t.rows) + len(t.rows)/10
+}
