@@ -55,6 +55,7 @@ type Cluster struct {
 	keys       *keys
 
 	incompatible incompatiblePeers
+	streams      streamCounts
 
 	updating  sync.Mutex // held by updateMeta
 	closeOnce sync.Once

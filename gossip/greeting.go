@@ -106,7 +106,15 @@ func (c *Cluster) refuse(s *stream, reason error) {
 
 // serve answers the greeting on a stream, and does what the stream is for.
 func (c *Cluster) serve(s *stream) {
-	then, err := c.take(s)
+	var then func(*stream)
+	release, err := c.streams.admit(s.peer.For)
+	if err == nil {
+		defer release()
+		then, err = c.take(s)
+	} else {
+		c.transport.logRefusal(s, err)
+	}
+
 	answer := greeting{Ended: errors.Is(err, errEnded)}
 	if err != nil && !answer.Ended {
 		answer.Refused = err.Error()

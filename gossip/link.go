@@ -80,7 +80,7 @@ func (l *link) serve(conn net.Conn) {
 	}
 	var writing sync.WaitGroup
 	writing.Go(func() { l.write(conn) })
-	packets := gob.NewDecoder(bufio.NewReader(quietConn{conn, l.grace}))
+	packets := newDecoder(quietConn{conn, l.grace})
 	for {
 		var p packet
 		if packets.Decode(&p) != nil {

@@ -157,7 +157,7 @@ func askNode(from *transport, addr string, q question) (a answer, err error) {
 	}
 	defer s.Close()
 	s.SetDeadline(time.Now().Add(answerTimeout))
-	err = gob.NewDecoder(s).Decode(&a)
+	err = newDecoder(s).Decode(&a)
 	a.from = addr
 	return a, err
 }

@@ -63,7 +63,7 @@ func TestTooManySilentStreamsAreClosed(t *testing.T) {
 	w := newWorld(t)
 	node := w.join("a")
 	var streams []net.Conn
-	for range gossip.MaxHandshakes + 10 {
+	for range 2 * gossip.MaxHandshakes {
 		conn, err := net.Dial("tcp", node.Addr())
 		if err != nil {
 			t.Fatal(err)
@@ -72,10 +72,11 @@ func TestTooManySilentStreamsAreClosed(t *testing.T) {
 		streams = append(streams, conn)
 	}
 	w.join("b", node)
-	last := streams[len(streams)-1]
-	_ = last.SetReadDeadline(time.Now().Add(gossip.HandshakeTimeout / 2))
-	if _, err := io.ReadAll(last); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("of %d silent streams, the last one is still open", len(streams))
+	for i, conn := range streams[:len(streams)-gossip.MaxHandshakes] {
+		_ = conn.SetReadDeadline(time.Now().Add(gossip.HandshakeTimeout))
+		if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("of %d silent streams, number %d is still open", len(streams), i)
+		}
 	}
 }
 

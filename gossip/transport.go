@@ -13,7 +13,6 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -115,8 +114,6 @@ func isErrno(err error, unix, windows syscall.Errno) bool {
 
 const (
 	handshakeTimeout = 5 * time.Second // to prove a key and greet
-	maxHandshakes    = 512             // at the same time; more than that have to end within busyTimeout
-	busyTimeout      = 200 * time.Millisecond
 
 	// tlsAlert is "handshake failure". It is the answer to a node that does not encrypt its streams,
 	// or that encrypts them where there are no keys.
@@ -140,7 +137,7 @@ type transport struct {
 	refuse      func(*stream, error) // answers a greeting that cannot be understood
 	acceptError func(error)
 
-	handshakes atomic.Int64 // how many run on incoming connections
+	handshakes handshakes
 
 	refusing sync.Mutex
 	refused  reminder
@@ -271,11 +268,10 @@ func (t *transport) accept() {
 			t.acceptError(err)
 			time.Sleep(10 * time.Millisecond)
 		default:
-			within := handshakeTimeout + t.patience
-			if t.handshakes.Add(1) > maxHandshakes { // strangers must not use up all file descriptors; members greet at once
-				within = busyTimeout
+			if evicted := t.handshakes.admit(conn); evicted != nil {
+				t.logRefusal(evicted, errTooManyHandshakes)
 			}
-			t.serving.Go(func() { t.take(conn, within) })
+			t.serving.Go(func() { t.take(conn, handshakeTimeout+t.patience) })
 		}
 	}
 }
@@ -285,7 +281,7 @@ func (t *transport) take(conn net.Conn, within time.Duration) {
 	s := t.newStream(conn, tls.Server)
 	s.SetDeadline(time.Now().Add(within))
 	err := s.readGreeting()
-	t.handshakes.Add(-1)
+	t.handshakes.finish(conn)
 	if err == nil {
 		s.SetDeadline(time.Time{})
 		t.serve(s)
