@@ -16,7 +16,8 @@ import (
 type agent struct {
 	c             *Cluster
 	node          *coordinator.Node
-	leases        map[uint64]*lease // by claim number
+	leases        map[uint64]*lease                    // by claim number
+	results       map[uint64]chan<- coordinator.Result // by Seq; each has room for its result
 	links         map[coordinator.Stream]*link
 	checks        map[string]*check // that are running, by the name of the node
 	starvation    *starvation
@@ -62,6 +63,7 @@ func newAgent(c *Cluster, self coordinator.Peer) *agent {
 	a := &agent{
 		c: c, node: coordinator.New(self, now, c.cfg.peerTimeout), turnEnded: now,
 		leases: map[uint64]*lease{}, links: map[coordinator.Stream]*link{}, checks: map[string]*check{},
+		results:    map[uint64]chan<- coordinator.Result{},
 		starvation: &starvation{log: c.log, patience: c.cfg.Patience, running: &c.running}, slowReminders: map[string]*reminder{},
 		quit: make(chan struct{}), stopped: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
@@ -161,6 +163,7 @@ func (a *agent) finish() {
 	for _, l := range a.leases {
 		l.Finish(highlander.ErrClosed)
 	}
+	a.send(a.node.Leave())
 	for _, l := range a.links {
 		l.send(packet{Left: a.c.name})
 		l.close()
@@ -189,9 +192,16 @@ func (a *agent) carryOut(r coordinator.Ready) {
 		a.links[d.Stream] = l
 		a.c.running.Go(func() { l.dial(d.To) })
 	}
-	for _, s := range r.Send {
-		if l := a.links[s.Stream]; l != nil {
-			l.send(packet{Message: s.Message})
+	a.send(r.Send)
+	for _, result := range r.Results {
+		if to := a.results[result.Seq]; to != nil {
+			delete(a.results, result.Seq)
+			to <- result
+		}
+	}
+	for _, note := range r.Notes {
+		if l := a.leases[note.Claim]; l != nil {
+			l.deliver(note)
 		}
 	}
 	for _, s := range r.Close {
@@ -205,6 +215,14 @@ func (a *agent) carryOut(r coordinator.Ready) {
 	}
 	for _, p := range r.Slow {
 		a.logSlow(p)
+	}
+}
+
+func (a *agent) send(sends []coordinator.Send) {
+	for _, s := range sends {
+		if l := a.links[s.Stream]; l != nil {
+			l.send(packet{Message: s.Message})
+		}
 	}
 }
 

@@ -20,7 +20,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -61,7 +60,10 @@ type Cluster struct {
 	closeOnce sync.Once
 }
 
-var _ highlander.Cluster = (*Cluster)(nil)
+var (
+	_ highlander.Cluster = (*Cluster)(nil)
+	_ highlander.Placer  = (*Cluster)(nil)
+)
 
 // aloneAfter is how long a node looks for a running cluster before it starts a new one
 // with the nodes that it has found. It is longer than a running cluster takes to find
@@ -223,7 +225,7 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 	}
 	l := &lease{agent: c.agent, granted: make(chan struct{}), Ending: leases.NewEnding(), onMove: opts.OnMove}
 	if !c.agent.do(func() {
-		l.number = c.agent.node.Acquire(id, opts.Meta)
+		l.number = c.agent.node.AcquirePlaced(id, opts.Meta, opts.Placement)
 		c.agent.leases[l.number] = l
 	}) {
 		l.Finish(highlander.ErrClosed)
@@ -241,6 +243,10 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 		return nil, context.Cause(ctx)
 	}
 }
+
+// SpreadQuietTime implements highlander.Placer. The coordinator does the placement, so it has no
+// effect while that node runs a release without it.
+func (c *Cluster) SpreadQuietTime() time.Duration { return coordinator.SpreadQuietTime }
 
 // Lookup implements highlander.Cluster. It asks the coordinator.
 func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, error) {
@@ -267,10 +273,10 @@ func (c *Cluster) Holders(ctx context.Context) ([]highlander.Holder, error) {
 }
 
 // Move asks the holder of an id to release it to another node. to is the name of that node,
-// with or without its random number; if to is empty, the node that has waited longest gets
+// with or without its random number; if to is empty, the node that is next in order gets
 // the id.
 func (c *Cluster) Move(ctx context.Context, id, to string) error {
-	return move(id, to, func(q question) (answer, error) { return c.lookUp(ctx, q) })
+	return move(id, to, c.asker(ctx))
 }
 
 // Close implements highlander.Cluster: it releases the leases and tells the other
@@ -301,42 +307,4 @@ func (c *Cluster) isMember(name string) bool { return c.addrOf(name) != "" }
 
 func (c *Cluster) isMemberAt(addr string) bool {
 	return slices.ContainsFunc(c.agent.state().members, func(p coordinator.Peer) bool { return p.Addr == addr })
-}
-
-// lease is a call of Acquire, and the lease that it returns.
-type lease struct {
-	leases.Ending
-	agent   *agent
-	number  uint64 // of the claim; only the agent's goroutine uses it
-	token   atomic.Uint64
-	granted chan struct{}
-	onMove  func()
-}
-
-var _ highlander.Lease = (*lease)(nil)
-
-// Token returns the fencing token.
-func (l *lease) Token() uint64 { return l.token.Load() }
-
-// Expires returns the zero time: the lease does not run out.
-func (l *lease) Expires() time.Time { return time.Time{} }
-
-// Release does not wait until the coordinator has heard of it. It may be called again.
-func (l *lease) Release(context.Context) error {
-	l.agent.do(func() { // after Close there is nothing to release
-		if l.agent.leases[l.number] == l {
-			l.agent.node.Release(l.number)
-			delete(l.agent.leases, l.number)
-			l.Finish(highlander.ErrClosed)
-		}
-	})
-	return nil
-}
-
-// grant lets Acquire return the lease. For a lease that was granted already it only sets a
-// higher token, as after a netsplit.
-func (l *lease) grant(token uint64) {
-	if l.token.Swap(token) == 0 {
-		close(l.granted)
-	}
 }

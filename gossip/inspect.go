@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -57,6 +58,9 @@ func inspect(ask asker) (highlander.Report, error) {
 	}
 
 	report := highlander.Report{Members: membersOf(a.Members), IDs: a.IDs}
+	for i := range report.IDs { // the agent of this process may still use them
+		report.IDs[i].Checkpoint = bytes.Clone(report.IDs[i].Checkpoint)
+	}
 	if !a.Extended {
 		for _, h := range a.holders() {
 			report.IDs = append(report.IDs, highlander.IDStatus{ID: h.ID, State: highlander.IDRunning, Holder: h})
@@ -108,6 +112,19 @@ type failure struct {
 }
 
 var failureKinds = []error{highlander.ErrHeld, highlander.ErrNotHeld, highlander.ErrUnknownID, errors.ErrUnsupported}
+
+func failureOf(err error) *failure {
+	if err == nil {
+		return nil
+	}
+	f := &failure{Text: err.Error()}
+	for _, kind := range failureKinds {
+		if errors.Is(err, kind) {
+			f.Kind = kind.Error()
+		}
+	}
+	return f
+}
 
 func (f *failure) Error() string { return f.Text }
 

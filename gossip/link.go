@@ -83,7 +83,10 @@ func (l *link) serve(conn net.Conn) {
 	packets := newDecoder(quietConn{conn, l.grace})
 	for {
 		var p packet
-		if packets.Decode(&p) != nil {
+		if err := packets.Decode(&p); err != nil {
+			if errors.Is(err, errTooLarge) {
+				l.agent.c.transport.logRefusal(conn, err)
+			}
 			conn.Close() // nobody takes what is still queued
 			break
 		}
@@ -140,7 +143,7 @@ func (l *link) receive(p packet) bool {
 			l.send(packet{Answer: &a})
 		}
 		if p.Left != "" {
-			l.agent.node.Ended(p.Left)
+			l.agent.node.Left(p.Left)
 			if l.stream != l.agent.node.Upstream() { // the others have no link with the node that has left
 				for _, other := range l.agent.links {
 					other.send(packet{Left: p.Left})

@@ -27,7 +27,7 @@ type question struct {
 	ID      string // empty: all ids
 	Members bool   // the answer has the members, too
 	MoveWon int64  // Claim.Won of the lease of ID that is to move; zero: this is no request to move
-	To      string // the node that gets ID next; empty: the one that has waited longest
+	To      string // the node that gets ID next; empty: the one that is next in order
 
 	// A node of the first release ignores these, and its answer is not Extended.
 	Inspect bool   `json:",omitempty"` // the answer has IDs in place of Holders
@@ -43,7 +43,7 @@ type answer struct {
 	Members     []coordinator.Peer
 	Coordinator string
 
-	Extended bool // the coordinator has seen the whole question
+	Extended bool // the coordinator and the node that was asked know the whole question
 	IDs      []highlander.IDStatus
 	Failure  *failure // of Forget or Message
 
@@ -71,7 +71,7 @@ func Move(ctx context.Context, cfg Config, id, to string) error {
 
 // move asks for the holder first: the request names its lease, so that the id moves once
 // even if several nodes pass the request on.
-func move(id, to string, ask func(question) (answer, error)) error {
+func move(id, to string, ask asker) error {
 	a, err := ask(question{ID: id})
 	if err == nil && len(a.Holders) == 0 {
 		err = highlander.ErrNotHeld
@@ -211,10 +211,27 @@ func (c *Cluster) lookUp(ctx context.Context, q question) (answer, error) {
 
 // answer answers from this node's own list.
 func (a *agent) answer(q question) (found answer) {
-	found.Holders, found.Known = a.node.Holders(q.ID)
-	if q.MoveWon != 0 && found.Known {
-		found.Refused = a.node.AskToMove(q.ID, q.MoveWon, q.To)
+	if q.Inspect {
+		found.IDs, found.Known = a.node.Inspect()
+	} else {
+		found.Holders, found.Known = a.node.Holders(q.ID)
 	}
+
+	switch {
+	case !found.Known:
+	case q.MoveWon != 0:
+		found.Refused = a.node.AskToMove(q.ID, q.MoveWon, q.To)
+	case q.Forget:
+		found.Failure = failureOf(a.node.Forget(q.ID))
+	case q.Message != "":
+		err := highlander.ValidateMessage(q.Message)
+		if err == nil {
+			err = a.node.SendNote(q.ID, q.Message, q.Nonce)
+		}
+		found.Failure = failureOf(err)
+	}
+
+	found.Extended = true
 	if q.Members {
 		s := a.state()
 		found.Members, found.Coordinator = s.members, s.coordinator.Name

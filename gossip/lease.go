@@ -1,0 +1,146 @@
+package gossip
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"highlander"
+	"highlander/internal/coordinator"
+	leases "highlander/internal/lease"
+)
+
+// messageBuffer is how many messages a lease keeps until they are received.
+const messageBuffer = 8
+
+// lease is a call of Acquire, and the lease that it returns.
+type lease struct {
+	leases.Ending
+	agent   *agent
+	number  uint64 // of the claim; only the agent's goroutine uses it
+	token   atomic.Uint64
+	granted chan struct{}
+	onMove  func()
+
+	makeMessages sync.Once // most leases never need the channel
+	messages     chan string
+	lastNote     coordinator.Note // only the agent's goroutine uses it
+}
+
+var (
+	_ highlander.Lease           = (*lease)(nil)
+	_ highlander.Checkpointer    = (*lease)(nil)
+	_ highlander.ConditionSetter = (*lease)(nil)
+	_ highlander.MessageReceiver = (*lease)(nil)
+)
+
+// Token returns the fencing token.
+func (l *lease) Token() uint64 { return l.token.Load() }
+
+// Expires returns the zero time: the lease does not run out.
+func (l *lease) Expires() time.Time { return time.Time{} }
+
+// Release does not wait until the coordinator has heard of it. It may be called again.
+func (l *lease) Release(context.Context) error {
+	l.agent.do(func() { // after Close there is nothing to release
+		if l.agent.leases[l.number] == l {
+			l.agent.node.Release(l.number)
+			delete(l.agent.leases, l.number)
+			l.Finish(highlander.ErrClosed)
+		}
+	})
+	return nil
+}
+
+// grant lets Acquire return the lease. For a lease that was granted already it only sets a
+// higher token, as after a netsplit.
+func (l *lease) grant(token uint64) {
+	if l.token.Swap(token) == 0 {
+		close(l.granted)
+	}
+}
+
+// SetCondition implements highlander.ConditionSetter.
+func (l *lease) SetCondition(condition highlander.Condition) {
+	l.agent.post(func() { l.agent.node.SetCondition(l.number, condition) })
+}
+
+// Messages implements highlander.MessageReceiver.
+func (l *lease) Messages() <-chan string {
+	l.makeMessages.Do(func() { l.messages = make(chan string, messageBuffer) })
+	return l.messages
+}
+
+// deliver passes a message on, unless it is a repetition or the buffer is full.
+func (l *lease) deliver(note coordinator.Note) {
+	if note == l.lastNote {
+		return
+	}
+	l.lastNote = note
+	l.Messages()
+	select {
+	case l.messages <- note.Text:
+	default:
+	}
+}
+
+// Save implements highlander.Checkpointer. It returns when a second node has the data, if there
+// is one. The checkpoint is kept in memory: each side of a netsplit has its own, and it is lost when
+// all nodes stop. The error matches errors.ErrUnsupported if the coordinator runs a release
+// without checkpoints.
+func (l *lease) Save(ctx context.Context, data []byte) error {
+	if err := highlander.ValidateCheckpoint(data); err != nil {
+		return fmt.Errorf("save checkpoint: %w", err)
+	}
+	data = bytes.Clone(data)
+	if _, err := l.request(ctx, func() uint64 { return l.agent.node.Save(l.number, data) }); err != nil {
+		return fmt.Errorf("save checkpoint: %w", err)
+	}
+	return nil
+}
+
+// Load implements highlander.Checkpointer, with the limits of Save.
+func (l *lease) Load(ctx context.Context) ([]byte, error) {
+	data, err := l.request(ctx, func() uint64 { return l.agent.node.Load(l.number) })
+	if err != nil {
+		return nil, fmt.Errorf("load checkpoint: %w", err)
+	}
+	if len(data) == 0 {
+		return nil, nil
+	}
+	return bytes.Clone(data), nil
+}
+
+// request calls start on the agent's goroutine, and waits for the result of the request.
+func (l *lease) request(ctx context.Context, start func() (seq uint64)) ([]byte, error) {
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+
+	var seq uint64 // only the agent's goroutine uses it
+	result := make(chan coordinator.Result, 1)
+	l.agent.post(func() {
+		seq = start()
+		l.agent.results[seq] = result
+	})
+
+	select {
+	case r := <-result:
+		if errors.Is(r.Err, highlander.ErrLeaseLost) && errors.Is(l.Err(), highlander.ErrConflict) {
+			return nil, highlander.ErrConflict
+		}
+		return r.Data, r.Err
+	case <-l.agent.stopped:
+		return nil, fmt.Errorf("%w: %w", highlander.ErrLeaseLost, highlander.ErrClosed)
+	case <-ctx.Done():
+		l.agent.post(func() {
+			l.agent.node.Cancel(l.number, seq)
+			delete(l.agent.results, seq)
+		})
+		return nil, context.Cause(ctx)
+	}
+}
