@@ -81,11 +81,11 @@ func (p *program) signal(sig syscall.Signal) {
 	}
 }
 
-// environ returns the environment of a command that runs under a lease. It lacks the key of the
-// cluster.
-func environ(lease highlander.LeaseInfo) []string {
+// environ returns the environment of a command that runs under a lease, with more variables. It
+// lacks the key of the cluster.
+func environ(lease highlander.LeaseInfo, more ...string) []string {
 	isKey := func(variable string) bool { return strings.HasPrefix(variable, gossip.KeyEnv+"=") }
-	env := append(slices.DeleteFunc(os.Environ(), isKey),
+	env := append(append(slices.DeleteFunc(os.Environ(), isKey), more...),
 		"HIGHLANDER_ID="+lease.ID,
 		"HIGHLANDER_NODE="+lease.Node,
 		"HIGHLANDER_TOKEN="+strconv.FormatUint(lease.Token(), 10),

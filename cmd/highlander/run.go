@@ -53,7 +53,7 @@ within ` + frozenAfter(defaultPatience).String() + ` unless the URL has a patien
 		if err := flags.parse(cmd, args); err != nil {
 			return err
 		}
-		log := flags.newLogger(cmd.ErrOrStderr())
+		log := flags.log.newLogger(cmd.ErrOrStderr())
 		defer async.Flush(log, async.FlushTime)
 
 		cluster, err := clusterOf(cmd, log)

@@ -2,11 +2,8 @@ package main
 
 import (
 	"cmp"
-	"io"
-	"log/slog"
 	"os"
 	"os/exec"
-	"os/signal"
 	"strings"
 	"syscall"
 	"time"
@@ -16,7 +13,6 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/async"
 )
 
 const (
@@ -54,10 +50,9 @@ type runFlags struct {
 	checks    checkFlags
 	placement placementFlags
 
-	events    string
-	http      string
-	logFormat string
-	logLevel  slog.Level
+	events string
+	http   string
+	log    logFlags
 
 	command guard.Command // set by parse
 }
@@ -87,8 +82,7 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 
 	set.StringVar(&f.events, "events", "", "append the events to this file, a JSON object a line")
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
-	set.StringVar(&f.logFormat, "log-format", "text", "format of the log on standard error: text or json")
-	set.TextVar(&f.logLevel, "log-level", slog.LevelInfo, "lowest `LEVEL` that is logged: debug, info, warn or error")
+	f.log.add(set)
 	return f
 }
 
@@ -104,6 +98,7 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 		checkID(cmd, f.id),
 		checkLateCluster(cmd, args),
 		f.checkValues(cmd),
+		f.log.check(),
 		checkNotNegative(cmd),
 		f.checks.parse(cmd.Flags()),
 		f.placement.parse(cmd.Flags()),
@@ -137,16 +132,22 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 		return usageErrorf("--conflict-exit-code %d: 0 to 255 are allowed", f.conflictExitCode)
 	case cmd.Flags().Changed("conflict-exit-code") && !f.waitLimited:
 		return usageErrorf("--conflict-exit-code has no effect without --wait")
-	case f.logFormat != "text" && f.logFormat != "json":
-		return usageErrorf("--log-format %q: text and json are allowed", f.logFormat)
 	}
 	return nil
 }
 
-func (f *runFlags) parseCommand(args []string) error {
-	stopSignal, ok := guard.ParseStopSignal(f.stopSignal)
+func parseStopSignal(name string) (syscall.Signal, error) {
+	sig, ok := guard.ParseStopSignal(name)
 	if !ok {
-		return usageErrorf("--stop-signal %q: TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed", f.stopSignal)
+		return 0, usageErrorf("--stop-signal %q: TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed", name)
+	}
+	return sig, nil
+}
+
+func (f *runFlags) parseCommand(args []string) error {
+	stopSignal, err := parseStopSignal(f.stopSignal)
+	if err != nil {
+		return err
 	}
 	if len(args) == 0 {
 		return usageErrorf("the command is missing; write it after --, as in: highlander run --id ID -- COMMAND")
@@ -197,17 +198,4 @@ func (f *runFlags) options() []highlander.Option {
 		opts = append(opts, highlander.WithReleaseWhenDone())
 	}
 	return opts
-}
-
-// newLogger returns a logger that never blocks, and keeps highlander alive when the reader
-// of the log has gone. Flush it at the end.
-func (f *runFlags) newLogger(w io.Writer) *slog.Logger {
-	// Caught and dropped, not ignored: the command would inherit that.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-
-	opts := &slog.HandlerOptions{Level: f.logLevel}
-	if f.logFormat == "json" {
-		return async.Logger(slog.New(slog.NewJSONHandler(w, opts)))
-	}
-	return async.Logger(slog.New(slog.NewTextHandler(w, opts)))
 }

@@ -79,6 +79,9 @@ type Options struct {
 type Session struct {
 	Server string // URL
 	Node   string
+
+	// AfterGroup is set by StartGroup: Options.Port is a pipe, and the session lasts until that ends.
+	AfterGroup bool
 }
 
 // Command is what Run runs.

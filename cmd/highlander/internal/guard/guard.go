@@ -69,7 +69,11 @@ func guardMain(openStore func(url string) (store.Store, error)) {
 	}()
 	_ = g.reports.Encode(message{Kind: msgReady})
 	g.serve(orders, children)
-	_ = unix.Close(fdPort) // the embedded cluster now sees that this node has ended
+	if g.session.AfterGroup {
+		awaitGroup()
+	} else {
+		_ = unix.Close(fdPort) // the embedded cluster now sees that this node has ended
+	}
 	g.cgroup.remove()
 	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
 		_ = stream.Close() // a reader of the output may wait for its end

@@ -25,6 +25,13 @@ func (*Client) Run(context.Context, Command, func() time.Time) (Exit, error) {
 	return Exit{}, errors.ErrUnsupported
 }
 
+// Group starts no guards.
+type Group struct{}
+
+func StartGroup(Options) (*Group, error)       { return nil, errors.ErrUnsupported }
+func (*Group) Start(*os.File) (*Client, error) { return nil, errors.ErrUnsupported }
+func (*Group) Close()                          {}
+
 func ClaimInherited() map[int]*os.File              { return nil }
 func Forwarded(bool) []os.Signal                    { return nil }
 func ParseStopSignal(string) (syscall.Signal, bool) { return 0, false }

@@ -1,0 +1,271 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+	_ "time/tzdata" // many container images have no zone data
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/spf13/cobra"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/guard"
+	"highlander/cron"
+	"highlander/internal/async"
+	"highlander/internal/retry"
+	"highlander/metrics"
+	"highlander/ui"
+)
+
+func newCronCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cron {--id ID --schedule SCHEDULE -- COMMAND [ARG...] | --file CRONTAB} [flags]",
+		Short: "Run a command, or a crontab, on schedule on one node of the cluster",
+		Long: `Cron runs a command at each tick of its schedule, on one node. Start it the same way on
+every node. With --file it runs all jobs of a crontab, and logs their output. A command
+finds HIGHLANDER_TICK (its planned time, in RFC 3339), HIGHLANDER_ID, HIGHLANDER_NODE
+and HIGHLANDER_TOKEN in its environment.
+
+Where a server keeps the leases, a tick starts at most once, and a tick that did not run
+or finish is recorded. An embedded cluster keeps that record in memory: each side of a
+netsplit runs the jobs, and the record is lost when all nodes stop.
+
+After an outage, the latest tick runs late and earlier ones count as missed. A tick is
+skipped while the last run is still going. At SIGINT, SIGTERM or SIGHUP, runs get --drain
+to finish before they are told to stop; a second SIGINT or SIGTERM kills them.`,
+		Example: `  highlander cron --id report --schedule '30 2 * * *' --zone Europe/Berlin -- ./report
+  highlander cron --file /etc/app.crontab --cluster postgres://app@db.internal/jobs
+  highlander cron next '30 2 * * *' --zone Europe/Berlin
+  highlander cron list`,
+		Args: cobra.ArbitraryArgs,
+	}
+	flags := addCronFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if runtime.GOOS == "windows" {
+			return errors.New("cron does not run commands on Windows yet; a Go program can use package cron there")
+		}
+		if err := flags.parse(cmd, args); err != nil {
+			return err
+		}
+		log := flags.log.newLogger(cmd.ErrOrStderr())
+		defer async.Flush(log, async.FlushTime)
+
+		cluster, err := clusterOf(cmd, log)
+		if err != nil {
+			return err
+		}
+		cluster.gossip.Patience = cmp.Or(cluster.gossip.Patience, defaultPatience)
+		for _, warning := range flags.warnings {
+			log.Warn("check the crontab", "file", flags.file, "warning", warning)
+		}
+
+		node := &cronNode{flags: flags, cluster: cluster, log: log}
+		if flags.file != "" {
+			// Not through log, which drops lines when it falls behind.
+			node.output = slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo))
+		}
+		return node.run(cmd.Context())
+	}
+	cmd.AddCommand(newCronNextCommand(), newCronListCommand())
+	cmd.AddCommand(newCronRequestCommands()...)
+	return cmd
+}
+
+// cronNode is one execution of "highlander cron".
+type cronNode struct {
+	flags   *cronFlags
+	cluster *cluster
+	log     *slog.Logger
+	output  *slog.Logger // for what the commands print; nil: they have highlander's streams
+
+	// Set by run.
+	systemd *systemdNotifier
+	pages   *http.ServeMux
+	kill    context.Context // ends at the second signal
+	helpers sync.WaitGroup
+}
+
+// run starts what a node needs even before it has joined the cluster, and then serves.
+func (n *cronNode) run(ctx context.Context) error {
+	n.systemd = newSystemdNotifier(n.log)
+	defer n.systemd.flush()
+
+	serving, stop := context.WithCancel(ctx)
+	defer stop()
+	killing, kill := context.WithCancel(ctx)
+	defer kill()
+	n.kill = killing
+	helping, endHelpers := context.WithCancel(ctx) // the helpers go on while runs drain
+	defer n.helpers.Wait()
+	defer endHelpers()
+
+	signals := make(chan os.Signal, 8)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // as with nohup
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	defer signal.Stop(signals)
+	n.helpers.Go(func() { n.handleSignals(helping, signals, stop, kill) })
+	n.helpers.Go(func() { guard.ReapOrphans(helping) })
+	n.helpers.Go(func() { n.systemd.feedWatchdog(helping) })
+	if err := n.startHTTP(helping); err != nil {
+		return err
+	}
+	return n.serve(serving)
+}
+
+func (n *cronNode) handleSignals(ctx context.Context, signals <-chan os.Signal, stop, kill func()) {
+	var stoppedAt time.Time
+	for {
+		select {
+		case sig := <-signals:
+			switch {
+			case stoppedAt.IsZero():
+				stoppedAt = time.Now()
+				stop()
+				n.systemd.stopping(n.flags.drain + n.flags.shutdown)
+				n.log.Info("stopping at a signal", "signal", sig.String())
+			case sig != syscall.SIGHUP && time.Since(stoppedAt) >= signalWithin:
+				n.log.Warn("killing the commands at the second signal", "signal", sig.String())
+				kill()
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// startHTTP serves the pages of --http until ctx ends.
+func (n *cronNode) startHTTP(ctx context.Context) error {
+	if n.flags.http == "" {
+		return nil
+	}
+	ln, err := listenHTTP(ctx, n.flags.http)
+	if err != nil {
+		return err
+	}
+	n.pages = http.NewServeMux()
+	n.pages.HandleFunc("/", joining)
+	n.log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
+	n.helpers.Go(func() {
+		if err := serveHTTP(ctx, ln, n.pages); err != nil {
+			n.log.Error("the page of the cluster is not served any more", "error", err)
+		}
+	})
+	return nil
+}
+
+// serve joins the cluster and serves all jobs, until ctx ends or one of them cannot be served.
+func (n *cronNode) serve(ctx context.Context) error {
+	n.systemd.report(false, "joining the cluster")
+	cluster, guarded, err := n.cluster.join(ctx)
+	switch {
+	case errors.Is(err, context.Canceled): // by a signal
+		return nil
+	case err != nil:
+		return fmt.Errorf("%s: %w", n.cluster.source, err)
+	}
+	defer func() { _ = cluster.Close() }()
+
+	guards, err := startGuardPool(guarded, n.output)
+	if err != nil {
+		return err
+	}
+	defer guards.close()
+
+	var schedulers []*cron.Scheduler
+	for _, job := range n.flags.jobs {
+		job.Logger = n.log
+		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, guards, job) }
+		schedulers = append(schedulers, cron.Wrap(cluster, job.Job, n.flags.placement.options...))
+	}
+	if n.pages != nil {
+		defer addCronPages(n.pages, cluster, schedulers).Close()
+	}
+
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	n.helpers.Go(func() { n.reportReady(ctx, schedulers[0].Singleton()) })
+	ended := make(chan error)
+	for _, s := range schedulers {
+		go func() { ended <- s.Serve(ctx) }()
+	}
+	for range schedulers {
+		if end := <-ended; err == nil && !errors.Is(end, highlander.ErrShutdown) {
+			err = end
+			stop()
+		}
+	}
+	return err
+}
+
+// reportReady tells systemd when the cluster has answered.
+func (n *cronNode) reportReady(ctx context.Context, s *highlander.Singleton) {
+	for retry.Sleep(ctx, statusInterval) {
+		if s.Status().Known {
+			n.systemd.report(true, fmt.Sprintf("scheduled jobs: %d", len(n.flags.jobs)))
+			return
+		}
+	}
+}
+
+// runCommand runs the command of a job once. It is a cron.Job.Run.
+func (n *cronNode) runCommand(ctx context.Context, guards *guardPool, job cronJob) error {
+	lease, _ := highlander.FromContext(ctx)
+	command := job.command
+	command.Env = environ(lease, append(job.env[:len(job.env):len(job.env)], "HIGHLANDER_TICK="+cron.TickOf(ctx).Format(time.RFC3339))...)
+
+	exit, err := guards.run(ctx, job.ID, command, func() time.Time {
+		if n.kill.Err() != nil {
+			return time.Now()
+		}
+		return deadline(lease.Expires(), n.cluster.gossip.Patience)
+	})
+
+	killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)
+	switch {
+	case killed && exit.BeforeDeadline: // it had ended by itself
+	case killed && n.kill.Err() != nil:
+		return fmt.Errorf("%w by a second signal", cron.ErrInterrupted)
+	case killed:
+		return fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
+	case err != nil:
+		return err
+	}
+	if exit.Code != 0 {
+		return exit
+	}
+	return nil
+}
+
+// addCronPages adds the page of the cluster, the health of this node and its metrics. The caller
+// closes the page.
+func addCronPages(mux *http.ServeMux, cluster highlander.Cluster, schedulers []*cron.Scheduler) *ui.Page {
+	var singletons []*highlander.Singleton
+	for _, s := range schedulers {
+		singletons = append(singletons, s.Singleton())
+	}
+
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metrics.Of(singletons...), metrics.OfJobs(cluster, schedulers...), metrics.OfCluster(cluster))
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	for _, path := range []string{"/healthz", "/readyz", "/holder"} {
+		mux.Handle("GET "+path, ui.HealthOfAll(singletons...))
+	}
+	page := ui.New(ui.Of(cluster), ui.Options{})
+	mux.Handle("GET /", page)
+	return page
+}

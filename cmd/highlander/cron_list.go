@@ -1,0 +1,197 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"highlander"
+	"highlander/cron"
+)
+
+func newCronListCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "list [ID...] [flags]",
+		Short: "Show the jobs of the cluster, their next ticks and their last results",
+		Long: `List prints each job with its next tick and its last ten results, in the job's time zone.
+It takes no part in the cluster. A job that no node serves any more stays in the list until
+"highlander forget" retires it.`,
+		Example: `  highlander cron list
+  highlander cron list report --json | jq '.jobs[0].results[0].outcome'`,
+	}
+	addClusterFlag(cmd)
+	asJSON := cmd.Flags().Bool("json", false, "print JSON")
+	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
+		return withCluster(cmd, func(ctx context.Context, c *cluster) error {
+			report, err := c.inspect(ctx)
+			if err != nil {
+				return err
+			}
+			jobs, err := listJobs(report, ids)
+			switch {
+			case err != nil:
+				return err
+			case *asJSON:
+				return json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]any{"jobs": jobs})
+			}
+			_, err = io.WriteString(cmd.OutOrStdout(), formatJobs(jobs, time.Now()))
+			return err
+		})
+	}
+	return cmd
+}
+
+// listedJob is a job as "cron list --json" prints it.
+type listedJob struct {
+	ID     string `json:"id"`
+	Holder string `json:"holder,omitempty"`
+	Error  string `json:"error,omitempty"` // why Status is nil
+	*cron.Status
+}
+
+// listJobs returns the jobs with the given ids, or all.
+func listJobs(report highlander.Report, ids []string) ([]listedJob, error) {
+	jobs := []listedJob{}
+	for _, id := range report.IDs {
+		status, err := cron.DecodeStatus(id.Checkpoint)
+		switch {
+		case errors.Is(err, cron.ErrNotJob), len(ids) > 0 && !slices.Contains(ids, id.ID):
+		case err != nil:
+			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Error: err.Error()})
+		default:
+			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Status: &status})
+		}
+	}
+
+	for _, id := range ids {
+		if !slices.ContainsFunc(jobs, func(job listedJob) bool { return job.ID == id }) {
+			return nil, noSuchJob(id)
+		}
+	}
+	return jobs, nil
+}
+
+func noSuchJob(id string) error {
+	return fmt.Errorf(`the cluster has no job %.80q; "highlander cron list" shows the jobs`, id)
+}
+
+// formatJobs returns a table of the jobs, and one of the results of each.
+func formatJobs(jobs []listedJob, now time.Time) string {
+	rows := [][]string{{fmt.Sprintf("JOB (%d)", len(jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE"}}
+	var results string
+	for _, job := range jobs {
+		if job.Status == nil {
+			rows = append(rows, []string{job.ID, "", "", "", job.Holder, job.Error})
+			continue
+		}
+		rows = append(rows, []string{job.ID, job.Schedule, job.Zone, job.format(job.Next), job.Holder, job.describe(now)})
+		results += job.formatResults()
+	}
+	return formatRows(rows) + results
+}
+
+// overdueAfter is longer than a take-over.
+const overdueAfter = time.Minute
+
+func (j listedJob) describe(now time.Time) string {
+	var state []string
+	switch run := j.Running; {
+	case j.Holder == "":
+		state = append(state, "no node serves it")
+	case run != nil && run.Outcome != "":
+		state = append(state, "retrying at "+j.format(j.RetryAt))
+	case run != nil:
+		state = append(state, "running for "+max(0, now.Sub(run.Started)).Round(time.Second).String())
+	}
+	if j.Paused {
+		state = append(state, "paused")
+	}
+	if due := j.Due(); !due.IsZero() && now.Sub(due) > overdueAfter {
+		state = append(state, "overdue by "+now.Sub(due).Round(time.Second).String())
+	}
+	if j.IsAhead(now) {
+		state = append(state, `its last tick is in the future; see "highlander cron reset"`)
+	}
+	return cmp.Or(strings.Join(state, ", "), "waiting")
+}
+
+func (j listedJob) formatResults() string {
+	results := j.Results
+	if j.Running != nil {
+		results = append([]cron.Result{*j.Running}, results...)
+	}
+	if len(results) == 0 {
+		return ""
+	}
+
+	rows := [][]string{{"TICK", "OUTCOME", "NODE", "DURATION", "DETAILS"}}
+	for _, r := range results {
+		outcome, duration := string(r.Outcome), ""
+		switch {
+		case outcome == "" && j.Holder == "": // the next holder will record that
+			outcome = string(cron.Interrupted)
+		case outcome == "":
+			outcome = "running"
+		case r.Attempts > 0 && (r.Duration > 0 || r.Outcome != cron.Interrupted):
+			duration = r.Duration.String()
+		}
+		rows = append(rows, []string{j.format(r.Tick), outcome, r.Node, duration, resultDetails(r)})
+	}
+
+	c := j.Counts
+	return fmt.Sprintf("\n%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped\n%s",
+		oneLine(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, formatRows(rows))
+}
+
+func resultDetails(r cron.Result) string {
+	var details []string
+	if r.Ticks > 1 {
+		details = append(details, fmt.Sprintf("%d ticks", r.Ticks))
+	}
+	if r.Manual {
+		details = append(details, "triggered")
+	}
+	if late := r.Started.Sub(r.Tick); r.Attempts == 1 && late >= time.Second {
+		details = append(details, late.Round(time.Second).String()+" late")
+	}
+	if r.Attempts > 1 {
+		details = append(details, fmt.Sprintf("attempt %d", r.Attempts))
+	}
+	if r.Error != "" {
+		details = append(details, r.Error)
+	}
+	return strings.Join(details, ", ")
+}
+
+func (j listedJob) format(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	if zone, err := cron.LoadZone(j.Zone); err == nil {
+		t = t.In(zone)
+	}
+	return t.Format(time.RFC3339)
+}
+
+// formatRows aligns cells, which may come from the network. An empty one is shown as "-".
+func formatRows(rows [][]string) string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		for i, cell := range row {
+			row[i] = oneLine(cmp.Or(cell, "-"))
+		}
+		_, _ = fmt.Fprintln(table, strings.Join(row, "\t")) // a strings.Builder does not fail
+	}
+	_ = table.Flush()
+	return text.String()
+}

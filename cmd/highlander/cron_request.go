@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/gossip"
+)
+
+// cronRequestTimeout is long enough for a take-over.
+const cronRequestTimeout = 30 * time.Second
+
+// cronRequest is a subcommand that asks something of the holder of a job.
+type cronRequest struct {
+	name, short, long string
+	send              func(*cron.Client, context.Context, string) error
+	done              string // printed after the id
+}
+
+func newCronRequestCommands() (commands []*cobra.Command) {
+	for _, request := range []cronRequest{{
+		name:  "trigger",
+		short: "Run a job now",
+		long: `Trigger starts a run on the job's node, even if the job is paused. It does not wait for
+the end of the run, and fails if the last run is still going.`,
+		send: (*cron.Client).Trigger,
+		done: "was triggered",
+	}, {
+		name:  "pause",
+		short: "Keep a job from running until it is resumed",
+		long: `Pause keeps the ticks of a job from starting, on every node and across restarts. A run
+that is going is not stopped.`,
+		send: (*cron.Client).Pause,
+		done: "is paused",
+	}, {
+		name:  "resume",
+		short: "End the pause of a job",
+		long:  `Resume lets a paused job run from its next tick on. It does not catch up.`,
+		send:  (*cron.Client).Resume,
+		done:  "is resumed",
+	}, {
+		name:  "reset",
+		short: "Let a job go on whose last tick is in the future",
+		long: `After a clock was far ahead, a job waits until its last tick has passed. Correct the
+clocks first; reset then lets the job go on from now, so a tick may start a second time.
+It also discards a checkpoint that the job cannot read. On any other job it fails.`,
+		send: (*cron.Client).Reset,
+		done: "was reset",
+	}} {
+		commands = append(commands, request.command())
+	}
+	return commands
+}
+
+func (r cronRequest) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     r.name + " ID [flags]",
+		Short:   r.short,
+		Long:    r.long + "\n\nThe command returns when the job's holder has saved the effect.",
+		Example: "  highlander cron " + r.name + " report",
+		Args:    cobra.ExactArgs(1),
+	}
+	addClusterFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		id := args[0]
+		return withCluster(cmd, func(ctx context.Context, c *cluster) error {
+			ctx, cancel := context.WithTimeoutCause(ctx, cronRequestTimeout, fmt.Errorf("gave up after %v", cronRequestTimeout))
+			defer cancel()
+			err := r.send(&cron.Client{Inspect: c.inspect, Send: c.send}, ctx, id)
+			switch {
+			case errors.Is(err, highlander.ErrUnknownID), errors.Is(err, cron.ErrNotJob):
+				return noSuchJob(id)
+			case err != nil:
+				return err
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), oneLine(id), r.done)
+			return err
+		})
+	}
+	return cmd
+}
+
+// send passes a message to the holder of an id.
+func (c *cluster) send(ctx context.Context, id, message string) error {
+	if c.server != nil {
+		return c.server.Send(ctx, id, message)
+	}
+	return gossip.Send(ctx, c.gossip, id, message)
+}

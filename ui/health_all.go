@@ -1,0 +1,46 @@
+package ui
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+
+	"highlander"
+)
+
+// HealthOfAll is Health for several singletons, such as the jobs of a crontab. /healthz and
+// /readyz pass if all of them do, and /holder if one of them does.
+func HealthOfAll(singletons ...*highlander.Singleton) http.Handler {
+	type statuses = []highlander.Status
+	mux := http.NewServeMux()
+	for path, isGood := range map[string]func(statuses) bool{
+		"GET /healthz": func(all statuses) bool {
+			return !slices.ContainsFunc(all, func(st highlander.Status) bool { return !isLive(st) })
+		},
+		"GET /readyz": func(all statuses) bool {
+			return !slices.ContainsFunc(all, func(st highlander.Status) bool { return !st.Known })
+		},
+		"GET /holder": func(all statuses) bool {
+			return slices.ContainsFunc(all, func(st highlander.Status) bool { return st.State == highlander.Running })
+		},
+	} {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
+			all := make(statuses, len(singletons))
+			var asking sync.WaitGroup // each may wait for the cluster
+			for i, s := range singletons {
+				asking.Go(func() { all[i] = s.Status() })
+			}
+			asking.Wait()
+
+			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+			if !isGood(all) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			for _, st := range all {
+				_, _ = fmt.Fprintf(w, "%s is %v here, and held by %q\n", st.ID, st.State, st.Holder.Node)
+			}
+		})
+	}
+	return mux
+}
