@@ -21,5 +21,6 @@
 //	runner, faults, starve              draws faults and carries them out
 //	record, checker, figures            what happened, and what of it was wrong
 //
-// soak_test.go applies faults of all kinds. In the other tests, one thing breaks.
+// soak_test.go applies faults of all kinds, and cron_test.go does so to a scheduled job. In the
+// other tests, one thing breaks.
 package lab

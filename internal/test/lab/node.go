@@ -34,6 +34,7 @@ type Node struct {
 
 	// What highlander is started with; to be set while it does not run.
 	Cluster string   // the URL; empty: that of the fault tests
+	Args    []string // all its arguments; nil: it runs the lab's child
 	Lock    string   // the lock of the children: nodes that are to run one child have the same
 	Stderr  *os.File // nil: the log of the node
 
@@ -68,6 +69,9 @@ func (n *Node) Start(how Child) error {
 		"--shutdown", n.lab.cfg.Shutdown.String(), "--restart", "always", "--max-restarts", "1000000", "--",
 		exe, childMode, "-ledger="+n.lab.path("ledger"), "-lock="+n.lab.path("lock"+n.Lock))
 	cmd.Args = append(cmd.Args, how.args()...)
+	if n.Args != nil {
+		cmd = exec.Command(n.lab.binary, n.Args...)
+	}
 	cmd.Env = append(os.Environ(), markEnv+"="+n.lab.mark)
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	return n.run(cmd, fmt.Sprintf("highlander starts, its child: %v", how))

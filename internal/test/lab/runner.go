@@ -34,11 +34,15 @@ type runner struct {
 	children *rand.Rand
 }
 
+func (l *Lab) newRunner(seed uint64, logf func(format string, args ...any)) *runner {
+	return &runner{lab: l, logf: logf, busy: map[*Node]bool{}, broken: map[int]func(a, b *Node) Link{}, children: rand.New(rand.NewPCG(seed, 2))}
+}
+
 // Run starts highlander on all nodes and carries out a plan. The log has one
 // line for each fault. The error is about the lab, or a cluster that does not
 // come to rest; what else is wrong is for Check to say.
 func (l *Lab) Run(ctx context.Context, p Plan, logf func(format string, args ...any)) (out Outcome, err error) {
-	r := &runner{lab: l, logf: logf, busy: map[*Node]bool{}, broken: map[int]func(a, b *Node) Link{}, children: rand.New(rand.NewPCG(p.Seed, 2))}
+	r := l.newRunner(p.Seed, logf)
 	if err := l.startServer(ctx); err != nil {
 		return out, err
 	}

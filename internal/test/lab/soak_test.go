@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	faultsFlag = flag.Int("faults", 0, "how many faults TestFaults has in each mode")
+	faultsFlag = flag.Int("faults", 0, "how many faults TestFaults and TestCronFaults have in each mode")
 	labsFlag   = flag.Int("labs", 0, "how many labs, side by side, share these faults; each has a seed of its own")
 	seedFlag   = flag.Uint64("seed", rand.Uint64N(1_000_000), "seed of the first lab")
 )

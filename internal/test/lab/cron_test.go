@@ -1,0 +1,289 @@
+//go:build linux
+
+package lab
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander/cron"
+	"highlander/internal/test/suite"
+)
+
+var restartsFlag = flag.Int("restarts", 0, "how many rolling restarts TestCronRollingRestarts makes on each server; -labs shares them")
+
+// A tick a second, through faults of all kinds: none starts twice, and all are accounted for.
+func TestCronFaults(t *testing.T) {
+	onCronServers(t, *faultsFlag, 4, func(t *testing.T, cfg Config, faults int) cron.Counts {
+		cfg.TTL = serverTTL
+		j := startCronLab(t, cfg, time.Second)
+		for _, burst := range NewPlan(cfg.Seed, faults, Kinds).Bursts {
+			must(t, j.runner.burst(t.Context(), burst))
+			j.awaitRuns(2)
+		}
+		return j.finish()
+	})
+}
+
+func TestCronRollingRestarts(t *testing.T) {
+	period := time.Second
+	if *restartsFlag == 0 { // other tests may stall the machine for a second
+		period = 3 * time.Second
+	}
+	onCronServers(t, *restartsFlag, 2, func(t *testing.T, cfg Config, restarts int) cron.Counts {
+		cfg.TTL = 30 * time.Second
+		j := startCronLab(t, cfg, period)
+		for range restarts {
+			for _, n := range j.Nodes {
+				must(t, pause(t.Context(), rand.N(time.Second)))
+				j.restart(n)
+			}
+		}
+		j.awaitRuns(1)
+
+		counts := j.finish()
+		stalled := *restartsFlag == 0 && len(j.record(nil).Stalls) > 0
+		if counts.Interrupted > 0 || counts.Missed > 0 && !stalled {
+			t.Errorf("%d ticks were missed and %d interrupted", counts.Missed, counts.Interrupted)
+		}
+		return counts
+	})
+}
+
+// onCronServers deals the faults or restarts that a flag asks for, or else a few, out to labs
+// that run side by side, on PostgreSQL and on etcd.
+func onCronServers(t *testing.T, asked, few int, run func(t *testing.T, cfg Config, count int) cron.Counts) {
+	total, labs := asked, max(*labsFlag, 1)
+	if asked == 0 {
+		suite.NeedLong(t)
+		total, labs = few, 1
+	}
+	t.Parallel()
+
+	for name, server := range map[string]func(*testing.T) ServerConfig{
+		"postgres": func(t *testing.T) ServerConfig { return PostgreSQL(postgres(t)) },
+		"etcd":     func(t *testing.T) ServerConfig { return Etcd(etcd.build(t), 3) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			needLab(t)
+			cfg := Config{Nodes: 3, Server: server(t)}
+			results := make([]cron.Counts, labs)
+			t.Cleanup(func() { t.Logf("%d in %d labs: %s", total, labs, sumCounts(results)) })
+			for i := range results {
+				t.Run(strconv.Itoa(i), func(t *testing.T) {
+					t.Parallel()
+					cfg := cfg
+					cfg.Seed = *seedFlag + uint64(i)
+					results[i] = run(t, cfg, (total+i)/labs)
+				})
+			}
+		})
+	}
+}
+
+func sumCounts(all []cron.Counts) string {
+	var sum cron.Counts
+	for _, c := range all {
+		sum.Succeeded += c.Succeeded
+		sum.Interrupted += c.Interrupted
+		sum.Missed += c.Missed
+		sum.Skipped += c.Skipped
+	}
+	return fmt.Sprintf("%d ticks: %d succeeded, %d interrupted, %d missed, %d skipped", sum.Ticks(), sum.Succeeded, sum.Interrupted, sum.Missed, sum.Skipped)
+}
+
+// cronLab is a lab whose nodes serve one job.
+type cronLab struct {
+	*Lab
+	t      *testing.T
+	runner *runner
+	period time.Duration
+}
+
+// cronJob writes down its start and its end. $0 is the file.
+const cronJob = `echo "start $HIGHLANDER_TICK $HIGHLANDER_NODE $HIGHLANDER_TOKEN" >>"$0"; sleep 0.3; echo "end $HIGHLANDER_TICK - 0" >>"$0"`
+
+func startCronLab(t *testing.T, cfg Config, period time.Duration) *cronLab {
+	cfg.Shutdown = time.Second
+	l := newLab(t, cfg)
+	j := &cronLab{Lab: l, t: t, period: period}
+
+	var faults strings.Builder // the runner has a lock
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("-seed %d:\n%s", cfg.Seed, faults.String())
+		}
+	})
+	j.runner = l.newRunner(cfg.Seed, func(format string, args ...any) { fmt.Fprintf(&faults, format+"\n", args...) })
+
+	must(t, l.startServer(within(t)))
+	for _, n := range l.Nodes {
+		n.Args = []string{"cron", "--id", "lab", "--schedule", "@every " + period.String(), "--cluster", l.clusterURL(n),
+			"--shutdown", cfg.Shutdown.String(), "--", "sh", "-c", cronJob, l.path("runs")}
+		must(t, n.Start(Child{}))
+	}
+	for _, n := range l.Nodes {
+		j.awaitUp(n, 0)
+	}
+	j.awaitRuns(1)
+	return j
+}
+
+// runLine is a line that the job has written.
+type runLine struct {
+	event, tick, node string
+	token             uint64
+}
+
+func (j *cronLab) runs() (lines []runLine) {
+	text, _ := os.ReadFile(j.path("runs")) // the first run creates it
+	for line := range strings.Lines(string(text[:bytes.LastIndexByte(text, '\n')+1])) {
+		var l runLine
+		_, err := fmt.Sscan(line, &l.event, &l.tick, &l.node, &l.token)
+		must(j.t, err)
+		lines = append(lines, l)
+	}
+	return lines
+}
+
+func (j *cronLab) poll(what string, done func() bool) {
+	ctx, cancel := context.WithTimeout(j.t.Context(), safetyNet)
+	defer cancel()
+	for !done() {
+		if pause(ctx, 100*time.Millisecond) != nil {
+			j.t.Fatalf("gave up waiting for %s", what)
+		}
+	}
+}
+
+// awaitRuns waits until more runs have started. Faults then prefer the node of the last one.
+func (j *cronLab) awaitRuns(count int) {
+	before := len(j.runs())
+	var starts []runLine
+	j.poll("runs", func() bool {
+		starts = nil
+		for _, line := range j.runs()[before:] {
+			if line.event == "start" {
+				starts = append(starts, line)
+			}
+		}
+		return len(starts) >= count
+	})
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.running = []Line{{Node: starts[len(starts)-1].node}}
+}
+
+func (j *cronLab) awaitUp(n *Node, logSize int64) {
+	j.poll(n.Name+" to start", func() bool { return bytes.Contains(n.since("log", logSize), []byte("waiting for the lease")) })
+}
+
+func (j *cronLab) restart(n *Node) {
+	must(j.t, n.Terminate())
+	must(j.t, n.awaitEnd(j.t.Context()))
+	size := n.size("log")
+	must(j.t, n.Start(Child{}))
+	j.awaitUp(n, size)
+}
+
+// finish stops all nodes, and compares what the job has written with what is recorded of it.
+func (j *cronLab) finish() cron.Counts {
+	j.mu.Lock()
+	j.running = nil
+	j.mu.Unlock()
+	record, err := j.Finish(within(j.t))
+	must(j.t, err)
+	if len(record.Left) > 0 {
+		j.t.Errorf("processes are left: %q", record.Left)
+	}
+
+	status := j.status()
+	for _, violation := range checkRuns(j.runs(), status, j.period) {
+		j.t.Error(violation)
+	}
+	return status.Counts
+}
+
+// status asks the server from a node, as an operator would.
+func (j *cronLab) status() cron.Status {
+	var list struct{ Jobs []cron.Status }
+	j.poll("highlander cron list", func() bool {
+		var out bytes.Buffer
+		n := j.Nodes[0]
+		cmd := exec.Command(j.binary, "cron", "list", "lab", "--json", "--cluster", j.clusterURL(n))
+		cmd.Stdout, cmd.Stderr = &out, n.log
+		return n.ns.start(cmd) == nil && cmd.Wait() == nil && json.Unmarshal(out.Bytes(), &list) == nil
+	})
+	return list.Jobs[0]
+}
+
+// checkRuns returns what is wrong with the runs of a job, given its final status.
+func checkRuns(lines []runLine, status cron.Status, period time.Duration) (violations []string) {
+	report := func(format string, args ...any) { violations = append(violations, fmt.Sprintf(format, args...)) }
+	started := map[string]runLine{}
+	var last runLine
+	var ended int64
+	for _, line := range lines {
+		if line.event == "end" {
+			ended++
+			continue
+		}
+		if other, twice := started[line.tick]; twice {
+			report("tick %s started twice: on %s and on %s", line.tick, other.node, line.node)
+		}
+		if line.token < last.token {
+			report("tick %s has the token %d after %d", line.tick, line.token, last.token)
+		}
+		if line.tick > status.Last.Format(time.RFC3339) {
+			report("tick %s started, but the last one recorded is %v", line.tick, status.Last)
+		}
+		started[line.tick] = line
+		last = line
+	}
+
+	c := status.Counts
+	if status.Running != nil { // the next holder would record that
+		c.Interrupted++
+	}
+	seconds := int64(period.Seconds())
+	if ticks := status.Last.Unix()/seconds - status.Since.Unix()/seconds; c.Ticks() != ticks {
+		report("%d ticks have passed, but %d are recorded: %+v", ticks, c.Ticks(), c)
+	}
+	if ended < c.Succeeded || int64(len(started)) > c.Succeeded+c.Interrupted || c.Failed > 0 {
+		report("%d ticks started and %d ended, which does not fit %+v", len(started), ended, c)
+	}
+	return violations
+}
+
+func TestCronCheckerFindsEachViolation(t *testing.T) {
+	const first, second = "1970-01-01T00:00:01Z", "1970-01-01T00:00:02Z"
+	start := func(tick string, token uint64) runLine { return runLine{event: "start", tick: tick, token: token} }
+	for want, c := range map[string]struct {
+		lines  []runLine
+		counts cron.Counts
+	}{
+		"started twice":      {[]runLine{start(first, 1), start(first, 2)}, cron.Counts{Interrupted: 2}},
+		"has the token":      {[]runLine{start(first, 2), start(second, 1)}, cron.Counts{Interrupted: 2}},
+		"last one recorded":  {[]runLine{start("1970-01-01T00:00:03Z", 1)}, cron.Counts{Interrupted: 2}},
+		"but 1 are recorded": {nil, cron.Counts{Missed: 1}},
+		"1 ticks started":    {[]runLine{start(first, 1)}, cron.Counts{Missed: 2}},
+		"0 ended":            {[]runLine{start(first, 1)}, cron.Counts{Missed: 1, Succeeded: 1}},
+	} {
+		status := cron.Status{Since: time.Unix(0, 0), Last: time.Unix(2, 0).UTC(), Counts: c.counts}
+		if got := checkRuns(c.lines, status, time.Second); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("violations %q, want one with %q", got, want)
+		}
+	}
+}
