@@ -40,6 +40,8 @@ var peers = map[string]fleet.Peer{
 	redsyncMutex:   redsyncLock,
 	election:       campaign,
 	leaderElection: elect,
+	cronLibrary:    serveCron,
+	gocronLocker:   serveGocron,
 }
 
 // open opens a cluster on a server, by the scheme of its URL.
@@ -104,13 +106,13 @@ func outages(name, who string, compete fleet.Peer) []measurement {
 // onServer returns what is measured on each server, and what only some have. The many ids come
 // last, as a server keeps their records.
 func onServer(more ...measurement) []measurement {
-	return slices.Concat(common(500*ms), more, outages("outage", "", library),
+	return slices.Concat(common(500*ms), more, outages("outage", "", library), cronRows(),
 		[]measurement{{name: "1000", title: "1,000 ids start on one node", ids: 1000}})
 }
 
 func embedded() []measurement {
 	kill9 := (*fleet.Fleet).Kill
-	return append(common(20*ms), []measurement{
+	return slices.Concat(common(20*ms), cronRows(), []measurement{
 		kill("kill", "`kill -9` of the holder, which is the coordinator", "", 2000*ms),
 		{name: "freeze", title: "SIGSTOP of the holder, with a patience of 2 s", ids: 1, rest: 20 * ms, do: (*fleet.Fleet).Freeze},
 		{name: "heal", title: "a netsplit is healed, until one child is left", ids: 1, rest: 20 * ms, do: (*fleet.Fleet).CutOff},
@@ -121,7 +123,7 @@ func embedded() []measurement {
 		{name: "100000", title: "100,000 ids start on one node", ids: 100_000},
 		{name: "100000", title: "100,000 ids are taken over after its kill -9", ids: 100_000, rest: 10_000 * ms, do: kill9},
 		{name: "idle", title: "a node that holds 10,000 ids and does nothing, 10 s after a garbage collection", ids: 10_000, rest: 3000 * ms},
-	}...)
+	})
 }
 
 // clusters are all that there is to measure.
@@ -160,6 +162,8 @@ func clusters() []cluster {
 			handOver("redsync", "hand-over with redsync", redsyncMutex, 500*ms),
 			killHolder,
 			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
+			countRestarts("package `cron`", cronLibrary),
+			countRestarts("gocron and a Redis locker", gocronLocker),
 		)},
 	}
 }

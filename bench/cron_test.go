@@ -1,0 +1,47 @@
+package main
+
+import (
+	"regexp"
+	"testing"
+	"time"
+
+	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
+)
+
+func TestRunsAreCounted(t *testing.T) {
+	const runs = "start 9\nstart 10\nend 10\nstart 11\nstart 13\nstart 13\nend 13\nend 13\n"
+	if got, want := countRuns(runs, 10, 14), "5 ticks: 2 did not run, 1 interrupted, 1 started twice"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestLatencyIsThatOfTheLastRunAfterTheDeploy(t *testing.T) {
+	starts := make(chan runStart, 5)
+	for i, second := range []int64{1, 2, 2, 3, 3} {
+		starts <- runStart{tick: time.Unix(second, 0), late: time.Duration(i)}
+	}
+	times, err := tickLatency{jobs: 2, ticks: 1, period: time.Second}.collect(t.Context(), starts)
+	if err != nil || len(times) != 1 || times[0] != 4 {
+		t.Errorf("times %v, error %v", times, err)
+	}
+}
+
+func TestTicksAreCountedThroughRestarts(t *testing.T) {
+	suite.NeedLong(t)
+	servers.Need(t, "redis-server")
+	t.Parallel()
+	*restarts = 1
+	s, err := startRedis()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.close() }()
+
+	for _, who := range []string{cronLibrary, gocronLocker} {
+		text, err := countThroughRestarts(who)(t.Context(), s)
+		if err != nil || !regexp.MustCompile(`^1 restarts, \d+ ticks: `).MatchString(text) {
+			t.Errorf("%s: %q, error %v", who, text, err)
+		}
+	}
+}
