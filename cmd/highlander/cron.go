@@ -10,14 +10,12 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 	_ "time/tzdata" // many container images have no zone data
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
 	"highlander"
@@ -120,7 +118,8 @@ func (n *cronNode) run(ctx context.Context) error {
 	n.helpers.Go(func() { n.handleSignals(helping, signals, stop, kill) })
 	n.helpers.Go(func() { guard.ReapOrphans(helping) })
 	n.helpers.Go(func() { n.systemd.feedWatchdog(helping) })
-	if err := n.startHTTP(helping); err != nil {
+	var err error
+	if n.pages, err = startPages(helping, n.flags.http, &n.helpers, n.log); err != nil {
 		return err
 	}
 	return n.serve(serving)
@@ -147,26 +146,6 @@ func (n *cronNode) handleSignals(ctx context.Context, signals <-chan os.Signal, 
 	}
 }
 
-// startHTTP serves the pages of --http until ctx ends.
-func (n *cronNode) startHTTP(ctx context.Context) error {
-	if n.flags.http == "" {
-		return nil
-	}
-	ln, err := listenHTTP(ctx, n.flags.http)
-	if err != nil {
-		return err
-	}
-	n.pages = http.NewServeMux()
-	n.pages.HandleFunc("/", joining)
-	n.log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
-	n.helpers.Go(func() {
-		if err := serveHTTP(ctx, ln, n.pages); err != nil {
-			n.log.Error("the page of the cluster is not served any more", "error", err)
-		}
-	})
-	return nil
-}
-
 // serve joins the cluster and serves all jobs, until ctx ends or one of them cannot be served.
 func (n *cronNode) serve(ctx context.Context) error {
 	n.systemd.report(false, "joining the cluster")
@@ -186,18 +165,21 @@ func (n *cronNode) serve(ctx context.Context) error {
 	defer guards.close()
 
 	var schedulers []*cron.Scheduler
+	var singletons []*highlander.Singleton
 	for _, job := range n.flags.jobs {
 		job.Logger = n.log
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, guards, job) }
-		schedulers = append(schedulers, cron.Wrap(cluster, job.Job, n.flags.placement.options...))
+		s := cron.Wrap(cluster, job.Job, n.flags.placement.options...)
+		schedulers = append(schedulers, s)
+		singletons = append(singletons, s.Singleton())
 	}
 	if n.pages != nil {
-		defer addCronPages(n.pages, cluster, schedulers).Close()
+		defer addPages(n.pages, cluster, ui.HealthOfAll(singletons...), metrics.Of(singletons...), metrics.OfJobs(cluster, schedulers...)).Close()
 	}
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	n.helpers.Go(func() { n.reportReady(ctx, schedulers[0].Singleton()) })
+	n.helpers.Go(func() { n.reportReady(ctx, singletons[0]) })
 	ended := make(chan error)
 	for _, s := range schedulers {
 		go func() { ended <- s.Serve(ctx) }()
@@ -225,7 +207,7 @@ func (n *cronNode) reportReady(ctx context.Context, s *highlander.Singleton) {
 func (n *cronNode) runCommand(ctx context.Context, guards *guardPool, job cronJob) error {
 	lease, _ := highlander.FromContext(ctx)
 	command := job.command
-	command.Env = environ(lease, append(job.env[:len(job.env):len(job.env)], "HIGHLANDER_TICK="+cron.TickOf(ctx).Format(time.RFC3339))...)
+	command.Env = environ(lease, append(slices.Clip(job.env), "HIGHLANDER_TICK="+cron.TickOf(ctx).Format(time.RFC3339))...)
 
 	exit, err := guards.run(ctx, job.ID, command, func() time.Time {
 		if n.kill.Err() != nil {
@@ -248,24 +230,4 @@ func (n *cronNode) runCommand(ctx context.Context, guards *guardPool, job cronJo
 		return exit
 	}
 	return nil
-}
-
-// addCronPages adds the page of the cluster, the health of this node and its metrics. The caller
-// closes the page.
-func addCronPages(mux *http.ServeMux, cluster highlander.Cluster, schedulers []*cron.Scheduler) *ui.Page {
-	var singletons []*highlander.Singleton
-	for _, s := range schedulers {
-		singletons = append(singletons, s.Singleton())
-	}
-
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(metrics.Of(singletons...), metrics.OfJobs(cluster, schedulers...), metrics.OfCluster(cluster))
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	for _, path := range []string{"/healthz", "/readyz", "/holder"} {
-		mux.Handle("GET "+path, ui.HealthOfAll(singletons...))
-	}
-	page := ui.New(ui.Of(cluster), ui.Options{})
-	mux.Handle("GET /", page)
-	return page
 }

@@ -106,11 +106,17 @@ func (f *cronFlags) parse(cmd *cobra.Command, args []string) error {
 func (f *cronFlags) checkMode(cmd *cobra.Command, args []string) error {
 	const example = "as in: highlander cron --id ID --schedule '30 2 * * *' -- COMMAND"
 	given := cmd.Flags().Changed
-	switch {
-	case given("file") && (given("id") || given("schedule") || len(args) > 0):
-		return usageErrorf("--file takes the place of --id, --schedule and the command; give one or the other")
-	case given("file"):
+	if given("file") {
+		if given("id") || given("schedule") || len(args) > 0 {
+			return usageErrorf("--file takes the place of --id, --schedule and the command; give one or the other")
+		}
 		return nil
+	}
+	if err := checkCutFlag(cmd, args); err != nil {
+		return err
+	}
+
+	switch {
 	case !given("id") && !given("schedule") && len(args) > 0 && cmd.ArgsLenAtDash() < 0:
 		return usageErrorf("unknown command %.40q; next, list, trigger, pause, resume and reset are allowed, and a crontab follows --file", args[0])
 	case !given("schedule"):

@@ -16,6 +16,8 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/async"
+	"highlander/metrics"
+	"highlander/ui"
 )
 
 // answerTimeout is how much longer than --wait the cluster may take to answer. An embedded
@@ -102,11 +104,12 @@ func (r *runner) run(ctx context.Context) error {
 	r.helpers.Go(func() { signals.handle(helping) })
 	r.helpers.Go(func() { guard.ReapOrphans(helping) })
 	r.helpers.Go(func() { r.systemd.feedWatchdog(helping) })
-	if err := r.startHTTP(helping); err != nil {
+	var err error
+	if r.pages, err = startPages(helping, r.flags.http, &r.helpers, r.log); err != nil {
 		return err
 	}
 
-	err := r.serve(serving, helping)
+	err = r.serve(serving, helping)
 	if exit := new(exitError); errors.As(context.Cause(serving), &exit) {
 		return exit
 	}
@@ -116,26 +119,6 @@ func (r *runner) run(ctx context.Context) error {
 func (r *runner) stopAtSignal() {
 	r.stop(nil)
 	r.systemd.stopping(r.flags.shutdown)
-}
-
-// startHTTP serves the pages of --http until ctx ends.
-func (r *runner) startHTTP(ctx context.Context) error {
-	if r.flags.http == "" {
-		return nil
-	}
-	ln, err := listenHTTP(ctx, r.flags.http)
-	if err != nil {
-		return err
-	}
-	r.pages = http.NewServeMux()
-	r.pages.HandleFunc("/", joining)
-	r.log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
-	r.helpers.Go(func() {
-		if err := serveHTTP(ctx, ln, r.pages); err != nil {
-			r.log.Error("the page of the cluster is not served any more", "error", err)
-		}
-	})
-	return nil
 }
 
 // serve joins the cluster and runs the command whenever this node holds the id, until ctx ends.
@@ -172,7 +155,7 @@ func (r *runner) serve(ctx, helping context.Context) error {
 	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.options...)...)
 	r.helpers.Go(func() { watchStatus(helping, singleton, r.statusObservers()...) })
 	if r.pages != nil {
-		defer addPages(r.pages, cluster, singleton).Close() // they come before the one for all paths
+		defer addPages(r.pages, cluster, ui.Health(singleton), metrics.Of(singleton)).Close() // they come before the one for all paths
 	}
 
 	err = singleton.Serve(ctx)

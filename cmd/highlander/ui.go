@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -63,14 +65,36 @@ func joining(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, "highlander is joining the cluster")
 }
 
-// addPages adds what "highlander run" serves once it has joined: the page of the cluster, the
-// health of this node and its metrics. The caller closes the page.
-func addPages(mux *http.ServeMux, cluster highlander.Cluster, s *highlander.Singleton) *ui.Page {
+// startPages serves the pages of a node at addr until ctx ends, in a goroutine of helpers. Without
+// an addr it returns nil.
+func startPages(ctx context.Context, addr string, helpers *sync.WaitGroup, log *slog.Logger) (*http.ServeMux, error) {
+	if addr == "" {
+		return nil, nil
+	}
+	ln, err := listenHTTP(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	pages := http.NewServeMux()
+	pages.HandleFunc("/", joining)
+	log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
+	helpers.Go(func() {
+		if err := serveHTTP(ctx, ln, pages); err != nil {
+			log.Error("the page of the cluster is not served any more", "error", err)
+		}
+	})
+	return pages, nil
+}
+
+// addPages adds what a node serves once it has joined: the page of the cluster, the health of this
+// node and its metrics. The caller closes the page.
+func addPages(mux *http.ServeMux, cluster highlander.Cluster, health http.Handler, own ...prometheus.Collector) *ui.Page {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(metrics.Of(s), metrics.OfCluster(cluster), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(own...)
+	registry.MustRegister(metrics.OfCluster(cluster), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	for _, path := range []string{"/healthz", "/readyz", "/holder"} {
-		mux.Handle("GET "+path, ui.Health(s))
+		mux.Handle("GET "+path, health)
 	}
 	page := ui.New(ui.Of(cluster), ui.Options{})
 	mux.Handle("GET /", page)
