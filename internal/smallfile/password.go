@@ -3,18 +3,22 @@ package smallfile
 import (
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 
 	"highlander/internal/clusterurl"
 )
 
-// Password returns the password in a password-file, without the line breaks around it.
+var outerBlankLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
+
+// Password returns the password in a password-file, without the line breaks and blank lines
+// around it.
 func Password(path string) (string, error) {
 	text, err := Read(path, MaxSecret)
 	if err != nil {
 		return "", fmt.Errorf("password-file: %w", err)
 	}
-	password := strings.Trim(string(text), "\r\n")
+	password := outerBlankLines.ReplaceAllString(string(text), "")
 	if password == "" {
 		return "", fmt.Errorf("password-file: %s is empty", path)
 	}

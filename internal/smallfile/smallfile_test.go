@@ -44,7 +44,7 @@ func savedForms(text string) map[string]string {
 	return map[string]string{
 		"clean":                 text,
 		"no final line break":   strings.TrimSuffix(text, "\n"),
-		"blank lines":           "\n" + text + "\n\n",
+		"blank lines":           " \n" + text + "\n  ",
 		"CRLF":                  crlf,
 		"CR":                    strings.ReplaceAll(text, "\n", "\r"),
 		"byte order mark":       "\ufeff" + crlf,
