@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -24,6 +25,9 @@ func checkSwallowedFlags(cmd *cobra.Command) (err error) {
 	return err
 }
 
+// variableInID matches a variable that no shell has expanded, as in the exec form of a Dockerfile.
+var variableInID = regexp.MustCompile(`\$[{(]|^\$\w|\W\$[A-Z]|\{\{.*}}`)
+
 // checkID refuses an invalid id, and one that only looks like the id of the other nodes.
 func checkID(cmd *cobra.Command, id string) error {
 	if !cmd.Flags().Changed("id") {
@@ -40,8 +44,14 @@ func checkID(cmd *cobra.Command, id string) error {
 	if len(id) > 2 && id[0] == id[len(id)-1] && (id[0] == '"' || id[0] == '\'') {
 		return usageErrorf("--id %q: it includes the quotes, and would be another id than %q", id, id[1:len(id)-1])
 	}
+	if variableInID.MatchString(id) {
+		return usageErrorf("--id %q: it has a variable that was not expanded", id)
+	}
 	return nil
 }
+
+// namesCluster matches a URL, and a connection string of PostgreSQL or MySQL.
+var namesCluster = regexp.MustCompile(`://|\b(?:host|dbname)=|@(?:tcp|unix)\(`)
 
 // checkLateCluster refuses "run --id ID COMMAND --cluster URL", where the command would get the
 // flag. A command may have a --cluster of its own: after "--", beside highlander's, or with a
@@ -58,7 +68,7 @@ func checkLateCluster(cmd *cobra.Command, args []string) error {
 		if !joined && i+1 < len(args) {
 			value = args[i+1]
 		}
-		if value == "" || strings.Contains(value, "://") {
+		if value == "" || namesCluster.MatchString(value) {
 			return usageErrorf("--cluster comes after the command %q, which would get it; "+
 				"write highlander's flags first, then --, as in: highlander run --id ID --cluster URL -- COMMAND", args[0])
 		}
