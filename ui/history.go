@@ -27,6 +27,11 @@ type message struct {
 
 	known bool // the cluster has answered before
 	news  digest.News
+
+	// remembers is set once the cluster has listed the end of a lease. An embedded cluster whose
+	// coordinator is of the first release lists only holders, so an id that leaves its list has
+	// not been forgotten.
+	remembers bool
 }
 
 // row is an id and who has run it.
@@ -71,13 +76,14 @@ func (m *message) take(now time.Time, v View) {
 	statuses := map[string]highlander.IDStatus{}
 	for _, status := range v.IDs {
 		statuses[status.ID] = status
+		m.remembers = m.remembers || len(status.History) > 0
 	}
 	m.addRows(v)
 
 	var changes []digest.Change
 	for _, r := range m.IDs {
 		status, listed := statuses[r.ID]
-		if r.State != "" && !listed && len(holders[r.ID]) == 0 { // it was forgotten
+		if m.remembers && r.State != "" && !listed && len(holders[r.ID]) == 0 { // it was forgotten
 			*r = row{}
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 
 	"highlander/internal/proc"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 // operator runs commands against a cluster, as the person on call does.
@@ -92,6 +93,7 @@ const (
 // All nodes are gone, so nobody expires the dead holder, and each command that looks is a new
 // process that has seen nothing.
 func TestOutageThatNobodyWatched(t *testing.T) {
+	suite.NeedLong(t)
 	t.Parallel()
 	url := startRedisURL(t)
 	onCall := operator{t, url}
@@ -139,6 +141,23 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 		t.Errorf("token %d follows %d", token, lastToken)
 	}
 	onCall.expect("status --check mailer --json", 0, `"token_string":"\d+"`)
+}
+
+func TestOutageInAnEmbeddedCluster(t *testing.T) {
+	t.Parallel()
+	urls := clusterURLs(t, 2)
+	mailer := startNode(t, urls[0]+"&expect=2", forever, "--id", "mailer")
+	cleanup := startNode(t, urls[1]+"&expect=2", forever, "--id", "cleanup")
+	mailer.stdout.next("runs on")
+	cleanup.stdout.next("runs on")
+	onCall := operator{t, urls[1]}
+	onCall.expect("status --check mailer", 0, "^mailer: held by node-1#")
+
+	mailer.signal(os.Kill)
+	onCall.await("mailer: no holder")
+	onCall.expect("status --check mailer", 1, "^mailer: no holder since "+timePattern+", last on node-1, which stopped renewing$")
+	onCall.expect("forget mailer", 0)
+	onCall.expect("status", 0, `^ID \(1\)`, "^cleanup: no standby")
 }
 
 func TestStatusShowsACrashLoop(t *testing.T) {

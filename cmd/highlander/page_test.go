@@ -65,11 +65,8 @@ func TestPageShowsATakeOver(t *testing.T) {
 	first := ask(t, page, chromedp.Poll[string](holder))
 	must(t, chromedp.Do(page, chromedp.Click(`[aria-label="kill -9 `+first+`"]`)))
 	ask(t, page, chromedp.PollFunction[string](after, chromedp.WithPollingArgs(first)))
-	verdict := ask(t, page, chromedp.Poll[string](`document.querySelector("#verdict.good")?.textContent`))
+	expectText(t, page, "#verdict.good", "^All 3 ids have one holder$")
 	news := ask(t, page, chromedp.Poll[string](`[...document.querySelectorAll("#news li")].find((li) => li.textContent.includes("mailer moved"))?.textContent`))
-	if verdict != "All 3 ids have one holder" {
-		t.Errorf("the page says %q", verdict)
-	}
 	if want := "moved from " + first + " to "; !strings.Contains(news, want) || !strings.Contains(news, first+" is gone") {
 		t.Errorf("the page says %q, not %q", news, want)
 	}

@@ -21,6 +21,7 @@ const outcomeOf = (result) => (result.ticks > 1 ? `${result.ticks.toLocaleString
 
 function nextTick(job) {
   if (job.paused) return ["paused"];
+  if (Date.parse(job.last) > now() + 5000) return ["the last tick is in the future, at ", clock(job.last), "; see highlander cron reset"];
   if (!job.next) return ["no further tick"];
   const wait = Date.parse(job.next) - now();
   if (wait < -5000) return ["overdue since ", clock(job.next)];

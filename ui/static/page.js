@@ -257,8 +257,9 @@ function drawWhere(row) {
     if (row.next) facts.push("next " + short(row.next) + (ranked ? ` (priority ${priority(row.next_priority)})` : ""));
     else if (row.state !== "finished") facts.push("no standby");
   } else if (last) {
-    facts.push("for " + duration(now() - Date.parse(last.time)));
-    if (last.node) facts.push(`${row.state === "finished" ? "last" : last.reason} on ${short(last.node)}`);
+    const finished = row.state === "finished", since = duration(now() - Date.parse(last.time));
+    facts.push(finished ? since + " ago" : "for " + since);
+    if (last.node) facts.push(`${finished ? "" : last.reason + " "}on ${short(last.node)}`);
   }
   where.append(make("small", {}, facts.join(", ")));
   return where;
