@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -133,7 +134,39 @@ func (f *failure) Is(target error) bool {
 }
 
 func (c *Cluster) asker(ctx context.Context) asker {
-	return func(q question) (answer, error) { return c.lookUp(ctx, q) }
+	return func(q question) (answer, error) {
+		if q.Inspect {
+			return c.lookUpPages(ctx, q)
+		}
+		return c.lookUp(ctx, q)
+	}
+}
+
+// lookUpPages returns an answer with the IDs of all pages. It starts over if the coordinator changes.
+func (c *Cluster) lookUpPages(ctx context.Context, q question) (answer, error) {
+	var pager string
+	ids := map[string]highlander.IDStatus{}
+	for {
+		a, err := c.lookUp(ctx, q)
+		if err != nil || !a.Extended {
+			return a, err
+		}
+		if q.After != 0 && a.Pager != pager {
+			q.After = 0
+			clear(ids)
+			continue
+		}
+
+		for _, status := range a.IDs {
+			ids[status.ID] = status
+		}
+		if a.Next == 0 {
+			a.IDs = slices.Collect(maps.Values(ids))
+			return a, nil
+		}
+		pager = a.Pager
+		q.After = a.Next
+	}
 }
 
 // outsideAsker returns the asker of a process that is no member. It first finds a node that

@@ -11,6 +11,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/coordinator"
 	"highlander/internal/retry"
 )
 
@@ -112,6 +113,20 @@ func TestCheckpointAndHistorySurviveARollingRestart(t *testing.T) {
 	awaitStatus(t, c, "poller", func(s highlander.IDStatus) bool {
 		return isVacant(s) && len(s.History) == 3 && s.History[0].Reason == highlander.ReasonMoved
 	})
+}
+
+func TestReportHasTheIDsOfAllPages(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	nodes := w.cluster(2)
+	const count = 2*coordinator.PageSize + 1
+	for i := range count {
+		acquire(t, nodes[0], fmt.Sprint("id", i))
+	}
+	report, err := nodes[1].Inspect(t.Context())
+	if err != nil || len(report.IDs) != count {
+		t.Errorf("the report has %d ids, want %d: %v", len(report.IDs), count, err)
+	}
 }
 
 func TestNodeWithAHigherPriorityPreempts(t *testing.T) {

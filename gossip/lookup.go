@@ -31,6 +31,7 @@ type question struct {
 
 	// A node of the first release ignores these, and its answer is not Extended.
 	Inspect bool   `json:",omitempty"` // the answer has IDs in place of Holders
+	After   uint64 `json:",omitempty"` // with Inspect, answer.Next of the last page
 	Forget  bool   `json:",omitempty"` // retire ID
 	Message string `json:",omitempty"` // for the holder of ID
 	Nonce   uint32 `json:",omitempty"` // tells Message from an earlier one with the same text
@@ -45,6 +46,8 @@ type answer struct {
 
 	Extended bool // the coordinator and the node that was asked know the whole question
 	IDs      []highlander.IDStatus
+	Next     uint64   // asks for the next page of IDs; zero after the last one
+	Pager    string   // the node for which Next is valid
 	Failure  *failure // of Forget or Message
 
 	from string // the address of the node that was asked
@@ -167,7 +170,7 @@ func askNode(from *transport, addr string, q question) (a answer, err error) {
 func (c *Cluster) takeLookup(q question) (func(*stream), error) {
 	ctx, cancel := context.WithTimeoutCause(c.ctx, answerTimeout/2, errors.New("the node that was asked finds no coordinator"))
 	defer cancel()
-	a, err := c.lookUp(ctx, q)
+	a, err := c.asker(ctx)(q)
 	if err != nil {
 		return nil, err
 	}
@@ -212,7 +215,8 @@ func (c *Cluster) lookUp(ctx context.Context, q question) (answer, error) {
 // answer answers from this node's own list.
 func (a *agent) answer(q question) (found answer) {
 	if q.Inspect {
-		found.IDs, found.Known = a.node.Inspect()
+		found.IDs, found.Next, found.Known = a.node.Inspect(q.After)
+		found.Pager = a.c.name
 	} else {
 		found.Holders, found.Known = a.node.Holders(q.ID)
 	}

@@ -157,7 +157,7 @@ func (f *fleet) onCoordinator(do func(n *Node)) {
 func (f *fleet) status(id string) (status highlander.IDStatus) {
 	f.t.Helper()
 	f.onCoordinator(func(n *Node) {
-		ids, _ := n.Inspect()
+		ids, _, _ := n.Inspect(0)
 		if i := slices.IndexFunc(ids, func(s highlander.IDStatus) bool { return s.ID == id }); i >= 0 {
 			status = ids[i]
 		}

@@ -99,11 +99,11 @@ func (n *Node) guessEnd(last LastLease) End {
 	return end
 }
 
-// closeRecords updates up to limit records that this coordinator has not looked at yet. They may
+// closeRecords updates the next records that this coordinator has not looked at yet. They may
 // be of ids that nobody claims any more.
-func (n *Node) closeRecords(limit int) {
+func (n *Node) closeRecords() {
 	_, changes := n.table.split(n.updatedUpTo)
-	for _, c := range changes[:min(len(changes), limit)] {
+	for _, c := range changes[:min(len(changes), PageSize)] {
 		if c.isCurrent() {
 			n.updateRecord(c.row.ID)
 		}
@@ -111,20 +111,35 @@ func (n *Node) closeRecords(limit int) {
 	}
 }
 
-// Inspect returns the status of all ids, in no order. ok is as for Holders.
-func (n *Node) Inspect() (ids []highlander.IDStatus, ok bool) {
+// PageSize is how many ids one call of Inspect looks at, so that it does not hold up a hand-over.
+const PageSize = 1000
+
+// Inspect returns a page of the ids, in the order of their last change. after is zero for the first
+// page, and next is zero after the last one. An id that changes meanwhile is on a later page, too.
+// ok is as for Holders.
+func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok bool) {
 	if !n.hasCompleteList() {
-		return nil, false
+		return nil, 0, false
 	}
 
-	n.closeRecords(len(n.table.log))
-	for id := range n.table.rows {
-		if status, listed := n.statusOf(id); listed {
+	_, changes := n.table.split(after)
+	if len(changes) > PageSize {
+		changes = changes[:PageSize]
+		next = changes[PageSize-1].seq
+	}
+	for _, c := range changes {
+		if !c.isCurrent() {
+			continue
+		}
+		n.updateRecord(c.row.ID)
+		if status, listed := n.statusOf(c.row.ID); listed {
 			ids = append(ids, status)
 		}
 	}
-	n.sendRecords() // what has been reported should outlive this node
-	return ids, true
+	if next == 0 {
+		n.sendRecords() // what has been reported should outlive this node
+	}
+	return ids, next, true
 }
 
 func (n *Node) statusOf(id string) (status highlander.IDStatus, listed bool) {

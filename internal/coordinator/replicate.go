@@ -55,7 +55,7 @@ func (n *Node) round() {
 	n.roundAt = n.now + TickEvery - 10*time.Millisecond // a tick may come a little early
 
 	if n.hasCompleteList() {
-		n.closeRecords(sendBudget)
+		n.closeRecords()
 		n.retryConfirmations()
 		n.place()
 	}
