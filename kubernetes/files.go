@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"cmp"
+	"strings"
 
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -12,6 +13,9 @@ import (
 // or exhaust the memory.
 func checkFiles(config clientcmd.ClientConfig, kubeconfigs []string, contextName string) error {
 	for _, path := range kubeconfigs {
+		if strings.HasPrefix(path, "/dev/fd/") { // KUBECONFIG=<(command) is a common idiom
+			continue
+		}
 		if err := smallfile.Check(path, smallfile.MaxKubeconfig); err != nil {
 			return err
 		}
