@@ -138,7 +138,9 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	if s.invalid != nil {
 		return s.invalid
 	}
-	s.plan.Logger.Info("job scheduled", "id", s.plan.ID, "schedule", s.plan.text, "zone", s.plan.Zone.String())
+	p := s.plan
+	next := nextTick(p.schedule, wallClock()).In(p.Zone).Format(time.RFC3339)
+	p.Logger.Info("job scheduled", "id", p.ID, "schedule", p.text, "zone", p.Zone.String(), "next", next)
 	return s.singleton.Serve(ctx)
 }
 
