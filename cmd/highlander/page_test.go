@@ -85,7 +85,8 @@ func TestPageShowsATakeOver(t *testing.T) {
 	if *screenshot != "" {
 		saveScreenshot(t, page, "netsplit")
 		press("heal "+cut, 5*time.Second)
-		press("kill -9 "+cut, 6*time.Second)
+		expectText(t, page, "#verdict.good", "one holder")
+		press("kill -9 "+ask(t, page, chromedp.Poll[string](holder)), 6*time.Second)
 		time.Sleep(4 * time.Second)
 		must(t, os.WriteFile(*screenshot, ask(t, page, chromedp.FullScreenshot(100)), 0o644))
 	}
