@@ -33,6 +33,9 @@ when the child runs there. The node that ran it waits for its turn again.`,
 	addClusterFlag(cmd)
 	to := cmd.Flags().String("to", "", "the node that is to run it: its name, or the part before #")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := checkSwallowedFlags(cmd); err != nil {
+			return err
+		}
 		return withCluster(cmd, func(ctx context.Context, c *cluster) error {
 			ctx, cancel := context.WithTimeout(ctx, movedWithin)
 			defer cancel()

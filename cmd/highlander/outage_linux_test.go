@@ -146,8 +146,9 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 func TestOutageInAnEmbeddedCluster(t *testing.T) {
 	t.Parallel()
 	urls := clusterURLs(t, 2)
-	mailer := startNode(t, urls[0]+"&expect=2", forever, "--id", "mailer")
 	cleanup := startNode(t, urls[1]+"&expect=2", forever, "--id", "cleanup")
+	cleanup.stderr.next("waiting for other nodes") // it is the coordinator, so what --check shows survives the kill
+	mailer := startNode(t, urls[0]+"&expect=2", forever, "--id", "mailer")
 	mailer.stdout.next("runs on")
 	cleanup.stdout.next("runs on")
 	onCall := operator{t, urls[1]}

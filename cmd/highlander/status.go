@@ -43,6 +43,9 @@ It exits with 0 whenever the cluster has answered, except with --check.`,
 	watch := cmd.Flags().Bool("watch", false, "go on, and print again when something changes")
 	check := cmd.Flags().String("check", "", "print one line about this `ID`, and exit with 0 if it has a holder, else 1")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := checkSwallowedFlags(cmd); err != nil {
+			return err
+		}
 		checking := cmd.Flags().Changed("check")
 		if checking && *watch {
 			return usageErrorf("--check and --watch cannot be combined")

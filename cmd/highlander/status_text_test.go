@@ -45,3 +45,19 @@ report  a#1     9      2027-03-01 03:12:00  -                     finished      
 		t.Errorf("got\n%s\nwant\n%s", got.String(), want)
 	}
 }
+
+func TestSlipsInStatusAndForgetAreUsageErrors(t *testing.T) {
+	for args, cause := range map[string]string{
+		"status --check --json":    "--check has no value",
+		"status --check=":          "--check: ",
+		"status --check x --watch": "cannot be combined",
+		"move x --to --json":       "--to has no value",
+		"forget":                   "1 arg",
+	} {
+		var stdout, stderr strings.Builder
+		code := execute(append(strings.Fields(args), "--cluster", alone), &stdout, &stderr)
+		if code != exitUsage || !strings.Contains(stderr.String(), cause) {
+			t.Errorf("%s: exit code %d, %q", args, code, stderr.String())
+		}
+	}
+}
