@@ -1,9 +1,11 @@
 package store_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -160,6 +162,42 @@ func TestCheckpointAndMessagesReachTheNextHolder(t *testing.T) {
 			if message := <-next.(highlander.MessageReceiver).Messages(); message != "run" {
 				b.Errorf("the message is %q", message)
 			}
+		}
+	})
+}
+
+func TestForgottenIDIsUnknown(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		a := b.node("a")
+		b.release(b.acquire(a, "x"), highlander.Condition{})
+		if err := a.Forget(b.Context(), "x"); err != nil {
+			b.Fatal(err)
+		}
+		if err := a.Forget(b.Context(), "x"); !errors.Is(err, highlander.ErrUnknownID) {
+			b.Errorf("the second Forget returns %v", err)
+		}
+	})
+}
+
+func TestOverlappingMessagesAreNotRepeated(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		a := b.node("a")
+		messages := b.acquire(a, "x").(highlander.MessageReceiver).Messages()
+		ctx, cancel := context.WithTimeout(b.Context(), time.Second)
+		defer cancel()
+
+		var senders sync.WaitGroup
+		for _, message := range []string{"first", "second"} {
+			senders.Go(func() {
+				if err := a.Send(ctx, "x", message); err != nil {
+					b.Errorf("Send of %q returns %v", message, err)
+				}
+			})
+			time.Sleep(5 * time.Millisecond)
+		}
+		senders.Wait()
+		if len(messages) > 2 {
+			b.Errorf("%d messages have arrived", len(messages))
 		}
 	})
 }

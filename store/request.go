@@ -19,7 +19,7 @@ const requestCheckInterval = 20 * time.Millisecond
 // for the id, another one gets it. Move returns when the request is stored. The error
 // matches highlander.ErrNotHeld if nobody has the id.
 func (c *Cluster) Move(ctx context.Context, id, to string) error {
-	return c.request(ctx, func() (leasing.Request, error) { return c.node.RequestMove(id, to) })
+	return c.request(ctx, func(leasing.Request) (leasing.Request, error) { return c.node.RequestMove(id, to) })
 }
 
 // Send implements highlander.MessageSender.
@@ -28,7 +28,9 @@ func (c *Cluster) Send(ctx context.Context, id, message string) error {
 		return fmt.Errorf("send to %q: %w", id, err)
 	}
 	nonce := rand.Uint32()
-	return c.request(ctx, func() (leasing.Request, error) { return c.node.RequestMessage(id, message, nonce) })
+	return c.request(ctx, func(previous leasing.Request) (leasing.Request, error) {
+		return c.node.RequestMessage(id, message, nonce, previous)
+	})
 }
 
 // Forget implements highlander.Inspector. The id keeps a small record with its token, and its
@@ -37,21 +39,23 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 	if err := c.probeSessions(ctx); err != nil {
 		return err
 	}
-	return c.request(ctx, func() (leasing.Request, error) { return c.node.RequestForget(id) })
+	return c.request(ctx, func(previous leasing.Request) (leasing.Request, error) {
+		return c.node.RequestForget(id, previous)
+	})
 }
 
 // request writes the record that prepare returns, until the watch shows the change or the lease
 // that it was meant for has ended. It calls prepare in the goroutine of loop.
-func (c *Cluster) request(ctx context.Context, prepare func() (leasing.Request, error)) error {
-	var token uint64
+func (c *Cluster) request(ctx context.Context, prepare func(previous leasing.Request) (leasing.Request, error)) error {
+	var previous leasing.Request
 	for {
 		var request leasing.Request
 		var refused error
-		if err := c.ask(ctx, func() { request, refused = prepare() }); err != nil {
+		if err := c.ask(ctx, func() { request, refused = prepare(previous) }); err != nil {
 			return err
 		}
 		switch {
-		case token != 0 && request.Token != token:
+		case previous.Token != 0 && request.Token != previous.Token:
 			return nil
 		case refused != nil:
 			return refused
@@ -59,7 +63,7 @@ func (c *Cluster) request(ctx context.Context, prepare func() (leasing.Request, 
 			return nil
 		}
 
-		token = request.Token
+		previous = request
 		if err := c.swap(ctx, Record(request.Record.Encode())); err != nil {
 			return err
 		}

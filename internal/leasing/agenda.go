@@ -43,13 +43,8 @@ func (n *Node) markScheduled() {
 
 // markNaming marks the ids that name a session as their holder or heir.
 func (n *Node) markNaming(s *session) {
-	if s.names == 0 {
-		return
-	}
-	for _, id := range n.ids {
-		if id.holder == s || id.heir == s {
-			n.markChanged(id)
-		}
+	for id := range s.namedBy {
+		n.markChanged(id)
 	}
 }
 

@@ -100,3 +100,14 @@ func TestChildWithoutACheckpointWritesNone(t *testing.T) {
 		t.Error("there is a checkpoint")
 	}
 }
+
+func TestTokenIsAboveTheWriterOfACheckpointWhoseIDWasDeleted(t *testing.T) {
+	s := newScript(t)
+	s.edit("checkpoint/x", `{"writer":9000000000000,"number":1,"data":"b2xk"}`) // its clock was ahead
+	a := s.start("a")
+	a.wants()
+	s.advance(time.Second)
+	if got := a.load(); got != "old" {
+		t.Errorf("a loads %q", got)
+	}
+}

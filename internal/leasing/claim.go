@@ -48,8 +48,10 @@ func (n *Node) Acquire(want Want) ClaimID {
 	c := &claim{Want: want, since: n.now, number: n.lastClaim, id: id}
 	n.claims[c.number] = c
 	id.waiting = append(id.waiting, c)
-	n.spreading.wanted = n.spreading.wanted || want.Placement.Spread
-	n.spreading.changed = n.spreading.changed || want.Placement.Spread
+	if want.Placement.Spread {
+		n.spreading.wanted = true
+		n.markSpreadChanged()
+	}
 	n.markChanged(id)
 	return c.number
 }

@@ -70,21 +70,29 @@ func (n *Node) ownEnd(c *claim) highlander.LeaseEnd {
 	return end
 }
 
-// deathOf returns the end of a lease whose holder has not released it.
-func deathOf(id *idState) highlander.LeaseEnd {
+// unreleasedEnd returns the end of a lease whose holder is gone and has not released it. That
+// also happens in a clean shutdown: a session may end before a release is stored, or just as the
+// id is handed to it.
+func unreleasedEnd(id *idState) highlander.LeaseEnd {
 	end := highlander.LeaseEnd{Time: id.holder.lastRenewal(), Node: id.holder.Node, Reason: highlander.ReasonDied}
 	if end.Time.Before(id.Since) {
 		end.Time = id.Since
 	}
-	if id.Finished {
+	switch {
+	case id.Finished:
 		end.Reason = highlander.ReasonFinished
+	case id.holder.Closed:
+		end.Reason = highlander.ReasonStopped
 	}
 	return end
 }
 
-// lastRenewal returns when a session was last renewed, by the clock of its node.
+// lastRenewal returns when a session was last renewed, by the clock of its node. Beat is
+// that time in Unix milliseconds, except that the first release counts its renewals, four to a
+// TTL. Only the size tells which it is, as the first release drops Format when it expires a session.
 func (s *session) lastRenewal() time.Time {
-	if s.Format == 0 { // the first release counts its renewals, four to a TTL
+	const maxCount = 1e10
+	if s.Beat < maxCount {
 		return s.Since.Add(time.Duration(max(s.Beat, 1)-1) * MaxRenewInterval(ttlOf(s.sessionValue)))
 	}
 	return time.UnixMilli(int64(s.Beat)).UTC()

@@ -65,15 +65,17 @@ func (n *Node) handleIDChange(id *idState, r Record) {
 	}
 
 	id.waitReported = id.waitReported && r.unreadable != nil && id.unreadable != nil // a newer release may rewrite it often
-	n.countSpread(id, -1)
+	if concernsSpread(id.idValue, r.id) {
+		n.markSpreadChanged()
+	}
+	id.countSpread(-1)
 	id.update(r, n.now)
 	id.idValue = r.id
 	id.loadTurnKnown = false
 	id.topToken = max(id.topToken, r.id.Token)
 	id.name = cmp.Or(r.id.ID, id.name)
-	id.holder = n.replaceNamed(id.holder, r.id.Holder)
-	id.heir = n.replaceNamed(id.heir, r.id.Heir)
-	n.countSpread(id, +1)
+	n.linkSessions(id)
+	id.countSpread(+1)
 	if id.ended != nil && id.Token > id.ended.token {
 		id.ended = nil
 	}
@@ -81,23 +83,29 @@ func (n *Node) handleIDChange(id *idState, r Record) {
 }
 
 // countSpread adds to the number of spread ids that the holder of an id has.
-func (n *Node) countSpread(id *idState, delta int) {
+func (id *idState) countSpread(delta int) {
 	if id.HolderRank.Spread && id.holder != nil {
 		id.holder.spreadHeld += delta
-		n.spreading.changed = true
 	}
 }
 
-// replaceNamed returns the session of a key, which an id now names in place of old.
-func (n *Node) replaceNamed(old *session, key string) *session {
-	if old != nil {
-		old.names--
+// linkSessions sets the holder and the heir of an id to the sessions that its record names.
+func (n *Node) linkSessions(id *idState) {
+	for _, old := range [...]*session{id.holder, id.heir} {
+		if old != nil {
+			delete(old.namedBy, id)
+		}
 	}
+	id.holder = n.linkSession(id, id.Holder)
+	id.heir = n.linkSession(id, id.Heir)
+}
+
+func (n *Node) linkSession(id *idState, key string) *session {
 	if key == "" {
 		return nil
 	}
 	s := n.session(key)
-	s.names++
+	s.namedBy[id] = struct{}{}
 	return s
 }
 

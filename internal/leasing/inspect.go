@@ -72,7 +72,7 @@ func (n *Node) statusOf(id *idState) (status highlander.IDStatus, listed bool) {
 
 	switch {
 	case id.holder != nil:
-		status.History = prependEnd(status.History, deathOf(id))
+		status.History = prependEnd(status.History, unreleasedEnd(id))
 	case len(status.History) > 0:
 	case id.Token == firstToken: // it is wanted, and was never held
 		return status, false
@@ -100,7 +100,7 @@ func (n *Node) describeHolder(id *idState, status *highlander.IDStatus) {
 }
 
 // RequestForget returns the request that retires an id. Its record stays, for the token.
-func (n *Node) RequestForget(name string) (Request, error) {
+func (n *Node) RequestForget(name string, previous Request) (Request, error) {
 	id := n.ids[idKey(name)]
 	if id == nil {
 		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
@@ -108,7 +108,7 @@ func (n *Node) RequestForget(name string) (Request, error) {
 	if n.isAlive(id.holder) {
 		return Request{}, fmt.Errorf("forget %q: %w by %s", name, highlander.ErrHeld, id.holder.Node)
 	}
-	if _, listed := n.statusOf(id); !listed && !id.Forgotten {
+	if _, listed := n.statusOf(id); !listed && !previous.isAttempt() {
 		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
 	}
 

@@ -47,7 +47,7 @@ func (n *Node) ring() []*session {
 	for _, s := range n.sessions {
 		switch {
 		case s != n.self && (s.Ended || s.over || s.unproved || s.Process == ""):
-		case s.names > 0:
+		case len(s.namedBy) > 0:
 			named = append(named, s)
 		default:
 			others = append(others, s)

@@ -15,7 +15,7 @@ func (n *Node) reapSessions() Instant {
 // forgetDeletedSessions drops the sessions that are neither stored nor named.
 func (n *Node) forgetDeletedSessions() {
 	for _, s := range n.sessions {
-		if s != n.self && s.revision == "" && s.names == 0 && !s.isBeingWritten(n.now) {
+		if s != n.self && s.revision == "" && len(s.namedBy) == 0 && !s.isBeingWritten(n.now) {
 			delete(n.sessions, s.key)
 			n.markScheduled()
 		}
@@ -55,7 +55,7 @@ func (n *Node) expireSession(s *session) Instant {
 
 // deleteSession deletes an ended session that no id names, once every node has seen it end.
 func (n *Node) deleteSession(s *session) Instant {
-	if s.names > 0 {
+	if len(s.namedBy) > 0 {
 		return Never
 	}
 

@@ -41,8 +41,9 @@ type sessionValue struct {
 	Process string    `json:"process,omitempty"` // DeathProver.Process
 	Since   time.Time `json:"since"`
 	TTL     int64     `json:"ttl_ms"`
-	Beat    uint64    `json:"beat"`               // grows with each renewal: with a Format, its time in Unix milliseconds
+	Beat    uint64    `json:"beat"`               // grows with each renewal: see lastRenewal
 	Ended   bool      `json:"ended,omitempty"`    // for good
+	Closed  bool      `json:"closed,omitempty"`   // it was ended by Close, so its node has not died
 	Format  int       `json:"format,omitempty"`   // release.Format; 0 means 1
 	Release string    `json:"release,omitempty"`  // release.Name
 	Delay   int64     `json:"delay_ms,omitempty"` // Changes.Delay of the node's watch

@@ -8,18 +8,24 @@ import (
 )
 
 // Request is a change of an id's record that an operator asks for. The driver writes it, and asks
-// again until it is Stored.
+// again until it is Stored. Where the answer depends on the previous attempt, it passes that too:
+// the zero value at first.
 type Request struct {
 	Token  uint64 // of the id's current lease
 	Record Record // to be written, unless Stored
 	Stored bool   // the record has the change already
+
+	replaces message // that the record had
 }
+
+func (r Request) isAttempt() bool { return r.Token != 0 }
 
 func (id *idState) request(value idValue) (Request, error) {
 	if id.unreadable != nil {
 		return Request{}, fmt.Errorf("the record of %q cannot be read: %w", id.name, id.unreadable)
 	}
-	return Request{Token: id.Token, Record: Record{key: id.key, revision: id.revision, id: value}, Stored: value == id.idValue}, nil
+	record := Record{key: id.key, revision: id.revision, id: value}
+	return Request{Token: id.Token, Record: record, Stored: value == id.idValue, replaces: id.Message}, nil
 }
 
 // RequestMove returns the request that moves an id to the node named to, or to its heir if to
@@ -75,11 +81,18 @@ type Message struct {
 
 // RequestMessage returns the request that passes a message to the holder of an id. The nonce is
 // random, and the same in each attempt.
-func (n *Node) RequestMessage(name, text string, nonce uint32) (Request, error) {
+func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request) (Request, error) {
 	id := n.ids[idKey(name)]
 	if id == nil || isGone(id.holder) {
 		return Request{}, fmt.Errorf("send to %q: %w", name, highlander.ErrNotHeld)
 	}
+
+	// The message was stored, or another one has followed at once. If it were written again, two
+	// senders would go on replacing each other's, and the holder would get both many times.
+	if previous.isAttempt() && id.Message != previous.replaces && id.Message.Text != "" {
+		return Request{Token: id.Token, Stored: true}, nil
+	}
+
 	value := id.idValue
 	value.Message = message{Nonce: nonce, Text: text}
 	return id.request(value)

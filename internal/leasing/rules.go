@@ -109,7 +109,7 @@ func (n *Node) take(id *idState, notBefore Instant) Instant {
 	case id.ended != nil && id.ended.token == id.Token: // an earlier session of this node held it
 		value.History = value.History.with(id.ended.end)
 	case id.holder != nil && !id.Forgotten:
-		value.History = value.History.with(deathOf(id))
+		value.History = value.History.with(unreleasedEnd(id))
 	}
 	return n.writeID(id, at, value)
 }
@@ -210,7 +210,11 @@ func (n *Node) heldBySelf(id *idState, c *claim) idValue {
 // nextToken returns a token above all others. The time of day keeps tokens growing when nobody
 // has seen the last one.
 func (n *Node) nextToken(id *idState) uint64 {
-	return max(id.topToken+1, n.tokenFloor+1, uint64(max(0, n.timeOfDay().UnixMilli())))
+	top := max(id.topToken, n.tokenFloor)
+	if id.checkpoint != nil { // it may have outlived the record of the id
+		top = max(top, id.checkpoint.newest.Writer)
+	}
+	return max(top+1, uint64(max(0, n.timeOfDay().UnixMilli())))
 }
 
 func (n *Node) writeID(id *idState, at Instant, value idValue) Instant {

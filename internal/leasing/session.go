@@ -12,12 +12,12 @@ import (
 type session struct {
 	stored
 	sessionValue
-	names        int  // how many times ids name it as their holder or heir
-	spreadHeld   int  // how many spread ids it holds
-	seenRenewed  bool // this node has seen it change
-	over         bool // its process is dead, or this node has replaced it: nobody waits for its TTL
-	endedEarlier bool // it had ended when this node first saw it
-	unproved     bool // the death of its process could not be proved, and it has not been renewed since
+	namedBy      map[*idState]struct{} // the ids that name it as their holder or heir
+	spreadHeld   int                   // how many spread ids it holds
+	seenRenewed  bool                  // this node has seen it change
+	over         bool                  // its process is dead, or this node has replaced it: nobody waits for its TTL
+	endedEarlier bool                  // it had ended when this node first saw it
+	unproved     bool                  // the death of its process could not be proved, and it has not been renewed since
 }
 
 // isGone reports whether a session is nil, for nobody, or has ended.
@@ -33,7 +33,7 @@ func (n *Node) isResponsive(s *session) bool {
 func (n *Node) session(key string) *session {
 	s := n.sessions[key]
 	if s == nil {
-		s = &session{stored: newStored(key, n.now)}
+		s = &session{stored: newStored(key, n.now), namedBy: map[*idState]struct{}{}}
 		n.sessions[key] = s
 	}
 	return s
@@ -52,7 +52,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	}
 	if wasLive, isLive := s.revision != "" && !s.Ended, r.revision != "" && !r.session.Ended; wasLive != isLive {
 		n.spreading.nodesChangedAt = n.now
-		n.spreading.changed = true
+		n.markSpreadChanged()
 	}
 	if r.session.Ended != s.Ended || r.session.Delay != s.Delay {
 		n.markScheduled()
@@ -193,6 +193,7 @@ func (n *Node) endOwnSession() Instant {
 	}
 	ended := n.nextRenewal()
 	ended.Ended = true
+	ended.Closed = true
 	next, _ := n.write(&n.self.stored, n.now, Record{session: ended})
 	return next
 }

@@ -22,6 +22,13 @@ const (
 	// roundInterval is the mean time between two rounds of a node.
 	roundInterval = 250 * time.Millisecond
 
+	// roundDelay is how long a round waits after a change, so that it does not hold up the
+	// hand-over that has caused it.
+	roundDelay = 100 * time.Millisecond
+
+	// lateHolderWait is how soon a node looks again at a holder that has missed a renewal.
+	lateHolderWait = time.Second
+
 	// maxMoves is how many moves to one node are under way at most.
 	maxMoves = 100
 
@@ -36,6 +43,25 @@ type spreading struct {
 	earliestRound  Instant // limits the rate
 	retryAt        Instant // a round is due then, even if nothing has changed; zero for never
 	nodesChangedAt Instant
+}
+
+// markSpreadChanged has a round run soon.
+func (n *Node) markSpreadChanged() {
+	if s := &n.spreading; !s.changed {
+		s.changed = true
+		s.earliestRound = max(s.earliestRound, n.now.Add(roundDelay))
+	}
+}
+
+// concernsSpread reports whether a change of an id's record matters to a round.
+func concernsSpread(before, after idValue) bool {
+	if !before.HolderRank.Spread && !after.HolderRank.Spread {
+		return false
+	}
+	before.Failures = after.Failures
+	before.Message = after.Message
+	before.Since = after.Since // it changes only with the token, and equal times may differ for ==
+	return before != after
 }
 
 // census is the state of all spread ids at the start of a round.
@@ -161,7 +187,11 @@ func (n *Node) requestMoves(c *census) (next Instant) {
 		if difference < 2 {
 			break
 		}
-		if unseen[holder] == len(c.candidates[holder]) || !n.isResponsive(holder) {
+		late := !n.isResponsive(holder)
+		if late {
+			next = min(next, n.now.Add(lateHolderWait))
+		}
+		if late || unseen[holder] == len(c.candidates[holder]) {
 			holders = slices.DeleteFunc(holders, func(s *session) bool { return s == holder })
 			continue
 		}

@@ -1,0 +1,59 @@
+package leasing
+
+import (
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+// lastEnd returns how the last lease of x has ended, as a new observer reports it.
+func (s *script) lastEnd() highlander.LeaseEnd {
+	s.Helper()
+	observer := s.start("observer")
+	s.advance(soon)
+	report := observer.Inspect()
+	if len(report.IDs) != 1 || len(report.IDs[0].History) == 0 {
+		s.Fatalf("the report has no history: %+v", report)
+	}
+	return report.IDs[0].History[0]
+}
+
+func TestNodesThatCloseTogetherHaveNotDied(t *testing.T) {
+	s, a, b := begin(t)
+	a.Close() // it releases x to b, which is gone by then
+	b.Close()
+	b.loses = isID
+	s.advance(soon)
+	if end := s.lastEnd(); end.Reason != highlander.ReasonStopped {
+		t.Errorf("the last end is %+v", end)
+	}
+}
+
+func TestNodeThatClosesBeforeItsReleaseIsStoredHasNotDied(t *testing.T) {
+	s, a, _ := begin(t)
+	a.loses = isID
+	a.Close()
+	s.advance(soon)
+	s.expect("b")
+	if end := s.lastEnd(); end.Node != "a" || end.Reason != highlander.ReasonStopped {
+		t.Errorf("the last end is %+v", end)
+	}
+}
+
+func TestTimeOfDeathSurvivesExpiryByTheFirstRelease(t *testing.T) {
+	s := newScript(t)
+	a, old := s.start("a"), s.start("old")
+	old.dropsHints = true
+	a.wants()
+	s.advance(time.Second)
+	old.Release(old.wants().number) // it has a session, and does not take x
+	s.advance(ttl)
+
+	a.frozen = true
+	died := a.timeOfDay()
+	s.advance(2 * ttl)
+	if end := s.lastEnd(); end.Reason != highlander.ReasonDied || died.Sub(end.Time).Abs() > time.Second {
+		t.Errorf("a died at %v, and the last end is %+v", died, end)
+	}
+}

@@ -1,0 +1,126 @@
+package leasing
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+// startPlaced starts a node that wants x and further ids, count in all, and obeys moves.
+func (s *script) startPlaced(name string, placement highlander.Placement, count int) *actor {
+	a := s.start(name)
+	a.obeysMoves = true
+	a.Acquire(Want{ID: "x", Placement: placement})
+	for i := 1; i < count; i++ {
+		a.Acquire(Want{ID: fmt.Sprint("id-", i), Placement: placement})
+	}
+	s.advance(time.Second)
+	return a
+}
+
+func (a *actor) held() (count int) {
+	for _, id := range a.ids {
+		if id.lease != nil {
+			count++
+		}
+	}
+	return count
+}
+
+// expectRest checks that no id is written for a while.
+func (s *script) expectRest() {
+	s.Helper()
+	before := map[string]string{}
+	for key, r := range s.records {
+		before[key] = r.revision
+	}
+	s.advance(3 * SpreadQuietTime)
+	for key, r := range s.records {
+		if r.isID() && r.revision != before[key] {
+			s.Fatalf("%s is still being written: %s", key, s.value(key))
+		}
+	}
+}
+
+func TestSpreadComesToRestBesideTheFirstRelease(t *testing.T) {
+	for _, count := range []int{3, 7, 31} {
+		s, spread := newScript(t), highlander.Placement{Spread: true}
+		a := s.startPlaced("a", spread, count)
+		s.startPlaced("old", highlander.Placement{}, count).dropsHints = true
+		b := s.startPlaced("b", spread, count)
+		s.advance(4 * SpreadQuietTime)
+		if a.held() != count/2+1 || b.held() != count/2 || a.moves+b.moves != count/2 {
+			t.Errorf("of %d ids, a has %d and b %d after %d moves", count, a.held(), b.held(), a.moves+b.moves)
+		}
+		s.expectRest()
+	}
+}
+
+func TestRankThatTheFirstReleaseDropsCausesNoPreemption(t *testing.T) {
+	s := newScript(t)
+	a := s.startPlaced("a", highlander.Placement{Priority: 2}, 1)
+	s.startPlaced("b", highlander.Placement{Priority: 1, PreemptAfter: time.Second}, 1)
+	s.advance(ttl)
+
+	a.frozen = true // b learns of it first
+	s.put(withoutHints(s.records["id/x"]))
+	s.advance(rankSettleTime / 2)
+	a.frozen = false
+	s.advance(ttl)
+	if a.moves > 0 {
+		t.Error("the holder with the higher priority was asked to move")
+	}
+	s.expectRest()
+}
+
+func TestPreemptionOfTheFirstReleaseComesToRest(t *testing.T) {
+	s := newScript(t)
+	old := s.startPlaced("old", highlander.Placement{}, 1)
+	old.dropsHints = true
+	b := s.startPlaced("b", highlander.Placement{Priority: 1, PreemptAfter: time.Second}, 1)
+	c := s.startPlaced("c", highlander.Placement{Priority: 2, PreemptAfter: 5 * time.Second}, 1)
+	s.advance(ttl)
+	s.expect("c")
+	if moves := old.moves + b.moves + c.moves; moves > 2 {
+		t.Errorf("x has moved %d times", moves)
+	}
+	s.expectRest()
+}
+
+func TestSpreadGoesOnWhenALateHolderRenewsAgain(t *testing.T) {
+	s, spread := newScript(t), highlander.Placement{Spread: true}
+	a := s.startPlaced("a", spread, 4)
+	b := s.startPlaced("b", spread, 4)
+	s.advance(time.Second)
+	a.frozen = true // until after the quiet time
+	s.advance(SpreadQuietTime - time.Second)
+	a.frozen = false
+	s.advance(SpreadQuietTime)
+	if a.held() != 2 || b.held() != 2 {
+		t.Errorf("a has %d ids and b %d", a.held(), b.held())
+	}
+}
+
+// A round looks at all ids, which takes long if there are many.
+func TestRoundOfSpreadingDelaysNoHandOver(t *testing.T) {
+	s, spread := newScript(t), highlander.Placement{Spread: true}
+	a := s.startPlaced("a", spread, 1)
+	b := s.startPlaced("b", spread, 1)
+	s.advance(ttl)
+
+	before := b.spreading
+	a.SetCondition(a.x().lease.number, highlander.Condition{Failures: 1})
+	s.advance(time.Second)
+	if b.spreading != before {
+		t.Error("a failure of a child has caused a round")
+	}
+
+	a.childReturns()
+	s.advance(soon)
+	s.expect("b")
+	if !a.spreading.changed || !b.spreading.changed {
+		t.Error("a round has run during the hand-over")
+	}
+}
