@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/etcd"
+	"highlander/gossip"
 	"highlander/internal/fleet"
 	"highlander/kubernetes"
 	"highlander/mysql"
@@ -23,6 +25,8 @@ const (
 	command        = "highlander run"
 	checkedCommand = "highlander run with a health check"
 	checkedLibrary = "the library with a health check"
+	plainLibrary   = "the library"
+	newestLibrary  = "the library with WithPriorityNewest"
 	polling        = "polling"
 	advisoryLock   = "pg_advisory_lock"
 	mysqlLock      = "GET_LOCK"
@@ -34,6 +38,8 @@ const (
 // peers are what users would take instead of highlander, and highlander with more options.
 var peers = map[string]fleet.Peer{
 	checkedLibrary: runChecked,
+	plainLibrary:   withOptions(),
+	newestLibrary:  withOptions(highlander.WithPriorityNewest()),
 	polling:        pollLock,
 	advisoryLock:   waitForLock,
 	mysqlLock:      getLock,
@@ -62,6 +68,14 @@ func openURL(url string, opts ...store.Option) (*store.Cluster, error) {
 func openServer(url, name string) (highlander.Cluster, error) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	return openURL(url, store.WithName(name), store.WithLogger(log))
+}
+
+// openNode opens a node on a server or, without a URL, in an embedded cluster of its own for id.
+func openNode(ctx context.Context, url, id string) (highlander.Cluster, error) {
+	if url == "" {
+		return gossip.Join(ctx, gossip.Config{Label: id, Logger: quiet})
+	}
+	return openServer(url, "")
 }
 
 // cluster is where nodes compete.
@@ -110,6 +124,35 @@ func onServer(more ...measurement) []measurement {
 		[]measurement{{name: "1000", title: "1,000 ids start on one node", ids: 1000}})
 }
 
+// onOwnServer returns a row for a figure that needs a server without the records of other rows.
+func onOwnServer(name, title string, f figure) measurement {
+	return measurement{name: name, title: title, figure: f, ownServer: true}
+}
+
+// placement returns the rows on where ids run, and what they cost in memory.
+func placement() []measurement {
+	return []measurement{
+		onOwnServer("landing", "where 10,000 ids run, on three nodes that start a second apart", landing(10_000, false)),
+		onOwnServer("spread", "where 10,000 ids run with `WithSpread`", landing(10_000, true)),
+		onOwnServer("deploy", "moves in a rolling deploy of five replicas", rollingDeploy(plainLibrary)),
+		onOwnServer("deploy-newest", "moves in such a deploy with `WithPriorityNewest`", rollingDeploy(newestLibrary)),
+		onOwnServer("memory", "live memory per id and node, 10,000 ids on three nodes", liveMemory(10_000)),
+	}
+}
+
+func hundredNodes() measurement { return onOwnServer("100-nodes", "100 nodes", manyNodes(100)) }
+
+// besideOthers returns the rows for the cost of ids that do not change.
+func besideOthers() []measurement {
+	return []measurement{
+		onOwnServer("beside-10", "hand-over beside 10 other ids", handOverBeside(10)),
+		onOwnServer("beside-10000", "hand-over beside 10,000 other ids", handOverBeside(10_000)),
+		onOwnServer("beside-30000", "hand-over beside 30,000 other ids", handOverBeside(30_000)),
+		onOwnServer("beside-100000", "hand-over beside 100,000 other ids", handOverBeside(100_000)),
+		onOwnServer("idle", "idle CPU of three nodes together, 30,000 ids", idleCPU(30_000)),
+	}
+}
+
 func embedded() []measurement {
 	kill9 := (*fleet.Fleet).Kill
 	return slices.Concat(common(20*ms), cronRows(), []measurement{
@@ -133,7 +176,7 @@ func clusters() []cluster {
 	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
 	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
 	return []cluster{
-		{name: "embedded", title: "Embedded", start: noServer, measurements: embedded()},
+		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), placement()), hundredNodes())},
 		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: append(onServer(
 			handOver("hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 500*ms),
 			handOver("lock", "hand-over with a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
@@ -142,7 +185,7 @@ func clusters() []cluster {
 			kill("lock", "`kill -9` of the holder of a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
 			measurement{name: "connections", title: "connections of 30 replicas", figure: connections(""), ownServer: true},
 			measurement{name: "connections", title: "connections of 30 replicas with `poll=250ms`", figure: connections("&poll=250ms"), ownServer: true},
-		), tenThousand)},
+		), tenThousand, hundredNodes())},
 		{name: "pgbouncer", title: "PostgreSQL through PgBouncer", start: startPgBouncer, noBaseline: true, measurements: onServer(pollFew, pollMany)},
 		{name: "mysql", title: "MySQL or MariaDB", start: startMySQL, noBaseline: true, measurements: onServer(
 			handOver("lock", "hand-over with `GET_LOCK`", mysqlLock, 500*ms),
@@ -158,12 +201,12 @@ func clusters() []cluster {
 			outages("client-go-outage", " of `leaderelection`", elect)...,
 		)...)},
 		{name: "nats", title: "NATS", start: startNATS, measurements: onServer()},
-		{name: "redis", title: "Redis", start: startRedis, measurements: onServer(
+		{name: "redis", title: "Redis", start: startRedis, measurements: slices.Concat(onServer(
 			handOver("redsync", "hand-over with redsync", redsyncMutex, 500*ms),
 			killHolder,
 			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
 			countRestarts("package `cron`", cronLibrary),
 			countRestarts("gocron and a Redis locker", gocronLocker),
-		)},
+		), placement(), besideOthers())},
 	}
 }

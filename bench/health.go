@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/gossip"
 	"highlander/internal/fleet"
 )
 
@@ -25,13 +24,8 @@ func sickFile(id string) string   { return filepath.Join(os.TempDir(), id+".sick
 func failedFile(id string) string { return filepath.Join(os.TempDir(), id+".failed") }
 
 // runChecked is the library with that health check.
-func runChecked(ctx context.Context, url, id string, child highlander.ServiceFunc) (err error) {
-	var cluster highlander.Cluster
-	if url == "" {
-		cluster, err = gossip.Join(ctx, gossip.Config{Label: id, Logger: quiet})
-	} else {
-		cluster, err = openServer(url, "")
-	}
+func runChecked(ctx context.Context, url, id string, child highlander.ServiceFunc) error {
+	cluster, err := openNode(ctx, url, id)
 	if err != nil {
 		return err
 	}

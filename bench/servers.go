@@ -42,7 +42,7 @@ func noServer() (*server, error) { return &server{close: func() error { return n
 
 // startPostgres starts a server that syncs each commit to its disk, as in production.
 func startPostgres() (*server, error) {
-	s, err := servers.StartPostgres("fsync=on")
+	s, err := servers.StartPostgres("fsync=on", "max_connections=400")
 	if err != nil {
 		return nil, err
 	}
