@@ -56,8 +56,11 @@ func (c *checker) call(ctx context.Context) error {
 	return err
 }
 
-// wait waits until all calls have returned, but not beyond deadline.
+// wait waits until all calls have returned, but not beyond deadline. c may be nil.
 func (c *checker) wait(deadline time.Time) {
+	if c == nil {
+		return
+	}
 	for _, returned := range c.calls {
 		select {
 		case <-returned:

@@ -135,10 +135,21 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 		if !kind.repeatsError() && errors.As(err, &panicked) {
 			attrs = append(attrs, slog.String("stack", string(panicked.Stack)))
 		}
-		l.log.LogAttrs(context.Background(), line.level, line.text, attrs...)
+		l.logStep(line.level, line.text, attrs)
 	}
 	l.observe(event)
 }
+
+// logStep logs a line that every singleton logs. It needs little stack, unlike the methods of
+// slog.Logger: they would double the stack of Serve for good, and a node may have 100,000 of those.
+func (l *life) logStep(level slog.Level, text string, attrs []slog.Attr) {
+	if l.log.Enabled(context.Background(), level) {
+		async.Log(l.log, level, text, append([]slog.Attr{slog.String("id", l.spec.ID), slog.String("node", l.node)}, attrs...))
+	}
+}
+
+// logger returns the logger for rare lines.
+func (l *life) logger() *slog.Logger { return l.log.With("id", l.spec.ID, "node", l.node) }
 
 // observe queues a call of the observer.
 func (l *life) observe(event Event) {
@@ -148,7 +159,7 @@ func (l *life) observe(event Event) {
 	l.queue(func() {
 		defer func() {
 			if value := recover(); value != nil {
-				l.log.Error("observer panicked", "event", event.Kind.String(), "panic", value, "stack", string(debug.Stack()))
+				l.logger().Error("observer panicked", "event", event.Kind.String(), "panic", value, "stack", string(debug.Stack()))
 			}
 		}()
 		l.options.observer(event)
@@ -163,6 +174,8 @@ func (s *Singleton) eventsDropped(n int) {
 // flush waits until the observer and the log have handled everything, but at most for timeout.
 func (l *life) flush(timeout time.Duration) {
 	end := time.Now().Add(timeout)
-	l.events.Flush(timeout)
+	if l.events != nil {
+		l.events.Flush(timeout)
+	}
 	async.Flush(l.log, time.Until(end))
 }

@@ -95,7 +95,7 @@ func (l *life) startChecks() {
 	failures, ended := make(chan failedCheck), make(chan struct{})
 	go func() {
 		defer close(ended)
-		monitorHealth(ctx, &l.healthChecker, health.Interval, countFrom, failures)
+		monitorHealth(ctx, l.healthChecker, health.Interval, countFrom, failures)
 	}()
 	l.monitor = healthMonitor{failures: failures, stop: func() {
 		cancel()

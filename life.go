@@ -34,11 +34,10 @@ import (
 type life struct {
 	*Singleton
 	ctx          context.Context // of Serve
-	log          *slog.Logger
-	held         *held         // nil without a lease
-	child        *childRun     // nil unless it runs
-	monitor      healthMonitor // of child
-	finished     *childRun     // the last run of a child that is done
+	held         *held           // nil without a lease
+	child        *childRun       // nil unless it runs
+	monitor      healthMonitor   // of child
+	finished     *childRun       // the last run of a child that is done
 	intensity    intensity
 	streak       streak
 	restarting   bool      // the next start follows a failure
@@ -79,7 +78,6 @@ func newLife(ctx context.Context, s *Singleton) *life {
 	return &life{
 		Singleton: s,
 		ctx:       ctx,
-		log:       s.log.With("id", s.spec.ID, "node", s.node),
 		intensity: intensity{max: s.spec.MaxRestarts, window: s.spec.Window},
 		streak:    streak{pauses: retry.Backoff{First: firstBackoff, Max: s.options.maxBackoff}},
 	}
@@ -89,7 +87,7 @@ func newLife(ctx context.Context, s *Singleton) *life {
 func (l *life) run() error {
 	defer l.flush(async.FlushTime)
 	defer l.cleanUp()
-	l.log.Debug("singleton starts; its id is the uniqueness key")
+	l.logStep(slog.LevelDebug, "singleton starts; its id is the uniqueness key", nil)
 	l.logStopLimit()
 	for next := step(l.joining); next != nil; {
 		next = next()
@@ -425,7 +423,7 @@ func (l *life) releaseLease() {
 	} else {
 		err := l.release(releaseWithin)
 		if err != nil {
-			l.log.Warn("the cluster did not confirm the release; others may have to wait for the lease to run out", "error", err)
+			l.logger().Warn("the cluster did not confirm the release; others may have to wait for the lease to run out", "error", err)
 		}
 		l.emit(EventReleased, err)
 	}

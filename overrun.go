@@ -1,6 +1,7 @@
 package highlander
 
 import (
+	"log/slog"
 	"time"
 
 	"highlander/internal/boottime"
@@ -30,11 +31,11 @@ func (l *life) overrun(cause error, holding, first bool) {
 	attrs := []any{"cause", cause, "token", l.held.lease.Token()}
 	switch {
 	case exit:
-		l.log.Error("child is still running when its lease ends; the process ends unless the child returns at once", attrs...)
+		l.logger().Error("child is still running when its lease ends; the process ends unless the child returns at once", attrs...)
 	case !holding:
-		l.log.Error("child is still running though its lease has ended; another node may be running it too", attrs...)
+		l.logger().Error("child is still running though its lease has ended; another node may be running it too", attrs...)
 	default:
-		l.log.Warn("child is still running after its time to stop; the lease is kept meanwhile", attrs...)
+		l.logger().Warn("child is still running after its time to stop; the lease is kept meanwhile", attrs...)
 	}
 	if !first {
 		return
@@ -55,10 +56,10 @@ func (l *life) overrun(cause error, holding, first bool) {
 func (l *life) hang() {
 	l.showHung(true)
 	if !l.options.exitOnOverrun {
-		l.log.Error("unhealthy child does not return; restart this process", "token", l.held.lease.Token())
+		l.logger().Error("unhealthy child does not return; restart this process", "token", l.held.lease.Token())
 		return
 	}
-	l.log.Error("unhealthy child does not return; ending the process", "token", l.held.lease.Token())
+	l.logger().Error("unhealthy child does not return; ending the process", "token", l.held.lease.Token())
 	l.exitUnlessReturned()
 }
 
@@ -93,8 +94,8 @@ func (l *life) logStopLimit() {
 		shutdown -= killer.KillMargin()
 		afterLoss -= killer.KillMargin()
 	}
-	l.log.Info("the shutdown time applies to planned stops; after a lost lease the child has only what is left of the lease",
-		"shutdown", shutdown, "after_loss", max(0, afterLoss))
+	l.logStep(slog.LevelInfo, "the shutdown time applies to planned stops; after a lost lease the child has only what is left of the lease",
+		[]slog.Attr{slog.Duration("shutdown", shutdown), slog.Duration("after_loss", max(0, afterLoss))})
 }
 
 // timeToStop returns a function that says how much time a child has left to return once

@@ -23,12 +23,12 @@ type Singleton struct {
 	exit    func(code int)
 
 	log    *slog.Logger // never blocks; nil before the first Serve without WithLogger
-	events *async.Queue // of the observer's calls
+	events *async.Queue // of the observer's calls; nil without an observer
 	queue  func(func()) // events.Call; tests replace it
 
-	// They outlive a call of Serve, as checks that hang do.
-	healthChecker      checker
-	eligibilityChecker checker
+	// They outlive a call of Serve, as checks that hang do. Each is nil without its option.
+	healthChecker      *checker
+	eligibilityChecker *checker
 
 	// They outlive a call of Serve, as a supervisor calls it again after ErrTooManyRestarts.
 	failedInRow int // for Condition.Failures
@@ -56,8 +56,10 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 	if s.options.logger != nil {
 		s.log = async.Logger(s.options.logger)
 	}
-	s.events = async.NewQueue(s.eventsDropped)
-	s.queue = s.events.Call
+	if s.options.observer != nil {
+		s.events = async.NewQueue(s.eventsDropped)
+		s.queue = s.events.Call
+	}
 	s.spec, s.invalid = spec.withDefaults()
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster given to Wrap is nil; a singleton needs one", spec.ID)
@@ -66,10 +68,10 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 		s.invalid = fmt.Errorf("highlander: child %q: %w", spec.ID, err)
 	}
 	if h := s.options.health; h != nil {
-		s.healthChecker = checker{check: h.Check, timeout: h.Timeout}
+		s.healthChecker = &checker{check: h.Check, timeout: h.Timeout}
 	}
 	if e := s.options.eligibility; e != nil {
-		s.eligibilityChecker = checker{check: e.Check, timeout: e.Timeout}
+		s.eligibilityChecker = &checker{check: e.Check, timeout: e.Timeout}
 	}
 	return s
 }

@@ -88,23 +88,36 @@ func (l *life) waitLeft() (left time.Duration, limited bool) {
 // acquire waits for the lease. It leaves the queue with an ineligibleError when the eligibility
 // check fails, and with ErrHeld when the time of WithMaxWait is up.
 func (l *life) acquire(onMove func()) (Lease, error) {
-	var watchers sync.WaitGroup
-	defer watchers.Wait()
-	ctx, leave := context.WithCancelCause(l.ctx)
-	defer leave(nil)
+	ctx := l.ctx
+	if l.options.eligibility != nil || l.options.maxWait != nil { // otherwise save the memory: a node may wait for 100,000 ids
+		var stop func()
+		ctx, stop = l.watchWhileWaiting()
+		defer stop()
+	}
 
-	if l.options.eligibility != nil && l.finished == nil {
-		watchers.Go(func() { leave(l.watchEligibility(ctx)) })
-	}
-	if left, limited := l.waitLeft(); limited {
-		watchers.Go(func() { leave(l.watchHolder(ctx, left)) })
-	}
 	opts := AcquireOptions{Meta: l.spec.Meta, StopWithin: l.stopWithin(), OnMove: onMove, Placement: l.placement()}
 	lease, err := l.cluster.Acquire(ctx, l.spec.ID, opts)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	return lease, err
+}
+
+// watchWhileWaiting returns a context that ends when this node has to leave the queue, with the
+// reason as its cause. stop returns when the goroutines that watch for that have ended.
+func (l *life) watchWhileWaiting() (_ context.Context, stop func()) {
+	var watchers sync.WaitGroup
+	ctx, leave := context.WithCancelCause(l.ctx)
+	if l.options.eligibility != nil && l.finished == nil {
+		watchers.Go(func() { leave(l.watchEligibility(ctx)) })
+	}
+	if left, limited := l.waitLeft(); limited {
+		watchers.Go(func() { leave(l.watchHolder(ctx, left)) })
+	}
+	return ctx, func() {
+		leave(nil)
+		watchers.Wait()
+	}
 }
 
 // watchEligibility returns when the eligibility check fails or ctx ends.

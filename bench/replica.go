@@ -136,7 +136,8 @@ func (s *replicaSet) close() {
 
 // serve competes for an id until the node stops.
 func (r *replica) serve(id string, child highlander.Service, opts ...highlander.Option) *highlander.Singleton {
-	singleton := highlander.Wrap(r.Cluster, highlander.ChildSpec{ID: id, Service: child}, append(opts, highlander.WithLogger(quiet))...)
+	opts = append([]highlander.Option{highlander.WithLogger(quiet)}, opts...)
+	singleton := highlander.Wrap(r.Cluster, highlander.ChildSpec{ID: id, Service: child}, opts...)
 	r.serving.Go(func() {
 		if err := singleton.Serve(r.ctx); r.ctx.Err() == nil {
 			r.set.fail(err)

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
+	"log/slog"
 	"os"
 	"runtime"
 	"slices"
@@ -81,14 +83,14 @@ func cpuShare(ctx context.Context) (string, error) {
 }
 
 // liveMemory returns a figure: the heap and stacks per id and node, if three nodes compete for so
-// many ids.
+// many ids and log at level info.
 func liveMemory(ids int) figure {
 	return func(ctx context.Context, s *server) (string, error) {
 		names := newIDs(ids)
 		before := liveStats()
 		set := newReplicaSet(ctx, s)
 		defer set.close()
-		if err := set.fill(names); err != nil {
+		if err := set.fill(names, highlander.WithLogger(slog.New(slog.NewTextHandler(io.Discard, nil)))); err != nil {
 			return "", err
 		}
 		if err := set.settle(); err != nil {

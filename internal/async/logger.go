@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"time"
 )
@@ -25,6 +26,26 @@ func Logger(log *slog.Logger) *slog.Logger {
 // AtOnce returns a logger that writes at once, and may block. Logger leaves it as it is.
 // Tests use it to look for a line at once, or to stop a program at one.
 func AtOnce(log *slog.Logger) *slog.Logger { return slog.New(&handler{Handler: log.Handler()}) }
+
+// Log writes a line at a level that is enabled. If Logger has returned log, the record is built in
+// the goroutine of the queue, which keeps the caller's stack small.
+func Log(log *slog.Logger, level slog.Level, message string, attrs []slog.Attr) {
+	h, ok := log.Handler().(*handler)
+	if !ok || h.queue == nil {
+		log.LogAttrs(context.Background(), level, message, attrs...)
+		return
+	}
+
+	now := time.Now()
+	var caller [1]uintptr
+	runtime.Callers(2, caller[:])
+	h.queue.Call(func() {
+		defer reportPanic()
+		record := slog.NewRecord(now, level, message, caller[0])
+		record.AddAttrs(attrs...)
+		_ = h.Handler.Handle(context.Background(), record)
+	})
+}
 
 // Flush waits until all lines of a logger that Logger has returned are written,
 // but at most for timeout.
