@@ -216,7 +216,7 @@ func (h *holder) save(ctx context.Context) error {
 	if err := h.lease.Save(saving, data); err != nil {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
-	h.changed = false
+	h.markSaved()
 	return nil
 }
 

@@ -22,7 +22,9 @@ type ledger struct {
 	node string
 	log  *slog.Logger
 
-	changed bool // since the last save
+	// Since the last save.
+	changed bool
+	passed  []entry // series of ticks that did not run
 }
 
 // newState returns the state of a first deploy, which does not catch up.
@@ -196,15 +198,26 @@ func (l *ledger) closeRun() {
 
 // pass records a series of ticks that do not run.
 func (l *ledger) pass(outcome Outcome, first time.Time, count int64) {
-	switch {
-	case count == 0:
-		return
-	case outcome == Skipped:
-		l.log.Warn("tick skipped: the last run is still going", "tick", l.format(first), "ticks", count)
-	default:
-		l.log.Warn("tick missed", "tick", l.format(first), "ticks", count)
+	if count > 0 {
+		series := entry{Tick: milliOf(first), Ticks: count, Outcome: outcome}
+		l.record(series)
+		l.passed = append(l.passed, series)
 	}
-	l.record(entry{Tick: milliOf(first), Ticks: count, Outcome: outcome})
+}
+
+// markSaved logs the ticks that did not run only now: a holder that was frozen takes those of its
+// successor for missed, until its save fails.
+func (l *ledger) markSaved() {
+	for _, series := range l.passed {
+		attrs := []any{"tick", l.format(series.Tick.time()), "ticks", series.Ticks}
+		if series.Outcome == Skipped {
+			l.log.Warn("tick skipped: the last run is still going", attrs...)
+		} else {
+			l.log.Warn("tick missed", attrs...)
+		}
+	}
+	l.passed = nil
+	l.changed = false
 }
 
 // record counts a result and adds it to the last ones. It extends a series of the same outcome,
