@@ -190,17 +190,17 @@ func (j Job) validate() error {
 		return errors.New("Job.Schedule and Job.Custom are both set; only one is allowed")
 	}
 	return cmp.Or(
-		notNegative("MaxLate", j.MaxLate),
-		notNegative("Timeout", j.Timeout),
-		notNegative("Shutdown", j.Shutdown),
-		notNegative("Retries", j.Retries),
-		notNegative("RetryDelay", j.RetryDelay),
+		notNegative("Job.MaxLate", j.MaxLate),
+		notNegative("Job.Timeout", j.Timeout),
+		notNegative("Job.Shutdown", j.Shutdown),
+		notNegative("Job.Retries", j.Retries),
+		notNegative("Job.RetryDelay", j.RetryDelay),
 	)
 }
 
 func notNegative[T int | time.Duration](field string, value T) error {
 	if value < 0 {
-		return fmt.Errorf("Job.%s is %v; it must not be negative", field, value)
+		return fmt.Errorf("%s is %v; it must not be negative", field, value)
 	}
 	return nil
 }

@@ -199,7 +199,7 @@ func (f field) parseValue(text string) (int, error) {
 	case text == "?":
 		return 0, errors.New("? is not part of cron; write *")
 	case strings.ContainsAny(text, "#~"), strings.ContainsAny(text, "LWH") && strings.Trim(text, "LWH0123456789") == "":
-		return 0, fmt.Errorf("L, W, H, # and ~ are not supported; %s are allowed", allowed)
+		return 0, fmt.Errorf("the extensions L, W, H, # and ~ are not supported; %s are allowed", allowed)
 	}
 	return 0, fmt.Errorf("%s are allowed", allowed)
 }
