@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"highlander"
@@ -159,4 +160,58 @@ func TestSaveDoesNotWaitForAFollowerOfTheFirstRelease(t *testing.T) {
 	f.queue(a, old)
 	f.save(a, "1")
 	f.loads(a, "1")
+}
+
+func TestStandbyGetsASaveBeforeTheNextRound(t *testing.T) {
+	f := newFleet(t, 3)
+	a, b, c := f.add(), f.add(), f.add()
+	f.queue(b, c)
+	a.node.roundAt = never
+	f.save(b, "1")
+	a.kill()
+	b.kill()
+	f.pass(sec)
+	f.loads(c, "1")
+}
+
+// withHolder returns a coordinator, and the stream of a follower whose claim 1 holds "id" and whose
+// claim 2 waits for it.
+func withHolder(t *testing.T) (n *Node, s Stream, token uint64) {
+	n = New(Peer{Name: "a", Born: 1}, 0, PeerTimeout)
+	s = n.Accept()
+	claims := []Claim{{Number: 1, ID: "id"}, {Number: 2, ID: "id"}}
+	n.Receive(s, Message{Extended: true, Hello: &Hello{From: Peer{Name: "b", Born: 2}}, Claims: claims})
+	n.Receive(s, Message{Uploaded: true})
+	n.Ready()
+	if holder := n.holderOf("id"); holder == nil || holder.Number != 1 {
+		t.Fatalf("the holder is %+v", holder)
+	}
+	return n, s, n.holderOf("id").Token
+}
+
+func isServed(n *Node, s Stream, r Request) bool {
+	n.Receive(s, Message{Requests: []Request{r}})
+	return slices.ContainsFunc(n.Ready().Send, func(s Send) bool { return len(s.Message.Replies) > 0 })
+}
+
+func TestCoordinatorServesOnlyTheHolder(t *testing.T) {
+	n, s, token := withHolder(t)
+	for claim, want := range map[uint64]bool{1: true, 2: false, 3: false} {
+		if got := isServed(n, s, Request{Seq: claim, Claim: claim, Token: token, Save: true}); got != want {
+			t.Errorf("the save of claim %d is served: %t", claim, got)
+		}
+	}
+}
+
+// With its old token, the holder would load a foreign checkpoint, and its saves would have no effect.
+func TestHolderGetsATokenAboveThatOfAForeignCheckpoint(t *testing.T) {
+	n, s, token := withHolder(t)
+	foreign := token + 1000
+	n.Receive(s, Message{Records: []Record{{ID: "id", Checkpoint: Checkpoint{Token: foreign}}}})
+	if isServed(n, s, Request{Seq: 1, Claim: 1, Token: token, Save: true}) {
+		t.Error("a save with the old token is confirmed")
+	}
+	if renewed := n.holderOf("id").Token; renewed <= foreign {
+		t.Errorf("the holder has token %d, and the checkpoint %d", renewed, foreign)
+	}
 }

@@ -185,8 +185,8 @@ func TestHolderThatSurvivesANetsplitIsNotShownAsDead(t *testing.T) {
 
 func TestRecordsDoNotTravelWithAHandOver(t *testing.T) {
 	f := newFleet(t, 3)
-	_, b, c := f.add(), f.add(), f.add()
-	f.queue(b, c)
+	a, b, c := f.add(), f.add(), f.add()
+	f.queue(a, c)
 	f.acquire(b, highlander.Placement{}, manyIDs("other", 3*sendBudget)...)
 	f.onReady = func(_ *process, r Ready) {
 		grants, records := 0, 0
@@ -198,7 +198,8 @@ func TestRecordsDoNotTravelWithAHandOver(t *testing.T) {
 			t.Errorf("%d records are sent at once, beside %d claims", records, grants)
 		}
 	}
-	f.release(b, "id", highlander.Condition{})
+	a.node.roundAt = f.now
+	f.release(a, "id", highlander.Condition{})
 	f.pass(2 * sec)
 	f.runsOn(c)
 	if got := len(c.node.table.rows); got != 3*sendBudget+1 {
