@@ -104,6 +104,10 @@ func TestOnlyPackagePathsAreRewritten(t *testing.T) {
 	if got, want := readFile(t, sample), strings.ReplaceAll(paths, "MODULE", module)+others; got != want {
 		t.Errorf("the published text is\n%swant\n%s", got, want)
 	}
+	readme := readFile(t, filepath.Join(checkout, "README.md"))
+	if install := "go install " + module + "/cmd/highlander@latest"; !strings.Contains(readme, install) || strings.Contains(readme, "go install ./") {
+		t.Errorf("the published README does not say %q, or still installs from a checkout", install)
+	}
 }
 
 func readFile(t *testing.T, path string) string {
