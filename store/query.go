@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/leasing"
 	"highlander/internal/retry"
 )
 
@@ -54,11 +55,11 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	if err := c.probeSessions(ctx); err != nil {
 		return highlander.Report{}, err
 	}
-	var report highlander.Report
-	if err := c.ask(ctx, func() { report = c.node.Inspect() }); err != nil {
+	var inspection leasing.Inspection
+	if err := c.ask(ctx, func() { inspection = c.node.Inspect() }); err != nil {
 		return highlander.Report{}, err
 	}
-	return report, nil
+	return inspection.Report(), nil
 }
 
 // probeSessions waits until the node can tell which sessions are alive.

@@ -38,11 +38,11 @@ type checkpoint struct {
 	newest checkpointValue // that this node has seen
 }
 
-func (c *checkpoint) bytes() []byte {
-	if c.newest.Data == "" {
+func (v checkpointValue) bytes() []byte {
+	if v.Data == "" {
 		return nil
 	}
-	data, _ := base64.StdEncoding.DecodeString(c.newest.Data) // Decode has checked it
+	data, _ := base64.StdEncoding.DecodeString(v.Data) // Decode has checked it
 	return data
 }
 
@@ -133,7 +133,7 @@ func (n *Node) updateCheckpoint(id *idState) Instant {
 				return min(next, n.expiryOf(op.claim))
 			}
 			if !op.isSave {
-				done.Data = id.checkpoint.bytes()
+				done.Data = id.checkpoint.newest.bytes()
 			}
 		}
 		id.operations = slices.Delete(id.operations, 0, 1)

@@ -3,9 +3,13 @@ package leasing
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
+
+	"highlander"
+	"highlander/internal/nodename"
 )
 
 // The records of format 1, as the first release wrote them. Renaming a field breaks this test.
@@ -153,4 +157,23 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestLongestRecordFits(t *testing.T) {
+	quotes := func(n int) string { return strings.Repeat(`"`, n) } // each takes two bytes
+	key := SessionPrefix + strings.Repeat("n", 60) + "-0123456789abcdef-1000000"
+	r := rank{Priority: math.MinInt64, Last: true, Spread: true}
+	value := idValue{
+		ID: quotes(highlander.MaxIDLen), Token: math.MaxUint64, Move: math.MaxUint64, Since: time.Now(),
+		Holder: key, Meta: quotes(highlander.MaxMetaLen), HolderRank: r,
+		Heir: key, HeirMeta: quotes(highlander.MaxMetaLen), HeirRank: r,
+		Finished: true, Failures: math.MaxInt, Forgotten: true,
+		Message: message{Nonce: math.MaxUint32, Text: quotes(highlander.MaxMessageLen)},
+	}
+	for range highlander.MaxHistory {
+		value.History = value.History.with(highlander.LeaseEnd{Time: time.Now(), Node: quotes(nodename.MaxLen), Reason: highlander.ReasonUnhealthy})
+	}
+	if size := len(Record{key: "id/x", id: value}.Encode().Value); size > maxValueLen {
+		t.Errorf("the record has %d bytes", size)
+	}
 }

@@ -36,16 +36,12 @@ func (h history) ends() []highlander.LeaseEnd {
 
 // with returns the history with one more end.
 func (h history) with(end highlander.LeaseEnd) history {
-	text, err := json.Marshal(prependEnd(h.ends(), end))
+	ends := append([]highlander.LeaseEnd{end}, h.ends()...)
+	text, err := json.Marshal(ends[:min(len(ends), highlander.MaxHistory)])
 	if err != nil { // a time from a damaged record
 		return h
 	}
 	return history(text)
-}
-
-func prependEnd(ends []highlander.LeaseEnd, end highlander.LeaseEnd) []highlander.LeaseEnd {
-	ends = append([]highlander.LeaseEnd{end}, ends...)
-	return ends[:min(len(ends), highlander.MaxHistory)]
 }
 
 // SetCondition sets how the child of a lease is doing.

@@ -12,7 +12,7 @@ func (s *script) lastEnd() highlander.LeaseEnd {
 	s.Helper()
 	observer := s.start("observer")
 	s.advance(soon)
-	report := observer.Inspect()
+	report := observer.Inspect().Report()
 	if len(report.IDs) != 1 || len(report.IDs[0].History) == 0 {
 		s.Fatalf("the report has no history: %+v", report)
 	}

@@ -43,46 +43,86 @@ func (n *Node) CanInspectIn() time.Duration {
 	return wait
 }
 
-// Inspect implements highlander.Inspector.
-func (n *Node) Inspect() highlander.Report {
-	report := highlander.Report{Members: n.members(n.isAlive)}
+// Inspection is a copy of what a node knows. With many ids it takes long to make a report of it,
+// which must not hold up the goroutine that renews the leases.
+type Inspection struct {
+	members []highlander.Member
+	ids     []inspectedID
+}
+
+// inspectedID is an IDStatus whose history and checkpoint are not parsed yet.
+type inspectedID struct {
+	status     highlander.IDStatus // its History has only an end that is not stored
+	since      time.Time
+	history    history
+	checkpoint checkpointValue
+}
+
+// Inspect returns the members, and the ids that highlander.Inspector lists.
+func (n *Node) Inspect() Inspection {
+	inspection := Inspection{members: n.members(n.isAlive), ids: make([]inspectedID, 0, len(n.ids))}
 	for _, id := range n.ids {
-		if status, listed := n.statusOf(id); listed {
-			report.IDs = append(report.IDs, status)
+		if n.isListed(id) {
+			inspection.ids = append(inspection.ids, n.inspectID(id))
 		}
+	}
+	return inspection
+}
+
+func (n *Node) isListed(id *idState) bool {
+	switch {
+	case id.revision == "" || id.name == "":
+		return false
+	case id.Forgotten:
+		return n.isAlive(id.holder)
+	default: // not if it is wanted, and was never held
+		return id.holder != nil || id.Token != firstToken
+	}
+}
+
+func (n *Node) inspectID(id *idState) inspectedID {
+	inspected := inspectedID{
+		status:  highlander.IDStatus{ID: id.name, State: highlander.IDVacant, Failures: id.Failures},
+		since:   id.Since,
+		history: id.History,
+	}
+	if id.checkpoint != nil {
+		inspected.checkpoint = id.checkpoint.newest
+	}
+	if n.isAlive(id.holder) {
+		n.describeHolder(id, &inspected.status)
+	} else if id.holder != nil {
+		inspected.status.History = []highlander.LeaseEnd{unreleasedEnd(id)}
+	}
+	return inspected
+}
+
+// Report may be called in any goroutine.
+func (i Inspection) Report() highlander.Report {
+	report := highlander.Report{Members: i.members}
+	for _, id := range i.ids {
+		report.IDs = append(report.IDs, id.parse())
 	}
 	slices.SortFunc(report.IDs, func(a, b highlander.IDStatus) int { return cmp.Compare(a.ID, b.ID) })
 	return report
 }
 
-func (n *Node) statusOf(id *idState) (status highlander.IDStatus, listed bool) {
-	held := n.isAlive(id.holder)
-	if id.revision == "" || id.name == "" || !held && id.Forgotten {
-		return status, false
+func (id inspectedID) parse() highlander.IDStatus {
+	status := id.status
+	status.Checkpoint = id.checkpoint.bytes()
+	status.History = append(status.History, id.history.ends()...)
+	status.History = status.History[:min(len(status.History), highlander.MaxHistory)]
+	if status.State != highlander.IDVacant {
+		return status
 	}
 
-	status = highlander.IDStatus{ID: id.name, State: highlander.IDVacant, Failures: id.Failures, History: id.History.ends()}
-	if id.checkpoint != nil {
-		status.Checkpoint = id.checkpoint.bytes()
-	}
-	if held {
-		n.describeHolder(id, &status)
-		return status, true
-	}
-
-	switch {
-	case id.holder != nil:
-		status.History = prependEnd(status.History, unreleasedEnd(id))
-	case len(status.History) > 0:
-	case id.Token == firstToken: // it is wanted, and was never held
-		return status, false
-	default: // a node of the first release has released it
-		status.History = []highlander.LeaseEnd{{Time: id.Since, Reason: highlander.ReasonStopped}}
+	if len(status.History) == 0 { // a node of the first release has released it
+		status.History = []highlander.LeaseEnd{{Time: id.since, Reason: highlander.ReasonStopped}}
 	}
 	if status.History[0].Reason == highlander.ReasonFinished {
 		status.State = highlander.IDFinished
 	}
-	return status, true
+	return status
 }
 
 func (n *Node) describeHolder(id *idState, status *highlander.IDStatus) {
@@ -108,7 +148,7 @@ func (n *Node) RequestForget(name string, previous Request) (Request, error) {
 	if n.isAlive(id.holder) {
 		return Request{}, fmt.Errorf("forget %q: %w by %s", name, highlander.ErrHeld, id.holder.Node)
 	}
-	if _, listed := n.statusOf(id); !listed && !previous.isAttempt() {
+	if !n.isListed(id) && !previous.isAttempt() {
 		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
 	}
 

@@ -137,12 +137,13 @@ func (n *Node) takeCensus() *census {
 			n.addCandidate(c, id)
 		}
 	}
-
-	// Each node prefers other ids, so that they rarely write the same record.
-	for _, ids := range c.candidates {
-		slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^n.self.hash), mix(b.hash^n.self.hash)) })
-	}
 	return c
+}
+
+// sortCandidates puts ids into an order that differs for each node, so that nodes rarely write
+// the same record. It is the costly part of a round, and most rounds do not need it.
+func (n *Node) sortCandidates(ids []*idState) {
+	slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^n.self.hash), mix(b.hash^n.self.hash)) })
 }
 
 func (n *Node) addCandidate(c *census, id *idState) {
@@ -196,6 +197,9 @@ func (n *Node) requestMoves(c *census) (next Instant) {
 			continue
 		}
 
+		if unseen[holder] == 0 {
+			n.sortCandidates(c.candidates[holder])
+		}
 		id := c.candidates[holder][unseen[holder]]
 		unseen[holder]++
 		if n.rankOf(id.waiting[0]).Priority < id.HolderRank.Priority {
@@ -225,6 +229,15 @@ func (n *Node) balanceHeirs(c *census) {
 	left := maxNewHeirs
 	for _, holder := range c.holders() {
 		after := func(heir *session) int { return c.load[heir] + c.heirs[[2]*session{holder, heir}] }
+		uneven := false
+		for _, heir := range n.sessions {
+			uneven = uneven || !heir.Ended && c.heirs[[2]*session{holder, heir}] > 0 && after(heir)-after(n.self) >= 2
+		}
+		if !uneven || left == 0 {
+			continue
+		}
+
+		n.sortCandidates(c.candidates[holder])
 		budget := -1
 		for _, id := range c.candidates[holder] {
 			if budget == 0 || left == 0 {
