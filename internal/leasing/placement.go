@@ -22,6 +22,10 @@ const (
 	// asks for moves, up to maxFlaps times.
 	flapMemory = time.Hour
 	maxFlaps   = 6
+
+	// rememberedFlaps is how many deaths of one host a history has room for, with a move between
+	// each two. There may have been more, so that many in one history count as maxFlaps.
+	rememberedFlaps = (highlander.MaxHistory + 1) / 2
 )
 
 // rank is what other nodes need to know of a claim's highlander.Placement.
@@ -99,7 +103,8 @@ func (n *Node) settledAt(c *claim, d time.Duration) Instant {
 	return max(c.goesLastUntil(), n.sessionBeganAt).Add(min(d, longest) << n.flaps())
 }
 
-// flaps returns how many sessions of this node's host had died shortly before its current one began.
+// flaps returns how many sessions of this node's host count as having died shortly before its
+// current one began.
 func (n *Node) flaps() int {
 	if n.flapCount >= 0 {
 		return n.flapCount
@@ -107,15 +112,23 @@ func (n *Node) flaps() int {
 
 	host, _, _ := strings.Cut(n.config.Name, "#")
 	deaths := map[highlander.LeaseEnd]bool{}
+	parsed := map[history]bool{} // ids that have moved together have the same
 	for _, id := range n.ids {
-		if !strings.Contains(string(id.History), string(highlander.ReasonDied)) {
+		if !strings.Contains(string(id.History), string(highlander.ReasonDied)) || parsed[id.History] {
 			continue
 		}
+		parsed[id.History] = true
+		count := 0
 		for _, end := range id.History.ends() {
 			if end.Reason == highlander.ReasonDied && strings.HasPrefix(end.Node, host+"#") && n.since.Sub(end.Time) < flapMemory {
 				end.Time = end.Time.Truncate(n.config.TTL) // one death ends many leases
 				deaths[end] = true
+				count++
 			}
+		}
+		if count >= rememberedFlaps {
+			n.flapCount = maxFlaps
+			return n.flapCount
 		}
 	}
 	n.flapCount = min(len(deaths), maxFlaps)

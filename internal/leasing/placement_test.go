@@ -124,3 +124,17 @@ func TestRoundOfSpreadingDelaysNoHandOver(t *testing.T) {
 		t.Error("a round has run during the hand-over")
 	}
 }
+
+func TestHostThatKeepsDyingStopsPreemptingASingleID(t *testing.T) {
+	s := newScript(t)
+	a := s.startPlaced("a#1", highlander.Placement{}, 1)
+	for i := range 6 {
+		s.startPlaced(fmt.Sprint("b#", i), highlander.Placement{Priority: 1, PreemptAfter: time.Second}, 1)
+		s.advance(20 * time.Second)
+		s.actors = s.actors[:1]
+		s.advance(ttl + time.Second)
+	}
+	if a.moves != rememberedFlaps {
+		t.Errorf("x has moved to b %d times", a.moves)
+	}
+}
