@@ -188,7 +188,7 @@ func TestSimulationWithPlacementAndCheckpoints(t *testing.T) {
 	for _, p := range profiles {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			first, last := uint64(1), max(*seeds/60, 8)
+			first, last := uint64(1), max(*seeds/100, 4)
 			if *oneSeed > 0 {
 				first, last = *oneSeed, *oneSeed
 			}

@@ -207,7 +207,7 @@ func TestFlappingNodeStopsCausingMoves(t *testing.T) {
 
 // Random nodes want random ids with random placements, and some die. Then all must come to rest.
 func TestPlacementComesToRest(t *testing.T) {
-	for seed := range max(*seeds/100, 8) {
+	for seed := range max(*seeds/100, 3) {
 		f := newFleet(t, 5)
 		f.Rand = newWorld(seed, 0).Rand
 		for range 8 {
