@@ -62,6 +62,10 @@ func TestIdleConnectionsStarveNeitherTheNodeNorItsProbes(t *testing.T) {
 
 	second := startNode(t, urls[1], forever)
 	second.stderr.next("another node holds the id")
+	// Without a cap the probes also get through in the end, when the time-outs free descriptors.
+	if holder.stderr.count("too many open files") > 0 {
+		t.Error("the node has run out of descriptors")
+	}
 	if second.stdout.all() != "" || holder.stdout.count("runs on") != 1 {
 		t.Error("a second child has started")
 	}
