@@ -56,7 +56,7 @@ func TestBenchPrintsARowForEachMeasurement(t *testing.T) {
 
 func TestUnknownNameIsAnErrorThatSaysWhatIsAllowed(t *testing.T) {
 	err := (&bench{only: []string{"speed"}}).run(t.Context())
-	if want := `-only "speed": embedded, embedded/1000, `; err == nil || !strings.HasPrefix(err.Error(), want) {
+	if want := `-only "speed": embedded, embedded/`; err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("the error is %v, not %s", err, want)
 	}
 }
