@@ -74,6 +74,7 @@ func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 		"17 * * * * root cd / && run-parts /etc/x":   `line 1: command: "root" is no program here, and looks like the user column`,
 		"@daily www-data php-9 artisan":              "user column",
 		"0 0 * * * deploy-7 cd /srv/app && ./report": "user column",
+		"@daily bundle-9 exec rake":                  "otherwise install it, or set PATH",
 		"CRON_TZ=Berlin":                             `line 1: CRON_TZ: unknown time zone "Berlin"`,
 		"KEY=\"s3cret":                               `line 1: variable KEY: the value begins with "`,
 		"export KEY=s3cret":                          "write KEY=value",

@@ -34,6 +34,10 @@ func checkUserColumn(command, path string) error {
 	if first != "root" && (isProgram(first, path) || !isUser(first) && !isProgram(second, path)) {
 		return nil
 	}
+	if !isUser(first) { // as likely a program that is missing, as in "bundle exec rake"
+		return fmt.Errorf("command: %.40q is no program here; if it is the user column of a system crontab, "+
+			"remove that column; otherwise install it, or set PATH above this line", first)
+	}
 	return fmt.Errorf("command: %.40q is no program here, and looks like the user column of a system crontab; "+
 		"remove that column, as jobs run as the user who starts highlander", first)
 }
