@@ -34,7 +34,7 @@ type Entry struct {
 	Schedule string
 	Zone     *time.Location // CRON_TZ, or else the zone given to ParseCrontab
 
-	Command string   // for the shell
+	Command string   // for the shell, without a final &
 	Input   string   // its standard input: what follows a % in the line
 	Env     []string // the variables that are set above the line, as NAME=value
 }
@@ -211,6 +211,7 @@ func (p *crontabParser) parseEntry(line string) error {
 	if err := checkUserColumn(command, getenv(p.env, "PATH")); err != nil {
 		return err
 	}
+	command = p.keepInForeground(command)
 	if hasInput {
 		p.warn(`as in cron, the command ends at the first %%, and the rest is its standard input; write \%% for a percent sign`)
 	}
@@ -226,6 +227,28 @@ func (p *crontabParser) parseEntry(line string) error {
 	})
 	p.id = ""
 	return nil
+}
+
+var (
+	finalAmpersand = regexp.MustCompile(`^(.*[^\s\\&|<>])\s*&\s*$`)
+	innerAmpersand = regexp.MustCompile(`[^&|<>]&[\s)]`)
+	waitCommand    = regexp.MustCompile(`\bwait\b`)
+
+	// literalText matches what the shell does not interpret: escapes, quotes and a comment.
+	literalText = regexp.MustCompile(`\\.|'[^']*'|"(\\.|[^"\\])*"|\s#.*`)
+)
+
+// keepInForeground returns command without a final &, and warns of any other. Cron lets background
+// processes live on, but here they end with the shell, and the run would succeed without its work.
+func (p *crontabParser) keepInForeground(command string) string {
+	if m := finalAmpersand.FindStringSubmatch(command); m != nil {
+		command = m[1]
+		p.warn("the final & is ignored: the run lasts until the command has ended")
+	}
+	if code := literalText.ReplaceAllString(command, "_"); innerAmpersand.MatchString(code) && !waitCommand.MatchString(code) {
+		p.warn("what & starts in the background is killed when the rest of the command has ended; end the line with wait")
+	}
+	return command
 }
 
 // cutSchedule splits a line into the words of its schedule and the rest.

@@ -1,6 +1,7 @@
 package cron
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -127,6 +128,30 @@ func TestCommandsThatOnlyResembleAMistakeAreAccepted(t *testing.T) {
 	for _, command := range []string{"7z a /tmp/x", "cd /srv && ./a", "A=1 ./a", "time echo x", "php-9 /srv/artisan run", "monitor"} {
 		if _, err := ParseCrontab([]byte("* * * * * "+command), nil); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+// What a command leaves behind is killed, so with a final & it would succeed and do nothing.
+func TestBackgroundCommands(t *testing.T) {
+	for _, c := range []struct{ line, command, warning string }{
+		{"nohup ./a >/dev/null 2>&1 &", "nohup ./a >/dev/null 2>&1", "final & is ignored"},
+		{"(sleep 30; ./a)&", "(sleep 30; ./a)", "final & is ignored"},
+		{"./a & ./b &", "./a & ./b", "end the line with wait"},
+		{line: "./a & ./b", warning: "end the line with wait"},
+		{line: "(./a &)", warning: "end the line with wait"},
+		{line: "./a & ./b & wait"},
+		{line: "./a && ./b &> log |& ./c 2>&1"},
+		{line: `./a "x & y" 'x & y' x \& y \&`},
+		{line: "./a # this & that"},
+	} {
+		tab, err := ParseCrontab([]byte("@daily "+c.line), nil)
+		must(t, err)
+		if got, want := tab.Entries[0].Command, cmp.Or(c.command, c.line); got != want {
+			t.Errorf("%s: the command is %q, want %q", c.line, got, want)
+		}
+		if got := strings.Join(tab.Warnings, "\n"); !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
+			t.Errorf("%s: warnings %q, want %q", c.line, got, c.warning)
 		}
 	}
 }
