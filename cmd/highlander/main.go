@@ -57,7 +57,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 		code, err = exit.code, exit.err
 	}
 	if err != nil {
-		line := oneLine(strings.TrimPrefix(err.Error(), "highlander: "))
+		line := oneLine(hidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args))
 		async.Call(func() { fmt.Fprintln(stderr, "highlander:", line) }, async.FlushTime)
 	}
 	return code
