@@ -30,9 +30,12 @@ import (
 	leases "highlander/internal/lease"
 	"highlander/internal/nodename"
 	"highlander/internal/release"
+	"highlander/internal/retry"
 )
 
 const closeTimeout = 500 * time.Millisecond // for the last messages on the links, and again for memberlist's
+
+const checkpointPollEvery = 2 * time.Millisecond // while Join waits for the checkpoints
 
 // Cluster is this node's part of the cluster. It implements
 // highlander.Cluster; all methods may be called concurrently.
@@ -80,6 +83,8 @@ const aloneAfter = 4 * time.Second
 // return while it finds a node of a newer, incompatible release, or one whose messages it cannot
 // parse.
 //
+// In a running cluster, Join also waits for a copy of the checkpoints, for 2 seconds at most.
+//
 // Join fails if the configuration is bad, the address cannot be bound, or ctx ends first. The
 // search for missing nodes goes on until Close.
 func Join(ctx context.Context, cfg Config) (*Cluster, error) {
@@ -94,6 +99,7 @@ func Join(ctx context.Context, cfg Config) (*Cluster, error) {
 	c.agent.do(func() { c.agent.update(func(s *state) { s.running = true }) }) // after it has heard of the nodes that the search found
 	c.updateMeta()
 	c.running.Go(c.search.run)
+	c.waitForCheckpoints(ctx)
 	if members := c.agent.state().members; len(members) > 1 {
 		c.log.Info("joined the cluster", "nodes", len(members), "coordinator", c.agent.state().coordinator.Name)
 	} else {
@@ -185,6 +191,19 @@ func (c *Cluster) waitForOthers(ctx context.Context) error {
 			return nil
 		case waiting.due(remindAfter):
 			c.log.Info("waiting for other nodes", "nodes", len(s.members), "expect", want)
+		}
+	}
+}
+
+// waitForCheckpoints waits until this node has copied the checkpoints: a rolling deploy may stop
+// the other nodes as soon as Join returns. After a short time it gives up, and the copying goes on.
+func (c *Cluster) waitForCheckpoints(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.peerTimeout/2)
+	defer cancel()
+	for {
+		copied := make(chan bool, 1)
+		if !c.agent.do(func() { copied <- c.agent.node.HasCheckpoints() }) || <-copied || !retry.Sleep(ctx, checkpointPollEvery) {
+			return
 		}
 	}
 }

@@ -152,3 +152,29 @@ func TestNodeWithAHigherPriorityPreempts(t *testing.T) {
 	}
 	awaitStatus(t, nodes[0], "id", func(s highlander.IDStatus) bool { return s.Priority == 7 })
 }
+
+// A deploy may stop the old node as soon as the new one is ready, and nobody saves in between.
+func TestNewNodeHasTheCheckpointsWhenJoinReturns(t *testing.T) {
+	t.Parallel()
+	for name, stop := range map[string]func(*gossip.Cluster){
+		"close": func(c *gossip.Cluster) { _ = c.Close() },
+		"kill":  (*gossip.Cluster).Crash,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			ctx, c := t.Context(), w.join("n0")
+			if err := acquire(t, c, "poller").(highlander.Checkpointer).Save(ctx, []byte("cursor")); err != nil {
+				t.Fatal(err)
+			}
+			for i := 1; i <= 3; i++ {
+				next := w.join(fmt.Sprint("n", i), c)
+				stop(c)
+				c = next
+				if data, err := acquire(t, c, "poller").(highlander.Checkpointer).Load(ctx); err != nil || string(data) != "cursor" {
+					t.Fatalf("node %d loads %q, %v", i, data, err)
+				}
+			}
+		})
+	}
+}

@@ -188,16 +188,22 @@ func (n *Node) receiveReply(reply Reply) {
 	n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Data: reply.Checkpoint.Data})
 }
 
-// uploadCheckpoints sends all checkpoints that this node has to a new coordinator.
-func (n *Node) uploadCheckpoints() {
+// HasCheckpoints reports whether a new node has copied the checkpoints of its coordinator, so that
+// the other nodes may stop. It is true if there is no node to copy them from.
+func (n *Node) HasCheckpoints() bool {
+	return n.coordinator == n.self || n.upstreamGeneration == basic || n.upstreamUploaded
+}
+
+// uploadCheckpoints sends all checkpoints that this node has to a new coordinator, or to a new node.
+func (n *Node) uploadCheckpoints(s Stream) {
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(n.table.checkpoints)), uploadBatch) {
 		records := make([]Record, len(ids))
 		for i, id := range ids {
 			records[i] = Record{ID: id, Checkpoint: n.table.get(id).Checkpoint}
 		}
-		n.send(n.upstream, Message{Records: records})
+		n.send(s, Message{Records: records})
 	}
-	n.send(n.upstream, Message{Uploaded: true})
+	n.send(s, Message{Uploaded: true})
 }
 
 // serveRequests serves the queued requests, if the coordinator knows all leases and checkpoints.

@@ -215,3 +215,29 @@ func TestHolderGetsATokenAboveThatOfAForeignCheckpoint(t *testing.T) {
 		t.Errorf("the holder has token %d, and the checkpoint %d", renewed, foreign)
 	}
 }
+
+func TestNewNodeGetsAllCheckpointsBeforeTheNextRound(t *testing.T) {
+	f := newFleet(t, 2)
+	a := f.add()
+	f.queue(a)
+	f.save(a, "1")
+	a.node.roundAt = never
+	b := f.add()
+	if !b.node.HasCheckpoints() {
+		t.Error("the new node still waits for the checkpoints")
+	}
+	f.queue(b)
+	a.kill()
+	f.pass(moment)
+	f.loads(b, "1")
+}
+
+func TestNewNodeWaitsForNoCheckpointsIfThereAreNone(t *testing.T) {
+	for _, basic := range []bool{false, true} {
+		f := newFleet(t, 2)
+		f.addAs(basic)
+		if !f.add().node.HasCheckpoints() {
+			t.Errorf("the new node waits; its coordinator runs the first release: %t", basic)
+		}
+	}
+}

@@ -43,6 +43,7 @@ func (n *Node) receiveHello(s Stream, m Message) {
 		n.close(p.stream)
 		delete(n.streams, p.stream)
 	}
+	isNew := p.stream != s && h.Group == "" && len(m.Claims) == 0
 	if p.stream != s {
 		p.requests = 0
 		p.resetStream(generationOf(m))
@@ -51,10 +52,21 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	n.setClaims(p, group, m.Claims)
 	p.claimsKnown = p.requests == 0 // else these claims may be older than the last request
 	p.stream, n.streams[s] = s, p
+	n.answerHello(p, isNew)
+}
+
+// answerHello tells p who is there. A new node also gets all checkpoints at once: in a rolling
+// deploy, it may soon be the only node.
+func (n *Node) answerHello(p *peer, isNew bool) {
+	peers := []Peer{n.coordinator.Peer}
 	if n.coordinator == n.self {
-		n.send(s, Message{Peers: n.Members()})
-	} else {
-		n.send(s, Message{Peers: []Peer{n.coordinator.Peer}})
+		peers = n.Members()
+	}
+
+	upload := isNew && p.generation == extended && len(n.table.checkpoints) > 0
+	n.send(p.stream, Message{Peers: peers, Uploaded: !upload})
+	if upload {
+		n.uploadCheckpoints(p.stream)
 	}
 }
 

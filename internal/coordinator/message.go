@@ -54,7 +54,7 @@ type Message struct {
 	Extended   bool      // the sender knows these fields; not set in a heartbeat
 	Records    []Record  // in both directions
 	Conditions []Claim   // to the coordinator: only Number and Condition
-	Uploaded   bool      // to the coordinator: the sender has sent all its checkpoints
+	Uploaded   bool      // the sender has sent all checkpoints that the other end needs
 	Requests   []Request // to the coordinator
 	Confirm    []uint64  // from the coordinator with Records, and back once they are stored
 	Replies    []Reply   // from the coordinator

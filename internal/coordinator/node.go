@@ -55,6 +55,7 @@ type Node struct {
 
 	upstreamGeneration generation
 	upstreamFeed       feed
+	upstreamUploaded   bool // the coordinator has sent the checkpoints that a new node needs
 
 	// The coordinator's list.
 	streams   map[Stream]*peer  // opened by other nodes; nil: no Hello was received yet
@@ -270,12 +271,13 @@ func (n *Node) receiveFromCoordinator(m Message) {
 	if len(m.Peers) > 0 && n.upstreamGeneration == unknownGeneration { // the answer to the first Hello
 		n.upstreamGeneration = generationOf(m)
 		if m.Extended {
-			n.uploadCheckpoints()
+			n.uploadCheckpoints(n.upstream)
 		}
 		n.resubmitAll()
 	}
 
 	n.receiveRecords(n.upstream, m.Records)
+	n.upstreamUploaded = n.upstreamUploaded || m.Uploaded
 	if len(m.Confirm) > 0 {
 		n.send(n.upstream, Message{Confirm: m.Confirm})
 	}
@@ -369,6 +371,7 @@ func (n *Node) followOldest() {
 		n.upstream, n.answered, n.dialed = n.streamCount, false, n.now
 		n.upstreamGeneration = unknownGeneration
 		n.upstreamFeed = feed{}
+		n.upstreamUploaded = false
 		n.ready.Dial = append(n.ready.Dial, Dial{n.upstream, oldest.Peer})
 		n.sayHello()
 	}
