@@ -199,7 +199,7 @@ func EndNode(ctx context.Context, s Store, node string) error {
 				if !changes.All || !strings.HasPrefix(stored.Key, SessionPrefix) {
 					continue
 				}
-				if r, ok := leasing.Decode(leasing.Encoded(stored)).Ended(node); ok {
+				if r, ok := leasing.Decode(leasing.Encoded(stored)).Ended(node, time.Now()); ok {
 					ended = append(ended, Record(r.Encode()))
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/store"
 )
 
 // inspect asks a node that has just started, as highlander status does.
@@ -68,6 +69,23 @@ func TestOutageThatNobodyWatchedIsReported(t *testing.T) {
 
 		b.acquire(b.node("m2"), "mailer")
 		b.expectSummary("running, m1 died")
+	})
+}
+
+func TestDeathThatAGuardReportsHasItsOwnTime(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		client := b.server.Open()
+		a := b.nodeWith("a", client)
+		b.acquire(a, "x")
+		client.CutSend()
+		time.Sleep(900 * time.Millisecond)
+		died := time.Now()
+		if err := store.EndNode(b.Context(), b.server.Open(), a.Node()); err != nil {
+			b.Fatal(err)
+		}
+		if at := b.expectSummary("vacant, a died").IDs[0].History[0].Time; died.Sub(at).Abs() > time.Millisecond {
+			b.Errorf("it died at %v, and the history says %v", died, at)
+		}
 	})
 }
 

@@ -1,5 +1,7 @@
 package leasing
 
+import "time"
+
 // reapSessions applies the rules for the sessions of other nodes, and for earlier ones of this
 // node. It returns when to look again.
 func (n *Node) reapSessions() Instant {
@@ -45,11 +47,14 @@ func (n *Node) recreateSession(s *session) Instant {
 // expireSession is the rule Expire.
 func (n *Node) expireSession(s *session) Instant {
 	at := max(n.pausedUntil, s.changedAt.Add(n.timeout(s)))
+	ended := s.sessionValue
+	ended.Ended = true
 	if s.over {
 		at = s.changedAt
 	}
-	ended := s.sessionValue
-	ended.Ended = true
+	if s.over && s.Node != n.config.Name { // its death was just proved
+		ended.noteDeathAt(n.timeOfDay())
+	}
 	return n.writeSession(s, at, ended)
 }
 
@@ -76,11 +81,21 @@ func (n *Node) writeSession(s *session, from Instant, value sessionValue) Instan
 	return next
 }
 
-// Ended returns the record with its session ended, if it is a live session of the named node.
-func (r Record) Ended(node string) (Record, bool) {
+// Ended returns the record with its session ended, if it is a live session of the named node,
+// which has just died.
+func (r Record) Ended(node string, now time.Time) (Record, bool) {
 	if !r.isSession() || r.session.Node != node || r.session.Ended || isNewerFormat(r.unreadable) {
 		return Record{}, false
 	}
 	r.session.Ended = true
+	r.session.noteDeathAt(now)
 	return r, true
+}
+
+// noteDeathAt dates a session's end for the history. Its last renewal may be a second earlier,
+// before things that its child still did.
+func (v *sessionValue) noteDeathAt(t time.Time) {
+	if v.Format != 0 {
+		v.Beat = max(v.Beat, uint64(max(0, t.UnixMilli())))
+	}
 }
