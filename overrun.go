@@ -87,6 +87,9 @@ func (l *life) stopWithin() time.Duration {
 // logStopLimit says so if a child whose lease is lost gets less than ChildSpec.Shutdown.
 func (l *life) logStopLimit() {
 	shutdown, afterLoss := l.spec.Shutdown, l.stopWithin()-l.margin()
+	if drainer, ok := l.spec.Service.(child.Drainer); ok {
+		shutdown -= drainer.DrainTime()
+	}
 	if afterLoss >= shutdown {
 		return
 	}

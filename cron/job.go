@@ -122,7 +122,7 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 	s := &Scheduler{id: job.ID}
 	spec := highlander.ChildSpec{ID: job.ID}
 	if s.plan, s.invalid = newPlan(job); s.invalid == nil {
-		spec.Service = highlander.ServiceFunc(s.plan.hold)
+		spec.Service = service{s.plan}
 		spec.Shutdown = s.plan.Drain + s.plan.Shutdown + lastSaveTimeout
 		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(maxBackoff)}
 		opts = append(defaults, opts...)

@@ -1,0 +1,39 @@
+package cron
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"highlander"
+	"highlander/highlandertest"
+)
+
+// shortLeases is a cluster that leaves a child 6 s after a lost lease.
+type shortLeases struct{ highlander.Cluster }
+
+func (shortLeases) MaxStopWithin() time.Duration { return 6 * time.Second }
+
+func TestOnlyALongShutdownIsLogged(t *testing.T) {
+	for shutdown, logged := range map[time.Duration]bool{0: false, time.Minute: true} {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			job := Job{
+				ID: "job", Schedule: "@hourly", Shutdown: shutdown, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+				Run: func(context.Context) error { return nil },
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			_ = Wrap(shortLeases{highlandertest.New().Node("a")}, job).Serve(ctx)
+			synctest.Wait()
+
+			text := log.String()
+			if strings.Contains(text, "planned stops") != logged || strings.Contains(text, "shutdown=1m0s after_loss=6s") != logged {
+				t.Errorf("with Shutdown %v, the log is:\n%s", shutdown, text)
+			}
+		})
+	}
+}
