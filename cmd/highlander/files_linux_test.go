@@ -29,7 +29,7 @@ func TestCommandIsNotRestartedOnWhatIsLeftOfItsInput(t *testing.T) {
 		"pipe":                     {shell: `echo 'echo ran; exit 3' | "$@" -- sh`, runs: 1},
 		"pipe with back-off":       {shell: `echo 'echo ran; exit 3' | "$@" --backoff 1s --when-done hold -- sh`, runs: 1},
 		"pipe that is half read":   {shell: `printf 'echo ran; exit 3\nexit 0\n' | "$@" -- bash`, runs: 1},
-		"endless pipe":             {shell: `yes | "$@" -- sh -c 'read line; echo ran; exit 3'`, runs: 1},
+		"endless pipe":             {shell: `yes | "$@" -- sh -c 'read line; echo ran; exit 3'`, runs: 4},
 		"process substitution":     {shell: `"$@" -- sh <(echo 'echo ran; exit 3')`, runs: 1},
 		"pipe that is not read":    {shell: `echo x | "$@" -- sh -c 'echo ran; exit 3'`, runs: 4},
 		"empty pipe":               {shell: `true | "$@" -- sh -c 'cat; echo ran; exit 3'`, runs: 4},
@@ -55,26 +55,47 @@ func TestCommandIsNotRestartedOnWhatIsLeftOfItsInput(t *testing.T) {
 
 func TestInputThatArrivesWhileTheCommandRunsCountsAsRead(t *testing.T) {
 	t.Parallel()
-	p := prepareNode(t, patientAlone, "echo up; read line; exit 3")
+	p := prepareNode(t, patientAlone, "echo up; cat >/dev/null; exit 3")
 	in, err := p.cmd.StdinPipe()
 	must(t, err)
 	p.start()
 	p.stdout.next("up")
 	_, err = io.WriteString(in, "late\n")
 	must(t, err)
+	must(t, in.Close())
 	p.exits(3)
 	p.mustHavePrinted("up\n")
 }
 
 func TestInterruptedCommandIsNotRunAgainOnAPipeThatItHasRead(t *testing.T) {
 	t.Parallel()
-	p := prepareNode(t, patientAlone, "read line || exit 0; echo up"+idle)
+	p := prepareNode(t, patientAlone, "read line || exit 0; cat; echo up"+idle)
 	p.cmd.Stdin = strings.NewReader("once\n")
 	p.start()
 	p.stdout.next("up")
 	must(t, syscall.Kill(guardOf(t, p), syscall.SIGKILL))
 	p.exits(1)
 	p.stderr.has("cannot be run again: it has read from standard input")
+}
+
+func TestInterruptedCommandContinuesAStream(t *testing.T) {
+	t.Parallel()
+	p := prepareNode(t, patientAlone, `echo up; while read line; do echo "got $line"; done`)
+	in, err := p.cmd.StdinPipe()
+	must(t, err)
+	p.start()
+	p.stdout.next("up")
+	_, err = io.WriteString(in, "one\n")
+	must(t, err)
+	p.stdout.next("got one")
+
+	must(t, syscall.Kill(guardOf(t, p), syscall.SIGKILL))
+	p.stdout.next("up")
+	_, err = io.WriteString(in, "two\n")
+	must(t, err)
+	p.stdout.next("got two")
+	must(t, in.Close())
+	p.exits(0)
 }
 
 func TestCommandInheritsDescriptorsUnderTheirNumbers(t *testing.T) {

@@ -68,8 +68,8 @@ func (s *commandService) isDone(exit guard.Exit) bool {
 }
 
 // refuseRerunOnConsumedInput ends highlander if the command is to run again, but has read from a
-// pipe. The next run would get the rest of the input, or none, and might report success. With
-// --restart always the input is taken for a stream, which the next run continues.
+// pipe that has ended. The next run would get the rest of the input, or none, and might report
+// success. With --restart always the command is run again all the same.
 func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause error) (refused bool) {
 	endedByItself := err == nil && cause == nil
 	if s.restart == restartAlways || cause == highlander.ErrShutdown || endedByItself && s.isDone(exit) {

@@ -71,12 +71,14 @@ func (in *Input) Prepare() {
 	in.started = true
 }
 
-// Consumed is called once after a run. It names a pipe from which the command has read, such as
-// "standard input", or returns "".
+// Consumed is called once after a run. It names a pipe from which the command has read and whose
+// writer has closed it, such as "standard input", or returns "". A pipe that is still open is
+// taken for a stream, which the next run continues.
 func (in *Input) Consumed() string {
 	for _, p := range in.pipes {
 		switch {
 		case !p.reads.happened() && pendingBytes(p.fd) >= p.pending:
+		case !writerClosed(p.fd):
 		case p.fd == 0:
 			return "standard input"
 		default:
@@ -96,6 +98,16 @@ func (in *Input) Close() {
 func isStream(socket int) bool {
 	kind, err := unix.GetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_TYPE)
 	return err == nil && kind == unix.SOCK_STREAM
+}
+
+// writerClosed reports whether nothing more can be written to a pipe or a socket.
+func writerClosed(fd int) bool {
+	polled := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN | pollWriterClosed}}
+	for {
+		if _, err := unix.Poll(polled, 0); err != unix.EINTR {
+			return polled[0].Revents&pollWriterClosed != 0
+		}
+	}
 }
 
 // pendingBytes returns how much can be read from a pipe at once, or 0 if that is not known.

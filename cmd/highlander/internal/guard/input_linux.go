@@ -6,7 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const ioctlPendingBytes = unix.TIOCINQ // FIONREAD
+const (
+	ioctlPendingBytes = unix.TIOCINQ                  // FIONREAD
+	pollWriterClosed  = unix.POLLHUP | unix.POLLRDHUP // the latter for a socket that is half closed
+)
 
 // readWatch is an inotify descriptor that reports reads from a pipe, or -1. Unlike the number of
 // unread bytes, it also shows data that arrived and was read while the command ran.

@@ -2,12 +2,19 @@
 
 package guard
 
-import "os"
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
 
 func systemSignals() []os.Signal { return nil }
 func unblockSignals()            {}
 
-const ioctlPendingBytes = 0x4004667f // FIONREAD
+const (
+	ioctlPendingBytes = 0x4004667f // FIONREAD
+	pollWriterClosed  = unix.POLLHUP
+)
 
 // readWatch reports reads from a pipe on Linux only.
 type readWatch struct{}
