@@ -47,9 +47,7 @@ func clusterOf(cmd *cobra.Command, log *slog.Logger) (*cluster, error) {
 		}
 	}
 	if !given {
-		if err := checkCutVariable(); err != nil {
-			return nil, err
-		}
+		warnOfCutVariable(log)
 	} else if clusterurl.Trim(url) == "" {
 		return nil, usageErrorf("%s is empty; give a URL such as gossip://IP:PORT, or leave it out for a cluster of this machine", source)
 	}

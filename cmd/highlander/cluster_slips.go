@@ -1,6 +1,7 @@
 package main
 
 import (
+	"log/slog"
 	"os"
 	"regexp"
 	"strings"
@@ -25,15 +26,14 @@ func checkCutFlag(cmd *cobra.Command, args []string) error {
 // An absolute prefix is more likely that of a build.
 var leftOverParam = regexp.MustCompile(`^(?:(?:ttl|poll|patience)=\d+m?[sm]$|(?:expect|replicas)=\d+$|prefix=[^/]|(?:join|label|schema|sslmode)=.)`)
 
-// checkCutVariable refuses "HIGHLANDER_CLUSTER=URL?a=1&b=2 highlander", which gets the variable b
-// and no cluster.
-func checkCutVariable() error {
+// warnOfCutVariable warns of "HIGHLANDER_CLUSTER=URL?a=1&b=2 highlander", which gets the variable b
+// and no cluster. It does not refuse that: the variable may be the program's own.
+func warnOfCutVariable(log *slog.Logger) {
 	for _, variable := range os.Environ() {
 		if leftOverParam.MatchString(variable) {
 			name, _, _ := strings.Cut(variable, "=")
-			return usageErrorf("%s is not set, but the variable %q is, as when the shell cuts a URL at an '&'; "+
-				"%s, or give --cluster gossip:// for a cluster of this machine", clusterEnv, name, quoteRemedy)
+			log.Warn("no cluster is configured, but a variable looks like a parameter of its URL; if the shell has cut the URL at an '&', "+quoteRemedy, "variable", name)
+			return
 		}
 	}
-	return nil
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/hex"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -110,17 +111,25 @@ func startInShell(t *testing.T, script string, args ...string) *process {
 	return p
 }
 
+func TestVariableThatLooksLikeACutURLIsOnlyAWarning(t *testing.T) {
+	t.Setenv(clusterEnv, "")
+	must(t, os.Unsetenv(clusterEnv))
+	t.Setenv("schema", "jobs")
+	var log strings.Builder
+	if _, err := clusterOf(newRunCommand(), slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(log.String(), "level=WARN") || !strings.Contains(log.String(), "variable=schema") {
+		t.Errorf("the log has %q", log.String())
+	}
+}
+
 func TestURLThatTheShellHasCutIsRefused(t *testing.T) {
 	t.Parallel()
 	url := "postgres://" + busyAddr(t) + "/db?ttl=62s&schema=jobs"
-	for _, script := range []string{
-		clusterEnv + "=" + url + ` "$0" schema`,
-		`"$0" run --id x --cluster ` + url + ` -- true; wait $!`,
-	} {
-		p := startInShell(t, script)
-		p.exits(exitUsage)
-		p.stderr.next("'&'", "put the whole URL in quotes")
-	}
+	p := startInShell(t, `"$0" run --id x --cluster `+url+` -- true; wait $!`)
+	p.exits(exitUsage)
+	p.stderr.next("'&'", "put the whole URL in quotes")
 }
 
 func TestKeyFromTheEnvironmentIsUsedAndNotPassedOn(t *testing.T) {
