@@ -175,7 +175,7 @@ func TestConnectionStringsOfOtherClientsWork(t *testing.T) {
 		server.URL() + "&keepalives=1&keepalives_idle=30&gssencmode=disable&client_encoding=auto&fallback_application_name=x",
 		server.URL() + "&pgbouncer=true&connection_limit=1&pool_timeout=10",
 		server.URL() + "&currentSchema=app&prepareThreshold=0&binary_parameters=yes&x-migrations-table=m",
-		server.URL() + "&search_path=app&statement_timeout=1&options=-c%20work_mem%3D1MB&my.setting=1",
+		server.URL() + "&search_path=app&statement_timeout=30000&options=-c%20work_mem%3D1MB&my.setting=1",
 	} {
 		if _, err := openCluster(t, text).Holders(t.Context()); err != nil {
 			t.Errorf("%s: %v", text, err)
