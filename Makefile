@@ -28,7 +28,7 @@ PKG ?= $(addsuffix /...,$(MODULES))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # The tests of these packages only run programs that they build, without the race detector.
-BLACK_BOX := examples internal/compat internal/publish internal/test/lab
+BLACK_BOX := examples internal/test/compat internal/test/publish internal/test/lab
 # The simulations of these run fewer seeds under the race detector.
 SIMULATED = $(sort $(dir $(shell git grep -lF 'suite.Seeds()' -- '*_test.go')))
 
@@ -46,7 +46,7 @@ test-long:
 	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m $(addprefix ./,$(BLACK_BOX) $(SIMULATED))
 
 compat:
-	HIGHLANDER_TEST_LONG=1 go test -count=1 ./internal/compat
+	HIGHLANDER_TEST_LONG=1 go test -count=1 ./internal/test/compat
 
 lint: $(GOLANGCI_LINT)
 	@unformatted=$$(go list -f '{{.Dir}}' $(PKG) | while read -r dir; do gofmt -l "$$dir"/*.go; done); \

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/boottime"
-	"highlander/internal/coordinator"
 )
 
 // agent drives the coordinator.Node of this process. One goroutine owns the node, the

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	leases "highlander/internal/lease"
 )
 

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"time"
 
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/boottime"
-	"highlander/internal/coordinator"
 )
 
 // check is a running attempt to greet a node that may be gone.

@@ -25,8 +25,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"highlander"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/async"
-	"highlander/internal/coordinator"
 	leases "highlander/internal/lease"
 	"highlander/internal/nodename"
 	"highlander/internal/placement"

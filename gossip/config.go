@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/async"
-	"highlander/internal/coordinator"
 	"highlander/internal/nodename"
 )
 

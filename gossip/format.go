@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/nodename"
 	"highlander/internal/release"
 )

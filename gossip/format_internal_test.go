@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/test/suite"
 )
 

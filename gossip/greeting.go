@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/nodename"
 	"highlander/internal/release"
 )

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/test/suite"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/retry"
 )
 

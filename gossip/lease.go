@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/child"
-	"highlander/internal/coordinator"
 	leases "highlander/internal/lease"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing/iotest"
 
 	"highlander"
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/nodename"
 	"highlander/internal/release"
 )

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 )
 
 const (

@@ -3,7 +3,7 @@ package gossip
 import (
 	"log/slog"
 
-	"highlander/internal/container"
+	"highlander/gossip/internal/container"
 )
 
 // logIfLocal tells that a node without Bind and Join cannot find nodes elsewhere. Containers

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/release"
 	"highlander/internal/retry"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 )
 
 // startMemberlist starts memberlist, then the goroutines that serve the port.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 )
 
 // If two nodes cannot reach each other, a third node, the relay, passes their streams on.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/retry"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/coordinator"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/test/suite"
 )
 

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/boottime"
-	"highlander/internal/coordinator"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
-	"highlander/internal/leasing"
+	"highlander/store/internal/leasing"
 )
 
 var _ child.JobCheckpointer = (*clusterLease)(nil)

@@ -14,9 +14,9 @@ import (
 	"highlander"
 	"highlander/internal/async"
 	"highlander/internal/boottime"
-	"highlander/internal/leasing"
 	"highlander/internal/nodename"
 	"highlander/internal/placement"
+	"highlander/store/internal/leasing"
 )
 
 // closeTimeout is how long Close waits for the server.

@@ -9,7 +9,7 @@ import (
 	"highlander"
 	"highlander/internal/child"
 	"highlander/internal/lease"
-	"highlander/internal/leasing"
+	"highlander/store/internal/leasing"
 )
 
 // clusterLease is a call of Acquire, and once it is granted, its lease.

@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode"
 
-	"highlander/internal/leasing"
+	"highlander/store/internal/leasing"
 )
 
 const (

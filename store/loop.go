@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/leasing"
+	"highlander/store/internal/leasing"
 )
 
 // clockCheckInterval is how often a node with a session reads its clock: Go has no timer that

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"highlander/internal/leasing"
+	"highlander/store/internal/leasing"
 )
 
 // DefaultTTL is how long a lease lasts without renewal, unless Options.TTL says

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/leasing"
+	"highlander/store/internal/leasing"
 )
 
 // DefaultPollInterval is how often a Poller reads, unless it is given another interval.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/leasing"
 	"highlander/internal/retry"
+	"highlander/store/internal/leasing"
 )
 
 // Lookup implements highlander.Cluster. It answers from the same records as Holders.

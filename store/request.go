@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/leasing"
 	"highlander/internal/retry"
+	"highlander/store/internal/leasing"
 )
 
 // requestCheckInterval is how long a request waits before it checks whether it was stored.

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/leasing"
 	"highlander/internal/retry"
+	"highlander/store/internal/leasing"
 )
 
 // While a child runs, a node retries as fast as it can, for at most one TTL. Without one nothing is

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"highlander/internal/leasing"
 	"highlander/internal/retry"
+	"highlander/store/internal/leasing"
 )
 
 // firstWatchRetry is how long a node waits before it replaces a watch that has ended. Each

@@ -3,7 +3,7 @@ package store
 import (
 	"context"
 
-	"highlander/internal/leasing"
+	"highlander/store/internal/leasing"
 )
 
 // maxSwaps is how many calls of Store.Swap run at once: a renewal must not wait for a call

@@ -2,13 +2,13 @@
 # Changes the module path of this checkout to one that you own, and prints the git commands
 # that publish it. Each release needs it, as the modules of the project require each other:
 #
-#	internal/publish/publish.sh example.com/highlander v0.1.0
+#	packaging/publish.sh example.com/highlander v0.1.0
 set -eu
-CDPATH='' cd -- "$(dirname -- "$0")/../.."
+CDPATH='' cd -- "$(dirname -- "$0")/.."
 new=${1-} version=${2-}
 
 fail() { echo "publish: $*" >&2; exit 1; }
-[ $# = 2 ] || fail "usage: internal/publish/publish.sh MODULE-PATH VERSION"
+[ $# = 2 ] || fail "usage: packaging/publish.sh MODULE-PATH VERSION"
 echo "$new" | grep -qE '^[a-z0-9-]+(\.[a-z0-9-]+)+(/[A-Za-z0-9._~-]+)*$' || fail "module path $new: it must start with a host name that has a dot, as in example.com/name"
 ! echo "$new" | grep -qE '/v[0-9]+$' || fail "module path $new: it must have no major version"
 echo "$version" | grep -qE '^v[01]\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$' || fail "version $version: v0.x.y and v1.x.y are allowed"

@@ -15,7 +15,7 @@ import (
 )
 
 // checkout is the root of this repository.
-const checkout = "../.."
+const checkout = "../../.."
 
 // binary returns the path of the release's command.
 func (r *release) binary(t *testing.T) string {

@@ -140,14 +140,14 @@ func TestBadInputIsRefused(t *testing.T) {
 
 // publish runs the script, and returns what it prints.
 func publish(checkout string, args ...string) (string, error) {
-	cmd := exec.Command("sh", append([]string{filepath.Join(checkout, "internal/publish/publish.sh")}, args...)...)
+	cmd := exec.Command("sh", append([]string{filepath.Join(checkout, "packaging/publish.sh")}, args...)...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 
 // copyCheckout returns a repository with the files of this one as they are now.
 func copyCheckout(t *testing.T) string {
-	root, checkout := filepath.Join("..", ".."), t.TempDir()
+	root, checkout := filepath.Join("..", "..", ".."), t.TempDir()
 	files, err := exec.Command("git", "-C", root, "ls-files").Output()
 	if err != nil {
 		t.Skip("this is no git checkout, or there is no git: ", err)

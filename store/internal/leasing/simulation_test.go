@@ -60,7 +60,7 @@ func simulate(profile string, seed uint64, tell func(string)) *world {
 // crash and freeze, records are changed by hand, and the server forgets. To see what
 // happens in one of them:
 //
-//	go test ./internal/leasing -v -run WhateverHappens -profile wild -seed 7
+//	go test ./store/internal/leasing -v -run WhateverHappens -profile wild -seed 7
 func TestOneHolderWhateverHappens(t *testing.T) {
 	for profile := range profiles {
 		if *simProfile != "" && *simProfile != profile {
