@@ -83,6 +83,7 @@ func (c *Client) startGuard() (*guardProcess, error) {
 		cmd.Stdin = nil // only the foreground process group may read from a terminal
 	}
 	if c.opts.Output != nil {
+		_ = c.opts.Output.Chmod(0o666) // for a Command.User that opens /dev/stdout
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = nil, c.opts.Output, c.opts.Output
 	}
 	cmd.ExtraFiles = []*os.File{ordersR, reportsW, c.opts.Port}
@@ -174,6 +175,9 @@ func (c *Client) Close() {
 func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (exit Exit, err error) {
 	if ctx.Err() != nil {
 		return Exit{}, context.Cause(ctx)
+	}
+	if cmd.User != nil && !cmd.User.isOwn() && !maySignalOthers() {
+		return Exit{}, &exec.Error{Name: cmd.Path, Err: errCannotStopUser}
 	}
 	until, expired := instantOf(deadline()), false // before a new guard is started, as highlander may be frozen then
 	p := c.process.Load()

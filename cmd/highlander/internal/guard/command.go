@@ -70,7 +70,7 @@ type Options struct {
 	// Inherited are descriptors that commands get under the same numbers: see ClaimInherited.
 	Inherited map[int]*os.File
 
-	// Output, if set, is the standard output and error of commands, and their standard input
+	// Output, if set, is a pipe for the standard output and error of commands, and their standard input
 	// is empty. Otherwise they have highlander's.
 	Output *os.File
 }
@@ -93,6 +93,10 @@ type Command struct {
 	// Dir is the working directory. If it is empty or cannot be entered, highlander's is used.
 	Dir string
 
+	// User is the user that the command runs as, and whose rights apply to Path and Dir. If it is
+	// nil, or highlander's own user and highlander may not set groups, nothing is changed.
+	User *User
+
 	// StopSignal tells the command to stop; SIGTERM if zero.
 	StopSignal syscall.Signal
 
@@ -102,6 +106,12 @@ type Command struct {
 
 	// Shutdown is the time from StopSignal to SIGKILL; zero or less kills at once.
 	Shutdown time.Duration
+}
+
+// User is a user with a primary group and supplementary groups.
+type User struct {
+	UID, GID uint32
+	Groups   []uint32
 }
 
 // Exit says how the command's main process ended. It is an error if Code is not zero.

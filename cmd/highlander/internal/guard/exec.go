@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // execMode is the first argument of a process that replaces itself with the command. The path
@@ -32,11 +30,14 @@ func self() string {
 // resolve looks up the directory and the program of c by name, so that a start uses what a
 // deployment has put there since highlander was started.
 func resolve(c Command, hasInherited bool) (Command, error) {
-	if unix.Access(c.Dir, unix.X_OK) != nil {
-		c.Dir = "" // renamed, or below a directory that this user may not enter
+	if c.User.isOwn() && errors.Is(c.User.enter(""), syscall.EPERM) {
+		c.User = nil
+	}
+	if c.User.enter(c.Dir) != nil {
+		c.Dir = "" // renamed, or below a directory that the user may not enter
 	}
 	if !strings.Contains(c.Path, "/") {
-		path, err := exec.LookPath(c.Path)
+		path, err := c.User.lookPath(c.Path)
 		if err != nil {
 			return c, syscall.ENOENT
 		}

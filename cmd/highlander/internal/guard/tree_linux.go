@@ -22,6 +22,13 @@ func becomeSubreaper() error {
 	return nil
 }
 
+// maySignalOthers reports whether this process may signal those of other users.
+func maySignalOthers() bool {
+	var sets [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
+	return err == nil && sets[0].Effective&(1<<unix.CAP_KILL) != 0
+}
+
 // tree is a command and all it forks, as the guard sees them: its children are the main
 // process and every process that lost its parent.
 type tree struct {
@@ -36,7 +43,7 @@ type tree struct {
 // thread that forked it ends.
 func startTree(c Command, files []uintptr, g cgroup) (*tree, error) {
 	t := &tree{cgroup: g, told: map[int]bool{}}
-	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: c.User.credential()}
 	start := func() (err error) {
 		t.leader, _, err = syscall.StartProcess(c.Path, c.Args, &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: attr})
 		return err

@@ -13,6 +13,7 @@ import (
 const bootClock = unix.CLOCK_MONOTONIC // on darwin it runs on in sleep
 
 func becomeSubreaper() error { return nil }
+func maySignalOthers() bool  { return syscall.Geteuid() == 0 }
 
 // cgroup exists on Linux only.
 type cgroup string
@@ -27,7 +28,8 @@ type tree struct {
 }
 
 func startTree(c Command, files []uintptr, _ cgroup) (*tree, error) {
-	pid, _, err := syscall.StartProcess(c.Path, c.Args, &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true}})
+	attr := &syscall.SysProcAttr{Setpgid: true, Credential: c.User.credential()}
+	pid, _, err := syscall.StartProcess(c.Path, c.Args, &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: attr})
 	return &tree{leader: pid}, err
 }
 
