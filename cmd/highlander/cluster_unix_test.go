@@ -44,10 +44,8 @@ func acceptedURL(url string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if c.server != nil {
-		err = c.server.Close()
-	}
-	return c.url, err
+	c.Close()
+	return c.URL(), nil
 }
 
 func TestSlipsAreRefusedOnEveryScheme(t *testing.T) {

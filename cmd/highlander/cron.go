@@ -1,17 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"os"
 	"os/signal"
 	"runtime"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 	_ "time/tzdata" // many container images have no zone data
@@ -20,6 +17,8 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/internal/async"
 	"highlander/internal/retry"
@@ -60,21 +59,20 @@ to finish before they are told to stop; a second SIGINT or SIGTERM kills them.`,
 		log := flags.log.newLogger(cmd.ErrOrStderr())
 		defer async.Flush(log, async.FlushTime)
 
-		cluster, err := clusterOf(cmd, log)
+		cluster, err := nodeClusterOf(cmd, log)
 		if err != nil {
 			return err
 		}
-		cluster.gossip.Patience = cmp.Or(cluster.gossip.Patience, defaultPatience)
 		for _, warning := range flags.warnings {
 			log.Warn("check the crontab", "file", flags.file, "warning", warning)
 		}
 
-		node := &cronNode{flags: flags, cluster: cluster, log: log}
+		n := &cronNode{flags: flags, cluster: cluster, log: log}
 		if flags.file != "" {
 			// Not through log, which drops lines when it falls behind.
-			node.output = slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo))
+			n.output = slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo))
 		}
-		return node.run(cmd.Context())
+		return n.run(cmd.Context())
 	}
 	cmd.AddCommand(newCronNextCommand(), newCronListCommand())
 	cmd.AddCommand(newCronRequestCommands()...)
@@ -84,30 +82,22 @@ to finish before they are told to stop; a second SIGINT or SIGTERM kills them.`,
 // cronNode is one execution of "highlander cron".
 type cronNode struct {
 	flags   *cronFlags
-	cluster *cluster
+	cluster *target.Cluster
 	log     *slog.Logger
 	output  *slog.Logger // for what the commands print; nil: they have highlander's streams
 
 	// Set by run.
-	systemd *systemdNotifier
-	pages   *http.ServeMux
-	kill    context.Context // ends at the second signal
-	helpers sync.WaitGroup
+	node *node.Node
+	kill context.Context // ends at the second signal
 }
 
-// run starts what a node needs even before it has joined the cluster, and then serves.
+// run starts the node, and serves until a signal.
 func (n *cronNode) run(ctx context.Context) error {
-	n.systemd = newSystemdNotifier(n.log)
-	defer n.systemd.flush()
-
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
 	killing, kill := context.WithCancel(ctx)
 	defer kill()
 	n.kill = killing
-	helping, endHelpers := context.WithCancel(ctx) // the helpers go on while runs drain
-	defer n.helpers.Wait()
-	defer endHelpers()
 
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -115,13 +105,13 @@ func (n *cronNode) run(ctx context.Context) error {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	defer signal.Stop(signals)
-	n.helpers.Go(func() { n.handleSignals(helping, signals, stop, kill) })
-	n.helpers.Go(func() { guard.ReapOrphans(helping) })
-	n.helpers.Go(func() { n.systemd.feedWatchdog(helping) })
+
 	var err error
-	if n.pages, err = startPages(helping, n.flags.http, &n.helpers, n.log); err != nil {
+	if n.node, err = launchNode(ctx, n.cluster, n.flags.http, n.log); err != nil {
 		return err
 	}
+	defer n.node.Close()
+	n.node.Go(func(ctx context.Context) { n.handleSignals(ctx, signals, stop, kill) })
 	return n.serve(serving)
 }
 
@@ -134,7 +124,7 @@ func (n *cronNode) handleSignals(ctx context.Context, signals <-chan os.Signal, 
 			case stoppedAt.IsZero():
 				stoppedAt = time.Now()
 				stop()
-				n.systemd.stopping(n.flags.drain + n.flags.shutdown)
+				n.node.Systemd.Stopping(n.flags.drain + n.flags.shutdown)
 				n.log.Info("stopping at a signal", "signal", sig.String())
 			case sig != syscall.SIGHUP && time.Since(stoppedAt) >= signalWithin:
 				n.log.Warn("killing the commands at the second signal", "signal", sig.String())
@@ -148,15 +138,13 @@ func (n *cronNode) handleSignals(ctx context.Context, signals <-chan os.Signal, 
 
 // serve joins the cluster and serves all jobs, until ctx ends or one of them cannot be served.
 func (n *cronNode) serve(ctx context.Context) error {
-	n.systemd.report(false, "joining the cluster")
-	cluster, guarded, err := n.cluster.join(ctx)
+	cluster, guarded, err := n.node.Join(ctx)
 	switch {
 	case errors.Is(err, context.Canceled): // by a signal
 		return nil
 	case err != nil:
-		return fmt.Errorf("%s: %w", n.cluster.source, err)
+		return err
 	}
-	defer func() { _ = cluster.Close() }()
 
 	guards, err := startGuardPool(guarded, n.output)
 	if err != nil {
@@ -173,13 +161,11 @@ func (n *cronNode) serve(ctx context.Context) error {
 		schedulers = append(schedulers, s)
 		singletons = append(singletons, s.Singleton())
 	}
-	if n.pages != nil {
-		defer addPages(n.pages, cluster, ui.HealthOfAll(singletons...), metrics.Of(singletons...), metrics.OfJobs(cluster, schedulers...)).Close()
-	}
+	n.node.SetPages(ui.HealthOfAll(singletons...), metrics.Of(singletons...), metrics.OfJobs(cluster, schedulers...))
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	n.helpers.Go(func() { n.reportReady(ctx, singletons[0]) })
+	n.node.Go(func(context.Context) { n.reportReady(ctx, singletons[0]) })
 	ended := make(chan error)
 	for _, s := range schedulers {
 		go func() { ended <- s.Serve(ctx) }()
@@ -197,7 +183,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 func (n *cronNode) reportReady(ctx context.Context, s *highlander.Singleton) {
 	for retry.Sleep(ctx, statusInterval) {
 		if s.Status().Known {
-			n.systemd.report(true, fmt.Sprintf("scheduled jobs: %d", len(n.flags.jobs)))
+			n.node.Systemd.Report(true, fmt.Sprintf("scheduled jobs: %d", len(n.flags.jobs)))
 			return
 		}
 	}
@@ -213,7 +199,7 @@ func (n *cronNode) runCommand(ctx context.Context, guards *guardPool, job cronJo
 		if n.kill.Err() != nil {
 			return time.Now()
 		}
-		return deadline(lease.Expires(), n.cluster.gossip.Patience)
+		return deadline(lease.Expires(), n.cluster.Patience())
 	})
 
 	killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)

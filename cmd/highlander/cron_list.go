@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 )
 
@@ -31,8 +32,8 @@ It takes no part in the cluster. A job that no node serves any more stays in the
 	addClusterFlag(cmd)
 	asJSON := cmd.Flags().Bool("json", false, "print JSON")
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
-		return withCluster(cmd, func(ctx context.Context, c *cluster) error {
-			report, err := c.inspect(ctx)
+		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
+			report, err := c.Inspect(ctx)
 			if err != nil {
 				return err
 			}

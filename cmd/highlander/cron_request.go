@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
-	"highlander/gossip"
 )
 
 // cronRequestTimeout is long enough for a take-over.
@@ -69,10 +69,10 @@ func (r cronRequest) command() *cobra.Command {
 	addClusterFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id := args[0]
-		return withCluster(cmd, func(ctx context.Context, c *cluster) error {
+		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
 			ctx, cancel := context.WithTimeoutCause(ctx, cronRequestTimeout, fmt.Errorf("gave up after %v", cronRequestTimeout))
 			defer cancel()
-			err := r.send(&cron.Client{Inspect: c.inspect, Send: c.send}, ctx, id)
+			err := r.send(&cron.Client{Inspect: c.Inspect, Send: c.Send}, ctx, id)
 			switch {
 			case errors.Is(err, highlander.ErrUnknownID), errors.Is(err, cron.ErrNotJob):
 				return noSuchJob(id)
@@ -84,12 +84,4 @@ func (r cronRequest) command() *cobra.Command {
 		})
 	}
 	return cmd
-}
-
-// send passes a message to the holder of an id.
-func (c *cluster) send(ctx context.Context, id, message string) error {
-	if c.server != nil {
-		return c.server.Send(ctx, id, message)
-	}
-	return gossip.Send(ctx, c.gossip, id, message)
 }

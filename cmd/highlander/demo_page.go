@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/internal/fleet"
 	"highlander/ui"
 )
@@ -62,7 +63,7 @@ func playOnPage(ctx context.Context, addr string, out io.Writer) error {
 	page := ui.New(s.look, ui.Options{Title: "There can be only one", Act: s.act})
 	defer page.Close()
 	fmt.Fprintf(out, "Open http://%s/ and kill something. Ctrl-C ends it.\n", ln.Addr())
-	return serveHTTP(ctx, ln, page)
+	return httpserver.Serve(ctx, ln, page)
 }
 
 // begin starts the nodes, and has each run one of the ids.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/gossip"
 	"highlander/internal/nodename"
@@ -91,8 +92,8 @@ func (d *deployment) startCron(host string, args ...string) *process {
 
 // openLibraryNode joins a cluster as a Go program does.
 func openLibraryNode(ctx context.Context, url string) (highlander.Cluster, error) {
-	if schemeOf(url) != "gossip" {
-		return openServer[schemeOf(url)](url, store.WithLogger(suite.Logger()))
+	if !strings.HasPrefix(url, "gossip://") {
+		return target.OpenServer(url, store.WithLogger(suite.Logger()))
 	}
 
 	config, err := gossip.ParseURL(url)
@@ -120,10 +121,8 @@ func (d *deployment) await(host, what string, condition func([]highlander.IDStat
 func (d *deployment) inspect(host string) (highlander.Report, error) {
 	c, err := newCluster("--cluster", d.url(host), quietLog)
 	must(d.t, err)
-	if c.server != nil {
-		defer func() { _ = c.server.Close() }()
-	}
-	return c.inspect(d.t.Context())
+	defer c.Close()
+	return c.Inspect(d.t.Context())
 }
 
 // awaitID is await for a cluster with one id.

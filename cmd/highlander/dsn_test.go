@@ -10,15 +10,12 @@ import (
 )
 
 func TestPostgresConnectionStringsAreAccepted(t *testing.T) {
-	for text, shown := range map[string]string{
-		"host=db port=5432 dbname=jobs password='x://s3cret' schema=mine": "postgres://db:5432/jobs",
-		"postgresql://app:s3cret?a^b@db/jobs?schema=mine":                 "postgresql://db/jobs",
+	for _, text := range []string{
+		"host=db port=5432 dbname=jobs password='x://s3cret' schema=mine",
+		"postgresql://app:s3cret?a^b@db/jobs?schema=mine",
 	} {
 		if got := command(t, "schema", "--cluster", text); got != postgres.Schema("mine") {
 			t.Errorf("for %s, schema prints\n%s", text, got)
-		}
-		if got := withoutSecrets(text); got != shown {
-			t.Errorf("%s is shown as %s, want %s", text, got, shown)
 		}
 	}
 }

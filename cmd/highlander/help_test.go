@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/cmd/highlander/internal/target"
 	"highlander/mysql"
 	"highlander/postgres"
 )
@@ -55,7 +56,7 @@ func TestHelpListsTheParametersOfTheURL(t *testing.T) {
 	if !strings.Contains(command(t, "run", "--help"), `"highlander help clusters"`) {
 		t.Error("the help of run does not name that of clusters")
 	}
-	for _, scheme := range schemes() {
+	for _, scheme := range target.Schemes() {
 		if !strings.Contains(help, scheme+"://") {
 			t.Errorf("the help does not name %s", scheme)
 		}
@@ -106,18 +107,6 @@ func TestRemovedCommandsNameTheirReplacement(t *testing.T) {
 	}
 }
 
-func TestServerIsShownWithoutSecrets(t *testing.T) {
-	for url, want := range map[string]string{
-		"postgres://app:secret@db/jobs?password=secret":  "postgres://db/jobs",
-		"app:secret@tcp(db:3306)/jobs":                   "mysql://db:3306/jobs",
-		"redis+sentinel://:secret@a,b/m?password=secret": "redis+sentinel://a,b/m",
-	} {
-		if got := withoutSecrets(url); got != want {
-			t.Errorf("%s is shown as %s", url, got)
-		}
-	}
-}
-
 func TestCompletion(t *testing.T) {
 	for _, shell := range []string{"bash", "fish", "powershell", "zsh"} {
 		if script := command(t, "completion", shell); !strings.Contains(script, "highlander") {
@@ -147,3 +136,19 @@ func TestOutputThatCannotBeWrittenIsAnError(t *testing.T) {
 type brokenWriter struct{}
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, errors.New("the disk is full") }
+
+func TestSlipsInStatusAndForgetAreUsageErrors(t *testing.T) {
+	for args, cause := range map[string]string{
+		"status --check --json":    "--check has no value",
+		"status --check=":          "--check: ",
+		"status --check x --watch": "cannot be combined",
+		"move x --to --json":       "--to has no value",
+		"forget":                   "1 arg",
+	} {
+		var stdout, stderr strings.Builder
+		code := execute(append(strings.Fields(args), "--cluster", alone), &stdout, &stderr)
+		if code != exitUsage || !strings.Contains(stderr.String(), cause) {
+			t.Errorf("%s: exit code %d, %q", args, code, stderr.String())
+		}
+	}
+}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"highlander/cmd/highlander/internal/httpserver"
 )
 
 // send opens a connection, which stays open until the test ends, and writes a text to it.
@@ -55,7 +57,7 @@ func TestIdleConnectionsStarveNeitherTheNodeNorItsProbes(t *testing.T) {
 		}
 		files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", holder.cmd.Process.Pid))
 		must(t, err)
-		if len(files) > 2*maxHTTPConnections {
+		if len(files) > 2*httpserver.MaxConnections {
 			t.Errorf("beside %s connections the node has %d open files", kind, len(files))
 		}
 	}
@@ -78,14 +80,14 @@ func TestLargeRequestsAreRefusedInOneLine(t *testing.T) {
 
 	// The bodies are never completed, so the answers cannot have waited for them.
 	const post = "POST /api/move HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=b\r\n"
-	upload := "--b\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\n" + strings.Repeat("x", 20*maxHTTPBodySize)
+	upload := "--b\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\n" + strings.Repeat("x", 20*httpserver.MaxBodySize)
 	for name, test := range map[string]struct {
 		request string
 		want    int
 	}{
 		"upload":         {post + "Content-Length: 200000000\r\n\r\n", http.StatusRequestEntityTooLarge},
 		"chunked upload": {post + "Transfer-Encoding: chunked\r\n\r\nbebc200\r\n" + upload, http.StatusRequestEntityTooLarge},
-		"header":         {"GET / HTTP/1.1\r\nCookie: " + strings.Repeat("x", 2*maxHTTPHeaderSize), http.StatusRequestHeaderFieldsTooLarge},
+		"header":         {"GET / HTTP/1.1\r\nCookie: " + strings.Repeat("x", 2*httpserver.MaxHeaderSize), http.StatusRequestHeaderFieldsTooLarge},
 	} {
 		status, body := exchange(t, addr, test.request)
 		if line := strings.TrimSpace(body); status != test.want || line == "" || strings.Contains(line, "\n") {

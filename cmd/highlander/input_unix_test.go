@@ -273,10 +273,3 @@ func TestEventsThatCannotBeWrittenAreLogged(t *testing.T) {
 	p.exits(0)
 	p.stderr.next("cannot write an event", "no space left on device")
 }
-
-// NATS takes a user without a password for a token.
-func TestStatusShowsNoUserOfAServer(t *testing.T) {
-	if got := withoutSecrets("nats://t0ken@10.0.0.5:4222/bucket?ca-file=ca.pem"); got != "nats://10.0.0.5:4222/bucket" {
-		t.Errorf("it shows %s", got)
-	}
-}

@@ -10,15 +10,15 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"strconv"
 	"strings"
 	"syscall"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/oneline"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/async"
 	"highlander/internal/fleet"
 	"highlander/internal/release"
@@ -32,7 +32,7 @@ const (
 )
 
 func main() {
-	guard.Main(openForGuard)
+	guard.Main(target.OpenStore)
 	fleet.Main(nil, nil)
 	os.Exit(execute(os.Args[1:], os.Stdout, os.Stderr))
 }
@@ -63,15 +63,8 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	return code
 }
 
-// oneLine escapes line breaks and other control characters, as text may come from
-// the user or from the network.
-func oneLine(text string) string {
-	if !strings.ContainsFunc(text, unicode.IsControl) {
-		return text
-	}
-	quoted := strconv.Quote(text)
-	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
-}
+// oneLine escapes control characters in text from the user or from the network.
+func oneLine(text string) string { return oneline.Escape(text) }
 
 // quietLog drops everything.
 var quietLog = slog.New(slog.DiscardHandler)

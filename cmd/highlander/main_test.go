@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/fleet"
 	"highlander/internal/test/suite"
 )
@@ -40,7 +41,7 @@ var roles = map[string]func(){
 var atEnd []func()
 
 func TestMain(m *testing.M) {
-	guard.Main(openForGuard)
+	guard.Main(target.OpenStore)
 	fleet.Main(nil, nil)
 	if role := roles[os.Getenv(roleEnv)]; role != nil {
 		role()

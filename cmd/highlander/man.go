@@ -1,15 +1,9 @@
 package main
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
-
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"highlander/internal/release"
+	"highlander/cmd/highlander/internal/manpage"
 )
 
 // newManCommand returns the hidden command with which packages get their man pages.
@@ -21,113 +15,7 @@ func newManCommand() *cobra.Command {
 		Hidden:  true,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return writeManPages(cmd.Root(), args[0])
+			return manpage.Write(cmd.Root(), args[0])
 		},
 	}
-}
-
-// writeManPages writes the pages of root and of its visible commands and help topics.
-func writeManPages(root *cobra.Command, dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	root.InitDefaultVersionFlag()
-	for _, cmd := range append(documentedCommands(root), root) {
-		if err := os.WriteFile(filepath.Join(dir, manName(cmd)+".1"), []byte(manPage(cmd)), 0o644); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func documentedCommands(parent *cobra.Command) []*cobra.Command {
-	var commands []*cobra.Command
-	for _, cmd := range parent.Commands() {
-		if cmd.IsAvailableCommand() || cmd.IsAdditionalHelpTopicCommand() {
-			commands = append(commands, cmd)
-		}
-	}
-	return commands
-}
-
-func manName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
-
-// manPage returns the help of a command in the format of man(7).
-func manPage(cmd *cobra.Command) string {
-	page := fmt.Sprintf(".TH %s 1 \"\" \"Highlander %s\"\n", strings.ToUpper(manName(cmd)), release.Name())
-	page += ".nh\n.ad l\n" // hyphenation and justification would break up flags and URLs
-	section := func(title, body string) {
-		if body != "" {
-			page += ".SH " + title + "\n" + body
-		}
-	}
-
-	section("NAME", roff(manName(cmd)+" - "+cmd.Short))
-	if cmd.Runnable() {
-		section("SYNOPSIS", roff(cmd.UseLine()))
-	}
-	section("DESCRIPTION", manParagraphs(cmd.Long))
-	section("COMMANDS", manCommands(cmd))
-	section("OPTIONS", manFlags(cmd.LocalFlags()))
-	section("EXAMPLES", manParagraphs(cmd.Example))
-	if cmd.HasParent() {
-		section("SEE ALSO", ".BR "+cmd.Root().Name()+" (1)\n")
-	}
-	return page
-}
-
-// manParagraphs lets man wrap prose, and keeps the layout of paragraphs that are aligned
-// with spaces, such as tables and examples.
-func manParagraphs(text string) string {
-	var body strings.Builder
-	for paragraph := range strings.SplitSeq(text, "\n\n") {
-		switch {
-		case strings.Contains(paragraph, "  "):
-			body.WriteString(".PP\n.nf\n" + roff(paragraph) + ".fi\n")
-		case paragraph != "":
-			body.WriteString(".PP\n" + roff(paragraph))
-		}
-	}
-	return body.String()
-}
-
-func manCommands(parent *cobra.Command) string {
-	var body strings.Builder
-	for _, cmd := range documentedCommands(parent) {
-		body.WriteString(".TP\n.BR " + manName(cmd) + " (1)\n" + roff(cmd.Short))
-	}
-	return body.String()
-}
-
-func manFlags(flags *pflag.FlagSet) string {
-	var body strings.Builder
-	flags.VisitAll(func(flag *pflag.Flag) {
-		if flag.Hidden {
-			return
-		}
-		value, usage := pflag.UnquoteUsage(flag)
-		switch flag.DefValue {
-		case "", "false", "0", "0s", "[]":
-		default:
-			usage += " (default " + flag.DefValue + ")"
-		}
-		body.WriteString(".TP\n.B " + roff(strings.TrimSpace("--"+flag.Name+" "+value)) + roff(usage))
-	})
-	return body.String()
-}
-
-// roffEscapes keeps roff from interpreting a character, or from replacing it with a
-// typographic one that a shell would not accept.
-var roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`)
-
-// roff returns text as complete lines that roff prints literally.
-func roff(text string) string {
-	var lines strings.Builder
-	for line := range strings.Lines(text) {
-		if strings.HasPrefix(line, ".") {
-			lines.WriteString(`\&`)
-		}
-		lines.WriteString(roffEscapes.Replace(strings.TrimSuffix(line, "\n")) + "\n")
-	}
-	return lines.String()
 }

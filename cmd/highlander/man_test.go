@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"highlander/cmd/highlander/internal/manpage"
 )
 
 func TestManPagesListEveryFlag(t *testing.T) {
 	dir, root := t.TempDir(), newRootCommand()
-	must(t, writeManPages(root, dir))
+	must(t, manpage.Write(root, dir))
 
 	for _, name := range []string{"run", "status", "move", "ui", "clusters"} {
 		page, err := os.ReadFile(filepath.Join(dir, "highlander-"+name+".1"))
@@ -27,13 +29,5 @@ func TestManPagesListEveryFlag(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, "highlander-man.1")); err == nil {
 		t.Error("a hidden command has a page")
-	}
-}
-
-func TestHelpTextIsNotInterpretedByRoff(t *testing.T) {
-	got := roff(".so /etc/motd\n'a\\n' --b")
-	want := `\&.so /etc/motd` + "\n" + `\(aqa\en\(aq \-\-b` + "\n"
-	if got != want {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }

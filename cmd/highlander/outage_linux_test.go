@@ -11,6 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"highlander/cmd/highlander/internal/statusview"
 	"highlander/internal/proc"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -118,7 +119,7 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 		timePattern+` +mailer moved from m0#\S+ to m1#\S+: m0#\S+ was stopped$`)
 	onCall.expect("status --check mailer", 1, outage)
 	onCall.expect("status --check maler", 1, "does not know")
-	var v view
+	var v statusview.View
 	must(t, json.Unmarshal([]byte(onCall.expect("status --json", 0, `"holders":\[\]`, `"members":\[\]`)), &v))
 	if len(v.IDs) != 2 || v.IDs[0].State != "vacant" || len(v.IDs[0].History) != 2 || v.IDs[0].History[0].Reason != "died" {
 		t.Errorf("the JSON has the ids %+v", v.IDs)

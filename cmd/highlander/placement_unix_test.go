@@ -21,7 +21,7 @@ func newObserver(t *testing.T, url string) observer {
 	t.Helper()
 	c, err := newCluster("--cluster", url, quietLog)
 	must(t, err)
-	node, _, err := c.join(t.Context())
+	node, _, err := c.Join(t.Context())
 	must(t, err)
 	t.Cleanup(func() { _ = node.Close() })
 	return observer{t, node.(highlander.Inspector)}

@@ -1,20 +1,19 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/async"
 	"highlander/metrics"
 	"highlander/ui"
@@ -58,11 +57,10 @@ within ` + frozenAfter(defaultPatience).String() + ` unless the URL has a patien
 		log := flags.log.newLogger(cmd.ErrOrStderr())
 		defer async.Flush(log, async.FlushTime)
 
-		cluster, err := clusterOf(cmd, log)
+		cluster, err := nodeClusterOf(cmd, log)
 		if err != nil {
 			return err
 		}
-		cluster.gossip.Patience = cmp.Or(cluster.gossip.Patience, defaultPatience)
 
 		r := &runner{flags: flags, cluster: cluster, log: log}
 		return r.run(cmd.Context())
@@ -73,43 +71,36 @@ within ` + frozenAfter(defaultPatience).String() + ` unless the URL has a patien
 // runner is one execution of "highlander run".
 type runner struct {
 	flags   *runFlags
-	cluster *cluster
+	cluster *target.Cluster
 	log     *slog.Logger
 
 	// Set by run.
 	program *program
-	systemd *systemdNotifier
-	pages   *http.ServeMux
-	helpers sync.WaitGroup
+	node    *node.Node
 
 	// stop stops the command and ends the run. A cause that is an *exitError is its result.
 	stop context.CancelCauseFunc
 }
 
-// run starts what a node needs even before it has joined the cluster, and then serves.
+// run starts the node, and serves until a signal or the end of the command.
 func (r *runner) run(ctx context.Context) error {
-	r.program = newProgram(r.flags.command, r.cluster.gossip.Patience, r.log)
-	r.systemd = newSystemdNotifier(r.log)
-	defer r.systemd.flush()
+	r.program = newProgram(r.flags.command, r.cluster.Patience(), r.log)
 
 	serving, stop := context.WithCancelCause(ctx)
 	r.stop = stop
 	defer stop(nil)
-	helping, endHelpers := context.WithCancel(ctx) // the helpers go on while the command stops
-	defer r.helpers.Wait()
-	defer endHelpers()
 
 	signals := catchSignals(r.program, r.stopAtSignal, r.log.With("id", r.flags.id))
 	defer signals.close()
-	r.helpers.Go(func() { signals.handle(helping) })
-	r.helpers.Go(func() { guard.ReapOrphans(helping) })
-	r.helpers.Go(func() { r.systemd.feedWatchdog(helping) })
+
 	var err error
-	if r.pages, err = startPages(helping, r.flags.http, &r.helpers, r.log); err != nil {
+	if r.node, err = launchNode(ctx, r.cluster, r.flags.http, r.log); err != nil {
 		return err
 	}
+	defer r.node.Close()
+	r.node.Go(signals.handle)
 
-	err = r.serve(serving, helping)
+	err = r.serve(serving)
 	if exit := new(exitError); errors.As(context.Cause(serving), &exit) {
 		return exit
 	}
@@ -118,12 +109,11 @@ func (r *runner) run(ctx context.Context) error {
 
 func (r *runner) stopAtSignal() {
 	r.stop(nil)
-	r.systemd.stopping(r.flags.shutdown)
+	r.node.Systemd.Stopping(r.flags.shutdown)
 }
 
 // serve joins the cluster and runs the command whenever this node holds the id, until ctx ends.
-// Helpers that it starts run until helping ends.
-func (r *runner) serve(ctx, helping context.Context) error {
+func (r *runner) serve(ctx context.Context) error {
 	input := guard.NewInput(r.program.inherited)
 	defer input.Close()
 	service := &commandService{program: r.program, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
@@ -137,9 +127,8 @@ func (r *runner) serve(ctx, helping context.Context) error {
 	case errors.Is(err, context.Canceled): // by a signal
 		return nil
 	case err != nil:
-		return fmt.Errorf("%s: %w", r.cluster.source, err)
+		return err
 	}
-	defer func() { _ = cluster.Close() }()
 
 	if err := r.program.startGuard(guarded); err != nil {
 		return err
@@ -153,10 +142,8 @@ func (r *runner) serve(ctx, helping context.Context) error {
 
 	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(observe))
 	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.options...)...)
-	r.helpers.Go(func() { watchStatus(helping, singleton, r.statusObservers()...) })
-	if r.pages != nil {
-		defer addPages(r.pages, cluster, ui.Health(singleton), metrics.Of(singleton)).Close() // they come before the one for all paths
-	}
+	r.node.Go(func(ctx context.Context) { watchStatus(ctx, singleton, r.statusObservers()...) })
+	r.node.SetPages(ui.Health(singleton), metrics.Of(singleton))
 
 	err = singleton.Serve(ctx)
 	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {
@@ -169,11 +156,10 @@ func (r *runner) serve(ctx, helping context.Context) error {
 
 // join joins the cluster, which may take for ever unless --wait is given.
 func (r *runner) join(ctx context.Context) (highlander.Cluster, guard.Options, error) {
-	r.systemd.report(false, "joining the cluster")
 	if r.flags.waitLimited {
 		defer time.AfterFunc(r.answerLimit(), r.giveUpOnCluster).Stop()
 	}
-	return r.cluster.join(ctx)
+	return r.node.Join(ctx)
 }
 
 func (r *runner) answerLimit() time.Duration { return r.flags.wait + answerTimeout }
@@ -193,7 +179,7 @@ func (r *runner) eventObserver() (func(highlander.Event), error) {
 	}
 	return func(e highlander.Event) {
 		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
-			r.systemd.report(true, describeRunning(e.ID))
+			r.node.Systemd.Report(true, describeRunning(e.ID))
 		}
 		if file != nil {
 			file.write(e)
@@ -204,7 +190,7 @@ func (r *runner) eventObserver() (func(highlander.Event), error) {
 func (r *runner) statusObservers() []func(highlander.Status) {
 	observers := []func(highlander.Status){
 		holderLogger(r.log),
-		func(status highlander.Status) { r.systemd.report(status.Known, describeStatus(status)) },
+		func(status highlander.Status) { r.node.Systemd.Report(status.Known, describeStatus(status)) },
 	}
 	if r.flags.waitLimited {
 		observers = append(observers, outageLimiter(r.answerLimit(), r.giveUpOnCluster))

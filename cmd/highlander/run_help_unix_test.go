@@ -43,7 +43,7 @@ func awaitHeir(t *testing.T, url string) {
 	c, err := newCluster("--cluster", url, quietLog)
 	must(t, err)
 	pollUntil(t, "a node to be next", func() bool {
-		report, err := c.inspect(t.Context())
+		report, err := c.Inspect(t.Context())
 		return err == nil && len(report.IDs) == 1 && report.IDs[0].Holder.Next != ""
 	})
 }

@@ -4,9 +4,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-
-	"highlander/mysql"
-	"highlander/postgres"
 )
 
 func newSchemaCommand() *cobra.Command {
@@ -27,23 +24,12 @@ docs/postgres.md or docs/mysql.md lists. Schema does not connect to the server.`
 		if err != nil {
 			return err
 		}
-		sql, err := c.schema()
+		sql, err := c.Schema()
 		if err != nil {
-			return usageErrorf("%s: %w", c.source, plainError{err})
+			return usageErrorf("%w", err)
 		}
 		_, err = fmt.Fprint(cmd.OutOrStdout(), sql)
 		return err
 	}
 	return cmd
-}
-
-func (c *cluster) schema() (string, error) {
-	switch schemeOf(c.url) {
-	case "postgres", "postgresql":
-		return postgres.SchemaFor(c.url)
-	case "mysql", "mariadb":
-		table, err := mysql.Table(c.url)
-		return mysql.Schema(table), err
-	}
-	return "", fmt.Errorf("only postgres:// and mysql:// have a schema; name the one to print, as in --cluster postgres://HOST/DATABASE")
 }

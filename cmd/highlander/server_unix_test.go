@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/cmd/highlander/internal/statusview"
 	"highlander/internal/test/suite"
 )
 
@@ -224,7 +225,7 @@ func TestStatusAsksTheServer(t *testing.T) {
 	})
 }
 
-func viewIn(t *testing.T, status *process) (v view) {
+func viewIn(t *testing.T, status *process) (v statusview.View) {
 	t.Helper()
 	must(t, json.Unmarshal([]byte(status.stdout.all()), &v))
 	return v

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -11,7 +12,8 @@ import (
 	"golang.org/x/term"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/cmd/highlander/internal/statusview"
+	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/retry"
 )
 
@@ -54,14 +56,14 @@ It exits with 0 whenever the cluster has answered, except with --check.`,
 			return usageErrorf("--check: %w", err)
 		}
 
-		return withCluster(cmd, func(ctx context.Context, c *cluster) error {
+		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
 			switch {
 			case checking:
-				return c.check(ctx, cmd.OutOrStdout(), *check, *asJSON)
+				return checkHolder(ctx, c, cmd.OutOrStdout(), *check, *asJSON)
 			case *watch:
-				return c.watch(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr(), *asJSON)
+				return watchCluster(ctx, c, cmd.OutOrStdout(), cmd.ErrOrStderr(), *asJSON)
 			}
-			text, err := c.status(ctx, *asJSON)
+			text, err := statusText(ctx, c, *asJSON)
 			if err == nil {
 				_, err = io.WriteString(cmd.OutOrStdout(), text)
 			}
@@ -71,33 +73,31 @@ It exits with 0 whenever the cluster has answered, except with --check.`,
 	return cmd
 }
 
-// status returns what the cluster looks like now, as a line of JSON or as tables.
-func (c *cluster) status(ctx context.Context, asJSON bool) (string, error) {
-	report, err := c.inspect(ctx)
+// statusText returns what the cluster looks like now, as a line of JSON or as tables.
+func statusText(ctx context.Context, c *target.Cluster, asJSON bool) (string, error) {
+	report, err := c.Inspect(ctx)
 	if err != nil {
 		return "", err
 	}
 
-	v := newView(report)
-	if c.server != nil {
-		v.Server = withoutSecrets(c.url)
-	} else {
-		v.Expect = c.gossip.Expect
-		if v.Coordinator, err = c.coordinator(ctx); err != nil {
+	v := statusview.New(report)
+	if v.Server = c.Server(); v.Server == "" {
+		v.Expect = c.Expect()
+		if v.Coordinator, err = c.Coordinator(ctx); err != nil {
 			return "", err
 		}
 	}
 	if asJSON {
 		return jsonLine(v)
 	}
-	return v.text(), nil
+	return v.Text(), nil
 }
 
-// watch prints the status whenever it changes, until ctx ends.
-func (c *cluster) watch(ctx context.Context, stdout, stderr io.Writer, asJSON bool) error {
+// watchCluster prints the status whenever it changes, until ctx ends.
+func watchCluster(ctx context.Context, c *target.Cluster, stdout, stderr io.Writer, asJSON bool) error {
 	shown := "nothing yet"
 	for ok := true; ok; ok = retry.Sleep(ctx, watchInterval) {
-		text, err := c.status(ctx, asJSON)
+		text, err := statusText(ctx, c, asJSON)
 		if ctx.Err() != nil || text == shown {
 			continue
 		}
@@ -118,20 +118,20 @@ func (c *cluster) watch(ctx context.Context, stdout, stderr io.Writer, asJSON bo
 	return nil
 }
 
-// check prints a line about an id, and fails unless it has a holder.
-func (c *cluster) check(ctx context.Context, out io.Writer, id string, asJSON bool) error {
-	report, err := c.inspect(ctx)
+// checkHolder prints a line about an id, and fails unless it has a holder.
+func checkHolder(ctx context.Context, c *target.Cluster, out io.Writer, id string, asJSON bool) error {
+	report, err := c.Inspect(ctx)
 	if err != nil {
 		return err
 	}
-	status, listed := findID(report, id)
+	status, listed := target.FindID(report, id)
 	if !listed {
 		return fmt.Errorf("%s: no holder; the cluster does not know this id", id)
 	}
 
-	line := oneLine(describeID(status)) + "\n"
+	line := oneLine(statusview.DescribeID(status)) + "\n"
 	if asJSON {
-		if line, err = jsonLine(newIDView(status)); err != nil {
+		if line, err = jsonLine(statusview.NewID(status)); err != nil {
 			return err
 		}
 	}
@@ -144,23 +144,7 @@ func (c *cluster) check(ctx context.Context, out io.Writer, id string, asJSON bo
 	return nil
 }
 
-// describeID returns the line of --check.
-func describeID(id highlander.IDStatus) string {
-	problem, hasProblem := digest.ProblemOf(id)
-	finished := id.State == highlander.IDFinished && !hasProblem
-	switch {
-	case id.Holder.Node == "" && finished:
-		return id.ID + ": finished, no holder"
-	case id.Holder.Node == "":
-		return problem.String()
-	}
-
-	line := fmt.Sprintf("%s: held by %s since %s", id.ID, id.Holder.Node, localTime(id.Holder.Since))
-	if finished {
-		line += "; finished"
-	}
-	if hasProblem {
-		line += fmt.Sprintf("; %s, %s", problem.Kind, problem.Detail)
-	}
-	return line
+func jsonLine(value any) (string, error) {
+	text, err := json.Marshal(value)
+	return string(text) + "\n", err
 }

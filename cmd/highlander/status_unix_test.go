@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/cmd/highlander/internal/statusview"
 	"highlander/internal/release"
 )
 
@@ -25,7 +26,7 @@ func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
 
 	status := start(t, "status", "--json", "--cluster", urls[1])
 	status.exits(0)
-	var v view
+	var v statusview.View
 	must(t, json.Unmarshal([]byte(status.stdout.all()), &v))
 	if v.Coordinator != node { // the oldest
 		t.Errorf("the coordinator is %q, not %s", v.Coordinator, node)
@@ -88,7 +89,7 @@ func TestStatusWatchesInAPipe(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(asJSON.stdout.all()) {
-		must(t, json.Unmarshal([]byte(line), new(view)))
+		must(t, json.Unmarshal([]byte(line), new(statusview.View)))
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package statusview
 
 import (
 	"strings"
@@ -10,7 +10,7 @@ import (
 
 func TestStatusTables(t *testing.T) {
 	at := time.Date(2027, 3, 1, 3, 12, 0, 0, time.Local)
-	v := newView(highlander.Report{
+	v := New(highlander.Report{
 		Members: []highlander.Member{{Node: "a#1", Since: at}, {Node: "b#1", Since: at}},
 		IDs: []highlander.IDStatus{
 			{ID: "api", State: "running", Holder: highlander.Holder{Node: "a#1", Token: 7, Since: at, Next: "b#1"}, Priority: at.UnixMilli(), NextPriority: 5},
@@ -38,26 +38,10 @@ mailer  -       -      2027-03-01 03:12:00  -                     no holder (die
 report  a#1     9      2027-03-01 03:12:00  -                     finished                \x1b[2J
 `
 	var got strings.Builder
-	for line := range strings.Lines(v.text()) {
+	for line := range strings.Lines(v.Text()) {
 		got.WriteString(strings.TrimRight(line, " \n") + "\n")
 	}
 	if got.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", got.String(), want)
-	}
-}
-
-func TestSlipsInStatusAndForgetAreUsageErrors(t *testing.T) {
-	for args, cause := range map[string]string{
-		"status --check --json":    "--check has no value",
-		"status --check=":          "--check: ",
-		"status --check x --watch": "cannot be combined",
-		"move x --to --json":       "--to has no value",
-		"forget":                   "1 arg",
-	} {
-		var stdout, stderr strings.Builder
-		code := execute(append(strings.Fields(args), "--cluster", alone), &stdout, &stderr)
-		if code != exitUsage || !strings.Contains(stderr.String(), cause) {
-			t.Errorf("%s: exit code %d, %q", args, code, stderr.String())
-		}
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package statusview
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/oneline"
 	"highlander/internal/digest"
 )
 
@@ -26,7 +27,7 @@ func (t table) String() string {
 	for _, row := range t {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = oneLine(cell)
+			cells[i] = oneline.Escape(cell)
 		}
 		_, _ = fmt.Fprintln(w, strings.Join(cells, "\t")) // a strings.Builder does not fail
 	}
@@ -45,9 +46,9 @@ func (t table) dropIfEmpty(heading string) {
 	}
 }
 
-// text returns the view as tables, the most urgent first.
-func (v view) text() string {
-	sections := []string{oneLine(cmp.Or(v.Server, "coordinator: "+v.Coordinator)) + "\n"}
+// Text returns the view as tables, the most urgent first.
+func (v View) Text() string {
+	sections := []string{oneline.Escape(cmp.Or(v.Server, "coordinator: "+v.Coordinator)) + "\n"}
 	if len(v.IDs) == 0 {
 		sections = append(sections, "Nothing runs: the cluster has no ids.\n")
 	}
@@ -61,7 +62,7 @@ func (v view) text() string {
 	return strings.Join(sections, "\n")
 }
 
-func (v view) problemTable() table {
+func (v View) problemTable() table {
 	t := table{{"PROBLEMS"}}
 	for _, p := range v.Problems {
 		t = append(t, []string{p.String()})
@@ -69,7 +70,7 @@ func (v view) problemTable() table {
 	return t
 }
 
-func (v view) newsTable() table {
+func (v View) newsTable() table {
 	var t table
 	for _, item := range v.News[:min(len(v.News), maxNewsLines)] {
 		t = append(t, []string{localTime(item.Time), item.Text})
@@ -77,7 +78,7 @@ func (v view) newsTable() table {
 	return t
 }
 
-func (v view) memberTable() table {
+func (v View) memberTable() table {
 	count := strconv.Itoa(len(v.Members))
 	if v.Expect > 0 {
 		count += fmt.Sprintf(" of %d", v.Expect)
@@ -94,7 +95,7 @@ func (v view) memberTable() table {
 	return t
 }
 
-func (v view) idTable() table {
+func (v View) idTable() table {
 	t := table{{fmt.Sprintf("ID (%d)", len(v.IDs)), "HOLDER", "TOKEN", "SINCE", "NEXT", "PRIORITY", "STATE", "META"}}
 	for _, id := range v.IDs {
 		h := id.Holder
@@ -110,7 +111,7 @@ func (v view) idTable() table {
 }
 
 // priorities returns the priorities of the holder and the next node, if either has one.
-func (id idView) priorities() string {
+func (id ID) priorities() string {
 	if id.Priority == 0 && id.NextPriority == 0 {
 		return ""
 	}
@@ -121,7 +122,7 @@ func (id idView) priorities() string {
 }
 
 // state is empty for an id that runs and has no problem.
-func (id idView) state() string {
+func (id ID) state() string {
 	switch {
 	case id.State == highlander.IDFinished && id.Problem == "":
 		return string(id.State)
@@ -136,4 +137,25 @@ func localTime(t time.Time) string {
 		return "-"
 	}
 	return t.Local().Format(time.DateTime)
+}
+
+// DescribeID returns the line of --check.
+func DescribeID(id highlander.IDStatus) string {
+	problem, hasProblem := digest.ProblemOf(id)
+	finished := id.State == highlander.IDFinished && !hasProblem
+	switch {
+	case id.Holder.Node == "" && finished:
+		return id.ID + ": finished, no holder"
+	case id.Holder.Node == "":
+		return problem.String()
+	}
+
+	line := fmt.Sprintf("%s: held by %s since %s", id.ID, id.Holder.Node, localTime(id.Holder.Since))
+	if finished {
+		line += "; finished"
+	}
+	if hasProblem {
+		line += fmt.Sprintf("; %s, %s", problem.Kind, problem.Detail)
+	}
+	return line
 }

@@ -1,4 +1,4 @@
-package main
+package httpserver
 
 import (
 	"net/http"
@@ -31,6 +31,22 @@ func TestPageIsRefusedToOtherNames(t *testing.T) {
 		answer := httptest.NewRecorder()
 		if page.ServeHTTP(answer, request); answer.Code != test.want {
 			t.Errorf("%+v gets %d", test, answer.Code)
+		}
+	}
+}
+
+func TestOrdinaryFormsOfAnHTTPAddress(t *testing.T) {
+	for want, forms := range map[string][]string{
+		"127.0.0.1:7980": {"7980", " 7980\n", `"7980"`, "127.0.0.1", "'127.0.0.1:7980'", "http://127.0.0.1:7980/", "HTTP://127.0.0.1:7980", "127.0.0.1:7980/"},
+		"127.0.0.1:0":    {"0"},
+		":8080":          {":8080", "*:8080", "http://:8080"},
+		"localhost:7980": {"localhost", "localhost:7980"},
+		"[::1]:7980":     {"[::1]", "[::1]:7980", "http://[::1]:7980"},
+	} {
+		for _, form := range forms {
+			if got, err := ParseAddress(form); got != want || err != nil {
+				t.Errorf("%q gives %q, %v; want %q", form, got, err, want)
+			}
 		}
 	}
 }

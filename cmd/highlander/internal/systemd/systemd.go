@@ -1,4 +1,5 @@
-package main
+// Package systemd reports the state of a node to its service manager.
+package systemd
 
 import (
 	"context"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"highlander/cmd/highlander/internal/oneline"
 	"highlander/internal/async"
 	"highlander/internal/retry"
 )
@@ -17,9 +19,9 @@ import (
 // the release and leaving the cluster.
 const stopAllowance = 10 * time.Second
 
-// systemdNotifier reports to the service manager of a unit with Type=notify, and does nothing
+// Notifier reports to the service manager of a unit with Type=notify, and does nothing
 // elsewhere. Its methods do not block, and may be called concurrently.
-type systemdNotifier struct {
+type Notifier struct {
 	queue *async.Queue // nil without a service manager
 	log   *slog.Logger
 
@@ -29,57 +31,58 @@ type systemdNotifier struct {
 	warned    bool
 }
 
-func newSystemdNotifier(log *slog.Logger) *systemdNotifier {
-	n := &systemdNotifier{log: log}
+// NewNotifier returns a notifier for the service manager that the environment names.
+func NewNotifier(log *slog.Logger) *Notifier {
+	n := &Notifier{log: log}
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		n.queue = async.NewQueue(func(int) {})
 	}
 	return n
 }
 
-// report sets the line that "systemctl status" shows. The unit is ready from the first report
+// Report sets the line that "systemctl status" shows. The unit is ready from the first report
 // that says so.
-func (n *systemdNotifier) report(ready bool, status string) {
+func (n *Notifier) Report(ready bool, status string) {
 	n.enqueue(func() {
 		switch {
 		case ready && !n.readySent:
-			n.readySent = n.send(daemon.SdNotifyReady + "\nSTATUS=" + oneLine(status))
+			n.readySent = n.send(daemon.SdNotifyReady + "\nSTATUS=" + oneline.Escape(status))
 		case status != n.status:
-			n.send("STATUS=" + oneLine(status))
+			n.send("STATUS=" + oneline.Escape(status))
 		}
 		n.status = status
 	})
 }
 
-// stopping announces the stop, and asks for the time that it may take, in case TimeoutStopSec is shorter.
-func (n *systemdNotifier) stopping(shutdown time.Duration) {
+// Stopping announces the stop, and asks for the time that it may take, in case TimeoutStopSec is shorter.
+func (n *Notifier) Stopping(shutdown time.Duration) {
 	n.enqueue(func() {
 		n.send(fmt.Sprintf("%s\nEXTEND_TIMEOUT_USEC=%d", daemon.SdNotifyStopping, (shutdown + stopAllowance).Microseconds()))
 	})
 }
 
-// feedWatchdog keeps a unit with WatchdogSec alive until ctx ends. A standby has no command to do that.
-func (n *systemdNotifier) feedWatchdog(ctx context.Context) {
+// FeedWatchdog keeps a unit with WatchdogSec alive until ctx ends. A standby has no command to do that.
+func (n *Notifier) FeedWatchdog(ctx context.Context) {
 	timeout, _ := daemon.SdWatchdogEnabled(false) // zero after an error
 	for timeout > 0 && retry.Sleep(ctx, timeout/2) {
 		n.enqueue(func() { n.send(daemon.SdNotifyWatchdog) })
 	}
 }
 
-// flush waits a moment for the last messages to be sent.
-func (n *systemdNotifier) flush() {
+// Flush waits a moment for the last messages to be sent.
+func (n *Notifier) Flush() {
 	if n.queue != nil {
 		n.queue.Flush(async.FlushTime)
 	}
 }
 
-func (n *systemdNotifier) enqueue(f func()) {
+func (n *Notifier) enqueue(f func()) {
 	if n.queue != nil {
 		n.queue.Call(f)
 	}
 }
 
-func (n *systemdNotifier) send(message string) (sent bool) {
+func (n *Notifier) send(message string) (sent bool) {
 	sent, err := daemon.SdNotify(false, message)
 	if err != nil && !n.warned {
 		n.warned = true

@@ -1,6 +1,7 @@
-package main
+package target
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -36,17 +37,22 @@ var openServer = map[string]func(url string, opts ...store.Option) (*store.Clust
 
 func init() { logging.Disable() } // the client of Redis writes each failure to standard error
 
-// openForGuard opens the server on which a guard ends the session of its highlander.
-func openForGuard(url string) (store.Store, error) {
-	c, err := openServer[schemeOf(url)](url, store.WithoutProof())
+// OpenServer opens the cluster of a URL that names a server.
+func OpenServer(url string, opts ...store.Option) (*store.Cluster, error) {
+	return openServer[schemeOf(url)](url, opts...)
+}
+
+// OpenStore opens the server on which a guard ends the session of its highlander.
+func OpenStore(url string) (store.Store, error) {
+	c, err := OpenServer(url, store.WithoutProof())
 	if err != nil {
 		return nil, err
 	}
 	return c.Store(), nil
 }
 
-// schemes are those of the URLs that name a cluster.
-func schemes() []string { return append([]string{"gossip"}, slices.Sorted(maps.Keys(openServer))...) }
+// Schemes are those of the URLs that name a cluster.
+func Schemes() []string { return append([]string{"gossip"}, slices.Sorted(maps.Keys(openServer))...) }
 
 // schemeOf returns the scheme of a URL without a variant such as +sentinel, or the scheme that
 // a driver's own connection string stands for.
@@ -73,4 +79,24 @@ func withoutSecrets(url string) string {
 	url, _, _ = strings.Cut(url, "?")
 	scheme, rest, _ := strings.Cut(url, "://")
 	return scheme + "://" + rest[strings.LastIndex(rest, "@")+1:] // the user, too: with NATS it may be a token
+}
+
+// Schema returns the SQL that creates the table of the cluster.
+func (c *Cluster) Schema() (string, error) {
+	sql, err := c.schema()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", c.source, plainError{err})
+	}
+	return sql, nil
+}
+
+func (c *Cluster) schema() (string, error) {
+	switch schemeOf(c.url) {
+	case "postgres", "postgresql":
+		return postgres.SchemaFor(c.url)
+	case "mysql", "mariadb":
+		table, err := mysql.Table(c.url)
+		return mysql.Schema(table), err
+	}
+	return "", fmt.Errorf("only postgres:// and mysql:// have a schema; name the one to print, as in --cluster postgres://HOST/DATABASE")
 }

@@ -1,52 +1,56 @@
-package main
+// Package statusview formats what "highlander status" prints, as tables and as JSON.
+package statusview
 
 import (
-	"encoding/json"
 	"strconv"
 
 	"highlander"
 	"highlander/internal/digest"
 )
 
-// view is what status shows, and its JSON.
-type view struct {
+// View is what status shows, and its JSON.
+type View struct {
 	Server      string           `json:"server,omitempty"`      // gossip has none
 	Coordinator string           `json:"coordinator,omitempty"` // gossip: the node that gives out the ids
 	Expect      int              `json:"expect,omitempty"`      // gossip: how many members there should be
 	Problems    []digest.Problem `json:"problems"`
 	News        []digest.Item    `json:"news"`
-	Members     []memberView     `json:"members"`
-	Holders     []holderView     `json:"holders"`
-	IDs         []idView         `json:"ids"` // also those without a holder
+	Members     []Member         `json:"members"`
+	Holders     []Holder         `json:"holders"`
+	IDs         []ID             `json:"ids"` // also those without a holder
 }
 
-type memberView struct {
+// Member is a node of the cluster.
+type Member struct {
 	highlander.Member
 	IDs int `json:"ids"` // how many it holds
 }
 
-type holderView struct {
+// Holder is the holder of an id.
+type Holder struct {
 	highlander.Holder
 	TokenString string `json:"token_string"` // JavaScript and jq round numbers above 2^53
 }
 
-type idView struct {
+// ID is the state of one id.
+type ID struct {
 	highlander.IDStatus
-	Holder  holderView  `json:"holder,omitzero"`
+	Holder  Holder      `json:"holder,omitzero"`
 	Problem digest.Kind `json:"problem,omitempty"`
 }
 
-func newView(report highlander.Report) view {
-	v := view{
+// New returns the view of a report. The caller sets Server, or Coordinator and Expect.
+func New(report highlander.Report) View {
+	v := View{
 		Problems: digest.Problems(report.IDs),
 		News:     digest.NewsOf(report.IDs),
 		// An empty list is not null.
-		Members: []memberView{}, Holders: []holderView{}, IDs: []idView{},
+		Members: []Member{}, Holders: []Holder{}, IDs: []ID{},
 	}
 
 	held := map[string]int{}
 	for _, status := range report.IDs {
-		id := newIDView(status)
+		id := NewID(status)
 		v.IDs = append(v.IDs, id)
 		if id.Holder.Node != "" {
 			v.Holders = append(v.Holders, id.Holder)
@@ -54,21 +58,17 @@ func newView(report highlander.Report) view {
 		}
 	}
 	for _, m := range report.Members {
-		v.Members = append(v.Members, memberView{Member: m, IDs: held[m.Node]})
+		v.Members = append(v.Members, Member{Member: m, IDs: held[m.Node]})
 	}
 	return v
 }
 
-func newIDView(status highlander.IDStatus) idView {
+// NewID returns the view of one id.
+func NewID(status highlander.IDStatus) ID {
 	problem, _ := digest.ProblemOf(status)
-	id := idView{IDStatus: status, Problem: problem.Kind}
+	id := ID{IDStatus: status, Problem: problem.Kind}
 	if status.Holder.Node != "" {
-		id.Holder = holderView{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
+		id.Holder = Holder{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
 	}
 	return id
-}
-
-func jsonLine(value any) (string, error) {
-	text, err := json.Marshal(value)
-	return string(text) + "\n", err
 }

@@ -1,4 +1,6 @@
-package main
+// Package httpserver serves the HTTP port of the command: its address, its limits, and the
+// pages of a node.
+package httpserver
 
 import (
 	"context"
@@ -11,39 +13,23 @@ import (
 	"time"
 )
 
-const defaultHTTPPort = "7980"
+const defaultPort = "7980"
 
 // The limits of every HTTP port. docs/limits.md lists them.
 const (
-	maxHTTPConnections = 128
-	maxHTTPHeaderSize  = 32 << 10
-	maxHTTPBodySize    = 16 << 10
+	MaxConnections = 128
+	MaxHeaderSize  = 32 << 10
+	MaxBodySize    = 16 << 10
 
-	httpHeaderTimeout = 10 * time.Second
-	httpReadTimeout   = 15 * time.Second
-	httpWriteTimeout  = time.Minute // longer than the page takes for a move
-	httpIdleTimeout   = 2 * time.Minute
+	headerTimeout = 10 * time.Second
+	readTimeout   = 15 * time.Second
+	writeTimeout  = time.Minute // longer than the page takes for a move
+	idleTimeout   = 2 * time.Minute
 )
 
-// listenHTTP opens the port of --http.
-func listenHTTP(ctx context.Context, value string) (net.Listener, error) {
-	if strings.Contains(value, "@") { // the error does not show the value, which may have a password
-		return nil, usageErrorf("--http has a user name, but there is no login; an address such as 127.0.0.1:7980 is allowed")
-	}
-	addr, err := parseHTTPAddress(value)
-	if err != nil {
-		return nil, usageErrorf("--http %q: %w; an address such as 7980, 127.0.0.1:7980 or :7980 is allowed", value, err)
-	}
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
-	if err != nil {
-		return nil, fmt.Errorf("--http: %w", err)
-	}
-	return ln, nil
-}
-
-// parseHTTPAddress returns HOST:PORT for a port, a host, both, or an http:// URL. A port alone
+// ParseAddress returns HOST:PORT for a port, a host, both, or an http:// URL. A port alone
 // means loopback, so that no page is public by accident.
-func parseHTTPAddress(value string) (string, error) {
+func ParseAddress(value string) (string, error) {
 	addr := strings.Trim(value, " \t\r\n\"'")
 	scheme, rest, isURL := strings.Cut(addr, "://")
 	if isURL {
@@ -66,7 +52,7 @@ func parseHTTPAddress(value string) (string, error) {
 		if isURL { // a browser would take port 80
 			return "", errors.New("the URL has no port")
 		}
-		addr += ":" + defaultHTTPPort
+		addr += ":" + defaultPort
 	}
 
 	host, port, err := net.SplitHostPort(addr)
@@ -82,18 +68,18 @@ func parseHTTPAddress(value string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// serveHTTP serves until ctx ends.
-func serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
+// Serve serves until ctx ends.
+func Serve(ctx context.Context, ln net.Listener, h http.Handler) error {
 	addr, isTCP := ln.Addr().(*net.TCPAddr)
 	server := &http.Server{
 		Handler:           limitBody(refuseRebinding(h, isTCP && addr.IP.IsLoopback())),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ConnState:         (&connectionLimiter{limit: maxHTTPConnections}).track,
-		MaxHeaderBytes:    maxHTTPHeaderSize,
-		ReadHeaderTimeout: httpHeaderTimeout,
-		ReadTimeout:       httpReadTimeout,
-		WriteTimeout:      httpWriteTimeout,
-		IdleTimeout:       httpIdleTimeout,
+		ConnState:         (&connectionLimiter{limit: MaxConnections}).track,
+		MaxHeaderBytes:    MaxHeaderSize,
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	if err := server.Serve(ln); ctx.Err() == nil {
@@ -104,11 +90,11 @@ func serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
 
 // limitBody refuses a large body before it is sent, and cuts off one of unknown length.
 func limitBody(h http.Handler) http.Handler {
-	h = http.MaxBytesHandler(h, maxHTTPBodySize)
+	h = http.MaxBytesHandler(h, MaxBodySize)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ContentLength > maxHTTPBodySize {
+		if r.ContentLength > MaxBodySize {
 			w.Header().Set("Connection", "close")
-			http.Error(w, fmt.Sprintf("the request body is too large; at most %d bytes are allowed", maxHTTPBodySize), http.StatusRequestEntityTooLarge)
+			http.Error(w, fmt.Sprintf("the request body is too large; at most %d bytes are allowed", MaxBodySize), http.StatusRequestEntityTooLarge)
 			return
 		}
 		h.ServeHTTP(w, r)

@@ -1,4 +1,4 @@
-package main
+package target
 
 import (
 	"cmp"
@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"highlander"
 	"highlander/gossip"
 )
@@ -18,20 +16,8 @@ import (
 // queryTimeout is how long the cluster may take for one answer.
 const queryTimeout = 5 * time.Second
 
-// withCluster calls use with the cluster that the user has named, until a signal.
-func withCluster(cmd *cobra.Command, use func(context.Context, *cluster) error) error {
-	c, err := clusterOf(cmd, quietLog)
-	if err != nil {
-		return err
-	}
-	if c.server != nil {
-		defer func() { _ = c.server.Close() }()
-	}
-	return untilSignal(cmd.Context(), func(ctx context.Context) error { return use(ctx, c) })
-}
-
-// inspect returns what the cluster looks like now, without taking part in it.
-func (c *cluster) inspect(ctx context.Context) (highlander.Report, error) {
+// Inspect returns what the cluster looks like now, without taking part in it.
+func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	if c.server == nil {
 		return query(ctx, c, func(ctx context.Context) (highlander.Report, error) {
 			report, err := gossip.Inspect(ctx, c.gossip)
@@ -45,8 +31,8 @@ func (c *cluster) inspect(ctx context.Context) (highlander.Report, error) {
 	return query(ctx, c, c.server.Inspect)
 }
 
-// coordinator returns the coordinator of an embedded cluster.
-func (c *cluster) coordinator(ctx context.Context) (string, error) {
+// Coordinator returns the coordinator of an embedded cluster.
+func (c *Cluster) Coordinator(ctx context.Context) (string, error) {
 	return query(ctx, c, func(ctx context.Context) (string, error) {
 		seen, err := gossip.Look(ctx, c.gossip)
 		return seen.Coordinator, err
@@ -54,7 +40,7 @@ func (c *cluster) coordinator(ctx context.Context) (string, error) {
 }
 
 // query calls ask with a time-out. Its error says where the cluster was looked for.
-func query[T any](ctx context.Context, c *cluster, ask func(context.Context) (T, error)) (T, error) {
+func query[T any](ctx context.Context, c *Cluster, ask func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, queryTimeout, fmt.Errorf("no answer within %v", queryTimeout))
 	defer cancel()
 	answer, err := ask(ctx)
@@ -68,12 +54,13 @@ func query[T any](ctx context.Context, c *cluster, ask func(context.Context) (T,
 }
 
 // places returns the addresses at which an embedded cluster is looked for, for an error.
-func (c *cluster) places() string {
+func (c *Cluster) places() string {
 	named := append(slices.Clip(c.gossip.Join), c.gossip.Bind)
 	return cmp.Or(strings.Trim(strings.Join(named, ", "), ", "), "127.0.0.1:7946 to 7977")
 }
 
-func findID(report highlander.Report, id string) (highlander.IDStatus, bool) {
+// FindID returns the status of an id in a report, and whether it is listed.
+func FindID(report highlander.Report, id string) (highlander.IDStatus, bool) {
 	i := slices.IndexFunc(report.IDs, func(status highlander.IDStatus) bool { return status.ID == id })
 	if i < 0 {
 		return highlander.IDStatus{}, false

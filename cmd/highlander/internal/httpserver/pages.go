@@ -1,0 +1,72 @@
+package httpserver
+
+import (
+	"fmt"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"highlander"
+	"highlander/metrics"
+	"highlander/ui"
+)
+
+// Pages is the handler of a node: the page of the cluster, the node's probes and its metrics.
+// The zero value answers that the node is joining. Its methods may be called concurrently.
+type Pages struct {
+	current atomic.Pointer[routes]
+}
+
+type routes struct {
+	mux  *http.ServeMux
+	page *ui.Page
+}
+
+// Set replaces what is served, and closes the earlier page. Health answers the probes, and own
+// are the metrics of this node.
+func (p *Pages) Set(cluster highlander.Cluster, health http.Handler, own ...prometheus.Collector) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(own...)
+	registry.MustRegister(metrics.OfCluster(cluster), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	page := ui.New(ui.Of(cluster), ui.Options{})
+
+	mux := http.NewServeMux()
+	mux.HandleFunc("/", joining)
+	mux.Handle("GET /", page)
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	for _, path := range []string{"/healthz", "/readyz", "/holder"} {
+		mux.Handle("GET "+path, health)
+	}
+
+	if earlier := p.current.Swap(&routes{mux: mux, page: page}); earlier != nil {
+		earlier.page.Close()
+	}
+}
+
+// Close stops the page from querying the cluster. Probes and metrics are still answered.
+func (p *Pages) Close() {
+	if r := p.current.Load(); r != nil {
+		r.page.Close()
+	}
+}
+
+// ServeHTTP implements [http.Handler].
+func (p *Pages) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	if r := p.current.Load(); r != nil {
+		r.mux.ServeHTTP(w, req)
+		return
+	}
+	joining(w, req)
+}
+
+// joining answers until this node has joined the cluster, which may take long: /healthz alone with
+// 200, so that a supervisor does not take highlander for dead.
+func joining(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/healthz" {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	fmt.Fprintln(w, "highlander is joining the cluster")
+}

@@ -1,0 +1,102 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"highlander"
+	"highlander/gossip"
+	"highlander/internal/nodename"
+	"highlander/internal/retry"
+)
+
+const (
+	movedWithin   = 30 * time.Second      // for the child to stop, and the next one to start
+	movedEvery    = 50 * time.Millisecond // how often to look
+	forgetTimeout = 15 * time.Second
+)
+
+// MoveAway moves an id, and returns the node that has it then.
+func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, movedWithin)
+	defer cancel()
+
+	before, err := c.holder(ctx, id)
+	if err != nil {
+		return "", err
+	}
+	if before.Node == "" {
+		return "", fmt.Errorf("no node runs %q", id)
+	}
+	if to != "" && nodename.Is(before.Node, to) {
+		return before.Node, nil
+	}
+	if err := c.Move(ctx, id, to); err != nil {
+		return "", plainError{err}
+	}
+	for {
+		now, err := c.holder(ctx, id)
+		if err == nil && now.Node != "" && now.Node != before.Node {
+			if to != "" && !nodename.Is(now.Node, to) {
+				return "", fmt.Errorf("%q runs on %s now: %s does not wait for it", id, now.Node, to)
+			}
+			return now.Node, nil
+		}
+		if !retry.Sleep(ctx, movedEvery) {
+			return "", cmp.Or(err, fmt.Errorf("%q is still on %s after %v: it moves when its child has stopped; a node whose child is done keeps the id", id, before.Node, movedWithin))
+		}
+	}
+}
+
+// Move asks the holder of an id to give it to another node.
+func (c *Cluster) Move(ctx context.Context, id, to string) error {
+	if c.server != nil {
+		return c.server.Move(ctx, id, to)
+	}
+	return gossip.Move(ctx, c.gossip, id, to)
+}
+
+// holder returns the holder of an id, or the zero value if it has none.
+func (c *Cluster) holder(ctx context.Context, id string) (highlander.Holder, error) {
+	report, err := c.Inspect(ctx)
+	status, _ := FindID(report, id)
+	return status.Holder, err
+}
+
+// Send passes a message to the holder of an id.
+func (c *Cluster) Send(ctx context.Context, id, message string) error {
+	if c.server != nil {
+		return c.server.Send(ctx, id, message)
+	}
+	return gossip.Send(ctx, c.gossip, id, message)
+}
+
+// Forget retires an id that has no holder.
+func (c *Cluster) Forget(ctx context.Context, id string) error {
+	// The cluster checks this too. Asking first gives errors that say what to do.
+	report, err := c.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	status, listed := FindID(report, id)
+	if !listed {
+		return fmt.Errorf(`the cluster does not know %q; "highlander status" lists its ids`, id)
+	}
+	if status.Holder.Node != "" {
+		return fmt.Errorf("%q is held by %s; stop it on all nodes first", id, status.Holder.Node)
+	}
+
+	ctx, cancel := context.WithTimeoutCause(ctx, forgetTimeout, fmt.Errorf("no answer within %v", forgetTimeout))
+	defer cancel()
+	if c.server != nil {
+		err = c.server.Forget(ctx, id)
+	} else {
+		err = gossip.Forget(ctx, c.gossip, id)
+	}
+	if err != nil {
+		return plainError{err}
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+// Package target is the cluster that a command line names. A command joins it as a node, or
+// inspects it and sends requests from outside, whether it is embedded or on a server.
+package target
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/guard"
+	"highlander/gossip"
+	"highlander/internal/clusterurl"
+	"highlander/store"
+)
+
+// Cluster is a cluster as the user has named it. It connects when it is first used.
+type Cluster struct {
+	source string         // where the user has named it, for errors
+	url    string         // empty if the user has named none
+	server *store.Cluster // nil: the nodes themselves keep the leases
+	gossip gossip.Config  // without a server
+}
+
+// Parse returns the cluster of a URL, or that of this machine if the URL is empty. Source is the
+// flag or variable that has the URL.
+func Parse(source, url string, log *slog.Logger) (*Cluster, error) {
+	url, err := clusterurl.Clean(url)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	c := &Cluster{source: source, url: url}
+	switch scheme := schemeOf(url); {
+	case openServer[scheme] != nil:
+		// The server would report this node dead when its connections end, but the command lives
+		// a moment longer. The guard ends the session instead.
+		c.server, err = openServer[scheme](url, store.WithLogger(log), store.WithoutProof())
+	case scheme == "gossip":
+		c.gossip, err = gossip.ParseURL(url)
+	case scheme == "http" || scheme == "https":
+		err = fmt.Errorf("%s:// does not say which server it is; for etcd, write etcd://%[1]s://HOST:2379", scheme)
+	case !strings.Contains(url, "://") && strings.Contains(url, "@"):
+		err = errors.New("it has to begin with a scheme, such as postgres:// or mysql://; a DSN of MySQL has the form USER:PASSWORD@tcp(HOST:PORT)/DATABASE")
+	case url != "": // the error does not show the URL, which may have a password in it
+		err = fmt.Errorf("it has to begin with %s://", strings.Join(Schemes(), "://, "))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", source, plainError{err})
+	}
+	c.gossip.Logger = log
+	return c, nil
+}
+
+// Source returns the flag or variable that has named the cluster.
+func (c *Cluster) Source() string { return c.source }
+
+// URL returns the cleaned URL. It may contain a password.
+func (c *Cluster) URL() string { return c.url }
+
+// Server returns the URL of the server without secrets, or "" for an embedded cluster.
+func (c *Cluster) Server() string {
+	if c.server == nil {
+		return ""
+	}
+	return withoutSecrets(c.url)
+}
+
+// Expect returns how many members an embedded cluster should have, or zero.
+func (c *Cluster) Expect() int { return c.gossip.Expect }
+
+// Patience returns how long the other nodes of an embedded cluster wait for this one.
+func (c *Cluster) Patience() time.Duration { return c.gossip.Patience }
+
+// SetDefaultPatience sets the patience, unless the URL has one.
+func (c *Cluster) SetDefaultPatience(d time.Duration) {
+	c.gossip.Patience = cmp.Or(c.gossip.Patience, d)
+}
+
+// Close closes the connections of a cluster that was not joined.
+func (c *Cluster) Close() {
+	if c.server != nil {
+		_ = c.server.Close()
+	}
+}
+
+// Join takes part in the cluster. The options of the guard have the port or the session that it
+// ends when this process was killed and its command is gone: only then do other nodes take over.
+func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded guard.Options, err error) {
+	if c.server != nil {
+		guarded.Session = guard.Session{Server: c.url, Node: c.server.Node()}
+		return c.server, guarded, nil
+	}
+	cfg := c.gossip
+	port, err := gossip.Listen(cfg.Bind)
+	if err != nil {
+		return nil, guarded, plainError{err}
+	}
+	cfg.Port = port
+	node, err := gossip.Join(ctx, cfg)
+	if err != nil {
+		return nil, guarded, plainError{err}
+	}
+	guarded.Port, err = port.File()
+	return node, guarded, err
+}
+
+// plainError is an error of a cluster in one line, without the names of Go's packages and types.
+type plainError struct{ error }
+
+func (e plainError) Error() string {
+	text := strings.Join(strings.Fields(e.error.Error()), " ") // some clients return several lines
+	for _, prefix := range append(Schemes(), "cluster URL") {
+		text = strings.TrimPrefix(text, prefix+": ")
+	}
+	return strings.ReplaceAll(text, "Options.", "")
+}
+
+func (e plainError) Unwrap() error { return e.error }
