@@ -78,8 +78,15 @@ type Holder struct {
 	Next  string    `json:"next,omitempty"` // Cluster.Node of the node that has the lease next; "" if nobody waits or the cluster does not know
 }
 
-// Member is a node of a cluster, as the clusters of this module list them: they have a
-// method Members(context.Context) ([]Member, error).
+// MemberLister is an optional interface of a [Cluster] that knows its nodes. All clusters of this
+// project implement it.
+type MemberLister interface {
+	// Members returns the nodes that this node knows to be in the cluster, sorted by name. A
+	// cluster on a server lists a node from its first call of Acquire on.
+	Members(ctx context.Context) ([]Member, error)
+}
+
+// Member is a node of a cluster, as a [MemberLister] lists it.
 type Member struct {
 	Node  string    `json:"node"`           // Cluster.Node of that node
 	Addr  string    `json:"addr,omitempty"` // host:port at which others reach it; "" where they need not
@@ -88,6 +95,16 @@ type Member struct {
 	// Release is the release of Highlander that the node runs, such as "v1.2.3", or "devel"
 	// for a build from a checkout. It is empty for a node that does not announce one.
 	Release string `json:"release,omitempty"`
+}
+
+// Mover is an optional interface of a [Cluster] by which any node can have an id move to another
+// one, as for maintenance. All clusters of this project implement it.
+type Mover interface {
+	// Move asks the holder of id to hand it over to the node named to, with or without the part
+	// after "#", or to the next in line if to is empty. It returns when the cluster has accepted
+	// the request, without waiting for the hand-over. It fails if the id has no holder, or if no
+	// other node waits for it.
+	Move(ctx context.Context, id, to string) error
 }
 
 // StopLimiter is an optional interface of a Cluster whose leases run out, and which therefore

@@ -65,8 +65,10 @@ type Cluster struct {
 }
 
 var (
-	_ highlander.Cluster = (*Cluster)(nil)
-	_ highlander.Placer  = (*Cluster)(nil)
+	_ highlander.Cluster      = (*Cluster)(nil)
+	_ highlander.Placer       = (*Cluster)(nil)
+	_ highlander.Mover        = (*Cluster)(nil)
+	_ highlander.MemberLister = (*Cluster)(nil)
 )
 
 // aloneAfter is how long a node looks for a running cluster before it starts a new one

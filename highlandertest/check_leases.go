@@ -46,23 +46,18 @@ func handOver(s *script) {
 	}
 }
 
-// mover is a node that can ask the holder of an id to let another node have it.
-type mover interface {
-	Move(ctx context.Context, id, to string) error
-}
-
 func askToMove(s *script) {
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	asked := make(chan struct{})
 	s.opts.OnMove = sync.OnceFunc(func() { close(asked) })
 	l := s.acquire(a, "id")
-	if err := a.(mover).Move(s.ctx, "id", ""); err == nil {
+	if err := a.(highlander.Mover).Move(s.ctx, "id", ""); err == nil {
 		s.t.Error("Move returns no error though no other node waits")
 	}
 	first := s.start(b, "id")
 	s.awaitNext("id", b)
 	second := s.start(c, "id")
-	s.eventually("Move to a node that waits", func() error { return b.(mover).Move(s.ctx, "id", c.Node()) })
+	s.eventually("Move to a node that waits", func() error { return b.(highlander.Mover).Move(s.ctx, "id", c.Node()) })
 	select {
 	case <-asked:
 	case <-s.ctx.Done():

@@ -15,6 +15,7 @@ var optionalChecks = []check{
 	{"a job has a checkpoint of its own", passJobCheckpoint},
 	{"a message reaches the holder", sendMessage},
 	{"a report tells how leases ended", inspect},
+	{"the members are the running nodes", listMembers},
 	{"placement chooses who is next", place},
 	{"only the next node preempts", preemptOnlyAsNext},
 	{"a pinned lease moves only for an operator", pinLease},
@@ -91,6 +92,40 @@ func sendMessage(s *script) {
 		case <-time.After(2 * time.Second):
 			return errors.New("it was lost")
 		}
+	})
+}
+
+func listMembers(s *script) {
+	need[highlander.MemberLister](s, s.nodes[0])
+	for i, node := range s.nodes { // a cluster need not list a node that has never competed
+		s.acquire(node, fmt.Sprint("id", i))
+	}
+	s.seeMembers()
+
+	s.gone(s.nodes[1])
+	s.close(s.nodes[1])
+	s.seeMembers()
+}
+
+// seeMembers waits until each running node lists exactly the running nodes, sorted by name.
+func (s *script) seeMembers() {
+	s.t.Helper()
+	var want []string
+	for _, node := range s.running {
+		want = append(want, node.Node())
+	}
+	slices.Sort(want)
+
+	s.allSee(fmt.Sprintf("the members %q", want), func(viewer highlander.Cluster) error {
+		members, err := need[highlander.MemberLister](s, viewer).Members(s.ctx)
+		var got []string
+		for _, member := range members {
+			got = append(got, member.Node)
+		}
+		if err == nil && !slices.Equal(got, want) {
+			err = fmt.Errorf("it lists %q", got)
+		}
+		return err
 	})
 }
 

@@ -2,16 +2,35 @@ package highlandertest
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"highlander"
 )
 
-// alteredNode is a node in memory, with all its optional interfaces, whose Acquire is altered.
+// alteredNode is a node in memory, with all its optional interfaces, whose Acquire or Members is altered.
 type alteredNode struct {
 	*node
 	options func(*highlander.AcquireOptions)
 	lease   func(*claim) highlander.Lease
+	list    func([]highlander.Member) []highlander.Member
+}
+
+func (n alteredNode) Members(ctx context.Context) ([]highlander.Member, error) {
+	members, err := n.node.Members(ctx)
+	if n.list != nil {
+		members = n.list(members)
+	}
+	return members, err
+}
+
+func reversed(members []highlander.Member) []highlander.Member {
+	slices.Reverse(members)
+	return members
+}
+
+func alwaysThree([]highlander.Member) []highlander.Member {
+	return []highlander.Member{{Node: "a#1"}, {Node: "b#1"}, {Node: "c#1"}}
 }
 
 func (n alteredNode) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {

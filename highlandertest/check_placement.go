@@ -117,7 +117,7 @@ func pinLease(s *script) {
 	ordered, _ := pin("ordered")
 	s.expectNoMove(preempted, preemptionTime, "placement, though its lease is pinned")
 
-	s.must(b.(mover).Move(s.ctx, "ordered", ""))
+	s.must(b.(highlander.Mover).Move(s.ctx, "ordered", ""))
 	s.awaitMove(ordered, "an operator")
 
 	pinner.Unpin()

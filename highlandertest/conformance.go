@@ -68,9 +68,8 @@ type check struct {
 // Each check gets a cluster of its own: newFixture makes an empty one, which shares
 // nothing with an earlier one (another schema, prefix, port), and
 // cleans up after it with t.Cleanup; when that has run, no goroutine may be left
-// that was not there before newFixture. Nodes have the method Move, as the
-// clusters of this module do. TestCluster must not run in parallel
-// with other tests.
+// that was not there before newFixture. Nodes must implement [highlander.Mover].
+// TestCluster must not run in parallel with other tests.
 func TestCluster(t *testing.T, newFixture func(t *testing.T) Fixture) {
 	for _, group := range groups {
 		t.Run(group, func(t *testing.T) {

@@ -99,7 +99,7 @@ var wrongClusters = []struct {
 		n.move = func(context.Context, string, string) error { return nil }
 	}), "Leases/a holder is asked", "waited in vain: the holder is asked"},
 	{"a move ignores who is to be next", spoilNodes(func(n *spoiltNode) {
-		n.move = func(ctx context.Context, id, _ string) error { return n.inner.(mover).Move(ctx, id, "") }
+		n.move = func(ctx context.Context, id, _ string) error { return n.inner.(highlander.Mover).Move(ctx, id, "") }
 	}), "Leases/a holder is asked", inVain},
 
 	{"release leaves Done open", spoilLeases(func(l *spoiltLease) { l.done = func() <-chan struct{} { return nil } }), "Leases/release", "Done is open after its end"},
@@ -135,6 +135,8 @@ var wrongClusters = []struct {
 	{"a job overwrites its state", alter(alteredNode{lease: func(l *claim) highlander.Lease { return sharesCheckpoint{l} }}), "Optional/a job", "want the last save"},
 	{"messages are dropped", alter(alteredNode{lease: func(l *claim) highlander.Lease { return getsNoMessages{l} }}), "Optional/a message", "waited in vain: the message"},
 	{"conditions are ignored", alter(alteredNode{lease: func(l *claim) highlander.Lease { return ignoresCondition{l} }}), "Optional/a report", "2 failures"},
+	{"members are not sorted", alter(alteredNode{list: reversed}), "Optional/the members", `it lists ["c#1" "b#1" "a#1"]`},
+	{"a closed node stays a member", alter(alteredNode{list: alwaysThree}), "Optional/the members", `the members ["a#1" "c#1"]`},
 	{"nobody goes last", alter(alteredNode{options: func(o *highlander.AcquireOptions) { o.Placement.GoLastFor = 0 }}), "Optional/placement", "c#1 is next"},
 	{"nobody preempts", alter(alteredNode{options: func(o *highlander.AcquireOptions) { o.Placement.PreemptAfter = 0 }}), "Optional/placement", "for a higher priority"},
 	{"any node preempts", alter(alteredNode{options: preemptersFirst}), "Optional/only the next", "a node that is not next"},
@@ -198,7 +200,7 @@ func spoilNodes(spoil func(*spoiltNode)) func(Fixture) Fixture {
 		open := f.Node
 		f.Node = func(t *testing.T, name string) highlander.Cluster {
 			inner := open(t, name)
-			n := &spoiltNode{inner, inner.Node, inner.Acquire, inner.Lookup, inner.Holders, inner.Close, inner.(mover).Move}
+			n := &spoiltNode{inner, inner.Node, inner.Acquire, inner.Lookup, inner.Holders, inner.Close, inner.(highlander.Mover).Move}
 			spoil(n)
 			return n
 		}

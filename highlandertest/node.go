@@ -38,6 +38,8 @@ var (
 	_ highlander.Inspector     = (*node)(nil)
 	_ highlander.MessageSender = (*node)(nil)
 	_ highlander.Placer        = (*node)(nil)
+	_ highlander.Mover         = (*node)(nil)
+	_ highlander.MemberLister  = (*node)(nil)
 )
 
 // runs says whether the node was neither crashed nor closed.
@@ -141,6 +143,27 @@ func (n *node) Holders(ctx context.Context) (holders []highlander.Holder, err er
 		}
 	}
 	return holders, nil
+}
+
+// Members implements [highlander.MemberLister].
+func (n *node) Members(ctx context.Context) ([]highlander.Member, error) {
+	n.cluster.mu.Lock()
+	defer n.cluster.mu.Unlock()
+	if err := n.usable(ctx); err != nil {
+		return nil, err
+	}
+	return n.members(), nil
+}
+
+// members returns this node and those that it reaches, sorted by name.
+func (n *node) members() (members []highlander.Member) {
+	for _, other := range n.cluster.nodes {
+		if other == n || n.side() != alone && other.side() == n.side() {
+			members = append(members, highlander.Member{Node: other.name, Since: other.since})
+		}
+	}
+	slices.SortFunc(members, func(a, b highlander.Member) int { return cmp.Compare(a.Node, b.Node) })
+	return members
 }
 
 // Move asks the holder of id to let another node have it: the one that is named, or, with

@@ -149,13 +149,7 @@ func (n *node) Inspect(ctx context.Context) (highlander.Report, error) {
 		return report, err
 	}
 
-	for _, other := range c.nodes {
-		if other == n || n.side() != alone && other.side() == n.side() {
-			report.Members = append(report.Members, highlander.Member{Node: other.name, Since: other.since})
-		}
-	}
-	slices.SortFunc(report.Members, func(a, b highlander.Member) int { return cmp.Compare(a.Node, b.Node) })
-
+	report.Members = n.members()
 	for _, id := range slices.Sorted(maps.Keys(c.records)) {
 		if status, listed := n.statusOf(id); listed {
 			report.IDs = append(report.IDs, status)

@@ -68,9 +68,7 @@ func collect(st highlander.Status, failures highlander.Failures, metrics chan<- 
 // OfCluster returns how many nodes a cluster has. Each scrape asks the cluster, which takes
 // a second at most; the metric is absent without an answer, or if the cluster cannot tell.
 func OfCluster(c highlander.Cluster) prometheus.Collector {
-	lister, ok := c.(interface {
-		Members(context.Context) ([]highlander.Member, error)
-	})
+	lister, ok := c.(highlander.MemberLister)
 	return collector(func(metrics chan<- prometheus.Metric) {
 		if !ok {
 			return

@@ -69,6 +69,8 @@ var (
 	_ highlander.StopLimiter   = (*Cluster)(nil)
 	_ highlander.Inspector     = (*Cluster)(nil)
 	_ highlander.Placer        = (*Cluster)(nil)
+	_ highlander.Mover         = (*Cluster)(nil)
+	_ highlander.MemberLister  = (*Cluster)(nil)
 	_ highlander.MessageSender = (*Cluster)(nil)
 )
 

@@ -5,6 +5,10 @@
 //	server.RegisterOnShutdown(page.Close)
 //	http.Handle("/highlander/", http.StripPrefix("/highlander", page))
 //
-// Who can open the page can see the ids, the nodes, their addresses, and the errors of
-// scheduled jobs. Put it where your metrics are.
+// The page has no login. Whoever can open it sees the ids, the nodes, their addresses, and the
+// errors of scheduled jobs, so serve it where your metrics are. With
+//
+//	ui.Options{Move: ui.MoveOf(cluster)}
+//
+// they can also move an id to another node.
 package ui

@@ -32,8 +32,8 @@ type Options struct {
 	// Title is that of the page; "Highlander" by default.
 	Title string
 
-	// Move has the page move an id to another node, as the method Move of a cluster does.
-	// Nil: the page changes nothing.
+	// Move lets whoever opens the page move an id to another node: see [MoveOf]. If it is nil,
+	// the page offers no moves.
 	Move func(ctx context.Context, id, to string) error
 
 	// Act does what a Node's Actions offer.

@@ -42,12 +42,8 @@ func ViewOf(report highlander.Report) View {
 	return v
 }
 
-type memberLister interface {
-	Members(context.Context) ([]highlander.Member, error)
-}
-
-// Of returns a Source that asks a cluster. Of a cluster that is no highlander.Inspector it has
-// the holders, and the nodes if the cluster has a method Members.
+// Of returns a [Source] that asks a cluster. If the cluster is not a [highlander.Inspector], the
+// view has only the holders, and the nodes of a [highlander.MemberLister].
 func Of(c highlander.Cluster) Source {
 	if inspector, ok := c.(highlander.Inspector); ok {
 		return func(ctx context.Context) (View, error) {
@@ -61,11 +57,20 @@ func Of(c highlander.Cluster) Source {
 			return View{}, err
 		}
 		var members []highlander.Member
-		if lister, ok := c.(memberLister); ok {
+		if lister, ok := c.(highlander.MemberLister); ok {
 			members, err = lister.Members(ctx)
 		}
 		return View{Nodes: nodesOf(members), Holders: holders}, err
 	}
+}
+
+// MoveOf returns the [Options.Move] that moves ids in a cluster. It returns nil, with which the
+// page offers no moves, if the cluster is not a [highlander.Mover].
+func MoveOf(c highlander.Cluster) func(ctx context.Context, id, to string) error {
+	if mover, ok := c.(highlander.Mover); ok {
+		return mover.Move
+	}
+	return nil
 }
 
 func nodesOf(members []highlander.Member) []Node {

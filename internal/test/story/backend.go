@@ -1,7 +1,6 @@
 package story
 
 import (
-	"context"
 
 	"highlander"
 	"highlander/highlandertest"
@@ -25,7 +24,7 @@ type backend interface {
 type node interface {
 	highlander.Cluster
 	highlander.Inspector
-	Move(ctx context.Context, id, to string) error
+	highlander.Mover
 }
 
 func newBackend(c Cluster) backend {
