@@ -8,35 +8,64 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/child"
 )
 
 // attemptEnd is how one call of Job.Run has ended.
 type attemptEnd struct {
-	outcome Outcome
-	took    time.Duration
-	cause   string
+	outcome    Outcome
+	took       time.Duration
+	cause      string
+	background Background
 }
 
-// runOnce calls Job.Run, and sends how it has ended.
-func (p *plan) runOnce(ctx context.Context, ended chan<- attemptEnd) {
-	ctx, cancel := context.WithCancel(ctx) // ends goroutines that Run leaves behind
-	defer cancel()
+// attempt is one call of Job.Run, as its holder sees it.
+type attempt struct {
+	run  entry // at the start
+	stop context.CancelCauseFunc
+
+	// ends gets the result. If that has BackgroundRunning, the end of the background work follows.
+	ends         chan attemptEnd
+	inBackground bool // the holder has received such a result
+}
+
+// startAttempt calls Job.Run in a goroutine, which calls wake after each send to attempt.ends.
+func (p *plan) startAttempt(ctx context.Context, run entry, wake func()) *attempt {
+	ctx, stop := context.WithCancelCause(context.WithValue(ctx, tickKey{}, run.Tick.time().In(p.Zone)))
+	ends := make(chan attemptEnd, 2)
+	go func() {
+		defer stop(nil) // ends goroutines that Run leaves behind
+		p.runOnce(ctx, func(end attemptEnd) {
+			ends <- end
+			wake()
+		})
+	}()
+	return &attempt{run: run, stop: stop, ends: ends}
+}
+
+// runOnce calls Job.Run, and reports how it has ended.
+func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 	if p.Timeout > 0 {
+		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, ErrTimeout)
 		defer cancel()
 	}
 
 	started := time.Now()
+	end := func(err error, background Background) {
+		outcome, cause := p.judge(context.Cause(ctx), err)
+		report(attemptEnd{outcome: outcome, took: time.Since(started), cause: cause, background: background})
+	}
+
 	err := errors.New("the run called runtime.Goexit, as t.FailNow does")
 	defer func() {
 		if value := recover(); value != nil {
 			err = &highlander.PanicError{Value: value}
 			p.Logger.Error("run panicked", "id", p.ID, "error", err, "stack", string(debug.Stack()))
 		}
-		outcome, cause := p.judge(context.Cause(ctx), err)
-		ended <- attemptEnd{outcome: outcome, took: time.Since(started), cause: cause}
+		end(err, "")
 	}()
-	err = p.Run(ctx)
+	err = p.Run(child.WithBackground(ctx, func(err error) { end(err, BackgroundRunning) }))
 }
 
 // judge returns the outcome of an attempt that returned err. If it was told to stop, nil does

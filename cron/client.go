@@ -15,6 +15,9 @@ var (
 	// ErrRunning is matched by the error of Client.Trigger if a run is going.
 	ErrRunning = errors.New("the last run is still going")
 
+	// ErrNotRunning is matched by the error of [Client.Stop] if there is nothing to stop.
+	ErrNotRunning = errors.New("no run is going")
+
 	// ErrNotAhead is matched by the error of Client.Reset if there is nothing to reset.
 	ErrNotAhead = errors.New("its last tick is not in the future")
 )
@@ -59,10 +62,17 @@ func (c *Client) Status(ctx context.Context, id string) (Status, error) {
 	return s.status(), nil
 }
 
-// Trigger starts a run now, even if the job is paused, and does not wait for its end. If a run is
-// going, the trigger is recorded as skipped, and the error matches ErrRunning.
+// Trigger starts a run now, even if the job is paused, and does not wait for its end. If a tick would
+// be skipped now, the trigger is recorded as skipped, and the error matches [ErrRunning].
 func (c *Client) Trigger(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionTrigger, ErrRunning)
+}
+
+// Stop tells all runs of a job to stop, and does not wait for their end. They are recorded as
+// interrupted, and are neither retried nor rerun. The next tick runs as usual. If no run is going
+// or waits for a retry, the error matches [ErrNotRunning].
+func (c *Client) Stop(ctx context.Context, id string) error {
+	return c.request(ctx, id, actionStop, ErrNotRunning)
 }
 
 // Pause keeps ticks and retries from starting, on every node and across restarts, until Resume. A

@@ -45,7 +45,7 @@ func (l *ledger) countFailure(run *entry) {
 // and moved the job back to try it.
 func (h *holder) successor(ctx context.Context) string {
 	failsHere := h.Failing.Ticks >= maxFailedTicks && h.Failing.Host == hostDigest(h.node)
-	if ctx.Err() != nil || !failsHere || h.isRunning() || !h.attempted && !isDue(h.Next, wallClock()) {
+	if ctx.Err() != nil || !failsHere || len(h.goingRuns()) > 0 || len(h.attempts) > 0 || !h.attempted && !isDue(h.Next, wallClock()) {
 		return ""
 	}
 

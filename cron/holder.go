@@ -33,8 +33,10 @@ type holder struct {
 	lease   highlander.LeaseInfo
 	control child.Control
 
-	runCtx        context.Context // ends when a run has to stop
-	attempt       chan attemptEnd // nil unless an attempt is going
+	runCtx        context.Context // ends when the runs have to stop
+	attempts      []*attempt      // the calls of Job.Run that have not returned
+	attemptEnded  chan struct{}   // has an element after a send to an attempt.ends
+	takesTicks    bool            // as of the last step
 	attempted     bool            // during this lease
 	healthyFor    time.Duration   // from the start of the lease to the last run that has succeeded
 	reportedAhead bool
@@ -49,6 +51,8 @@ func newHolder(ctx context.Context, p *plan, c highlander.Cluster, unsaved []rep
 		cluster: c,
 		lease:   lease,
 		control: child.ControlOf(ctx),
+
+		attemptEnded: make(chan struct{}, 1),
 	}
 }
 
@@ -58,17 +62,25 @@ func (h *holder) hold(ctx context.Context) error {
 	defer draining.Wait()
 	runCtx, stopRun := context.WithCancelCause(context.WithoutCancel(ctx))
 	h.runCtx = runCtx
-	draining.Go(func() { stopRun(h.plan.drain(ctx, runCtx, h.lease)) })
+	ctx, leave := context.WithCancelCause(ctx)
+	defer leave(nil)
+	plan := h.plan
+	draining.Go(func() { stopRun(plan.drain(ctx, runCtx, h.lease)) })
 	defer func() {
 		stopRun(highlander.ErrShutdown)
-		if h.attempt != nil {
-			h.finishAttempt(<-h.attempt) // for the report
+		for len(h.attempts) > 0 { // for the reports
+			<-h.attemptEnded
+			h.collectAttempts()
 		}
 	}()
 
 	err := h.load(ctx)
 	if err == nil {
 		err = h.serve(ctx)
+	}
+	if errors.As(err, new(child.IneligibleError)) && len(h.attempts) > 0 {
+		leave(highlander.ErrMoved) // the earlier runs get their time to drain
+		return cmp.Or(h.serve(ctx), err)
 	}
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, cause) {
 		return nil
@@ -142,62 +154,86 @@ func (h *holder) awaitReset(ctx context.Context) error {
 
 // serve returns when ctx has ended and the last result is saved.
 func (h *holder) serve(ctx context.Context) error {
-	var message string
-	for {
-		if r, ok := parseReport(message); ok {
-			h.applyReport(wallClock(), r)
+	for message := ""; ; message = h.wait(ctx) {
+		err := h.step(ctx, message)
+		switch {
+		case errors.Is(err, errAskedToMove):
+			<-ctx.Done()
+			return nil
+		case err != nil:
+			return err
+		case ctx.Err() != nil && len(h.attempts) == 0:
+			return nil
 		}
-		if successor := h.successor(ctx); successor != "" {
-			return h.handOver(ctx, successor)
-		}
+	}
+}
 
-		// A holder that is stopping leaves the ticks to the next one, except those that it skips.
-		if now := wallClock(); ctx.Err() == nil || h.attempt != nil {
-			h.reportClock(now)
-			h.advance(now)
-			if r, ok := parseRequest(message); ok {
-				h.handleRequest(now, r)
-			}
-		}
+// errAskedToMove says that a move has come before an attempt, and is about to end the holder's context.
+var errAskedToMove = errors.New("asked to move")
+
+// step deals with a message, if any, and with what is due, and saves the result.
+func (h *holder) step(ctx context.Context, message string) error {
+	h.takesTicks = ctx.Err() == nil
+	if r, ok := parseReport(message); ok {
+		h.applyReport(wallClock(), r)
+	}
+	if successor := h.successor(ctx); successor != "" {
+		return h.handOver(ctx, successor)
+	}
+
+	h.advanceNow(ctx)
+	if r, ok := parseRequest(message); ok {
+		h.answer(r)
+	}
+	for {
 		checkTime, ineligible := h.checkEligibility()
 		if ineligible != nil && h.runCtx.Err() == nil {
 			return cmp.Or(h.leaveRun(ctx), ineligible)
 		}
-		if err := h.save(ctx); err != nil {
+		if err := h.save(ctx); err != nil || !h.hasBegun() {
 			return err
 		}
-
-		// The tick is saved, so no other node will start it: start it even during a shutdown.
-		if h.hasAttemptToStart() {
-			if h.dropIfLate(wallClock().Add(-checkTime)) {
-				message = ""
-				continue
-			}
-			if !h.hasLease() || h.runCtx.Err() != nil {
-				return cmp.Or(h.leaveRun(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
-			}
-			if !h.control.Pin() { // a move has come first, and is about to end ctx
-				err := h.leaveRun(ctx)
-				<-ctx.Done()
-				return err
-			}
-			h.startAttempt()
+		if !h.dropIfLate(wallClock().Add(-checkTime)) {
+			return h.startAttempt(ctx)
 		}
-		if ctx.Err() != nil && h.attempt == nil {
-			return nil
-		}
-		message = h.wait(ctx)
+		h.advanceNow(ctx)
 	}
 }
 
-func (h *holder) hasAttemptToStart() bool {
-	return h.isRunning() && h.attempt == nil && !h.awaitsReport()
+// mayAdvance reports whether this holder deals with the ticks. One that is stopping leaves them to
+// the next one, except those that it skips.
+func (h *holder) mayAdvance() bool {
+	return h.takesTicks || h.isRunning() && !h.awaitsReport() && !h.plan.Overlap
+}
+
+func (h *holder) advanceNow(ctx context.Context) {
+	h.takesTicks = h.takesTicks && ctx.Err() == nil
+	if now := wallClock(); h.mayAdvance() {
+		h.reportClock(now)
+		h.advance(now)
+	}
+}
+
+// answer applies a request, or leaves it to the next holder, to which it will be sent again.
+func (h *holder) answer(r request) {
+	if !h.mayAdvance() && (len(h.attempts) == 0 || r.action == actionTrigger) {
+		return
+	}
+	if r.action == actionStop && h.hasBegun() { // the operator means an earlier run, and asks again
+		return
+	}
+
+	if applied := h.handleRequest(wallClock(), r); applied && r.action == actionStop {
+		for _, a := range h.attempts {
+			a.stop(errStopped)
+		}
+	}
 }
 
 // checkEligibility runs the check before an attempt is saved, so that a node that dies meanwhile
 // loses no tick. It returns how long that took, which does not make the tick too late.
 func (h *holder) checkEligibility() (time.Duration, error) {
-	if !h.hasAttemptToStart() {
+	if !h.hasBegun() {
 		return 0, nil
 	}
 	start := time.Now()
@@ -213,28 +249,22 @@ func (h *holder) leaveRun(ctx context.Context) error {
 
 // wait returns when something may have to be done, with the message that has arrived, if any.
 func (h *holder) wait(ctx context.Context) (message string) {
-	sleep := clockCheckInterval
-	if at := h.wakeAt(); !at.IsZero() {
-		sleep = min(sleep, at.Sub(wallClock()))
+	now, sleep := wallClock(), clockCheckInterval
+	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance() {
+		sleep = min(sleep, at.Sub(now))
 	}
 	stop := ctx.Done()
-	if h.attempt != nil { // drain ends it
+	if len(h.attempts) > 0 { // drain ends them
 		stop = nil
 	}
 
 	select {
-	case end := <-h.attempt:
-		h.finishAttempt(end)
+	case <-h.attemptEnded:
 	case message = <-h.lease.Messages():
 	case <-time.After(sleep):
 	case <-stop:
 	}
-
-	select {
-	case end := <-h.attempt: // a run that has ended must not make a tick be skipped
-		h.finishAttempt(end)
-	default:
-	}
+	h.collectAttempts() // in any case: a run that has ended must not make a tick be skipped
 	return message
 }
 
@@ -257,7 +287,7 @@ func (h *holder) save(ctx context.Context) error {
 		return fmt.Errorf("encode the job's state: %w", err)
 	}
 
-	if h.attempt != nil { // giving up would cut its drain short
+	if len(h.attempts) > 0 { // giving up would cut their drain short
 		ctx = h.runCtx
 	}
 	saving, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -293,25 +323,6 @@ func (h *holder) hasLease() bool {
 		expires := h.lease.Expires()
 		return expires.IsZero() || time.Until(expires) > 0
 	}
-}
-
-func (h *holder) startAttempt() {
-	ended := make(chan attemptEnd, 1)
-	h.attempt, h.attempted = ended, true
-	h.markStarted(wallClock())
-
-	tick := h.Run.Tick.time().In(h.plan.Zone)
-	h.log.Info("run started", "tick", h.format(tick), "attempt", h.Run.Attempts, "token", h.lease.Token())
-	go h.plan.runOnce(context.WithValue(h.runCtx, tickKey{}, tick), ended)
-}
-
-func (h *holder) finishAttempt(end attemptEnd) {
-	h.attempt = nil
-	h.control.Unpin()
-	if end.outcome == Succeeded {
-		h.healthyFor = time.Since(h.lease.Since)
-	}
-	h.endOwnAttempt(wallClock(), end)
 }
 
 // wallClock returns the time without its monotonic reading, so that comparisons follow the clock.

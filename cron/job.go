@@ -40,7 +40,7 @@ type Job struct {
 	ID string
 
 	// Schedule says when the job is due, in a form that Parse accepts, such as "30 2 * * *".
-	// Either Schedule or Custom is required.
+	// Either Schedule or Custom is required. With "@reboot", the job runs whenever a node takes it over.
 	Schedule string
 
 	// Custom is a schedule of your own or of another library. If it has a String method, the
@@ -85,6 +85,10 @@ type Job struct {
 	// its tick then starts more than once.
 	Rerun bool
 
+	// Overlap starts a tick while earlier runs are still going, up to ten at once, so Run is called
+	// concurrently. Without it, such a tick is skipped.
+	Overlap bool
+
 	// Logger gets the lines about ticks and runs, and those of the singleton unless
 	// highlander.WithLogger is given; slog.Default if nil.
 	Logger *slog.Logger
@@ -97,6 +101,9 @@ var (
 	// ErrInterrupted, if the error of Job.Run matches it, has the run recorded as interrupted
 	// instead of failed.
 	ErrInterrupted = errors.New("the run was interrupted")
+
+	// errStopped is the cause with which a run is told to stop after [Client.Stop].
+	errStopped = errors.New("stopped by an operator")
 )
 
 type tickKey struct{}
@@ -144,9 +151,7 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	if s.invalid != nil {
 		return s.invalid
 	}
-	p := s.plan
-	next := nextTick(p.schedule, wallClock()).In(p.Zone).Format(time.RFC3339)
-	p.Logger.Info("job scheduled", "id", p.ID, "schedule", p.text, "zone", p.Zone.String(), "next", next)
+	s.plan.logSchedule()
 
 	var delivering sync.WaitGroup
 	defer delivering.Wait()
@@ -231,6 +236,21 @@ func (p *plan) setSchedule() (err error) {
 	}
 	p.digest = digest(p.text, p.Zone.String())
 	return err
+}
+
+// runsAtTakeOver reports whether the job has a run at the start of each lease, instead of ticks.
+func (p *plan) runsAtTakeOver() bool {
+	return strings.EqualFold(strings.TrimSpace(p.Schedule), "@reboot")
+}
+
+func (p *plan) logSchedule() {
+	next := "never"
+	if tick := nextTick(p.schedule, wallClock()); !tick.IsZero() {
+		next = tick.In(p.Zone).Format(time.RFC3339)
+	} else if p.runsAtTakeOver() {
+		next = "whenever this node takes the job over"
+	}
+	p.Logger.Info("job scheduled", "id", p.ID, "schedule", p.text, "zone", p.Zone.String(), "next", next)
 }
 
 // inZone asks a custom schedule in the job's zone, as many go by the zone of their argument.

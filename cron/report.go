@@ -28,23 +28,23 @@ type report struct {
 	end attemptEnd
 }
 
-// String returns the report as a message: "cron report KEY ATTEMPT STARTED OUTCOME MILLIS CAUSE".
+// String returns the report as a message: "cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND CAUSE".
 func (r report) String() string {
-	head := fmt.Sprintf("cron report %s %d %t %s %d ", r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds())
+	head := fmt.Sprintf("cron report %s %d %t %s %d %s ", r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background)
 	return head + clip(r.end.cause, highlander.MaxMessageLen-len(head))
 }
 
 func parseReport(message string) (r report, ok bool) {
 	rest, ok := strings.CutPrefix(message, "cron report ")
-	words := strings.SplitN(rest, " ", 6)
-	if !ok || len(words) != 6 {
+	words := strings.SplitN(rest, " ", 7)
+	if !ok || len(words) != 7 {
 		return report{}, false
 	}
 
 	attempt, attemptErr := strconv.Atoi(words[1])
 	started, startedErr := strconv.ParseBool(words[2])
 	millis, millisErr := strconv.ParseInt(words[4], 10, 64)
-	end := attemptEnd{outcome: Outcome(words[3]), took: time.Duration(millis) * time.Millisecond, cause: words[5]}
+	end := attemptEnd{outcome: Outcome(words[3]), took: time.Duration(millis) * time.Millisecond, background: Background(words[5]), cause: words[6]}
 	ok = attemptErr == nil && startedErr == nil && millisErr == nil && (end.outcome == Succeeded || end.outcome.IsFailure())
 	return report{key: words[0], attempt: attempt, started: started, end: end}, ok
 }
@@ -55,41 +55,58 @@ func (r report) isAbout(e entry) bool {
 	return e.Key != "" && e.Key == r.key && e.Attempts == r.attempt && (e.Outcome == "" || e.Outcome == Interrupted)
 }
 
-// awaitsReport reports whether the open run is that of an earlier holder.
-func (l *ledger) awaitsReport() bool { return !l.reportDue.IsZero() }
-
-// beginWait has the open run of an earlier holder wait for its report. The end of the wait is saved,
-// or holders that each live for less than reportWait would never get to the next tick.
-func (l *ledger) beginWait(now time.Time) {
-	if latest := milliOf(now.Add(reportWait)); l.Run.WaitEnds == 0 || l.Run.WaitEnds > latest {
-		l.Run.WaitEnds = latest
-		l.changed = true
+// openRunOf returns the open run that r is about, or nil.
+func (s *state) openRunOf(r report) *entry {
+	for _, run := range s.openRuns() {
+		if r.isAbout(*run) {
+			return run
+		}
 	}
-	l.reportDue = l.Run.WaitEnds.time()
+	return nil
 }
 
-// abandonRun records the open run of an earlier holder as interrupted. It keeps its key, as the
-// report may yet come.
-func (l *ledger) abandonRun(now time.Time) {
+// awaitsReport reports whether the runs that are going are those of an earlier holder.
+func (l *ledger) awaitsReport() bool { return !l.reportDue.IsZero() }
+
+// beginWait has the open runs of an earlier holder wait for their reports. The end of the wait is
+// saved, or holders that each live for less than reportWait would never get to the next tick.
+func (l *ledger) beginWait(now time.Time) {
+	for _, run := range l.goingRuns() {
+		if latest := milliOf(now.Add(reportWait)); run.WaitEnds == 0 || run.WaitEnds > latest {
+			run.WaitEnds = latest
+			l.changed = true
+		}
+		l.reportDue = run.WaitEnds.time()
+	}
+}
+
+// abandonRuns records the open runs of an earlier holder as interrupted. They keep their keys, as
+// the reports may yet come.
+func (l *ledger) abandonRuns(now time.Time) {
 	l.reportDue = time.Time{}
-	l.endAttempt(now, attemptEnd{outcome: Interrupted, cause: "the node died or lost the lease"})
+	for _, run := range slices.Backward(l.goingRuns()) {
+		l.endAttempt(now, run, attemptEnd{outcome: Interrupted, cause: "the node died or lost the lease"})
+	}
 }
 
 // applyReport applies a report, unless the state has moved on or has it already.
 func (l *ledger) applyReport(now time.Time, r report) {
-	if l.Run == nil || !r.isAbout(*l.Run) {
+	run := l.openRunOf(r)
+	if run == nil {
 		if i := slices.IndexFunc(l.Results, r.isAbout); i >= 0 {
 			l.correctResult(now, i, r)
 		}
 		return
 	}
 
-	l.reportDue = time.Time{}
-	l.Run.Key = ""
-	if r.started {
-		l.endAttempt(now, r.end)
+	run.Key = ""
+	if r.started || run != l.Run {
+		l.endAttempt(now, run, r.end)
 	} else {
 		l.giveBack(now, r)
+	}
+	if len(l.goingRuns()) == 0 {
+		l.reportDue = time.Time{}
 	}
 }
 

@@ -205,7 +205,7 @@ func TestWaitForAReportDoesNotBeginAnewWithEachHolder(t *testing.T) {
 
 func TestReportFitsIntoAMessage(t *testing.T) {
 	for _, cause := range []string{"", "exit status 1", strings.Repeat("語\n", 500)} {
-		sent := report{key: "ABCDEFGH", attempt: 1 << 30, end: attemptEnd{Interrupted, 100_000 * time.Hour, cause}}
+		sent := report{key: "ABCDEFGH", attempt: 1 << 30, end: attemptEnd{outcome: Interrupted, took: 100_000 * time.Hour, cause: cause}}
 		must(t, highlander.ValidateMessage(sent.String()))
 		got, ok := parseReport(sent.String())
 		if len(cause) > 20 {

@@ -15,6 +15,7 @@ const (
 	actionPause   action = "pause"
 	actionResume  action = "resume"
 	actionReset   action = "reset"
+	actionStop    action = "stop"
 )
 
 // request is a message to the holder of a job: "cron ACTION KEY". The key is random, and the
@@ -56,13 +57,12 @@ func (s *state) replyTo(r request) (reply, bool) {
 	return s.Replies[i], true
 }
 
-// handleRequest applies a request, unless that was done before.
-func (l *ledger) handleRequest(now time.Time, r request) {
+// handleRequest applies a request, unless that was done before, and reports whether it had an effect.
+func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 	if _, done := l.replyTo(r); done {
-		return
+		return false
 	}
 
-	var applied bool
 	switch r.action {
 	case actionTrigger:
 		applied = l.trigger(now)
@@ -71,27 +71,27 @@ func (l *ledger) handleRequest(now time.Time, r request) {
 		applied = true
 	case actionReset:
 		applied = l.reset(now)
+	case actionStop: // the holder stops the attempts
+		applied = len(l.openRuns()) > 0 || l.inBackground > 0
+		l.endRetries()
 	default: // of a later release
-		return
+		return false
 	}
 	l.log.Info("job got a request", "action", r.action, "applied", applied)
 	l.Replies = slices.Insert(l.Replies[:min(len(l.Replies), maxReplies-1)], 0, reply{Key: r.key, Refused: !applied})
 	l.changed = true
+	return applied
 }
 
-// trigger begins a run beside the schedule, unless one is going.
+// trigger begins a run beside the schedule, if there is room for one.
 func (l *ledger) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if l.isRunning() {
+	if !l.hasRoom() {
 		run.Outcome = Skipped
 		l.record(run)
 		return false
 	}
-	if l.awaitsRetry() {
-		l.closeRun()
-	}
-	l.Run = &run
-	l.beginAttempt(now)
+	l.beginRun(now, &run)
 	return true
 }
 

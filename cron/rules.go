@@ -23,8 +23,10 @@ type ledger struct {
 	node string
 	log  *slog.Logger
 
-	reportDue time.Time // until then, the open run of an earlier holder waits for its report
-	dropped   bool      // a tick was dropped after its save, and no attempt has started since
+	reportDue    time.Time // until then, the open runs of an earlier holder wait for their reports
+	dropped      bool      // a tick was dropped after its save, and no attempt has started since
+	takeOverDue  bool      // the run of a job with the schedule @reboot has not begun
+	inBackground int       // attempts of this holder whose background processes are running
 
 	// Since the last save.
 	unsaved []report // what this node knows of its attempts beyond the saved state
@@ -55,16 +57,20 @@ func (s *state) setLast(p *plan, last time.Time) {
 }
 
 // takeOver continues the state of an earlier holder. mayReport says whether that one may soon tell
-// what has become of a run that it has left open.
+// what has become of the runs that it has left open.
 func (l *ledger) takeOver(now time.Time, mayReport bool) {
 	l.applyUnsaved(now)
-	switch {
-	case !l.isRunning():
-	case mayReport && l.Run.Key != "":
+	l.abandonBackground()
+	if mayReport && slices.ContainsFunc(l.goingRuns(), func(run *entry) bool { return run.Key != "" }) {
 		l.beginWait(now)
-	default:
-		l.abandonRun(now)
+	} else {
+		l.abandonRuns(now)
 	}
+	l.adoptSchedule(now)
+}
+
+// adoptSchedule replaces the schedule in the state with that of the plan, if they differ.
+func (l *ledger) adoptSchedule(now time.Time) {
 	if !l.scheduleChanged() {
 		return
 	}
@@ -91,35 +97,74 @@ func (l *ledger) scheduleChanged() bool {
 func (l *ledger) isRunning() bool   { return l.Run != nil && l.Run.Outcome == "" }
 func (l *ledger) awaitsRetry() bool { return l.Run != nil && l.Run.Outcome != "" }
 
-// advance deals with all that is due, and may begin an attempt.
+// hasBegun reports whether this holder has begun an attempt that it has yet to start.
+func (l *ledger) hasBegun() bool {
+	return l.isRunning() && slices.ContainsFunc(l.unsaved, func(r report) bool { return !r.started && r.isAbout(*l.Run) })
+}
+
+// advance deals with what is due. It begins one attempt at most.
 func (l *ledger) advance(now time.Time) {
 	if l.awaitsReport() {
 		// A rerun must wait for the report. A tick need not, as the result can be corrected.
-		if now.Before(l.reportDue) && (l.plan.Rerun || !isDue(l.Next, now)) {
+		if now.Before(l.reportDue) && (l.plan.Rerun || !l.takeOverDue && !isDue(l.Next, now)) {
 			return
 		}
-		l.abandonRun(now)
+		l.abandonRuns(now)
 	}
 
-	if l.awaitsRetry() {
-		givenBack := l.Run.Attempts == 0
-		switch {
-		case givenBack && l.Run.Manual:
-			l.beginAttempt(now)
-		case l.Paused, givenBack && isDue(l.Next, now):
-			l.closeRun()
-		case l.Run.Outcome == Interrupted:
-			l.beginAttempt(now)
-		case isDue(l.Next, now): // the next tick replaces the retries
-			l.closeRun()
-		case isDue(l.RetryAt.time(), now):
-			l.beginAttempt(now)
-		}
+	l.runAtTakeOver(now)
+	l.retry(now)
+	l.rerunEarlier(now)
+	if isDue(l.Next, now) && (!l.plan.Overlap || !l.hasBegun()) {
+		l.takeTicks(now)
 	}
-	if !isDue(l.Next, now) {
+}
+
+// runAtTakeOver begins the one run of a job with the schedule @reboot. It replaces a retry or rerun.
+func (l *ledger) runAtTakeOver(now time.Time) {
+	if l.takeOverDue && !l.Paused {
+		l.log.Info("this node has taken the job over, and runs it once")
+		l.endRetries()
+		l.beginRun(now, &entry{Tick: milliOf(now)})
+	}
+	l.takeOverDue = false
+}
+
+// retry begins the next attempt of a run that waits for one, or gives the run up.
+func (l *ledger) retry(now time.Time) {
+	if !l.awaitsRetry() {
 		return
 	}
 
+	givenBack := l.Run.Attempts == 0
+	switch {
+	case givenBack && l.Run.Manual:
+		l.beginAttempt(now)
+	case l.Paused, givenBack && isDue(l.Next, now):
+		l.closeRun(l.Run)
+	case l.Run.Outcome == Interrupted:
+		l.beginAttempt(now)
+	case isDue(l.Next, now): // the next tick replaces the retries
+		l.closeRun(l.Run)
+	case isDue(l.RetryAt.time(), now):
+		l.beginAttempt(now)
+	}
+}
+
+// endRetries makes the current or last attempt of each open run its final one.
+func (l *ledger) endRetries() {
+	for _, run := range l.openRuns() {
+		if run.Outcome != "" {
+			l.closeRun(run)
+		} else {
+			run.Final = true
+			l.changed = true
+		}
+	}
+}
+
+// takeTicks begins a run for the latest tick that is due, and records the others.
+func (l *ledger) takeTicks(now time.Time) {
 	first := l.Next
 	count, latest := ticksBetween(l.plan.schedule, l.Last, now)
 	l.changed = true
@@ -130,14 +175,13 @@ func (l *ledger) advance(now time.Time) {
 	l.setLast(l.plan, latest)
 
 	switch {
-	case l.Run != nil:
+	case !l.hasRoom():
 		l.pass(Skipped, first, count)
 	case l.plan.isTooLate(latest, now):
 		l.pass(Missed, first, count)
 	default:
 		l.pass(Missed, first, count-1)
-		l.Run = &entry{Tick: milliOf(latest)}
-		l.beginAttempt(now)
+		l.beginRun(now, &entry{Tick: milliOf(latest)})
 	}
 }
 
@@ -157,14 +201,16 @@ func (l *ledger) dropIfLate(now time.Time) bool {
 
 	l.dropped = true
 	run.Attempts = 0
-	l.closeRun()
+	l.closeRun(run)
 	return true
 }
 
 // wakeAt returns when advance has something to do next; zero if never.
-func (l *ledger) wakeAt() time.Time {
+func (l *ledger) wakeAt(now time.Time) time.Time {
 	var runDue time.Time
 	switch {
+	case l.earlierRerun() != nil:
+		return now
 	case l.awaitsReport() && l.plan.Rerun:
 		return l.reportDue
 	case l.awaitsReport():
@@ -206,11 +252,16 @@ func (l *ledger) markStarted(now time.Time) {
 	l.unsaved = slices.DeleteFunc(l.unsaved, func(r report) bool { return r.isAbout(*l.Run) })
 }
 
-// endOwnAttempt records how the attempt that this holder has started has ended.
-func (l *ledger) endOwnAttempt(now time.Time, end attemptEnd) {
-	r := report{key: l.Run.Key, attempt: l.Run.Attempts, started: true, end: end}
-	l.unsaved = append(l.unsaved, r)
+// endOwnAttempt records how an attempt that this holder has started has ended.
+func (l *ledger) endOwnAttempt(now time.Time, run entry, end attemptEnd) {
+	r := report{key: run.Key, attempt: run.Attempts, started: true, end: end}
 	l.applyReport(now, r)
+
+	if end.background == BackgroundRunning {
+		l.inBackground++
+		r.end.background = BackgroundStopped // by the time that another holder needs the report
+	}
+	l.unsaved = append(l.unsaved, r)
 }
 
 func (l *ledger) applyUnsaved(now time.Time) {
@@ -220,8 +271,7 @@ func (l *ledger) applyUnsaved(now time.Time) {
 }
 
 // endAttempt records how an attempt has ended, and plans another one if the job asks for that.
-func (l *ledger) endAttempt(now time.Time, end attemptEnd) {
-	run := l.Run
+func (l *ledger) endAttempt(now time.Time, run *entry, end attemptEnd) {
 	run.setEnd(end)
 	if end.outcome == Failed || end.outcome == TimedOut {
 		run.Failures++
@@ -230,20 +280,28 @@ func (l *ledger) endAttempt(now time.Time, end attemptEnd) {
 	l.changed = true
 
 	attrs := []any{"tick", l.format(run.Tick.time()), "attempt", run.Attempts, "duration", end.took.Round(time.Millisecond)}
+	if end.background != "" {
+		attrs = append(attrs, "background", end.background)
+	}
 	if end.outcome == Succeeded {
 		l.log.Info("run succeeded", attrs...)
-		l.closeRun()
+		l.closeRun(run)
 		return
 	}
 
 	attrs = append(attrs, "outcome", end.outcome, "ran_on", run.Node, "error", end.cause)
-	if pause, again := l.plan.retryPause(run); again {
-		l.log.Warn("run did not succeed; it will be tried again", append(attrs, "pause", pause)...)
-		l.RetryAt = milliOf(now.Add(pause))
+	pause, again := l.plan.retryPause(run)
+	replaced := run != l.Run && end.outcome != Interrupted // a later run has taken the place of its retries
+	if !again || replaced || run.Final {
+		l.log.Error("run did not succeed", attrs...)
+		l.closeRun(run)
 		return
 	}
-	l.log.Error("run did not succeed", attrs...)
-	l.closeRun()
+
+	l.log.Warn("run did not succeed; it will be tried again", append(attrs, "pause", pause)...)
+	if run == l.Run {
+		l.RetryAt = milliOf(now.Add(pause))
+	}
 }
 
 // retryPause returns how long after an unsuccessful attempt the next one is due, if there is one.
@@ -270,16 +328,19 @@ func (p *plan) failures(run *entry) int {
 }
 
 // closeRun makes the outcome of the last attempt that of the run. One that was given back is missed.
-func (l *ledger) closeRun() {
-	l.Run.Failures = 0
-	if l.Run.Attempts == 0 {
-		l.record(l.Run.asMissed())
-		l.passed = append(l.passed, l.Run.asMissed())
+func (l *ledger) closeRun(run *entry) {
+	run.Failures, run.Final = 0, false
+	if run.Attempts == 0 {
+		l.record(run.asMissed())
+		l.passed = append(l.passed, run.asMissed())
 	} else {
-		l.record(*l.Run)
+		l.record(*run)
 	}
-	l.Run = nil
-	l.RetryAt = 0
+
+	l.Earlier = slices.DeleteFunc(l.Earlier, func(open *entry) bool { return open == run })
+	if run == l.Run {
+		l.Run, l.RetryAt = nil, 0
+	}
 }
 
 // pass records a series of ticks that do not run.
@@ -296,15 +357,18 @@ func (l *ledger) pass(outcome Outcome, first time.Time, count int64) {
 func (l *ledger) markSaved() {
 	for _, series := range l.passed {
 		attrs := []any{"tick", l.format(series.Tick.time()), "ticks", series.Ticks}
-		if series.Outcome == Skipped {
-			l.log.Warn("tick skipped: the last run is still going", attrs...)
-		} else {
+		switch {
+		case series.Outcome != Skipped:
 			l.log.Warn("tick missed", attrs...)
+		case l.plan.Overlap:
+			l.log.Warn("tick skipped: too many runs are still going", append(attrs, "limit", maxOverlap)...)
+		default:
+			l.log.Warn("tick skipped: the last run is still going", append(attrs, "hint", "--overlap (Job.Overlap) would start it")...)
 		}
 	}
 	l.passed = nil
 	l.changed = false
-	l.unsaved = slices.DeleteFunc(l.unsaved, func(r report) bool { return l.Run == nil || !r.isAbout(*l.Run) })
+	l.unsaved = slices.DeleteFunc(l.unsaved, func(r report) bool { return l.openRunOf(r) == nil })
 }
 
 // record counts a result and adds it to the last ones. It extends a series of the same outcome,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -32,6 +33,7 @@ type state struct {
 	Next  time.Time `json:"next,omitzero"`
 
 	Run     *entry       `json:"run,omitempty"`
+	Earlier []*entry     `json:"earlier,omitempty"` // other open runs, the latest first; 0.2 leaves them alone
 	RetryAt unixMilli    `json:"retry,omitempty"`
 	Failing failureCount `json:"failing,omitzero"`
 
@@ -47,7 +49,7 @@ const (
 	countTriggered = "triggered"
 )
 
-// entry is a Result as it is stored. The names are short, as eleven have to fit.
+// entry is a Result as it is stored. The names are short, as twenty have to fit.
 type entry struct {
 	Tick     unixMilli `json:"t"`
 	Ticks    int64     `json:"c,omitempty"`
@@ -62,16 +64,20 @@ type entry struct {
 	Key      string    `json:"k,omitempty"` // identifies the attempt for a report, while its outcome is unknown
 	WaitEnds unixMilli `json:"w,omitempty"` // of the wait for that report, once a holder has begun it
 
+	Background Background `json:"b,omitempty"`
+	Final      bool       `json:"x,omitempty"` // no attempt follows this one, while the run is open
+
 	unknown unknownFields
 }
 
 func (e entry) end() attemptEnd {
-	return attemptEnd{outcome: e.Outcome, took: time.Duration(e.Millis) * time.Millisecond, cause: e.Error}
+	return attemptEnd{outcome: e.Outcome, took: time.Duration(e.Millis) * time.Millisecond, cause: e.Error, background: e.Background}
 }
 
 func (e *entry) setEnd(end attemptEnd) {
 	e.WaitEnds = 0
 	e.Outcome = end.outcome
+	e.Background = end.background
 	e.Millis = end.took.Milliseconds()
 	e.Error = clip(end.cause, maxErrorLen)
 }
@@ -124,6 +130,9 @@ func decodeState(data []byte) (*state, error) {
 	if s.Last.IsZero() {
 		return nil, errors.New("the job's state is damaged: it has no last tick")
 	}
+	if slices.Contains(s.Earlier, nil) {
+		return nil, errors.New("the job's state is damaged: an open run is null")
+	}
 	return s, nil
 }
 
@@ -150,7 +159,7 @@ func (s *state) encode() ([]byte, error) {
 }
 
 // shrink gives up the least useful detail, and reports whether there was one. It drops a
-// whole result only to make room for the fields of a later release.
+// whole result only to make room for many open runs, or for the fields of a later release.
 func (s *state) shrink() bool {
 	steps := []struct{ spared, errorLen, nodeLen int }{
 		{spared: 1, errorLen: 40, nodeLen: maxNodeLen},
@@ -165,8 +174,10 @@ func (s *state) shrink() bool {
 				return true
 			}
 		}
-		if step.spared == 0 && s.Run != nil && s.Run.shorten(step.errorLen, step.nodeLen) {
-			return true
+		for _, run := range slices.Backward(s.openRuns()) {
+			if (step.spared == 0 || run != s.Run) && run.shorten(step.errorLen, step.nodeLen) {
+				return true
+			}
 		}
 	}
 

@@ -35,7 +35,7 @@ func TestTenResultsFitWithLongNamesAndErrors(t *testing.T) {
 		for range 2 * MaxResults {
 			l.handleRequest(now, newRequest(actionTrigger))
 			now = now.Add(1000 * time.Hour)
-			l.endOwnAttempt(now, attemptEnd{Failed, 1000 * time.Hour, strings.Repeat(filler, 5000)})
+			l.endOwnAttempt(now, *l.Run, attemptEnd{outcome: Failed, took: 1000 * time.Hour, cause: strings.Repeat(filler, 5000)})
 			l.Run.Late = l.Run.Millis
 			data, err := l.encode()
 			must(t, err)
@@ -77,7 +77,7 @@ func TestStoredStateIsReadAndUnknownDataKept(t *testing.T) {
 	l.state, err = decodeState([]byte(storedState))
 	must(t, err)
 	l.advance(tick.Add(time.Hour))
-	l.endOwnAttempt(tick.Add(time.Hour), attemptEnd{Succeeded, 0, ""})
+	l.endOwnAttempt(tick.Add(time.Hour), *l.Run, attemptEnd{outcome: Succeeded, took: 0, cause: ""})
 	data, err := l.encode()
 	must(t, err)
 	for _, kept := range []string{`"owner":{"team":"a"}`, `"vetoed":7`, `"rss":42`, `"succeeded":1`} {
@@ -109,7 +109,7 @@ func TestNoTickRepeatsWhenTheClockIsSetBack(t *testing.T) {
 		now := start.Add(time.Duration(hour) * time.Hour)
 		if l.advance(now); l.isRunning() {
 			started = append(started, l.Run.Tick.time().Hour())
-			l.endOwnAttempt(now, attemptEnd{Succeeded, 0, ""})
+			l.endOwnAttempt(now, *l.Run, attemptEnd{outcome: Succeeded, took: 0, cause: ""})
 		}
 	}
 	if len(started) != 3 || started[2] != 3 {

@@ -16,7 +16,7 @@ const (
 	Succeeded   Outcome = "succeeded"   // Run returned nil
 	Failed      Outcome = "failed"      // Run returned an error or panicked
 	TimedOut    Outcome = "timed-out"   // the run was stopped after Job.Timeout
-	Interrupted Outcome = "interrupted" // the node died, lost the lease, or stopped the run after Job.Drain
+	Interrupted Outcome = "interrupted" // the node died, lost the lease, or stopped the run after Job.Drain or Client.Stop
 	Missed      Outcome = "missed"      // no node could start the tick in time
 	Skipped     Outcome = "skipped"     // the previous run was still going
 )
@@ -38,10 +38,25 @@ type Result struct {
 	Duration time.Duration `json:"duration_ns,omitempty"`
 	Attempts int           `json:"attempts,omitempty"`
 	Error    string        `json:"error,omitempty"`
+
+	// Background is empty unless a command has left processes behind. The other fields describe the
+	// command itself.
+	Background Background `json:"background,omitempty"`
 }
 
+// Background says what became of the processes that a command of "highlander cron" has left behind.
+type Background string
+
+// The states of background processes.
+const (
+	BackgroundRunning Background = "running"
+	BackgroundEnded   Background = "ended"   // by themselves
+	BackgroundStopped Background = "stopped" // with the lease, after the time-out, or by an operator
+)
+
 // Counts accounts for the ticks of a job since its first deploy. Each tick up to Status.Last and
-// each trigger is counted under one outcome or under Paused, except for Status.Running.
+// each trigger is counted under one outcome or under Paused, except for the runs that are open:
+// Status.Running and Status.Earlier.
 type Counts struct {
 	Succeeded   int64 `json:"succeeded"`
 	Failed      int64 `json:"failed"`
@@ -79,6 +94,9 @@ type Status struct {
 	// has an Outcome, that is of its last attempt, and the next one is due at RetryAt.
 	Running *Result   `json:"running,omitempty"`
 	RetryAt time.Time `json:"retry_at,omitzero"`
+
+	// Earlier has the runs that began before Running and are still open: see [Job.Overlap].
+	Earlier []Result `json:"earlier,omitempty"`
 
 	Results []Result `json:"results"` // the newest first, at most MaxResults
 	Counts  Counts   `json:"counts"`
@@ -155,8 +173,12 @@ func (s *state) status() Status {
 			Triggered:   s.Counts[countTriggered],
 		},
 	}
-	if s.Run != nil {
-		status.Running = new(s.Run.result())
+	for i, run := range s.openRuns() {
+		if i == 0 {
+			status.Running = new(run.result())
+		} else {
+			status.Earlier = append(status.Earlier, run.result())
+		}
 	}
 	for i, e := range s.Results {
 		status.Results[i] = e.result()
@@ -175,5 +197,7 @@ func (e entry) result() Result {
 		Duration: time.Duration(e.Millis) * time.Millisecond,
 		Attempts: e.Attempts,
 		Error:    e.Error,
+
+		Background: e.Background,
 	}
 }

@@ -1,0 +1,42 @@
+package cron
+
+import "time"
+
+// endBackground records how the background processes of an attempt have ended.
+func (l *ledger) endBackground(run entry, end attemptEnd) {
+	l.inBackground--
+	background := BackgroundEnded
+	attrs := []any{"tick", l.format(run.Tick.time()), "duration", end.took.Round(time.Millisecond)}
+	if end.outcome == Succeeded {
+		l.log.Info("the background processes of a run have ended", attrs...)
+	} else {
+		background = BackgroundStopped
+		l.log.Warn("the background processes of a run were stopped", append(attrs, "cause", end.cause)...)
+	}
+
+	for _, e := range l.entries() {
+		if e.Background == BackgroundRunning && e.Tick == run.Tick && e.Attempts == run.Attempts {
+			e.Background = background
+			l.changed = true
+		}
+	}
+}
+
+// abandonBackground records that no background process has outlived the lease of an earlier holder.
+func (l *ledger) abandonBackground() {
+	for _, e := range l.entries() {
+		if e.Background == BackgroundRunning {
+			e.Background = BackgroundStopped
+			l.changed = true
+		}
+	}
+}
+
+// entries returns the open runs and the results.
+func (s *state) entries() []*entry {
+	all := s.openRuns()
+	for i := range s.Results {
+		all = append(all, &s.Results[i])
+	}
+	return all
+}

@@ -1,0 +1,63 @@
+package cron
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"highlander"
+)
+
+// startAttempt starts the attempt that has been saved. No other node will start it, so it starts
+// even during a shutdown.
+func (h *holder) startAttempt(ctx context.Context) error {
+	if !h.hasLease() || h.runCtx.Err() != nil {
+		return cmp.Or(h.leaveRun(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
+	}
+	if len(h.attempts) == 0 && !h.control.Pin() {
+		return cmp.Or(h.leaveRun(ctx), errAskedToMove)
+	}
+
+	h.attempted = true
+	h.markStarted(wallClock())
+	h.log.Info("run started", "tick", h.format(h.Run.Tick.time()), "attempt", h.Run.Attempts, "token", h.lease.Token())
+	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, func() {
+		select {
+		case h.attemptEnded <- struct{}{}:
+		default:
+		}
+	}))
+	return nil
+}
+
+// collectAttempts records what the attempts have sent. It does not block.
+func (h *holder) collectAttempts() {
+	if len(h.attempts) == 0 {
+		return
+	}
+	if h.attempts = slices.DeleteFunc(h.attempts, h.collect); len(h.attempts) == 0 {
+		h.control.Unpin()
+	}
+}
+
+// collect records what an attempt has sent, and reports whether it has returned.
+func (h *holder) collect(a *attempt) bool {
+	for len(a.ends) > 0 {
+		end := <-a.ends
+		if a.inBackground {
+			h.endBackground(a.run, end)
+			return true
+		}
+
+		if end.outcome == Succeeded {
+			h.healthyFor = time.Since(h.lease.Since)
+		}
+		h.endOwnAttempt(wallClock(), a.run, end)
+		if end.background == "" {
+			return true
+		}
+		a.inBackground = true
+	}
+	return false
+}

@@ -1,0 +1,47 @@
+package cron
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+func TestStopEndsTheRunsForGood(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", Job{Overlap: true, Rerun: true, Retries: 3, Run: slowAt(10*time.Hour, 1, 2)})
+		w.until("2h30m")
+		must(w.t, w.client.Stop(w.t.Context(), "job"))
+		if err := w.client.Stop(w.t.Context(), "job"); !errors.Is(err, ErrNotRunning) {
+			w.t.Errorf("second stop: %v", err)
+		}
+
+		w.until("3h10m")
+		status := w.status()
+		if status.Counts != (Counts{Succeeded: 1, Interrupted: 2}) || len(w.starts) != 3 || status.Results[1].Error != "stopped by an operator" {
+			w.t.Errorf("%+v after the starts %q", status, w.starts)
+		}
+	})
+}
+
+func TestStopEndsRetries(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", Job{Retries: 3, RetryDelay: 20 * time.Minute, Run: failing})
+		w.until("1h10m")
+		must(w.t, w.client.Stop(w.t.Context(), "job"))
+		w.until("1h59m")
+		w.expect("a 01:00", "01:00 failed")
+	})
+}
+
+func TestStopEndsARunThatIsDraining(t *testing.T) {
+	inWorld(t, func(w *world) {
+		job := Job{Drain: 10 * time.Hour, Rerun: true, Run: slowAt(10*time.Hour, 1)}
+		stop := w.serve("a", job)
+		w.serve("b", job)
+		w.until("1h10m")
+		stop()
+		must(w.t, w.client.Stop(w.t.Context(), "job"))
+		w.until("2h10m")
+		w.expect("a 01:00, b 02:00", "01:00 interrupted, 02:00 succeeded")
+	})
+}

@@ -1,0 +1,21 @@
+package child
+
+import "context"
+
+type backgroundKey struct{}
+
+// WithBackground returns the context for one attempt of a job, in which [GoOnInBackground] calls report.
+func WithBackground(ctx context.Context, report func(error)) context.Context {
+	return context.WithValue(ctx, backgroundKey{}, report)
+}
+
+// GoOnInBackground makes err the result of the attempt that has ctx, although its function has not
+// returned. The job's next tick no longer waits for it, but its lease does: the function is drained
+// and told to stop like any run. It then returns nil if its work has ended by itself.
+//
+// GoOnInBackground does not block. Call it at most once, from the goroutine of the attempt.
+func GoOnInBackground(ctx context.Context, err error) {
+	if report, ok := ctx.Value(backgroundKey{}).(func(error)); ok {
+		report(err)
+	}
+}
