@@ -18,6 +18,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/pool"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/internal/async"
@@ -146,11 +147,11 @@ func (n *cronNode) serve(ctx context.Context) error {
 		return err
 	}
 
-	guards, err := startGuardPool(guarded, n.output)
+	guards, err := pool.Start(pool.Options{Guard: guarded, Logger: n.log, Output: n.output, Stdout: os.Stdout, Stderr: os.Stderr})
 	if err != nil {
 		return err
 	}
-	defer guards.close()
+	defer guards.Close()
 
 	var schedulers []*cron.Scheduler
 	var singletons []*highlander.Singleton
@@ -190,17 +191,17 @@ func (n *cronNode) reportReady(ctx context.Context, s *highlander.Singleton) {
 }
 
 // runCommand runs the command of a job once. It is a cron.Job.Run.
-func (n *cronNode) runCommand(ctx context.Context, guards *guardPool, job cronJob) error {
+func (n *cronNode) runCommand(ctx context.Context, guards *pool.Pool, job cronJob) error {
 	lease, _ := highlander.FromContext(ctx)
 	command := job.command
 	command.Env = environ(lease, append(slices.Clip(job.env), "HIGHLANDER_TICK="+cron.TickOf(ctx).Format(time.RFC3339))...)
 
-	exit, err := guards.run(ctx, job.ID, command, func() time.Time {
+	exit, err := guards.Run(ctx, pool.Request{ID: job.ID, Command: command, Deadline: func() time.Time {
 		if n.kill.Err() != nil {
 			return time.Now()
 		}
 		return deadline(lease.Expires(), n.cluster.Patience())
-	})
+	}})
 
 	killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)
 	switch {

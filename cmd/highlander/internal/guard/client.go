@@ -3,6 +3,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
@@ -22,6 +23,10 @@ import (
 const (
 	startGrace = 10 * time.Second // how long the start of a command may take
 	stopGrace  = 5 * time.Second  // how long after Command.Shutdown the command may take to be gone
+
+	// stragglerTime is how long processes may outlast the main process without counting as
+	// background processes. The reader of a process substitution is one that does.
+	stragglerTime = 100 * time.Millisecond
 
 	// lookEvery is how often highlander sends the deadline, and how often the guard looks at its
 	// clock at least: timers stand still while the machine sleeps, the deadline does not.
@@ -83,8 +88,9 @@ func (c *Client) startGuard() (*guardProcess, error) {
 		cmd.Stdin = nil // only the foreground process group may read from a terminal
 	}
 	if c.opts.Output != nil {
-		_ = c.opts.Output.Chmod(0o666) // for a Command.User that opens /dev/stdout
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = nil, c.opts.Output, c.opts.Output
+		stdout, stderr := c.opts.Output, cmp.Or(c.opts.ErrorOutput, c.opts.Output)
+		_, _ = stdout.Chmod(0o666), stderr.Chmod(0o666) // for a Command.User that opens /dev/stdout
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = nil, stdout, stderr
 	}
 	cmd.ExtraFiles = []*os.File{ordersR, reportsW, c.opts.Port}
 	if c.opts.Port == nil {
@@ -172,14 +178,22 @@ func (c *Client) Close() {
 // ctx if that ended first, or an *exec.Error if the command cannot be started. With
 // ErrDeadline and ErrGuardDied, Exit says how the command ended. After ErrGuardDied the
 // next Run starts a new guard, or returns why it cannot.
-func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (exit Exit, err error) {
+func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (Exit, error) {
+	// The deadline is read before a new guard is started, as highlander may be frozen then.
+	return c.run(ctx, Task{Command: cmd, Deadline: deadline}, instantOf(deadline()))
+}
+
+// run runs a task whose first deadline is until. Without Task.Background, what the main process
+// leaves behind is stopped.
+func (c *Client) run(ctx context.Context, task Task, until instant) (exit Exit, err error) {
+	cmd, keep := task.Command, task.Background != nil
 	if ctx.Err() != nil {
 		return Exit{}, context.Cause(ctx)
 	}
 	if cmd.User != nil && !cmd.User.isOwn() && !maySignalOthers() {
 		return Exit{}, &exec.Error{Name: cmd.Path, Err: errCannotStopUser}
 	}
-	until, expired := instantOf(deadline()), false // before a new guard is started, as highlander may be frozen then
+
 	p := c.process.Load()
 	select {
 	case <-p.reports: // it has died: between commands a guard reports nothing
@@ -190,11 +204,12 @@ func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time
 	}
 	cgroup := newCgroup(c.opts.Logger)
 	defer cgroup.remove()
-	p.send(message{Kind: msgStart, Command: cmd, Cgroup: cgroup, Deadline: until})
+	p.send(message{Kind: msgStart, Command: cmd, Keep: keep, Cgroup: cgroup, Deadline: until})
 
 	look := time.Tick(lookEvery)
 	noReport := time.After(startGrace) // for the guard to report
-	stop, group := ctx.Done(), 0
+	var outlasted <-chan time.Time     // other processes have outlasted the main process
+	stop, group, expired := ctx.Done(), 0, false
 	for {
 		select {
 		case m, alive := <-p.reports:
@@ -215,7 +230,9 @@ func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time
 			case m.Kind == msgExited:
 				exit = m.Exit
 				c.opts.Logger.Info("command ended", "code", exit.Code, "signal", signalName(exit.Signal))
-				if m.Others {
+				if m.Others && keep {
+					outlasted = time.After(stragglerTime)
+				} else if m.Others {
 					c.opts.Logger.Info("ending what the command left behind", "grace", cmd.Shutdown)
 				}
 			case m.Errno != 0:
@@ -225,9 +242,13 @@ func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time
 			default:
 				return exit, nil
 			}
+		case <-outlasted:
+			if ctx.Err() == nil && exit.BeforeDeadline && !expired && !until.passed() {
+				task.Background(exit)
+			}
 		case <-look:
-			next := instantOf(deadline())   // before the check, as highlander may be frozen between the two
-			if until.passed() && !expired { // highlander or the guard was frozen, or the lease is lost
+			next := instantOf(task.Deadline()) // before the check, as highlander may be frozen between the two
+			if until.passed() && !expired {    // highlander or the guard was frozen, or the lease is lost
 				expired = true
 				noReport = time.After(lookEvery)
 			}

@@ -73,6 +73,20 @@ type Options struct {
 	// Output, if set, is a pipe for the standard output and error of commands, and their standard input
 	// is empty. Otherwise they have highlander's.
 	Output *os.File
+
+	// ErrorOutput, if set, is a pipe that takes the place of Output for the standard error.
+	ErrorOutput *os.File
+}
+
+// Task is what [Group.Run] runs.
+type Task struct {
+	Command             Command
+	Output, ErrorOutput *os.File         // as in [Options]
+	Deadline            func() time.Time // as for [Client.Run]
+
+	// Background is called at most once, with the exit of the main process, if that has ended
+	// by itself and other processes keep running. It must not block.
+	Background func(Exit)
 }
 
 // Session names the session of a node on a server that keeps leases. The zero value is none.

@@ -3,11 +3,13 @@
 package guard
 
 import (
+	"context"
 	"io"
 	"os"
+	"time"
 )
 
-// Group starts the guards of a node that runs several commands at once. When highlander is killed,
+// Group has the guards of a node that runs several commands at once. When highlander is killed,
 // other nodes take over only once the commands of all of them are gone.
 //
 // In an embedded cluster, each guard keeps the port open. On a server, each keeps a pipe open in the
@@ -36,17 +38,46 @@ func StartGroup(opts Options) (*Group, error) {
 	return &Group{opts: Options{Logger: opts.Logger, Port: w}, keeper: keeper}, nil
 }
 
-// Start starts a guard with an Options.Output, which may be nil. It may be called concurrently.
-func (g *Group) Start(output *os.File) (*Client, error) {
+// Run runs a task under a guard of its own, and may be called concurrently. It is like [Client.Run],
+// except that with Task.Background, what the main process leaves behind is not stopped until ctx ends.
+func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
+	until := instantOf(task.Deadline())
+	var client *Client
+	started := make(chan error, 1)
+	go func() {
+		var err error
+		client, err = g.start(task)
+		started <- err
+	}()
+
+	// The deadline moves while the guard starts, but not once it has passed: if highlander was
+	// frozen meanwhile, another node may have taken over.
+	for look := time.Tick(lookEvery); ; {
+		select {
+		case err := <-started:
+			if err != nil {
+				return Exit{}, err
+			}
+			defer client.Close()
+			return client.run(ctx, task, until)
+		case <-look:
+			if next := instantOf(task.Deadline()); !until.passed() {
+				until = next
+			}
+		}
+	}
+}
+
+func (g *Group) start(task Task) (*Client, error) {
 	opts := g.opts
-	opts.Output = output
+	opts.Output, opts.ErrorOutput = task.Output, task.ErrorOutput
 	if opts.Port != nil {
 		opts.Port = duplicate(opts.Port)
 	}
 	return Start(opts)
 }
 
-// Close ends the group. Close its clients first.
+// Close ends the group. Call it after the last Run has returned.
 func (g *Group) Close() {
 	if g.keeper != nil {
 		g.keeper.Close()

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"errors"
 	"log/slog"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ func TestGroupEndsTheSessionAfterItsLastGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer group.Close()
-	member, err := group.Start(nil)
+	member, err := group.start(Task{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,4 +30,28 @@ func TestGroupEndsTheSessionAfterItsLastGuard(t *testing.T) {
 
 	_ = member.process.Load().pipe.Close()
 	s.answer(t, s.asked(t))
+}
+
+// Another node may run the command by the time that highlander wakes.
+func TestGroupStartsNothingIfTheDeadlinePassesWhileTheGuardStarts(t *testing.T) {
+	group, err := StartGroup(Options{Logger: discard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer group.Close()
+
+	guards.Lock() // holds up the start
+	calls := 0
+	_, err = group.Run(t.Context(), Task{Command: newListener(t).command(t, "exit:0"), Deadline: func() time.Time {
+		switch calls++; calls {
+		case 1:
+			return time.Now().Add(lookEvery / 2)
+		case 2:
+			guards.Unlock()
+		}
+		return inAnHour()
+	}})
+	if !errors.Is(err, ErrDeadline) {
+		t.Errorf("Run returned %v, want ErrDeadline", err)
+	}
 }

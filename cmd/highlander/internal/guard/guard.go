@@ -108,6 +108,7 @@ type guard struct {
 	tree     *tree // the command and all it forked; nil if nothing is left
 	cgroup   cgroup
 	command  Command
+	keep     bool // what the main process leaves behind keeps running
 	deadline instant
 	expired  bool    // the deadline has passed while the command ran
 	killAt   instant // never until the command was told to stop
@@ -174,6 +175,7 @@ func (g *guard) start(m message) {
 	g.tree = started
 	g.cgroup = m.Cgroup
 	g.command = command
+	g.keep = m.Keep
 	g.expired = false
 	g.killAt = never
 	g.deadline = instant(g.newest.Load()) // the start may have taken long
@@ -184,6 +186,9 @@ func (g *guard) start(m message) {
 func (g *guard) stop() {
 	g.killAt = now() + instant(max(g.command.Shutdown, 0))
 	g.sendStopSignal()
+	if g.keep && g.tree.ended {
+		g.tree.stopOtherGroups(g.stopSignal())
+	}
 }
 
 // sendStopSignal signals the process group, or the main process while that is to stop first.
@@ -216,9 +221,10 @@ func (g *guard) look() {
 		return
 	}
 	switch { // the main process may have left others behind
-	case exit != nil && g.killAt == never:
+	case exit == nil, g.killAt == never && g.keep:
+	case g.killAt == never:
 		g.stop()
-	case exit != nil && g.command.SignalMain:
+	case g.command.SignalMain:
 		g.sendStopSignal()
 	}
 	if g.deadline.passed() { // highlander is frozen: it has neither renewed the lease nor ended the command

@@ -28,9 +28,9 @@ func (*Client) Run(context.Context, Command, func() time.Time) (Exit, error) {
 // Group starts no guards.
 type Group struct{}
 
-func StartGroup(Options) (*Group, error)       { return nil, errors.ErrUnsupported }
-func (*Group) Start(*os.File) (*Client, error) { return nil, errors.ErrUnsupported }
-func (*Group) Close()                          {}
+func StartGroup(Options) (*Group, error)               { return nil, errors.ErrUnsupported }
+func (*Group) Run(context.Context, Task) (Exit, error) { return Exit{}, errors.ErrUnsupported }
+func (*Group) Close()                                  {}
 
 func ClaimInherited() map[int]*os.File              { return nil }
 func Forwarded(bool) []os.Signal                    { return nil }

@@ -21,6 +21,7 @@ type message struct {
 	Session   Session        // msgSetup
 	Inherited []int          // msgSetup: the numbers that commands expect for the descriptors from fdInherited on
 	Command   Command        // msgStart
+	Keep      bool           // msgStart: what the main process leaves behind keeps running
 	Cgroup    cgroup         // msgStart: of the command
 	Deadline  instant        // msgStart, msgDeadline
 	Signal    syscall.Signal // msgSignal

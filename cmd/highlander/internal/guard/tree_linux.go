@@ -97,6 +97,26 @@ func (t *tree) stopOrphans(sig syscall.Signal) {
 	}
 }
 
+// stopOtherGroups sends sig to each further process group that the command has made.
+func (t *tree) stopOtherGroups(sig syscall.Signal) {
+	byParent := map[int][]proc.Process{}
+	for _, p := range proc.All() {
+		byParent[p.Parent] = append(byParent[p.Parent], p)
+	}
+
+	signaled := map[int]bool{t.leader: true}
+	for queue := byParent[os.Getpid()]; len(queue) > 0; queue = queue[1:] {
+		p := queue[0]
+		queue = append(queue, byParent[p.PID]...)
+		t.told[p.PID] = true
+		if !signaled[p.Group] && p.Group > 1 { // the group of a process that is being reaped reads as 0 or -1
+			signaled[p.Group] = true
+			_ = unix.Kill(-p.Group, sig)
+			_ = unix.Kill(-p.Group, unix.SIGCONT)
+		}
+	}
+}
+
 // kill kills the cgroup or, without one, the process group and all children. Call kill again
 // after each death: the guard inherits the children of the dead process.
 func (t *tree) kill() {

@@ -49,7 +49,9 @@ func (t *tree) reap() (exit *Exit, died, left bool) {
 func (t *tree) signalGroup(sig syscall.Signal) { _ = unix.Kill(-t.leader, sig) }
 func (t *tree) kill()                          { t.signalGroup(unix.SIGKILL) }
 
-func (t *tree) stopOrphans(syscall.Signal) {} // nobody knows them
+// What has left the process group cannot be found.
+func (t *tree) stopOrphans(syscall.Signal)     {}
+func (t *tree) stopOtherGroups(syscall.Signal) {}
 
 // endOrphans ends the process group of the command of a guard that died.
 func endOrphans(group int, _ cgroup) {

@@ -1,0 +1,90 @@
+package pool
+
+import (
+	"context"
+	"os"
+	"sync"
+	"time"
+
+	"highlander/internal/async"
+)
+
+// output has the pipes of one run. A command that fills one waits until the sink takes more.
+type output struct {
+	id             string
+	stdout, stderr *os.File // for the command; stderr is nil if one pipe takes both
+
+	copying sync.WaitGroup
+	ctx     context.Context // ends when the rest of the output is dropped
+	drop    context.CancelFunc
+}
+
+// sink is where the output of runs goes.
+type sink interface {
+	// copy copies from the pipe of a run until that ends, or until ctx does.
+	copy(ctx context.Context, id string, pipe *os.File)
+}
+
+// openOutput starts to copy the output of a run. If it succeeds, call finishOutput after the run.
+func (p *Pool) openOutput(req Request) (out *output, err error) {
+	out = &output{id: req.ID}
+	out.ctx, out.drop = context.WithCancel(context.Background())
+
+	switch {
+	case p.output == nil:
+	case !req.RawOutput:
+		out.stdout, err = out.pipeTo(p.output)
+	default:
+		out.stdout, err = out.pipeTo(p.stdout)
+		if err == nil && p.stderr != p.stdout {
+			out.stderr, err = out.pipeTo(p.stderr)
+		}
+	}
+	if err != nil {
+		p.finishOutput(out)
+		return nil, err
+	}
+	return out, nil
+}
+
+func (o *output) pipeTo(s sink) (*os.File, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	o.copying.Go(func() {
+		defer r.Close()
+		defer context.AfterFunc(o.ctx, func() { _ = r.Close() })()
+		s.copy(o.ctx, o.id, r)
+	})
+	return w, nil
+}
+
+// finishOutput waits until the output of a run that has ended is copied. If nobody reads it, or a
+// process elsewhere was handed the pipe, the job must not wait: the copy then continues in the backlog.
+func (p *Pool) finishOutput(out *output) {
+	_, _ = out.stdout.Close(), out.stderr.Close() // they may be nil
+	copied := make(chan struct{})
+	p.copying.Go(func() {
+		out.copying.Wait()
+		out.drop()
+		close(copied)
+	})
+
+	select {
+	case <-copied:
+		return
+	case <-time.After(async.FlushTime):
+	}
+
+	select {
+	case p.backlog <- struct{}{}:
+		p.copying.Go(func() {
+			<-copied
+			<-p.backlog
+		})
+	default:
+		out.drop()
+		p.log.Warn("dropping the output of a run: the output of highlander is not being read", "id", out.id)
+	}
+}

@@ -1,0 +1,95 @@
+package pool
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"log/slog"
+	"os"
+)
+
+const (
+	maxLogLine = 16 << 10 // a longer line is logged in pieces
+	maxRawLine = 4 << 20  // a longer line is written in pieces, and other lines may come between them
+)
+
+// turn is a lock for which a run does not have to wait forever.
+type turn chan struct{}
+
+func newTurn() turn { return make(turn, 1) }
+
+// do calls f with the lock held, and reports whether it did so before ctx ended.
+func (t turn) do(ctx context.Context, f func()) bool {
+	select {
+	case t <- struct{}{}:
+		defer func() { <-t }()
+		f()
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// logSink logs each line that is not blank.
+type logSink struct {
+	turn turn
+	log  *slog.Logger
+}
+
+func (s *logSink) copy(ctx context.Context, id string, pipe *os.File) {
+	lines := bufio.NewReaderSize(pipe, maxLogLine)
+	for {
+		line, _, err := lines.ReadLine()
+		if err != nil {
+			return
+		}
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		if !s.turn.do(ctx, func() { s.log.Info("job output", "id", id, "line", string(line)) }) {
+			return
+		}
+	}
+}
+
+// rawSink passes output through, in whole lines. All that it adds is a newline between a line
+// that lacks one and the output of somebody else.
+type rawSink struct {
+	turn   turn
+	w      io.Writer
+	shared bool     // the log writes to w too, at any time
+	open   *os.File // the pipe whose line is not terminated yet, if any; guarded by turn
+}
+
+func (s *rawSink) copy(ctx context.Context, _ string, pipe *os.File) {
+	chunks := bufio.NewScanner(pipe)
+	chunks.Buffer(nil, maxRawLine)
+	chunks.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		end := bytes.LastIndexByte(data, '\n') + 1
+		switch {
+		case end > 0:
+			return end, data[:end], nil
+		case atEOF && len(data) > 0 && s.shared:
+			return len(data), append(bytes.Clone(data), '\n'), nil
+		case atEOF && len(data) > 0, len(data) == maxRawLine:
+			return len(data), data, nil
+		}
+		return 0, nil, nil
+	})
+	for chunks.Scan() && s.turn.do(ctx, func() { s.write(pipe, chunks.Bytes()) }) {
+	}
+}
+
+// write ignores errors: a job must not fail because the reader of its output is gone.
+func (s *rawSink) write(from *os.File, chunk []byte) {
+	if s.open != nil && s.open != from {
+		_, _ = io.WriteString(s.w, "\n")
+	}
+	_, _ = s.w.Write(chunk)
+
+	s.open = nil
+	if chunk[len(chunk)-1] != '\n' {
+		s.open = from
+	}
+}
