@@ -1,6 +1,7 @@
 package highlander
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"highlander/internal/child"
 )
 
 // Service is something that runs until its context ends. It has the shape of
@@ -105,24 +108,21 @@ func (spec ChildSpec) withDefaults() (ChildSpec, error) {
 	if err := ValidateID(spec.ID); err != nil {
 		return spec, fmt.Errorf("highlander: ChildSpec.ID: %w", err)
 	}
-	bad := func(field string, value any, allowed string) error {
-		return fmt.Errorf("highlander: child %q: ChildSpec.%s is %v; %s", spec.ID, field, value, allowed)
+	if err := validateChild("ChildSpec", spec.Service, spec.Restart, spec.Shutdown); err != nil {
+		return spec, fmt.Errorf("highlander: child %q: %w", spec.ID, err)
 	}
-	switch {
-	case spec.Service == nil:
-		return spec, bad("Service", "nil", "a child needs one")
-	case isSupervisor(spec.Service):
-		return spec, bad("Service", "a *suture.Supervisor", "that can be served only once, and a child may be run again; "+
-			"build it in a ServiceFunc: func(ctx context.Context) error { sup := suture.New(...); sup.Add(...); return sup.Serve(ctx) }")
-	case spec.Restart < Permanent || spec.Restart > Temporary:
-		return spec, bad("Restart", spec.Restart, "Permanent, Transient and Temporary are allowed")
-	case spec.Shutdown < 0:
-		return spec, bad("Shutdown", spec.Shutdown, "it must not be negative (zero means "+DefaultShutdown.String()+")")
-	case spec.Window < 0:
-		return spec, bad("Window", spec.Window, "it must not be negative (zero means "+DefaultWindow.String()+")")
+	if spec.Window < 0 {
+		return spec, fmt.Errorf("highlander: child %q: ChildSpec.Window is %v; it must not be negative (zero means %v)", spec.ID, spec.Window, DefaultWindow)
 	}
 	if err := validateMeta(spec.Meta); err != nil {
 		return spec, fmt.Errorf("highlander: child %q: ChildSpec.Meta: %w", spec.ID, err)
+	}
+
+	if tree, ok := spec.Service.(*Supervisor); ok {
+		spec.Shutdown = cmp.Or(spec.Shutdown, tree.shutdown())
+		if spec.Restart == Permanent { // a supervisor returns nil only when its children are done
+			spec.Restart = Transient
+		}
 	}
 	if spec.Shutdown == 0 {
 		spec.Shutdown = DefaultShutdown
@@ -139,9 +139,41 @@ func (spec ChildSpec) withDefaults() (ChildSpec, error) {
 	return spec, nil
 }
 
-// isSupervisor reports whether service is a *suture.Supervisor of any major
+// shutdownAfterLoss returns how long the child needs to stop when its lease is lost. A job does not
+// drain then, and a supervisor stops its children together. spec is valid, and has no defaults yet.
+func (spec ChildSpec) shutdownAfterLoss() time.Duration {
+	shutdown := spec.Shutdown
+	switch service := spec.Service.(type) {
+	case child.Job:
+		return cmp.Or(shutdown, DefaultShutdown) - service.DrainTime()
+	case *Supervisor:
+		shutdown = cmp.Or(shutdown, service.shutdownAfterLoss())
+	}
+	return cmp.Or(shutdown, DefaultShutdown)
+}
+
+// validateChild checks the fields that ChildSpec and Child share. typeName is one of these two.
+func validateChild(typeName string, service Service, restart Restart, shutdown time.Duration) error {
+	bad := func(field string, value any, allowed string) error {
+		return fmt.Errorf("%s.%s is %v; %s", typeName, field, value, allowed)
+	}
+	switch {
+	case service == nil || service == (*Supervisor)(nil):
+		return bad("Service", "nil", "a child needs one")
+	case isSutureSupervisor(service):
+		return bad("Service", "a *suture.Supervisor", "that can be served only once, and a child may be run again; "+
+			"build it in a ServiceFunc: func(ctx context.Context) error { sup := suture.New(...); sup.Add(...); return sup.Serve(ctx) }")
+	case restart < Permanent || restart > Temporary:
+		return bad("Restart", restart, "Permanent, Transient and Temporary are allowed")
+	case shutdown < 0:
+		return bad("Shutdown", shutdown, "it must not be negative (zero means "+DefaultShutdown.String()+")")
+	}
+	return nil
+}
+
+// isSutureSupervisor reports whether service is a *suture.Supervisor of any major
 // version. It compares the name of the type, as this package does not import suture.
-func isSupervisor(service Service) bool {
+func isSutureSupervisor(service Service) bool {
 	t := reflect.TypeOf(service)
 	return t.Kind() == reflect.Pointer && t.Elem().Name() == "Supervisor" &&
 		strings.HasPrefix(t.Elem().PkgPath(), "github.com/thejerf/suture/")

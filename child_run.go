@@ -3,38 +3,45 @@ package highlander
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime/debug"
 	"slices"
 	"time"
 
 	"highlander/internal/child"
+	"highlander/internal/safeerr"
 )
 
-// childRun is one run of the child, in a goroutine of its own.
+// childRun is one run of the child of a singleton or supervisor, in a goroutine of its own.
 type childRun struct {
-	cancel   context.CancelCauseFunc // of the child's context
-	told     bool                    // the child was told to stop; for the goroutine of Serve
-	returned chan struct{}           // closed when the child has returned
-	err      error                   // the child's error; valid once returned is closed
+	ctx        context.Context         // of the child
+	cancel     context.CancelCauseFunc // of ctx
+	returned   chan struct{}           // closed when the child has returned
+	returnedAt time.Time               // valid once returned is closed
+	err        error                   // the child's error; valid once returned is closed
 
 	// For the goroutine of Serve.
+	told         bool // the child was told to stop
 	startedAt    time.Time
-	passedAfter  time.Duration // from the start to the last health check that passed
+	healthySince time.Time     // the start, or the last failure of a supervised child within it
+	bestBefore   time.Duration // the longest healthy time before healthySince
+	givenUp      bool          // a supervisor within it has given up, so it is healthy no more
+	passedAfter  time.Duration // from healthySince to the last health check that passed
 	checkFailing bool          // a health check has failed since then
-	unhealthy    error         // the last failed check of an unhealthy child
+	unhealthy    error         // why the child is unhealthy; nil if it is not
 }
 
-// startChild runs the child. Its context has the values of ctx, but does not end with it: it
+// newChildRun prepares a run. Its context has the values of ctx, but does not end with it: it
 // ends when the child is told to stop, with a cause.
-func startChild(ctx context.Context, service Service) *childRun {
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	r := &childRun{cancel: cancel, returned: make(chan struct{}), startedAt: time.Now()}
-	go r.serve(ctx, service)
+func newChildRun(ctx context.Context) *childRun {
+	now := time.Now()
+	r := &childRun{returned: make(chan struct{}), startedAt: now, healthySince: now}
+	r.ctx, r.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	return r
 }
 
 // serve calls the child and notes what it returned or panicked with.
-func (r *childRun) serve(ctx context.Context, service Service) {
+func (r *childRun) serve(service Service) {
 	defer close(r.returned)
 	defer r.cancel(nil) // ends goroutines that the child left running
 	r.err = errGoexit
@@ -42,8 +49,9 @@ func (r *childRun) serve(ctx context.Context, service Service) {
 		if value := recover(); value != nil {
 			r.err = &PanicError{Value: value, Stack: debug.Stack()}
 		}
+		r.returnedAt = time.Now()
 	}()
-	r.err = service.Serve(ctx)
+	r.err = safeerr.Of(service.Serve(r.ctx))
 }
 
 // stop tells the child to stop and reports whether this was the first time. The
@@ -62,10 +70,25 @@ func (r *childRun) healthyFor() time.Duration {
 	if handOver, ok := errors.AsType[child.HandOverError](r.err); ok {
 		return handOver.HealthyFor
 	}
-	if r.checkFailing {
-		return r.passedAfter
+	return r.healthyUntil(r.returnedAt)
+}
+
+// healthyUntil returns the longest time before end in which the child was healthy.
+func (r *childRun) healthyUntil(end time.Time) time.Duration {
+	switch {
+	case r.givenUp:
+		return r.bestBefore
+	case r.checkFailing:
+		return max(r.bestBefore, r.passedAfter)
 	}
-	return time.Since(r.startedAt)
+	return max(r.bestBefore, end.Sub(r.healthySince))
+}
+
+// noteTreeFailure ends a healthy time, because a supervised child has failed. Otherwise a tree that
+// restarts a child for a minute would count as healthy.
+func (r *childRun) noteTreeFailure(now time.Time, givenUp bool) {
+	r.bestBefore = r.healthyUntil(now)
+	r.healthySince, r.passedAfter, r.givenUp = now, 0, givenUp
 }
 
 // isDone reports whether a child that ended by itself with err is done.
@@ -93,4 +116,10 @@ func (i *intensity) allow(now time.Time) bool {
 	i.restarts = slices.DeleteFunc(i.restarts, func(t time.Time) bool { return now.Sub(t) > i.window })
 	i.restarts = append(i.restarts, now)
 	return len(i.restarts) <= i.max
+}
+
+// exceeded returns the error for a child that allow has refused after it ended with last.
+func (i *intensity) exceeded(name string, last error) error {
+	return fmt.Errorf("%w of child %q: more than %d within %v; the last failure: %w",
+		ErrTooManyRestarts, name, i.max, i.window, failure(last))
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"highlander/internal/safeerr"
 )
 
 // Cluster is where leases come from: package gossip, a server, or the in-memory one
@@ -211,5 +213,5 @@ func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v", e.Value) }
 // Unwrap returns Value if it is an error, else nil.
 func (e *PanicError) Unwrap() error {
 	err, _ := e.Value.(error)
-	return err
+	return safeerr.Of(err)
 }

@@ -56,9 +56,13 @@ const (
 	EventIneligible
 	// EventEligible: the eligibility check passes again.
 	EventEligible
+	// EventRestarted: a [Supervisor] within the child restarts one of its children; Err names that
+	// one, and says why. The singleton's child goes on running.
+	EventRestarted
 )
 
-// eventKinds has the name and the log line of each event. The method overrun logs EventOverrun.
+// eventKinds has the name and the log line of each event. The method overrun logs EventOverrun,
+// and the supervisor logs EventRestarted.
 var eventKinds = map[EventKind]struct {
 	name  string
 	level slog.Level
@@ -83,6 +87,7 @@ var eventKinds = map[EventKind]struct {
 	EventUnhealthy:   {"unhealthy", slog.LevelError, "child is unhealthy", "error"},
 	EventIneligible:  {"ineligible", slog.LevelWarn, "eligibility check failed, not waiting for the lease", "error"},
 	EventEligible:    {"eligible", slog.LevelInfo, "eligibility check passed", "error"},
+	EventRestarted:   {name: "restarted"},
 }
 
 // String returns the name of k in lower case.
@@ -115,7 +120,7 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 		l.add(&l.acquired)
 	case kind == EventLost && errors.Is(err, ErrConflict):
 		l.add(&l.conflicts)
-	case kind == EventFailed:
+	case kind == EventFailed || kind == EventRestarted:
 		l.add(&l.failures.Exits)
 	case kind == EventCheckFailed:
 		l.add(&l.failures.Checks)

@@ -40,12 +40,14 @@ type life struct {
 	held         *held           // nil without a lease
 	child        *childRun       // nil unless it runs
 	monitor      healthMonitor   // of child
+	tree         treeLink        // of child
 	finished     *childRun       // the last run of a child that is done
 	intensity    intensity
 	streak       streak
-	restarting   bool      // the next start follows a failure
-	waitingSince time.Time // for WithMaxWait
-	err          error     // what Serve returns
+	pauses       retry.Backoff // of WithBackoff
+	restarting   bool          // the next start follows a failure
+	waitingSince time.Time     // for WithMaxWait
+	err          error         // what Serve returns
 }
 
 // step is a state: it does its work and returns the next state, nil at the end.
@@ -83,7 +85,7 @@ func newLife(ctx context.Context, s *Singleton) *life {
 		Singleton: s,
 		ctx:       ctx,
 		intensity: intensity{max: s.spec.MaxRestarts, window: s.spec.Window},
-		streak:    streak{pauses: retry.Backoff{First: firstBackoff, Max: s.options.maxBackoff}},
+		pauses:    retry.Backoff{First: firstBackoff, Max: s.options.maxBackoff},
 	}
 }
 
@@ -199,7 +201,7 @@ func (l *life) starting() step {
 	}
 	l.show(Running, l.held)
 	l.emit(EventStarted, nil)
-	l.child = startChild(l.leaseContext(), l.spec.Service)
+	l.startChild()
 	l.startChecks()
 	l.held.reason = ""
 	l.setCondition("")
@@ -210,10 +212,7 @@ func (l *life) starting() step {
 // first in this order counts: the child is done, the lease is lost, ctx ended, a move, the child
 // failed, a health check failed. After a loss, ErrShutdown would tell the child that it still has the lease.
 func (l *life) running() step {
-	var stable <-chan time.Time
-	if l.failedInRow > 0 && l.options.health == nil { // otherwise it takes a check that passes
-		stable = time.After(stableAfter)
-	}
+	stable := l.stableTimer()
 	for moves := false; ; {
 		var check checkResult
 		var look <-chan time.Time
@@ -229,6 +228,10 @@ func (l *life) running() step {
 		case check = <-l.monitor.results:
 			if check.err == nil {
 				l.handlePassedCheck()
+			}
+		case report := <-l.tree.reports:
+			if l.handleTreeReport(report) {
+				stable = l.stableTimer()
 			}
 		case <-look:
 		case <-stable:
@@ -248,11 +251,20 @@ func (l *life) running() step {
 		case l.child.hasReturned():
 			return l.failing
 		case check.err != nil:
-			if l.handleFailedCheck(check); l.child.unhealthy != nil {
-				return l.unhealthy
-			}
+			l.handleFailedCheck(check)
+		}
+		if l.child.unhealthy != nil {
+			return l.unhealthy
 		}
 	}
+}
+
+// stableTimer fires when the child has run for long enough for its failures not to be shown any more.
+func (l *life) stableTimer() <-chan time.Time {
+	if l.failedInRow == 0 || l.options.health != nil { // with a health check, it takes one that passes
+		return nil
+	}
+	return time.After(stableAfter)
 }
 
 // failing decides where and when a child that has ended by itself runs again.
@@ -271,24 +283,41 @@ func (l *life) failing() step {
 		return l.handingOver(handOver)
 	}
 
-	// A clean exit counts only towards the intensity: many programs work in rounds, and expect a restart.
 	tooFast := !l.intensity.allow(time.Now())
-	if run.err == nil && !tooFast {
-		l.endStreak()
-		l.restarting = true
+	tooOften := l.streak.noteExit(run.err, tooFast, l.spec.MaxRestarts)
+	l.restarting = true
+	if l.streak.failures == 0 {
+		l.failedInRow = 0
 		return l.starting
 	}
 
 	l.held.reason = ReasonFailed
 	l.failedInRow++
-	l.streak.cleanFor = 0
-	if tooFast && l.options.maxBackoff == 0 {
-		l.err = fmt.Errorf("%w of child %q: more than %d within %v; the last failure: %w",
-			ErrTooManyRestarts, l.spec.ID, l.intensity.max, l.intensity.window, failure(err))
+	var giveUp error
+	if tooFast {
+		giveUp = l.intensity.exceeded(l.spec.ID, err)
+	}
+
+	// A supervisor within the child has made the restarts already: more would multiply the counts.
+	if escalated, ok := errors.AsType[*escalation](err); ok {
+		switch escalated.reason {
+		case invalidTree:
+			l.err = escalated.err
+			return l.releasing
+		case failedTooFast:
+			giveUp = escalated.err
+		case failedInRow:
+			tooOften = true
+		case singletonEnded:
+		}
+	}
+
+	if giveUp != nil && l.options.maxBackoff == 0 {
+		l.err = giveUp
 		l.emit(EventGaveUp, l.err)
 		return l.releasing
 	}
-	tooOften := l.countFailure() || tooFast
+	tooOften = tooOften || giveUp != nil
 	return l.afterFailure(err, tooOften, tooOften)
 }
 
@@ -299,15 +328,9 @@ func (l *life) unhealthy() step {
 	return l.stopWithLease(ErrUnhealthy, func() step {
 		l.held.reason = ReasonUnhealthy
 		l.failedInRow++
-		return l.afterFailure(err, l.countFailure(), true)
+		l.restarting = true
+		return l.afterFailure(err, l.streak.noteFailure(l.spec.MaxRestarts), true)
 	})
-}
-
-// countFailure reports whether the child has now failed more than MaxRestarts times in a row.
-func (l *life) countFailure() bool {
-	l.restarting = true
-	l.streak.failures++
-	return l.streak.failures > l.spec.MaxRestarts
 }
 
 // afterFailure returns the state that follows a failure with err: a back-off if the child has
@@ -317,7 +340,7 @@ func (l *life) afterFailure(err error, tooOften, preferMove bool) step {
 	switch {
 	case l.leaseEnded() || l.ctx.Err() != nil: // starting deals with both
 	case tooOften && l.options.maxBackoff > 0:
-		pause := l.streak.pauses.Next()
+		pause := l.pauses.Next()
 		l.emit(EventBackoff, err, inRow, slog.Duration("pause", pause.Round(time.Millisecond)))
 		return l.yielding(pause)
 	case preferMove && l.anotherNodeWaits():
@@ -384,6 +407,7 @@ func (l *life) stopWithLease(cause error, next step) step {
 func (l *life) losing() step {
 	cause := l.lossCause()
 	l.stopChecks()
+	l.tree.hurry(cause)
 	told := l.child.stop(cause)
 	left := l.timeToStop()
 	l.show(Stopping, l.held)
@@ -495,6 +519,7 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 				l.hang()
 			}
 		case left() == 0:
+			l.tree.hurry(cause)
 			l.overrun(cause, holding, first)
 			first, left, pause = false, countdown(pause), 2*pause
 		}
@@ -510,6 +535,7 @@ func (l *life) stopped() {
 func (l *life) forgetChild() *childRun {
 	run := l.child
 	l.child = nil
+	l.tree.hurry(nil) // frees the context
 	l.stopChecks()
 	l.showHung(false)
 	l.noteRun(run)

@@ -13,6 +13,9 @@ const (
 	// firstBackoff is the first pause of WithBackoff, before the jitter.
 	firstBackoff = time.Second
 
+	// defaultMaxBackoff is the longest pause of [Serve].
+	defaultMaxBackoff = 30 * time.Second
+
 	// yieldTime is how long a node whose child has failed lets other nodes queue up first.
 	yieldTime = time.Second
 )
@@ -28,37 +31,60 @@ func WithBackoff(maxPause time.Duration) Option {
 	return func(o *options) { o.maxBackoff = maxPause }
 }
 
-// streak counts the consecutive failures of the child on this node, across leases.
+// streak counts the consecutive failures of a child. A singleton keeps it across leases.
 type streak struct {
 	failures int
-	pauses   retry.Backoff
 	cleanFor time.Duration // the sum of the last runs, if they have ended without an error
 }
 
-// noteRun forgets earlier failures if a child that has returned was healthy for long enough.
-// Runs that end without an error add up.
-func (l *life) noteRun(run *childRun) {
-	healthyFor := l.streak.cleanFor + run.healthyFor()
-	l.streak.cleanFor = 0
+// noteRun forgets earlier failures if a child that has returned was healthy for long enough, and
+// returns for how long it was. Runs that end without an error add up.
+func (s *streak) noteRun(run *childRun) (healthyFor time.Duration) {
+	healthyFor = s.cleanFor + run.healthyFor()
+	s.cleanFor = 0
 	if run.err == nil && !run.told {
-		l.streak.cleanFor = healthyFor
+		s.cleanFor = healthyFor
 	}
 
 	if healthyFor >= stableAfter {
-		l.endStreak()
-		l.streak.pauses.Reset()
+		s.failures = 0
+	}
+	return healthyFor
+}
+
+// noteExit counts that the child has ended by itself with err, and reports whether it has now failed
+// more than limit times in a row. A clean exit ends the streak, unless it exceeds the intensity:
+// many programs work in rounds, and expect a restart.
+func (s *streak) noteExit(err error, tooFast bool, limit int) (tooOften bool) {
+	if err == nil && !tooFast {
+		s.failures = 0
+		return false
+	}
+	return s.noteFailure(limit)
+}
+
+// noteFailure reports whether the child has now failed more than limit times in a row.
+func (s *streak) noteFailure(limit int) (tooOften bool) {
+	s.cleanFor = 0
+	s.failures++
+	return s.failures > limit
+}
+
+// noteRun forgets earlier failures and pauses if a child that has returned was healthy for long enough.
+func (l *life) noteRun(run *childRun) {
+	healthyFor := l.streak.noteRun(run)
+	if healthyFor >= stableAfter {
+		l.pauses.Reset()
+		if run.healthySince.Equal(run.startedAt) { // otherwise a supervised child has failed since
+			l.failedInRow = 0
+		}
 	}
 	l.demotion.NoteRun(healthyFor)
 }
 
-func (l *life) endStreak() {
-	l.failedInRow = 0
-	l.streak.failures = 0
-}
-
 // showStable stops reporting earlier failures of a child that has proved stable.
 func (l *life) showStable() {
-	l.failedInRow = 0
+	l.failedInRow, l.tree.failuresBefore = 0, 0
 	l.setCondition("")
 }
 

@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
+
+	"highlander/internal/safeerr"
 )
 
 // maxHungCalls is how many calls of one check may be running after their time-out. A call
@@ -43,7 +45,7 @@ func (c *checker) call(ctx context.Context) error {
 				err = &PanicError{Value: value, Stack: debug.Stack()}
 			}
 		}()
-		err = c.check(ctx)
+		err = safeerr.Of(c.check(ctx))
 	}()
 
 	select {

@@ -136,7 +136,7 @@ func monitorHealth(ctx context.Context, c *checker, interval time.Duration, coun
 
 // handlePassedCheck notes for how long the child has now been healthy.
 func (l *life) handlePassedCheck() {
-	l.child.passedAfter = time.Since(l.child.startedAt)
+	l.child.passedAfter = time.Since(l.child.healthySince)
 	l.child.checkFailing = false
 	if l.child.passedAfter >= stableAfter {
 		l.showStable()

@@ -2,7 +2,6 @@ package highlander
 
 import (
 	"context"
-	"time"
 
 	"highlander/internal/child"
 )
@@ -47,15 +46,6 @@ func (c jobCheckpoint) Save(ctx context.Context, data []byte) error {
 }
 
 func (c jobCheckpoint) Load(ctx context.Context) ([]byte, error) { return c.lease.LoadForJob(ctx) }
-
-// shutdownAfterLoss returns how long the child needs to stop when its lease is lost. A job does
-// not drain then.
-func (spec ChildSpec) shutdownAfterLoss() time.Duration {
-	if job, ok := spec.Service.(child.Job); ok {
-		return spec.Shutdown - job.DrainTime()
-	}
-	return spec.Shutdown
-}
 
 // handingOver returns the state that releases the lease of a job whose runs keep failing here.
 func (l *life) handingOver(err child.HandOverError) step {

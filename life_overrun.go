@@ -74,7 +74,7 @@ func (l *life) exitUnlessReturned() {
 // stopWithin returns how long before its expiry the lease has to be reported as lost: the time
 // that the child needs, as far as the cluster allows.
 func (l *life) stopWithin() time.Duration {
-	shutdown := l.spec.shutdownAfterLoss()
+	shutdown := l.afterLoss
 	needed := max(shutdown+l.margin(), shutdown) // the sum overflows if Shutdown is "for ever"
 	if limiter, ok := l.cluster.(StopLimiter); ok {
 		return min(needed, limiter.MaxStopWithin())
@@ -84,7 +84,7 @@ func (l *life) stopWithin() time.Duration {
 
 // logStopLimit says so if a child whose lease is lost gets less than ChildSpec.Shutdown.
 func (l *life) logStopLimit() {
-	shutdown, afterLoss := l.spec.shutdownAfterLoss(), l.stopWithin()-l.margin()
+	shutdown, afterLoss := l.afterLoss, l.stopWithin()-l.margin()
 	if afterLoss >= shutdown {
 		return
 	}

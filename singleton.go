@@ -3,6 +3,7 @@ package highlander
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -22,6 +23,8 @@ type Singleton struct {
 	options options
 	invalid error // what is wrong with the arguments of Wrap; Serve returns it
 	exit    func(code int)
+
+	afterLoss time.Duration // how long the child needs to stop when the lease is lost
 
 	log    *slog.Logger // never blocks; nil before the first Serve without WithLogger
 	events *async.Queue // of the observer's calls; nil without an observer
@@ -62,6 +65,9 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 		s.queue = s.events.Call
 	}
 	s.spec, s.invalid = spec.withDefaults()
+	if s.invalid == nil {
+		s.afterLoss = spec.shutdownAfterLoss()
+	}
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster given to Wrap is nil; a singleton needs one", spec.ID)
 	}
@@ -104,14 +110,22 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 // Serve may be called again after it has returned, and starts anew. While it
 // runs, a second call is refused with an error.
 func (s *Singleton) Serve(ctx context.Context) error {
-	if s.invalid != nil {
-		return s.invalid
+	if err := s.validate(); err != nil {
+		return err
 	}
 	if err := s.begin(); err != nil {
 		return err
 	}
 	defer s.show(Idle, nil)
 	return newLife(ctx, s).run()
+}
+
+// validate returns what is wrong with the arguments of Wrap, or with a supervisor that is the child.
+func (s *Singleton) validate() error {
+	if tree, ok := s.spec.Service.(*Supervisor); ok && s.invalid == nil {
+		return tree.validate(s.spec.ID)
+	}
+	return s.invalid
 }
 
 // String returns the name of the singleton for logs, as supervisors show it.
@@ -243,6 +257,29 @@ func WithReleaseWhenDone() Option {
 // lease is kept: a mere shutdown never exits.
 func WithExitOnOverrun() Option {
 	return func(o *options) { o.exitOnOverrun = true }
+}
+
+// Serve keeps fn running on one node of the cluster c, until ctx ends. Every replica calls it with
+// the same id: one runs fn, and the others wait to take over.
+//
+// fn must run until its context ends, and then return soon. If it returns earlier, even with nil,
+// it is called again; for work that has an end, use [Run]. If it keeps failing, it moves to another
+// node, and the nodes retry in turn with pauses of up to 30 seconds: see [WithBackoff].
+//
+// When ctx ends, Serve waits for fn, releases the lease and returns nil. It returns an error if an
+// argument is not valid or the cluster is closed, or as an option says. For metrics, probes or the
+// settings of [ChildSpec], use [Wrap].
+func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
+	spec := ChildSpec{ID: id}
+	if fn != nil {
+		spec.Service = ServiceFunc(fn)
+	}
+	opts = append([]Option{WithBackoff(defaultMaxBackoff)}, opts...)
+
+	if err := Wrap(c, spec, opts...).Serve(ctx); !errors.Is(err, ErrShutdown) {
+		return err
+	}
+	return nil
 }
 
 // Run runs fn once, on one node of the cluster c, then releases the lease of

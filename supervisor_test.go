@@ -3,10 +3,12 @@ package highlander_test
 import (
 	"context"
 	"errors"
-	"maps"
+	"fmt"
+	"log/slog"
 	"math"
+	"runtime"
 	"slices"
-	"sync"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,210 +16,253 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/highlandertest"
 )
 
-// A supervisor as the child: it is built anew for each run, for a
-// suture.Supervisor can be served only once, and it waits for its services as
-// long as they take.
-func TestSupervisorAsTheChild(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var tr tracker
-		var causes []error // why the supervisors were told to stop
-		cluster := highlandertest.New()
-		start := func(node string) {
-			pair := highlander.ServiceFunc(func(ctx context.Context) error {
-				sup := suture.New(node, suture.Spec{Timeout: math.MaxInt64})
-				sup.Add(tr.child(node + ": one"))
-				sup.Add(tr.child(node + ": two"))
-				err := sup.Serve(ctx)
-				causes = append(causes, context.Cause(ctx))
-				return err
-			})
-			ctx, cancel := context.WithCancel(t.Context())
-			served := make(chan struct{})
-			go func() {
-				defer close(served)
-				highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "pair", Service: pair}).Serve(ctx)
-			}()
-			t.Cleanup(func() {
-				cancel()
-				<-served
-			})
-			synctest.Wait()
-		}
-		start("a")
-		start("b")
-		tr.mustRun(t, "a: one", "a: two")
-
-		for range 3 { // each loss goes through both nodes
-			cluster.Expire("pair")
-			time.Sleep(time.Second) // the cleanup
-			tr.mustRun(t, "b: one", "b: two")
-			cluster.Expire("pair")
-			time.Sleep(time.Second)
-			tr.mustRun(t, "a: one", "a: two")
-		}
-		if want := slices.Repeat([]error{highlander.ErrLeaseLost}, 6); !slices.Equal(causes, want) {
-			t.Errorf("the supervisors were told to stop with %v, want %v", causes, want)
-		}
-		if names := slices.Sorted(maps.Keys(tr.cleaned)); !slices.Equal(names, []string{"a: one", "a: two", "b: one", "b: two"}) {
-			t.Errorf("%q have cleaned up, want all four", names)
-		}
-		// The contexts of suture are derived from the child's: the cause is there, if
-		// the supervisor was not first to cancel the service itself.
-		for name, cause := range tr.cleaned {
-			if cause != highlander.ErrLeaseLost && cause != context.Canceled {
-				t.Errorf("%s was told to stop with %v, want %v", name, cause, highlander.ErrLeaseLost)
-			}
-		}
+// stopsIn is a child that notes when and why it is told to stop, and returns cleanup later.
+func stopsIn(tl *timeline, name string, cleanup time.Duration) highlander.Child {
+	return named(name, func(ctx context.Context) error {
+		<-ctx.Done()
+		tl.add("%s told: %v", name, context.Cause(ctx))
+		time.Sleep(cleanup)
+		return nil
 	})
 }
 
-// The lease is released only when the last service below has returned.
-func TestSupervisorAsTheChildIsWaitedFor(t *testing.T) {
+func named(name string, serve highlander.ServiceFunc) highlander.Child {
+	return highlander.Child{Name: name, Service: serve}
+}
+
+func oneForOne(children ...highlander.Service) *highlander.Supervisor {
+	return highlander.Supervise(highlander.OneForOne, children...)
+}
+
+// serveFor serves s until it returns, and ends its context after d. It returns how long that took.
+func serveFor(t *testing.T, s highlander.Service, d time.Duration) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	start := time.Now()
+	err := s.Serve(ctx)
+	return time.Since(start), err
+}
+
+// mustHave compares the timeline with want, in which the lines of one moment may be in any order.
+func (tl *timeline) mustHave(t *testing.T, want ...string) {
+	t.Helper()
+	synctest.Wait()
+	if got := strings.Split(tl.text(), "\n"); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
+		t.Errorf("this happened:\n%s\n\nwanted:\n%s", tl.text(), strings.Join(want, "\n"))
+	}
+}
+
+func mustSay(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || err.Error() != want {
+		t.Errorf("error is\n%v\nwant\n%s", err, want)
+	}
+}
+
+// logTo returns a logger that puts the message and the attribute "child" of each line on tl.
+func logTo(tl *timeline, level slog.Level) *slog.Logger {
+	return slog.New(timelineHandler{tl, level})
+}
+
+type timelineHandler struct {
+	tl    *timeline
+	level slog.Level
+}
+
+func (h timelineHandler) Enabled(_ context.Context, level slog.Level) bool { return level >= h.level }
+func (h timelineHandler) WithAttrs([]slog.Attr) slog.Handler               { return h }
+func (h timelineHandler) WithGroup(string) slog.Handler                    { return h }
+
+func (h timelineHandler) Handle(_ context.Context, r slog.Record) error {
+	for attr := range r.Attrs {
+		if attr.Key == "child" {
+			h.tl.add("%s: %s", attr.Value, r.Message)
+		}
+	}
+	return nil
+}
+
+func TestSupervisorStartsInOrderAndStopsInReverse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tl := newTimeline()
-		pair := highlander.ServiceFunc(func(ctx context.Context) error {
-			sup := suture.New("pair", suture.Spec{Timeout: math.MaxInt64})
-			sup.Add(untilTold(tl, time.Second))
-			sup.Add(untilTold(tl, time.Minute))
-			return sup.Serve(ctx)
-		})
-		r := serve(t, tl, highlander.ChildSpec{Service: pair})
-		r.cluster.grant(t)
-		r.end()
-		time.Sleep(time.Minute)
-		mustMatch(t, r.returned(t), context.Canceled)
+		inner := oneForOne(stopsIn(tl, "b", time.Second), stopsIn(tl, "c", 2*time.Second))
+		tree := oneForOne(stopsIn(tl, "a", time.Second), highlander.Child{Name: "inner", Service: inner}, stopsIn(tl, "d", time.Second))
+		tree.Logger = logTo(tl, slog.LevelDebug)
+
+		if took, err := serveFor(t, tree, time.Minute); err != nil || took != time.Minute+5*time.Second {
+			t.Errorf("Serve returned %v after %v", err, took)
+		}
 		tl.mustBe(t, `
-			0s waiting
-			0s acquired #1
-			0s started #1
-			0s stopping #1: shutdown
-			1s child returns
-			5s overrun #1: shutdown
-			1m0s child returns
-			1m0s stopped #1: context canceled
-			1m0s release called
-			1m0s released #1`)
+			0s a: starting a supervised child
+			0s inner: starting a supervised child
+			0s inner/b: starting a supervised child
+			0s inner/c: starting a supervised child
+			0s d: starting a supervised child
+			1m0s d told: shutdown
+			1m1s c told: shutdown
+			1m3s b told: shutdown
+			1m4s a told: shutdown`)
 	})
 }
 
-// Run, too, calls its function again when the lease is back after a loss.
-func TestSupervisorAsTheChildOfRun(t *testing.T) {
+func TestChildThatOverrunsDelaysTheNextOnlyByItsShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var tr tracker
-		cluster := highlandertest.New()
-		ctx, cancel := context.WithCancel(t.Context())
-		served := make(chan error)
-		go func() {
-			served <- highlander.Run(ctx, cluster.Node("a"), "pair", func(ctx context.Context) error {
-				sup := suture.NewSimple("pair")
-				sup.Add(tr.child("one"))
-				sup.Add(tr.child("two"))
-				return sup.Serve(ctx)
-			})
-		}()
-		tr.mustRun(t, "one", "two")
-		cluster.Expire("pair")
-		time.Sleep(time.Second) // the cleanup
-		tr.mustRun(t, "one", "two")
-		cancel()
-		mustMatch(t, <-served, highlander.ErrShutdown)
-		tr.mustRun(t)
+		tl := newTimeline()
+		slow := stopsIn(tl, "slow", time.Hour)
+		slow.Shutdown = 2 * time.Second
+		patient := stopsIn(tl, "patient", time.Minute)
+		patient.Shutdown = math.MaxInt64
+		tree := oneForOne(stopsIn(tl, "first", 0), oneForOne(patient, patient), slow)
+		tree.Logger = logTo(tl, slog.LevelInfo)
+
+		if took, err := serveFor(t, tree, time.Second); err != nil || took != time.Hour+time.Second {
+			t.Errorf("Serve returned %v after %v, want nil when the last child has returned", err, took)
+		}
+		tl.mustHave(t,
+			"1s slow told: shutdown",
+			"3s slow: supervised child is still running after its time to stop",
+			"3s patient told: shutdown",
+			"1m3s patient told: shutdown",
+			"2m3s first told: shutdown")
 	})
 }
 
-// One line changes: sup.Add(worker) becomes sup.Add(highlander.Wrap(...)).
-func TestSingletonsInASupervisor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var tr tracker
-		cluster := highlandertest.New()
-		program := func(name string) (stop func()) {
-			node := cluster.Node(name)
-			sup := suture.NewSimple(name)
-			for _, id := range []string{"mail", "report"} {
-				sup.Add(highlander.Wrap(node, highlander.ChildSpec{ID: id, Service: tr.child(name + ": " + id)}))
+func TestEscalationDoesNotMultiplyByLevel(t *testing.T) {
+	for after, limit := range map[time.Duration]string{0: "more than 3 within 5s", 20 * time.Second: "more than 3 failures in a row"} {
+		synctest.Test(t, func(t *testing.T) {
+			// One level is behind a function, as when a child builds its own tree.
+			inner := oneForOne(named("reader", failsAfter(after)))
+			tree := oneForOne(highlander.Child{Name: "outer", Service: oneForOne(named("inner", inner.Serve))})
+			for range 2 { // it starts anew
+				took, err := serveFor(t, tree, time.Hour)
+				mustMatch(t, err, highlander.ErrTooManyRestarts, errBoom)
+				mustSay(t, err, `highlander: too many restarts of child "outer/inner/reader": `+limit+"; the last failure: boom")
+				if took != 4*after {
+					t.Errorf("it escalated after %v, want four failures of %v", took, after)
+				}
 			}
-			ctx, cancel := context.WithCancel(t.Context())
-			served := sup.ServeBackground(ctx)
-			synctest.Wait()
-			stop = sync.OnceFunc(func() {
-				cancel()
-				mustMatch(t, <-served, context.Canceled)
-			})
-			t.Cleanup(stop)
-			return stop
-		}
-		stopA := program("a")
-		program("b")
-		tr.mustRun(t, "a: mail", "a: report")
-		stopA()
-		tr.mustRun(t, "b: mail", "b: report")
-	})
-}
-
-// A child that fails too often goes to another node; the supervisor above
-// serves this one again, which waits at the end of the queue.
-func TestSupervisorServesAgainAfterTooManyRestarts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var tr tracker
-		cluster := highlandertest.New()
-		var gaveUp []error
-		sup := suture.New("a", suture.Spec{EventHook: func(e suture.Event) {
-			if e, ok := e.(suture.EventServiceTerminate); ok {
-				gaveUp = append(gaveUp, e.Err.(error))
-			}
-		}})
-		failing := highlander.ServiceFunc(func(context.Context) error { return errBoom })
-		s := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "worker", Service: failing})
-		sup.Add(s)
-		ctx, cancel := context.WithCancel(t.Context())
-		blocker, err := cluster.Node("b").Acquire(ctx, "worker", highlander.AcquireOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		served := sup.ServeBackground(ctx)
-		synctest.Wait()
-		tr.start(t, cluster.Node("b"), "worker", "b")
-		blocker.Release(ctx)
-		tr.mustRun(t, "b")
-		if status := s.Status(); status.State != highlander.Waiting || status.Holder.Node != "b#1" {
-			t.Errorf("status is %+v, want waiting for b", status)
-		}
-		cancel()
-		<-served
-		if len(gaveUp) != 1 || !errors.Is(gaveUp[0], highlander.ErrTooManyRestarts) {
-			t.Errorf("the supervisor saw %v, want ErrTooManyRestarts once", gaveUp)
-		}
-	})
-}
-
-// As golang.org/x/sync/errgroup does: the first error ends the others.
-func TestSingletonsInAGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var tr tracker
-		node := highlandertest.New().Node("a")
-		ctx, cancel := context.WithCancelCause(t.Context())
-		var wg sync.WaitGroup
-		group := func(s *highlander.Singleton) {
-			wg.Go(func() { cancel(s.Serve(ctx)) })
-		}
-		failing := highlander.ServiceFunc(func(ctx context.Context) error {
-			time.Sleep(time.Minute)
-			return errBoom
 		})
-		group(highlander.Wrap(node, highlander.ChildSpec{ID: "one", Service: tr.child("one")}))
-		group(highlander.Wrap(node, highlander.ChildSpec{ID: "two", Service: tr.child("two")}))
-		group(highlander.Wrap(node, highlander.ChildSpec{ID: "bad", Service: failing, MaxRestarts: -1}))
-		tr.mustRun(t, "one", "two")
-		wg.Wait()
-		mustMatch(t, context.Cause(ctx), highlander.ErrTooManyRestarts, errBoom)
-		if !slices.Equal(tr.running, nil) || len(tr.cleaned) != 2 {
-			t.Errorf("%v still run, %v cleaned up", tr.running, tr.cleaned)
-		}
-		if holders, _ := node.Holders(t.Context()); len(holders) != 0 {
-			t.Errorf("leases that were not released: %v", holders)
+	}
+}
+
+func TestHealthyMinuteResetsTheFailuresOfASupervisedChild(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const short = 10 * time.Second
+		tree := oneForOne(failsAfter(short, short, short, time.Minute, short))
+		if took, err := serveFor(t, tree, time.Hour); err == nil || took != time.Minute+6*short {
+			t.Errorf("Serve returned %v after %v", err, took)
 		}
 	})
+}
+
+func TestEveryKindOfFailureOfASupervisedChildCounts(t *testing.T) {
+	for want, child := range map[string]highlander.ServiceFunc{
+		"panic: oops":              func(context.Context) error { panic("oops") },
+		"runtime.Goexit":           func(context.Context) error { runtime.Goexit(); return nil },
+		"without an error":         func(context.Context) error { return nil },
+		"highlander: shutdown":     func(context.Context) error { return highlander.ErrShutdown },
+		"a nil *highlander.PanicE": func(context.Context) error { return (*highlander.PanicError)(nil) },
+	} {
+		err := oneForOne(child).Serve(t.Context())
+		if !errors.Is(err, highlander.ErrTooManyRestarts) || errors.Is(err, highlander.ErrShutdown) || !strings.Contains(err.Error(), want) {
+			t.Errorf("error is %v, want ErrTooManyRestarts with %q", err, want)
+		}
+	}
+}
+
+func TestSupervisorWhoseChildrenAreDone(t *testing.T) {
+	runs := 0
+	once := highlander.Child{Name: "once", Restart: highlander.Transient, Service: highlander.ServiceFunc(func(context.Context) error {
+		runs++
+		return nil
+	})}
+	if err := oneForOne(oneForOne(once), oneForOne()).Serve(t.Context()); err != nil || runs != 1 {
+		t.Errorf("Serve returned %v after %d runs, want nil after one", err, runs)
+	}
+
+	failing := highlander.Child{Name: "import", Restart: highlander.Temporary, Service: failsAfter(0)}
+	err := oneForOne(once, oneForOne(failing)).Serve(t.Context())
+	mustMatch(t, err, errBoom)
+	mustSay(t, err, "supervisor/import: boom")
+}
+
+type stringerService struct{ highlander.ServiceFunc }
+
+func (stringerService) String() string { return "by its own name" }
+
+type plainService struct{ highlander.ServiceFunc }
+
+func failAtOnce(context.Context) error { return errBoom }
+
+func TestSupervisedChildIsNamedAfterItsService(t *testing.T) {
+	for name, children := range map[string][]highlander.Service{
+		"highlander_test.failAtOnce":   {highlander.ServiceFunc(failAtOnce)},
+		"highlander_test.plainService": {&plainService{failAtOnce}},
+		"by its own name":              {stringerService{failAtOnce}},
+		"by its own name#2":            {stringerService{untilStopped}, stringerService{failAtOnce}},
+		"supervisor/pointer":           {oneForOne(&highlander.Child{Name: "pointer", Service: plainService{failAtOnce}})},
+	} {
+		if err := oneForOne(children...).Serve(t.Context()); !strings.Contains(fmt.Sprint(err), fmt.Sprintf("child %q", name)) {
+			t.Errorf("error is %v, want the name %q", err, name)
+		}
+	}
+}
+
+func TestInvalidTreeStartsNothing(t *testing.T) {
+	node := highlandertest.New().Node("a")
+	sound := named("sound", func(context.Context) error {
+		t.Error("a child was started")
+		return nil
+	})
+	negativeWindow := oneForOne()
+	negativeWindow.Window = -1
+	for _, test := range []struct {
+		want  string
+		child highlander.Service
+	}{
+		{`child "nil": Child.Service is nil`, nil},
+		{`child "nil": Child.Service is nil`, (*highlander.Singleton)(nil)},
+		{`child "nil": Child.Service is nil`, (*highlander.Child)(nil)},
+		{`child "supervisor/x": Child.Service is nil`, oneForOne(named("x", nil))},
+		{`Child.Service is a *suture.Supervisor`, suture.NewSimple("x")},
+		{`Child.Restart is Restart(7)`, highlander.Child{Service: sound, Restart: 7}},
+		{`Child.Shutdown is -1ns`, highlander.Child{Service: sound, Shutdown: -1}},
+		{`the Strategy is 3`, highlander.Supervise(3)},
+		{`Supervisor.Window is -1ns`, negativeWindow},
+		{`ChildSpec.ID`, highlander.Wrap(node, highlander.ChildSpec{Service: sound})},
+		{`child "w/nil": Child.Service is nil`, highlander.Wrap(node, highlander.ChildSpec{ID: "w", Service: oneForOne(nil)})},
+		{`cron: job "j": Job.Run is nil`, cron.Wrap(node, cron.Job{ID: "j", Schedule: "@daily"})},
+	} {
+		if err := oneForOne(sound, test.child).Serve(t.Context()); !strings.Contains(fmt.Sprint(err), test.want) {
+			t.Errorf("error is %v, want %q", err, test.want)
+		}
+	}
+
+	// Back-off must not retry what can never work.
+	err := highlander.Serve(t.Context(), node, "w", oneForOne(nil).Serve)
+	mustSay(t, err, `highlander: child "w/nil": Child.Service is nil; a child needs one`)
+}
+
+func TestAllListsEveryServiceBelow(t *testing.T) {
+	node := highlandertest.New().Node("a")
+	leaf := &plainService{untilStopped}
+	tree := oneForOne(leaf)
+	singleton := highlander.Wrap(node, highlander.ChildSpec{ID: "w", Service: tree})
+	job := cron.Wrap(node, cron.Job{ID: "j", Schedule: "@daily", Run: untilStopped})
+	jobs := oneForOne(highlander.Child{Service: job})
+	app := oneForOne(nil, singleton, jobs)
+
+	want := []highlander.Service{singleton, tree, leaf, jobs, job, job.Singleton()}
+	if got := slices.Collect(app.All()); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+		t.Errorf("All has %v, want %v", got, want)
+	}
+	for service := range app.All() { // the runtime panics if All goes on after the break
+		if service == highlander.Service(leaf) {
+			break
+		}
+	}
 }

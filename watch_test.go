@@ -31,7 +31,7 @@ func TestChildThatIsDoneAtTheMomentOfTheLossHasRun(t *testing.T) {
 	s := Wrap(nil, ChildSpec{ID: "x", Service: child, Restart: Transient}, WithLogger(slog.New(slog.DiscardHandler)))
 	l := newLife(t.Context(), s)
 	l.held = &held{lease: newEndedLease()}
-	l.child = startChild(t.Context(), child)
+	l.startChild()
 	<-l.child.returned
 	l.running()
 	if l.finished == nil {

@@ -30,6 +30,32 @@ func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector 
 	})
 }
 
+// OfSupervisor returns the metrics of all singletons and scheduled jobs below s, also in nested
+// supervisors: those of [Of] and [OfJobs]. c is the cluster of the jobs.
+func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Collector {
+	var singletons []*highlander.Singleton
+	var jobs []*cron.Scheduler
+	for service := range s.All() {
+		switch service := service.(type) {
+		case *highlander.Singleton:
+			singletons = append(singletons, service)
+		case *cron.Scheduler:
+			jobs = append(jobs, service)
+		}
+	}
+	if len(jobs) == 0 {
+		return Of(singletons...)
+	}
+
+	ofSingletons, ofJobs := Of(singletons...), OfJobs(c, jobs...)
+	return collector(func(metrics chan<- prometheus.Metric) {
+		var asking sync.WaitGroup // both may wait for the cluster
+		asking.Go(func() { ofSingletons.Collect(metrics) })
+		ofJobs.Collect(metrics)
+		asking.Wait()
+	})
+}
+
 // jobStatuses remembers the last known status of some jobs.
 type jobStatuses struct {
 	client *cron.Client

@@ -9,6 +9,18 @@ import (
 	"highlander"
 )
 
+// HealthOfSupervisor is [HealthOfAll] for all singletons and scheduled jobs below s, also in nested
+// supervisors.
+func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
+	var singletons []*highlander.Singleton
+	for service := range s.All() {
+		if singleton, ok := service.(*highlander.Singleton); ok {
+			singletons = append(singletons, singleton)
+		}
+	}
+	return HealthOfAll(singletons...)
+}
+
 // HealthOfAll is Health for several singletons, such as the jobs of a crontab. /healthz and
 // /readyz pass if all of them do, and /holder if one of them does.
 func HealthOfAll(singletons ...*highlander.Singleton) http.Handler {

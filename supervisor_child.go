@@ -1,0 +1,156 @@
+package highlander
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"reflect"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// Child is a [Service] with settings for its [Supervisor]. Pass it to [Supervise] in place of the
+// bare service. For the child of a singleton, see [ChildSpec].
+type Child struct {
+	// Name identifies the child in errors and logs. If empty, it is the id of a singleton or job,
+	// the result of the service's String method, or the name of its function or type.
+	Name string
+
+	// Service is the child. Required.
+	Service Service
+
+	// Restart says when a child that ended by itself is run again. A child that is done does not
+	// affect the others. When the strategy restarts a child's siblings, a [Transient] one runs again
+	// even if it was done, and a [Temporary] one is stopped for good.
+	Restart Restart
+
+	// Shutdown is how long the child may take to stop before the next one is told. A goroutine
+	// cannot be killed, so the supervisor still waits for it before it restarts or returns.
+	//
+	// If zero, it is [DefaultShutdown]; for a supervisor, singleton or job, the time that it needs.
+	Shutdown time.Duration
+}
+
+// Serve calls the Serve method of c.Service. The other fields have an effect only in [Supervise].
+func (c Child) Serve(ctx context.Context) error { return c.Service.Serve(ctx) }
+
+// singletonOwner is a service that is built on a singleton, such as a scheduled job.
+type singletonOwner interface {
+	Service
+	Singleton() *Singleton
+}
+
+// member is a Child with its defaults filled in. It does not change.
+type member struct {
+	Child
+	supervisor *Supervisor // Service, if it is one
+	singleton  *Singleton  // Service or its singleton, if it has one
+}
+
+// supervisorName is the name of a supervisor that was given none.
+const supervisorName = "supervisor"
+
+func newMembers(services []Service) []member {
+	members := make([]member, len(services))
+	uses := map[string]int{}
+	for i, service := range services {
+		members[i] = newMember(service)
+		uses[members[i].Name]++
+	}
+
+	for i, m := range members {
+		if uses[m.Name] > 1 {
+			members[i].Name = fmt.Sprintf("%s#%d", m.Name, i+1)
+		}
+	}
+	return members
+}
+
+func newMember(service Service) member {
+	m := member{Child: Child{Service: service}}
+	if child, ok := service.(Child); ok {
+		m.Child = child
+	} else if child, ok := service.(*Child); ok && child != nil {
+		m.Child = *child
+	}
+	if isNil(m.Service) {
+		m.Name = cmp.Or(m.Name, "nil")
+		return m
+	}
+
+	switch service := m.Service.(type) {
+	case *Supervisor:
+		m.supervisor = service
+	case *Singleton:
+		m.singleton = service
+	case singletonOwner:
+		m.singleton = service.Singleton()
+	}
+
+	switch {
+	case m.supervisor != nil:
+		m.Name = cmp.Or(m.Name, supervisorName)
+		m.Shutdown = cmp.Or(m.Shutdown, m.supervisor.shutdown())
+	case m.singleton != nil:
+		m.Name = cmp.Or(m.Name, m.singleton.spec.ID)
+		m.Shutdown = cmp.Or(m.Shutdown, addDurations(max(0, m.singleton.spec.Shutdown), releaseWithin))
+	case m.Name == "":
+		m.Name = nameOf(m.Service)
+	}
+	m.Shutdown = cmp.Or(m.Shutdown, DefaultShutdown)
+
+	// These restart their own children, and return nil only when they are done.
+	if m.Restart == Permanent && (m.supervisor != nil || m.singleton != nil) {
+		m.Restart = Transient
+	}
+	return m
+}
+
+// nameOf returns a name such as "main.reader" for a service that is not nil.
+func nameOf(service Service) string {
+	switch service := service.(type) {
+	case fmt.Stringer:
+		return service.String()
+	case ServiceFunc:
+		name := runtime.FuncForPC(reflect.ValueOf(service).Pointer()).Name()
+		return strings.TrimSuffix(path.Base(name), "-fm") // the suffix of a method value
+	}
+	return strings.TrimPrefix(fmt.Sprintf("%T", service), "*")
+}
+
+func isNil(service Service) bool {
+	v := reflect.ValueOf(service)
+	return service == nil || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Func) && v.IsNil()
+}
+
+// validate returns the first thing that is wrong with m or a service below it. path names m.
+func (m member) validate(path string) error {
+	service := m.Service
+	if isNil(service) {
+		service = nil
+	}
+	if err := validateChild("Child", service, m.Restart, m.Shutdown); err != nil {
+		return fmt.Errorf("highlander: child %q: %w", path, err)
+	}
+
+	switch {
+	case m.supervisor != nil:
+		return m.supervisor.validate(path)
+	case m.singleton != nil && m.singleton.validate() != nil:
+		// Serve returns at once. That of a job knows better than its singleton what is wrong.
+		ended, cancel := context.WithCancel(context.Background())
+		cancel()
+		return cmp.Or(failure(m.Service.Serve(ended)), m.singleton.validate())
+	}
+	return nil
+}
+
+// joinPath returns the path of a child, such as "pipeline/ingest/reader".
+func joinPath(parent, name string) string {
+	if parent == "" {
+		return name
+	}
+	return parent + "/" + name
+}

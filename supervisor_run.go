@@ -1,0 +1,323 @@
+package highlander
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"highlander/internal/async"
+	"highlander/internal/child"
+)
+
+// supervision is one call of Supervisor.Serve. The goroutine of that call owns all fields.
+type supervision struct {
+	ctx       context.Context // of Serve
+	strategy  Strategy
+	scope     scope // that from above, with this supervisor's settings
+	isTop     bool  // no singleton or supervisor is above
+	log       *slog.Logger
+	intensity intensity
+	slots     []*slot
+	wake      chan struct{} // has an element when a child may have returned
+}
+
+// slot is the state of one child.
+type slot struct {
+	member
+	path    string
+	streak  streak
+	retired bool  // it never runs again
+	failure error // with which it retired
+
+	// These belong to the current run.
+	run      *childRun // nil unless it runs
+	draining context.Context
+	drain    context.CancelCauseFunc
+	toldAt   time.Time
+	overran  bool
+}
+
+func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervision {
+	s := &supervision{ctx: ctx, strategy: sup.strategy, scope: above, isTop: above.logger == nil, wake: make(chan struct{}, 1)}
+	if sup.Logger != nil || s.isTop {
+		s.log = async.Logger(cmp.Or(sup.Logger, slog.Default()))
+	} else {
+		s.log = above.logger()
+	}
+
+	s.scope.logger = func() *slog.Logger { return s.log }
+	s.scope.maxRestarts = max(0, cmp.Or(sup.MaxRestarts, above.maxRestarts))
+	s.scope.window = cmp.Or(sup.Window, above.window)
+	s.intensity = intensity{max: s.scope.maxRestarts, window: s.scope.window}
+
+	for _, m := range sup.children {
+		s.slots = append(s.slots, &slot{member: m, path: joinPath(above.path, m.Name)})
+	}
+	return s
+}
+
+// run returns what Serve returns.
+func (s *supervision) run(started func()) error {
+	if s.isTop { // below, waiting for the log would delay a restart or a release
+		defer async.Flush(s.log, async.FlushTime)
+	}
+	defer s.stop(s.slots, nil)
+
+	s.start(s.slots)
+	started()
+	for s.ctx.Err() == nil {
+		if i, ok := s.firstReturned(); ok {
+			if err := s.handleReturn(i); err != nil {
+				return err
+			}
+			continue
+		}
+		if !slices.ContainsFunc(s.slots, func(c *slot) bool { return c.run != nil }) {
+			return s.doneError()
+		}
+
+		select {
+		case <-s.wake:
+		case <-s.ctx.Done():
+		}
+	}
+	return nil
+}
+
+// firstReturned returns the child that returned first, as the others may have failed because of it.
+func (s *supervision) firstReturned() (index int, ok bool) {
+	for i, c := range s.slots {
+		if c.run != nil && c.run.hasReturned() && (!ok || c.run.returnedAt.Before(s.slots[index].run.returnedAt)) {
+			index, ok = i, true
+		}
+	}
+	return index, ok
+}
+
+// handleReturn restarts a child that has ended by itself, unless it is done. An error ends Serve.
+func (s *supervision) handleReturn(i int) error {
+	c := s.slots[i]
+	drained := c.singleton != nil && c.draining.Err() != nil
+	err := s.forget(c)
+	if drained || c.Restart == Temporary {
+		return nil
+	}
+
+	escalated, isEscalation := errors.AsType[*escalation](err)
+	switch {
+	case c.singleton != nil && errors.Is(err, ErrTooManyRestarts): // it has made way for another node, and can be a standby
+	case c.singleton != nil && err != nil:
+		return &escalation{err: failure(err), reason: singletonEnded}
+	case isEscalation:
+		return &escalation{err: failure(err), reason: escalated.reason}
+	case c.Restart.isDone(err):
+		return nil
+	}
+	if err := s.countFailure(c, err); err != nil {
+		return err
+	}
+
+	group := s.slots[i : i+1]
+	switch s.strategy {
+	case OneForAll:
+		group = s.slots
+	case RestForOne:
+		group = s.slots[i:]
+	}
+	s.stop(group, s.ctx.Done())
+	s.start(group)
+	return nil
+}
+
+// countFailure counts and reports that c has ended with err, which may be nil. It returns an
+// escalation if c may not be restarted.
+func (s *supervision) countFailure(c *slot, err error) error {
+	tooFast := !s.intensity.allow(time.Now())
+	tooOften := c.streak.noteExit(err, tooFast, s.intensity.max)
+	err = failure(cmp.Or(err, errReturned))
+	report := treeReport{kind: childRestarts, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.streak.failures}
+
+	var escalated *escalation
+	switch {
+	case tooFast:
+		escalated = &escalation{err: s.intensity.exceeded(c.path, err), reason: failedTooFast}
+	case tooOften:
+		escalated = &escalation{reason: failedInRow, err: fmt.Errorf("%w of child %q: more than %d failures in a row; the last failure: %w",
+			ErrTooManyRestarts, c.path, s.intensity.max, err)}
+	default:
+		s.logFailure(slog.LevelWarn, "supervised child failed, restarting it", c, err)
+		s.scope.report(report)
+		return nil
+	}
+
+	s.logFailure(slog.LevelError, "supervised child failed too often, stopping its supervisor", c, err)
+	report.kind = childEscalates
+	s.scope.report(report)
+	return escalated
+}
+
+// doneError returns the result of a supervisor whose children are all done.
+func (s *supervision) doneError() error {
+	var failures []error
+	for _, c := range s.slots {
+		failures = append(failures, c.failure)
+	}
+	if err := errors.Join(failures...); err != nil {
+		return child.FinalError{Err: err}
+	}
+	return nil
+}
+
+// start starts the children of group in order, until ctx ends.
+func (s *supervision) start(group []*slot) {
+	for _, c := range group {
+		if s.ctx.Err() != nil {
+			return
+		}
+		if !c.retired && (c.singleton == nil || s.scope.draining.Err() == nil) {
+			s.startChild(c)
+		}
+	}
+}
+
+// startChild returns when the Serve of c is being called, or those of its children if it is a supervisor.
+func (s *supervision) startChild(c *slot) {
+	c.draining, c.drain = context.WithCancelCause(s.scope.draining)
+	c.toldAt, c.overran = time.Time{}, false
+	below := s.scope
+	below.path, below.draining = c.path, c.draining
+
+	s.log.Debug("starting a supervised child", "child", c.path)
+	started := make(chan struct{})
+	run := newChildRun(withScope(s.ctx, &below))
+	go func() {
+		defer s.wakeUp()
+		run.serve(ServiceFunc(func(ctx context.Context) error {
+			if c.supervisor != nil {
+				return c.supervisor.serve(ctx, func() { close(started) })
+			}
+			close(started)
+			return c.Service.Serve(ctx)
+		}))
+	}()
+	if c.singleton != nil {
+		context.AfterFunc(c.draining, func() { run.cancel(ErrShutdown) })
+	}
+
+	c.run = run
+	select {
+	case <-started:
+	case <-run.returned:
+	}
+}
+
+func (s *supervision) wakeUp() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// stop stops the children of group in reverse order, and waits for all of them. It gives up when
+// interrupt is closed; a later call goes on from there.
+func (s *supervision) stop(group []*slot, interrupt <-chan struct{}) {
+	running := slices.DeleteFunc(slices.Clone(group), func(c *slot) bool { return c.run == nil })
+	slices.Reverse(running)
+
+	// A singleton that waited for its turn would go on acquiring leases and starting work.
+	for _, c := range running {
+		if c.singleton != nil {
+			s.tell(c)
+		}
+		c.drain(nil)
+	}
+
+	for _, c := range running {
+		s.tell(c)
+		if s.await(c, s.scope.urgent.Done(), interrupt); isClosed(interrupt) {
+			return
+		}
+	}
+
+	// After an urgent stop this names the children that overrun.
+	for _, c := range running {
+		s.await(c, nil, interrupt)
+	}
+
+	for _, c := range running {
+		select {
+		case <-c.run.returned:
+			s.forget(c)
+		case <-interrupt:
+			return
+		}
+	}
+}
+
+// tell tells c to stop, unless it was told or has returned.
+func (s *supervision) tell(c *slot) {
+	cause := cmp.Or(context.Cause(s.scope.urgent), context.Cause(s.ctx))
+	if _, ok := cause.(stopCause); !ok {
+		cause = ErrShutdown
+	}
+	if !c.run.hasReturned() && c.run.stop(cause) {
+		c.toldAt = time.Now()
+	}
+}
+
+// await waits until c has returned, its time to stop is up, or one of the channels is closed.
+func (s *supervision) await(c *slot, urgent, interrupt <-chan struct{}) {
+	if c.overran || c.run.hasReturned() {
+		return
+	}
+
+	select {
+	case <-c.run.returned:
+	case <-urgent:
+	case <-interrupt:
+	case <-time.After(c.Shutdown - time.Since(c.toldAt)):
+		c.overran = true
+		s.log.Warn("supervised child is still running after its time to stop", "child", c.path, "shutdown", c.Shutdown)
+		if s.ctx.Err() == nil { // otherwise whoever stops this supervisor is watching the time
+			s.scope.report(treeReport{kind: childIsStuck, err: fmt.Errorf("%s has not stopped within %v", c.path, c.Shutdown)})
+		}
+	}
+}
+
+// forget ends the run of a child that has returned, and returns its error.
+func (s *supervision) forget(c *slot) error {
+	run, err := c.run, c.run.err
+	stopped := run.told || c.singleton != nil && errors.Is(err, ErrShutdown)
+	c.run = nil
+	c.drain(nil)
+	c.streak.noteRun(run)
+	c.retired = c.Restart == Temporary || c.singleton == nil && isFinal(err)
+
+	switch {
+	case err == nil:
+	case stopped:
+		if !errors.Is(err, context.Canceled) && !errors.Is(err, ErrShutdown) {
+			s.logFailure(slog.LevelWarn, "supervised child failed while it stopped", c, err)
+		}
+	case c.retired:
+		c.failure = failure(err)
+		if c.supervisor != nil { // it has named and logged its own children
+			break
+		}
+		c.failure = fmt.Errorf("%s: %w", c.path, c.failure)
+		s.logFailure(slog.LevelWarn, "supervised child failed and will not run again", c, err)
+	}
+	return err
+}
+
+func (s *supervision) logFailure(level slog.Level, text string, c *slot, err error) {
+	attrs := []slog.Attr{slog.String("child", c.path), slog.Any("error", err)}
+	if panicked, ok := errors.AsType[*PanicError](err); ok {
+		attrs = append(attrs, slog.String("stack", string(panicked.Stack)))
+	}
+	s.log.LogAttrs(context.Background(), level, text, attrs...)
+}

@@ -1,0 +1,76 @@
+package highlander
+
+import (
+	"context"
+	"log/slog"
+	"time"
+)
+
+// scope is what a supervisor learns from the singleton or supervisor above it. It travels in the
+// context, so it also reaches a supervisor that a child builds in its own Serve.
+type scope struct {
+	path        string // of the child that has this scope; empty at the top of a program
+	maxRestarts int
+	window      time.Duration
+	logger      func() *slog.Logger // of a logger that never blocks; nil at the top of a program
+	report      func(treeReport)    // to the singleton above
+
+	// draining ends when a supervisor above is going to stop this child, before it is the child's
+	// turn. Singletons below stop then.
+	draining context.Context
+
+	// urgent ends when there is no time to stop children one after another. Its cause is theirs.
+	urgent context.Context
+}
+
+type scopeKey struct{}
+
+func withScope(ctx context.Context, s *scope) context.Context {
+	return context.WithValue(ctx, scopeKey{}, s)
+}
+
+func scopeOf(ctx context.Context) scope {
+	if s, ok := ctx.Value(scopeKey{}).(*scope); ok {
+		return *s
+	}
+	return scope{
+		maxRestarts: DefaultMaxRestarts,
+		window:      DefaultWindow,
+		report:      func(treeReport) {},
+		draining:    context.Background(),
+		urgent:      context.Background(),
+	}
+}
+
+// treeReport tells a singleton about a child of a supervisor below it.
+type treeReport struct {
+	kind  treeReportKind
+	err   error // names the child
+	inRow int   // failures of that child; zero after a clean exit
+}
+
+type treeReportKind int
+
+const (
+	childRestarts  treeReportKind = iota // it has ended, and is run again
+	childEscalates                       // it has failed too often, and the supervisors stop
+	childIsStuck                         // it does not stop, which holds up a restart or an escalation
+)
+
+// escalation is the error of a supervisor that the supervisors above it must not restart.
+type escalation struct {
+	err    error
+	reason escalationReason
+}
+
+func (e *escalation) Error() string { return e.err.Error() }
+func (e *escalation) Unwrap() error { return e.err }
+
+type escalationReason int
+
+const (
+	failedTooFast  escalationReason = iota // more than MaxRestarts restarts within Window
+	failedInRow                            // more than MaxRestarts failures of one child in a row
+	singletonEnded                         // a singleton or job has returned an error that a restart does not cure
+	invalidTree
+)
