@@ -1,5 +1,13 @@
 // Package etcd keeps the leases of a cluster in etcd: see docs/etcd.md. How leases
 // work is written in package store.
+//
+// Importing the package lets [highlander.Open] accept its URLs:
+//
+//	import _ "highlander/etcd"
+//
+//	cluster, err := highlander.Open(ctx, "etcd://etcd-1,etcd-2,etcd-3/app")
+//
+// [Open] also takes options, and [New] takes the program's own client.
 package etcd
 
 import (

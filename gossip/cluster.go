@@ -1,6 +1,9 @@
 // Package gossip is the embedded cluster: the replicas of a program form a
 // cluster over the network, without a server.
 //
+// Importing the package lets [highlander.Open] accept the URLs of [ParseURL]. [Join] takes a
+// [Config] instead:
+//
 //	cluster, err := gossip.Join(ctx, gossip.Config{
 //		Bind: "0.0.0.0:7946",
 //		Join: []string{"workers.internal:7946"},

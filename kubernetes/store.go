@@ -1,12 +1,15 @@
 // Package kubernetes keeps leases in a namespace of a Kubernetes cluster.
 //
-//	cluster, err := kubernetes.Open("kubernetes://jobs")
-//	...
-//	defer cluster.Close()
-//	err = highlander.Wrap(cluster, highlander.ChildSpec{ID: "worker", Service: worker}).Serve(ctx)
-//
 // Package store has the rules by which nodes share ids; docs/kubernetes.md has the
 // rights that are needed, and the limits.
+//
+// Importing the package lets highlander.Open accept its URLs:
+//
+//	import _ "highlander/kubernetes"
+//
+//	cluster, err := highlander.Open(ctx, "kubernetes://jobs")
+//
+// [Open] also takes options, and [New] takes the program's own client.
 package kubernetes
 
 import (

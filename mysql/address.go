@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -23,19 +22,9 @@ type address struct {
 	query          string
 }
 
-var (
-	urlScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*)://`)
-
-	// dsnForm is the driver's grammar. The driver's own parser quotes parts of a password in its
-	// errors, and takes a slash in a parameter for the one before the database.
-	dsnForm = regexp.MustCompile(`^(?:([^\s:]*(?::.*)?)@)?(?:(\w+)\(([^()]*)\)|(tcp|unix))?/([^/?@]*)(?:\?(.*))?$`)
-)
-
 // IsDSN reports whether s has the form of a DSN of go-sql-driver/mysql, such as
 // app:secret@tcp(db:3306)/app or app@/app. A URL is not a DSN, and neither is a path.
-func IsDSN(s string) bool {
-	return !urlScheme.MatchString(s) && !strings.HasPrefix(s, "/") && dsnForm.MatchString(s)
-}
+func IsDSN(s string) bool { return clusterurl.IsMySQLDSN(s) }
 
 // Redacted returns a URL or DSN that Open accepts as a URL without password and parameters, to be
 // shown to people. For anything else it returns "mysql://".
@@ -60,7 +49,7 @@ func parseAddress(s string) (address, error) {
 	if err != nil {
 		return address{}, err
 	}
-	scheme := urlScheme.FindStringSubmatch(s)
+	scheme := clusterurl.Scheme.FindStringSubmatch(s)
 	if scheme == nil {
 		return parseDSN(s)
 	}
@@ -70,14 +59,14 @@ func parseAddress(s string) (address, error) {
 
 	// Some migration tools write a DSN after the scheme.
 	rest := strings.TrimPrefix(s, scheme[0])
-	if parts := dsnForm.FindStringSubmatch(rest); parts != nil && parts[2] != "" {
+	if parts := clusterurl.MySQLDSN.FindStringSubmatch(rest); parts != nil && parts[2] != "" {
 		return parseDSN(rest)
 	}
 	return parseURL(s)
 }
 
 func parseDSN(s string) (address, error) {
-	parts := dsnForm.FindStringSubmatch(s)
+	parts := clusterurl.MySQLDSN.FindStringSubmatch(s)
 	if parts == nil {
 		return address{}, errForm
 	}

@@ -3,4 +3,12 @@
 //
 // These servers cannot notify a client, so each node polls. Every statement commits by itself:
 // a node that freezes or is cut off never holds a lock that other nodes need.
+//
+// Importing the package lets highlander.Open accept its URLs:
+//
+//	import _ "highlander/mysql"
+//
+//	cluster, err := highlander.Open(ctx, "mysql://app@db/app")
+//
+// [Open] also takes options, and [New] takes the program's own pool.
 package mysql

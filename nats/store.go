@@ -1,4 +1,12 @@
 // Package nats keeps leases in a key-value bucket of NATS JetStream. See docs/nats.md.
+//
+// Importing the package lets highlander.Open accept its URLs:
+//
+//	import _ "highlander/nats"
+//
+//	cluster, err := highlander.Open(ctx, "nats://nats-1,nats-2,nats-3/app?replicas=3")
+//
+// [Open] also takes options, and [New] takes the program's own client options.
 package nats
 
 import (

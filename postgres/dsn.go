@@ -22,8 +22,6 @@ import (
 )
 
 var (
-	keywordForm = regexp.MustCompile(`^\s*[A-Za-z_]+\s*=`)
-
 	// A keyword whose value is missing, as after an empty variable.
 	emptyKeyword = regexp.MustCompile(`(?:^|\s)(\w+)=\s+\w+=`)
 
@@ -43,7 +41,7 @@ var (
 
 // IsDSN reports whether s has the keyword/value form of a connection string, such as
 // "host=db user=app". Open accepts that form as well as a URL.
-func IsDSN(s string) bool { return keywordForm.MatchString(s) }
+func IsDSN(s string) bool { return clusterurl.IsPostgresDSN(s) }
 
 // Redacted returns the server and the database of a connection string as a URL, without the user,
 // the password and the parameters. It returns "postgres://" for one that it cannot parse.

@@ -1,5 +1,13 @@
 // Package postgres keeps the leases of a cluster in a table of PostgreSQL, 14 or
 // later: see docs/postgres.md. How leases work is written in package store.
+//
+// Importing the package lets [highlander.Open] accept its URLs:
+//
+//	import _ "highlander/postgres"
+//
+//	cluster, err := highlander.Open(ctx, "postgres://app@db/app")
+//
+// [Open] also takes options, and [New] takes the program's own pool.
 package postgres
 
 import (

@@ -1,4 +1,12 @@
 // Package redis keeps leases in Redis or Valkey. See docs/redis.md.
+//
+// Importing the package lets highlander.Open accept its URLs:
+//
+//	import _ "highlander/redis"
+//
+//	cluster, err := highlander.Open(ctx, "redis://redis")
+//
+// [Open] also takes options, and [New] takes the program's own client.
 package redis
 
 import (

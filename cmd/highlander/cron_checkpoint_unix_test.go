@@ -20,7 +20,7 @@ func init() { roles[roleCursorJob] = func() { log.Fatal(serveCursorJob(os.Args[1
 
 // serveCursorJob is a Go program with a job whose run replaces the cursor, and then does not end.
 func serveCursorJob(url, cursor string) error {
-	c, err := openLibraryNode(context.Background(), url)
+	c, err := highlander.Open(context.Background(), url)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,13 +12,9 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
-	"highlander/gossip"
 	"highlander/internal/nodename"
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
-	"highlander/store"
 )
 
 // deployment is a real cluster whose nodes run on named hosts.
@@ -88,20 +83,6 @@ func (d *deployment) url(host string) string {
 func (d *deployment) startCron(host string, args ...string) *process {
 	d.t.Helper()
 	return start(d.t, append([]string{"cron", "--cluster", d.url(host)}, args...)...)
-}
-
-// openLibraryNode joins a cluster as a Go program does.
-func openLibraryNode(ctx context.Context, url string) (highlander.Cluster, error) {
-	if !strings.HasPrefix(url, "gossip://") {
-		return target.OpenServer(url, store.WithLogger(suite.Logger()))
-	}
-
-	config, err := gossip.ParseURL(url)
-	if err != nil {
-		return nil, err
-	}
-	config.Logger = suite.Logger()
-	return gossip.Join(ctx, config)
 }
 
 // await waits until the ids, as a host sees them, meet a condition, and returns them.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"highlander/cmd/highlander/internal/target"
+	"highlander/internal/driver"
 	"highlander/mysql"
 	"highlander/postgres"
 )
@@ -56,7 +56,7 @@ func TestHelpListsTheParametersOfTheURL(t *testing.T) {
 	if !strings.Contains(command(t, "run", "--help"), `"highlander help clusters"`) {
 		t.Error("the help of run does not name that of clusters")
 	}
-	for _, scheme := range target.Schemes() {
+	for _, scheme := range driver.Schemes() {
 		if !strings.Contains(help, scheme+"://") {
 			t.Errorf("the help does not name %s", scheme)
 		}

@@ -58,7 +58,7 @@ func TestIDThatFailsEverywhereMovesNoHealthyID(t *testing.T) {
 // serve runs a node for all tenants until the test ends.
 func (w *tenants) serve(t *testing.T, url string) {
 	t.Helper()
-	c, err := openLibraryNode(t.Context(), url)
+	c, err := highlander.Open(t.Context(), url)
 	must(t, err)
 	var serving sync.WaitGroup
 	t.Cleanup(func() {

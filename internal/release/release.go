@@ -29,11 +29,11 @@ var Name = sync.OnceValue(func() string {
 	if !ok {
 		return development
 	}
-	return fromBuildInfo(info, rootModule())
+	return fromBuildInfo(info, Module())
 })
 
-// rootModule returns the path of the root module, which changes when the project is published.
-func rootModule() string {
+// Module returns the path of the root module, which changes when the project is published.
+func Module() string {
 	type local struct{}
 	return strings.TrimSuffix(reflect.TypeFor[local]().PkgPath(), "/internal/release")
 }

@@ -5,7 +5,6 @@ package target
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -15,6 +14,8 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/gossip"
 	"highlander/internal/clusterurl"
+	"highlander/internal/driver"
+	"highlander/internal/driver/storedriver"
 	"highlander/store"
 )
 
@@ -33,26 +34,32 @@ func Parse(source, url string, log *slog.Logger) (*Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", source, err)
 	}
+
 	c := &Cluster{source: source, url: url}
-	switch scheme := schemeOf(url); {
-	case openServer[scheme] != nil:
-		// The server would report this node dead when its connections end, but the command lives
-		// a moment longer. The guard ends the session instead.
-		c.server, err = openServer[scheme](url, store.WithLogger(log), store.WithoutProof())
-	case scheme == "gossip":
-		c.gossip, err = gossip.ParseURL(url)
-	case scheme == "http" || scheme == "https":
-		err = fmt.Errorf("%s:// does not say which server it is; for etcd, write etcd://%[1]s://HOST:2379", scheme)
-	case !strings.Contains(url, "://") && strings.Contains(url, "@"):
-		err = errors.New("it has to begin with a scheme, such as postgres:// or mysql://; a DSN of MySQL has the form USER:PASSWORD@tcp(HOST:PORT)/DATABASE")
-	case url != "": // the error does not show the URL, which may have a password in it
-		err = fmt.Errorf("it has to begin with %s://", strings.Join(Schemes(), "://, "))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", source, plainError{err})
+	if url != "" {
+		if err := c.open(log); err != nil {
+			return nil, fmt.Errorf("%s: %w", source, plainError{err})
+		}
 	}
 	c.gossip.Logger = log
 	return c, nil
+}
+
+// open sets the server, or else the configuration of an embedded cluster, which is not joined yet.
+func (c *Cluster) open(log *slog.Logger) error {
+	d, err := driver.For(c.url)
+	if err != nil {
+		return err
+	}
+
+	if openServer, ok := d.(storedriver.Func); ok {
+		// The server would report this node dead when its connections end, but the command lives
+		// a moment longer. The guard ends the session instead.
+		c.server, err = openServer(c.url, store.WithLogger(log), store.WithoutProof())
+	} else {
+		c.gossip, err = gossip.ParseURL(c.url)
+	}
+	return err
 }
 
 // Source returns the flag or variable that has named the cluster.
@@ -113,7 +120,7 @@ type plainError struct{ error }
 
 func (e plainError) Error() string {
 	text := strings.Join(strings.Fields(e.error.Error()), " ") // some clients return several lines
-	for _, prefix := range append(Schemes(), "cluster URL") {
+	for _, prefix := range append(driver.Schemes(), "cluster URL") {
 		text = strings.TrimPrefix(text, prefix+": ")
 	}
 	return strings.ReplaceAll(text, "Options.", "")
