@@ -1,22 +1,18 @@
 package cron
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf16"
-
-	"highlander"
 )
 
-// Crontab is the content of a crontab file.
+// Crontab is the content of a crontab file. See docs/crontab.md for the format.
 type Crontab struct {
 	Entries []Entry
 
@@ -32,11 +28,15 @@ type Entry struct {
 	Line int // from 1
 
 	Schedule string
-	Zone     *time.Location // CRON_TZ, or else the zone given to ParseCrontab
+	Zone     *time.Location // CRON_TZ, or else the zone given to the parser
 
-	Command string   // for the shell, without a final &
+	Command string   // for the shell
 	Input   string   // its standard input: what follows a % in the line
 	Env     []string // the variables that are set above the line, as NAME=value
+
+	NamedID bool     // ID comes from a comment
+	User    string   // the user column of a system crontab, or ""
+	Flags   []string // the words of the "# highlander: --flag" comments above the line, unchecked
 }
 
 // Getenv returns the value of a variable in Env, or "" if it is not set.
@@ -52,69 +52,98 @@ func getenv(env []string, name string) string {
 }
 
 // ParseCrontab reads a user's crontab as cron does. zone applies until a CRON_TZ line; nil means
-// UTC. The error is one line with the line number, the field and the cause.
+// UTC. The error joins one error for each bad line, with its number, the field and the cause.
 //
-// A system crontab is refused, as its user column would be run as the command. To recognize one,
-// ParseCrontab looks at the programs and the users of this machine.
+// A system crontab is refused; a caller that honors [Entry.User] uses [CrontabFile.Parse].
 func ParseCrontab(data []byte, zone *time.Location) (Crontab, error) {
-	zone = cmp.Or(zone, time.UTC)
-	p := &crontabParser{defaultZone: zone, zone: zone, warned: map[string]bool{}}
-	for i, line := range splitLines(data) {
-		p.line = i + 1
-		if err := p.parseLine(line); err != nil {
-			return Crontab{}, fmt.Errorf("line %d: %w", p.line, err)
-		}
-	}
-	if err := assignIDs(p.Entries); err != nil {
+	tab, err := CrontabFile{Zone: zone}.Parse(data)
+	if err != nil {
 		return Crontab{}, err
 	}
-	return p.Crontab, nil
+	if len(tab.Entries) > 0 && tab.Entries[0].User != "" {
+		first := tab.Entries[0]
+		return Crontab{}, fmt.Errorf("line %d: %.40q is the user column of a system crontab; remove that column, or use cron.CrontabFile", first.Line, first.User)
+	}
+	return tab, nil
 }
 
-// splitLines accepts the encodings and line ends of any editor.
-func splitLines(data []byte) []string {
-	text := string(data)
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(data) >= 2 && order.Uint16(data) == 0xfeff {
-			units := make([]uint16, len(data)/2)
-			_ = binary.Read(bytes.NewReader(data), order, units) // data is long enough
-			text = string(utf16.Decode(units))
+// CrontabFile says how to read a crontab that may have a user column.
+type CrontabFile struct {
+	// Zone applies until a CRON_TZ line; nil means UTC.
+	Zone *time.Location
+
+	// System says whether the jobs have a user column. If it is nil, their text and Path decide, and
+	// a file that is ambiguous is refused.
+	System *bool
+
+	// Path is the absolute path of the file, if it has one. Parse does not open it.
+	Path string
+}
+
+// Parse reads a user's crontab or a system crontab. The result does not depend on the programs or
+// the users of this host.
+//
+// The error joins one error for each bad line, which begins with "line N: ". The Crontab then has
+// the other lines, for further checks; do not run them, as their ids may be wrong.
+func (f CrontabFile) Parse(data []byte) (Crontab, error) {
+	zone := cmp.Or(f.Zone, time.UTC)
+	p := &crontabParser{defaultZone: zone, zone: zone, warned: map[string]bool{}, errors: map[int]error{}}
+	for i, line := range splitLines(data) {
+		p.line = i + 1
+		if strings.Contains(line, "\x00") { // the other lines of a binary file are of no interest
+			return Crontab{}, errors.Join(fmt.Errorf("line %d: it has a NUL byte; a text file in UTF-8 is required", p.line))
 		}
+		p.fail(p.line, p.parseLine(line))
+	}
+	if p.next.flags != nil {
+		p.warn(p.next.flagsLine, "these flags have no effect, as no job follows; write them above its line")
 	}
 
-	lines := regexp.MustCompile(`\r*\n|\r`).Split(strings.TrimSuffix(text, "\x1a"), -1)
-	for i, line := range lines {
-		lines[i] = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff")) // files may have been concatenated
+	if p.hasUserColumn(f) {
+		p.cutUserColumn()
 	}
-	return lines
+	p.assignIDs()
+	p.Entries = slices.DeleteFunc(p.Entries, func(e Entry) bool { return p.errors[e.Line] != nil })
+
+	var errs []error
+	for _, line := range slices.Sorted(maps.Keys(p.errors)) {
+		errs = append(errs, fmt.Errorf("line %d: %w", line, p.errors[line]))
+	}
+	return p.Crontab, errors.Join(errs...)
 }
 
 type crontabParser struct {
 	Crontab
 	defaultZone *time.Location
+	errors      map[int]error // by line
 
 	line   int
 	zone   *time.Location
 	env    []string
-	id     string          // for the next entry
+	next   annotations     // for the next entry
 	warned map[string]bool // by variable
 }
 
+// fail records err, which may be nil, unless the line already has an error.
+func (p *crontabParser) fail(line int, err error) {
+	if err != nil && p.errors[line] == nil {
+		p.errors[line] = err
+	}
+}
+
+func (p *crontabParser) warn(line int, text string) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s", line, text))
+}
+
 var (
-	idComment  = regexp.MustCompile(`^(?i:id)\s*:(.*)$`)
 	assignment = regexp.MustCompile(`^["']?([A-Za-z_][\w.-]*)["']?[\s\x{a0}]*=(.*)$`)
 	exported   = regexp.MustCompile(`^export\s+(\w+)`)
-
-	// extraField matches the first word of a command if the schedule has more than five fields.
-	extraField = regexp.MustCompile(`^(?i:[*?0-9]|sun|mon|tue|wed|thu|fri|sat|[,/-][*0-9]|[,-](sun|mon|tue|wed|thu|fri|sat))+$`)
 )
 
 func (p *crontabParser) parseLine(line string) error {
 	switch {
 	case line == "":
 		return nil
-	case strings.Contains(line, "\x00"):
-		return errors.New("it has a NUL byte; a text file in UTF-8 is required")
 	case line[0] == '#':
 		return p.parseComment(strings.TrimSpace(strings.TrimLeft(line, "#")))
 	}
@@ -127,48 +156,54 @@ func (p *crontabParser) parseLine(line string) error {
 	return p.parseEntry(line)
 }
 
-func (p *crontabParser) warn(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: ", p.line)+fmt.Sprintf(format, args...))
-}
-
-func (p *crontabParser) parseComment(text string) error {
-	m := idComment.FindStringSubmatch(text)
-	if m == nil {
-		words, _ := cutSchedule(text)
-		if _, err := parseWords(words, time.UTC); err == nil {
-			p.id = "" // it belongs to this entry, which is commented out
-		}
-		return nil
-	}
-
-	id, err := unquote(strings.TrimSpace(m[1]))
-	if err = cmp.Or(err, highlander.ValidateID(id)); err != nil {
-		return fmt.Errorf("id comment: %w", err)
-	}
-	p.id = id
-	return nil
-}
-
 // parseAssignment keeps the value out of errors and warnings, as it may be a secret.
 func (p *crontabParser) parseAssignment(name, value string) error {
+	if err := checkHiddenJob(name, value); err != nil {
+		return err
+	}
 	value, err := unquote(value)
 	if err != nil {
 		return fmt.Errorf("variable %.40s: %w", name, err)
 	}
+
 	if name == "CRON_TZ" {
-		if p.zone = p.defaultZone; value != "" {
-			if p.zone, err = LoadZone(value); err != nil {
+		zone := p.defaultZone
+		if value != "" {
+			if zone, err = LoadZone(value); err != nil {
 				return fmt.Errorf("CRON_TZ: %w", err)
 			}
 		}
+		p.zone = zone
 	}
 	if warning := p.warningFor(name, value); warning != "" && !p.warned[name] {
 		p.warned[name] = true
-		p.warn("%s", warning)
+		p.warn(p.line, warning)
 	}
 
 	p.env = slices.DeleteFunc(p.env, func(variable string) bool { return strings.HasPrefix(variable, name+"=") })
 	p.env = append(p.env, name+"="+value)
+	return nil
+}
+
+// afterValues matches the value of a variable, any further assignments, and captures the rest.
+var afterValues = regexp.MustCompile(`^(?:"[^"]*"|'[^']*'|[^\s"']\S*)(?:\s+\w+=(?:"[^"]*"|'[^']*'|\S*))*\s+(.+)$`)
+
+// checkHiddenJob refuses a line such as "TZ=Asia/Tokyo 0 5 * * * ./report", whose job would become
+// part of the value.
+func checkHiddenJob(name, value string) error {
+	m := afterValues.FindStringSubmatch(strings.ReplaceAll(value, "\u00a0", " "))
+	if m == nil {
+		return nil
+	}
+	words, command, err := cutJob(m[1])
+	switch {
+	case err != nil:
+		return nil //nolint:nilerr // it is an ordinary value
+	case name == "TZ" || name == "CRON_TZ":
+		return fmt.Errorf("variable %s: a job follows its value; write CRON_TZ=ZONE on a line of its own, above the job", name)
+	case slices.ContainsFunc(words, isWildcard) || strings.Contains(command, "/"): // unlike a list of numbers, or prose
+		return fmt.Errorf("variable %.40s: a job follows its value; write the variable on a line of its own, or quote the whole value", name)
+	}
 	return nil
 }
 
@@ -178,6 +213,8 @@ func (p *crontabParser) warningFor(name, value string) string {
 		return "MAILTO is ignored: the output of a job goes to the log, marked with its id"
 	case name == "RANDOM_DELAY":
 		return "RANDOM_DELAY is ignored: jobs start at their ticks"
+	case name == "USER" || name == "LOGNAME":
+		return name + " does not change the user who runs the jobs; write a user column, as in /etc/crontab, or start highlander as that user"
 	case name == "TZ" && value != p.zone.String():
 		return "TZ is only passed to the commands; the time zone of the schedules is set with CRON_TZ"
 	case name == "PATH" && strings.ContainsAny(value, "$~"):
@@ -186,119 +223,53 @@ func (p *crontabParser) warningFor(name, value string) string {
 	return ""
 }
 
-func unquote(value string) (string, error) {
-	if value == "" || value[0] != '"' && value[0] != '\'' {
-		return value, nil
-	}
-	if len(value) < 2 || value[len(value)-1] != value[0] {
-		return "", fmt.Errorf("the value begins with %c and must end with it; a comment needs a line of its own", value[0])
-	}
-	return value[1 : len(value)-1], nil
-}
-
+// parseEntry leaves a user column in the command, as only the whole file shows whether it has one.
 func (p *crontabParser) parseEntry(line string) error {
-	words, rest := cutSchedule(line)
-	if _, err := parseWords(words, p.zone); err != nil {
+	above := p.next
+	p.next = annotations{}
+	words, rest, err := cutJob(line)
+	if err != nil {
 		return err
 	}
+
 	command, input, hasInput := cutInput(rest)
-	switch first, _ := cutWord(command); {
-	case first == "" || first[0] == '#':
-		return errors.New("command: it is missing; write it after the schedule")
-	case extraField.MatchString(first):
-		return fmt.Errorf("command: it begins with %.40q, which looks like a sixth field; %s; for seconds, write an interval such as @every 30s", first, fiveFields)
-	}
-	if err := checkUserColumn(command, getenv(p.env, "PATH")); err != nil {
-		return err
-	}
-	command = p.keepInForeground(command)
 	if hasInput {
-		p.warn(`as in cron, the command ends at the first %%, and the rest is its standard input; write \%% for a percent sign`)
+		p.warn(p.line, `as in cron, the command ends at the first %, and the rest is its standard input; write \% for a percent sign`)
 	}
+	if above.idWarning != "" {
+		p.warn(p.line, above.idWarning)
+	}
+	p.checkShellSyntax(command)
 
 	p.Entries = append(p.Entries, Entry{
-		ID:       p.id,
+		ID:       above.id,
 		Line:     p.line,
 		Schedule: strings.Join(words, " "),
 		Zone:     p.zone,
 		Command:  command,
 		Input:    input,
 		Env:      slices.Clone(p.env),
+		NamedID:  above.id != "",
+		Flags:    above.flags,
 	})
-	p.id = ""
 	return nil
 }
 
 var (
-	finalAmpersand = regexp.MustCompile(`^(.*[^\s\\&|<>])\s*&\s*$`)
-	innerAmpersand = regexp.MustCompile(`[^&|<>]&[\s)]`)
-	waitCommand    = regexp.MustCompile(`\bwait\b`)
-
 	// literalText matches what the shell does not interpret: escapes, quotes and a comment.
 	literalText = regexp.MustCompile(`\\.|'[^']*'|"(\\.|[^"\\])*"|\s#.*`)
+
+	bashRedirection    = regexp.MustCompile(`[^&]&>`)
+	trailingAnnotation = regexp.MustCompile(`\s#\s*(?i:highlander)\s*:\s*--`)
 )
 
-// keepInForeground returns command without a final &, and warns of any other. Cron lets background
-// processes live on, but here they end with the shell, and the run would succeed without its work.
-func (p *crontabParser) keepInForeground(command string) string {
-	if m := finalAmpersand.FindStringSubmatch(command); m != nil {
-		command = m[1]
-		p.warn("the final & is ignored: the run lasts until the command has ended")
+func (p *crontabParser) checkShellSyntax(command string) {
+	shell := path.Base(getenv(p.env, "SHELL"))
+	if shell != "bash" && shell != "zsh" && bashRedirection.MatchString(literalText.ReplaceAllString(command, "_")) {
+		p.warn(p.line, "a POSIX shell such as dash reads &> as & and >: it puts the command in the background, "+
+			"and neither redirects its output nor reports its exit code; write >FILE 2>&1, or set SHELL=/bin/bash")
 	}
-	if code := literalText.ReplaceAllString(command, "_"); innerAmpersand.MatchString(code) && !waitCommand.MatchString(code) {
-		p.warn("what & starts in the background is killed when the rest of the command has ended; end the line with wait")
+	if trailingAnnotation.MatchString(command) {
+		p.warn(p.line, "flags after the command have no effect; write the comment on a line of its own, above the job")
 	}
-	return command
-}
-
-// cutSchedule splits a line into the words of its schedule and the rest.
-func cutSchedule(line string) (words []string, rest string) {
-	count := 5
-	if first, _ := cutWord(line); strings.EqualFold(first, "@every") {
-		count = 2
-	} else if strings.HasPrefix(first, "@") {
-		count = 1
-	}
-	for rest = line; rest != "" && len(words) < count; {
-		var word string
-		word, rest = cutWord(rest)
-		words = append(words, word)
-	}
-	return words, rest
-}
-
-// cutWord splits text, which does not begin with white space, after its first word.
-func cutWord(text string) (word, rest string) {
-	end := strings.IndexFunc(text, unicode.IsSpace)
-	if end < 0 {
-		return text, ""
-	}
-	return text[:end], strings.TrimLeftFunc(text[end:], unicode.IsSpace)
-}
-
-// cutInput splits a command at its first unescaped %. Further ones stand for line breaks.
-func cutInput(text string) (command, input string, hasInput bool) {
-	var parts []string
-	var part []byte
-	for i := 0; i < len(text); i++ {
-		switch {
-		case text[i] == '\\' && i+1 < len(text):
-			if i++; text[i] != '%' {
-				part = append(part, '\\')
-			}
-			part = append(part, text[i])
-		case text[i] == '%':
-			parts = append(parts, string(part))
-			part = part[:0]
-		default:
-			part = append(part, text[i])
-		}
-	}
-	parts = append(parts, string(part))
-
-	input = strings.Join(parts[1:], "\n")
-	if input != "" && !strings.HasSuffix(input, "\n") {
-		input += "\n"
-	}
-	return parts[0], input, len(parts) > 1
 }

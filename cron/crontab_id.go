@@ -14,7 +14,8 @@ import (
 // share a command, and the variables if they share that, too.
 //
 // Replicas of different releases must derive the same ids, or a job would run twice.
-func assignIDs(entries []Entry) error {
+func (p *crontabParser) assignIDs() {
+	entries := p.Entries
 	alike := map[string]int{}
 	for _, e := range entries {
 		if e.ID == "" {
@@ -40,23 +41,34 @@ func assignIDs(entries []Entry) error {
 		}
 
 		if line, taken := lines[e.ID]; taken {
-			return fmt.Errorf("line %d: id %q: the job in line %d has it, too; each job needs its own", e.Line, e.ID, line)
+			p.fail(e.Line, fmt.Errorf("id %q: the job in line %d has it, too; each job needs its own", e.ID, line))
 		}
 		lines[e.ID] = e.Line
 	}
-	return nil
 }
 
 // candidateIDs returns the ids that e may get, from the least specific one on.
+//
+// They cover the user column as if it were part of the command, so that they are the same however a
+// host or a release reads the line. Only a name that is always a user gives way to the program's.
 func candidateIDs(e Entry) []string {
-	prefix := programName(e.Command) + "-"
-	command := []string{strings.Join(strings.Fields(e.Command), " "), e.Input}
+	text := finalAmpersand.ReplaceAllString(e.Command, "$1")
+	prefix := programName(text) + "-"
+	if e.User != "" {
+		text = e.User + " " + text
+		if !slices.Contains(certainUsers, e.User) {
+			prefix = programName(text) + "-"
+		}
+	}
+
+	command := []string{strings.Join(strings.Fields(text), " "), e.Input}
 	scheduled := slices.Concat(command, []string{e.Schedule, e.Getenv("CRON_TZ")})
 	whole := slices.Concat(scheduled, []string{""}, slices.Sorted(slices.Values(e.Env)))
 	return []string{prefix + digest(command...), prefix + digest(scheduled...), prefix + digest(whole...)}
 }
 
 var (
+	finalAmpersand   = regexp.MustCompile(`^(.*[^\s\\&|<>])\s*&\s*$`)
 	commandSeparator = regexp.MustCompile(`&&|\|\||;`)
 	plainName        = regexp.MustCompile(`^\w[\w.-]{0,39}$`)
 )

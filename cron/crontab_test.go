@@ -1,7 +1,6 @@
 package cron
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -65,23 +64,29 @@ func TestCrontabAsEditorsSaveIt(t *testing.T) {
 
 func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"\n\n0 25 * * * true":                        `line 3: hour "25": 0 to 23`,
-		"* * * * /bin/true":                          `line 1: day of week "/bin/true"`,
-		"* * * * *":                                  "line 1: command: it is missing",
-		"@daily # later":                             "line 1: command: it is missing",
-		"@reboot true":                               "line 1: @reboot",
-		"*/5 * * * * * true":                         "sixth field",
-		"0 0 9 * * Mon-Fri true":                     "sixth field",
-		"17 * * * * root cd / && run-parts /etc/x":   `line 1: command: "root" is no program here, and looks like the user column`,
-		"@daily www-data php-9 artisan":              "user column",
-		"0 0 * * * deploy-7 cd /srv/app && ./report": "user column",
-		"@daily bundle-9 exec rake":                  "otherwise install it, or set PATH",
-		"CRON_TZ=Berlin":                             `line 1: CRON_TZ: unknown time zone "Berlin"`,
-		"KEY=\"s3cret":                               `line 1: variable KEY: the value begins with "`,
-		"export KEY=s3cret":                          "write KEY=value",
-		"# id:\n@daily true":                         "line 1: id comment",
-		"#id: a\n@daily true\n#id: a\n@daily false":  `line 4: id "a": the job in line 2 has it, too`,
-		"@daily tr\x00ue":                            "NUL",
+		"\n\n0 25 * * * true":                       `line 3: hour "25": 0 to 23`,
+		"* * * * /bin/true":                         `line 1: day of week "/bin/true"`,
+		"* * * * *":                                 "line 1: command: it is missing",
+		"@daily # later":                            "line 1: command: it is missing",
+		"*/5 * * * * * true":                        "6 fields",
+		"0 30 2 * * * true":                         "6 fields",
+		"0 0 9 * * Mon-Fri true":                    "6 fields",
+		"0 0 9 ? * 5L true":                         "6 fields",
+		"0 9 * * * 2027 true":                       "6 fields",
+		"0 0 25 * * * * true":                       `hour "25"`,
+		"* * * * * * *":                             "command: it is missing",
+		"* * * * * * * * true":                      "one more field",
+		"@daily root true":                          `line 1: "root" is the user column`,
+		"TZ=Asia/Tokyo 0 5 * * * ./report":          "write CRON_TZ=ZONE on a line of its own",
+		`CRON_TZ = "UTC" @daily report`:             "write CRON_TZ=ZONE on a line of its own",
+		"KEY=s3cret B='x y' 0 5 * * * report":       "variable KEY: a job follows its value",
+		`MAILTO="" @daily /srv/report "x"`:          "variable MAILTO: a job follows its value",
+		"CRON_TZ=Berlin":                            `line 1: CRON_TZ: unknown time zone "Berlin"`,
+		"KEY=\"s3cret":                              `line 1: variable KEY: the value begins with "`,
+		"export KEY=s3cret":                         "write KEY=value",
+		"# id:\n@daily true":                        "line 1: id comment",
+		"#id: a\n@daily true\n#id: a\n@daily false": `line 4: id "a": the job in line 2 has it, too`,
+		"@daily tr\x00ue":                           "NUL",
 	} {
 		tab, err := ParseCrontab([]byte(text), nil)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") || tab.Entries != nil {
@@ -124,34 +129,101 @@ func TestDerivedIDsDoNotDependOnTheLine(t *testing.T) {
 	}
 }
 
-func TestCommandsThatOnlyResembleAMistakeAreAccepted(t *testing.T) {
-	for _, command := range []string{"7z a /tmp/x", "cd /srv && ./a", "A=1 ./a", "time echo x", "php-9 /srv/artisan run", "monitor"} {
-		if _, err := ParseCrontab([]byte("* * * * * "+command), nil); err != nil {
-			t.Error(err)
+func TestAllBadLinesAreReported(t *testing.T) {
+	text := "# id: a\n@daily x\n61 * * * * x\n# id: a\n@daily y\nCRON_TZ=Mars\n@daily z\n@daily\n"
+	tab, err := CrontabFile{}.Parse([]byte(text))
+	var lines []string
+	for line := range strings.Lines(fmt.Sprint(err)) {
+		lines = append(lines, line[:len("line N")])
+	}
+	if want := []string{"line 3", "line 5", "line 6", "line 8"}; !slices.Equal(lines, want) || len(tab.Entries) != 2 {
+		t.Errorf("%d good entries, and the error\n%v", len(tab.Entries), err)
+	}
+}
+
+func mustParseCrontab(t *testing.T, text string) Crontab {
+	t.Helper()
+	tab, err := CrontabFile{}.Parse([]byte(text))
+	if err != nil {
+		t.Fatalf("%q: %v", text, err)
+	}
+	return tab
+}
+
+func TestWhereTheScheduleEnds(t *testing.T) {
+	for _, c := range []struct{ schedule, command string }{
+		{"* * * * *", "7z a /tmp/x"},
+		{"* * * * *", "2to3 * -w"},
+		{"* * * * *", "2>/dev/null ./a"},
+		{"* * * * *", "*/job.sh 2027 x"},
+		{"* * * * *", "monitor * x"},
+		{"* * * * *", "sunlight 2027 x"},
+		{"* * * * *", "A=1 ./a"},
+		{"* * * * *", "nohup ./a >/dev/null 2>&1 &"},
+		{"0 2 * * 1#2", "./a # monthly"},
+		{"*/10 * * * * * *", "./poll"},
+		{"0 30 2 ? * 5L 2027-2030", "7z a x"},
+		{"0 0 9 * * Monday *", "./a"},
+		{"@reboot", "./warm-cache"},
+	} {
+		for _, prefix := range []string{"", "-"} {
+			tab := mustParseCrontab(t, prefix+c.schedule+" "+c.command)
+			if e := tab.Entries[0]; e.Schedule != c.schedule || e.Command != c.command || tab.Warnings != nil {
+				t.Errorf("%q, %q are read as %q, %q, with the warnings %q", c.schedule, c.command, e.Schedule, e.Command, tab.Warnings)
+			}
 		}
 	}
 }
 
-// What a command leaves behind is killed, so with a final & it would succeed and do nothing.
-func TestBackgroundCommands(t *testing.T) {
-	for _, c := range []struct{ line, command, warning string }{
-		{"nohup ./a >/dev/null 2>&1 &", "nohup ./a >/dev/null 2>&1", "final & is ignored"},
-		{"(sleep 30; ./a)&", "(sleep 30; ./a)", "final & is ignored"},
-		{"./a & ./b &", "./a & ./b", "end the line with wait"},
-		{line: "./a & ./b", warning: "end the line with wait"},
-		{line: "(./a &)", warning: "end the line with wait"},
-		{line: "./a & ./b & wait"},
-		{line: "./a && ./b &> log |& ./c 2>&1"},
-		{line: `./a "x & y" 'x & y' x \& y \&`},
-		{line: "./a # this & that"},
+func TestValuesThatResembleAJobAreVariables(t *testing.T) {
+	for _, value := range []string{
+		"0 5 * * *", "0 0 5 * * *", "*/10 * * * * * *", "0 5 * * * ./report", "1 2 3 4 5 6 seven",
+		"runs @daily at noon", `"x 0 5 * * * ./report"`, "-Xmx1g -Dx=y",
 	} {
-		tab, err := ParseCrontab([]byte("@daily "+c.line), nil)
-		must(t, err)
-		if got, want := tab.Entries[0].Command, cmp.Or(c.command, c.line); got != want {
-			t.Errorf("%s: the command is %q, want %q", c.line, got, want)
+		if got := mustParseCrontab(t, "X="+value+"\n@daily ./a").Entries[0].Getenv("X"); got != strings.Trim(value, `"`) {
+			t.Errorf("X=%s is read as %q", value, got)
 		}
-		if got := strings.Join(tab.Warnings, "\n"); !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
-			t.Errorf("%s: warnings %q, want %q", c.line, got, c.warning)
+	}
+}
+
+func TestCrontabWarnings(t *testing.T) {
+	for text, want := range map[string]string{
+		"USER=nobody\n@daily ./a":                     "line 1: USER does not change the user",
+		"*/5 * * * * ./sync &>/dev/null":              "line 1: a POSIX shell such as dash",
+		"SHELL=/bin/dash\n@daily ./a&>>log":           "line 2: a POSIX shell such as dash",
+		"SHELL=/bin/bash\n@daily ./a &>log":           "",
+		"@daily bash -c './a &>log' # &>":             "",
+		"@daily ./a & ./b &":                          "",
+		"@daily ./a # highlander: --overlap":          "line 1: flags after the command have no effect",
+		"@daily ./a\n# highlander: --overlap":         "line 2: these flags have no effect",
+		"# highlander: timeout 10m\n@daily ./a":       "line 1: this comment sets no flags",
+		"# highlander --overlap\n@daily ./a":          "line 1: this comment sets no flags",
+		"# highlander: runs this file\n@daily ./a":    "",
+		"# id: warm\n# @reboot ./warm\n@daily ./a":    `line 3: this job has the id "warm" from above line 2`,
+		"# id: a\n# @reboot ./a\n# id: b\n@daily ./b": "",
+	} {
+		got := strings.Join(mustParseCrontab(t, text).Warnings, "\n")
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%q: warnings %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestFlagsBelongToTheNextJob(t *testing.T) {
+	plain := idsOf(t, "@daily ./a")[0]
+	for above, want := range map[string]string{
+		"# highlander: --overlap --timeout 10m":               "--overlap --timeout 10m",
+		"#Highlander :--overlap # it is slow\nX=1\n\n# prose": "--overlap",
+		"# highlander: --overlap\n# highlander: --retries=2":  "--overlap --retries=2",
+		"# highlander: --overlap\n@daily ./b":                 "",
+		"# highlander: --overlap\n# 0 5 * * * ./b":            "",
+		"# highlander: --overlap\n# 0/15 30 2 L * * * ./b":    "",
+		"# highlander: runs this file, with --spread":         "",
+		"# highlander: -- see the manual":                     "",
+	} {
+		entries := mustParseCrontab(t, above+"\n@daily ./a").Entries
+		if e := entries[len(entries)-1]; strings.Join(e.Flags, " ") != want || e.ID != plain || e.NamedID {
+			t.Errorf("below %q the job is %+v, want the flags %q", above, e, want)
 		}
 	}
 }
@@ -160,9 +232,13 @@ func FuzzParseCrontab(f *testing.F) {
 	f.Add([]byte(sampleCrontab))
 	f.Add([]byte("\xff\xfe#\x00"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		tab, err := ParseCrontab(data, nil)
-		if err != nil && (!strings.HasPrefix(err.Error(), "line ") || strings.ContainsAny(err.Error(), "\r\n")) {
-			t.Errorf("error %q", err)
+		tab, err := CrontabFile{}.Parse(data)
+		if err != nil {
+			for line := range strings.Lines(err.Error()) {
+				if !strings.HasPrefix(line, "line ") || strings.Contains(line, "\r") {
+					t.Errorf("error %q", err)
+				}
+			}
 		}
 		for _, e := range tab.Entries {
 			must(t, highlander.ValidateID(e.ID))

@@ -1,64 +1,156 @@
 package cron
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"os/user"
-	"path/filepath"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
 
+// This file decides whether a crontab has a user column. All hosts must decide alike, so it goes by
+// fixed lists of names, and never by PATH or the user database. A change to a list changes how
+// existing files are read; one to certainUsers also changes their ids.
+
 var (
-	userName = regexp.MustCompile(`^[a-z_][a-z0-9_.-]*$`)
+	certainUsers = strings.Fields("root www-data nobody daemon apache ubuntu ec2-user")
 
-	// commonUsers are recognized even where they have no account, as in a container.
-	commonUsers = []string{"root", "www-data", "nobody", "daemon", "apache", "ubuntu", "ec2-user"}
+	// likelyUsers are common accounts, but could be the names of someone's programs.
+	likelyUsers = strings.Fields(`admin app application centos debian deploy deployer django forge http httpd
+		jenkins munin nagios pi postgres tomcat user vagrant web webapp www wwwrun zabbix`)
 
-	shellWords = strings.Fields(`. : [ [[ { alias builtin case cd command declare echo eval exec exit
-		export false for function if kill let printf pwd read set source test time trap true type ulimit
-		umask unset until wait while`)
+	// usersAndPrograms are common as both.
+	usersAndPrograms = strings.Fields("backup git mail mysql nginx node sync")
+
+	// programs are common at the start of a command, and are not accounts. Versions are left out.
+	programs = strings.Fields(`. : [ [[ { alias builtin case cd command declare echo eval exec exit export
+		false for function if kill let printf pwd read set source test time trap true type ulimit umask
+		unset until wait while
+		ash bash busybox dash ksh sh zsh
+		bun bundle composer deno dotnet drush go java make npm npx perl php pipenv pnpm poetry python
+		rails rake ruby uv wp yarn
+		chronic chroot chrt cronic doas env envdir flock gosu ionice nice nohup run-one run-parts runuser
+		setsid su su-exec sudo systemd-cat taskset timeout with-contenv xargs
+		awk cat chmod chown cp date df du find grep gzip ln logger logrotate ls mkdir mv pgrep pkill rm sed
+		sleep tail tar tee touch truncate
+		apt apt-get aws certbot curl docker docker-compose kubectl mysqldump pg_dump psql rclone restic
+		rsync scp service sqlite ssh systemctl wget`)
 )
 
-// checkUserColumn refuses a command whose first word is no program, but the user of a system
-// crontab: a known user, or any name that a program follows. path is the crontab's PATH.
-func checkUserColumn(command, path string) error {
-	first, rest := cutWord(command)
+var (
+	userName   = regexp.MustCompile(`^\w[\w.@-]*\$?$`)
+	scriptName = regexp.MustCompile(`\.(sh|bash|py|php|pl|rb|js)$`)
+
+	// argument matches what can follow a program, but cannot begin a command.
+	argument = regexp.MustCompile(`^([-+<>|&;#]|\d+[<>]|\d+(\s|$)|\w+://)`)
+
+	// shellSyntax matches the start of a command that no program takes as its arguments.
+	shellSyntax = regexp.MustCompile(`^(cd\s+\S+\s*(&&|;)|\[\[?\s+(!\s+)?(-[a-zA-Z]\s|["$])|if\s.*;\s*then\s|test\s+-[a-z]\s+/\S*\s+(&&|\|\||-a)\s|command\s+-v\s|\([^)])`)
+)
+
+// firstWord is what the word after a schedule seems to be.
+type firstWord int
+
+const (
+	notUser         firstWord = iota // ./report, php artisan, report --all
+	probablyProgram                  // git pull
+	unknownWord                      // shop sweep
+	beforeCommand                    // shop /srv/sweep
+	userBeforeWord                   // deploy sweep
+	probablyUser                     // deploy /srv/sweep
+	certainlyUser                    // root sweep, shop cd /srv && ./sweep
+)
+
+func classifyFirstWord(text string) firstWord {
+	first, rest := cutWord(text)
 	second, _ := cutWord(rest)
-	if second == "" || !userName.MatchString(first) {
-		return nil
+	isPath := strings.Contains(second, "/")
+
+	switch {
+	case first == "root":
+		return certainlyUser
+	case rest == "" || !userName.MatchString(first) || scriptName.MatchString(first) || isCommonProgram(first) || argument.MatchString(rest):
+		return notUser
+	case slices.Contains(certainUsers, first) || shellSyntax.MatchString(rest):
+		return certainlyUser
 	}
-	if first != "root" && (isProgram(first, path) || !isUser(first) && !isProgram(second, path)) {
-		return nil
+
+	// These are also common as subcommands, as in "shop exec" and "shop test".
+	isProgram := isCommonProgram(second) && !slices.Contains([]string{"exec", "export", "test", "set", "service"}, second) || second == "node"
+	switch {
+	case slices.Contains(usersAndPrograms, first):
+		if isProgram || isPath && slices.Contains([]string{"git", "mysql", "nginx"}, first) { // which take no path there
+			return probablyUser
+		}
+		if isPath && first != "node" {
+			return beforeCommand
+		}
+		return probablyProgram
+	case slices.Contains(likelyUsers, first):
+		if isProgram || isPath {
+			return probablyUser
+		}
+		return userBeforeWord
+	case isProgram || isPath:
+		return beforeCommand
 	}
-	if !isUser(first) { // as likely a program that is missing, as in "bundle exec rake"
-		return fmt.Errorf("command: %.40q is no program here; if it is the user column of a system crontab, "+
-			"remove that column; otherwise install it, or set PATH above this line", first)
-	}
-	return fmt.Errorf("command: %.40q is no program here, and looks like the user column of a system crontab; "+
-		"remove that column, as jobs run as the user who starts highlander", first)
+	return unknownWord
 }
 
-func isUser(name string) bool {
-	if slices.Contains(commonUsers, name) {
+func isCommonProgram(word string) bool {
+	return slices.Contains(programs, word) || slices.Contains(programs, strings.TrimRight(word, "0123456789.-"))
+}
+
+// hasUserColumn decides for the whole file, and records an error where it cannot.
+func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
+	if f.System != nil {
+		return *f.System
+	}
+	byKind := map[firstWord][]Entry{}
+	for _, e := range p.Entries {
+		kind := classifyFirstWord(e.Command)
+		byKind[kind] = append(byKind[kind], e)
+	}
+	has := func(kind firstWord) bool { return len(byKind[kind]) > 0 }
+
+	switch {
+	case has(certainlyUser):
+		for _, e := range byKind[notUser] {
+			p.fail(e.Line, fmt.Errorf("user: it seems to be missing, while line %d has one; "+
+				"add it, or say whether the file has a user column with --system or --system=false", byKind[certainlyUser][0].Line))
+		}
 		return true
+
+	case has(notUser): // containers often keep a user's crontab at a system path
+		return false
+
+	case isSystemPath(f.Path):
+		return has(probablyUser) || !has(probablyProgram) && (has(userBeforeWord) || has(beforeCommand))
+
+	case has(probablyUser):
+		e := byKind[probablyUser][0]
+		first, _ := cutWord(e.Command)
+		p.fail(e.Line, fmt.Errorf("%.40q may be a user or a program; say whether the file has a user column with --system or --system=false", first))
 	}
-	_, err := user.Lookup(name)
-	return err == nil
+	return false
 }
 
-func isProgram(word, path string) bool {
-	isExecutable := func(file string) bool {
-		_, err := exec.LookPath(file)
-		return err == nil
+// isSystemPath also accepts such a path below another root, as in a package's source tree.
+func isSystemPath(file string) bool {
+	return strings.HasSuffix(file, "/etc/crontab") || strings.HasSuffix(path.Dir(file), "/etc/cron.d")
+}
+
+// cutUserColumn moves the first word of each command to Entry.User.
+func (p *crontabParser) cutUserColumn() {
+	for i := range p.Entries {
+		e := &p.Entries[i]
+		e.User, e.Command = cutWord(e.Command)
+		switch {
+		case !userName.MatchString(e.User): // not shown, as it may be a variable with a secret
+			p.fail(e.Line, errors.New("user: a name such as www-data is required between the schedule and the command of a system crontab"))
+		case isMissing(e.Command):
+			p.fail(e.Line, fmt.Errorf("command: it is missing; write it after the user %.40q", e.User))
+		}
 	}
-	if strings.Contains(word, "/") {
-		return isExecutable(word)
-	}
-	return slices.Contains(shellWords, word) || slices.ContainsFunc(
-		filepath.SplitList(cmp.Or(path, os.Getenv("PATH"))),
-		func(dir string) bool { return isExecutable(filepath.Join(dir, word)) })
 }

@@ -4,15 +4,20 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// Parse reads a schedule as cron does: five fields (minute, hour, day of month, month, day of
-// week), or one of @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually.
-// "@every 90s" has its ticks at the multiples of that interval since the Unix epoch. A nil zone
-// means UTC.
+// Parse reads a schedule in one of these forms. A nil zone means UTC.
+//
+//   - Five fields, as in cron: minute, hour, day of month, month and day of week. The day fields
+//     also accept L, LW, L-2, 15W, 5L and 1#2.
+//   - Seven fields, as in supercronic: the second, those five, and the year.
+//   - @hourly, @daily, @midnight, @weekly, @monthly, @yearly or @annually.
+//   - "@every 90s", whose ticks are the multiples of that interval since the Unix epoch.
+//   - @reboot, which has no ticks: such a job runs whenever a node takes it over.
 //
 // The error is one line with the field, its value and what to write instead.
 func Parse(text string, zone *time.Location) (Schedule, error) {
@@ -25,6 +30,9 @@ func Parse(text string, zone *time.Location) (Schedule, error) {
 
 const fiveFields = "five fields are required: minute, hour, day of month, month and day of week"
 
+var errSixFields = errors.New("it has 6 fields, and tools disagree on whether the sixth field is for seconds or years; " +
+	"write five (minute, hour, day of month, month, day of week), or seven, with the second first and the year last")
+
 func parseWords(words []string, zone *time.Location) (Schedule, error) {
 	switch {
 	case len(words) == 0:
@@ -33,9 +41,9 @@ func parseWords(words []string, zone *time.Location) (Schedule, error) {
 		return parseMacro(words, zone)
 	case strings.HasPrefix(words[0], "CRON_TZ="), strings.HasPrefix(words[0], "TZ="):
 		return nil, errors.New("the time zone is not part of a schedule; give it separately")
-	case len(words) == 6 || len(words) == 7:
-		return nil, fmt.Errorf("it has %d fields; %s; leave out seconds and years, or write an interval such as @every 30s", len(words), fiveFields)
-	case len(words) != 5:
+	case len(words) == 6:
+		return nil, errSixFields
+	case len(words) != 5 && len(words) != 7:
 		return nil, fmt.Errorf("%s, as in \"30 2 * * *\"; it has %d", fiveFields, len(words))
 	}
 	return parseCalendar(words, zone)
@@ -56,10 +64,12 @@ func parseMacro(words []string, zone *time.Location) (Schedule, error) {
 	switch {
 	case name == "@every":
 		return parseInterval(strings.Join(words[1:], " "), zone)
+	case name == "@reboot" && len(words) == 1:
+		return never{}, nil
 	case name == "@reboot":
-		return nil, errors.New("@reboot has no meaning in a cluster; to run a program on one node from the start, use highlander run or highlander.Wrap")
+		return nil, errors.New("nothing may follow @reboot")
 	case macros[name] == "":
-		return nil, fmt.Errorf("%.40q is unknown; @hourly, @daily, @midnight, @weekly, @monthly, @yearly, @annually and @every are allowed", words[0])
+		return nil, fmt.Errorf("%.40q is unknown; @hourly, @daily, @midnight, @weekly, @monthly, @yearly, @annually, @reboot and @every are allowed", words[0])
 	case len(words) > 1:
 		return nil, fmt.Errorf("nothing may follow %s; for another time, write five fields such as %q", name, macros[name])
 	}
@@ -77,7 +87,7 @@ func parseInterval(text string, zone *time.Location) (Schedule, error) {
 	return interval{seconds: int64(d / time.Second), zone: zone}, nil
 }
 
-// field describes one of the five fields.
+// field describes one field of a schedule.
 type field struct {
 	name      string
 	low, high int
@@ -85,6 +95,7 @@ type field struct {
 }
 
 var (
+	secondField = field{name: "second", low: 0, high: 59}
 	minuteField = field{name: "minute", low: 0, high: 59}
 	hourField   = field{name: "hour", low: 0, high: 23}
 	dayField    = field{name: "day of month", low: 1, high: 31}
@@ -92,74 +103,113 @@ var (
 		"january february march april may june july august september october november december")}
 	weekdayField = field{name: "day of week", low: 0, high: 7, names: strings.Fields(
 		"sunday monday tuesday wednesday thursday friday saturday")}
+	yearField = field{name: "year", low: 1970, high: 2099}
 )
 
+// parseCalendar reads five or seven fields.
 func parseCalendar(words []string, zone *time.Location) (Schedule, error) {
-	var sets [5]set
-	for i, f := range []field{minuteField, hourField, dayField, monthField, weekdayField} {
-		var err error
-		if sets[i], err = f.parse(words[i]); err != nil {
-			return nil, fmt.Errorf("%s %.40q: %w", f.name, words[i], err)
-		}
+	if len(words) == 5 {
+		words = slices.Concat([]string{"0"}, words, []string{"*"})
 	}
+	second, minute, hour, day, month, weekday, year := words[0], words[1], words[2], words[3], words[4], words[5], words[6]
 
-	isWildcard := func(i int) bool { return words[i][0] == '*' }
 	c := &calendar{
-		minutes:   sets[0],
-		hours:     sets[1],
-		days:      sets[2],
-		months:    sets[3],
-		weekdays:  sets[4] | sets[4]>>7, // 7 is Sunday, too
-		fixedTime: !isWildcard(0) && !isWildcard(1),
-		bothDays:  isWildcard(2) || isWildcard(4),
+		fixedTime: !isWildcard(minute) && !isOpenStep(minute) && !isWildcard(hour) && !isOpenStep(hour),
+		bothDays:  isWildcard(day) || isWildcard(weekday),
 		zone:      zone,
 	}
-	if c.bothDays && !c.hasDate() {
-		return nil, fmt.Errorf("day of month %.40q: month %.40q has no such day, so the job would never run; write an earlier day or another month", words[2], words[3])
+	err := cmp.Or(
+		secondField.parseList(second, secondField.addTo(&c.seconds)),
+		minuteField.parseList(minute, minuteField.addTo(&c.minutes)),
+		hourField.parseList(hour, hourField.addTo(&c.hours)),
+		dayField.parseList(day, c.days.parseItem),
+		monthField.parseList(month, monthField.addTo(&c.months)),
+		weekdayField.parseList(weekday, c.weekdays.parseItem),
+		yearField.parseList(year, c.parseYear),
+	)
+	switch {
+	case err != nil:
+		return nil, err
+	case c.hasDate():
+		return c, nil
+	case c.years != nil:
+		return nil, fmt.Errorf("year %.40q: it has no such date, so the job would never run; write another day, month or year", year)
+	case !isWildcard(weekday):
+		return nil, fmt.Errorf("day of week %.40q: it never falls on day of month %.40q, so the job would never run", weekday, day)
 	}
-	return c, nil
+	return nil, fmt.Errorf("day of month %.40q: month %.40q has no such day, so the job would never run; write an earlier day or another month", day, month)
 }
 
-// hasDate reports whether one of the months has one of the days, at least in a leap year.
+func isWildcard(word string) bool { return word[0] == '*' || word[0] == '?' }
+
+// isOpenStep reports whether word is like 0/15, which is another way to write */15.
+func isOpenStep(word string) bool {
+	return strings.Contains(word, "/") && !strings.ContainsAny(word, "-,")
+}
+
+// hasDate reports whether any date matches.
 func (c *calendar) hasDate() bool {
-	for month := time.January; month <= time.December; month++ {
-		lastDay := time.Date(2000, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
-		if c.months.has(int(month)) && c.days.from(1) <= lastDay {
-			return true
-		}
-	}
-	return false
+	first := time.Date(yearField.low, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+	return c.nextOnClock(first, endOfYears) < endOfYears
 }
 
-// parse reads a list of values and ranges.
-func (f field) parse(text string) (set, error) {
-	var values set
-	for item := range strings.SplitSeq(text, ",") {
-		span, stepText, hasStep := strings.Cut(item, "/")
-		low, high, err := f.parseRange(span)
-		if err != nil {
-			return 0, err
-		}
+func (c *calendar) parseYear(item string) error {
+	years, err := yearField.parseItem(item)
+	if item != "*" && item != "?" { // these also match the years after 2099
+		c.years = append(c.years, years...)
+	}
+	return err
+}
 
-		step := 1
-		if hasStep {
-			var ok bool
-			if step, ok = parseNumber(stepText); !ok || step == 0 {
-				return 0, errors.New("the step after / must be a number above 0")
-			}
-			if span != "*" && !strings.Contains(span, "-") {
-				return 0, fmt.Errorf("a step needs a range; write %d-%d/%d", low, f.high, step)
+// parseList passes each item of a list to parseItem.
+func (f field) parseList(text string, parseItem func(item string) error) error {
+	for item := range strings.SplitSeq(text, ",") {
+		if err := parseItem(item); err != nil {
+			return fmt.Errorf("%s %.40q: %w", f.name, text, err)
+		}
+	}
+	return nil
+}
+
+// addTo returns a function that adds the values of an item to s.
+func (f field) addTo(s *set) func(item string) error {
+	return func(item string) error {
+		values, err := f.parseItem(item)
+		s.add(values...)
+		return err
+	}
+}
+
+// parseItem reads a value or a range, with an optional step.
+func (f field) parseItem(item string) (values []int, err error) {
+	span, stepText, hasStep := strings.Cut(item, "/")
+	low, high, err := f.parseRange(span)
+	if err != nil {
+		return nil, err
+	}
+
+	step := 1
+	if hasStep {
+		var ok bool
+		if step, ok = parseNumber(stepText); !ok || step == 0 {
+			return nil, errors.New("the step after / must be a number above 0")
+		}
+		if isOpenStep(item) {
+			high = f.high
+			if f.name == weekdayField.name { // Mon/2 ends with the week, and does not include Sunday
+				low, high = low%7, 6
 			}
 		}
-		for value := low; value <= high; value += step {
-			values |= 1 << value
-		}
+	}
+
+	for value := low; value <= high; value += step {
+		values = append(values, value)
 	}
 	return values, nil
 }
 
 func (f field) parseRange(text string) (low, high int, err error) {
-	if text == "*" {
+	if text == "*" || text == "?" {
 		return f.low, f.high, nil
 	}
 	first, last, isRange := strings.Cut(text, "-")
@@ -196,10 +246,8 @@ func (f field) parseValue(text string) (int, error) {
 	switch {
 	case text == "":
 		return 0, fmt.Errorf("a value is missing; %s are allowed, in lists and ranges without spaces", allowed)
-	case text == "?":
-		return 0, errors.New("? is not part of cron; write *")
-	case strings.ContainsAny(text, "#~"), strings.ContainsAny(text, "LWH") && strings.Trim(text, "LWH0123456789") == "":
-		return 0, fmt.Errorf("the extensions L, W, H, # and ~ are not supported; %s are allowed", allowed)
+	case strings.Contains(text, "~"), text == "H", strings.HasPrefix(text, "H("):
+		return 0, fmt.Errorf("random values (~ and H) are not supported, as all nodes must agree on the ticks; %s are allowed", allowed)
 	}
 	return 0, fmt.Errorf("%s are allowed", allowed)
 }

@@ -3,6 +3,7 @@ package cron
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 	"time"
 )
 
@@ -33,6 +34,11 @@ func (i interval) Next(after time.Time) time.Time {
 	return time.Unix(floorTo(after.Unix(), i.seconds)+i.seconds, 0).In(i.zone)
 }
 
+// never is the schedule of @reboot.
+type never struct{}
+
+func (never) Next(time.Time) time.Time { return time.Time{} }
+
 // floorTo rounds n down to a multiple of step.
 func floorTo(n, step int64) int64 { return n - (n%step+step)%step }
 
@@ -41,15 +47,25 @@ type set uint64
 
 func (s set) has(value int) bool { return s&(1<<value) != 0 }
 
+func (s *set) add(values ...int) {
+	for _, value := range values {
+		*s |= 1 << value
+	}
+}
+
 // from returns the smallest member that is at least value, or 64 if there is none.
 func (s set) from(value int) int { return bits.TrailingZeros64(uint64(s) >> value << value) }
 
-// calendar is a schedule of five fields.
+// calendar is a schedule of five or seven fields.
 type calendar struct {
-	minutes, hours, days, months, weekdays set
+	seconds, minutes, hours, months set
+
+	days     monthDays
+	weekdays weekdays
+	years    []int // nil: every year
 
 	bothDays  bool // a day field begins with *, so both must match
-	fixedTime bool // neither the minute nor the hour begins with *
+	fixedTime bool // neither the minute nor the hour is like *, */15 or 0/15
 	zone      *time.Location
 }
 
@@ -57,23 +73,30 @@ type calendar struct {
 // fall on the same weekday again.
 const searchYears = 50
 
+// endOfYears is later than any tick of a schedule that lists its years, in any zone.
+var endOfYears = time.Date(yearField.high+1, 1, 2, 0, 0, 0, 0, time.UTC).Unix()
+
 // Next goes through the periods in which the zone's offset is constant. At a clock change it does
 // what cron does: a schedule with a wildcard follows the clock, while a fixed time runs right after
 // a gap that it falls into, and only in the first pass of a repeated hour.
 func (c *calendar) Next(after time.Time) time.Time {
 	limit := after.AddDate(searchYears, 0, 0).Unix()
+	if c.years != nil {
+		limit = endOfYears
+	}
+
 	for from := after.Unix() + 1; from < limit; {
 		start, end, offset := c.period(from, limit)
 		earliest := from + offset
 		if c.fixedTime {
 			before := c.offsetAt(start - 1)
-			if from == start && before < offset && c.nextOnClock(start+before) < start+offset {
+			if from == start && before < offset && c.nextOnClock(start+before, start+offset) < start+offset {
 				return time.Unix(start, 0).In(c.zone)
 			}
 			earliest = max(earliest, start+before)
 		}
 
-		if tick := c.nextOnClock(earliest) - offset; tick < end {
+		if tick := c.nextOnClock(earliest, end+offset) - offset; tick < end {
 			return time.Unix(tick, 0).In(c.zone)
 		}
 		from = end
@@ -101,22 +124,26 @@ func (c *calendar) offsetAt(at int64) int64 {
 	return int64(offset)
 }
 
-// nextOnClock returns the first matching clock reading from earliest on, or one that is
-// searchYears later if there is none. A reading is in seconds, as if the zone were UTC.
-func (c *calendar) nextOnClock(earliest int64) int64 {
-	t := time.Unix(floorTo(earliest+59, 60), 0).UTC()
-	for lastYear := t.Year() + searchYears + 1; t.Year() <= lastYear; {
+// nextOnClock returns the first matching clock reading from earliest on. If there is none before
+// limit, the result is at least limit. A reading is in seconds, as if the zone were UTC.
+func (c *calendar) nextOnClock(earliest, limit int64) int64 {
+	t := time.Unix(earliest, 0).UTC()
+	for t.Unix() < limit {
 		year, month, day := t.Date()
-		hour, minute, _ := t.Clock()
+		hour, minute, second := t.Clock()
 		switch {
+		case c.years != nil && !slices.Contains(c.years, year):
+			t = time.Date(year+1, 1, 1, 0, 0, 0, 0, time.UTC)
 		case !c.months.has(int(month)):
 			t = time.Date(year, month+1, 1, 0, 0, 0, 0, time.UTC)
-		case !c.matchesDay(day, t.Weekday()):
+		case !c.matchesDay(t):
 			t = time.Date(year, month, day+1, 0, 0, 0, 0, time.UTC)
 		case !c.hours.has(hour):
 			t = time.Date(year, month, day, min(c.hours.from(hour), 24), 0, 0, 0, time.UTC)
 		case !c.minutes.has(minute):
 			t = time.Date(year, month, day, hour, min(c.minutes.from(minute), 60), 0, 0, time.UTC)
+		case !c.seconds.has(second):
+			t = time.Date(year, month, day, hour, minute, min(c.seconds.from(second), 60), 0, time.UTC)
 		default:
 			return t.Unix()
 		}
@@ -124,11 +151,12 @@ func (c *calendar) nextOnClock(earliest int64) int64 {
 	return t.Unix()
 }
 
-func (c *calendar) matchesDay(day int, weekday time.Weekday) bool {
+func (c *calendar) matchesDay(t time.Time) bool {
+	d := dateOf(t)
 	if c.bothDays {
-		return c.days.has(day) && c.weekdays.has(int(weekday))
+		return c.days.match(d) && c.weekdays.match(d)
 	}
-	return c.days.has(day) || c.weekdays.has(int(weekday))
+	return c.days.match(d) || c.weekdays.match(d)
 }
 
 // nextTick calls s.Next, and takes a result that is not later than after for the end of the

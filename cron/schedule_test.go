@@ -60,6 +60,26 @@ func TestTicks(t *testing.T) {
 		{"@every 7m", "UTC", "1970-01-01T00:08:01Z", "1970-01-01T00:14Z 1970-01-01T00:21Z"},
 		{"@every 90s", "UTC", "2027-01-01T00:01:31Z", "2027-01-01T00:03Z"},
 
+		{"0/15 * * * *", "UTC", newYear, "2027-01-01T00:15Z 2027-01-01T00:30Z 2027-01-01T00:45Z 2027-01-01T01:00Z"},
+		{"0 0 * * mon/2", "UTC", newYear, "2027-01-04T00:00Z 2027-01-06T00:00Z 2027-01-08T00:00Z 2027-01-11T00:00Z"},
+		{"0 9 ? * MON", "UTC", newYear, "2027-01-04T09:00Z 2027-01-11T09:00Z"},
+		{"0 9 15 * ?", "UTC", newYear, "2027-01-15T09:00Z 2027-02-15T09:00Z"},
+		{"0 2 L * *", "UTC", "2028-01-01T00:00:00Z", "2028-01-31T02:00Z 2028-02-29T02:00Z 2028-03-31T02:00Z 2028-04-30T02:00Z"},
+		{"0 2 15,l * ?", "UTC", newYear, "2027-01-15T02:00Z 2027-01-31T02:00Z 2027-02-15T02:00Z"},
+		{"0 2 L-2 * *", "UTC", newYear, "2027-01-29T02:00Z 2027-02-26T02:00Z"},
+		{"0 2 LW * *", "UTC", newYear, "2027-01-29T02:00Z 2027-02-26T02:00Z 2027-03-31T02:00Z"},
+		{"0 2 15W * *", "UTC", "2027-04-01T00:00:00Z", "2027-04-15T02:00Z 2027-05-14T02:00Z 2027-06-15T02:00Z 2027-07-15T02:00Z 2027-08-16T02:00Z"},
+		{"0 2 1W 5 *", "UTC", newYear, "2027-05-03T02:00Z"},
+		{"0 2 * * 5L", "UTC", newYear, "2027-01-29T02:00Z 2027-02-26T02:00Z 2027-03-26T02:00Z 2027-04-30T02:00Z"},
+		{"0 2 * * 1#2", "UTC", newYear, "2027-01-11T02:00Z 2027-02-08T02:00Z"},
+		{"0 2 * * wed#1,7#3,FriL", "UTC", newYear, "2027-01-06T02:00Z 2027-01-17T02:00Z 2027-01-29T02:00Z"},
+		{"0 2 * 2 1#5", "UTC", newYear, "2044-02-29T02:00Z 2072-02-29T02:00Z 2112-02-29T02:00Z"},
+		{"0 2 L * 1#2", "UTC", newYear, "2027-01-11T02:00Z 2027-01-31T02:00Z"},
+		{"0 2 */2 * 5L", "UTC", newYear, "2027-01-29T02:00Z 2027-06-25T02:00Z"},
+		{"30 2 * * 0L", "Europe/Berlin", "2027-03-01T00:00:00Z", "2027-03-28T03:00+02:00 2027-04-25T02:30+02:00"},
+		{"30 2 L 10 *", "Europe/Berlin", newYear, "2027-10-31T02:30+02:00 2028-10-31T02:30+01:00"},
+		{"0 0/1 * * *", "Europe/Berlin", "2027-10-31T01:30:00+02:00", "2027-10-31T02:00+02:00 2027-10-31T02:00+01:00"},
+
 		{"30 2 * * *", "Europe/Berlin", "2027-03-27T00:00:00Z", "2027-03-27T02:30+01:00 2027-03-28T03:00+02:00 2027-03-29T02:30+02:00"},
 		{"30 2 * * *", "Europe/Berlin", "2027-10-30T12:00:00Z", "2027-10-31T02:30+02:00 2027-11-01T02:30+01:00"},
 		{"30 2 * * *", "Europe/Berlin", "2027-10-31T02:10:00+01:00", "2027-11-01T02:30+01:00"},
@@ -82,6 +102,50 @@ func TestTicks(t *testing.T) {
 	}
 }
 
+func TestSecondsYearsAndTheEndOfASchedule(t *testing.T) {
+	const end = "0001-01-01T00:00:00Z"
+	for _, c := range []struct{ schedule, zone, after, want string }{
+		{"*/10 * * * * * *", "UTC", "2027-01-01T00:00:45Z", "2027-01-01T00:00:50Z 2027-01-01T00:01:00Z"},
+		{"5,35 0 12 ? * 5L *", "UTC", "2150-01-01T00:00:00Z", "2150-01-30T12:00:05Z 2150-01-30T12:00:35Z 2150-02-27T12:00:05Z"},
+		{"0 0 0 1 1 * 2028-2032/4,2099", "UTC", "2027-01-01T00:00:00Z", "2028-01-01T00:00:00Z 2032-01-01T00:00:00Z 2099-01-01T00:00:00Z " + end},
+		{"59 59 23 L 12 * 2099", "America/Los_Angeles", "2027-01-01T00:00:00Z", "2099-12-31T23:59:59-08:00 " + end},
+		{"* * * * * * 2020", "Europe/Berlin", "2027-01-01T00:00:00Z", end},
+		{"*/20 30 2 * * * *", "Europe/Berlin", "2027-03-28T00:00:00Z", "2027-03-28T03:00:00+02:00 2027-03-29T02:30:00+02:00"},
+		{"30 59 2 * * * *", "Europe/Berlin", "2027-10-31T00:00:00Z", "2027-10-31T02:59:30+02:00 2027-11-01T02:59:30+01:00"},
+		{"*/30 * * * * * *", "Europe/Berlin", "2027-10-31T02:59:00+02:00", "2027-10-31T02:59:30+02:00 2027-10-31T02:00:00+01:00"},
+		{"@Reboot", "UTC", "2027-01-01T00:00:00Z", end},
+	} {
+		s, tick := mustParse(t, c.schedule, c.zone), at(c.after)
+		for want := range strings.FieldsSeq(c.want) {
+			if tick = s.Next(tick); tick.Format(time.RFC3339) != want {
+				t.Errorf("%q in %s: got %v, want %s", c.schedule, c.zone, tick, want)
+			}
+		}
+	}
+}
+
+// The months of 28 years have every length and begin on every weekday.
+func TestNearestWeekdayInEveryKindOfMonth(t *testing.T) {
+	for day := 1; day <= 31; day++ {
+		s, tick := mustParse(t, "0 0 "+strconv.Itoa(day)+"W * *", "UTC"), at("2026-12-31T12:00:00Z")
+		for month := range time.Month(28 * 12) {
+			target := time.Date(2027, 1+month, day, 0, 0, 0, 0, time.UTC)
+			if target.Day() != day {
+				continue
+			}
+			var want time.Time
+			for _, distance := range []int{2, -2, 1, -1, 0} {
+				if d := target.AddDate(0, 0, distance); d.Month() == target.Month() && d.Weekday()%6 != 0 {
+					want = d
+				}
+			}
+			if tick = s.Next(tick); !tick.Equal(want) {
+				t.Fatalf("%dW: got %v, want %v", day, tick, want)
+			}
+		}
+	}
+}
+
 func TestWildcardFollowsTheClock(t *testing.T) {
 	s := mustParse(t, "30 * * * *", "Europe/Berlin")
 	spring, _ := ticksBetween(s, at("2027-03-28T00:00:00+01:00"), at("2027-03-29T00:00:00+02:00"))
@@ -98,18 +162,29 @@ func TestBadSchedulesSayWhatToWrite(t *testing.T) {
 		"0 0 30 2 *":            `day of month "30": month "2" has no such day`,
 		"0 0 31 4,6 */2":        "would never run",
 		"0 22-2 * * *":          `hour "22-2": a range must not run backwards; write 22-23,0-2`,
-		"@reboot":               "use highlander run",
+		"@reboot now":           "nothing may follow",
 		"0 30 2 * * *":          "it has 6 fields",
 		"60 * * * *":            `minute "60": 0 to 59 are allowed`,
 		"0 0 0 * *":             `day of month "0": 1 to 31`,
 		"0 0 * * 8":             `day of week "8": 0 to 7 and sun to sat`,
 		"0 0 * mai *":           `month "mai": 1 to 12 and jan to dec`,
 		"*/0 * * * *":           "above 0",
-		"5/10 * * * *":          "write 5-59/10",
 		"+5 * * * *":            "0 to 59",
 		"1, * * * *":            "a value is missing",
-		"0 0 ? * 1":             "write *",
-		"0 0 L * *":             "not supported",
+		"0 0 1-5W * *":          "1W to 31W",
+		"0 0 32W * *":           "1W to 31W",
+		"0 0 L-31 * *":          "L-30",
+		"0 0 30W 2 *":           "would never run",
+		"0 0 * * L":             "as in 5L",
+		"0 0 * * 1-5L":          "as in 5L",
+		"0 0 * * 1#6":           "from 1 to 5",
+		"0 0 */31 * 1#2":        "never falls on",
+		"0 L * * *":             `hour "L": 0 to 23`,
+		"0~30 * * * *":          "random values",
+		"H * * * *":             "random values",
+		"60 * * * * * *":        `second "60": 0 to 59`,
+		"0 0 0 * * * 27":        `year "27": 1970 to 2099`,
+		"0 0 0 29 2 * 2027":     `year "2027": it has no such date`,
 		"@every 500ms":          "1s at least",
 		"@every 1d":             "24h",
 		"@every":                "a duration",
@@ -291,7 +366,7 @@ func compareWithModel(t *testing.T, m model, from, until time.Time, random *rand
 }
 
 func FuzzParse(f *testing.F) {
-	for _, seed := range []string{"30 2 * * *", "5-55/10 */2 1,15 JAN-jul Mon-Sun", "0 0 29 2 */7", "@every 90s", "@daily", "0 22-2 L ? 1#2"} {
+	for _, seed := range []string{"30 2 * * *", "5-55/10 */2 1,15 JAN-jul Mon-Sun", "0 0 29 2 */7", "@every 90s", "@daily", "0 2 L,15W ? 1#2,5L", "0/10 * * * * * 2027", "@reboot"} {
 		f.Add(seed, uint32(1_800_000_000))
 	}
 	zone, err := LoadZone("Europe/Berlin")
@@ -306,6 +381,9 @@ func FuzzParse(f *testing.F) {
 		}
 		after := time.Unix(int64(seconds), 0)
 		next := s.Next(after)
+		if next.IsZero() && len(strings.Fields(text)) != 5 { // @reboot, or its years have passed
+			return
+		}
 		if !next.After(after) || !s.Next(next.Add(-time.Nanosecond)).Equal(next) {
 			t.Errorf("%q after %v: %v is not the next tick", text, after, next)
 		}

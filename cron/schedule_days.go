@@ -1,0 +1,116 @@
+package cron
+
+import (
+	"errors"
+	"strings"
+	"time"
+)
+
+// date is what the two day fields need to know about a day.
+type date struct {
+	day, lastDay int // of the month
+	weekday      time.Weekday
+}
+
+func dateOf(t time.Time) date {
+	year, month, day := t.Date()
+	return date{day: day, lastDay: time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day(), weekday: t.Weekday()}
+}
+
+// nearestTo returns the days of the month for which d is the nearest day from Monday to Friday
+// within that month.
+func (d date) nearestTo() (days set) {
+	switch d.weekday {
+	case time.Saturday, time.Sunday:
+		return 0
+	case time.Monday:
+		days.add(d.day - 1)
+		if d.day == 3 {
+			days.add(1)
+		}
+	case time.Friday:
+		if d.day < d.lastDay {
+			days.add(d.day + 1)
+		}
+		if d.day+2 == d.lastDay {
+			days.add(d.lastDay)
+		}
+	default:
+	}
+	days.add(d.day)
+	return days
+}
+
+// monthDays is the field for the day of the month.
+type monthDays struct {
+	days        set
+	beforeLast  set  // L is 0, and L-2 is 2
+	nearest     set  // 15W
+	nearestLast bool // LW
+}
+
+func (m *monthDays) match(d date) bool {
+	nearestTo := d.nearestTo()
+	return m.days.has(d.day) || m.beforeLast.has(d.lastDay-d.day) ||
+		m.nearest&nearestTo != 0 || m.nearestLast && nearestTo.has(d.lastDay)
+}
+
+func (m *monthDays) parseItem(item string) error {
+	item = strings.ToUpper(item)
+	day, isNearest := parseNumber(strings.TrimSuffix(item, "W"))
+	offset, isBeforeLast := parseNumber(strings.TrimPrefix(item, "L-"))
+
+	switch {
+	case !strings.ContainsAny(item, "LW") || strings.Trim(item, "LW-/*0123456789") != "":
+		return dayField.addTo(&m.days)(item)
+	case item == "L":
+		m.beforeLast.add(0)
+	case item == "LW":
+		m.nearestLast = true
+	case isBeforeLast && offset < dayField.high:
+		m.beforeLast.add(offset)
+	case isNearest && dayField.low <= day && day <= dayField.high:
+		m.nearest.add(day)
+	default:
+		return errors.New("L, L-1 to L-30, LW and 1W to 31W are allowed, without ranges or steps")
+	}
+	return nil
+}
+
+// weekdays is the field for the day of the week. Its sets may have Sunday as 0 or as 7.
+type weekdays struct {
+	every set
+	last  set    // 5L
+	nth   [5]set // 1#2 is in nth[1]
+}
+
+func (w *weekdays) match(d date) bool {
+	days := w.every | w.nth[(d.day-1)/7]
+	if d.day+7 > d.lastDay {
+		days |= w.last
+	}
+	return (days | days>>7).has(int(d.weekday))
+}
+
+func (w *weekdays) parseItem(item string) error {
+	item = strings.ToUpper(item)
+	if name, number, isNth := strings.Cut(item, "#"); isNth {
+		weekday, err := weekdayField.parseValue(name)
+		n, ok := parseNumber(number)
+		if err != nil || !ok || n < 1 || n > len(w.nth) {
+			return errors.New("# stands between one day and a number from 1 to 5, as in 1#2 for the second Monday")
+		}
+		w.nth[n-1].add(weekday)
+		return nil
+	}
+
+	name, isLast := strings.CutSuffix(item, "L")
+	if weekday, err := weekdayField.parseValue(name); isLast && err == nil {
+		w.last.add(weekday)
+		return nil
+	}
+	if isLast && strings.Trim(name, "-/*0123456789") == "" {
+		return errors.New("L follows one day from 0 to 7, as in 5L for the last Friday")
+	}
+	return weekdayField.addTo(&w.every)(item)
+}
