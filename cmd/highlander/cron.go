@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"slices"
 	"syscall"
 	"time"
 	_ "time/tzdata" // many container images have no zone data
@@ -194,7 +193,7 @@ func (n *cronNode) reportReady(ctx context.Context, s *highlander.Singleton) {
 func (n *cronNode) runCommand(ctx context.Context, guards *pool.Pool, job cronJob) error {
 	lease, _ := highlander.FromContext(ctx)
 	command := job.command
-	command.Env = environ(lease, append(slices.Clip(job.env), "HIGHLANDER_TICK="+cron.TickOf(ctx).Format(time.RFC3339))...)
+	command.Env = job.environ(lease, cron.TickOf(ctx))
 
 	exit, err := guards.Run(ctx, pool.Request{ID: job.ID, Command: command, Deadline: func() time.Time {
 		if n.kill.Err() != nil {

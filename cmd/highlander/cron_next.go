@@ -2,12 +2,15 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"highlander/cron"
 )
@@ -17,22 +20,28 @@ func newCronNextCommand() *cobra.Command {
 		Use:   "next {SCHEDULE | --file CRONTAB} [flags]",
 		Short: "Print the next ticks of a schedule, or check a crontab",
 		Long: `Next prints the next ticks of a schedule, one RFC 3339 time a line. With --file it checks
-a crontab, and prints the ticks of each job with its id. It needs no cluster.`,
-		Example: `  highlander cron next '30 2 * * *' --zone Europe/Berlin --after 2027-03-27T00:00:00Z -n 3
-  highlander cron next --file /etc/app.crontab -n 1`,
-	}
-	zoneName := cmd.Flags().String("zone", "UTC", zoneUsage)
-	afterText := cmd.Flags().String("after", "", "print the ticks after this `TIME`, in RFC 3339 (default: now)")
-	count := cmd.Flags().IntP("count", "n", 5, "how many ticks to print")
-	file := cmd.Flags().String("file", "", "print the ticks of the jobs of this `CRONTAB`")
+a crontab, and prints the ticks of each job with its id. A job that runs at each take-over
+has @reboot in place of a time.
 
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		zone, err := parseZone(*zoneName)
-		if err != nil {
-			return err
-		}
+It needs no cluster. A user, a shell or a program that this host lacks is only a warning.
+It accepts the flags that highlander cron has for jobs, such as --retries, since the
+flags in a crontab's comments may depend on them.`,
+		Example: `  highlander cron next '30 2 * * *' --zone Europe/Berlin --after 2027-03-27T00:00:00Z -n 3
+  highlander cron next --id shop --file /etc/cron.d/shop -n 1`,
+	}
+	flags := &cronFlags{jobFlags: defaultJobFlags(), checkOnly: true}
+	set := cmd.Flags()
+	flags.add(set)
+	set.VisitAll(func(flag *pflag.Flag) { flag.Hidden = flag.Name != "zone" })
+	afterText := set.String("after", "", "print the ticks after this `TIME`, in RFC 3339 (default: now)")
+	count := set.IntP("count", "n", 5, "how many ticks to print")
+	set.StringVar(&flags.file, "file", "", "print the ticks of the jobs of this `CRONTAB`")
+	set.StringVar(&flags.id, "id", "", "the `NAME` of the crontab, with which the ids of its jobs begin")
+	addSystemFlag(set)
+
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		after := time.Now()
-		if cmd.Flags().Changed("after") {
+		if set.Changed("after") {
 			if after, err = time.Parse(time.RFC3339, strings.TrimSpace(*afterText)); err != nil {
 				return usageErrorf("--after %.60q: a time in RFC 3339, such as 2027-03-27T00:00:00Z, is required", *afterText)
 			}
@@ -40,25 +49,16 @@ a crontab, and prints the ticks of each job with its id. It needs no cluster.`,
 		if *count < 1 {
 			return usageErrorf("--count %d: it must be at least 1", *count)
 		}
-
-		switch fromFile := cmd.Flags().Changed("file"); {
-		case fromFile && len(args) > 0:
-			return usageErrorf("--file takes the place of the schedule; give one or the other")
-		case !fromFile && len(args) != 1:
-			return usageErrorf("one schedule is required, in quotes, as in: highlander cron next '30 2 * * *'")
-		case !fromFile:
-			return printTicks(cmd.OutOrStdout(), cron.Entry{Schedule: args[0], Zone: zone}, after, *count)
-		}
-
-		tab, err := readCrontab(*file, zone)
-		if err != nil {
+		if err := flags.parseNext(cmd, args); err != nil {
 			return err
 		}
-		for _, warning := range tab.Warnings {
-			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "highlander:", oneLine(*file+": "+warning))
-		}
-		for _, entry := range tab.Entries {
-			if err := printTicks(cmd.OutOrStdout(), entry, after, *count); err != nil {
+
+		flags.printNotes(cmd.ErrOrStderr())
+		for _, job := range flags.jobs {
+			if flags.id != "" {
+				job.ID = flags.id + "/" + job.ID
+			}
+			if err := printTicks(cmd.OutOrStdout(), job, after, *count); err != nil {
 				return err
 			}
 		}
@@ -67,11 +67,56 @@ a crontab, and prints the ticks of each job with its id. It needs no cluster.`,
 	return cmd
 }
 
-// printTicks prints the next ticks of an entry, each with the entry's id if it has one.
-func printTicks(w io.Writer, entry cron.Entry, after time.Time, count int) error {
-	schedule, err := cron.Parse(entry.Schedule, entry.Zone)
-	if err != nil {
+// parseNext is parse for "cron next".
+func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
+	given := cmd.Flags().Changed
+	if err := cmp.Or(checkSwallowedFlags(cmd), f.jobFlags.parse(cmd.Flags())); err != nil {
+		return err
+	}
+
+	switch {
+	case given("file") && len(args) > 0:
+		return usageErrorf("--file takes the place of the schedule; give one or the other")
+	case given("file"):
+		return f.parseFile(cmd)
+	case len(args) != 1:
+		return usageErrorf("one schedule is required, in quotes, as in: highlander cron next '30 2 * * *'")
+	case given("id") || given("system"):
+		return usageErrorf("--id and --system have no effect without --file")
+	}
+
+	job := f.newJob()
+	job.Schedule = args[0]
+	if _, err := cron.Parse(job.Schedule, job.Zone); err != nil {
 		return usageErrorf("%w", err)
+	}
+	f.jobs, f.warnings = []cronJob{job}, f.scheduleWarnings(job)
+	return nil
+}
+
+// printNotes prints the warnings, and explains @reboot.
+func (f *cronFlags) printNotes(w io.Writer) {
+	notes := slices.Clip(f.warnings)
+	if slices.ContainsFunc(f.jobs, isReboot) {
+		notes = append(notes, "@reboot has no ticks: such a job runs on one node, whenever that node takes it over")
+	}
+	for _, note := range notes {
+		if f.file != "" {
+			note = f.file + ": " + note
+		}
+		_, _ = fmt.Fprintln(w, "highlander:", oneLine(note))
+	}
+}
+
+// printTicks prints the next ticks of a job, each with the job's id if it has one.
+func printTicks(w io.Writer, job cronJob, after time.Time, count int) error {
+	if isReboot(job) {
+		_, err := fmt.Fprintln(w, strings.TrimSpace("@reboot "+job.ID))
+		return err
+	}
+	schedule, err := cron.Parse(job.Schedule, job.Zone)
+	if err != nil {
+		return err
 	}
 
 	const lastYear = 9999 // of RFC 3339
@@ -80,7 +125,7 @@ func printTicks(w io.Writer, entry cron.Entry, after time.Time, count int) error
 		if after = schedule.Next(after); after.IsZero() || after.Year() > lastYear {
 			break
 		}
-		if _, err := fmt.Fprintln(out, strings.TrimSpace(after.Format(time.RFC3339)+" "+entry.ID)); err != nil {
+		if _, err := fmt.Fprintln(out, strings.TrimSpace(after.Format(time.RFC3339)+" "+job.ID)); err != nil {
 			return err
 		}
 	}

@@ -57,10 +57,18 @@ func execute(args []string, stdout, stderr io.Writer) int {
 		code, err = exit.code, exit.err
 	}
 	if err != nil {
-		line := oneLine(hidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args))
-		async.Call(func() { fmt.Fprintln(stderr, "highlander:", line) }, async.FlushTime)
+		async.Call(func() { printError(stderr, err, args) }, async.FlushTime)
 	}
 	return code
+}
+
+// printError prints err in one line, or each error of an errorList in its own.
+func printError(w io.Writer, err error, args []string) {
+	list := errorList{err}
+	errors.As(err, &list)
+	for _, err := range list {
+		_, _ = fmt.Fprintln(w, "highlander:", oneLine(hidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args)))
+	}
 }
 
 // oneLine escapes control characters in text from the user or from the network.
@@ -82,6 +90,14 @@ func (e *exitError) Unwrap() error { return e.err }
 func usageErrorf(format string, args ...any) error {
 	return &exitError{code: exitUsage, err: fmt.Errorf(format, args...)}
 }
+
+// usageErrors is one usage error for several mistakes.
+func usageErrors(errs []error) error { return &exitError{code: exitUsage, err: errorList(errs)} }
+
+// errorList is printed with one line for each error.
+type errorList []error
+
+func (l errorList) Error() string { return errors.Join(l...).Error() }
 
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{

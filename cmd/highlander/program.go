@@ -84,8 +84,13 @@ func (p *program) signal(sig syscall.Signal) {
 // environ returns the environment of a command that runs under a lease, with more variables. It
 // lacks the key of the cluster.
 func environ(lease highlander.LeaseInfo, more ...string) []string {
+	return environFrom(os.Environ(), lease, more...)
+}
+
+// environFrom is environ for a command that inherits only the given variables. It modifies inherited.
+func environFrom(inherited []string, lease highlander.LeaseInfo, more ...string) []string {
 	isKey := func(variable string) bool { return strings.HasPrefix(variable, gossip.KeyEnv+"=") }
-	env := append(append(slices.DeleteFunc(os.Environ(), isKey), more...),
+	env := append(append(slices.DeleteFunc(inherited, isKey), more...),
 		"HIGHLANDER_ID="+lease.ID,
 		"HIGHLANDER_NODE="+lease.Node,
 		"HIGHLANDER_TOKEN="+strconv.FormatUint(lease.Token(), 10),

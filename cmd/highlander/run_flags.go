@@ -99,7 +99,7 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 		checkLateCluster(cmd, args),
 		f.checkValues(cmd),
 		f.log.check(),
-		checkNotNegative(cmd),
+		checkNotNegative(cmd.Flags()),
 		f.checks.parse(cmd.Flags()),
 		f.placement.parse(cmd.Flags()),
 	)
@@ -110,8 +110,8 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 }
 
 // checkNotNegative refuses a negative value for any number or duration.
-func checkNotNegative(cmd *cobra.Command) (err error) {
-	cmd.Flags().Visit(func(flag *pflag.Flag) {
+func checkNotNegative(set *pflag.FlagSet) (err error) {
+	set.Visit(func(flag *pflag.Flag) {
 		kind, value := flag.Value.Type(), flag.Value.String()
 		if err == nil && (kind == "int" || kind == "duration") && strings.HasPrefix(value, "-") {
 			err = usageErrorf("--%s %s: it must not be negative", flag.Name, value)

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/guard"
+	"highlander/cron"
+)
+
+// jobFlags are the flags that a comment in a crontab can also set for one job.
+type jobFlags struct {
+	zoneName   string
+	overlap    bool
+	maxLate    time.Duration
+	timeout    time.Duration
+	drain      time.Duration
+	shutdown   time.Duration
+	signalName string
+	retries    int
+	retryDelay time.Duration
+	rerun      bool
+	rawOutput  bool
+
+	// Set by parse.
+	zone       *time.Location
+	zoneGiven  bool
+	stopSignal syscall.Signal
+}
+
+func defaultJobFlags() jobFlags {
+	return jobFlags{
+		zoneName:   "UTC",
+		zone:       time.UTC,
+		drain:      cron.DefaultDrain,
+		shutdown:   highlander.DefaultShutdown,
+		signalName: "TERM",
+		retryDelay: cron.DefaultRetryDelay,
+	}
+}
+
+// add defines the flags, with the current values as their defaults.
+func (f *jobFlags) add(set *pflag.FlagSet) {
+	set.StringVar(&f.zoneName, "zone", f.zoneName, "the time `ZONE` of the schedule, such as Europe/Berlin, or local for that of the host; in a crontab, until a CRON_TZ line")
+	set.BoolVar(&f.overlap, "overlap", f.overlap, "start a tick while earlier runs are still going, up to 10 runs of a job at once")
+	set.DurationVar(&f.maxLate, "max-late", f.maxLate, "record a tick as missed if it would start later than this (default: no limit)")
+	set.DurationVar(&f.timeout, "timeout", f.timeout, "stop a run after this long (default: no limit)")
+	set.DurationVar(&f.drain, "drain", f.drain, "how long a run may go on after a shutdown or highlander move, before it gets the stop signal")
+	set.DurationVar(&f.shutdown, "shutdown", f.shutdown, "how long a run may take from the stop signal to SIGKILL")
+	set.StringVar(&f.signalName, "stop-signal", f.signalName, "the `SIGNAL` that stops a run")
+	set.IntVar(&f.retries, "retries", f.retries, "how often a run that failed or timed out is tried again, until the next tick")
+	set.DurationVar(&f.retryDelay, "retry-delay", f.retryDelay, "the pause before the first retry; each further one is twice as long")
+	set.BoolVar(&f.rerun, "rerun", f.rerun, "start an interrupted run again; only for idempotent jobs")
+	set.BoolVar(&f.rawOutput, "raw-output", f.rawOutput, "pass the output of a crontab's jobs through unchanged")
+}
+
+// parse validates the flags. Its errors are usage errors.
+func (f *jobFlags) parse(set *pflag.FlagSet) (err error) {
+	if err := cmp.Or(checkNotNegative(set), f.checkValues(set)); err != nil {
+		return err
+	}
+	f.drain = min(f.drain, longestDuration)
+	f.shutdown = min(f.shutdown, longestDuration)
+
+	if set.Changed("zone") {
+		f.zoneGiven = true
+		if f.zone, err = parseZone(f.zoneName); err != nil {
+			return err
+		}
+	}
+	f.stopSignal, err = parseStopSignal(f.signalName)
+	return err
+}
+
+func (f *jobFlags) checkValues(set *pflag.FlagSet) error {
+	switch {
+	case f.shutdown <= 0:
+		return usageErrorf("--shutdown %v: it must be above zero", f.shutdown)
+	case f.retryDelay <= 0:
+		return usageErrorf("--retry-delay %v: it must be above zero", f.retryDelay)
+	case set.Changed("retry-delay") && !set.Changed("retries") && f.retries == 0:
+		return usageErrorf("--retry-delay has no effect without --retries")
+	case set.Changed("max-late") && f.maxLate == 0: // it could mean "never late" or "no limit"
+		return usageErrorf("--max-late 0s: every run starts a little late; give a limit such as 1m, or leave the flag out")
+	}
+	return nil
+}
+
+// override sets the flags that the comments above a job have.
+func (f *jobFlags) override(words []string) error {
+	set := pflag.NewFlagSet("", pflag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	f.add(set)
+
+	args := make([]string, len(words))
+	for i, word := range words { // no value has a space or a quote in it
+		args[i] = strings.NewReplacer(`"`, "", "'", "").Replace(word)
+	}
+	err := set.Parse(args)
+
+	var invalid *pflag.InvalidValueError
+	var noValue *pflag.ValueRequiredError
+	switch {
+	case errors.As(err, &invalid), errors.As(err, &noValue):
+		return flagError(nil, err)
+	case err != nil:
+		return fmt.Errorf("%w; %s are allowed", err, flagNames(set))
+	case set.NArg() > 0:
+		return fmt.Errorf("%.40q is not a flag; %s are allowed, and a flag is turned off as in --overlap=false", set.Arg(0), flagNames(set))
+	}
+
+	if exit := new(exitError); errors.As(f.parse(set), &exit) {
+		return exit.err
+	}
+	return nil
+}
+
+func flagNames(set *pflag.FlagSet) string {
+	var names []string
+	set.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
+	return strings.Join(names, ", ")
+}
+
+// newJob returns a job that lacks its id, its schedule and its program.
+func (f *jobFlags) newJob() cronJob {
+	dir, _ := os.Getwd() // after an error, the command inherits the directory
+	return cronJob{
+		Job: cron.Job{
+			Zone:       f.zone,
+			Overlap:    f.overlap,
+			MaxLate:    f.maxLate,
+			Timeout:    f.timeout,
+			Drain:      cmp.Or(f.drain, -1), // zero would be the default
+			Shutdown:   f.shutdown + killMargin,
+			Retries:    f.retries,
+			RetryDelay: f.retryDelay,
+			Rerun:      f.rerun,
+		},
+		command:   guard.Command{Dir: dir, StopSignal: f.stopSignal, Shutdown: f.shutdown},
+		rawOutput: f.rawOutput,
+	}
+}

@@ -1,0 +1,95 @@
+// Package host looks up what a crontab refers to on this machine: its time zone, its users and
+// its programs.
+package host
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Zone returns the time zone that TZ or /etc/localtime sets. Unlike [time.Local], it has its IANA
+// name if that can be found, and a setting that cannot be read is an error instead of UTC.
+func Zone() (*time.Location, error) {
+	tz, isSet := os.LookupEnv("TZ")
+	if !isSet {
+		return systemZone("/etc")
+	}
+
+	tz = strings.TrimPrefix(tz, ":")
+	switch {
+	case slices.Contains([]string{"", "UTC0", "GMT0", "UTC+0", "UTC-0"}, tz):
+		return time.UTC, nil
+	case filepath.IsAbs(tz):
+		return readZone(tz, "")
+	}
+	zone, err := time.LoadLocation(tz)
+	if err != nil {
+		return nil, fmt.Errorf("TZ is %.60q, and not a name such as Europe/Berlin", tz)
+	}
+	return zone, nil
+}
+
+// systemZone returns the zone that the files in the directory etc set.
+func systemZone(etc string) (*time.Location, error) {
+	name, _ := os.ReadFile(filepath.Join(etc, "timezone")) // only Debian has it
+	zone, err := readZone(filepath.Join(etc, "localtime"), strings.TrimSpace(string(name)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return time.UTC, nil
+	}
+	return zone, err
+}
+
+// readZone reads a zone file. Its name is that of the file that it links to, or else hint, or else
+// "Local". A name must fit the content, as containers mount the host's file over their own.
+func readZone(path, hint string) (*time.Location, error) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil, cmp.Or(err, fmt.Errorf("%s is not a zone file", path))
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	zone, err := time.LoadLocationFromTZData("Local", data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if IsUTC(zone) {
+		return time.UTC, nil
+	}
+
+	link, _ := os.Readlink(path)
+	target, _ := filepath.EvalSymlinks(path)
+	for _, name := range []string{nameInPath(link), nameInPath(target), hint} {
+		if named, err := time.LoadLocation(name); err == nil && !strings.HasSuffix(name, "UTC") && haveSameOffsets(named, zone) {
+			return named, nil
+		}
+	}
+	return zone, nil
+}
+
+func nameInPath(path string) string {
+	_, name, _ := strings.Cut(path, "zoneinfo/")
+	return strings.TrimPrefix(name, "posix/")
+}
+
+// IsUTC reports whether the clocks of a zone show UTC throughout the next year.
+func IsUTC(zone *time.Location) bool { return haveSameOffsets(zone, time.UTC) }
+
+func haveSameOffsets(a, b *time.Location) bool {
+	now := time.Now()
+	for day := range 366 {
+		t := now.AddDate(0, 0, day)
+		_, offsetA := t.In(a).Zone()
+		if _, offsetB := t.In(b).Zone(); offsetA != offsetB {
+			return false
+		}
+	}
+	return true
+}
