@@ -41,6 +41,12 @@ func Draw(seed uint64) Story {
 	if !s.Cluster.isServer() && !slices.ContainsFunc(s.Program.Workers, Worker.mayGiveUp) {
 		s.Quiet = oneOf(d, 3*minute, 5*minute, 5*minute, 10*minute, 15*minute, 70*minute)
 	}
+
+	for i, w := range s.Program.Workers {
+		if w.Restart == highlander.Permanent {
+			s.Program.Workers[i].Tree = d.tree()
+		}
+	}
 	return s
 }
 
@@ -181,6 +187,14 @@ func (d dice) worker(c Child) Worker {
 		)
 	}
 	return w
+}
+
+func (d dice) tree() []highlander.Strategy {
+	var tree []highlander.Strategy
+	for range oneOf(d, 0, 0, 0, 0, 1, 2, 3) {
+		tree = append(tree, oneOf(d, highlander.OneForOne, highlander.OneForAll, highlander.RestForOne))
+	}
+	return tree
 }
 
 func (d dice) job(c Child) Job {

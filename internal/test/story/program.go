@@ -61,7 +61,16 @@ type Worker struct {
 	MaxRestarts int
 	Backoff     time.Duration
 	Health      *highlander.HealthCheck // without its Check; nil for none
+
+	// Tree has the strategies of the supervisors around it, the innermost first. Each of them has a
+	// sound second child. The worker must be Permanent.
+	Tree []highlander.Strategy
 }
+
+func (w Worker) isInTree() bool { return len(w.Tree) > 0 }
+
+// exits reports whether its fault is to return by itself.
+func (w Worker) exits() bool { return w.Fault.Symptom == Fails || w.Fault.Symptom == Exits }
 
 func (w Worker) maxRestarts() int {
 	return max(0, cmp.Or(w.MaxRestarts, highlander.DefaultMaxRestarts))
@@ -69,8 +78,7 @@ func (w Worker) maxRestarts() int {
 
 // exitsTooFast reports whether its fault exceeds the restart intensity.
 func (w Worker) exitsTooFast() bool {
-	exits := w.Fault.Symptom == Fails || w.Fault.Symptom == Exits
-	return exits && w.Fault.After*time.Duration(w.maxRestarts()) <= highlander.DefaultWindow
+	return w.exits() && w.Fault.After*time.Duration(w.maxRestarts()) <= highlander.DefaultWindow
 }
 
 // mayGiveUp reports whether its Serve may return highlander.ErrTooManyRestarts.

@@ -12,14 +12,15 @@ func (c *checker) checkWaits() {
 	for _, w := range c.program.Workers {
 		c.checkVacancies(w)
 		c.checkRestarts(w)
-		c.checkEligibility(w.Child)
+		c.checkEscalation(w)
+		c.checkEligibility(w.Child, w.isInTree())
 		c.checkTimeToStop(w.Child)
 	}
 	for _, job := range c.program.Jobs {
 		c.checkRetryPauses(job)
 		c.checkLateness(job)
 		c.checkFailedTicks(job)
-		c.checkEligibility(job.Child)
+		c.checkEligibility(job.Child, false)
 		c.checkTimeToStop(job.Child)
 	}
 }
@@ -106,7 +107,11 @@ func (c *checker) checkRestarts(w Worker) {
 			c.failf(w.ID, r.From, "it starts on %v after %d failures in a row, but must not before %s", r.Process, state.inRow, clock(state.notBefore))
 		}
 		restarted := i+1 < len(runs) && runs[i+1].Token == r.Token && runs[i+1].From == r.To
-		if state.count(w, r) && !restarted && r.To < min(r.Process.Stopping, c.Quiet.To) && !c.mayBeIneligible(w.Child, r.Process, Span{r.To, r.To}) {
+		atOnce := state.count(w, r)
+		if w.isInTree() && w.exits() && !atOnce { // the next run is in a new tree, which counts anew
+			state.inRow, state.recent = 0, nil
+		}
+		if atOnce && !restarted && r.To < min(r.Process.Stopping, c.Quiet.To) && !c.mayBeIneligible(w.Child, r.Process, Span{r.To, r.To}) {
 			c.failf(w.ID, r.To, "it does not restart at once on %v after %d failures in a row", r.Process, state.inRow)
 		}
 	}
@@ -118,9 +123,37 @@ func (c *checker) checkRestarts(w Worker) {
 	}
 }
 
-// checkEligibility requires that a worker or a run starts only where its check passes.
-func (c *checker) checkEligibility(child Child) {
-	for _, r := range c.runs[child.ID] {
+// checkEscalation requires that a tree, however deep, passes its lease on after as many failures as
+// a plain worker would, if a node waits on which it has never run.
+func (c *checker) checkEscalation(w Worker) {
+	if !w.isInTree() || w.Fault.Symptom != Fails || w.turn() == Never {
+		return
+	}
+
+	runs, limit := c.runs[w.ID], w.maxRestarts()+1
+	for i := limit; i < len(runs); i++ {
+		first, r := runs[i-limit], runs[i]
+		waits := func(p *Process) bool {
+			waiting := Span{first.From - c.cluster.ttl() - handOverTime, r.From}
+			return p.serving().covers(waiting) && c.outageOf(p, waiting) == nil && c.outageOf(r.Process, waiting) == nil &&
+				w.isEligible(p.Replica) && !c.mayBeIneligible(w.Child, p, waiting) &&
+				!slices.ContainsFunc(runs[:i+1], func(r *Run) bool { return r.Process == p })
+		}
+		if first.Token == r.Token && slices.ContainsFunc(c.Processes, waits) {
+			c.failf(w.ID, r.From, "its tree does not escalate on %v after %d failures, though another node waits", r.Process, limit)
+			return
+		}
+	}
+}
+
+// checkEligibility requires that a worker or a run starts only where its check passes. A supervisor
+// restarts its children without a check.
+func (c *checker) checkEligibility(child Child, inTree bool) {
+	for i, r := range c.runs[child.ID] {
+		if inTree && i > 0 && c.runs[child.ID][i-1].Token == r.Token {
+			continue
+		}
+
 		checked := Span{r.From, r.From}
 		if r.isJob() { // before the save, which may take long
 			checked.From = r.Tick - time.Millisecond

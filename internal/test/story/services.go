@@ -48,11 +48,23 @@ func (p *process) wrapWorker(w Worker) highlander.Service {
 	}
 	return highlander.Wrap(p.node, highlander.ChildSpec{
 		ID:          w.ID,
-		Service:     highlander.ServiceFunc(serve),
+		Service:     supervise(w, highlander.ServiceFunc(serve)),
 		Restart:     w.Restart,
 		Shutdown:    w.Shutdown,
 		MaxRestarts: w.MaxRestarts,
 	}, opts...)
+}
+
+// supervise puts the service of a worker into its tree, if it has one.
+func supervise(w Worker, service highlander.Service) highlander.Service {
+	sibling := highlander.ServiceFunc(func(ctx context.Context) error {
+		<-ctx.Done()
+		return nil
+	})
+	for _, strategy := range w.Tree {
+		service = highlander.Supervise(strategy, highlander.Child{Service: service, Shutdown: w.Shutdown}, sibling)
+	}
+	return service
 }
 
 func (p *process) checkHealth(ctx context.Context, fault Fault, run *Run) error {
