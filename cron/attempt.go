@@ -9,6 +9,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
+	"highlander/internal/safeerr"
 )
 
 // attemptEnd is how one call of Job.Run has ended.
@@ -53,7 +54,7 @@ func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 
 	started := time.Now()
 	end := func(err error, background Background) {
-		outcome, cause := p.judge(context.Cause(ctx), err)
+		outcome, cause := p.judge(context.Cause(ctx), safeerr.Of(err))
 		report(attemptEnd{outcome: outcome, took: time.Since(started), cause: cause, background: background})
 	}
 
