@@ -1,0 +1,227 @@
+package examples
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"highlander"
+	"highlander/cron"
+	_ "highlander/gossip"
+	"highlander/internal/test/servers"
+	_ "highlander/postgres"
+)
+
+func TestServiceRelaysEveryOrderThroughAKill(t *testing.T) {
+	servers.Need(t, "postgres")
+	t.Parallel()
+	binary := filepath.Join(t.TempDir(), "service")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./service").CombinedOutput(); err != nil {
+		t.Fatalf("build the example: %v\n%s", err, out)
+	}
+
+	for _, leases := range []string{"postgres", "embedded"} {
+		t.Run(leases, func(t *testing.T) {
+			t.Parallel()
+			runtime.LockOSThread() // the replicas end with the thread that starts them
+			s := startShop(t, binary, leases == "embedded")
+
+			s.order(0, "first")
+			first := s.awaitMessages("first")
+			holder, standby := first.replica, 1-first.replica
+			s.awaitPage(holder, "/metrics", `highlander_running\{id="relay"\} 1`)
+			s.awaitPage(standby, "/metrics", `highlander_running\{id="relay"\} 0`)
+			s.awaitPage(standby, "/admin/", "<html")
+
+			var items []string
+			for i := range 40 {
+				if i == 20 {
+					s.replicas[holder].end(t, syscall.SIGKILL)
+				}
+				items = append(items, fmt.Sprint("item", i))
+				s.order(standby, items[i])
+			}
+			if last := s.awaitMessages(items...); last.replica != standby || last.token <= first.token {
+				t.Errorf("the first message is %+v and the last %+v; want another replica with a higher token", first, last)
+			}
+
+			s.exec(`UPDATE outbox SET sent = now() - interval '8 days' WHERE body->>'item' = 'first'`)
+			s.trigger("purge")
+			s.trigger("report")
+			s.awaitTrue(`SELECT count(*) = 40 FROM outbox WHERE sent IS NOT NULL`)
+			s.awaitTrue(`SELECT EXISTS (SELECT FROM reports)`)
+			s.awaitPage(standby, "/admin/api/state", `@hourly`)
+
+			// As if a later relay had sent a message.
+			s.exec(`UPDATE fences SET token = 9223372036854775807`)
+			s.order(standby, "fenced")
+			s.awaitPage(standby, "/metrics", `highlander_failures_total\{id="relay"\} [1-9]`)
+			if code := s.replicas[standby].end(t, syscall.SIGTERM); code != 0 {
+				t.Errorf("the exit code after SIGTERM is %d", code)
+			}
+			for len(s.messages) > 0 {
+				if m := <-s.messages; strings.Contains(m.line, "fenced") {
+					t.Errorf("a relay with a lower token has published %s", m.line)
+				}
+			}
+		})
+	}
+}
+
+// shop is two replicas of the example service, and their database.
+type shop struct {
+	t        *testing.T
+	db       *pgxpool.Pool
+	cluster  highlander.Cluster // the test's own node
+	replicas [2]*process
+	public   [2]string
+	admin    [2]string
+	messages chan message
+}
+
+type message struct {
+	replica int
+	token   uint64
+	line    string
+}
+
+func startShop(t *testing.T, binary string, embedded bool) *shop {
+	t.Helper()
+	server, err := servers.StartPostgres()
+	must(t, err)
+	t.Cleanup(func() { must(t, server.Close()) })
+	s := &shop{t: t, messages: make(chan message, 1000)}
+	s.db, err = pgxpool.New(t.Context(), server.URL())
+	must(t, err)
+	t.Cleanup(s.db.Close)
+
+	// The test's node is the oldest, so an embedded cluster keeps its coordinator at the kill.
+	ownURL, replicaURL := server.URL(), func() string { return "" }
+	if embedded {
+		addr := servers.FreeAddr()
+		ownURL = "gossip://" + addr + "?expect=1"
+		replicaURL = func() string { return "gossip://" + servers.FreeAddr() + "?expect=2&join=" + addr }
+	}
+	s.cluster, err = highlander.Open(t.Context(), ownURL)
+	must(t, err)
+	t.Cleanup(func() { must(t, s.cluster.Close()) })
+
+	for i := range s.replicas {
+		s.public[i], s.admin[i] = servers.FreeAddr(), servers.FreeAddr()
+		s.replicas[i] = start(t, func(line string) {
+			m := message{replica: i, line: line}
+			if _, err := fmt.Sscanf(line, "message %d token %d", new(int), &m.token); err != nil {
+				t.Errorf("replica %d prints %q", i, line)
+			}
+			s.messages <- m
+		}, "DATABASE_URL="+server.URL(), "env", "HIGHLANDER_CLUSTER="+replicaURL(), binary, "-addr", s.public[i], "-admin", s.admin[i])
+	}
+	for i := range s.replicas {
+		s.awaitPage(i, "/readyz", "")
+		eventually(t, func() error { return get("http://"+s.public[i]+"/orders", http.StatusMethodNotAllowed, "") })
+	}
+	return s
+}
+
+func (s *shop) order(replica int, item string) {
+	s.t.Helper()
+	answer, err := http.PostForm("http://"+s.public[replica]+"/orders", url.Values{"item": {item}})
+	must(s.t, err)
+	must(s.t, answer.Body.Close())
+	if answer.StatusCode != http.StatusCreated {
+		s.t.Fatalf("the order of %s gets %s", item, answer.Status)
+	}
+}
+
+// awaitMessages waits until there was a message for each item, and returns that of the last item.
+func (s *shop) awaitMessages(items ...string) message {
+	s.t.Helper()
+	seen := map[string]message{}
+	for len(seen) < len(items) {
+		select {
+		case m := <-s.messages:
+			for _, item := range items {
+				if strings.Contains(m.line, `"`+item+`"`) {
+					seen[item] = m
+				}
+			}
+		case <-time.After(patience):
+			s.t.Fatalf("of %q, only these were published: %v", items, seen)
+		}
+	}
+	return seen[items[len(items)-1]]
+}
+
+func (s *shop) trigger(job string) {
+	s.t.Helper()
+	eventually(s.t, func() error { return cron.NewClient(s.cluster).Trigger(s.t.Context(), job) })
+}
+
+func (s *shop) exec(sql string) {
+	s.t.Helper()
+	_, err := s.db.Exec(s.t.Context(), sql)
+	must(s.t, err)
+}
+
+func (s *shop) awaitTrue(query string) {
+	s.t.Helper()
+	eventually(s.t, func() error {
+		var ok bool
+		must(s.t, s.db.QueryRow(s.t.Context(), query).Scan(&ok))
+		if !ok {
+			return fmt.Errorf("not true: %s", query)
+		}
+		return nil
+	})
+}
+
+func (s *shop) awaitPage(replica int, path, pattern string) {
+	s.t.Helper()
+	eventually(s.t, func() error { return get("http://"+s.admin[replica]+path, http.StatusOK, pattern) })
+}
+
+// get returns an error unless a URL answers with a status, and with a body that matches a pattern.
+func get(url string, status int, pattern string) error {
+	answer, err := http.Get(url)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = answer.Body.Close() }()
+
+	body, err := io.ReadAll(answer.Body)
+	if err == nil && (answer.StatusCode != status || !regexp.MustCompile(pattern).Match(body)) {
+		err = fmt.Errorf("%s answers %s, want %d and %s:\n%s", url, answer.Status, status, pattern, body)
+	}
+	return err
+}
+
+// eventually calls try until it succeeds.
+func eventually(t *testing.T, try func() error) {
+	t.Helper()
+	retry, giveUp := time.Tick(50*time.Millisecond), time.After(patience)
+	for err := try(); err != nil; err = try() {
+		select {
+		case <-retry:
+		case <-giveUp:
+			t.Fatal(err)
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
