@@ -139,17 +139,22 @@ func (spec ChildSpec) withDefaults() (ChildSpec, error) {
 	return spec, nil
 }
 
-// shutdownAfterLoss returns how long the child needs to stop when its lease is lost. A job does not
-// drain then, and a supervisor stops its children together. spec is valid, and has no defaults yet.
+// shutdownAfterLoss returns how long the child needs to stop when its lease is lost. A supervisor
+// then stops its children together. spec is valid, and has no defaults yet.
 func (spec ChildSpec) shutdownAfterLoss() time.Duration {
-	shutdown := spec.Shutdown
-	switch service := spec.Service.(type) {
-	case child.Job:
-		return cmp.Or(shutdown, DefaultShutdown) - service.DrainTime()
-	case *Supervisor:
-		shutdown = cmp.Or(shutdown, service.shutdownAfterLoss())
+	if tree, ok := spec.Service.(*Supervisor); ok {
+		return cmp.Or(spec.Shutdown, tree.shutdownAfterLoss(), DefaultShutdown)
 	}
-	return cmp.Or(shutdown, DefaultShutdown)
+	return cmp.Or(spec.Shutdown, DefaultShutdown)
+}
+
+// plannedShutdown returns how long the child may take to stop while it keeps its lease. A job
+// drains first.
+func (spec ChildSpec) plannedShutdown() time.Duration {
+	if job, ok := spec.Service.(child.Job); ok {
+		return spec.Shutdown + job.DrainTime()
+	}
+	return spec.Shutdown
 }
 
 // validateChild checks the fields that ChildSpec and Child share. typeName is one of these two.

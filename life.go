@@ -396,7 +396,7 @@ func (l *life) stopWithLease(cause error, next step) step {
 	l.child.stop(cause)
 	l.show(Stopping, l.held)
 	l.emit(EventStopping, cause)
-	if !l.await(countdown(l.spec.Shutdown), true, cause) {
+	if !l.await(countdown(l.spec.plannedShutdown()), true, cause) {
 		return l.losing
 	}
 	l.stopped()

@@ -95,7 +95,7 @@ func newMember(service Service) member {
 		m.Shutdown = cmp.Or(m.Shutdown, m.supervisor.shutdown())
 	case m.singleton != nil:
 		m.Name = cmp.Or(m.Name, m.singleton.spec.ID)
-		m.Shutdown = cmp.Or(m.Shutdown, addDurations(max(0, m.singleton.spec.Shutdown), releaseWithin))
+		m.Shutdown = cmp.Or(m.Shutdown, addDurations(max(0, m.singleton.spec.plannedShutdown()), releaseWithin))
 	case m.Name == "":
 		m.Name = nameOf(m.Service)
 	}

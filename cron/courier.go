@@ -43,8 +43,8 @@ func (c *courier) replace(p parcel) {
 	c.parcels <- p
 }
 
-// run delivers parcels until ctx ends.
-func (c *courier) run(ctx context.Context) {
+// run delivers parcels until ctx ends, or until served is closed and the last one is delivered.
+func (c *courier) run(ctx context.Context, served <-chan struct{}) {
 	sender, ok := c.cluster.(highlander.MessageSender)
 	if !ok {
 		return
@@ -56,10 +56,13 @@ func (c *courier) run(ctx context.Context) {
 		next    <-chan time.Time
 		pauses  = retry.Backoff{First: holderInterval, Max: deliveryInterval}
 	)
-	for {
+	for served != nil || next != nil || len(c.parcels) > 0 {
 		select {
 		case <-ctx.Done():
 			return
+		case <-served:
+			served = nil
+			continue
 		case current = <-c.parcels:
 			left = deliveries
 			pauses.Reset()

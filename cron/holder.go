@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander"
@@ -32,6 +32,9 @@ type holder struct {
 	cluster highlander.Cluster
 	lease   highlander.LeaseInfo
 	control child.Control
+	line    child.Line[Job]
+	planFor func(child.Terms[Job]) *plan
+	latest  *atomic.Pointer[plan] // the last result of planFor, for the goroutine of drain
 
 	runCtx        context.Context // ends when the runs have to stop
 	attempts      []*attempt      // the calls of Job.Run that have not returned
@@ -39,21 +42,8 @@ type holder struct {
 	takesTicks    bool            // as of the last step
 	attempted     bool            // during this lease
 	healthyFor    time.Duration   // from the start of the lease to the last run that has succeeded
+	joined        *child.Join     // the last one that was applied
 	reportedAhead bool
-}
-
-// newHolder returns a holder for the lease in ctx. unsaved has the reports of the last holder on
-// this node.
-func newHolder(ctx context.Context, p *plan, c highlander.Cluster, unsaved []report) *holder {
-	lease, _ := highlander.FromContext(ctx)
-	return &holder{
-		ledger:  ledger{plan: p, node: lease.Node, log: p.Logger.With("id", lease.ID, "node", lease.Node), unsaved: slices.Clone(unsaved)},
-		cluster: c,
-		lease:   lease,
-		control: child.ControlOf(ctx),
-
-		attemptEnded: make(chan struct{}, 1),
-	}
 }
 
 // hold returns when ctx has ended or the job cannot go on here, and no run is going.
@@ -64,8 +54,7 @@ func (h *holder) hold(ctx context.Context) error {
 	h.runCtx = runCtx
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
-	plan := h.plan
-	draining.Go(func() { stopRun(plan.drain(ctx, runCtx, h.lease)) })
+	draining.Go(func() { stopRun(h.drain(ctx)) })
 	defer func() {
 		stopRun(highlander.ErrShutdown)
 		for len(h.attempts) > 0 { // for the reports
@@ -90,10 +79,10 @@ func (h *holder) hold(ctx context.Context) error {
 
 // drain returns when a run has to stop, and why. It has its own goroutine, since that of the
 // holder may be waiting for a save.
-func (p *plan) drain(ctx, runCtx context.Context, lease highlander.LeaseInfo) error {
+func (h *holder) drain(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
-	case <-runCtx.Done():
+	case <-h.runCtx.Done():
 		return nil
 	}
 	cause := context.Cause(ctx)
@@ -102,10 +91,10 @@ func (p *plan) drain(ctx, runCtx context.Context, lease highlander.LeaseInfo) er
 	}
 
 	select {
-	case <-time.After(p.Drain):
-	case <-lease.Done():
+	case <-time.After(h.latest.Load().Drain):
+	case <-h.lease.Done():
 		return highlander.ErrLeaseLost
-	case <-runCtx.Done():
+	case <-h.runCtx.Done():
 	}
 	return cause
 }
@@ -118,6 +107,9 @@ func (h *holder) load(ctx context.Context) error {
 	if len(data) == 0 {
 		h.state = newState(h.plan, wallClock())
 		h.changed = true
+		if join := h.line.Terms().Join; join != nil { // an edited line takes ticks from before its first deploy
+			h.setLast(h.plan, join.After)
+		}
 		return nil
 	}
 
@@ -129,6 +121,8 @@ func (h *holder) load(ctx context.Context) error {
 		h.log.Error("job does not run: its id has a checkpoint that it cannot read; use another id, or discard the checkpoint with highlander cron reset", "error", err)
 		return h.awaitReset(ctx)
 	}
+
+	h.followLine(wallClock())
 
 	// Where leases do not expire, the last holder has died or is out of reach for an unknown time.
 	h.takeOver(wallClock(), !h.lease.Expires().IsZero())
@@ -173,7 +167,10 @@ var errAskedToMove = errors.New("asked to move")
 
 // step deals with a message, if any, and with what is due, and saves the result.
 func (h *holder) step(ctx context.Context, message string) error {
-	h.takesTicks = ctx.Err() == nil
+	if h.takesTicks = ctx.Err() == nil && h.line.Enter(); h.takesTicks {
+		defer h.line.Leave()
+	}
+	h.followLine(wallClock())
 	if r, ok := parseReport(message); ok {
 		h.applyReport(wallClock(), r)
 	}
@@ -183,7 +180,7 @@ func (h *holder) step(ctx context.Context, message string) error {
 
 	h.advanceNow(ctx)
 	if r, ok := parseRequest(message); ok {
-		h.answer(r)
+		h.answer(ctx, r)
 	}
 	for {
 		checkTime, ineligible := h.checkEligibility()
@@ -201,22 +198,22 @@ func (h *holder) step(ctx context.Context, message string) error {
 }
 
 // mayAdvance reports whether this holder deals with the ticks. One that is stopping leaves them to
-// the next one, except those that it skips.
-func (h *holder) mayAdvance() bool {
-	return h.takesTicks || h.isRunning() && !h.awaitsReport() && !h.plan.Overlap
+// the next one, except those that it skips. A job that has left its crontab has none.
+func (h *holder) mayAdvance(ctx context.Context) bool {
+	return h.takesTicks || ctx.Err() != nil && h.isRunning() && !h.awaitsReport() && !h.plan.Overlap
 }
 
 func (h *holder) advanceNow(ctx context.Context) {
 	h.takesTicks = h.takesTicks && ctx.Err() == nil
-	if now := wallClock(); h.mayAdvance() {
+	if now := wallClock(); h.mayAdvance(ctx) {
 		h.reportClock(now)
 		h.advance(now)
 	}
 }
 
 // answer applies a request, or leaves it to the next holder, to which it will be sent again.
-func (h *holder) answer(r request) {
-	if !h.mayAdvance() && (len(h.attempts) == 0 || r.action == actionTrigger) {
+func (h *holder) answer(ctx context.Context, r request) {
+	if !h.mayAdvance(ctx) && (len(h.attempts) == 0 || r.action == actionTrigger) {
 		return
 	}
 	if r.action == actionStop && h.hasBegun() { // the operator means an earlier run, and asks again
@@ -250,7 +247,7 @@ func (h *holder) leaveRun(ctx context.Context) error {
 // wait returns when something may have to be done, with the message that has arrived, if any.
 func (h *holder) wait(ctx context.Context) (message string) {
 	now, sleep := wallClock(), clockCheckInterval
-	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance() {
+	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) {
 		sleep = min(sleep, at.Sub(now))
 	}
 	stop := ctx.Done()
@@ -261,6 +258,7 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	select {
 	case <-h.attemptEnded:
 	case message = <-h.lease.Messages():
+	case <-h.line.Changed():
 	case <-time.After(sleep):
 	case <-stop:
 	}
@@ -303,6 +301,7 @@ func (h *holder) save(ctx context.Context) error {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
 	h.markSaved()
+	h.line.Joined(h.joined)
 	return nil
 }
 

@@ -15,7 +15,7 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	if !h.hasLease() || h.runCtx.Err() != nil {
 		return cmp.Or(h.leaveRun(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
 	}
-	if len(h.attempts) == 0 && !h.control.Pin() {
+	if len(h.attempts) == 0 && !h.pin() {
 		return cmp.Or(h.leaveRun(ctx), errAskedToMove)
 	}
 
@@ -31,6 +31,18 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	return nil
 }
 
+// pin keeps placement from moving the job or its crontab, and reports false if it is too late for that.
+func (h *holder) pin() bool {
+	if !h.control.Pin() {
+		return false
+	}
+	if !h.line.Pin() {
+		h.control.Unpin()
+		return false
+	}
+	return true
+}
+
 // collectAttempts records what the attempts have sent. It does not block.
 func (h *holder) collectAttempts() {
 	if len(h.attempts) == 0 {
@@ -38,6 +50,7 @@ func (h *holder) collectAttempts() {
 	}
 	if h.attempts = slices.DeleteFunc(h.attempts, h.collect); len(h.attempts) == 0 {
 		h.control.Unpin()
+		h.line.Unpin()
 	}
 }
 

@@ -135,8 +135,9 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 	spec := highlander.ChildSpec{ID: job.ID}
 	if s.plan, s.invalid = newPlan(job); s.invalid == nil {
 		s.courier = newCourier(c, job.ID)
-		spec.Service = &service{plan: s.plan, cluster: c, courier: s.courier}
-		spec.Shutdown = s.plan.Drain + s.plan.Shutdown + lastSaveTimeout
+		service := &service{cluster: c, courier: s.courier}
+		service.latest.Store(s.plan)
+		spec.Service, spec.Shutdown = service, s.plan.Shutdown
 		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(maxBackoff)}
 		opts = append(defaults, opts...)
 	}
@@ -153,12 +154,22 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	}
 	s.plan.logSchedule()
 
+	// A crontab stops its jobs when it loses its lease, which is when they have reports to deliver.
 	var delivering sync.WaitGroup
 	defer delivering.Wait()
-	courierCtx, stopCourier := context.WithCancel(ctx)
-	defer stopCourier()
-	delivering.Go(func() { s.courier.run(courierCtx) })
-	return s.singleton.Serve(ctx)
+	courierCtx, stopCourier := context.WithCancel(lineOf(ctx).Lifetime())
+	served := make(chan struct{})
+	defer close(served)
+	delivering.Go(func() {
+		defer stopCourier()
+		s.courier.run(courierCtx, served)
+	})
+
+	err := s.singleton.Serve(ctx)
+	if ctx.Err() == nil {
+		stopCourier()
+	}
+	return err
 }
 
 // ID returns the id of the job.

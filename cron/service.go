@@ -2,6 +2,8 @@ package cron
 
 import (
 	"context"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"highlander"
@@ -10,10 +12,12 @@ import (
 
 // service is a job as the child of its singleton. It outlives the job's leases on this node.
 type service struct {
-	plan    *plan
 	cluster highlander.Cluster
 	courier *courier
+	latest  atomic.Pointer[plan] // a crontab may replace it
 
+	// Owned by the holder.
+	latestJob   *Job      // the child.Terms.Job of latest
 	unsaved     []report  // of the last holder on this node
 	attemptedIn time.Time // the start of the last lease during which an attempt has started
 }
@@ -22,8 +26,7 @@ var _ child.Job = (*service)(nil)
 
 // Serve serves the job during one lease. After an error it is called again, and loads what was saved.
 func (s *service) Serve(ctx context.Context) error {
-	h := newHolder(ctx, s.plan, s.cluster, s.unsaved)
-	h.takeOverDue = s.plan.runsAtTakeOver() && !h.lease.Since.Equal(s.attemptedIn)
+	h := s.newHolder(ctx)
 	s.courier.replace(parcel{}) // this holder applies the reports itself
 	err := h.hold(ctx)
 
@@ -35,5 +38,44 @@ func (s *service) Serve(ctx context.Context) error {
 	return err
 }
 
+// newHolder returns a holder for the lease in ctx.
+func (s *service) newHolder(ctx context.Context) *holder {
+	lease, _ := highlander.FromContext(ctx)
+	line := lineOf(ctx)
+	p := s.planFor(line.Terms())
+	return &holder{
+		ledger: ledger{
+			plan:        p,
+			node:        lease.Node,
+			log:         p.Logger.With("id", lease.ID, "node", lease.Node),
+			takeOverDue: p.runsAtTakeOver() && !lease.Since.Equal(s.attemptedIn),
+			unsaved:     slices.Clone(s.unsaved),
+		},
+		cluster:      s.cluster,
+		lease:        lease,
+		control:      child.ControlOf(ctx),
+		line:         line,
+		planFor:      s.planFor,
+		latest:       &s.latest,
+		attemptEnded: make(chan struct{}, 1),
+	}
+}
+
+// planFor returns the plan for the terms of a crontab, and makes it the latest.
+func (s *service) planFor(terms child.Terms[Job]) *plan {
+	if terms.Job == s.latestJob {
+		return s.latest.Load()
+	}
+
+	s.latestJob = terms.Job
+	p, err := newPlan(*terms.Job)
+	if err != nil {
+		s.latest.Load().Logger.Error("job goes on unchanged", "error", err)
+		return s.latest.Load()
+	}
+	s.latest.Store(p)
+	return p
+}
+
 // DrainTime implements [child.Job].
-func (s *service) DrainTime() time.Duration { return s.plan.Drain + lastSaveTimeout }
+func (s *service) DrainTime() time.Duration { return s.latest.Load().Drain + lastSaveTimeout }

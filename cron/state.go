@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"highlander"
+	"highlander/internal/child"
 )
 
 // stateFormat is raised only for a change that older nodes must not work with. They keep fields
@@ -27,6 +28,8 @@ type state struct {
 	Zone     string `json:"zone"`
 	Digest   string `json:"digest"` // of the whole schedule and zone
 	Paused   bool   `json:"paused,omitempty"`
+
+	Origin child.Origin `json:"origin,omitzero"`
 
 	Since unixMilli `json:"since"`
 	Last  time.Time `json:"last"` // in full precision, or a tick could repeat

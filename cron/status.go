@@ -80,6 +80,7 @@ type Status struct {
 	Schedule string `json:"schedule"` // shortened if it is long
 	Zone     string `json:"zone"`
 	Paused   bool   `json:"paused"`
+	Crontab  string `json:"crontab,omitempty"` // the name of the crontab that serves the job, if it has one
 
 	// Since is the first deploy. Last is the time up to which all ticks are dealt with: the last
 	// tick, or else the time of the first deploy or of a change of schedule.
@@ -157,6 +158,7 @@ func (s *state) status() Status {
 		Schedule: s.Schedule,
 		Zone:     s.Zone,
 		Paused:   s.Paused,
+		Crontab:  s.Origin.Crontab,
 		Since:    s.Since.time(),
 		Last:     s.Last,
 		Next:     s.Next,

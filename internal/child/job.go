@@ -8,7 +8,8 @@ import (
 // Job is a Service that does its work in runs, and is idle between them. It keeps its state in the
 // checkpoint of its id, so the LeaseInfo in its context has a second checkpoint for the runs.
 type Job interface {
-	// DrainTime returns the part of ChildSpec.Shutdown that only a planned stop needs.
+	// DrainTime returns how much longer than ChildSpec.Shutdown a planned stop may take. It may be
+	// called concurrently with Serve.
 	DrainTime() time.Duration
 }
 

@@ -1,7 +1,6 @@
 package story
 
 import (
-
 	"highlander"
 	"highlander/highlandertest"
 )

@@ -1,0 +1,74 @@
+package cron
+
+import (
+	"context"
+	"time"
+
+	"highlander/internal/child"
+)
+
+// This file has what a job does as a line of a crontab: see [child.Line].
+
+// lineOf returns the line of the job that is served with ctx.
+func lineOf(ctx context.Context) child.Line[Job] {
+	if line, ok := child.LineOf[Job](ctx); ok {
+		return line
+	}
+	return standalone{lifetime: ctx}
+}
+
+// standalone is the line of a job that belongs to no crontab.
+type standalone struct{ lifetime context.Context }
+
+func (standalone) Pin() bool                   { return true }
+func (standalone) Unpin()                      {}
+func (standalone) Terms() child.Terms[Job]     { return child.Terms[Job]{} }
+func (standalone) Joined(*child.Join)          {}
+func (standalone) Enter() bool                 { return true }
+func (standalone) Leave()                      {}
+func (standalone) Changed() <-chan struct{}    { return nil }
+func (s standalone) Lifetime() context.Context { return s.lifetime }
+
+// followLine applies what the crontab asks of the job.
+func (h *holder) followLine(now time.Time) {
+	terms := h.line.Terms()
+	before := h.plan
+	h.plan = h.planFor(terms)
+
+	if h.Origin != terms.Origin {
+		h.Origin = terms.Origin
+		h.changed = true
+	}
+	if terms.Join != nil && terms.Join != h.joined {
+		h.join(terms.Join)
+		h.joined = terms.Join
+	}
+	if h.plan != before {
+		h.adoptSchedule(now)
+	}
+}
+
+// join makes the job take only the ticks after j.After. If the job has been in its crontab before,
+// it catches up on neither the ticks nor the retries of that time.
+func (l *ledger) join(j *child.Join) {
+	l.endRetries()
+	if former, err := decodeState(j.Former); err == nil {
+		l.inherit(former)
+	}
+
+	if j.After.After(l.Last) {
+		l.Last = j.After
+	}
+	l.setSchedule(l.plan)
+	l.changed = true
+}
+
+// inherit takes over the history and the pause that the job's line had under another id.
+func (s *state) inherit(former *state) {
+	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
+	for i := range s.Results {
+		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here
+			e.Background = ""
+		}
+	}
+}

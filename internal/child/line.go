@@ -1,0 +1,77 @@
+package child
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+)
+
+// Line ties a scheduled job to the set of jobs that serves it, such as a crontab. The set puts it
+// into the context of the job's Serve. J is cron.Job, which this package cannot import.
+//
+// The job's holder calls the methods, from one goroutine at a time.
+type Line[J any] interface {
+	// Pinner is pinned while the job has a run, and keeps the whole set from moving.
+	Pinner
+
+	// Terms returns what the set asks of the job now. It may be called concurrently.
+	Terms() Terms[J]
+
+	// Joined says that the job has saved the effect of a [Terms.Join], which is then no longer asked for.
+	Joined(*Join)
+
+	// Enter reports whether the job may take ticks. If so, it calls Leave once it has saved and
+	// started what was due. The set waits for that before it lets another job take those ticks.
+	Enter() bool
+	Leave()
+
+	// Changed gets an element when the result of Terms or Enter may have changed.
+	Changed() <-chan struct{}
+
+	// Lifetime ends when the node stops serving the set. A job may be stopped long before that.
+	Lifetime() context.Context
+}
+
+// Terms are what a set asks of one of its jobs.
+type Terms[J any] struct {
+	Job    *J // replaces the job that was wrapped, unless it is nil; what it points to never changes
+	Origin Origin
+	Join   *Join // nil unless the job is new to a named set, or has returned to it
+}
+
+// Origin is the part of a job's state that says which line of which crontab it is. It is zero
+// unless the crontab has a name.
+type Origin struct {
+	Crontab string `json:"crontab,omitempty"`
+	Line    string `json:"line,omitempty"` // a digest
+}
+
+// OriginOf returns the origin in the checkpoint of a job.
+func OriginOf(checkpoint []byte) Origin {
+	var state struct {
+		Origin Origin `json:"origin"`
+	}
+	_ = json.Unmarshal(checkpoint, &state) // other checkpoints have none
+	return state.Origin
+}
+
+// Join says where a job goes on that joins a set.
+type Join struct {
+	After time.Time // the ticks up to this time are not its own
+
+	// Former is the checkpoint that the same line had under another id, if any.
+	Former []byte
+}
+
+type lineKey struct{}
+
+// WithLine returns the context for serving a job of a set.
+func WithLine[J any](ctx context.Context, line Line[J]) context.Context {
+	return context.WithValue(ctx, lineKey{}, line)
+}
+
+// LineOf returns the line in the context of a job, and false if the job is served by itself.
+func LineOf[J any](ctx context.Context) (Line[J], bool) {
+	line, ok := ctx.Value(lineKey{}).(Line[J])
+	return line, ok
+}

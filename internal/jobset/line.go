@@ -1,0 +1,152 @@
+package jobset
+
+import (
+	"context"
+	"sync"
+
+	"highlander/cron"
+	"highlander/internal/child"
+)
+
+// line is one job during a term, and the gate through which it takes its ticks. A closed line
+// stops its scheduler when the job's last run has ended.
+type line struct {
+	term      *term
+	scheduler *cron.Scheduler
+	stop      context.CancelFunc // of the scheduler
+	changed   chan struct{}
+
+	mu      sync.Mutex
+	left    sync.Cond // entered has become false
+	terms   child.Terms[cron.Job]
+	closed  bool
+	entered bool
+	pinned  bool
+	stopped bool
+}
+
+var _ child.Line[cron.Job] = (*line)(nil)
+
+func newLine(t *term, scheduler *cron.Scheduler, stop context.CancelFunc) *line {
+	l := &line{term: t, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1)}
+	l.left.L = &l.mu
+	return l
+}
+
+// open replaces the job and lets it take ticks. It reports false if the line has stopped.
+func (l *line) open(job Job, join *child.Join) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stopped {
+		return false
+	}
+
+	l.closed = false
+	l.terms.Job = &job.Job
+	l.terms.Origin = job.origin(l.term.set.Name)
+	if join != nil {
+		l.terms.Join = join
+	}
+	notify(l.changed)
+	return true
+}
+
+// close keeps the job from entering again, and reports whether the line was open.
+func (l *line) close() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	wasOpen := !l.closed
+	l.closed = true
+	l.stopIfIdle()
+	return wasOpen
+}
+
+func (l *line) stopIfIdle() {
+	if l.closed && !l.entered && !l.pinned {
+		l.stopped = true
+		l.stop()
+	}
+}
+
+// awaitLeave returns when the job has saved and started the tick that it was taking, if any. That
+// ends with the job's lease at the latest.
+func (l *line) awaitLeave() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.entered {
+		l.left.Wait()
+	}
+}
+
+func (l *line) isOpen() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.closed
+}
+
+// hasJoined reports whether the line is open, and its job has saved the last child.Join.
+func (l *line) hasJoined() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.closed && l.terms.Join == nil
+}
+
+func (l *line) hasStopped() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stopped
+}
+
+// The remaining methods implement [child.Line].
+
+func (l *line) Terms() child.Terms[cron.Job] {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.terms
+}
+
+func (l *line) Joined(join *child.Join) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if join != nil && join == l.terms.Join {
+		l.terms.Join = nil
+		notify(l.term.joined)
+	}
+}
+
+func (l *line) Enter() bool {
+	lasts := l.term.tenure.lasts()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.entered = lasts && !l.closed
+	return l.entered
+}
+
+func (l *line) Leave() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.entered = false
+	l.left.Broadcast()
+	l.stopIfIdle()
+}
+
+func (l *line) Pin() bool {
+	if !l.term.pin() {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pinned = true
+	return true
+}
+
+func (l *line) Unpin() {
+	l.term.unpin()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pinned = false
+	l.stopIfIdle()
+}
+
+func (l *line) Changed() <-chan struct{}  { return l.changed }
+func (l *line) Lifetime() context.Context { return l.term.set.lifetime }

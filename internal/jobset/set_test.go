@@ -1,0 +1,494 @@
+package jobset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/store"
+	"highlander/store/storetest"
+)
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// world is a cluster on a server in virtual time, which begins at midnight.
+type world struct {
+	t        *testing.T
+	server   *storetest.Server
+	operator *store.Cluster
+	client   *cron.Client
+	begin    time.Time
+
+	mu     sync.Mutex
+	starts []string
+}
+
+func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, server: storetest.NewServer(), begin: time.Now()}
+		w.operator = w.openNode("operator", w.server.Open())
+		w.client = cron.NewClient(w.operator)
+		test(t, w)
+	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (w *world) openNode(name string, client *storetest.Client) *store.Cluster {
+	clock := func() time.Duration { return time.Duration(time.Now().UnixNano()) }
+	node, err := store.New(client, store.Options{Name: name, Logger: quiet, Clock: clock})
+	must(w.t, err)
+	w.t.Cleanup(func() { _ = node.Close() })
+	return node
+}
+
+// replica is a node that serves a set.
+type replica struct {
+	*Set
+	world  *world
+	node   string
+	client *storetest.Client
+	stop   func()
+}
+
+// serve starts a replica of the crontab "shop".
+func (w *world) serve(node string, jobs ...Job) *replica {
+	return w.serveSet(node, Config{Name: "shop"}, jobs...)
+}
+
+func (w *world) serveSet(node string, cfg Config, jobs ...Job) *replica {
+	cfg.Logger = quiet
+	r := &replica{world: w, node: node, client: w.server.Open()}
+	r.Set = New(w.openNode(node, r.client), cfg)
+	r.reload(jobs...)
+
+	ctx, stop := context.WithCancel(w.t.Context())
+	r.stop = stop
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if err := r.Serve(ctx); err != nil {
+			w.t.Errorf("%s: %v", node, err)
+		}
+	})
+	w.t.Cleanup(serving.Wait)
+	time.Sleep(time.Second)
+	return r
+}
+
+// reload replaces the jobs. Each start is noted as "ID@TICK/NODE".
+func (r *replica) reload(jobs ...Job) {
+	jobs = slices.Clone(jobs)
+	for i, job := range jobs {
+		jobs[i].Run = func(ctx context.Context) error {
+			r.world.mu.Lock()
+			r.world.starts = append(r.world.starts, fmt.Sprintf("%s@%s/%s", job.ID, cron.TickOf(ctx).Format("15:04"), r.node))
+			r.world.mu.Unlock()
+			return job.Run(ctx)
+		}
+	}
+	r.Update(jobs)
+}
+
+// cutOff parts the replica from the server, which is all that others see of its death.
+func (r *replica) cutOff() (heal func()) {
+	send, receive := r.client.CutSend(), r.client.CutReceive()
+	heal = sync.OnceFunc(func() { send(); receive() })
+	r.world.t.Cleanup(heal)
+	return heal
+}
+
+// hourly returns a line whose runs take d.
+func hourly(id string, d time.Duration) Job {
+	return Job{Line: id, Job: cron.Job{ID: id, Schedule: "@hourly", Run: func(ctx context.Context) error {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
+		return nil
+	}}}
+}
+
+// until lets time pass up to a duration after midnight.
+func (w *world) until(text string) {
+	d, err := time.ParseDuration(text)
+	must(w.t, err)
+	time.Sleep(time.Until(w.begin.Add(d)))
+	synctest.Wait()
+}
+
+// expectStarts compares the starts so far, sorted.
+func (w *world) expectStarts(want string) {
+	w.t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if got := strings.Join(slices.Sorted(slices.Values(w.starts)), " "); got != want {
+		w.t.Errorf("starts:\n got %s\nwant %s", got, want)
+	}
+}
+
+func (w *world) expectIDs(want string) {
+	w.t.Helper()
+	report, err := w.operator.Inspect(w.t.Context())
+	must(w.t, err)
+	var ids []string
+	for _, id := range report.IDs {
+		ids = append(ids, id.ID)
+	}
+	if got := strings.Join(ids, " "); got != want {
+		w.t.Errorf("ids:\n got %s\nwant %s", got, want)
+	}
+}
+
+func (w *world) status(id string) cron.Status {
+	w.t.Helper()
+	status, err := w.client.Status(w.t.Context(), id)
+	must(w.t, err)
+	return status
+}
+
+var (
+	old    = hourly("old", 0)
+	edited = hourly("edited", 0)
+	same   = hourly("same", 0)
+)
+
+func TestOneVersionIsActiveDuringARolloutAndARollback(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old, same)
+		b := w.serve("b", edited, same)
+		w.until("1h30m")
+		a.stop()
+		w.serve("c", old, same)
+		w.until("2h30m")
+		w.expectIDs("shop shop/edited shop/same")
+
+		b.stop()
+		w.until("3h30m")
+		w.expectStarts("edited@02:00/b old@01:00/a old@03:00/c same@01:00/a same@02:00/b same@03:00/c")
+		w.expectIDs("shop shop/old shop/same")
+		if got := w.status("shop/same").Counts; got != (cron.Counts{Succeeded: 3}) {
+			t.Errorf("the unchanged line has %+v", got)
+		}
+	})
+}
+
+func TestEditedLineTakesTheTickThatPassedWithoutAHolder(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		added := hourly("added", 0)
+		added.Schedule = "5 3 * * *"
+		a := w.serve("a", old, same)
+		w.until("1h30m")
+		a.stop()
+		w.until("3h10m")
+		w.serve("b", edited, same, added)
+		w.until("3h20m")
+		w.expectStarts("edited@03:00/b old@01:00/a same@01:00/a same@03:00/b")
+	})
+}
+
+func TestEditedLineTakesTheTickAfterADeath(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old, same)
+		w.serve("b", edited, same)
+		w.until("1h59m55s")
+		a.cutOff()
+		w.until("2h10m")
+		w.expectStarts("edited@02:00/b old@01:00/a same@01:00/a same@02:00/b")
+	})
+}
+
+func TestLineThatReturnsDoesNotCatchUp(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old, same)
+		w.until("1h30m")
+		a.reload(same)
+		w.until("2h30m")
+		w.expectIDs("shop shop/same")
+		a.stop()
+
+		w.until("3h30m")
+		w.serve("b", old, same)
+		w.until("4h10m")
+		w.expectStarts("old@01:00/a old@04:00/b same@01:00/a same@02:00/a same@03:00/b same@04:00/b")
+	})
+}
+
+func TestLineThatReturnsIsNotRerun(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 50*time.Minute)
+		slow.Rerun = true
+		a := w.serve("a", slow)
+		b := w.serve("b")
+		w.until("1h10m")
+		a.stop()
+		w.until("1h20m")
+		b.reload(slow)
+		w.until("1h50m")
+		w.expectStarts("slow@01:00/a")
+	})
+}
+
+func TestDrainingRunHoldsUpNoOtherLine(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 90*time.Minute)
+		slow.Drain = 2 * time.Hour
+		a := w.serve("a", slow, old, same)
+		w.serve("b", slow, edited, same)
+		w.until("1h30m")
+		a.stop()
+		w.until("3h10m")
+		w.expectStarts("edited@02:00/b edited@03:00/b old@01:00/a same@01:00/a same@02:00/b same@03:00/b slow@01:00/a slow@03:00/b")
+		if got := w.status("shop/slow").Counts; got != (cron.Counts{Succeeded: 1, Skipped: 1}) {
+			t.Errorf("the slow line has %+v", got)
+		}
+	})
+}
+
+func TestRollbackWhileTheOldLineDrainsRepeatsNoTick(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 80*time.Minute)
+		slow.Drain, slow.Overlap = 2*time.Hour, true // it leaves its ticks to the next holder
+		a := w.serve("a", slow)
+		b := w.serve("b", edited)
+		w.until("1h30m")
+		a.stop()
+		w.until("2h5m")
+		b.stop()
+		c := w.serve("c", slow)
+		w.until("2h10m")
+		c.stop() // before it has had the line's lease
+		w.serve("d", slow)
+		w.until("3h10m")
+		w.expectStarts("edited@02:00/b slow@01:00/a slow@03:00/d")
+	})
+}
+
+func TestReloadInterruptsNoRun(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		removed, changed := hourly("removed", 90*time.Minute), hourly("changed", 100*time.Minute)
+		a := w.serve("a", removed, changed)
+		w.until("1h10m")
+		changed.Overlap = true
+		a.reload(changed)
+		w.until("2h20m")
+		if status := w.status("shop/removed"); status.Running == nil || status.Counts != (cron.Counts{}) {
+			t.Errorf("the removed line has %+v", status)
+		}
+
+		w.until("2h50m")
+		w.expectStarts("changed@01:00/a changed@02:00/a removed@01:00/a")
+		w.expectIDs("shop shop/changed")
+		if got := w.status("shop/changed").Counts; got != (cron.Counts{Succeeded: 1}) {
+			t.Errorf("the changed line has %+v", got)
+		}
+	})
+}
+
+func TestReloadBackWhileTheOldLineRunsRepeatsNoTick(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 80*time.Minute)
+		a := w.serve("a", slow)
+		w.until("1h30m")
+		a.reload(edited)
+		w.until("2h10m")
+		a.reload(slow)
+		w.until("3h10m")
+		w.expectStarts("edited@02:00/a slow@01:00/a slow@03:00/a")
+	})
+}
+
+func TestReloadChangesTheScheduleAndTheDrain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		job := hourly("job", 10*time.Minute)
+		a := w.serve("a", job)
+		w.serve("b")
+		w.until("30m")
+		job.Schedule, job.Drain = "45 * * * *", time.Hour
+		a.reload(job)
+		w.until("46m")
+		a.stop()
+		w.until("54m")
+		w.expectStarts("job@00:45/a")
+		if status := w.status("shop/job"); status.Running == nil {
+			t.Errorf("the run has ended: %+v", status)
+		}
+	})
+}
+
+func TestLineKeepsItsHistoryAndPauseUnderAnotherID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old, same)
+		w.until("1h30m")
+		must(t, w.client.Pause(t.Context(), "shop/old"))
+		must(t, w.client.Pause(t.Context(), "shop/same"))
+		renamed := old
+		renamed.ID = "renamed"
+		a.reload(renamed, same, edited)
+
+		w.until("2h30m")
+		w.expectStarts("edited@02:00/a old@01:00/a same@01:00/a")
+		if status := w.status("shop/renamed"); !status.Paused || status.Counts.Succeeded != 1 || len(status.Results) != 1 {
+			t.Errorf("the renamed line has %+v", status)
+		}
+	})
+}
+
+func TestOnlyTheJobsOfTheCrontabAreRetired(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		inner := w.serveSet("inner", Config{Name: "shop/eu"}, old)
+		plain := w.serveSet("plain", Config{}, hourly("shop/mailer", 0))
+		other := w.serveSet("other", Config{Name: "blog"}, same)
+		inner.stop()
+		plain.stop()
+		w.until("10m")
+		w.serve("a", same)
+
+		w.until("1h10m")
+		other.stop()
+		w.expectIDs("blog blog/same shop shop/eu shop/eu/old shop/mailer shop/same")
+		w.expectStarts("same@01:00/a same@01:00/other")
+	})
+}
+
+func TestPlacementWaitsForTheRunsOfAllLines(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 30*time.Minute)
+		w.serve("a", slow, same)
+		w.until("1h1m")
+		w.serveSet("b", Config{Name: "shop", Options: []highlander.Option{highlander.WithPriority(1), highlander.WithPreempt(time.Second)}}, slow, same)
+		w.until("2h10m")
+		w.expectStarts("same@01:00/a same@02:00/b slow@01:00/a slow@02:00/b")
+		if got := w.status("shop/slow").Counts; got != (cron.Counts{Succeeded: 1}) {
+			t.Errorf("the slow line has %+v", got)
+		}
+	})
+}
+
+func TestTickThatWasSavedAsTheLeaseEndedRunsLate(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", same)
+		w.serve("b", same)
+		w.until("59m59s")
+		heal := a.client.CutReceive() // the save arrives, but not its answer
+		w.until("1h0m20s")
+		heal()
+		w.until("1h10m")
+		w.expectStarts("same@01:00/b")
+	})
+}
+
+func TestRunSurvivesTheOutageThatItsLeaseDoes(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 10*time.Minute)
+		slow.Shutdown = time.Second
+		w.serve("a", slow)
+		w.until("1h1m")
+		resume := w.server.Hang()
+		w.until("1h1m8s")
+		resume()
+		w.until("1h20m")
+		if got := w.status("shop/slow").Counts; got != (cron.Counts{Succeeded: 1}) {
+			t.Errorf("the line has %+v", got)
+		}
+	})
+}
+
+func TestNameWithAForeignCheckpointRunsNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		job := w.serveSet("job", Config{}, hourly("shop", 0))
+		job.stop()
+		w.serve("a", same)
+		w.until("1h10m")
+		w.expectStarts("")
+		if status := w.status("shop"); status.Schedule != "@hourly" {
+			t.Errorf("the job with that id has %+v", status)
+		}
+	})
+}
+
+func TestUnnamedSetFollowsAReload(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var monitored int
+		a := w.serveSet("a", Config{OnChange: func(s []*highlander.Singleton, _ []*cron.Scheduler) { monitored = len(s) }}, old)
+		w.until("1h30m")
+		a.reload(edited, same)
+		w.until("2h10m")
+		w.expectStarts("edited@02:00/a old@01:00/a same@02:00/a")
+		w.expectIDs("edited old same")
+		if monitored != 2 {
+			t.Errorf("%d singletons are monitored", monitored)
+		}
+	})
+}
+
+func TestServeEndsWithTheErrorOfAJob(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for _, name := range []string{"", "shop"} {
+			s := New(w.operator, Config{Name: name, Logger: quiet})
+			s.Update([]Job{same, hourly("a\nb", 0)})
+			if err := s.Serve(t.Context()); !errors.Is(err, highlander.ErrInvalidID) {
+				t.Errorf("with the name %q: %v", name, err)
+			}
+		}
+	})
+}
+
+func TestLargestCrontabFitsItsCheckpoint(t *testing.T) {
+	var ids []string
+	r := roster{}
+	for i := range maxJobs {
+		ids = append(ids, fmt.Sprint("job-", i))
+		r.add(ids[i])
+	}
+	must(t, Check("shop", ids))
+	must(t, highlander.ValidateCheckpoint(r.encode()))
+
+	if Check("shop", append(ids, "more")) == nil || Check("shop", []string{strings.Repeat("x", highlander.MaxIDLen)}) == nil {
+		t.Error("too many jobs, or an id that is too long with the name, are accepted")
+	}
+}
+
+// The checkpoint of a name must stay readable.
+func TestStoredRosterIsRead(t *testing.T) {
+	r, err := decodeRoster([]byte("crontab 1\n\xba\x78\x16\xbf"))
+	must(t, err)
+	if !r.has("abc") || r.has("abd") {
+		t.Errorf("roster %v", r)
+	}
+}
+
+func TestFloorIsNotBeforeATickOfARemovedLine(t *testing.T) {
+	noon := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
+	behind := noon.Add(-50 * time.Millisecond)
+	minutely := func(last time.Time, running *cron.Result) []removedJob {
+		return []removedJob{{recent: true, status: cron.Status{Last: last, Next: last.Add(time.Minute), Running: running}}}
+	}
+
+	for name, test := range map[string]struct {
+		removed []removedJob
+		want    time.Time
+	}{
+		"the clock is behind":     {minutely(noon, nil), noon},
+		"a clock was far ahead":   {minutely(noon.Add(time.Hour), nil), behind},
+		"the tick was given back": {minutely(noon, &cron.Result{Tick: noon}), noon.Add(-time.Nanosecond)},
+	} {
+		if got := floorOf(edited, test.removed, behind); !got.Equal(test.want) {
+			t.Errorf("%s: the floor is %v, want %v", name, got, test.want)
+		}
+	}
+}
