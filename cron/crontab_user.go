@@ -16,9 +16,11 @@ import (
 var (
 	certainUsers = strings.Fields("root www-data nobody daemon apache ubuntu ec2-user")
 
+	// serviceUsers are accounts. A program of such a name takes no command as its argument.
+	serviceUsers = strings.Fields("centos debian jenkins munin nagios pi postgres tomcat vagrant www wwwrun zabbix")
+
 	// likelyUsers are common accounts, but could be the names of someone's programs.
-	likelyUsers = strings.Fields(`admin app application centos debian deploy deployer django forge http httpd
-		jenkins munin nagios pi postgres tomcat user vagrant web webapp www wwwrun zabbix`)
+	likelyUsers = strings.Fields("admin app application deploy deployer django forge http user web webapp")
 
 	// usersAndPrograms are common as both.
 	usersAndPrograms = strings.Fields("backup git mail mysql nginx node sync")
@@ -56,8 +58,7 @@ const (
 	notUser         firstWord = iota // ./report, php artisan, report --all
 	probablyProgram                  // git pull
 	unknownWord                      // shop sweep
-	beforeCommand                    // shop /srv/sweep
-	userBeforeWord                   // deploy sweep
+	perhapsUser                      // shop /srv/sweep, deploy sweep
 	probablyUser                     // deploy /srv/sweep
 	certainlyUser                    // root sweep, shop cd /srv && ./sweep
 )
@@ -76,26 +77,36 @@ func classifyFirstWord(text string) firstWord {
 		return certainlyUser
 	}
 
-	// These are also common as subcommands, as in "shop exec" and "shop test".
+	// The exceptions are also common as subcommands, as in "shop exec" and "shop test".
 	isProgram := isCommonProgram(second) && !slices.Contains([]string{"exec", "export", "test", "set", "service"}, second) || second == "node"
+	isCommand := isProgram || isPath
+
 	switch {
+	case slices.Contains(serviceUsers, first) && isCommand:
+		return certainlyUser
+	case slices.Contains(likelyUsers, first) && isCommand:
+		return probablyUser
+	case slices.Contains(serviceUsers, first), slices.Contains(likelyUsers, first), first == second:
+		return perhapsUser
 	case slices.Contains(usersAndPrograms, first):
-		if isProgram || isPath && slices.Contains([]string{"git", "mysql", "nginx"}, first) { // which take no path there
-			return probablyUser
-		}
-		if isPath && first != "node" {
-			return beforeCommand
-		}
-		return probablyProgram
-	case slices.Contains(likelyUsers, first):
-		if isProgram || isPath {
-			return probablyUser
-		}
-		return userBeforeWord
-	case isProgram || isPath:
-		return beforeCommand
+		return classifyUserOrProgram(first, isProgram, isPath)
+	case isCommand:
+		return perhapsUser
 	}
 	return unknownWord
+}
+
+// classifyUserOrProgram classifies one of usersAndPrograms by the word that follows it.
+func classifyUserOrProgram(name string, beforeProgram, beforePath bool) firstWord {
+	switch {
+	case beforeProgram:
+		return probablyUser
+	case !beforePath || name == "node":
+		return probablyProgram
+	case name == "git" || name == "mysql" || name == "nginx": // their first argument is never a path
+		return probablyUser
+	}
+	return perhapsUser
 }
 
 func isCommonProgram(word string) bool {
@@ -126,7 +137,7 @@ func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
 		return false
 
 	case isSystemPath(f.Path):
-		return has(probablyUser) || !has(probablyProgram) && (has(userBeforeWord) || has(beforeCommand))
+		return has(probablyUser) || !has(probablyProgram) && has(perhapsUser)
 
 	case has(probablyUser):
 		e := byKind[probablyUser][0]

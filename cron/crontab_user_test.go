@@ -31,6 +31,7 @@ func TestUserColumnIsFoundByTextAndPath(t *testing.T) {
 	for _, c := range []struct{ commands, inACopy, atSystemPath string }{
 		{"root cd /srv && ./clean", "root", "root"},
 		{"www-data php artisan schedule:run", "www-data", "www-data"},
+		{"postgres psql -c vacuum", "postgres", "postgres"},
 		{"shop cd /srv && ./clean", "shop", "shop"},
 		{"shop [ -x /srv/a ] && /srv/a", "shop", "shop"},
 		{"shop sweep | root ./a | node /srv/a.js | git gc | Debian-exim /srv/b", "shop root node git Debian-exim", "shop root node git Debian-exim"},
@@ -38,9 +39,9 @@ func TestUserColumnIsFoundByTextAndPath(t *testing.T) {
 		{"shop /srv/sweep", "", "shop"},
 		{"shop python3.12 -m sweep | alice sweep", "", "shop alice"},
 		{"backup /usr/local/bin/dump", "", "backup"},
+		{"shop shop --sweep", "", "shop"},
 		{"deploy sweep", "", "deploy"},
 		{"deploy /srv/sweep", "refused", "deploy"},
-		{"postgres psql -c vacuum", "refused", "postgres"},
 		{"mysql /usr/local/bin/dump", "refused", "mysql"},
 		{"node npm run sweep", "refused", "node"},
 		{"root ./a | ./b", "refused", "refused"},
