@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/digest"
 )
 
 // Source tells what a cluster looks like now. Each browser that has the page open asks it up to
@@ -33,8 +34,8 @@ type Node struct {
 
 // ViewOf returns the view of a report.
 func ViewOf(report highlander.Report) View {
-	v := View{Nodes: nodesOf(report.Members), IDs: report.IDs}
-	for _, id := range report.IDs {
+	v := View{Nodes: nodesOf(report.Members), IDs: digest.WithStandbys(report.IDs)}
+	for _, id := range v.IDs {
 		if id.Holder.Node != "" {
 			v.Holders = append(v.Holders, id.Holder)
 		}

@@ -13,6 +13,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cron"
+	"highlander/internal/jobset"
 )
 
 const (
@@ -57,6 +58,10 @@ func (f *cronFlags) parseCrontab(data []byte) (jobs []cronJob, warnings []string
 			b.errs[i] = fmt.Errorf("%s: %w", f.file, err)
 		}
 		return nil, nil, errors.Join(b.errs...)
+	}
+
+	if f.id != "" && len(jobs) > jobset.MaxNamedJobs {
+		return nil, nil, fmt.Errorf("%s: it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", f.file, len(jobs), jobset.MaxNamedJobs)
 	}
 
 	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
@@ -107,7 +112,7 @@ func (b *jobBuilder) build(entry cron.Entry) (cronJob, error) {
 		return cronJob{}, fmt.Errorf("the flags above it: %w", err)
 	}
 	if name := b.flags.id; name != "" {
-		if err := highlander.ValidateID(name + "/" + entry.ID); err != nil {
+		if err := highlander.ValidateID(jobset.JobID(name, entry.ID)); err != nil {
 			return cronJob{}, fmt.Errorf("id comment, with the name of the crontab: %w", err)
 		}
 	}

@@ -30,6 +30,7 @@ type cronFlags struct {
 	checkOnly bool
 
 	// Set by parse.
+	crontab  []byte // the content of file
 	jobs     []cronJob
 	warnings []string // about the crontab or the schedule
 }
@@ -178,6 +179,7 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 	if err != nil {
 		return usageErrorf("--file: %w", err)
 	}
+	f.crontab = data
 	if f.jobs, f.warnings, err = f.parseCrontab(data); err != nil {
 		return usageErrors(splitErrors(err))
 	}

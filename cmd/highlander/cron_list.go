@@ -17,6 +17,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
+	"highlander/internal/jobset"
 )
 
 func newCronListCommand() *cobra.Command {
@@ -24,8 +25,9 @@ func newCronListCommand() *cobra.Command {
 		Use:   "list [ID...] [flags]",
 		Short: "Show the jobs of the cluster, their next ticks and their last results",
 		Long: `List prints each job with its next tick and its last ten results, in the job's time zone.
-It takes no part in the cluster. A job that no node serves any more stays in the list until
-"highlander forget" retires it.`,
+An ID may also be the name of a crontab. List takes no part in the cluster. A named crontab
+retires the lines that are removed from it. Any other job that no node serves any more
+stays in the list until "highlander forget" retires it.`,
 		Example: `  highlander cron list
   highlander cron list report --json | jq '.jobs[0].results[0].outcome'`,
 	}
@@ -59,13 +61,13 @@ type listedJob struct {
 	*cron.Status
 }
 
-// listJobs returns the jobs with the given ids, or all.
+// listJobs returns the jobs with the given ids and those of the crontabs with such names, or all.
 func listJobs(report highlander.Report, ids []string) ([]listedJob, error) {
 	jobs := []listedJob{}
 	for _, id := range report.IDs {
 		status, err := cron.DecodeStatus(id.Checkpoint)
 		switch {
-		case errors.Is(err, cron.ErrNotJob), len(ids) > 0 && !slices.Contains(ids, id.ID):
+		case errors.Is(err, cron.ErrNotJob), len(ids) > 0 && !slices.Contains(ids, id.ID) && !slices.Contains(ids, status.Crontab):
 		case err != nil:
 			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Error: err.Error()})
 		default:
@@ -74,7 +76,8 @@ func listJobs(report highlander.Report, ids []string) ([]listedJob, error) {
 	}
 
 	for _, id := range ids {
-		if !slices.ContainsFunc(jobs, func(job listedJob) bool { return job.ID == id }) {
+		isCrontab := func(s highlander.IDStatus) bool { return s.ID == id && jobset.IsCrontab(s.Checkpoint) }
+		if !slices.ContainsFunc(jobs, func(job listedJob) bool { return job.ID == id }) && !slices.ContainsFunc(report.IDs, isCrontab) {
 			return nil, noSuchJob(id)
 		}
 	}
@@ -113,6 +116,9 @@ func (j listedJob) describe(now time.Time) string {
 	case run != nil:
 		state = append(state, "running for "+max(0, now.Sub(run.Started)).Round(time.Second).String())
 	}
+	if len(j.Earlier) > 0 {
+		state = append(state, fmt.Sprintf("%d runs at once", len(j.Earlier)+1))
+	}
 	if j.Paused {
 		state = append(state, "paused")
 	}
@@ -128,7 +134,7 @@ func (j listedJob) describe(now time.Time) string {
 func (j listedJob) formatResults() string {
 	results := j.Results
 	if j.Running != nil {
-		results = append([]cron.Result{*j.Running}, results...)
+		results = slices.Concat([]cron.Result{*j.Running}, j.Earlier, results)
 	}
 	if len(results) == 0 {
 		return ""
@@ -144,6 +150,9 @@ func (j listedJob) formatResults() string {
 			outcome = "running"
 		case r.Attempts > 0 && (r.Duration > 0 || r.Outcome != cron.Interrupted):
 			duration = r.Duration.String()
+		}
+		if r.Background == cron.BackgroundRunning && j.Holder == "" {
+			r.Background = cron.BackgroundStopped
 		}
 		rows = append(rows, []string{j.format(r.Tick), outcome, r.Node, duration, resultDetails(r)})
 	}
@@ -166,6 +175,9 @@ func resultDetails(r cron.Result) string {
 	}
 	if r.Attempts > 1 {
 		details = append(details, fmt.Sprintf("attempt %d", r.Attempts))
+	}
+	if r.Background != "" {
+		details = append(details, "background processes "+string(r.Background))
 	}
 	if r.Error != "" {
 		details = append(details, r.Error)

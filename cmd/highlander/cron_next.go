@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander/cron"
+	"highlander/internal/jobset"
 )
 
 func newCronNextCommand() *cobra.Command {
@@ -55,9 +56,7 @@ flags in a crontab's comments may depend on them.`,
 
 		flags.printNotes(cmd.ErrOrStderr())
 		for _, job := range flags.jobs {
-			if flags.id != "" {
-				job.ID = flags.id + "/" + job.ID
-			}
+			job.ID = jobset.JobID(flags.id, job.ID)
 			if err := printTicks(cmd.OutOrStdout(), job, after, *count); err != nil {
 				return err
 			}

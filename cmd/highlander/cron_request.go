@@ -28,9 +28,17 @@ func newCronRequestCommands() (commands []*cobra.Command) {
 		name:  "trigger",
 		short: "Run a job now",
 		long: `Trigger starts a run on the job's node, even if the job is paused. It does not wait for
-the end of the run, and fails if the last run is still going.`,
+the end of the run, and fails if the last run is still going and runs may not overlap.`,
 		send: (*cron.Client).Trigger,
 		done: "was triggered",
+	}, {
+		name:  "stop",
+		short: "End the runs of a job that are going",
+		long: `Stop sends the stop signal to all runs of a job and to their background processes, and
+SIGKILL after --shutdown. The runs are recorded as interrupted, and are neither retried
+nor rerun. The next tick runs as usual. Stop fails if there is nothing to stop.`,
+		send: (*cron.Client).Stop,
+		done: "was told to stop",
 	}, {
 		name:  "pause",
 		short: "Keep a job from running until it is resumed",

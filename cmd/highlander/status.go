@@ -14,6 +14,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/statusview"
 	"highlander/cmd/highlander/internal/target"
+	"highlander/internal/digest"
 	"highlander/internal/retry"
 )
 
@@ -124,6 +125,7 @@ func checkHolder(ctx context.Context, c *target.Cluster, out io.Writer, id strin
 	if err != nil {
 		return err
 	}
+	report.IDs = digest.WithStandbys(report.IDs)
 	status, listed := target.FindID(report, id)
 	if !listed {
 		return fmt.Errorf("%s: no holder; the cluster does not know this id", id)

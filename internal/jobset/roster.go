@@ -22,8 +22,8 @@ type jobKey [4]byte
 const (
 	rosterHeader = "crontab 1\n"
 
-	// maxJobs is how many keys a checkpoint has room for, rounded down.
-	maxJobs = (highlander.MaxCheckpointLen - len(rosterHeader)) / len(jobKey{}) / 100 * 100
+	// MaxNamedJobs is how many jobs the checkpoint of a name has room for, rounded down.
+	MaxNamedJobs = (highlander.MaxCheckpointLen - len(rosterHeader)) / len(jobKey{}) / 100 * 100
 )
 
 var errNotRoster = errors.New("the id has a checkpoint that is not a crontab's, or is of a newer release; use another id, or upgrade this node")

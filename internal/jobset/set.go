@@ -86,20 +86,7 @@ func JobID(name, id string) string {
 	return name + "/" + id
 }
 
-// Check returns an error if a set with a name cannot have jobs with these ids.
-func Check(name string, ids []string) error {
-	if name != "" && len(ids) > maxJobs {
-		return fmt.Errorf("it has %d jobs; a named crontab may have %d, so split it into several", len(ids), maxJobs)
-	}
-	for _, id := range ids {
-		if err := highlander.ValidateID(JobID(name, id)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Update replaces the jobs, which must have passed [Check]. Those that keep their ids go on, with
+// Update replaces the jobs; a named set may have [MaxNamedJobs]. Those that keep their ids go on, with
 // their new fields. The others take no more ticks, and end with their last runs. Update does not
 // wait for that. Calls must not overlap.
 func (s *Set) Update(jobs []Job) {

@@ -1,13 +1,12 @@
 "use strict";
 // Scheduled jobs: row.job is a cron.Status. The helpers are in page.js.
 
-// results returns the run that is going, if any, and the last results, the newest first.
+// results returns the runs that are going, and the last results, the newest first.
 function results(row) {
-  const run = row.job.running;
-  if (!run) return row.job.results;
-  // Without a holder the run's node has died, and nobody has recorded that yet.
-  const outcome = run.outcome ? "retrying" : running(row).length ? "running" : "interrupted";
-  return [{ ...run, outcome }, ...row.job.results];
+  const open = [row.job.running, ...(row.job.earlier || [])].filter(Boolean);
+  // Without a holder the runs' node has died, and nobody has recorded that yet.
+  const going = running(row).length ? "running" : "interrupted";
+  return [...open.map((run) => ({ ...run, outcome: run.outcome ? "retrying" : going })), ...row.job.results];
 }
 
 function runTime(result) {
@@ -19,8 +18,11 @@ function runTime(result) {
 
 const outcomeOf = (result) => (result.ticks > 1 ? `${result.ticks.toLocaleString()} ${result.outcome}` : result.outcome);
 
+const backgroundOf = (result) => result.background && "background processes " + result.background;
+
 function nextTick(job) {
   if (job.paused) return ["paused"];
+  if (job.schedule.toLowerCase() === "@reboot") return ["runs at each take-over"];
   if (Date.parse(job.last) > now() + 5000) return ["the last tick is in the future, at ", clock(job.last), "; see highlander cron reset"];
   if (!job.next) return ["no further tick"];
   const wait = Date.parse(job.next) - now();
@@ -31,7 +33,7 @@ function nextTick(job) {
 // drawJob shows the schedule, the next tick, and a label for each result.
 function drawJob(row) {
   const labels = results(row).map((result) => {
-    const title = [new Date(result.tick).toLocaleString(), outcomeOf(result), result.error].filter(Boolean).join(", ");
+    const title = [new Date(result.tick).toLocaleString(), outcomeOf(result), backgroundOf(result), result.error].filter(Boolean).join(", ");
     const words = [result.outcome === "succeeded" ? "✓" : outcomeOf(result), short(result.node || ""), runTime(result)];
     return make("span", { class: "result " + result.outcome, title }, words.filter(Boolean).join(" "));
   });
@@ -40,7 +42,7 @@ function drawJob(row) {
 
 function drawResults(row) {
   return table(["tick", "node", "duration", "outcome", ""], results(row).map((result) => {
-    const notes = [result.manual && "triggered", result.attempts > 1 && result.attempts + " attempts", result.error];
+    const notes = [result.manual && "triggered", result.attempts > 1 && result.attempts + " attempts", backgroundOf(result), result.error];
     return [clock(result.tick), short(result.node || ""), runTime(result), outcomeOf(result), notes.filter(Boolean).join(", ")];
   }));
 }

@@ -224,7 +224,7 @@ function drawID(row) {
   const key = "id " + row.id;
   const actions = make("span", { class: "actions" });
   if (row.history || row.job) actions.append(toggle(key, "details", `details of ${row.id}`));
-  if (state.moves && row.next) actions.append(make("button", { "aria-label": `move ${row.id}`, onclick: () => post("api/move", { id: row.id, to: "" }) }, "move"));
+  if (state.moves && row.next && !row.job?.crontab) actions.append(make("button", { "aria-label": `move ${row.id}`, onclick: () => post("api/move", { id: row.id, to: "" }) }, "move"));
 
   const name = make("span", {}, make("b", {}, row.id), " ", make("small", {}, row.meta || ""));
   const item = make("li", { class: ["id", "id warn", "id bad"][urgency(row)] }, name, drawWhere(row), timeline(row), actions);

@@ -41,6 +41,7 @@ type ID struct {
 
 // New returns the view of a report. The caller sets Server, or Coordinator and Expect.
 func New(report highlander.Report) View {
+	report.IDs = digest.WithStandbys(report.IDs)
 	v := View{
 		Problems: digest.Problems(report.IDs),
 		News:     digest.NewsOf(report.IDs),

@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/child"
 	"highlander/internal/nodename"
 	"highlander/internal/retry"
 )
@@ -23,10 +24,15 @@ func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, movedWithin)
 	defer cancel()
 
-	before, err := c.holder(ctx, id)
+	report, err := c.Inspect(ctx)
 	if err != nil {
 		return "", err
 	}
+	status, _ := FindID(report, id)
+	if crontab := child.OriginOf(status.Checkpoint).Crontab; crontab != "" {
+		return "", fmt.Errorf("%q moves only with its crontab; move %q instead", id, crontab)
+	}
+	before := status.Holder
 	if before.Node == "" {
 		return "", fmt.Errorf("no node runs %q", id)
 	}

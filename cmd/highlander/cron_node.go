@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/pool"
+	"highlander/cmd/highlander/internal/target"
+	"highlander/cron"
+	"highlander/internal/child"
+	"highlander/internal/jobset"
+	"highlander/internal/retry"
+	"highlander/metrics"
+	"highlander/ui"
+)
+
+// cronNode is one execution of "highlander cron".
+type cronNode struct {
+	flags   *cronFlags
+	cluster *target.Cluster
+	log     *slog.Logger
+	output  *slog.Logger // for what the commands print; nil: they have highlander's streams
+
+	// Set by run.
+	node    *node.Node
+	kill    context.Context // ends at the second signal
+	reloads chan os.Signal
+
+	// Set by serve.
+	guards *pool.Pool
+	set    *jobset.Set
+
+	// Set by update.
+	jobCount    atomic.Int64
+	longestStop atomic.Int64 // a time.Duration: the drain and shutdown of any job so far
+}
+
+// run starts the node, and serves until a signal.
+func (n *cronNode) run(ctx context.Context) error {
+	serving, stop := context.WithCancel(ctx)
+	defer stop()
+	killing, kill := context.WithCancel(ctx)
+	defer kill()
+	n.kill = killing
+
+	signals := make(chan os.Signal, 8)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // as with nohup
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	defer signal.Stop(signals)
+	n.reloads = make(chan os.Signal, 1)
+	notifyOfReloads(n.reloads)
+	defer signal.Stop(n.reloads)
+
+	var err error
+	if n.node, err = launchNode(ctx, n.cluster, n.flags.http, n.log); err != nil {
+		return err
+	}
+	defer n.node.Close()
+	n.node.Go(func(ctx context.Context) { n.handleSignals(ctx, signals, stop, kill) })
+	return n.serve(serving)
+}
+
+func (n *cronNode) handleSignals(ctx context.Context, signals <-chan os.Signal, stop, kill func()) {
+	var stoppedAt time.Time
+	for {
+		select {
+		case sig := <-signals:
+			switch {
+			case stoppedAt.IsZero():
+				stoppedAt = time.Now()
+				stop()
+				n.node.Systemd.Stopping(time.Duration(n.longestStop.Load()))
+				n.log.Info("stopping at a signal", "signal", sig.String())
+			case sig != syscall.SIGHUP && time.Since(stoppedAt) >= signalWithin:
+				n.log.Warn("killing the commands at the second signal", "signal", sig.String())
+				kill()
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// serve joins the cluster and serves all jobs, until ctx ends or one of them cannot be served.
+func (n *cronNode) serve(ctx context.Context) error {
+	cluster, guarded, err := n.node.Join(ctx)
+	switch {
+	case errors.Is(err, context.Canceled): // by a signal
+		return nil
+	case err != nil:
+		return err
+	}
+
+	n.guards, err = pool.Start(pool.Options{Guard: guarded, Logger: n.log, Output: n.output, Stdout: os.Stdout, Stderr: os.Stderr})
+	if err != nil {
+		return err
+	}
+	defer n.guards.Close()
+
+	n.set = jobset.New(cluster, jobset.Config{
+		Name:    n.flags.crontabName(),
+		Logger:  n.log,
+		Options: n.flags.placement.options,
+		OnChange: func(singletons []*highlander.Singleton, jobs []*cron.Scheduler) {
+			n.node.SetPages(ui.HealthOfAll(singletons...), metrics.Of(singletons...), metrics.OfJobs(cluster, jobs...))
+		},
+	})
+	n.update(n.flags.jobs)
+
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	helpers.Go(func() { n.reportReady(ctx, cluster) })
+	if n.flags.file != "" {
+		helpers.Go(func() {
+			newCrontabReloader(n.flags, n.log, func(jobs []cronJob) {
+				n.update(jobs)
+				n.report(false)
+			}).run(ctx, n.reloads)
+		})
+	}
+	return n.set.Serve(ctx)
+}
+
+// update replaces the jobs. Calls must not overlap.
+func (n *cronNode) update(jobs []cronJob) {
+	lines := make([]jobset.Job, len(jobs))
+	for i, job := range jobs {
+		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
+		lines[i] = jobset.Job{Job: job.Job, Line: fmt.Sprintf("%q %q %q %q", job.Schedule, job.Zone, job.command.Args, job.env)}
+		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.command.Shutdown)))
+	}
+	n.jobCount.Store(int64(len(jobs)))
+	n.set.Update(lines)
+}
+
+// reportReady tells systemd when the cluster has answered.
+func (n *cronNode) reportReady(ctx context.Context, cluster highlander.Cluster) {
+	for retry.Sleep(ctx, statusInterval) {
+		if _, err := cluster.Holders(ctx); err == nil {
+			n.report(true)
+			return
+		}
+	}
+}
+
+func (n *cronNode) report(ready bool) {
+	n.node.Systemd.Report(ready, fmt.Sprintf("scheduled jobs: %d", n.jobCount.Load()))
+}
+
+// runCommand runs the command of a job once. It is a cron.Job.Run.
+func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
+	lease, _ := highlander.FromContext(ctx)
+	command := job.command
+	command.Env = job.environ(lease, cron.TickOf(ctx))
+
+	inBackground := false
+	exit, err := n.guards.Run(ctx, pool.Request{
+		ID:        lease.ID,
+		Command:   command,
+		RawOutput: job.rawOutput,
+		Deadline: func() time.Time {
+			if n.kill.Err() != nil {
+				return time.Now()
+			}
+			return deadline(lease.Expires(), n.cluster.Patience())
+		},
+		Background: func(exit guard.Exit) {
+			inBackground = true
+			child.GoOnInBackground(ctx, errorOf(exit))
+		},
+	})
+
+	killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)
+	switch {
+	case inBackground: // the exit has been reported
+		return err
+	case killed && exit.BeforeDeadline: // it had ended by itself
+	case killed && n.kill.Err() != nil:
+		return fmt.Errorf("%w by a second signal", cron.ErrInterrupted)
+	case killed:
+		return fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
+	case err != nil:
+		return err
+	}
+	return errorOf(exit)
+}
+
+// errorOf returns nil if a command has succeeded, and otherwise its exit.
+func errorOf(exit guard.Exit) error {
+	if exit.Code != 0 {
+		return exit
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+)
+
+const (
+	// crontabInterval is how often the file is read. Unlike a notification, reading works for any
+	// file system, and for a file that is replaced by a rename or through a link.
+	crontabInterval = 500 * time.Millisecond
+
+	// A change counts once it has lasted for so many intervals, as the file may be half written. An
+	// empty file is most likely about to be filled, as by "generate > FILE".
+	settledAfter      = 1
+	emptySettledAfter = 20
+)
+
+// crontabReloader follows the crontab file of a node.
+type crontabReloader struct {
+	flags  *cronFlags
+	log    *slog.Logger
+	update func([]cronJob)
+
+	active  crontabContent // what the jobs were made of
+	handled crontabContent // the last change that was applied or reported
+}
+
+// crontabContent is the result of reading the file once.
+type crontabContent struct {
+	data []byte
+	err  error
+}
+
+func (c crontabContent) equal(other crontabContent) bool {
+	return bytes.Equal(c.data, other.data) && fmt.Sprint(c.err) == fmt.Sprint(other.err)
+}
+
+func newCrontabReloader(flags *cronFlags, log *slog.Logger, update func([]cronJob)) *crontabReloader {
+	first := crontabContent{data: flags.crontab}
+	return &crontabReloader{flags: flags, log: log, update: update, active: first, handled: first}
+}
+
+// run reloads the file at each signal, and handles its changes, until ctx ends.
+func (r *crontabReloader) run(ctx context.Context, signals <-chan os.Signal) {
+	var check <-chan time.Time
+	if !errors.Is(r.read().err, errNotRegular) {
+		check = time.Tick(crontabInterval)
+	}
+
+	last, unchanged := r.active, 0
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-signals:
+			r.reload(r.read())
+		case <-check:
+			content := r.read()
+			if unchanged++; !content.equal(last) {
+				last, unchanged = content, 0
+			}
+			if hasSettled(content, unchanged) && !content.equal(r.handled) {
+				r.handleChange(content)
+			}
+		}
+	}
+}
+
+func hasSettled(content crontabContent, unchanged int) bool {
+	if content.err == nil && len(content.data) == 0 {
+		return unchanged >= emptySettledAfter
+	}
+	return unchanged >= settledAfter
+}
+
+var errNotRegular = errors.New("it is not a regular file, and cannot be read again")
+
+func (r *crontabReloader) read() crontabContent {
+	if info, err := os.Stat(r.flags.file); err == nil && !info.Mode().IsRegular() { // such as a pipe
+		return crontabContent{err: errNotRegular}
+	}
+	data, err := r.flags.readCrontab()
+	return crontabContent{data: data, err: err}
+}
+
+// handleChange reloads a named crontab. Without a name, replicas that reload at different times
+// would run an edited line twice.
+func (r *crontabReloader) handleChange(content crontabContent) {
+	if r.flags.id != "" {
+		r.reload(content)
+		return
+	}
+
+	r.handled = content
+	if !content.equal(r.active) {
+		r.log.Warn("the crontab has changed, and the old one is still running; send SIGUSR2 to reload it, or name it with --id", "file", r.flags.file)
+	}
+}
+
+// reload replaces the jobs, unless the content is bad.
+func (r *crontabReloader) reload(content crontabContent) {
+	r.handled = content
+	var jobs []cronJob
+	var warnings []string
+	err := content.err
+	if err == nil {
+		jobs, warnings, err = r.flags.parseCrontab(content.data)
+	}
+	if err != nil {
+		for _, err := range splitErrors(err) {
+			r.log.Error("the crontab was not reloaded, and the old one is still running", "file", r.flags.file, "error", err)
+		}
+		return
+	}
+
+	r.active = content
+	r.update(jobs)
+	r.log.Info("the crontab was reloaded", "file", r.flags.file, "jobs", len(jobs))
+	r.flags.logWarnings(r.log, jobs, warnings)
+}
