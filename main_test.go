@@ -15,6 +15,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv(overrunEnv) != "" {
 		runStuckChild()
 	}
+	if host := os.Getenv(treeHostEnv); host != "" {
+		os.Exit(runTreeReplica(host))
+	}
 	for name, value := range map[string]string{"rapid.checks": "2000", "rapid.nofailfile": "true"} { // the command line still counts
 		if err := flag.Set(name, value); err != nil {
 			panic(err)

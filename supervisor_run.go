@@ -103,7 +103,7 @@ func (s *supervision) handleReturn(i int) error {
 	c := s.slots[i]
 	drained := c.singleton != nil && c.draining.Err() != nil
 	err := s.forget(c)
-	if drained || c.Restart == Temporary {
+	if drained || c.retired {
 		return nil
 	}
 
@@ -115,6 +115,7 @@ func (s *supervision) handleReturn(i int) error {
 	case isEscalation:
 		return &escalation{err: failure(err), reason: escalated.reason}
 	case c.Restart.isDone(err):
+		c.streak = streak{}
 		return nil
 	}
 	if err := s.countFailure(c, err); err != nil {

@@ -104,7 +104,7 @@ func (c *checker) checkRestarts(w Worker) {
 	for i, r := range runs {
 		state := states[r.Process]
 		if r.From < state.notBefore {
-			c.failf(w.ID, r.From, "it starts on %v after %d failures in a row, but must not before %s", r.Process, state.inRow, clock(state.notBefore))
+			c.failf(w.ID, r.From, "it starts on %v, but after its last run there it must not before %s", r.Process, clock(state.notBefore))
 		}
 		restarted := i+1 < len(runs) && runs[i+1].Token == r.Token && runs[i+1].From == r.To
 		atOnce := state.count(w, r)
