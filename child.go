@@ -14,17 +14,16 @@ import (
 	"highlander/internal/child"
 )
 
-// Service is something that runs until its context ends. It has the shape of
-// suture.Service.
+// Service is something that runs until its context ends. It has the shape of suture.Service.
 //
-// A child may be run again, so Serve must work more than once. A *suture.Supervisor
-// cannot: see "Supervisors as children" in the package documentation.
+// Serve must return soon after ctx ends: the lease is released only after it has returned.
+// [context.Cause] then says why: [ErrShutdown], [ErrMoved], [ErrUnhealthy], [ErrConflict] or
+// [ErrLeaseLost]. A panic counts as a failure, as does every error, also suture.ErrDoNotRestart
+// and a nil pointer of an error type: see [Restart]. Do not change an error after you have returned
+// it, as it is logged later.
 //
-// Serve must return soon after ctx ends: the lease is released only after it
-// has returned. context.Cause(ctx) then says why (ErrShutdown, ErrMoved,
-// ErrUnhealthy, ErrConflict, ErrLeaseLost). A panic counts as a failure, as does every error, also
-// suture.ErrDoNotRestart: see Restart. Do not change an error after you have returned it, as
-// it is logged later.
+// A child may be run again, so Serve must work more than once. That of a *suture.Supervisor does
+// not: build one where it is served, as in the example of [Wrap], or use [Supervise].
 type Service interface {
 	Serve(ctx context.Context) error
 }
@@ -65,7 +64,7 @@ const (
 	DefaultWindow      = 5 * time.Second
 )
 
-// ChildSpec describes a child.
+// ChildSpec describes the child of a [Singleton].
 type ChildSpec struct {
 	// ID is the uniqueness key: of all singletons in the cluster with the same
 	// ID, one runs its child. Required; at most MaxIDLen bytes of UTF-8
@@ -75,7 +74,8 @@ type ChildSpec struct {
 	// Service is the child. Required.
 	Service Service
 
-	// Restart says when a child that ended by itself is run again.
+	// Restart says when a child that ended by itself is run again. A Supervisor whose children
+	// are all done is never run again.
 	Restart Restart
 
 	// Shutdown is how long the child may take to stop; DefaultShutdown if
@@ -83,6 +83,8 @@ type ChildSpec struct {
 	//
 	// It may be longer than a lease lasts, as the lease is renewed during a planned stop.
 	// After a lost lease the child then has only until LeaseInfo.Expires.
+	//
+	// For a Supervisor, the default is the time that its children need one after another.
 	Shutdown time.Duration
 
 	// MaxRestarts is how many restarts are allowed within Window. At the next failure
@@ -92,6 +94,8 @@ type ChildSpec struct {
 	// A child that fails more slowly moves to another node, if one waits, after more than
 	// MaxRestarts failures in a row. A healthy run of a minute resets that count, as does a
 	// run that returns nil.
+	//
+	// A Supervisor within the child inherits MaxRestarts and Window, and makes the restarts itself.
 	MaxRestarts int
 
 	// Window is the time in which restarts are counted; DefaultWindow if zero.
@@ -188,7 +192,7 @@ func isSutureSupervisor(service Service) bool {
 const MaxIDLen = 255
 
 // ValidateID returns an error, in one line, if an id is not valid. The error matches
-// ErrInvalidID. Clusters call ValidateID first in Acquire and Lookup.
+// [ErrInvalidID]. Clusters call ValidateID first in Acquire and Lookup.
 func ValidateID(id string) error {
 	switch {
 	case id == "":

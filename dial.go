@@ -26,7 +26,7 @@ func newPause() *retry.Backoff {
 
 // Dialer returns a dial function, as http.Transport and many clients take, that connects to
 // the node which runs the child of id, whatever address it is given. That node publishes
-// where it listens, host:port, as ChildSpec.Meta; the child must own that listener, and close
+// where it listens, host:port, as [ChildSpec.Meta]; the child must own that listener, and close
 // its connections before it returns. While nobody runs the child, or that node
 // cannot be reached, the function tries again until ctx ends, for 30 seconds at most.
 func Dialer(c Cluster, id string) func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -1,89 +1,131 @@
-// Package highlander runs a child exactly once in a cluster. Every replica of
-// a program wraps the same child; one replica runs it, the others wait and take
-// over when that replica stops.
+// Package highlander runs a worker, a supervision tree or a scheduled job on one replica of a
+// program at a time. When that replica stops, crashes or keeps failing, another one takes over.
 //
-//	sup.Add(highlander.Wrap(cluster, highlander.ChildSpec{ID: "worker", Service: worker}))
+// Every replica runs the same code:
 //
-// The cluster is where leases come from: package highlander/gossip embeds one in
-// the program, with no infrastructure; packages highlander/postgres, mysql, etcd,
-// kubernetes, nats and redis, each a module of its own, use a server that you run,
-// and package highlander/store any other; package highlander/highlandertest has one
-// in memory, for tests.
+//	package main
 //
-// # What a child does
+//	import (
+//		"context"
+//		"log"
+//		"os"
+//		"os/signal"
+//		"syscall"
+//		"time"
 //
-// A child runs until its context ends, cleans up, and returns. Its lease is
-// kept until it has returned, so that no other node starts the child before
-// that. context.Cause says why it has to stop:
+//		"highlander"
+//		_ "highlander/postgres"
+//	)
 //
-//   - ErrShutdown: the program ends. The lease is still held.
-//   - ErrMoved: another node is to run the child. The lease is still held.
-//   - ErrUnhealthy: the child has failed its health checks. The lease is still held.
-//   - ErrConflict: a netsplit healed, and the other side's child goes on. It runs
-//     while this one cleans up.
-//   - ErrLeaseLost: the lease is about to run out, or gone. Another child may
-//     start soon: be quick.
+//	func main() {
+//		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+//		defer stop()
 //
-// All of them match ErrShutdown with errors.Is.
+//		cluster, err := highlander.Open(ctx, os.Getenv("DATABASE_URL"))
+//		if err != nil {
+//			log.Fatal(err)
+//		}
+//		defer cluster.Close()
 //
-// A goroutine cannot be killed. If a child takes longer than ChildSpec.Shutdown,
-// Serve waits for it, and reports it in the log and as EventOverrun. If the
-// lease is lost or the child is unhealthy, WithExitOnOverrun ends the process instead.
-//
-// A process can be frozen, or cut off, at any moment, and wake up after another
-// has taken over. Where that must not do harm, send the fencing token with
-// every write: see LeaseInfo.Token. In SQL, store it in a bigint column.
-//
-// # Failing and hung children
-//
-// A child that fails is restarted. If it keeps failing, it moves to another node, and
-// if it fails too fast, Serve returns ErrTooManyRestarts: see ChildSpec.MaxRestarts.
-// Most long-running children want one or more of these options:
-//
-//   - WithBackoff retries with growing pauses instead of returning, so that the
-//     replicas outlast an outage of the child's database.
-//   - WithHealthCheck stops a child that hangs, and starts it on another node.
-//   - WithEligibility keeps a node that cannot run the child out of the queue.
-//
-// # Which node runs the child
-//
-// By default the node that has waited longest, or any node, is next. WithPriority and
-// WithPriorityNewest rank the nodes, WithPreempt moves the child back to a preferred
-// one, and WithSpread evens out many ids.
-//
-// # Checkpoints
-//
-// A child can leave up to 2 KiB, such as a cursor, for the next one: see LeaseInfo.Save
-// and LeaseInfo.Load.
-//
-// # How Serve ends
-//
-// When its context has ended, the child has returned and its lease is released,
-// Serve returns an error that matches ErrShutdown. Every other error is a failure:
-//
-//	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-//	defer stop()
-//	if err := singleton.Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
-//		return err
+//		if err := highlander.Serve(ctx, cluster, "mailer", sendMail); err != nil {
+//			log.Fatal(err)
+//		}
 //	}
 //
-// # Supervisors as children
+//	// sendMail runs on one replica, until its context ends.
+//	func sendMail(ctx context.Context) error {
+//		for {
+//			select {
+//			case <-time.After(time.Second):
+//				log.Print("sending mail")
+//			case <-ctx.Done():
+//				return nil
+//			}
+//		}
+//	}
 //
-// A *suture.Supervisor has the shape of a Service, but it can be served only
-// once: when it stops, it forgets its services. A child is run again after each
-// failure and each loss, so Wrap refuses a bare supervisor; build it where it is
-// served, as below. A struct that embeds one has the same flaw. By default a
-// supervisor also gives up on services that do not stop within ten seconds, and
-// returns while they run; set a large Timeout, so that it waits for them:
+// The replica that runs the work, which is called the child, holds the lease of its id ("mailer").
+// The others wait for that lease. Most programs need five names:
 //
-//	highlander.ServiceFunc(func(ctx context.Context) error {
-//		sup := suture.New("pair", suture.Spec{Timeout: math.MaxInt64})
-//		sup.Add(one)
-//		sup.Add(two)
-//		return sup.Serve(ctx)
-//	})
+//   - [Open] returns the cluster that grants leases.
+//   - [Serve] keeps a function running on one replica.
+//   - [Wrap] does that for a [Service], with settings, status and metrics: it returns a [Singleton].
+//   - [Supervise] makes one service of several.
+//   - [FromContext] gives the child its lease, for the fencing token and the checkpoint.
 //
-// Singletons themselves go into any supervisor, or an errgroup, as they are:
-// Serve may be called again after it has returned. The Timeout of a supervisor of
-// singletons must be longer than their ChildSpec.Shutdown, for the same reason.
+// For work that has an end, such as a migration, there is [Run].
+//
+// # Clusters
+//
+// Leases are kept by a server that you already have: see packages [highlander/postgres],
+// [highlander/mysql], [highlander/redis], [highlander/etcd], [highlander/nats] and
+// [highlander/kubernetes], each a module of its own, and [highlander/store] for any other. A replica
+// that cannot reach the server stops its child before its lease expires.
+//
+// Package [highlander/gossip] needs no server: the replicas find each other. During a netsplit each
+// side runs the child. Package [highlander/highlandertest] has a cluster in memory, for tests.
+//
+// # Scheduled jobs
+//
+// Package [highlander/cron] starts each tick of a schedule on one replica, and records the runs that
+// failed, were interrupted or were missed:
+//
+//	report := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "30 2 * * *", Run: writeReport})
+//	err := report.Serve(ctx)
+//
+// # Supervision trees
+//
+// A [Supervisor] restarts its children as in Erlang and Elixir. As the child of a singleton, the
+// whole tree runs on one replica. If one of its children keeps failing, it moves to another:
+//
+//	tree := highlander.Supervise(highlander.OneForAll, reader, writer)
+//	pipeline := highlander.Wrap(cluster, highlander.ChildSpec{ID: "pipeline", Service: tree})
+//
+// At the top of a program, a supervisor holds the singletons, the jobs, and the services that run on
+// every replica. Packages [highlander/metrics] and [highlander/ui] take it whole, for Prometheus and
+// for probes:
+//
+//	app := highlander.Supervise(highlander.OneForOne, pipeline, report, webServer)
+//	err := app.Serve(ctx)
+//
+// # Stopping a child
+//
+// A child runs until its context ends, cleans up, and returns. Its lease is released only after it
+// has returned. [context.Cause] says why it has to stop:
+//
+//   - [ErrShutdown]: the program ends, or a supervisor restarts the child. The lease is still held.
+//   - [ErrMoved]: another replica is to run the child. The lease is still held.
+//   - [ErrUnhealthy]: the child has failed its health checks. The lease is still held.
+//   - [ErrLeaseLost]: the lease is about to expire, or gone. Another child may start soon.
+//   - [ErrConflict]: a netsplit has healed, and the child of the other side goes on.
+//
+// All of them match ErrShutdown with [errors.Is].
+//
+// A goroutine cannot be killed. A child that takes longer than [ChildSpec.Shutdown] is reported and
+// waited for. If its lease is lost or it is unhealthy, [WithExitOnOverrun] ends the process instead.
+//
+// # Fencing tokens and checkpoints
+//
+// A process can be frozen at any moment, and wake up after another one has taken over. Where that
+// must do no harm, send [LeaseInfo.Token] with every write, and have the receiver refuse a token
+// that is smaller than one it has seen.
+//
+// A child can leave up to 2 KiB, such as a cursor, for its successor: see [LeaseInfo.Save] and
+// [LeaseInfo.Load].
+//
+// # Failures
+//
+// A child that returns an error or panics is restarted. If it keeps failing, it moves to another
+// replica: see [ChildSpec.MaxRestarts]. These options cover more:
+//
+//   - [WithBackoff] retries with growing pauses instead of giving up, so that the replicas outlast an
+//     outage of the child's database. [Serve] has it by default.
+//   - [WithHealthCheck] stops a child that hangs, and starts it on another replica.
+//   - [WithEligibility] keeps a replica that cannot run the child from getting the lease.
+//
+// # Placement
+//
+// By default the replica that has waited longest, or any replica, is next. [WithPriority] and
+// [WithPriorityNewest] rank the replicas, [WithPreempt] moves the child back to a preferred one, and
+// [WithSpread] distributes many ids evenly.
 package highlander

@@ -50,13 +50,14 @@ const (
 	EventBackoff
 	// EventCheckFailed: a health check failed, after the start period; Err is why.
 	EventCheckFailed
-	// EventUnhealthy: HealthCheck.Retries checks in a row failed; Err is the last failure.
+	// EventUnhealthy: HealthCheck.Retries checks in a row failed; Err is the last failure. Or a
+	// supervised child holds up a restart, because it does not stop.
 	EventUnhealthy
 	// EventIneligible: the eligibility check began to fail; Err is why.
 	EventIneligible
 	// EventEligible: the eligibility check passes again.
 	EventEligible
-	// EventRestarted: a [Supervisor] within the child restarts one of its children; Err names that
+	// EventRestarted: a Supervisor within the child restarts one of its children; Err names that
 	// one, and says why. The singleton's child goes on running.
 	EventRestarted
 )

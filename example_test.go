@@ -15,7 +15,7 @@ import (
 // Two replicas of a program wrap the same child. One runs it; when that one
 // ends, the other takes over.
 func ExampleWrap() {
-	cluster := highlandertest.New() // in a program: gossip.Join
+	cluster := highlandertest.New() // in a program: highlander.Open
 	started := make(chan string)
 	program := func(name string) (stop func()) {
 		worker := highlander.ServiceFunc(func(ctx context.Context) error {
@@ -48,9 +48,10 @@ func ExampleWrap() {
 	// b cleans up
 }
 
-// A supervisor with everything below it runs once in the cluster. It is built
-// where it is served, for a suture.Supervisor can be served only once.
-func ExampleWrap_supervisorAsTheChild() {
+// A tree of thejerf/suture runs on one node. It is built where it is served, because a
+// suture.Supervisor can be served only once. It does not escalate: suture restarts a failing
+// service for ever, and the tree stays on its node. A tree of Supervise would move.
+func ExampleWrap_suture() {
 	ctx, cancel := context.WithCancel(context.Background())
 	running := make(chan struct{})
 	service := highlander.ServiceFunc(func(ctx context.Context) error {
@@ -109,7 +110,7 @@ func (r *register) write(token uint64, value string) error {
 
 // A node is frozen and another takes over. When the first one wakes, its child
 // does not know yet; the fencing token keeps it from doing harm.
-func ExampleFromContext() {
+func ExampleLeaseInfo_Token() {
 	var store register
 	cluster := highlandertest.New()
 	leases := make(chan highlander.LeaseInfo)

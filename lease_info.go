@@ -45,7 +45,7 @@ func (i LeaseInfo) Expires() time.Time {
 
 // Done returns a channel that is closed when the lease is lost or released. The child's context
 // ends on a loss, too, but it ends only once: a child that goes on working after a planned stop,
-// such as ErrShutdown or ErrMoved, must also watch Done.
+// such as [ErrShutdown] or [ErrMoved], must also watch Done.
 func (i LeaseInfo) Done() <-chan struct{} {
 	if i.lease == nil {
 		return nil
@@ -53,11 +53,11 @@ func (i LeaseInfo) Done() <-chan struct{} {
 	return i.lease.Done()
 }
 
-// Save stores a checkpoint of at most MaxCheckpointLen bytes for the next holder, and returns
+// Save stores a checkpoint of at most [MaxCheckpointLen] bytes for the next holder, and returns
 // when the cluster has confirmed it. After an error, the data may have been saved or not.
 //
 // After a new holder has loaded, no earlier holder's Save succeeds: the error matches
-// ErrLeaseLost or ErrConflict. On a server, a checkpoint is as durable as the server. The
+// [ErrLeaseLost] or [ErrConflict]. On a server, a checkpoint is as durable as the server. The
 // embedded cluster keeps it in memory: each side of a netsplit has its own, and it is lost when
 // all nodes stop.
 //
@@ -106,7 +106,7 @@ func (i LeaseInfo) checkpointer() (Checkpointer, error) {
 	return checkpointer, nil
 }
 
-// Messages returns the messages that are sent to the holder of the id: see MessageSender. The
+// Messages returns the messages that are sent to the holder of the id: see [MessageSender]. The
 // channel is never closed. On a cluster without messages it is nil, so nothing arrives.
 func (i LeaseInfo) Messages() <-chan string {
 	if receiver, ok := i.lease.(MessageReceiver); ok {

@@ -20,8 +20,8 @@ const (
 	yieldTime = time.Second
 )
 
-// WithBackoff keeps Serve from returning ErrTooManyRestarts. When the child has failed more than
-// ChildSpec.MaxRestarts times in a row or within ChildSpec.Window, this node releases the lease,
+// WithBackoff keeps Serve from returning [ErrTooManyRestarts]. When the child has failed more than
+// [ChildSpec.MaxRestarts] times in a row or within [ChildSpec.Window], this node releases the lease,
 // pauses while other nodes have their turn, and waits for the lease again. Each further
 // failure leads to another pause, until the child has been healthy for a minute.
 //

@@ -44,12 +44,12 @@ type HealthCheck struct {
 }
 
 // WithHealthCheck checks the child while it runs. An unhealthy child is told to stop with the
-// cause ErrUnhealthy. When it has returned, the lease goes to another node if one waits;
+// cause [ErrUnhealthy]. When it has returned, the lease goes to another node if one waits;
 // otherwise the child is restarted here. The child has not ended by itself, so this holds
-// for every ChildSpec.Restart, and for Run. It never makes Serve return ErrTooManyRestarts.
+// for every [ChildSpec.Restart], and for Run. It never makes Serve return [ErrTooManyRestarts].
 //
-// An unhealthy child that is still running after ChildSpec.Shutdown keeps the lease.
-// Status.Hung reports it, and WithExitOnOverrun ends the process.
+// An unhealthy child that is still running after [ChildSpec.Shutdown] keeps the lease.
+// [Status.Hung] reports it, and [WithExitOnOverrun] ends the process.
 //
 // A child that is stopping for another reason is not checked until its ChildSpec.Shutdown is up.
 func WithHealthCheck(check HealthCheck) Option {

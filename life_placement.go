@@ -11,7 +11,7 @@ var processStart = time.Now()
 
 // WithPriority ranks this node among those that wait for the id: the highest priority gets it
 // next. The default is zero, and n must fit into an int32. A running child does not move for a
-// higher priority, unless that node has WithPreempt.
+// higher priority, unless that node has [WithPreempt].
 //
 // With any of the placement options, a node comes after all others for a minute when its child
 // was moved away, has failed too often or was unhealthy. That time doubles, up to a day, whenever
@@ -28,7 +28,7 @@ func WithPriority(n int) Option {
 
 // WithPriorityNewest prefers the replica that started last, so that a rolling deploy moves the
 // child once. The priority is the start of the process in Unix milliseconds, by this machine's
-// clock, and so above any of WithPriority. In package highlandertest it is the start of the node.
+// clock, and so above any of [WithPriority]. In package highlandertest it is the start of the node.
 func WithPriorityNewest() Option {
 	return placementOption(func(p *placementOptions) {
 		p.Priority = 0
@@ -38,14 +38,14 @@ func WithPriorityNewest() Option {
 
 // WithPreempt moves the child to this node when it has waited for after, is next in line, and
 // has a higher priority than the holder. The holder's child is told to stop with the cause
-// ErrMoved, and the next one starts when it has returned. Zero turns preemption off.
+// [ErrMoved], and the next one starts when it has returned. Zero turns preemption off.
 func WithPreempt(after time.Duration) Option {
 	return placementOption(func(p *placementOptions) { p.PreemptAfter = after })
 }
 
 // WithSpread evens out the ids that have this option over the nodes that wait for them. Among
 // nodes of equal priority, the one that holds the fewest such ids is next. When the set of nodes
-// has been stable for Placer.SpreadQuietTime, children move, with the cause ErrMoved, until the
+// has been stable for Placer.SpreadQuietTime, children move, with the cause [ErrMoved], until the
 // counts are even. An id that has just left a node because it failed there is left out for some
 // minutes. Give the option to an id on all of its nodes.
 func WithSpread() Option {

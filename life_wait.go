@@ -43,7 +43,7 @@ type Eligibility struct {
 // attempt, which another node then makes.
 //
 // The check does not run while the child works, and never stops it. To stop a running child on
-// the same condition, use it in WithHealthCheck too.
+// the same condition, use it in [WithHealthCheck] too.
 func WithEligibility(e Eligibility) Option {
 	e.Interval = cmp.Or(e.Interval, DefaultEligibilityInterval)
 	e.Timeout = cmp.Or(e.Timeout, DefaultEligibilityTimeout)
@@ -58,7 +58,7 @@ func (e *Eligibility) validate() error {
 }
 
 // WithMaxWait makes Serve give up when it has waited d for the lease and another node holds it.
-// The error matches ErrHeld, or ErrIneligible if this node fails its eligibility check at that
+// The error matches [ErrHeld], or [ErrIneligible] if this node fails its eligibility check at that
 // time. With zero it gives up as soon as it sees another holder: "skip it if it already runs".
 // The time starts anew after each run of the child.
 //

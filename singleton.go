@@ -16,7 +16,7 @@ import (
 
 // Singleton is the wrapper around a child on one node: it waits for the lease,
 // runs the child, and stops it. It is a Service itself, so it goes wherever the
-// child would have gone: into a supervisor, an errgroup, another Singleton.
+// child would have gone: into a [Supervisor], an errgroup, another Singleton.
 type Singleton struct {
 	cluster Cluster
 	spec    ChildSpec
@@ -86,20 +86,20 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 // Serve waits for the lease of the child's id and runs the child while it has
 // it, again and again, until one of these:
 //
-//   - ctx ends: the child is told to stop with the cause ErrShutdown, waited
+//   - ctx ends: the child is told to stop with the cause [ErrShutdown], waited
 //     for, and then the lease is released. The error matches ErrShutdown and
 //     ctx.Err(). No other error of Serve matches ErrShutdown.
 //   - The child failed more often than spec allows: the lease is released, and
-//     the error matches ErrTooManyRestarts and the last failure. Another node
+//     the error matches [ErrTooManyRestarts] and the last failure. Another node
 //     takes over; if Serve is called again, it waits at the end of the queue.
-//     With WithBackoff, Serve pauses instead of returning.
-//   - The child is done, and WithReleaseWhenDone was given: the lease is
+//     With [WithBackoff], Serve pauses instead of returning.
+//   - The child is done, and [WithReleaseWhenDone] was given: the lease is
 //     released. The error is the child's own, which may be nil.
-//   - The time of WithMaxWait is up (ErrHeld, ErrIneligible).
-//   - The cluster was closed (ErrClosed), or does not accept the id or the spec.
+//   - The time of [WithMaxWait] is up ([ErrHeld], [ErrIneligible]).
+//   - The cluster was closed ([ErrClosed]), or does not accept the id or the spec.
 //
-// When the lease is lost, the child is told to stop with the cause ErrConflict
-// or ErrLeaseLost and waited for; then Serve waits for the lease again. That
+// When the lease is lost, the child is told to stop with the cause [ErrConflict]
+// or [ErrLeaseLost] and waited for; then Serve waits for the lease again. That
 // does not count as a restart.
 //
 // The order stop, wait, release holds without exception: Serve does not return
@@ -109,6 +109,12 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 //
 // Serve may be called again after it has returned, and starts anew. While it
 // runs, a second call is refused with an error.
+//
+// Unlike the function [Serve] and [Supervisor.Serve], it does not return nil after a clean stop:
+//
+//	if err := singleton.Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
+//		return err
+//	}
 func (s *Singleton) Serve(ctx context.Context) error {
 	if err := s.validate(); err != nil {
 		return err
@@ -143,12 +149,12 @@ func (s *Singleton) begin() error {
 	return nil
 }
 
-// Move has another node run the child: the child is told to stop with the cause ErrMoved,
+// Move has another node run the child: the child is told to stop with the cause [ErrMoved],
 // which does not count as a restart, and the next node starts it when it has returned.
 // This node waits for the lease again. If no other node waits, the child starts again here.
 //
 // Move returns when the child has returned and the lease was released, or when ctx ends. If
-// the child does not run here, the error matches ErrNotHeld. The child itself must not wait for
+// the child does not run here, the error matches [ErrNotHeld]. The child itself must not wait for
 // Move with a ctx that outlasts its own.
 func (s *Singleton) Move(ctx context.Context) error {
 	s.mu.Lock()
@@ -245,14 +251,14 @@ func WithReleaseWhenDone() Option {
 
 // WithExitOnOverrun ends the process, with exit code 1, when the lease is lost
 // and the child is still running shortly before another node may start: 200 ms
-// before Lease.Expires, of which the observer and the logger get one half at most.
+// before [Lease.Expires], of which the observer and the logger get one half at most.
 // With this option the child is told to stop 200 ms earlier, so that it still has all
-// of ChildSpec.Shutdown. If the cluster does not know when the lease expires, the
+// of [ChildSpec.Shutdown]. If the cluster does not know when the lease expires, the
 // process ends ChildSpec.Shutdown after the loss. If the lease expires while the machine
 // is suspended, the process ends as soon as the machine runs again, unless the child returns at
 // once. A goroutine cannot be killed, a process can.
 //
-// The process also ends if the child is unhealthy (see WithHealthCheck) and has not returned
+// The process also ends if the child is unhealthy (see [WithHealthCheck]) and has not returned
 // within ChildSpec.Shutdown. Otherwise a child may take as long as it likes to stop while the
 // lease is kept: a mere shutdown never exits.
 func WithExitOnOverrun() Option {
@@ -290,7 +296,7 @@ func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) e
 // must check whether its work is already done. If fn is told to stop because the
 // lease is lost or moved or fn is unhealthy, fn runs again when this node has the lease,
 // whatever fn returned. If ctx ends before fn does, fn is told to stop, and Run returns an
-// error that matches ErrShutdown and ctx.Err(). No failure of fn matches
+// error that matches [ErrShutdown] and ctx.Err(). No failure of fn matches
 // ErrShutdown. An fn that panicked has failed: errors.As finds a *PanicError.
 func Run(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
 	spec := ChildSpec{ID: id, Restart: Temporary}

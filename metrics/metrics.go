@@ -2,7 +2,8 @@
 //
 //	prometheus.MustRegister(metrics.Of(worker))
 //
-// Each replica does that. alerts.yaml has rules for when nobody runs a child, when two do,
+// Each replica does that; [OfSupervisor] covers all singletons and jobs of a program.
+// alerts.yaml has rules for when nobody runs a child, when two do,
 // when it moves or fails again and again, and when it is unhealthy; dashboard.json is for Grafana.
 package metrics
 

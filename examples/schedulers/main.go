@@ -121,6 +121,9 @@ func runAsynq(ctx context.Context) error {
 func runSuture(ctx context.Context) error {
 	// By default a supervisor gives up on services that take ten seconds to stop; another
 	// replica would then run its own beside them.
+	//
+	// suture does not escalate: a service that keeps failing stays on this replica. A tree of
+	// highlander.Supervise moves.
 	supervisor := suture.New("tree", suture.Spec{Timeout: math.MaxInt64})
 	supervisor.Add(highlander.ServiceFunc(everySecond))
 	return supervisor.Serve(ctx)
