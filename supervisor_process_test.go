@@ -33,7 +33,7 @@ func runTreeReplica(host string) (exitCode int) {
 		fmt.Println(err)
 		return 1
 	}
-	defer cluster.Close()
+	defer func() { _ = cluster.Close() }()
 	fmt.Println("address", cluster.Addr())
 
 	reader := named("reader", func(ctx context.Context) error {

@@ -285,12 +285,13 @@ func playTree(root *modelNode, exits []exit) (problem string) {
 
 	isReport := func(line string) bool { return strings.Contains(line, "supervised child failed") }
 	got := strings.Join(slices.DeleteFunc(actual.trace.lines, isReport), "\n")
+	blamesCulprit := errors.Is(err, highlander.ErrTooManyRestarts) && strings.Contains(err.Error(), `"`+model.culprit+`"`)
 	switch {
 	case got != model.trace.text():
 		return fmt.Sprintf("this happened:\n%s\n\nthe model has:\n%s", got, model.trace.text())
 	case returned != (model.result != ""),
 		(err == nil) != (model.result == "" || model.result == "done"),
-		model.result == "escalated" && !(errors.Is(err, highlander.ErrTooManyRestarts) && strings.Contains(err.Error(), `"`+model.culprit+`"`)):
+		model.result == "escalated" && !blamesCulprit:
 		return fmt.Sprintf("Serve returned %v (by itself: %v); the model has %q, and %q to blame:\n%s", err, returned, model.result, model.culprit, got)
 	}
 	return ""

@@ -252,7 +252,7 @@ func (s *supervision) stop(group []*slot, interrupt <-chan struct{}) {
 	for _, c := range running {
 		select {
 		case <-c.run.returned:
-			s.forget(c)
+			_ = s.forget(c) // it logs the error
 		case <-interrupt:
 			return
 		}

@@ -38,7 +38,7 @@ func TestSupervisorAsTheChild(t *testing.T) {
 			served := make(chan struct{})
 			go func() {
 				defer close(served)
-				highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "pair", Service: pair}).Serve(ctx)
+				_ = highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "pair", Service: pair}).Serve(ctx)
 			}()
 			t.Cleanup(func() {
 				cancel()
@@ -180,7 +180,7 @@ func TestSupervisorServesAgainAfterTooManyRestarts(t *testing.T) {
 		served := sup.ServeBackground(ctx)
 		synctest.Wait()
 		tr.start(t, cluster.Node("b"), "worker", "b")
-		blocker.Release(ctx)
+		_ = blocker.Release(ctx)
 		tr.mustRun(t, "b")
 		if status := s.Status(); status.State != highlander.Waiting || status.Holder.Node != "b#1" {
 			t.Errorf("status is %+v, want waiting for b", status)
