@@ -1,14 +1,14 @@
 //go:build linux
 
-// Package proc reads what Linux tells of processes.
+// Package proc reads what Linux tells of processes. The guard imports it, and its memory depends on
+// having few imports: see its package guardproc.
 package proc
 
 import (
-	"bytes"
 	"os"
+	"slices"
 	"strconv"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 )
 
 // Process is what /proc/PID/stat says.
@@ -24,30 +24,40 @@ type Process struct {
 // Read returns a process; false if there is none.
 func Read(pid int) (Process, bool) {
 	// Package os does the same at several times the cost.
-	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	fd, err := syscall.Open("/proc/"+strconv.Itoa(pid)+"/stat", syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
 	if err != nil {
 		return Process{}, false
 	}
-	defer unix.Close(fd)
+	defer syscall.Close(fd)
 	var stat [1024]byte
-	n, err := unix.Read(fd, stat[:])
+	n, err := syscall.Read(fd, stat[:])
 	if err != nil {
 		return Process{}, false
 	}
-	// PID (NAME) STATE PARENT GROUP SESSION ..., where the name may hold anything.
-	begin, end := bytes.IndexByte(stat[:n], '('), bytes.LastIndexByte(stat[:n], ')')
-	fields := bytes.Fields(stat[end+1 : n])
-	if begin < 0 || len(fields) < 4 {
+	return parseStat(pid, stat[:n])
+}
+
+// parseStat parses "PID (NAME) STATE PARENT GROUP SESSION ...", where the name may hold anything.
+func parseStat(pid int, stat []byte) (Process, bool) {
+	begin, end := slices.Index(stat, '('), len(stat)-1
+	for end > begin && stat[end] != ')' {
+		end--
+	}
+	if begin < 0 || end == begin || end+len(") S ") > len(stat) {
 		return Process{}, false
 	}
-	number := func(i int) int {
-		number, _ := strconv.Atoi(string(fields[i]))
-		return number
+	p := Process{PID: pid, Name: string(stat[begin+1 : end]), State: stat[end+len(") ")]}
+
+	rest := stat[end+len(") S "):]
+	for _, field := range []*int{&p.Parent, &p.Group, &p.Session} {
+		space := slices.Index(rest, ' ')
+		if space < 0 {
+			return Process{}, false
+		}
+		*field, _ = strconv.Atoi(string(rest[:space]))
+		rest = rest[space+1:]
 	}
-	return Process{
-		PID: pid, Name: string(stat[begin+1 : end]), State: fields[0][0],
-		Parent: number(1), Group: number(2), Session: number(3),
-	}, true
+	return p, true
 }
 
 // All returns all processes of this machine.

@@ -20,7 +20,7 @@ func needCgroup(t *testing.T) {
 	if c == "" {
 		suite.Need(t, "cgroup", errors.New("none can be made"))
 	}
-	c.remove()
+	c.Remove()
 }
 
 // cgroupOf returns the cgroup of a process as the kernel names it.
@@ -81,7 +81,7 @@ func TestCgroupIsRemovedWhenHighlanderOrGuardDies(t *testing.T) {
 func TestCommandThatLeavesItsCgroupIsKilled(t *testing.T) {
 	needCgroup(t)
 	other := newCgroup(discard)
-	t.Cleanup(other.remove)
+	t.Cleanup(other.Remove)
 	g, listener := startGuard(t), newListener(t)
 	c := listener.command(t, "ignore-term", "join", "hold")
 	c.Args = append([]string{"sh", "-c", `echo $$ > "$0" && exec "$@"`, string(other) + "/cgroup.procs", c.Path}, c.Args[1:]...)
@@ -113,7 +113,7 @@ func TestCgroupIsUsedWhereItCanBe(t *testing.T) {
 			_ = os.Chmod(filepath.Dir(listener.path), 0o755)
 			_ = os.Chmod(listener.path, 0o777)
 			own := newCgroup(discard) // one each: a threaded cgroup spoils those beside it
-			t.Cleanup(own.remove)
+			t.Cleanup(own.Remove)
 			dir, err := os.MkdirTemp(string(own), "")
 			if err != nil {
 				t.Fatal(err)

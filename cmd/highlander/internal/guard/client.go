@@ -5,7 +5,6 @@ package guard
 import (
 	"cmp"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
 const (
@@ -27,11 +28,10 @@ const (
 	// stragglerTime is how long processes may outlast the main process without counting as
 	// background processes. The reader of a process substitution is one that does.
 	stragglerTime = 100 * time.Millisecond
-
-	// lookEvery is how often highlander sends the deadline, and how often the guard looks at its
-	// clock at least: timers stand still while the machine sleeps, the deadline does not.
-	lookEvery = 100 * time.Millisecond
 )
+
+// errCannotStopUser refuses a command that the guard could start, but not stop.
+var errCannotStopUser = errors.New("to run a command as another user, highlander must be root with CAP_KILL, CAP_SETUID and CAP_SETGID")
 
 // guards has the PIDs of the guards of all Clients, which endOrphans must not mistake for orphans.
 // The lock is held while a guard is started.
@@ -46,11 +46,10 @@ type Client struct {
 	process atomic.Pointer[guardProcess] // only Start and Run replace it
 }
 
-// Start starts a guard. It takes some ten milliseconds and is meant to be called while there is
-// nothing to run yet. On Linux it makes this process a subreaper.
+// Start starts a guard. It takes a few milliseconds, and some ten with a Session, and is meant to be
+// called while there is nothing to run yet. On Linux it makes this process a subreaper.
 func Start(opts Options) (*Client, error) {
-	keepFromChildren()
-	if err := becomeSubreaper(); err != nil {
+	if err := guardproc.BecomeSubreaper(); err != nil {
 		return nil, err
 	}
 	if opts.Port != nil {
@@ -64,15 +63,11 @@ func Start(opts Options) (*Client, error) {
 	return c, nil
 }
 
-// guardMode is the only argument of a guard.
-const guardMode = "__guard"
-
 // guardProcess is a guard that this process has started.
 type guardProcess struct {
 	process *os.Process
-	pipe    *os.File
-	orders  *gob.Encoder // into the pipe; it has a lock
-	reports chan message // closed when the guard is gone
+	pipe    *os.File               // for orders
+	reports chan guardproc.Message // closed when the guard is gone
 }
 
 func (c *Client) startGuard() (*guardProcess, error) {
@@ -81,8 +76,14 @@ func (c *Client) startGuard() (*guardProcess, error) {
 	if err := errors.Join(ordersErr, reportsErr); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(self())
-	cmd.Args = []string{os.Args[0], guardMode}
+	keepFromChildren()
+
+	cmd := exec.Command(guardproc.Self())
+	cmd.Args = []string{os.Args[0], guardproc.GuardMode}
+	if c.opts.Session.Server != "" {
+		cmd.Args = append(cmd.Args, guardproc.SessionMode)
+	}
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1") // each processor costs memory
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if term.IsTerminal(int(os.Stdin.Fd())) {
 		cmd.Stdin = nil // only the foreground process group may read from a terminal
@@ -109,17 +110,20 @@ func (c *Client) startGuard() (*guardProcess, error) {
 		reportsR.Close()
 		return nil, fmt.Errorf("start the guard: %w", err)
 	}
-	p := &guardProcess{process: cmd.Process, pipe: ordersW, orders: gob.NewEncoder(ordersW), reports: make(chan message)}
+	p := &guardProcess{process: cmd.Process, pipe: ordersW, reports: make(chan guardproc.Message)}
 	go func() {
 		defer close(p.reports)
-		receive(reportsR, func(m message) { p.reports <- m })
+		var r guardproc.Receiver
+		for r.Receive(reportsR.Read, func(m guardproc.Message) { p.reports <- m }) == nil {
+		}
+		_ = reportsR.Close()
 		_ = cmd.Wait() // ReapOrphans may have been first
 		unregister(cmd.Process.Pid)
 		ordersW.Close()
 	}()
-	p.send(message{Kind: msgSetup, Session: c.opts.Session, Inherited: inherited})
+	p.send(guardproc.Message{Kind: guardproc.MsgSetup, Session: c.opts.Session, Inherited: inherited})
 	hangs := time.AfterFunc(startGrace, p.kill)
-	<-p.reports // msgReady; if it has died instead, Run starts another one
+	<-p.reports // MsgReady; if it has died instead, Run starts another one
 	hangs.Stop()
 	c.process.Store(p)
 	return p, nil
@@ -142,9 +146,9 @@ func unregister(pid int) {
 }
 
 // send sends a message to the guard. A guard that does not read is frozen: send kills it.
-func (p *guardProcess) send(m message) {
+func (p *guardProcess) send(m guardproc.Message) {
 	_ = p.pipe.SetWriteDeadline(time.Now().Add(time.Second))
-	if p.orders.Encode(m) != nil {
+	if guardproc.Send(p.pipe, m) != nil {
 		p.kill()
 	}
 }
@@ -154,7 +158,7 @@ func (p *guardProcess) kill() { _ = p.process.Kill() }
 // Signal sends sig to the main process of the command, if one runs. SIGKILL kills all of
 // the command. Signal may be called concurrently with Run.
 func (c *Client) Signal(sig syscall.Signal) {
-	c.process.Load().send(message{Kind: msgSignal, Signal: sig})
+	c.process.Load().send(guardproc.Message{Kind: guardproc.MsgSignal, Signal: sig})
 }
 
 // Close kills the guard, so that highlander itself has to end Options.Session. Call it last, after Run.
@@ -180,18 +184,22 @@ func (c *Client) Close() {
 // next Run starts a new guard, or returns why it cannot.
 func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (Exit, error) {
 	// The deadline is read before a new guard is started, as highlander may be frozen then.
-	return c.run(ctx, Task{Command: cmd, Deadline: deadline}, instantOf(deadline()))
+	return c.run(ctx, Task{Command: cmd, Deadline: deadline}, guardproc.InstantOf(deadline()))
 }
 
 // run runs a task whose first deadline is until. Without Task.Background, what the main process
 // leaves behind is stopped.
-func (c *Client) run(ctx context.Context, task Task, until instant) (exit Exit, err error) {
+func (c *Client) run(ctx context.Context, task Task, until guardproc.Instant) (exit Exit, err error) {
 	cmd, keep := task.Command, task.Background != nil
 	if ctx.Err() != nil {
 		return Exit{}, context.Cause(ctx)
 	}
-	if cmd.User != nil && !cmd.User.isOwn() && !maySignalOthers() {
+	if cmd.User != nil && int(cmd.User.UID) != os.Geteuid() && !maySignalOthers() {
 		return Exit{}, &exec.Error{Name: cmd.Path, Err: errCannotStopUser}
+	}
+	paths, err := searchPaths(cmd.Path)
+	if err != nil {
+		return Exit{}, &exec.Error{Name: cmd.Path, Err: err}
 	}
 
 	p := c.process.Load()
@@ -203,10 +211,10 @@ func (c *Client) run(ctx context.Context, task Task, until instant) (exit Exit, 
 	default:
 	}
 	cgroup := newCgroup(c.opts.Logger)
-	defer cgroup.remove()
-	p.send(message{Kind: msgStart, Command: cmd, Keep: keep, Cgroup: cgroup, Deadline: until})
+	defer cgroup.Remove()
+	p.send(guardproc.Message{Kind: guardproc.MsgStart, Command: cmd, Paths: paths, Keep: keep, Cgroup: cgroup, Deadline: until})
 
-	look := time.Tick(lookEvery)
+	look := time.Tick(guardproc.CheckInterval)
 	noReport := time.After(startGrace) // for the guard to report
 	var outlasted <-chan time.Time     // other processes have outlasted the main process
 	stop, group, expired := ctx.Done(), 0, false
@@ -216,18 +224,18 @@ func (c *Client) run(ctx context.Context, task Task, until instant) (exit Exit, 
 			switch {
 			case !alive:
 				endOrphans(group, cgroup)
-				if expired || until.passed() {
+				if expired || until.Passed() {
 					return exit, ErrDeadline
 				}
 				return exit, ErrGuardDied
-			case m.Kind == msgStarted:
+			case m.Kind == guardproc.MsgStarted:
 				if stop != nil && !expired {
 					noReport = nil
 				}
 				group = m.PID
 				exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL} // if the guard dies
 				c.opts.Logger.Info("command started", "pid", m.PID, "command", cmd.Args)
-			case m.Kind == msgExited:
+			case m.Kind == guardproc.MsgExited:
 				exit = m.Exit
 				c.opts.Logger.Info("command ended", "code", exit.Code, "signal", signalName(exit.Signal))
 				if m.Others && keep {
@@ -237,28 +245,28 @@ func (c *Client) run(ctx context.Context, task Task, until instant) (exit Exit, 
 				}
 			case m.Errno != 0:
 				return exit, &exec.Error{Name: cmd.Path, Err: m.Errno}
-			case m.Expired || expired || until.passed():
+			case m.Expired || expired || until.Passed():
 				return exit, ErrDeadline
 			default:
 				return exit, nil
 			}
 		case <-outlasted:
-			if ctx.Err() == nil && exit.BeforeDeadline && !expired && !until.passed() {
+			if ctx.Err() == nil && exit.BeforeDeadline && !expired && !until.Passed() {
 				task.Background(exit)
 			}
 		case <-look:
-			next := instantOf(task.Deadline()) // before the check, as highlander may be frozen between the two
-			if until.passed() && !expired {    // highlander or the guard was frozen, or the lease is lost
+			next := guardproc.InstantOf(task.Deadline()) // before the check, as highlander may be frozen between the two
+			if until.Passed() && !expired {              // highlander or the guard was frozen, or the lease is lost
 				expired = true
-				noReport = time.After(lookEvery)
+				noReport = time.After(guardproc.CheckInterval)
 			}
 			if !expired {
 				until = next
-				p.send(message{Kind: msgDeadline, Deadline: until})
+				p.send(guardproc.Message{Kind: guardproc.MsgDeadline, Deadline: until})
 			}
 		case <-stop:
 			stop = nil
-			p.send(message{Kind: msgStop})
+			p.send(guardproc.Message{Kind: guardproc.MsgStop})
 			if !expired {
 				noReport = time.After(max(cmd.Shutdown, 0) + stopGrace)
 			}

@@ -2,7 +2,9 @@
 // highlander ends.
 //
 // Between highlander and the command stands one more process, the guard: this binary in
-// a hidden mode, started while highlander still waits for its lease.
+// a hidden mode, which package guardproc implements. A [Client] starts its guard while highlander
+// still waits for its lease, and keeps it for one command after another. A [Group] starts one for
+// each command.
 //
 //	highlander --> guard --> command --> whatever it forks
 //
@@ -17,8 +19,11 @@
 //	                           5 s after the command's time to stop; then as above.
 //	                           Until then, highlander does not see the command exit
 //	both are killed at once    the kernel ends the main process, unless that has changed its
-//	                           user, and nobody ends the rest
+//	                           user by itself, and nobody ends the rest
 //	both are frozen            the command goes on
+//
+// When the main process of a command ends, a Client stops the others. In a Group they may keep
+// running, and all of the above still applies to them.
 //
 // Where highlander may make a cgroup (cgroup v2, Linux 5.14, as root or in a subtree that
 // was delegated), the command runs in one of its own. The kernel then kills all of it at
@@ -34,16 +39,17 @@
 //
 // Other Unix systems than Linux have neither subreapers nor parent-death signals. There,
 // what leaves the process group is out of reach, and a guard that is killed while it
-// starts a command leaves it behind.
+// starts a command leaves it behind. A guard is started from the path of the binary, so
+// highlander has to be restarted when that file is replaced.
 package guard
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
-	"syscall"
 	"time"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
 var (
@@ -89,58 +95,10 @@ type Task struct {
 	Background func(Exit)
 }
 
-// Session names the session of a node on a server that keeps leases. The zero value is none.
-type Session struct {
-	Server string // URL
-	Node   string
-
-	// AfterGroup is set by StartGroup: Options.Port is a pipe, and the session lasts until that ends.
-	AfterGroup bool
-}
-
-// Command is what Run runs.
-type Command struct {
-	Path string   // the executable: a name in highlander's PATH, or a path, which may be relative to Dir
-	Args []string // the arguments, the name of the command first
-	Env  []string // the whole environment, as key=value
-
-	// Dir is the working directory. If it is empty or cannot be entered, highlander's is used.
-	Dir string
-
-	// User is the user that the command runs as, and whose rights apply to Path and Dir. If it is
-	// nil, or highlander's own user and highlander may not set groups, nothing is changed.
-	User *User
-
-	// StopSignal tells the command to stop; SIGTERM if zero.
-	StopSignal syscall.Signal
-
-	// SignalMain sends StopSignal to the main process first, and to the others when that has
-	// ended. Otherwise the whole process group gets it at once.
-	SignalMain bool
-
-	// Shutdown is the time from StopSignal to SIGKILL; zero or less kills at once.
-	Shutdown time.Duration
-}
-
-// User is a user with a primary group and supplementary groups.
-type User struct {
-	UID, GID uint32
-	Groups   []uint32
-}
-
-// Exit says how the command's main process ended. It is an error if Code is not zero.
-type Exit struct {
-	// Code is the exit code, or 128 + Signal as a shell has it.
-	Code int
-	// Signal is the signal that killed the process; zero if it exited by itself.
-	Signal syscall.Signal
-	// BeforeDeadline says that the process ended before its deadline, and before the guard died.
-	BeforeDeadline bool
-}
-
-func (e Exit) Error() string {
-	if e.Signal != 0 {
-		return fmt.Sprintf("the command was ended by signal %v", e.Signal)
-	}
-	return fmt.Sprintf("the command exited with code %d", e.Code)
-}
+// The types that highlander and the guard exchange.
+type (
+	Command = guardproc.Command
+	User    = guardproc.User
+	Exit    = guardproc.Exit
+	Session = guardproc.Session
+)

@@ -7,53 +7,37 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime"
-	"slices"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
-// execMode is the first argument of a process that replaces itself with the command. The path
-// and the arguments of the command follow.
-const execMode = "__exec"
-
-// self returns the path of this binary. On Linux it stays valid when the file is replaced.
-func self() string {
-	if runtime.GOOS == "linux" {
-		return "/proc/self/exe"
+func init() {
+	// The parent-death signal survives an exec only on the main thread, which runs init.
+	if len(os.Args) > 3 && os.Args[1] == guardproc.ExecMode {
+		execMain()
 	}
-	path, _ := os.Executable() // starting "" fails with a suitable error
-	return path
 }
 
-// resolve looks up the directory and the program of c by name, so that a start uses what a
-// deployment has put there since highlander was started.
-func resolve(c Command, hasInherited bool) (Command, error) {
-	if c.User.isOwn() && errors.Is(c.User.enter(""), syscall.EPERM) {
-		c.User = nil
+// searchPaths returns where to look for a program that is given by its name, in order. For a path
+// it returns nil. Like [exec.LookPath], it never runs a program from a relative entry of PATH.
+func searchPaths(program string) (paths []string, err error) {
+	if strings.Contains(program, "/") {
+		return nil, nil
 	}
-	if c.User.enter(c.Dir) != nil {
-		c.Dir = "" // renamed, or below a directory that the user may not enter
-	}
-	if !strings.Contains(c.Path, "/") {
-		path, err := c.User.lookPath(c.Path)
-		if err != nil {
-			return c, syscall.ENOENT
+	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
+		if filepath.IsAbs(dir) {
+			paths = append(paths, dir)
 		}
-		c.Path = path
 	}
-
-	// Socket activation names the process for which the descriptors are meant. Go runs no
-	// code between fork and exec, so a process in between has to fill in its own PID.
-	if hasInherited && slices.Contains(c.Env, "LISTEN_PID="+strconv.Itoa(os.Getppid())) {
-		c.Args = append([]string{os.Args[0], execMode, c.Path}, c.Args...)
-		c.Path = self()
+	if paths == nil {
+		return nil, syscall.ENOENT
 	}
-	return c, nil
+	return paths, nil
 }
-
-func isExec() bool { return len(os.Args) > 3 && os.Args[1] == execMode }
 
 // execMain replaces this process with the command, as the recipient of activated sockets.
 func execMain() {

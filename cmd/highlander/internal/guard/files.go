@@ -9,14 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The descriptors that a guard is given, beyond the standard ones.
-const (
-	fdOrders    = 3 // messages from highlander; ends when highlander is gone
-	fdReports   = 4 // messages to highlander; ends when the guard is gone
-	fdPort      = 5 // Options.Port, or a duplicate of fdOrders
-	fdInherited = 6 // the first of Options.Inherited; the others follow
-)
-
 // ClaimInherited returns the descriptors above 2 that this process was started with, for
 // Options.Inherited. Other programs that it starts no longer get them. Call it once, before Start.
 func ClaimInherited() map[int]*os.File {
@@ -50,20 +42,6 @@ func keepFromChildren() (inherited []int) {
 		}
 	}
 	return inherited
-}
-
-// commandFiles returns the syscall.ProcAttr.Files with which the guard gives each inherited
-// descriptor the number that it has in highlander.
-func commandFiles(numbers []int) []uintptr {
-	const closed = ^uintptr(0)
-	files := []uintptr{0, 1, 2}
-	for i, number := range numbers {
-		for len(files) <= number {
-			files = append(files, closed)
-		}
-		files[number] = uintptr(fdInherited + i)
-	}
-	return files
 }
 
 // duplicate returns a duplicate of a socket. The Fd of a file that comes from package net would

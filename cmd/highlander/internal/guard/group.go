@@ -4,9 +4,10 @@ package guard
 
 import (
 	"context"
-	"io"
 	"os"
 	"time"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
 // Group has the guards of a node that runs several commands at once. When highlander is killed,
@@ -41,7 +42,7 @@ func StartGroup(opts Options) (*Group, error) {
 // Run runs a task under a guard of its own, and may be called concurrently. It is like [Client.Run],
 // except that with Task.Background, what the main process leaves behind is not stopped until ctx ends.
 func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
-	until := instantOf(task.Deadline())
+	until := guardproc.InstantOf(task.Deadline())
 	var client *Client
 	started := make(chan error, 1)
 	go func() {
@@ -52,7 +53,7 @@ func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
 
 	// The deadline moves while the guard starts, but not once it has passed: if highlander was
 	// frozen meanwhile, another node may have taken over.
-	for look := time.Tick(lookEvery); ; {
+	for look := time.Tick(guardproc.CheckInterval); ; {
 		select {
 		case err := <-started:
 			if err != nil {
@@ -61,7 +62,7 @@ func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
 			defer client.Close()
 			return client.run(ctx, task, until)
 		case <-look:
-			if next := instantOf(task.Deadline()); !until.passed() {
+			if next := guardproc.InstantOf(task.Deadline()); !until.Passed() {
 				until = next
 			}
 		}
@@ -83,11 +84,4 @@ func (g *Group) Close() {
 		g.keeper.Close()
 	}
 	_ = g.opts.Port.Close() // Port may be nil
-}
-
-// awaitGroup returns when highlander and all other guards have closed the pipe.
-func awaitGroup() {
-	pipe := os.NewFile(fdPort, "group")
-	_, _ = io.Copy(io.Discard, pipe)
-	_ = pipe.Close()
 }

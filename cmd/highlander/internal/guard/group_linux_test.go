@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
 func TestGroupEndsTheSessionAfterItsLastGuard(t *testing.T) {
@@ -45,7 +47,7 @@ func TestGroupStartsNothingIfTheDeadlinePassesWhileTheGuardStarts(t *testing.T) 
 	_, err = group.Run(t.Context(), Task{Command: newListener(t).command(t, "exit:0"), Deadline: func() time.Time {
 		switch calls++; calls {
 		case 1:
-			return time.Now().Add(lookEvery / 2)
+			return time.Now().Add(guardproc.CheckInterval / 2)
 		case 2:
 			guards.Unlock()
 		}

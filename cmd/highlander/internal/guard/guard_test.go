@@ -4,15 +4,12 @@ package guard
 
 import (
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/cmd/highlander/internal/guard/guardproc"
 	"highlander/internal/proc"
 	"highlander/internal/test/servers"
 )
@@ -235,22 +233,6 @@ func TestCommandOutlivesDeadlineThatIsMoved(t *testing.T) {
 	}
 }
 
-// As after a freeze of the whole machine, when highlander wakes before its guard.
-func TestNewDeadlineDoesNotSaveACommandWhoseOldOneHasPassed(t *testing.T) {
-	tree, err := startTree(newListener(t).command(t, "join", "hold"), commandFiles(nil), "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := &guard{reports: gob.NewEncoder(io.Discard), timer: time.NewTimer(lookEvery), tree: tree, deadline: now(), killAt: never}
-	g.handle(message{Kind: msgDeadline, Deadline: never})
-	if !g.expired {
-		t.Error("the command lives on")
-	}
-	for g.killAt = now(); g.tree != nil; runtime.Gosched() {
-		g.look()
-	}
-}
-
 func TestNothingStartsAfterTheDeadline(t *testing.T) {
 	g, listener := startGuard(t), newListener(t)
 	anHourAgo := func() time.Time { return time.Now().Add(-time.Hour) }
@@ -463,7 +445,7 @@ func BenchmarkDeadlineToGone(b *testing.B) {
 				ended := g.inBackgroundUntil(b.Context(), listener.command(b, append(slices.Repeat([]string{"fork-setsid"}, forks), "ignore-term", "join", "hold")...),
 					func() time.Time { return deadline.Load().(time.Time) })
 				members := listener.wait(b, 1<<forks)
-				end := time.Now().Add(2 * lookEvery)
+				end := time.Now().Add(2 * guardproc.CheckInterval)
 				deadline.Store(end)
 				waitEnd(b, members)
 				late := time.Since(end)

@@ -52,15 +52,3 @@ func ParseStopSignal(name string) (syscall.Signal, bool) {
 	}
 	return sig, sig == syscall.SIGINT || sig == syscall.SIGTERM || slices.Contains(forwarded, os.Signal(sig))
 }
-
-// ignoreSignals keeps the guard alive when a signal is sent to all processes of a service. The
-// Go runtime already drops the signals that are not listed here, apart from faults.
-func ignoreSignals() {
-	// Caught and dropped, not ignored: the command would inherit that. Signals that nohup has
-	// set to ignored stay ignored, as the command expects.
-	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGPIPE, syscall.SIGTSTP} {
-		if !signal.Ignored(sig) {
-			signal.Notify(make(chan os.Signal, 1), sig)
-		}
-	}
-}

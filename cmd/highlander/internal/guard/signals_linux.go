@@ -3,8 +3,6 @@ package guard
 import (
 	"os"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // systemSignals returns SIGPWR and the real-time signals that a Go program can catch.
@@ -15,7 +13,3 @@ func systemSignals() []os.Signal {
 	}
 	return signals
 }
-
-// unblockSignals clears the signal mask of this thread, which the commands that it forks inherit.
-// A signal that highlander's parent happened to block would never reach them.
-func unblockSignals() { _ = unix.PthreadSigmask(unix.SIG_SETMASK, new(unix.Sigset_t), nil) }

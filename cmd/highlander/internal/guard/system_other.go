@@ -3,13 +3,16 @@
 package guard
 
 import (
+	"log/slog"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
 func systemSignals() []os.Signal { return nil }
-func unblockSignals()            {}
 
 const (
 	ioctlPendingBytes = 0x4004667f // FIONREAD
@@ -22,3 +25,14 @@ type readWatch struct{}
 func watchReads(int) readWatch   { return readWatch{} }
 func (readWatch) happened() bool { return false }
 func (readWatch) close()         {}
+
+func newCgroup(*slog.Logger) guardproc.Cgroup { return "" }
+func maySignalOthers() bool                   { return os.Geteuid() == 0 }
+
+// endOrphans ends the process group of the command of a guard that died.
+func endOrphans(group int, _ guardproc.Cgroup) {
+	for group != 0 && unix.Kill(-group, 0) != unix.ESRCH {
+		_ = unix.Kill(-group, unix.SIGKILL)
+		time.Sleep(10 * time.Millisecond)
+	}
+}

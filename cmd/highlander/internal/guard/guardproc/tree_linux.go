@@ -1,38 +1,17 @@
-package guard
+package guardproc
 
 import (
-	"fmt"
 	"os"
 	"slices"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"highlander/internal/proc"
 )
-
-const bootClock = unix.CLOCK_BOOTTIME
-
-// becomeSubreaper makes descendants that lose their parent fall to this process instead
-// of to init.
-func becomeSubreaper() error {
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("become a subreaper: %w", err)
-	}
-	return nil
-}
-
-// maySignalOthers reports whether this process may signal those of other users.
-func maySignalOthers() bool {
-	var sets [2]unix.CapUserData
-	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
-	return err == nil && sets[0].Effective&(1<<unix.CAP_KILL) != 0
-}
 
 // tree is a command and all it forks, as the guard sees them: its children are the main
 // process and every process that lost its parent.
 type tree struct {
-	cgroup cgroup
+	cgroup Cgroup
 	leader int          // main process and process group
 	ended  bool         // the main process was reaped: another process may have its PID
 	told   map[int]bool // processes that got the stop signal
@@ -41,7 +20,7 @@ type tree struct {
 
 // startTree forks the command. Call it on the main thread: the kernel kills the command when the
 // thread that forked it ends.
-func startTree(c Command, files []uintptr, g cgroup) (*tree, error) {
+func startTree(c Command, files []uintptr, g Cgroup) (*tree, error) {
 	t := &tree{cgroup: g, told: map[int]bool{}}
 	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: c.User.credential()}
 	start := func() (err error) {
@@ -63,9 +42,9 @@ func startTree(c Command, files []uintptr, g cgroup) (*tree, error) {
 // whether any process has died, and whether any is left.
 func (t *tree) reap() (exit *Exit, died, left bool) {
 	for {
-		var status unix.WaitStatus
-		switch pid, err := unix.Wait4(-1, &status, unix.WNOHANG, nil); {
-		case err == unix.EINTR:
+		var status syscall.WaitStatus
+		switch pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil); {
+		case err == syscall.EINTR:
 		case err != nil: // no children
 			return exit, died, false
 		case pid == 0:
@@ -82,7 +61,7 @@ func (t *tree) reap() (exit *Exit, died, left bool) {
 // have its number, unless a child of the guard is still in the group.
 func (t *tree) signalGroup(sig syscall.Signal) {
 	if !t.ended || slices.ContainsFunc(children(), func(p proc.Process) bool { return p.Group == t.leader }) {
-		_ = unix.Kill(-t.leader, sig)
+		_ = syscall.Kill(-t.leader, sig)
 	}
 }
 
@@ -91,8 +70,8 @@ func (t *tree) stopOrphans(sig syscall.Signal) {
 	for _, p := range children() {
 		if p.Group != t.leader && !t.told[p.PID] {
 			t.told[p.PID] = true
-			_ = unix.Kill(p.PID, sig)
-			_ = unix.Kill(p.PID, unix.SIGCONT)
+			_ = syscall.Kill(p.PID, sig)
+			_ = syscall.Kill(p.PID, syscall.SIGCONT)
 		}
 	}
 }
@@ -111,8 +90,8 @@ func (t *tree) stopOtherGroups(sig syscall.Signal) {
 		t.told[p.PID] = true
 		if !signaled[p.Group] && p.Group > 1 { // the group of a process that is being reaped reads as 0 or -1
 			signaled[p.Group] = true
-			_ = unix.Kill(-p.Group, sig)
-			_ = unix.Kill(-p.Group, unix.SIGCONT)
+			_ = syscall.Kill(-p.Group, sig)
+			_ = syscall.Kill(-p.Group, syscall.SIGCONT)
 		}
 	}
 }
@@ -120,44 +99,16 @@ func (t *tree) stopOtherGroups(sig syscall.Signal) {
 // kill kills the cgroup or, without one, the process group and all children. Call kill again
 // after each death: the guard inherits the children of the dead process.
 func (t *tree) kill() {
-	if t.cgroup.kill() && !t.killed {
+	if t.cgroup.Kill() && !t.killed {
 		t.killed = true
 		return // what has left the cgroup is killed the next time
 	}
 	if !t.ended {
-		_ = unix.Kill(-t.leader, unix.SIGKILL)
+		_ = syscall.Kill(-t.leader, syscall.SIGKILL)
 	}
 	for _, p := range children() {
-		_ = unix.Kill(p.PID, unix.SIGKILL)
+		_ = syscall.Kill(p.PID, syscall.SIGKILL)
 	}
-}
-
-// endOrphans kills the processes that a dead guard has left behind, which become children
-// of this process.
-func endOrphans(_ int, c cgroup) {
-	c.kill()
-	for {
-		left := orphans()
-		if len(left) == 0 {
-			return
-		}
-		for _, p := range left {
-			_ = unix.Kill(p.PID, unix.SIGKILL)
-		}
-		for _, p := range left {
-			if child, err := os.FindProcess(p.PID); err == nil {
-				_, _ = child.Wait()
-			}
-		}
-	}
-}
-
-// orphans returns the children of this process that are neither guards nor in its own session.
-func orphans() []proc.Process {
-	session, _ := unix.Getsid(0) // it cannot fail for this process itself
-	guards.Lock()
-	defer guards.Unlock()
-	return slices.DeleteFunc(children(), func(p proc.Process) bool { return p.Session == session || guards.pids[p.PID] })
 }
 
 // children returns the children of this process.

@@ -1,0 +1,112 @@
+//go:build unix
+
+package guardproc
+
+import (
+	"cmp"
+	"io"
+	"slices"
+)
+
+// Send writes a message in one call of Write.
+func Send(w io.Writer, m Message) error {
+	var c codec
+	m.fields(&c)
+	_, err := w.Write(c.data)
+	return err
+}
+
+// Receiver reads messages. Short ones allocate nothing: deadlines come ten times a second, and
+// their garbage would grow each guard by 4 MB.
+type Receiver struct {
+	buffer []byte // the start of a message that is not complete yet
+}
+
+// Receive calls read once, and take with each message that is complete then. It returns the error
+// of read, or [io.EOF] if that has read nothing.
+func (r *Receiver) Receive(read func([]byte) (int, error), take func(Message)) error {
+	r.buffer = slices.Grow(r.buffer, max(4096, len(r.buffer)))
+	n, err := read(r.buffer[len(r.buffer):cap(r.buffer)])
+	if n <= 0 {
+		return cmp.Or(err, io.EOF)
+	}
+
+	rest := r.buffer[:len(r.buffer)+n]
+	for len(rest) > 0 {
+		var m Message
+		c := codec{decodes: true, data: rest}
+		if m.fields(&c); c.short {
+			break
+		}
+		take(m)
+		rest = c.data
+	}
+	r.buffer = append(r.buffer[:0], rest...)
+	return nil
+}
+
+// codec encodes or decodes values: a number as eight bytes, a string or a list as its length and its
+// elements. The encodings of the standard library need reflect: see the package comment.
+type codec struct {
+	data    []byte // what was encoded, or what is left to decode
+	decodes bool
+	short   bool // data has ended before the message
+}
+
+const numberSize = 8
+
+// take removes n bytes from the data. It returns nil if there are fewer.
+func (c *codec) take(n int) []byte {
+	if n < 0 || n > len(c.data) {
+		c.data, c.short = nil, true
+		return nil
+	}
+	taken := c.data[:n]
+	c.data = c.data[n:]
+	return taken
+}
+
+func number[T ~int | ~int64 | ~uint8 | ~uint32 | ~uintptr](c *codec, v *T) {
+	if !c.decodes {
+		for i := range numberSize {
+			c.data = append(c.data, byte(uint64(*v)>>(8*i)))
+		}
+		return
+	}
+
+	var n uint64
+	for i, b := range c.take(numberSize) {
+		n |= uint64(b) << (8 * i)
+	}
+	*v = T(n)
+}
+
+func flag(c *codec, v *bool) {
+	n := 0
+	if *v {
+		n = 1
+	}
+	if number(c, &n); c.decodes {
+		*v = n != 0
+	}
+}
+
+func text[T ~string](c *codec, v *T) {
+	length := len(*v)
+	if number(c, &length); c.decodes {
+		*v = T(c.take(length))
+	} else {
+		c.data = append(c.data, *v...)
+	}
+}
+
+func list[T any](c *codec, v *[]T, element func(*T)) {
+	length := len(*v)
+	number(c, &length)
+	for i := 0; i < length && !c.short; i++ {
+		if c.decodes {
+			*v = append(*v, *new(T))
+		}
+		element(&(*v)[i])
+	}
+}

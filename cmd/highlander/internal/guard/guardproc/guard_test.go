@@ -1,0 +1,91 @@
+//go:build linux
+
+package guardproc
+
+import (
+	"bytes"
+	"io"
+	"math/rand"
+	"reflect"
+	"runtime"
+	"syscall"
+	"testing"
+	"testing/quick"
+	"time"
+)
+
+// Most tests of the guard are in package guard, with real processes.
+
+// guardWithCommand returns a guard whose command runs. At each step, it reads the same deadline.
+func guardWithCommand(t *testing.T, deadline, next Instant) *guard {
+	t.Helper()
+	tree, err := startTree(Command{Path: "/bin/sh", Args: []string{"sh", "-c", "exec sleep 60"}}, commandFiles(nil), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := &guard{reports: io.Discard, timer: time.NewTimer(CheckInterval), tree: tree, deadline: deadline, killAt: never}
+	t.Cleanup(func() {
+		for g.killAt = now(); g.tree != nil; runtime.Gosched() {
+			g.check()
+		}
+	})
+
+	var order bytes.Buffer
+	_ = Send(&order, Message{Kind: MsgDeadline, Deadline: next})
+	reads := 0
+	g.read = func(b []byte) (int, error) {
+		if reads++; reads%2 == 0 {
+			return -1, syscall.EAGAIN
+		}
+		return copy(b, order.Bytes()), nil
+	}
+	return g
+}
+
+// As after a freeze of the whole machine, when highlander wakes before its guard.
+func TestNewDeadlineDoesNotSaveACommandWhoseOldOneHasPassed(t *testing.T) {
+	g := guardWithCommand(t, now(), never)
+	if g.step(); !g.expired {
+		t.Error("the command lives on")
+	}
+}
+
+func TestWatchingACommandMakesNoGarbage(t *testing.T) {
+	g := guardWithCommand(t, never-1, never)
+	if allocations := testing.AllocsPerRun(100, g.step); allocations > 0 || g.deadline != never {
+		t.Errorf("%v allocations for each deadline, which is now %v", allocations, g.deadline)
+	}
+}
+
+// emptyAsNil returns nil for an empty list: the encoding does not tell them apart.
+func emptyAsNil[T any](list []T) []T { return append([]T(nil), list...) }
+
+func TestEachFieldOfAMessageArrives(t *testing.T) {
+	arrives := func(m Message) bool {
+		if m.Kind == MsgDeadline {
+			m = Message{Kind: m.Kind, Deadline: m.Deadline}
+		}
+		m.Inherited, m.Paths = emptyAsNil(m.Inherited), emptyAsNil(m.Paths)
+		m.Command.Args, m.Command.Env = emptyAsNil(m.Command.Args), emptyAsNil(m.Command.Env)
+		if user := m.Command.User; user != nil {
+			user.Groups = emptyAsNil(user.Groups)
+		}
+
+		// The sender dies in the middle of a third message.
+		var pipe bytes.Buffer
+		for _, m := range []Message{m, {}, m} {
+			_ = Send(&pipe, m)
+		}
+		pipe.Truncate(pipe.Len() - 1)
+
+		var got []Message
+		var r Receiver
+		read := func(b []byte) (int, error) { return pipe.Read(b[:500]) }
+		for r.Receive(read, func(m Message) { got = append(got, m) }) == nil {
+		}
+		return reflect.DeepEqual(got, []Message{m, {}})
+	}
+	if err := quick.Check(arrives, &quick.Config{Rand: rand.New(rand.NewSource(1))}); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,111 @@
+//go:build unix
+
+package guardproc
+
+import (
+	"math"
+	"syscall"
+	"time"
+
+	"highlander/internal/boottime"
+)
+
+// Message goes through the pipes between highlander and the guard.
+type Message struct {
+	Kind Kind
+
+	Session   Session        // MsgSetup
+	Inherited []int          // MsgSetup: the numbers that commands expect for the descriptors from fdInherited on
+	Command   Command        // MsgStart
+	Paths     []string       // MsgStart: the directories in which to look for Command.Path; none if that is a path
+	Keep      bool           // MsgStart: what the main process leaves behind keeps running
+	Cgroup    Cgroup         // MsgStart: of the command
+	Deadline  Instant        // MsgStart, MsgDeadline
+	Signal    syscall.Signal // MsgSignal
+	PID       int            // MsgStarted: the command, and its process group
+	Exit      Exit           // MsgExited
+	Others    bool           // MsgExited: processes that the command forked are still there
+	Errno     syscall.Errno  // MsgGone: why it could not be started
+	Expired   bool           // MsgGone: killed at the deadline, or too late to start
+}
+
+// fields passes each field to c, which encodes or decodes it.
+func (m *Message) fields(c *codec) {
+	number(c, &m.Kind)
+	number(c, &m.Deadline)
+	if m.Kind == MsgDeadline {
+		return
+	}
+
+	text(c, &m.Session.Server)
+	text(c, &m.Session.Node)
+	flag(c, &m.Session.AfterGroup)
+	list(c, &m.Inherited, func(fd *int) { number(c, fd) })
+	m.Command.fields(c)
+	list(c, &m.Paths, func(dir *string) { text(c, dir) })
+	flag(c, &m.Keep)
+	text(c, &m.Cgroup)
+	number(c, &m.Signal)
+	number(c, &m.PID)
+	number(c, &m.Exit.Code)
+	number(c, &m.Exit.Signal)
+	flag(c, &m.Exit.BeforeDeadline)
+	flag(c, &m.Others)
+	number(c, &m.Errno)
+	flag(c, &m.Expired)
+}
+
+func (cmd *Command) fields(c *codec) {
+	text(c, &cmd.Path)
+	list(c, &cmd.Args, func(arg *string) { text(c, arg) })
+	list(c, &cmd.Env, func(variable *string) { text(c, variable) })
+	text(c, &cmd.Dir)
+	number(c, &cmd.StopSignal)
+	flag(c, &cmd.SignalMain)
+	number(c, &cmd.Shutdown)
+
+	hasUser := cmd.User != nil
+	if flag(c, &hasUser); !hasUser {
+		return
+	}
+	if c.decodes {
+		cmd.User = new(User)
+	}
+	number(c, &cmd.User.UID)
+	number(c, &cmd.User.GID)
+	list(c, &cmd.User.Groups, func(gid *uint32) { number(c, gid) })
+}
+
+// Kind says what a [Message] means.
+type Kind uint8
+
+// The kinds of messages.
+const (
+	// From highlander.
+	MsgSetup    Kind = iota + 1 // the first message: what does not change
+	MsgStart                    // start a command
+	MsgDeadline                 // until when the command may live
+	MsgSignal                   // signal the main process; SIGKILL ends all of the command
+	MsgStop                     // send the stop signal, and SIGKILL when the time is up
+
+	// From the guard.
+	MsgReady   // the guard takes messages
+	MsgStarted // the command runs
+	MsgExited  // the main process of the command ended
+	MsgGone    // nothing of the command is left
+)
+
+// Instant is a moment on the boot clock, in nanoseconds: the same for all processes of
+// this machine, also while it sleeps.
+type Instant int64
+
+const never Instant = math.MaxInt64
+
+// InstantOf converts t. A freeze between the readings of the two clocks makes the result earlier.
+func InstantOf(t time.Time) Instant {
+	boot := now()
+	return boot + Instant(boottime.Until(t))
+}
+
+// Passed reports whether i is now or in the past.
+func (i Instant) Passed() bool { return now() >= i }

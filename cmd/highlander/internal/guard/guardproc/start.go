@@ -1,0 +1,87 @@
+//go:build unix
+
+package guardproc
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strconv"
+	"syscall"
+)
+
+const (
+	executable = 1    // X_OK of access(2)
+	maxPath    = 4096 // PATH_MAX on Linux; other systems allow less
+)
+
+// resolve looks up the directory and the program of c by name, so that a start uses what a
+// deployment has put there since highlander was started.
+func resolve(c Command, paths []string, hasInherited bool) (Command, error) {
+	if c.User.isOwn() && errors.Is(c.User.enter(""), syscall.EPERM) {
+		c.User = nil
+	}
+	if c.User.enter(c.Dir) != nil {
+		c.Dir = "" // renamed, or below a directory that the user may not enter
+	}
+	if len(paths) > 0 {
+		i := slices.IndexFunc(paths, func(dir string) bool { return isProgram(dir+"/"+c.Path) && c.User.enter(dir) == nil })
+		if i < 0 {
+			return c, syscall.ENOENT
+		}
+		c.Path = paths[i] + "/" + c.Path
+	}
+
+	// Socket activation names the process for which the descriptors are meant. Go runs no
+	// code between fork and exec, so a process in between has to fill in its own PID.
+	if hasInherited && slices.Contains(c.Env, "LISTEN_PID="+strconv.Itoa(os.Getppid())) {
+		c.Args = append([]string{os.Args[0], ExecMode, c.Path}, c.Args...)
+		c.Path = Self()
+	}
+	return c, nil
+}
+
+func isProgram(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir() && syscall.Access(path, executable) == nil
+}
+
+// commandFiles returns the syscall.ProcAttr.Files with which the guard gives each inherited
+// descriptor the number that it has in highlander.
+func commandFiles(numbers []int) []uintptr {
+	const closed = ^uintptr(0)
+	files := []uintptr{0, 1, 2}
+	for i, number := range numbers {
+		for len(files) <= number {
+			files = append(files, closed)
+		}
+		files[number] = uintptr(fdInherited + i)
+	}
+	return files
+}
+
+// In the methods below, a nil User is the user of this process, with its groups.
+
+func (u *User) isOwn() bool { return u != nil && int(u.UID) == os.Geteuid() }
+
+func (u *User) credential() *syscall.Credential {
+	if u == nil {
+		return nil
+	}
+	return &syscall.Credential{Uid: u.UID, Gid: u.GID, Groups: u.Groups}
+}
+
+// enter returns an error unless u may change to dir.
+func (u *User) enter(dir string) error {
+	if u == nil {
+		return syscall.Access(dir, executable)
+	}
+
+	// Only a process of that user can tell, given ACLs and NFS. The child changes its user and
+	// its directory, and then fails to execute a path that is too long.
+	attr := &syscall.ProcAttr{Dir: dir, Sys: &syscall.SysProcAttr{Credential: u.credential()}}
+	if _, err := syscall.ForkExec(string(slices.Repeat([]byte("x"), maxPath+1)), nil, attr); !errors.Is(err, syscall.ENAMETOOLONG) {
+		return err
+	}
+	return nil
+}

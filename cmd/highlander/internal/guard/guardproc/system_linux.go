@@ -1,0 +1,29 @@
+package guardproc
+
+import (
+	"os"
+	"syscall"
+	"unsafe"
+
+	"highlander/internal/boottime"
+)
+
+// now reads CLOCK_BOOTTIME, which is the same in all processes.
+func now() Instant { return Instant(boottime.Now()) }
+
+// BecomeSubreaper makes this process, instead of init, the parent of descendants that lose theirs.
+func BecomeSubreaper() error {
+	const setChildSubreaper = 36 // PR_SET_CHILD_SUBREAPER
+	if _, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, setChildSubreaper, 1, 0); errno != 0 {
+		return os.NewSyscallError("become a subreaper", errno)
+	}
+	return nil
+}
+
+// unblockSignals clears the signal mask of this thread, which the commands that it forks inherit.
+// A signal that highlander's parent happened to block would never reach them.
+func unblockSignals() {
+	const setMask = 2 // SIG_SETMASK
+	var none uint64
+	_, _, _ = syscall.RawSyscall6(syscall.SYS_RT_SIGPROCMASK, setMask, uintptr(unsafe.Pointer(&none)), 0, unsafe.Sizeof(none), 0, 0)
+}

@@ -1,0 +1,46 @@
+package guard
+
+import (
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/proc"
+)
+
+// maySignalOthers reports whether this process may signal those of other users.
+func maySignalOthers() bool {
+	var sets [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
+	return err == nil && sets[0].Effective&(1<<unix.CAP_KILL) != 0
+}
+
+// endOrphans kills the processes that a dead guard has left behind, which become children
+// of this process.
+func endOrphans(_ int, c guardproc.Cgroup) {
+	c.Kill()
+	for {
+		left := orphans()
+		if len(left) == 0 {
+			return
+		}
+		for _, p := range left {
+			_ = unix.Kill(p.PID, unix.SIGKILL)
+		}
+		for _, p := range left {
+			if child, err := os.FindProcess(p.PID); err == nil {
+				_, _ = child.Wait()
+			}
+		}
+	}
+}
+
+// orphans returns the children of this process that are neither guards nor in its own session.
+func orphans() []proc.Process {
+	session, _ := unix.Getsid(0) // it cannot fail for this process itself
+	guards.Lock()
+	defer guards.Unlock()
+	return slices.DeleteFunc(proc.Children(os.Getpid()), func(p proc.Process) bool { return p.Session == session || guards.pids[p.PID] })
+}
