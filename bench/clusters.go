@@ -176,7 +176,7 @@ func clusters() []cluster {
 	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
 	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
 	return []cluster{
-		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), placement()), hundredNodes())},
+		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), placement()), hundredNodes(), hundredCommands())},
 		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: append(onServer(
 			handOver("hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 500*ms),
 			handOver("lock", "hand-over with a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
@@ -185,7 +185,7 @@ func clusters() []cluster {
 			kill("lock", "`kill -9` of the holder of a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
 			measurement{name: "connections", title: "connections of 30 replicas", figure: connections(""), ownServer: true},
 			measurement{name: "connections", title: "connections of 30 replicas with `poll=250ms`", figure: connections("&poll=250ms"), ownServer: true},
-		), tenThousand, hundredNodes())},
+		), tenThousand, hundredNodes(), hundredCommands())},
 		{name: "pgbouncer", title: "PostgreSQL through PgBouncer", start: startPgBouncer, noBaseline: true, measurements: append(onServer(pollFew, pollMany), busyTrafficRows()...)},
 		{name: "mysql", title: "MySQL or MariaDB", start: startMySQL, noBaseline: true, measurements: append(onServer(
 			handOver("lock", "hand-over with `GET_LOCK`", mysqlLock, 500*ms),

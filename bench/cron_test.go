@@ -1,7 +1,10 @@
 package main
 
 import (
+	"os"
+	"os/exec"
 	"regexp"
+	"runtime"
 	"testing"
 	"time"
 
@@ -43,5 +46,20 @@ func TestTicksAreCountedThroughRestarts(t *testing.T) {
 		if err != nil || !regexp.MustCompile(`^1 restarts, \d+ ticks: `).MatchString(text) {
 			t.Errorf("%s: %q, error %v", who, text, err)
 		}
+	}
+}
+
+func TestFootprintIncludesChildren(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the benchmark needs Linux")
+	}
+	child := exec.CommandContext(t.Context(), "sleep", "60")
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = child.Wait() })
+
+	if f := footprintOf(os.Getpid()); f.guards == 0 || f.pss < 1e6 || f.pageTables == 0 {
+		t.Errorf("this process and its children take %+v", f)
 	}
 }

@@ -98,7 +98,9 @@ func (b *bench) run(ctx context.Context) error {
 	defer os.RemoveAll(dir)
 	b.highlander = filepath.Join(dir, "highlander")
 	if needsCommand {
-		if out, err := exec.CommandContext(ctx, "go", "build", "-o", b.highlander, "highlander/cmd/highlander").CombinedOutput(); err != nil {
+		build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", b.highlander, "highlander/cmd/highlander")
+		build.Env = append(os.Environ(), "CGO_ENABLED=0") // as make dist builds it
+		if out, err := build.CombinedOutput(); err != nil {
 			return fmt.Errorf("go build highlander/cmd/highlander: %w\n%s", err, out)
 		}
 	}
@@ -128,9 +130,12 @@ func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 	fmt.Fprintf(b.out, "\n| %s | median | slowest | rounds |\n| --- | --- | --- | --- |\n", c.title)
 	for _, m := range c.measurements {
 		fmt.Fprintf(os.Stderr, "measuring %s/%s: %s\n", c.name, m.name, m.title)
-		if m.figure != nil {
+		switch {
+		case m.figure != nil:
 			err = b.printFigure(ctx, c, m, s)
-		} else {
+		case m.ofProgram != nil:
+			err = b.printFigureOfPrograms(ctx, c, m, s)
+		default:
 			err = b.printTimes(ctx, c, m, s.url)
 		}
 		if err != nil {
@@ -160,6 +165,17 @@ func (b *bench) printFigure(ctx context.Context, c cluster, m measurement, s *se
 		return err
 	}
 	return b.printRow(m.title, text+" | |")
+}
+
+// printFigureOfPrograms prints a figure of the highlander program, and a second one for the baseline.
+func (b *bench) printFigureOfPrograms(ctx context.Context, c cluster, m measurement, s *server) error {
+	program := b.highlander
+	m.figure = func(ctx context.Context, s *server) (string, error) { return m.ofProgram(ctx, s, program) }
+	if err := b.printFigure(ctx, c, m, s); err != nil || b.baseline == "" {
+		return err
+	}
+	program, m.title = b.baseline, "the same with the baseline"
+	return b.printFigure(ctx, c, m, s)
 }
 
 // printTimes prints a row that is measured in rounds, and a second one for the baseline. The two

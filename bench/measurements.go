@@ -27,13 +27,18 @@ type measurement struct {
 
 	figure    figure // if set, it is measured instead of all that, once
 	ownServer bool   // the figure needs a server that no other row has used
+
+	// ofProgram is like figure, for a highlander program. It is also measured for the baseline.
+	ofProgram func(ctx context.Context, s *server, program string) (string, error)
 }
 
 // figure measures something other than the time of a take-over, and returns the text of its cell.
 type figure func(context.Context, *server) (string, error)
 
-func (m measurement) runsCommand() bool { return m.who == command || m.who == checkedCommand }
-func (m measurement) failsCheck() bool  { return m.who == checkedLibrary || m.who == checkedCommand }
+func (m measurement) runsCommand() bool {
+	return m.who == command || m.who == checkedCommand || m.ofProgram != nil
+}
+func (m measurement) failsCheck() bool { return m.who == checkedLibrary || m.who == checkedCommand }
 
 // round measures once, with a fleet that has no nodes yet and ids that nobody has had. After a
 // netsplit it measures how long two children run once it has ended.
