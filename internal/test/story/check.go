@@ -18,6 +18,7 @@ var Rules = []Rule{
 	{"a tick that could run does run", (*checker).checkTicks},
 	{"it comes to rest", (*checker).checkRest},
 	{"the records and the waits are right", func(c *checker) { c.checkRecords(); c.checkWaits() }},
+	{"a named crontab is deployed as a whole", (*checker).checkCrontab},
 }
 
 // Violation is a breach of a rule.

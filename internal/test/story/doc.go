@@ -1,4 +1,5 @@
-// Package story simulates the whole product in virtual time, through its public API.
+// Package story simulates the whole product in virtual time, through its public API
+// and the package with which the command serves a crontab.
 //
 // A [Story] is a program that a user might write, the replicas that run it, and what happens to
 // them: deploys, kills, outages and operator commands, one at a time, and then a quiet time. [Draw]

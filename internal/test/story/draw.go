@@ -47,6 +47,9 @@ func Draw(seed uint64) Story {
 			s.Program.Workers[i].Tree = d.tree()
 		}
 	}
+	if d.chance(25) {
+		d.addCrontab(&s)
+	}
 	return s
 }
 

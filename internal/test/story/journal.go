@@ -56,6 +56,8 @@ type Process struct {
 	Stopping time.Duration // when it was told to shut down, gave up or was killed; or Never
 	Killed   bool
 
+	CrontabVersion Version // the last one that it has loaded
+
 	// The first Serve that returned by itself, which ends the process.
 	GaveUpOn string
 	Err      error
@@ -73,6 +75,8 @@ type Run struct {
 	Token      uint64
 	LeaseSince time.Duration
 	Tick       time.Duration // of a job
+
+	CrontabVersion Version // of a line
 
 	Ending    Ending
 	Told      time.Duration // when its context ended, or Never

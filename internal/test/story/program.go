@@ -13,6 +13,7 @@ import (
 type Program struct {
 	Workers []Worker
 	Jobs    []Job
+	Crontab *Crontab // may be nil
 }
 
 // children returns what the workers and jobs have in common.

@@ -46,6 +46,12 @@ func (j *Journal) format(lines []line) string {
 	for _, job := range s.Program.Jobs {
 		fmt.Fprintf(&b, "  %s\n", describe(job))
 	}
+	if crontab := s.Program.Crontab; crontab != nil {
+		fmt.Fprintf(&b, "  %s with %s\n", crontabName, describe(crontab.Placement))
+		for _, line := range crontab.Lines {
+			fmt.Fprintf(&b, "    %s\n", describe(line))
+		}
+	}
 	for i, span := range j.Events {
 		fmt.Fprintf(&b, "  %s to %s: %s\n", clock(span.From), clock(span.To), describe(s.Events[i].Action))
 	}
@@ -100,6 +106,9 @@ func (j *Journal) lines() []line {
 		tick := ""
 		if r.isJob() {
 			tick = ", tick " + clock(r.Tick)
+		}
+		if r.CrontabVersion != 0 {
+			tick += fmt.Sprint(", version ", r.CrontabVersion)
 		}
 		add(r.From, r.ID, "run %d starts on %v, lease since %s%s", r.Number, r.Process, clock(r.LeaseSince), tick)
 		add(r.Told, r.ID, "run %d is told: %v", r.Number, r.Cause)

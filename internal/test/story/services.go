@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,12 @@ func (p *process) services(program Program) map[string]highlander.Service {
 	}
 	for _, j := range program.Jobs {
 		services[j.ID] = p.wrapJob(j)
+	}
+	if program.Crontab != nil {
+		p.crontab = p.wrapCrontab(*program.Crontab)
+		services[crontabName] = highlander.ServiceFunc(func(ctx context.Context) error {
+			return cmp.Or(p.crontab.Serve(ctx), highlander.ErrShutdown)
+		})
 	}
 	return services
 }

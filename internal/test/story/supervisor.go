@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/jobset"
 	"highlander/internal/retry"
 )
 
@@ -30,6 +31,7 @@ type process struct {
 	*Process // guarded by the recorder
 	recorder *recorder
 	node     node
+	crontab  *jobset.Set // nil if the program has none
 	crash    func()
 	killed   atomic.Bool
 }
@@ -64,13 +66,14 @@ func (s *supervisor) runProcess(ctx context.Context) {
 	p.node, p.crash = s.world.backend.join(s.name)
 	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Stopping: Never}
 	p.record(func(j *Journal) { j.Processes = append(j.Processes, p.Process) })
+	services := p.services(s.world.program)
 	s.current.Store(p)
 	defer s.current.Store(nil)
 
 	ctx, shutDown := context.WithCancel(ctx)
 	defer shutDown()
 	var serving sync.WaitGroup
-	for id, service := range p.services(s.world.program) {
+	for id, service := range services {
 		serving.Go(func() {
 			if err := service.Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
 				p.recordGivingUp(id, err)

@@ -1,0 +1,36 @@
+package story
+
+import (
+	"fmt"
+	"slices"
+)
+
+// addCrontab gives a story a named crontab, and events for it.
+func (d dice) addCrontab(s *Story) {
+	c := &Crontab{Placement: d.placement()}
+	c.Placement.Spread = false
+	for i := range oneOf(d, 1, 2, 3, 4) {
+		c.Lines = append(c.Lines, d.line(fmt.Sprint("line", i)))
+	}
+	s.Program.Crontab = c
+
+	for range d.IntN(3) {
+		var action Action = Reload{Version: oneOf(d, oldVersion, newVersion), Apart: oneOf(d, 0, 3*second)}
+		if d.chance(30) {
+			action = Request{Verb: Move, ID: crontabName}
+		}
+		s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), Event{After: d.between(2*second, 40*second), Action: action})
+	}
+	for i := range s.Events {
+		if d.chance(30) {
+			s.Events[i].Aim = Aim{Every: oneOf(d, c.Lines...).Every, Offset: oneOf(d, -1*ms, 0, 1*ms, 7*ms)}
+		}
+	}
+}
+
+func (d dice) line(id string) Line {
+	job := Job{Child: Child{ID: id}, Every: oneOf(d, 15*second, 30*second, 30*second, 1*minute)}
+	job.Takes = oneOf(d, 50*ms, 1*second, job.Every/2, job.Every*3/2)
+	job.Drain = oneOf(d, 0, 0, -1, 45*second)
+	return Line{Job: job, Overlap: d.chance(30), Edited: d.chance(50), Only: oneOf(d, 0, 0, 0, 0, oldVersion, newVersion)}
+}

@@ -1,0 +1,125 @@
+package story
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"highlander"
+)
+
+// checkCrontab is the rule that a named crontab behaves as one file under one cron, whatever is
+// deployed, rolled back or reloaded.
+func (c *checker) checkCrontab() {
+	if c.program.Crontab == nil {
+		return
+	}
+	for _, line := range c.program.Crontab.Lines {
+		c.checkLineOnce(line)
+		c.checkLineCauses(line)
+		if line.Only == 0 {
+			c.checkLineTicks(line)
+		} else {
+			c.checkNoCatchUp(line)
+		}
+	}
+	c.checkRetired()
+}
+
+// checkLineOnce requires that no tick starts twice. Runs of different versions of a line may overlap.
+func (c *checker) checkLineOnce(line Line) {
+	runs := c.runs[line.ID]
+	for i, r := range runs {
+		for _, earlier := range runs[:i] {
+			sameJob := line.idIn(earlier.CrontabVersion) == line.idIn(r.CrontabVersion)
+			switch {
+			case earlier.Tick == r.Tick:
+				c.failf(line.ID, r.From, "tick %s starts again", clock(r.Tick))
+			case sameJob && r.From < earlier.To && (!line.Overlap || r.Process != earlier.Process):
+				c.failf(line.ID, r.From, "it starts on %v while it runs on %v", r.Process, earlier.Process)
+			}
+		}
+	}
+}
+
+// checkLineCauses requires that neither placement nor a reload stops a run.
+func (c *checker) checkLineCauses(line Line) {
+	for _, r := range c.runs[line.ID] {
+		stopped := r.Told - line.drain()
+		switch {
+		case r.Cause == nil:
+		case r.Cause == highlander.ErrLeaseLost && c.wasCutOffTooLong(line.Child, r.Process, r.Told):
+		case r.Cause == highlander.ErrShutdown && r.Process.Stopping <= stopped:
+		case r.Cause == highlander.ErrShutdown && c.wasAsked(Move, crontabName, c.whenAsked(line.Child, r, stopped)):
+		case r.Cause == highlander.ErrShutdown && c.wasCutOffTooLong(line.Child, r.Process, stopped):
+		default:
+			c.failf(line.ID, r.Told, "nothing explains that its run is stopped on %v with %q", r.Process, r.Cause)
+		}
+	}
+}
+
+// checkLineTicks requires that a line which is in all versions loses no tick, edited or not.
+func (c *checker) checkLineTicks(line Line) {
+	available := c.availabilityOf(line.Child, 0, nil)
+	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
+		due := Span{tick, available.deadline(tick)}
+		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
+		superseded := due.To >= tick+line.Every
+		if !started && !superseded && !c.lineWasBusy(line, due) && !c.mayBeLost(line.Job, tick) {
+			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
+		}
+	}
+}
+
+// lineWasBusy reports whether a run stood in the way of a tick. With Overlap, only one that is
+// draining does.
+func (c *checker) lineWasBusy(line Line, due Span) bool {
+	return slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
+		mayDrain := r.Process.Stopping <= due.To || c.wasAsked(Move, crontabName, Span{r.From, due.To}) || c.outageOf(r.Process, Span{r.From, due.To}) != nil
+		return r.Tick != due.From && r.overlaps(due) && (!line.Overlap || mayDrain)
+	})
+}
+
+// checkNoCatchUp requires that a line takes no tick from a time at which the crontab lacked it.
+func (c *checker) checkNoCatchUp(line Line) {
+	for _, r := range c.runs[line.ID] {
+		for _, other := range c.Runs {
+			if other.CrontabVersion != 0 && other.CrontabVersion != line.Only && r.Tick+noticeTime < other.From && other.From < r.From {
+				c.failf(line.ID, r.From, "it catches up on tick %s, although version %d was active at %s", clock(r.Tick), other.CrontabVersion, clock(other.From))
+			}
+		}
+	}
+}
+
+// checkRetired requires that, at the end, the cluster lists the lines of the holder's version.
+func (c *checker) checkRetired() {
+	s := last(c.Snapshots)
+	name := s.Status(crontabName).Holder
+	i := slices.IndexFunc(c.Processes, func(p *Process) bool { return p.Node == name.Node })
+	if i < 0 || c.Processes[i].Stopping != Never || !c.isIdleSince(name.Since.Sub(epoch), s.At) {
+		return
+	}
+
+	var listed []string
+	for _, status := range s.IDs {
+		if strings.HasPrefix(status.ID, crontabName+"/") {
+			listed = append(listed, status.ID)
+		}
+	}
+	if want := c.program.Crontab.idsIn(c.Processes[i].CrontabVersion); !slices.Equal(listed, want) {
+		c.failf(crontabName, s.At, "the cluster lists the jobs %q, want %q", listed, want)
+	}
+}
+
+// isIdleSince reports whether the runs from before a change of holder and the last event have
+// ended some time before t.
+func (c *checker) isIdleSince(changed, t time.Duration) bool {
+	changed = max(changed, c.Quiet.From)
+	settled := changed + c.cluster.ttl()
+	for _, r := range c.Runs {
+		if r.CrontabVersion != 0 && r.From <= changed {
+			settled = max(settled, r.To)
+		}
+	}
+	return settled+2*handOverTime < t
+}
