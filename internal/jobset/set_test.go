@@ -1,165 +1,15 @@
 package jobset
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"slices"
-	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"highlander"
 	"highlander/cron"
 	"highlander/store"
-	"highlander/store/storetest"
 )
-
-var quiet = slog.New(slog.DiscardHandler)
-
-// world is a cluster on a server in virtual time, which begins at midnight.
-type world struct {
-	t        *testing.T
-	server   *storetest.Server
-	operator *store.Cluster
-	client   *cron.Client
-	begin    time.Time
-
-	mu     sync.Mutex
-	starts []string
-}
-
-func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, server: storetest.NewServer(), begin: time.Now()}
-		w.operator = w.openNode("operator", w.server.Open())
-		w.client = cron.NewClient(w.operator)
-		test(t, w)
-	})
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (w *world) openNode(name string, client *storetest.Client) *store.Cluster {
-	clock := func() time.Duration { return time.Duration(time.Now().UnixNano()) }
-	node, err := store.New(client, store.Options{Name: name, Logger: quiet, Clock: clock})
-	must(w.t, err)
-	w.t.Cleanup(func() { _ = node.Close() })
-	return node
-}
-
-// replica is a node that serves a set.
-type replica struct {
-	*Set
-	world  *world
-	node   string
-	client *storetest.Client
-	stop   func()
-}
-
-// serve starts a replica of the crontab "shop".
-func (w *world) serve(node string, jobs ...Job) *replica {
-	return w.serveSet(node, Config{Name: "shop"}, jobs...)
-}
-
-func (w *world) serveSet(node string, cfg Config, jobs ...Job) *replica {
-	cfg.Logger = quiet
-	r := &replica{world: w, node: node, client: w.server.Open()}
-	r.Set = New(w.openNode(node, r.client), cfg)
-	r.reload(jobs...)
-
-	ctx, stop := context.WithCancel(w.t.Context())
-	r.stop = stop
-	var serving sync.WaitGroup
-	serving.Go(func() {
-		if err := r.Serve(ctx); err != nil {
-			w.t.Errorf("%s: %v", node, err)
-		}
-	})
-	w.t.Cleanup(serving.Wait)
-	time.Sleep(time.Second)
-	return r
-}
-
-// reload replaces the jobs. Each start is noted as "ID@TICK/NODE".
-func (r *replica) reload(jobs ...Job) {
-	jobs = slices.Clone(jobs)
-	for i, job := range jobs {
-		jobs[i].Run = func(ctx context.Context) error {
-			r.world.mu.Lock()
-			r.world.starts = append(r.world.starts, fmt.Sprintf("%s@%s/%s", job.ID, cron.TickOf(ctx).Format("15:04"), r.node))
-			r.world.mu.Unlock()
-			return job.Run(ctx)
-		}
-	}
-	r.Update(jobs)
-}
-
-// cutOff parts the replica from the server, which is all that others see of its death.
-func (r *replica) cutOff() (heal func()) {
-	send, receive := r.client.CutSend(), r.client.CutReceive()
-	heal = sync.OnceFunc(func() { send(); receive() })
-	r.world.t.Cleanup(heal)
-	return heal
-}
-
-// hourly returns a line whose runs take d.
-func hourly(id string, d time.Duration) Job {
-	return Job{Line: id, Job: cron.Job{ID: id, Schedule: "@hourly", Run: func(ctx context.Context) error {
-		select {
-		case <-time.After(d):
-		case <-ctx.Done():
-		}
-		return nil
-	}}}
-}
-
-// until lets time pass up to a duration after midnight.
-func (w *world) until(text string) {
-	d, err := time.ParseDuration(text)
-	must(w.t, err)
-	time.Sleep(time.Until(w.begin.Add(d)))
-	synctest.Wait()
-}
-
-// expectStarts compares the starts so far, sorted.
-func (w *world) expectStarts(want string) {
-	w.t.Helper()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if got := strings.Join(slices.Sorted(slices.Values(w.starts)), " "); got != want {
-		w.t.Errorf("starts:\n got %s\nwant %s", got, want)
-	}
-}
-
-func (w *world) expectIDs(want string) {
-	w.t.Helper()
-	report, err := w.operator.Inspect(w.t.Context())
-	must(w.t, err)
-	var ids []string
-	for _, id := range report.IDs {
-		ids = append(ids, id.ID)
-	}
-	if got := strings.Join(ids, " "); got != want {
-		w.t.Errorf("ids:\n got %s\nwant %s", got, want)
-	}
-}
-
-func (w *world) status(id string) cron.Status {
-	w.t.Helper()
-	status, err := w.client.Status(w.t.Context(), id)
-	must(w.t, err)
-	return status
-}
 
 var (
 	old    = hourly("old", 0)
@@ -201,8 +51,22 @@ func TestEditedLineTakesTheTickThatPassedWithoutAHolder(t *testing.T) {
 	})
 }
 
+func TestEditedLineTakesTheTickThatAnotherLineHasSkipped(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 70*time.Minute)
+		slow.Drain = time.Hour
+		a := w.serve("a", old, slow)
+		w.until("1h30m")
+		a.stop()
+		w.until("2h20m")
+		w.serve("b", edited)
+		w.expectStarts("edited@02:00/b old@01:00/a slow@01:00/a")
+	})
+}
+
 func TestEditedLineTakesTheTickAfterADeath(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		w.ttl = store.DefaultTTL
 		a := w.serve("a", old, same)
 		w.serve("b", edited, same)
 		w.until("1h59m55s")
@@ -381,6 +245,7 @@ func TestPlacementWaitsForTheRunsOfAllLines(t *testing.T) {
 
 func TestTickThatWasSavedAsTheLeaseEndedRunsLate(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		w.ttl = store.DefaultTTL
 		a := w.serve("a", same)
 		w.serve("b", same)
 		w.until("59m59s")
@@ -394,6 +259,7 @@ func TestTickThatWasSavedAsTheLeaseEndedRunsLate(t *testing.T) {
 
 func TestRunSurvivesTheOutageThatItsLeaseDoes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		w.ttl = store.DefaultTTL
 		slow := hourly("slow", 10*time.Minute)
 		slow.Shutdown = time.Second
 		w.serve("a", slow)
@@ -478,7 +344,8 @@ func TestFloorIsNotBeforeATickOfARemovedLine(t *testing.T) {
 	}{
 		"the clock is behind":     {minutely(noon, nil), noon},
 		"a clock was far ahead":   {minutely(noon.Add(time.Hour), nil), behind},
-		"the tick was given back": {minutely(noon, &cron.Result{Tick: noon}), noon.Add(-time.Nanosecond)},
+		"the tick was skipped":    {minutely(noon, &cron.Result{Tick: noon.Add(-time.Minute), Attempts: 1}), behind},
+		"the tick was given back": {minutely(noon, &cron.Result{Tick: noon}), behind},
 	} {
 		if got := floorOf(edited, test.removed, behind); !got.Equal(test.want) {
 			t.Errorf("%s: the floor is %v, want %v", name, got, test.want)

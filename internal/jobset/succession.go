@@ -49,32 +49,47 @@ func joinOf(job Job, name string, removed []removedJob, now time.Time) *child.Jo
 // floorOf returns the time after which a job that joins at now takes its ticks.
 //
 // If its next tick is that of a job which has just been removed, it may be an edit of that job, and
-// goes on where that has stopped. Otherwise it does not catch up.
+// goes on where that has stopped. Otherwise it does not catch up. Since nothing says which line has
+// become which, it never takes a tick that any removed job has started.
 func floorOf(job Job, removed []removedJob, now time.Time) time.Time {
-	schedule := job.Custom
-	if schedule == nil {
-		var err error
-		if schedule, err = cron.Parse(job.Schedule, job.Zone); err != nil { // its Serve reports that
-			return now
-		}
+	schedule, err := cron.Parse(job.Schedule, job.Zone)
+	if err != nil { // its Serve reports that
+		return now
 	}
 
-	var inherited time.Time
 	floor := now
 	for _, r := range removed {
-		last, next := r.progress()
-		if r.recent && !next.IsZero() && schedule.Next(last).Equal(next) && last.After(inherited) {
-			inherited = last
-		}
-		if last.After(floor) && !r.status.IsAhead(now) { // this node's clock is a little behind
+		if last, next := r.progress(); r.recent && !next.IsZero() && last.Before(floor) && schedule.Next(last).Equal(next) {
 			floor = last
 		}
 	}
-
-	if !inherited.IsZero() {
-		return inherited
+	for _, r := range removed {
+		// This tick is later than now if the clock of this node is a little behind.
+		tick := r.lastStarted()
+		if tick.After(floor) && !r.status.IsAhead(now) && schedule.Next(tick.Add(-time.Nanosecond)).Equal(tick) {
+			floor = tick
+		}
 	}
 	return floor
+}
+
+// lastStarted returns the latest tick that the job may have started.
+func (r removedJob) lastStarted() time.Time {
+	runs := slices.Concat(r.status.Earlier, r.status.Results)
+	if r.status.Running != nil {
+		runs = append(runs, *r.status.Running)
+	}
+
+	var latest time.Time
+	for _, run := range runs {
+		if run.Attempts > 0 && !run.Manual && run.Tick.After(latest) {
+			latest = run.Tick
+		}
+	}
+	if latest.IsZero() { // triggers may have displaced it
+		latest, _ = r.progress()
+	}
+	return latest
 }
 
 // progress returns the time up to which the job has dealt with its ticks, and its first tick after

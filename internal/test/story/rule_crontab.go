@@ -117,7 +117,7 @@ func (c *checker) isIdleSince(changed, t time.Duration) bool {
 	changed = max(changed, c.Quiet.From)
 	settled := changed + c.cluster.ttl()
 	for _, r := range c.Runs {
-		if r.CrontabVersion != 0 && r.From <= changed {
+		if r.CrontabVersion != 0 && r.From <= changed+handOverTime {
 			settled = max(settled, r.To)
 		}
 	}
