@@ -11,7 +11,7 @@ trap 'rm -rf "$root"' EXIT
 deb=$(echo highlander_*_"$(dpkg --print-architecture)".deb)
 dpkg-deb --extract "$deb" "$root"
 
-for file in man/man1/highlander{,-run,-clusters}.1.gz bash-completion/completions/highlander \
+for file in man/man1/highlander{,-run,-cron,-clusters}.1.gz bash-completion/completions/highlander \
 	zsh/vendor-completions/_highlander fish/vendor_completions.d/highlander.fish; do
 	[ -s "$root/usr/share/$file" ] || fail "$deb lacks /usr/share/$file"
 done
@@ -21,10 +21,37 @@ printed=$("$root/usr/bin/highlander" --version)
 [[ $printed == *"v${version%-1}"* ]] || fail "$deb has version $version, but its command prints: $printed"
 ! ldd "$root/usr/bin/highlander" >/dev/null 2>&1 || fail "the command in $deb is not static"
 
+# setting UNIT KEY prints a setting of the instance "check", with its paths below $root.
+setting() {
+	sed -n "s/^$2=//p" "$root/usr/lib/systemd/system/$1@.service" |
+		sed -e 's/%i/check/g' -e "s|/usr/bin/highlander|$root&|" -e "s|/etc/highlander|$root&|"
+}
+
 # The command must accept the unit's flags.
-start=$(sed -n 's/^ExecStart=//p' "$root/usr/lib/systemd/system/highlander@.service")
 printed=$(HIGHLANDER_CLUSTER='gossip://127.0.0.1:0?expect=1' OPTIONS='--log-level error' COMMAND='printenv HIGHLANDER_ID' \
-	timeout 60 sh -c "exec $root${start//%i/check}")
+	timeout 60 sh -c "exec $(setting highlander ExecStart)")
 [ "$printed" = check ] || fail "the unit's command printed: $printed"
+
+# The unit for a crontab must start without jobs, reload, and stop.
+await() {
+	for _ in {1..600}; do
+		! grep -qs "$2" "$1" || return 0
+		sleep 0.1
+	done
+	fail "the unit for a crontab did not write \"$2\": $(cat "$root/log")"
+}
+[ -s "$root/etc/highlander/example-cron.env" ] || fail "$deb lacks example-cron.env"
+crontab=$root/etc/highlander/check.crontab
+: >"$crontab"
+HIGHLANDER_CLUSTER='gossip://127.0.0.1:0?expect=1' OPTIONS='' sh -c "exec $(setting highlander-cron ExecStart)" 2>"$root/log" &
+node=$!
+trap 'kill "$node" 2>/dev/null || true; rm -rf "$root"' EXIT
+await "$root/log" 'waiting for the lease'
+
+printf '# id: job\n@every 1s %s printenv HIGHLANDER_ID >>%s\n' "$(id -un)" "$root/ran" >"$crontab"
+MAINPID=$node sh -c "$(setting highlander-cron ExecReload)"
+await "$root/ran" '^check/job$'
+kill "$node"
+wait "$node" || fail "the unit for a crontab exited with $?: $(cat "$root/log")"
 
 echo "$deb is good"

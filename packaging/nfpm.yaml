@@ -25,7 +25,9 @@ umask: 0o022
 contents:
   - {src: "${FILES}/highlander", dst: /usr/bin/highlander, expand: true, file_info: {mode: 0755}}
   - {src: packaging/highlander@.service, dst: /usr/lib/systemd/system/highlander@.service, file_info: {mode: 0644}}
+  - {src: packaging/highlander-cron@.service, dst: /usr/lib/systemd/system/highlander-cron@.service, file_info: {mode: 0644}}
   - {dst: /etc/highlander, type: dir}
+  - {src: packaging/example-cron.env, dst: /etc/highlander/example-cron.env, type: config|noreplace, file_info: {mode: 0644}}
   - {src: packaging/example.env, dst: /etc/highlander/example.env, type: config|noreplace, file_info: {mode: 0644}}
   - {src: "${FILES}/man/*.1.gz", dst: /usr/share/man/man1/, expand: true}
   - {src: "${FILES}/completions/highlander.bash", dst: /usr/share/bash-completion/completions/highlander, expand: true}
