@@ -3,6 +3,8 @@
 package compat
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,19 +18,49 @@ const (
 
 func TestCrontabIDsAndTicksStay(t *testing.T) {
 	forEachPublished(t, v02, func(t *testing.T, old *release) {
-		next := func(r *release) string {
-			text, err := r.run(t, "cron", "next", "--file", crontabFile, "--after", "2027-01-01T00:00:00Z", "-n", "1")
-			must(t, err)
-			return text
-		}
-		got, want := next(current), next(old)
-		if jobs := len(strings.Split(want, "\n")); jobs != crontabJobs {
+		if jobs := len(strings.Split(checkSameTicks(t, old, crontabFile), "\n")); jobs != crontabJobs {
 			t.Errorf("%s finds %d jobs, want %d", old.name, jobs, crontabJobs)
 		}
-		if got != want {
-			t.Errorf("the ticks and ids are\n%s\nbut in %s they are\n%s", got, old.name, want)
+	})
+}
+
+// These lines resemble what newer releases read differently: a user column, seven fields, a job
+// after a variable, and flags in a comment.
+func TestCrontabsThatResembleNewerSyntaxStay(t *testing.T) {
+	forEachPublished(t, v02, func(t *testing.T, old *release) {
+		file := filepath.Join(t.TempDir(), "etc", "cron.d", "shop")
+		must(t, os.MkdirAll(filepath.Dir(file), 0o755))
+		for _, text := range []string{
+			"@daily ./a &\n@hourly nohup ./b >/dev/null 2>&1 &\n@weekly ./a\n@daily ./c & ./d # &",
+			"1 2 3 4 5 7z a x\n1 2 3 4 5 2to3 * -w\n1 2 3 4 5 */job.sh 2027 x\n1 2 3 4 5 2>&1 ./a",
+			"WHEN=0 0 5 * * *\nIDS=1 2 3 4 5 6 x\nJOB=\"x 0 5 * * * ./a\"\n@daily ./a\nIDS=2\n@daily ./a",
+			"# highlander: runs this file\n@daily ./a\n# highlander: --overlap\n@daily ./b",
+			"# id: a\n# @reboot ./a\n@daily ./b\n# id: c\n# 0/15 * * * * ./c\n@daily ./d\n# id: e\n# 0 2 L * * ./e\n@daily ./f",
+			"# id: a\n# 0 0 * jul wed\n@daily ./b\n# id: c\n# */10 * * * * * * ./c\n@daily ./d\n# id: e\n# 0 30 2 * * * * ./e\n@daily ./f",
+			"@daily sh /srv/a.sh",
+			"@daily no-such-program sweep",
+			"@daily no-such-program /no/such/file &",
+		} {
+			must(t, os.WriteFile(file, []byte(text), 0o644))
+			checkSameTicks(t, old, file)
 		}
 	})
+}
+
+// checkSameTicks compares the ids and ticks of a crontab with those in an old release, and returns them.
+func checkSameTicks(t *testing.T, old *release, file string) string {
+	t.Helper()
+	next := func(r *release) string {
+		text, err := r.run(t, "cron", "next", "--file", file, "--after", "2027-01-01T00:00:00Z", "-n", "1")
+		must(t, err)
+		return text
+	}
+
+	got, want := next(current), next(old)
+	if got != want {
+		t.Errorf("the ticks and ids are\n%s\nbut in %s they are\n%s", got, old.name, want)
+	}
+	return want
 }
 
 func TestCrontabJobsCarryOver(t *testing.T) {

@@ -1,0 +1,210 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/guard"
+)
+
+// cronNext runs "cron next" for one tick of each job.
+func cronNext(args ...string) (code int, stdout, stderr string) {
+	var out, said bytes.Buffer
+	code = execute(append([]string{"cron", "next", "--after", "2027-01-01T00:00:00Z", "-n", "1"}, args...), &out, &said)
+	return code, out.String(), said.String()
+}
+
+// parseCronFlags parses a command line of "highlander cron" for a crontab.
+func parseCronFlags(t *testing.T, crontab string, args ...string) (*cronFlags, error) {
+	t.Helper()
+	cmd := new(cobra.Command)
+	flags := addCronFlags(cmd)
+	must(t, cmd.ParseFlags(append(args, "--file", writeFile(t, "crontab", crontab, 0o600))))
+	return flags, flags.parse(cmd, nil)
+}
+
+func TestCronNextChecksACrontab(t *testing.T) {
+	t.Setenv("TZ", "UTC")
+	const midnight = "2027-01-02T00:00:00Z "
+	for _, c := range []struct{ crontab, flags, prints, warning string }{
+		{"# id: a\n@daily true", "--id shop", midnight + "shop/a\n", ""},
+		{"# id: warm\n@reboot ./warm-cache", "", "@reboot warm\n", "whenever that node takes it over"},
+		{"# @daily true", "", "", "waits for a reload"},
+		{"0 0 0 * * * 2020 true", "", "", "line 1: the years of the schedule have passed"},
+		{"@daily bundle-9 exec rake sweep", "", midnight + "bundle-9-", `line 1: "bundle-9" is not installed`},
+		{"@daily no-such-user cd /srv && ./clean", "", midnight, `user "no-such-user": this host has no such user`},
+		{"@daily deploy ./clean", "--system", midnight + "deploy-", `user "deploy"`},
+		{"@daily root ./clean", "--system=false", midnight + "root-", `"root" is not installed`},
+		{"SHELL=/absent\n@daily true", "", midnight, "line 2: highlander cron would not start here: its SHELL"},
+		{"CRON_TZ=UTC\n# highlander: --zone 'Asia/Tokyo'\n@daily true", "", "2027-01-02T00:00:00+09:00 true-", ""},
+		{"# highlander: --retry-delay 1m\n@daily true", "--retries 2", midnight, ""},
+	} {
+		code, printed, said := cronNext(append(strings.Fields(c.flags), "--file", writeFile(t, "crontab", c.crontab, 0o600))...)
+		if code != 0 || !beginsWith(printed, c.prints) || !strings.Contains(said, c.warning) || c.warning == "" && said != "" {
+			t.Errorf("%q %s: exit code %d, it prints %q and says %q", c.crontab, c.flags, code, printed, said)
+		}
+	}
+}
+
+// beginsWith is like strings.HasPrefix, but only an empty text begins with nothing.
+func beginsWith(text, prefix string) bool {
+	return strings.HasPrefix(text, prefix) && (prefix != "" || text == "")
+}
+
+func TestEachBadLineOfACrontabIsPrinted(t *testing.T) {
+	bad := []struct{ line, want string }{
+		{"# highlander: --timeout 10\n@daily a", `--timeout "10": a duration such as`},
+		{"61 * * * * b", `minute "61"`},
+		{"# highlander: --spread\n@daily c", "unknown flag: --spread; --drain, --max-late, --overlap,"},
+		{"# highlander: --overlap false\n@daily d", `"false" is not a flag`},
+		{"# highlander: \u2013overlap\n@daily e", "is not a flag"},
+		{"# highlander: --timeout\n@daily f", "needs an argument: --timeout"},
+		{"# highlander: --drain -1s\n@daily g", "the flags above it: --drain -1s: it must not be negative"},
+		{"# highlander: --retry-delay 1s\n@daily h", "without --retries"},
+		{"# highlander: --zone Mars\n@daily i", `unknown time zone "Mars"`},
+		{"# highlander: --stop-signal KILL\n@daily j", `--stop-signal "KILL"`},
+		{"TZ=Asia/Tokyo 0 5 * * * k", "write CRON_TZ=ZONE"},
+	}
+	var text string
+	var numbers []int
+	for _, b := range bad {
+		text += b.line + "\n"
+		numbers = append(numbers, strings.Count(text, "\n"))
+	}
+	file := writeFile(t, "crontab", text, 0o600)
+
+	for _, args := range [][]string{{"cron"}, {"cron", "next"}} {
+		var said bytes.Buffer
+		code := execute(append(args, "--file", file), &said, &said)
+		lines := slices.Collect(strings.Lines(said.String()))
+		if code != exitUsage || len(lines) != len(bad) {
+			t.Fatalf("%s exits with %d and says\n%s", args, code, said.String())
+		}
+		for i, line := range lines {
+			if !strings.HasPrefix(line, fmt.Sprintf("highlander: %s: line %d: ", file, numbers[i])) || !strings.Contains(line, bad[i].want) {
+				t.Errorf("%s says %q, want %q in line %d", args, line, bad[i].want, numbers[i])
+			}
+		}
+	}
+}
+
+func TestFlagsInACommentApplyToOneJob(t *testing.T) {
+	const crontab = `# highlander: --overlap=false --timeout 10m --max-late=1m --retry-delay 3s --rerun
+# highlander: --drain 0 --shutdown 7s --stop-signal INT --raw-output
+# id: a
+@daily true
+@daily false
+`
+	flags, err := parseCronFlags(t, crontab, "--overlap", "--timeout", "1h", "--retries", "2")
+	must(t, err)
+	again, _, err := flags.parseCrontab([]byte(crontab))
+	must(t, err)
+
+	for _, jobs := range [][]cronJob{flags.jobs, again} {
+		for i, want := range []string{"false 10m0s 1m0s 2 3s true -1ns 7s interrupt true true", "true 1h0m0s 0s 2 10s false 20s 5s terminated false false"} {
+			j := jobs[i]
+			got := fmt.Sprintln(j.Overlap, j.Timeout, j.MaxLate, j.Retries, j.RetryDelay, j.Rerun, j.Drain, j.command.Shutdown, j.command.StopSignal, j.rawOutput, j.namedID)
+			if got != want+"\n" {
+				t.Errorf("job %d has %swant %s", i, got, want)
+			}
+		}
+	}
+}
+
+func TestHostThatIsNotInUTC(t *testing.T) {
+	t.Setenv("TZ", "Europe/Stockholm")
+	file := func(text string) string { return "--file=" + writeFile(t, "crontab", text, 0o600) }
+	const utc, local = "2027-01-01T07:00:00Z", "2027-01-01T07:00:00+01:00"
+	for _, c := range []struct {
+		args   []string
+		prints string
+		warns  bool
+	}{
+		{[]string{"0 7 * * *"}, utc, true},
+		{[]string{file("0 7 * * * true")}, utc, true},
+		{[]string{file("0 7 * * * true\nCRON_TZ=UTC\n@daily false")}, utc, true},
+		{[]string{"0 7 * * *", "--zone", "UTC"}, utc, false},
+		{[]string{file("0 7 * * * true"), "--zone", "local"}, local, false},
+		{[]string{file("CRON_TZ=UTC\n0 7 * * * true")}, utc, false},
+		{[]string{file("# highlander: --zone local\n0 7 * * * true")}, local, false},
+		{[]string{"@every 1h"}, "2027-01-01T01:00:00Z", false},
+	} {
+		_, printed, said := cronNext(c.args...)
+		if warns := strings.Contains(said, "Europe/Stockholm; give --zone"); !strings.HasPrefix(printed, c.prints) || warns != c.warns {
+			t.Errorf("%q prints %q and says %q", c.args, printed, said)
+		}
+	}
+
+	flags, err := parseCronFlags(t, "@daily true", "--zone", "local")
+	must(t, err)
+	if got := flags.jobs[0].Zone.String(); got != "Europe/Stockholm" {
+		t.Errorf("the zone is stored as %q", got)
+	}
+}
+
+func TestUserThatCannotRunAJobIsRefusedAtTheStart(t *testing.T) {
+	cases := map[string]string{"@daily no-such-user cd / && true": `line 1: user "no-such-user": this host has no such user`}
+	if _, err := user.Lookup("bin"); err == nil {
+		cases["PATH=/absent\n@daily bin ./a"] = `"bin" is a user here, and not a program`
+	}
+	if os.Geteuid() != 0 {
+		cases["@daily root true"] = "is neither root nor that user"
+	}
+	for crontab, want := range cases {
+		if _, err := parseCronFlags(t, crontab); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: error %v, want %q", crontab, err, want)
+		}
+	}
+}
+
+func TestJobOfAnotherUserInheritsNoSecrets(t *testing.T) {
+	for _, name := range []string{"HIGHLANDER_CLUSTER", "PGPASSWORD", "LC_TIME"} {
+		t.Setenv(name, "x")
+	}
+	for uid, want := range map[int]string{os.Geteuid(): "HIGHLANDER_CLUSTER PGPASSWORD LC_TIME OWN", os.Geteuid() + 1: "LC_TIME OWN"} {
+		job := cronJob{env: []string{"OWN=x"}, command: guard.Command{User: &guard.User{UID: uint32(uid)}}}
+		env := job.environ(highlander.LeaseInfo{}, time.Now())
+		got := slices.DeleteFunc([]string{"HIGHLANDER_CLUSTER", "PGPASSWORD", "LC_TIME", "OWN"}, func(name string) bool { return !slices.Contains(env, name+"=x") })
+		if strings.Join(got, " ") != want {
+			t.Errorf("a job of uid %d has %q, want %s", uid, got, want)
+		}
+	}
+}
+
+// Only root can run a job as another user; others run it as themselves.
+func TestSystemCrontabRunsAsItsUser(t *testing.T) {
+	t.Parallel()
+	account, err := user.Current()
+	must(t, err)
+	secret := "s3cret"
+	if os.Geteuid() == 0 {
+		account, err = user.Lookup("daemon")
+		must(t, err)
+		secret = ""
+	}
+	dir, err := filepath.EvalSymlinks(account.HomeDir)
+	if err != nil {
+		dir = "/"
+	}
+
+	file := writeFile(t, "crontab", "LOGNAME=other\n@every 1s "+account.Username+` echo "$(id -u):$(id -g):$USER:$LOGNAME:$HOME:$(pwd -P):$PGPASSWORD."`, 0o600)
+	p := prepare(t, roleHighlander, "cron", "--file", file, "--system", "--cluster", clusterURLs(t, 1)[0])
+	p.cmd.Env = append(p.cmd.Env, "PGPASSWORD=s3cret")
+	p.start()
+	p.stderr.has("job output", strings.Join([]string{account.Uid, account.Gid, account.Username, account.Username, account.HomeDir, dir, secret}, ":")+".")
+	p.signal(syscall.SIGTERM)
+	p.exits(0)
+}

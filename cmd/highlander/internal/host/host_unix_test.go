@@ -1,0 +1,128 @@
+//go:build unix
+
+package host
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	_ "time/tzdata"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(t, os.WriteFile(path, []byte(text), 0o755))
+}
+
+// zoneFile returns a file in the format of RFC 8536 for a zone with a constant offset.
+func zoneFile(hours uint32) string {
+	counts := append(make([]byte, 16), 0, 0, 0, 1, 0, 0, 0, 4) // one type, four bytes of names
+	data := binary.BigEndian.AppendUint32(slices.Concat([]byte("TZif"), make([]byte, 16), counts), hours*3600)
+	return string(data) + "\x00\x00XYZ\x00"
+}
+
+func TestSystemZoneHasItsRealName(t *testing.T) {
+	for _, c := range []struct {
+		link, timezone string
+		hours          uint32
+		want           string
+	}{
+		{link: "zoneinfo/Asia/Tokyo", timezone: "Asia/Seoul", hours: 9, want: "Asia/Tokyo"},
+		{timezone: "Asia/Tokyo\n", hours: 9, want: "Asia/Tokyo"},
+		{link: "zoneinfo/Etc/UTC", want: "UTC"},
+		{link: "zoneinfo/Etc/UTC", timezone: "Europe/Berlin", hours: 9, want: "Local"},
+	} {
+		etc := t.TempDir()
+		writeFile(t, filepath.Join(etc, "timezone"), c.timezone)
+		if c.link != "" {
+			must(t, os.MkdirAll(filepath.Join(etc, filepath.Dir(c.link)), 0o755))
+			must(t, os.Symlink(c.link, filepath.Join(etc, "localtime")))
+		}
+		writeFile(t, filepath.Join(etc, "localtime"), zoneFile(c.hours))
+
+		if zone, err := systemZone(etc); err != nil || zone.String() != c.want || IsUTC(zone) != (c.hours == 0) {
+			t.Errorf("%+v: zone %v, error %v", c, zone, err)
+		}
+	}
+	if zone, err := systemZone(t.TempDir()); err != nil || !IsUTC(zone) {
+		t.Errorf("without files: zone %v, error %v", zone, err)
+	}
+}
+
+func TestZoneOfTZ(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "zoneinfo/Asia/Tokyo")
+	writeFile(t, file, zoneFile(9))
+	for tz, want := range map[string]string{
+		"":               "UTC true",
+		"UTC0":           "UTC true",
+		"Etc/UTC":        "Etc/UTC true",
+		":Europe/London": "Europe/London false",
+		":" + file:       "Asia/Tokyo false",
+		"CET-1CEST":      `TZ is "CET-1CEST", and not a name such as Europe/Berlin`,
+		"/dev/zero":      "/dev/zero is not a zone file",
+	} {
+		t.Setenv("TZ", tz)
+		zone, err := Zone()
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(zone, " ", IsUTC(zone))
+		}
+		if got != want {
+			t.Errorf("TZ=%s: %s, want %s", tz, got, want)
+		}
+	}
+}
+
+func TestUserOfANameService(t *testing.T) {
+	bin := t.TempDir()
+	writeFile(t, filepath.Join(bin, "getent"), "#!/bin/sh\necho 'ldap-user:*:7001:7002:A user:/home/l:/bin/sh'\n")
+	writeFile(t, filepath.Join(bin, "id"), "#!/bin/sh\necho 7002 7003\n")
+	t.Setenv("PATH", bin)
+
+	if user, err := LookupUser("ldap-user"); err != nil || fmt.Sprint(user) != "{7001 7002 [7002 7003] /home/l}" {
+		t.Errorf("user %v, error %v", user, err)
+	}
+	if _, err := LookupUser("7001"); !errors.Is(err, errUnknownUser) {
+		t.Errorf("a number gives the error %v", err)
+	}
+	if user, err := LookupUser("root"); err != nil || user.UID != 0 || !slices.Contains(user.Groups, user.GID) {
+		t.Errorf("root is %v, error %v", user, err)
+	}
+}
+
+func TestMissingProgram(t *testing.T) {
+	bin := t.TempDir()
+	writeFile(t, filepath.Join(bin, "php"), "")
+	for command, want := range map[string]bool{
+		"bundle exec rake":               true,
+		"cd /srv && ENV=live bundle run": true,
+		bin + "/bundle>log":              true,
+		"php artisan":                    false,
+		bin + "/php":                     false,
+		"cd /srv && ./report":            false,
+		"cd $(dirname x) && php":         false,
+		"PATH=/opt/bin bundle exec":      false,
+		`A="x y" php`:                    false,
+		". /etc/profile; bundle exec":    false,
+		"test -x a && bundle":            false,
+		"$HOME/report":                   false,
+		"/srv/*/report":                  false,
+		"2>&1 php":                       false,
+	} {
+		if program, missing := MissingProgram(command, bin); missing != want {
+			t.Errorf("%q: program %q, missing: %v", command, program, missing)
+		}
+	}
+}
