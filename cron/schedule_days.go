@@ -72,7 +72,7 @@ func (m *monthDays) parseItem(item string) error {
 	case isNearest && dayField.low <= day && day <= dayField.high:
 		m.nearest.add(day)
 	default:
-		return errors.New("L, L-1 to L-30, LW and 1W to 31W are allowed, without ranges or steps")
+		return errors.New("the forms L, L-1 to L-30, LW and 1W to 31W are allowed, without ranges or steps")
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (w *weekdays) parseItem(item string) error {
 		return nil
 	}
 	if isLast && strings.Trim(name, "-/*0123456789") == "" {
-		return errors.New("L follows one day from 0 to 7, as in 5L for the last Friday")
+		return errors.New("one day from 0 to 7 must precede L, as in 5L for the last Friday")
 	}
 	return weekdayField.addTo(&w.every)(item)
 }

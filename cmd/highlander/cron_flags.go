@@ -54,7 +54,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	set.StringVar(&f.file, "file", "", "run the jobs of this `CRONTAB`, instead of --schedule and a command")
 	addSystemFlag(set)
 	addClusterFlag(cmd)
-	f.jobFlags.add(set)
+	f.add(set)
 
 	f.placement.add(set)
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
