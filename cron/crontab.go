@@ -54,7 +54,8 @@ func getenv(env []string, name string) string {
 // ParseCrontab reads a user's crontab as cron does. zone applies until a CRON_TZ line; nil means
 // UTC. The error joins one error for each bad line, with its number, the field and the cause.
 //
-// A system crontab is refused; a caller that honors [Entry.User] uses [CrontabFile.Parse].
+// A system crontab is refused, and a final & is removed from a command, so that its work ends with
+// its run. A caller that honors [Entry.User] and guards background processes uses [CrontabFile.Parse].
 func ParseCrontab(data []byte, zone *time.Location) (Crontab, error) {
 	tab, err := CrontabFile{Zone: zone}.Parse(data)
 	if err != nil {
@@ -63,6 +64,13 @@ func ParseCrontab(data []byte, zone *time.Location) (Crontab, error) {
 	if len(tab.Entries) > 0 && tab.Entries[0].User != "" {
 		first := tab.Entries[0]
 		return Crontab{}, fmt.Errorf("line %d: %.40q is the user column of a system crontab; remove that column, or use cron.CrontabFile", first.Line, first.User)
+	}
+
+	for i, e := range tab.Entries {
+		if m := finalAmpersand.FindStringSubmatch(e.Command); m != nil {
+			tab.Entries[i].Command = m[1]
+			tab.Warnings = append(tab.Warnings, fmt.Sprintf("line %d: the final & is ignored: the run lasts until the command has ended", e.Line))
+		}
 	}
 	return tab, nil
 }

@@ -150,6 +150,16 @@ func mustParseCrontab(t *testing.T, text string) Crontab {
 	return tab
 }
 
+// Programs that were written for release 0.2 wait only for the shell.
+func TestParseCrontabKeepsACommandInTheForeground(t *testing.T) {
+	const line = "@daily ./sweep >/dev/null &"
+	tab, err := ParseCrontab([]byte(line), nil)
+	must(t, err)
+	if e := tab.Entries[0]; e.Command != "./sweep >/dev/null" || len(tab.Warnings) != 1 || e.ID != mustParseCrontab(t, line).Entries[0].ID {
+		t.Errorf("it returns %+v", tab)
+	}
+}
+
 func TestWhereTheScheduleEnds(t *testing.T) {
 	for _, c := range []struct{ schedule, command string }{
 		{"* * * * *", "7z a /tmp/x"},
