@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"highlander/cmd/highlander/internal/host"
 	"highlander/internal/async"
 )
 
@@ -36,9 +37,9 @@ After an outage, the latest tick runs late and earlier ones count as missed. A t
 skipped while the last run is still going, unless --overlap is given. At SIGINT, SIGTERM
 or SIGHUP, runs and their background processes get --drain to finish before they are told
 to stop; a second SIGINT or SIGTERM kills them.`,
-		Example: `  highlander cron --id shop --file /etc/cron.d/shop --cluster postgres://app@db.internal/jobs
+		Example: `  highlander cron --id shop --file /etc/shop.crontab --cluster postgres://app@db.internal/jobs
   highlander cron --id report --schedule '30 2 * * *' --zone Europe/Berlin -- ./report
-  highlander cron next --file /etc/cron.d/shop
+  highlander cron next --file /etc/shop.crontab
   highlander cron list`,
 		Args: cobra.ArbitraryArgs,
 	}
@@ -89,6 +90,9 @@ func (f *cronFlags) logWarnings(log *slog.Logger, jobs []cronJob, warnings []str
 		}
 	}
 
+	if host.CronReads(f.file) {
+		log.Warn("this host's cron daemon runs the crontab, too; move the file elsewhere, or its jobs run more than once", "file", f.file)
+	}
 	if f.file != "" && f.id == "" && slices.ContainsFunc(jobs, func(job cronJob) bool { return !job.namedID }) {
 		log.Warn("the crontab has no name, and ids are derived from its commands: an edited line runs twice during a rollout; name the crontab with --id", "file", f.file)
 	}

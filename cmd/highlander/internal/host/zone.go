@@ -1,5 +1,5 @@
-// Package host looks up what a crontab refers to on this machine: its time zone, its users and
-// its programs.
+// Package host looks up what a crontab refers to on this machine: its time zone, its users, its
+// programs and its cron daemon.
 package host
 
 import (

@@ -1,0 +1,25 @@
+package host
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// cronFile matches the files that the cron daemon runs. Debian's skips names with a dot.
+var cronFile = regexp.MustCompile(`^/etc/(crontab|cron\.d/[\w-]+)$|^/var/spool/cron/`)
+
+// CronReads reports whether a cron daemon is running on this machine, and runs a file.
+func CronReads(file string) bool { return cronReads("/", file) }
+
+func cronReads(root, file string) bool {
+	file, _ = filepath.Abs(file) // after an error, it does not match
+	if !cronFile.MatchString(file) {
+		return false
+	}
+
+	pid, _ := os.ReadFile(filepath.Join(root, "run/crond.pid")) // it may be left over
+	name, _ := os.ReadFile(filepath.Join(root, "proc", strings.TrimSpace(string(pid)), "comm"))
+	return strings.HasPrefix(string(name), "cron")
+}
