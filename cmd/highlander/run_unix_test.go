@@ -61,11 +61,17 @@ func newPulse(t *testing.T) *pulse {
 		}
 	}()
 	t.Cleanup(func() {
-		// Ends the wait for a writer that never came.
-		if pipe, err := os.OpenFile(p.path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
-			pipe.Close()
+		// Ends the wait for a writer that never came. The reader may not have begun to wait yet.
+		for {
+			if pipe, err := os.OpenFile(p.path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
+				_ = pipe.Close()
+			}
+			select {
+			case <-p.ended:
+				return
+			case <-time.After(10 * time.Millisecond):
+			}
 		}
-		<-p.ended
 	})
 	return p
 }
