@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"highlander/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {
@@ -18,7 +20,11 @@ func TestMain(m *testing.M) {
 	if host := os.Getenv(treeHostEnv); host != "" {
 		os.Exit(runTreeReplica(host))
 	}
-	for name, value := range map[string]string{"rapid.checks": "2000", "rapid.nofailfile": "true"} { // the command line still counts
+	checks := "2000"
+	if suite.IsShort() {
+		checks = "200"
+	}
+	for name, value := range map[string]string{"rapid.checks": checks, "rapid.nofailfile": "true"} { // the command line still counts
 		if err := flag.Set(name, value); err != nil {
 			panic(err)
 		}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 // The README's program, pasted and built, runs as three replicas: one prints, another
@@ -77,6 +79,7 @@ func TestProgramOfTheReadme(t *testing.T) {
 // buildReadme builds the first whole program in the README.
 func buildReadme(t *testing.T) (binary string) {
 	t.Helper()
+	suite.SkipIfShort(t)
 	readme, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)

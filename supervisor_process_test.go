@@ -14,6 +14,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/test/suite"
 )
 
 // treeHostEnv makes the test binary a replica on the host "broken" or "sound". It joins the
@@ -67,6 +68,7 @@ type treeReplica struct {
 }
 
 func startTreeReplica(t *testing.T, host string, join ...string) *treeReplica {
+	suite.SkipIfShort(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -9,11 +9,13 @@ import (
 
 	"highlander/internal/async"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 	"highlander/store"
 )
 
 // An etcd that keeps its history is warned of once, and one that does not is not.
 func TestALongHistoryIsWarnedOf(t *testing.T) {
+	suite.SkipIfShort(t)
 	t.Parallel()
 	server, err := servers.StartEtcd(1)
 	if err != nil {

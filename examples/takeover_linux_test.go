@@ -21,6 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	suite.SkipAllIfShort()
 	suite.Parallel(8)
 	os.Exit(m.Run())
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"highlander/gossip"
+	"highlander/internal/test/suite"
 )
 
 func TestConfigSaysWhatIsWrong(t *testing.T) {
@@ -67,6 +68,7 @@ func TestConfigSaysWhatIsWrong(t *testing.T) {
 }
 
 func TestPortInUse(t *testing.T) {
+	suite.SkipIfShort(t)
 	t.Parallel()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"highlander"
 	"highlander/gossip"
 	"highlander/highlandertest"
+	"highlander/internal/test/suite"
 )
 
 var encrypted = gossip.Config{Keys: [][]byte{bytes.Repeat([]byte{7}, 32)}}
@@ -17,6 +18,7 @@ func TestCluster(t *testing.T) { conformance(t, gossip.Config{}) }
 func TestEncryptedCluster(t *testing.T) { conformance(t, encrypted) }
 
 func conformance(t *testing.T, cfg gossip.Config) {
+	suite.SkipIfShort(t)
 	highlandertest.TestCluster(t, func(t *testing.T) highlandertest.Fixture {
 		f := &fixture{world: newWorld(t)}
 		f.world.config = cfg

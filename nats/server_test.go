@@ -97,6 +97,7 @@ type natsServer struct {
 
 func startServer(t testing.TB) *natsServer {
 	t.Helper()
+	suite.SkipIfShort(t)
 	addr := servers.FreeAddr()
 	s := &natsServer{addr: addr}
 	var err error

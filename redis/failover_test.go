@@ -32,6 +32,7 @@ var replicaOptions = strings.Fields("--repl-diskless-sync-delay 0 --appendonly n
 
 func startSentinel(t *testing.T, config ...string) redisServer {
 	t.Helper()
+	suite.SkipIfShort(t)
 	s, err := servers.StartRedisSentinel(config...)
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })

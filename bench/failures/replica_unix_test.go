@@ -51,6 +51,7 @@ type config struct {
 func TestMain(m *testing.M) {
 	text := os.Getenv(replicaEnv)
 	if text == "" {
+		suite.SkipAllIfShort()
 		suite.Parallel(8)
 		os.Exit(m.Run())
 	}

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 func startEtcd(t *testing.T) *testServer {
 	t.Helper()
+	suite.SkipIfShort(t)
 	s, err := servers.StartEtcd(1)
 	must(t, err)
 	return &testServer{

@@ -18,6 +18,7 @@ import (
 
 func TestMain(m *testing.M) {
 	Main(nil, nil)
+	suite.SkipAllIfShort()
 	suite.Parallel(8)
 	os.Exit(m.Run())
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	testsuite "highlander/internal/test/suite"
 	"highlander/store"
 )
 
@@ -176,6 +177,7 @@ func withStoredRevisions(c *Client, records []store.Record, some func(store.Reco
 const wrongStoreVariable = "HIGHLANDER_TEST_WRONG_STORE"
 
 func TestWrongStoresAreCaught(t *testing.T) {
+	testsuite.SkipIfShort(t)
 	for _, wrong := range wrongStores {
 		t.Run(wrong.name, func(t *testing.T) {
 			t.Parallel()

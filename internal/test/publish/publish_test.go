@@ -147,6 +147,7 @@ func publish(checkout string, args ...string) (string, error) {
 
 // copyCheckout returns a repository with the files of this one as they are now.
 func copyCheckout(t *testing.T) string {
+	suite.SkipIfShort(t)
 	root, checkout := filepath.Join("..", "..", ".."), t.TempDir()
 	files, err := exec.Command("git", "-C", root, "ls-files").Output()
 	if err != nil {

@@ -30,6 +30,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
+	suite.SkipAllIfShort()
 	suite.Parallel(16)
 	os.Exit(m.Run())
 }

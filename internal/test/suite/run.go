@@ -15,6 +15,29 @@ import (
 	"testing"
 )
 
+// IsShort reports whether "go test -short" runs the tests. Unlike [testing.Short], it works while
+// packages are initialized, and is not affected by [Parallel].
+func IsShort() bool {
+	return slices.Contains(os.Args, "-test.short=true") || slices.Contains(os.Args, "-test.short")
+}
+
+// SkipIfShort skips a test under "go test -short". The helpers that start processes, servers or
+// nodes on a real network call it, so that tests need not.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if IsShort() {
+		t.Skip("-short leaves out tests with real processes, servers or networks")
+	}
+}
+
+// SkipAllIfShort is [SkipIfShort] for a whole package. TestMain calls it before [testing.M.Run].
+func SkipAllIfShort() {
+	if IsShort() {
+		flag.Parse()
+		_ = flag.Set("test.skip", ".") // the flag exists in every test binary
+	}
+}
+
 // IsLong says whether the tests that take long run, too.
 func IsLong() bool { return os.Getenv("HIGHLANDER_TEST_LONG") != "" }
 
@@ -47,6 +70,8 @@ func Logger() *slog.Logger {
 // more if the long tests run. The race detector is slow, and finds nothing in one goroutine.
 func Seeds() uint64 {
 	switch {
+	case IsShort():
+		return 50
 	case Race:
 		return 200
 	case IsLong():

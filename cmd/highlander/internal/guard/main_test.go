@@ -22,6 +22,7 @@ import (
 
 	"highlander/internal/proc"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 // The tests run real processes: this binary is highlander, guard and command in
@@ -50,6 +51,7 @@ func TestMain(m *testing.M) {
 	}
 	// With -race every process would sleep for a second before it exits.
 	os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0")
+	suite.SkipAllIfShort()
 	os.Exit(m.Run())
 }
 

@@ -14,10 +14,12 @@ import (
 
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/proc"
+	"highlander/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {
 	guard.Main(nil)
+	suite.SkipAllIfShort()
 	os.Exit(m.Run())
 }
 
