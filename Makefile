@@ -4,7 +4,8 @@
 # make compat      of those, the compatibility tests
 # make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
-# make tidy        go mod tidy in every module
+# make tidy        go mod tidy in every module, and complete go.work.sum
+# make check-sums  fail if a go command could add to go.work.sum
 # make bench       the figures of docs/figures.md
 # make dist        archives and packages in dist/; takes VERSION, PLATFORMS and MAINTAINER
 #
@@ -32,7 +33,7 @@ BLACK_BOX := examples internal/test/compat internal/test/publish internal/test/l
 # The simulations of these run fewer seeds under the race detector.
 SIMULATED = $(sort $(dir $(shell git grep -lF 'suite.Seeds()' -- '*_test.go')))
 
-.PHONY: test test-race test-long compat lint vet tidy bench dist
+.PHONY: test test-race test-long compat lint vet tidy check-sums bench dist
 
 test:
 	go test work
@@ -58,6 +59,18 @@ vet:
 
 tidy:
 	for module in $(MODULES); do go -C $$module mod tidy; done
+	go mod download
+
+# In a workspace, "go mod download" and "go list ..." fetch every required module, also those that
+# nothing imports, and add the checksums that no go.sum has to go.work.sum. This check downloads
+# none of them.
+check-sums:
+	@before=$$(cksum go.work.sum); \
+	modules=$$(go list -m -f '{{if not (or .Main .Replace)}}{{.Path}} {{.Version}}{{end}}' all); \
+	missing=$$(comm -23 <(sort <<<"$$modules") <(cut -d' ' -f1,2 go.work.sum $(wildcard $(addsuffix /go.sum,$(MODULES))) | sort)); \
+	if [ -n "$$missing" ] || [ "$$before" != "$$(cksum go.work.sum)" ]; then \
+		printf 'go.work.sum is incomplete; run make tidy\n%s\n' "$$missing"; exit 1; \
+	fi
 
 bench:
 	go run ./bench

@@ -103,6 +103,10 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
+// Redsync requires it for a client that bench does not use. Not every module proxy serves it, and
+// "go mod download" in the workspace fetches all that is required.
+exclude github.com/valkey-io/valkey-go/valkeycompat v1.0.79
+
 replace (
 	highlander => ../
 	highlander/etcd => ../etcd

@@ -10,7 +10,6 @@ require (
 require (
 	filippo.io/edwards25519 v1.2.0 // indirect
 	go.uber.org/goleak v1.3.0 // indirect
-	golang.org/x/sys v0.47.0 // indirect
 )
 
 replace highlander => ../
