@@ -68,5 +68,5 @@ func joining(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != "/healthz" {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	fmt.Fprintln(w, "highlander is joining the cluster")
+	_, _ = fmt.Fprintln(w, "highlander is joining the cluster")
 }
