@@ -28,7 +28,7 @@ func Read(pid int) (Process, bool) {
 	if err != nil {
 		return Process{}, false
 	}
-	defer syscall.Close(fd)
+	defer func() { _ = syscall.Close(fd) }()
 	var stat [1024]byte
 	n, err := syscall.Read(fd, stat[:])
 	if err != nil {

@@ -29,7 +29,7 @@ func dirWithMode(t *testing.T, mode os.FileMode) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	if err := errors.Join(os.Chown(dir, 0, int(nobody.Groups[0])), os.Chmod(dir, mode)); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestCommandRunsWithTheRightsOfItsUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	g := startGuardWith(t, Options{Output: w})
 
 	for _, dir := range []string{ofGroup, private} {
@@ -60,7 +60,7 @@ func TestCommandRunsWithTheRightsOfItsUser(t *testing.T) {
 	want(t, await(t, g.inBackground(t.Context(), c)), 0, syscall.EACCES)
 
 	g.Close()
-	w.Close()
+	_ = w.Close()
 	got, _ := io.ReadAll(r)
 	if want := "65534 65533 65532\n" + ofGroup + "\n65534 65533 65532\n/\n"; string(got) != want {
 		t.Errorf("the commands printed %q, want %q", got, want)

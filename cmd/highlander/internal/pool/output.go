@@ -53,8 +53,9 @@ func (o *output) pipeTo(s sink) (*os.File, error) {
 		return nil, err
 	}
 	o.copying.Go(func() {
-		defer r.Close()
-		defer context.AfterFunc(o.ctx, func() { _ = r.Close() })()
+		closePipe := func() { _ = r.Close() }
+		defer closePipe()
+		defer context.AfterFunc(o.ctx, closePipe)()
 		s.copy(o.ctx, o.id, r)
 	})
 	return w, nil
