@@ -22,7 +22,7 @@ import (
 // manyCommands measures one "highlander cron" whose commands are all due at once.
 type manyCommands struct {
 	jobs, ticks int
-	period      time.Duration // a command sleeps for half of it
+	period      time.Duration // a command sleeps for 60 % of it
 }
 
 func hundredCommands() measurement {
@@ -72,7 +72,7 @@ func (m manyCommands) measure(ctx context.Context, s *server, program string) (s
 	// The commands of the last tick are sleeping now.
 	retry.Sleep(ctx, m.period/20)
 	before, begin := footprintOf(node.Process.Pid), time.Now()
-	retry.Sleep(ctx, m.period/4)
+	retry.Sleep(ctx, m.period/5)
 	f := footprintOf(node.Process.Pid)
 	if f.guards < m.jobs {
 		return "", errors.New("some commands ended before they were measured")
@@ -87,7 +87,7 @@ func (m manyCommands) command(ctx context.Context, program, url, file string) (*
 	ids := newIDs(m.jobs)
 	var crontab strings.Builder
 	for _, id := range ids {
-		fmt.Fprintf(&crontab, "# id: %s\n@every %v echo $HIGHLANDER_TICK; exec sleep %v\n", id, m.period, m.period.Seconds()/2)
+		fmt.Fprintf(&crontab, "# id: %s\n@every %v echo $HIGHLANDER_TICK; exec sleep %v\n", id, m.period, 0.6*m.period.Seconds())
 	}
 	if url == "" {
 		url = "gossip://?label=" + ids[0]
