@@ -10,18 +10,21 @@ import (
 	"highlander/cron"
 )
 
-// sound has a worker that moves from a to b in a deploy, and a job that runs every minute.
+// sound has a worker that moves from a to b in a deploy, a job that runs every minute, and a
+// crontab that gains a line.
 var sound = Story{
 	Cluster: Cluster{Kind: InMemory},
 	Program: Program{
 		Workers: []Worker{{Child: Child{ID: "worker", Checkpoint: true, Placement: Placement{Spread: true}}}},
 		Jobs:    []Job{{Child: Child{ID: "job", Placement: Placement{Spread: true}}, Every: minute, Takes: 5 * second}},
+		Crontab: editedCrontab.Program.Crontab,
 	},
 	Replicas: replicasOn("a"),
 	Events: []Event{
 		{After: 70 * second, Action: Join{"b", oldVersion}},
 		{After: second, Action: Leave{}},
 		{After: second, Action: Join{"c", oldVersion}},
+		{After: 70 * second, Action: Reload{Version: newVersion}},
 	},
 	Quiet: 10 * minute,
 }
@@ -63,7 +66,7 @@ var plantedFaults = []struct {
 	}},
 	{"counts that stay uneven", 4, "uneven", func(j *Journal, _, _ []*Run) {
 		ids := last(j.Snapshots).IDs
-		ids[0].Holder = ids[1].Holder
+		ids[0].Holder = last(ids).Holder
 	}},
 	{"a preferred node that never preempts", 4, "has not preempted", func(j *Journal, _, _ []*Run) {
 		j.Story.Program.Jobs = slices.Clone(j.Story.Program.Jobs)
@@ -96,6 +99,23 @@ var plantedFaults = []struct {
 	}},
 	{"a slow hand-over", 5, "runs nowhere", func(_ *Journal, worker, _ []*Run) {
 		worker[1].From += 3 * second
+	}},
+	{"a tick of an edited line twice", 6, "starts again", func(j *Journal, _, _ []*Run) {
+		last(j.RunsOf("edited")).Tick = j.RunsOf("edited")[0].Tick
+	}},
+	{"a lost tick of an edited line", 6, "has not started", func(j *Journal, _, _ []*Run) {
+		j.RunsOf("edited")[3].ID = ""
+	}},
+	{"a new line that catches up", 6, "catches up", func(j *Journal, _, _ []*Run) {
+		j.RunsOf("added")[0].Tick = minute
+	}},
+	{"a run that a reload stops", 6, "its run is stopped", func(j *Journal, _, _ []*Run) {
+		r := j.RunsOf("edited")[3]
+		r.Told, r.Cause = r.To, highlander.ErrShutdown
+	}},
+	{"a removed line that is not retired", 6, "lists the jobs", func(j *Journal, _, _ []*Run) {
+		s := &j.Snapshots[len(j.Snapshots)-1]
+		s.IDs = append(s.IDs, highlander.IDStatus{ID: "shop/edited-v1"})
 	}},
 }
 

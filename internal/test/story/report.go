@@ -28,7 +28,9 @@ func Report(j *Journal, violations []Violation) string {
 	}
 
 	first := violations[0]
-	lines := filter(j.lines(), func(l line) bool { return l.id == "" || l.id == first.ID || j.spreads(l.id) && j.spreads(first.ID) })
+	lines := filter(j.lines(), func(l line) bool {
+		return l.id == "" || l.id == first.ID || j.spreads(l.id) && j.spreads(first.ID) || j.isOfCrontab(l.id) && j.isOfCrontab(first.ID)
+	})
 	i, _ := slices.BinarySearchFunc(lines, first.At, func(l line, t time.Duration) int { return cmp.Compare(l.at, t) })
 	return b.String() + j.format(lines[max(0, i-linesBefore):min(len(lines), i+linesAfter)])
 }
@@ -65,6 +67,12 @@ func (j *Journal) format(lines []line) string {
 
 func (j *Journal) spreads(id string) bool {
 	return slices.ContainsFunc(j.Story.Program.children(), func(c Child) bool { return c.ID == id && c.Placement.Spread })
+}
+
+// isOfCrontab reports whether an id of the journal is that of the crontab or of one of its lines.
+func (j *Journal) isOfCrontab(id string) bool {
+	c := j.Story.Program.Crontab
+	return c != nil && (id == crontabName || slices.ContainsFunc(c.Lines, func(l Line) bool { return l.ID == id }))
 }
 
 // line is one moment of a journal. Its id is empty if it concerns all.

@@ -1,10 +1,6 @@
 package story
 
-import (
-	"slices"
-	"strings"
-	"testing"
-)
+import "testing"
 
 // editedCrontab is rolled out, rolled back, reloaded and killed.
 var editedCrontab = Story{
@@ -29,19 +25,4 @@ func TestEditedLineStartsEachTickOnce(t *testing.T) {
 			t.Errorf("%d of %d ticks have started", got, want)
 		}
 	})
-}
-
-func TestRulesFindTheFaultsOfACrontab(t *testing.T) {
-	for want, damage := range map[string]func(*Journal){
-		"starts again":    func(j *Journal) { j.RunsOf("edited")[3].Tick -= 30 * second },
-		"has not started": func(j *Journal) { j.RunsOf("edited")[3].ID = "" },
-		"catches up":      func(j *Journal) { j.RunsOf("added")[0].Tick = 10 * second },
-		"lists the jobs":  func(j *Journal) { last(j.Snapshots).IDs[1].ID += "x" },
-	} {
-		j := Play(t, editedCrontab)
-		damage(j)
-		if violations := Check(j); !slices.ContainsFunc(violations, func(v Violation) bool { return strings.Contains(v.Text, want) }) {
-			t.Errorf("the rules find only %v, and not %q", violations, want)
-		}
-	}
 }
