@@ -25,7 +25,7 @@ func (standalone) Unpin()                      {}
 func (standalone) Terms() child.Terms[Job]     { return child.Terms[Job]{} }
 func (standalone) Joined(*child.Join)          {}
 func (standalone) Enter() bool                 { return true }
-func (standalone) Leave()                      {}
+func (standalone) Leave(bool)                  {}
 func (standalone) Changed() <-chan struct{}    { return nil }
 func (s standalone) Lifetime() context.Context { return s.lifetime }
 

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"highlander"
+	"highlander/internal/child"
 )
 
 func newTestLedger(t *testing.T, job Job, now time.Time) *ledger {
@@ -123,5 +124,30 @@ func TestSlowSaveCountsAgainstMaxLate(t *testing.T) {
 	l.advance(tick)
 	if l.dropIfLate(tick.Add(time.Second)) || !l.dropIfLate(tick.Add(2*time.Second)) || l.status().Counts != (Counts{Missed: 1}) {
 		t.Errorf("status %+v", l.status())
+	}
+}
+
+func TestAllOverlappingRunsFit(t *testing.T) {
+	now := at("2027-01-01T00:00:00Z")
+	l := newTestLedger(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Overlap: true, Rerun: true}, now)
+	l.node = strings.Repeat("x", 255)
+	l.Origin = child.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43)}
+	for _, name := range []Outcome{Succeeded, Failed, TimedOut, Interrupted, Missed, Skipped, countPaused, countTriggered} {
+		l.count(string(name), 9_999_999_999)
+	}
+	for range maxOverlap + MaxResults {
+		if l.handleRequest(now, newRequest(actionTrigger)) {
+			l.markStarted(now.Add(time.Hour))
+		}
+	}
+	l.beginWait(now)
+	l.endRetries()
+
+	data, err := l.encode()
+	must(t, err)
+	status, err := DecodeStatus(data)
+	must(t, err)
+	if len(status.Earlier) != maxOverlap-1 {
+		t.Errorf("%d earlier runs are stored", len(status.Earlier))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/host"
@@ -119,6 +120,7 @@ func (b *jobBuilder) build(entry cron.Entry) (cronJob, error) {
 
 	job := flags.newJob()
 	job.ID, job.namedID, job.Schedule = entry.ID, entry.NamedID, entry.Schedule
+	job.line, job.text = entry.Line, strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
 	if !flags.zoneGiven && entry.Getenv("CRON_TZ") == "" && dependsOnZone(job) {
 		b.usesDefaultZone = true
 	}

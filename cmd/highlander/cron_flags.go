@@ -11,6 +11,7 @@ import (
 
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cron"
+	"highlander/internal/child"
 )
 
 // cronFlags is the command line of "highlander cron". It does not change after parse.
@@ -41,7 +42,11 @@ type cronJob struct {
 	command   guard.Command
 	env       []string // beyond what it inherits
 	rawOutput bool
-	namedID   bool // its id comes from an id comment
+
+	// Of a line of a crontab.
+	line    int
+	text    string // what follows the schedule
+	namedID bool   // its id comes from an id comment
 }
 
 func addCronFlags(cmd *cobra.Command) *cronFlags {
@@ -158,7 +163,7 @@ func hasEnded(job cronJob) bool {
 	return err == nil && !isReboot(job) && schedule.Next(time.Now()).IsZero()
 }
 
-func isReboot(job cronJob) bool { return strings.EqualFold(strings.TrimSpace(job.Schedule), "@reboot") }
+func isReboot(job cronJob) bool { return child.IsReboot(job.Schedule) }
 
 func dependsOnZone(job cronJob) bool {
 	return !isReboot(job) && !strings.HasPrefix(strings.ToLower(strings.TrimSpace(job.Schedule)), "@every")

@@ -141,7 +141,7 @@ func (n *cronNode) update(jobs []cronJob) {
 	lines := make([]jobset.Job, len(jobs))
 	for i, job := range jobs {
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
-		lines[i] = jobset.Job{Job: job.Job, Line: fmt.Sprintf("%q %q %q %q", job.Schedule, job.Zone, job.command.Args, job.env)}
+		lines[i] = jobset.Job{Job: job.Job, Command: job.text, Env: job.env}
 		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.command.Shutdown)))
 	}
 	n.jobCount.Store(int64(len(jobs)))

@@ -3,6 +3,7 @@ package child
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 )
 
@@ -22,8 +23,9 @@ type Line[J any] interface {
 
 	// Enter reports whether the job may take ticks. If so, it calls Leave once it has saved and
 	// started what was due. The set waits for that before it lets another job take those ticks.
+	// idle says that it has no run that is going or is to be tried again, and nothing to save.
 	Enter() bool
-	Leave()
+	Leave(idle bool)
 
 	// Changed gets an element when the result of Terms or Enter may have changed.
 	Changed() <-chan struct{}
@@ -43,7 +45,8 @@ type Terms[J any] struct {
 // unless the crontab has a name.
 type Origin struct {
 	Crontab string `json:"crontab,omitempty"`
-	Line    string `json:"line,omitempty"` // a digest
+	Command string `json:"command,omitempty"` // a digest
+	Words   string `json:"words,omitempty"`   // one bit for each word of the line and of its variables
 }
 
 // OriginOf returns the origin in the checkpoint of a job.
@@ -59,7 +62,7 @@ func OriginOf(checkpoint []byte) Origin {
 type Join struct {
 	After time.Time // the ticks up to this time are not its own
 
-	// Former is the checkpoint that the same line had under another id, if any.
+	// Former is the checkpoint that a line with the same command had under another id, if any.
 	Former []byte
 }
 
@@ -75,3 +78,6 @@ func LineOf[J any](ctx context.Context) (Line[J], bool) {
 	line, ok := ctx.Value(lineKey{}).(Line[J])
 	return line, ok
 }
+
+// IsReboot reports whether a job with a schedule runs at each take-over, instead of at ticks.
+func IsReboot(schedule string) bool { return strings.EqualFold(strings.TrimSpace(schedule), "@reboot") }

@@ -23,6 +23,9 @@ type line struct {
 	entered bool
 	pinned  bool
 	stopped bool
+
+	temporary  bool // the line closes as soon as its job is idle
+	handedOver bool // it has done so
 }
 
 var _ child.Line[cron.Job] = (*line)(nil)
@@ -43,7 +46,8 @@ func (l *line) open(job Job, join *child.Join) bool {
 
 	l.closed = false
 	l.terms.Job = &job.Job
-	l.terms.Origin = job.origin(l.term.set.Name)
+	l.terms.Origin = job.origin
+	l.temporary = job.isAlias
 	if join != nil {
 		l.terms.Join = join
 	}
@@ -51,12 +55,12 @@ func (l *line) open(job Job, join *child.Join) bool {
 	return true
 }
 
-// close keeps the job from entering again, and reports whether the line was open.
+// close keeps the job from entering again, and reports whether that is the first call since open.
 func (l *line) close() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	wasOpen := !l.closed
-	l.closed = true
+	wasOpen := !l.closed || l.handedOver
+	l.closed, l.handedOver = true, false
 	l.stopIfIdle()
 	return wasOpen
 }
@@ -66,6 +70,14 @@ func (l *line) stopIfIdle() {
 		l.stopped = true
 		l.stop()
 	}
+}
+
+// shutDown stops the scheduler of a closed line. Runs get their time to drain.
+func (l *line) shutDown() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stopped = true
+	l.stop()
 }
 
 // awaitLeave returns when the job has saved and started the tick that it was taking, if any. That
@@ -91,6 +103,18 @@ func (l *line) hasJoined() bool {
 	return !l.closed && l.terms.Join == nil
 }
 
+func (l *line) isTemporary() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.temporary
+}
+
+func (l *line) isHandedOver() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.handedOver
+}
+
 func (l *line) hasStopped() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +134,7 @@ func (l *line) Joined(join *child.Join) {
 	defer l.mu.Unlock()
 	if join != nil && join == l.terms.Join {
 		l.terms.Join = nil
-		notify(l.term.joined)
+		notify(l.term.changed)
 	}
 }
 
@@ -122,11 +146,15 @@ func (l *line) Enter() bool {
 	return l.entered
 }
 
-func (l *line) Leave() {
+func (l *line) Leave(idle bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entered = false
 	l.left.Broadcast()
+	if idle && l.temporary && !l.closed {
+		l.closed, l.handedOver = true, true
+		notify(l.term.changed)
+	}
 	l.stopIfIdle()
 }
 

@@ -10,7 +10,6 @@ package jobset
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -18,7 +17,6 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/async"
-	"highlander/internal/child"
 )
 
 // Config describes a set.
@@ -32,23 +30,6 @@ type Config struct {
 	// OnChange, if set, is called with what there is to monitor on this node, at first and whenever
 	// that changes. Calls do not overlap.
 	OnChange func([]*highlander.Singleton, []*cron.Scheduler)
-}
-
-// Job is one line of a crontab.
-type Job struct {
-	cron.Job
-
-	// Line is what the line does and when, in any form. In a named set, a job whose id changes
-	// keeps its history and its pause if Line stays the same.
-	Line string
-}
-
-// origin returns what the state of the job says about it in the set with a name.
-func (j Job) origin(name string) child.Origin {
-	if name == "" {
-		return child.Origin{}
-	}
-	return child.Origin{Crontab: name, Line: fmt.Sprintf("%x", keyOf(j.Line))}
 }
 
 // Set is the jobs of a crontab on one node.
@@ -94,6 +75,7 @@ func (s *Set) Update(jobs []Job) {
 	for i := range jobs {
 		jobs[i].ID = JobID(s.Name, jobs[i].ID)
 		jobs[i].Logger = s.Logger
+		jobs[i].origin = jobs[i].originIn(s.Name)
 	}
 
 	s.mu.Lock()

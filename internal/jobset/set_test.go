@@ -1,8 +1,10 @@
 package jobset
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -200,9 +202,7 @@ func TestLineKeepsItsHistoryAndPauseUnderAnotherID(t *testing.T) {
 		w.until("1h30m")
 		must(t, w.client.Pause(t.Context(), "shop/old"))
 		must(t, w.client.Pause(t.Context(), "shop/same"))
-		renamed := old
-		renamed.ID = "renamed"
-		a.reload(renamed, same, edited)
+		a.reload(withID("renamed", old), same, edited)
 
 		w.until("2h30m")
 		w.expectStarts("edited@02:00/a old@01:00/a same@01:00/a")
@@ -331,11 +331,11 @@ func TestStoredRosterIsRead(t *testing.T) {
 	}
 }
 
-func TestFloorIsNotBeforeATickOfARemovedLine(t *testing.T) {
+func TestEditedLineBeginsAfterTheLastTickThatWasStarted(t *testing.T) {
 	noon := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 	behind := noon.Add(-50 * time.Millisecond)
 	minutely := func(last time.Time, running *cron.Result) []removedJob {
-		return []removedJob{{recent: true, status: cron.Status{Last: last, Next: last.Add(time.Minute), Running: running}}}
+		return []removedJob{{status: cron.Status{Last: last, Next: last.Add(time.Minute), Running: running}}}
 	}
 
 	for name, test := range map[string]struct {
@@ -347,8 +347,112 @@ func TestFloorIsNotBeforeATickOfARemovedLine(t *testing.T) {
 		"the tick was skipped":    {minutely(noon, &cron.Result{Tick: noon.Add(-time.Minute), Attempts: 1}), behind},
 		"the tick was given back": {minutely(noon, &cron.Result{Tick: noon}), behind},
 	} {
-		if got := floorOf(edited, test.removed, behind); !got.Equal(test.want) {
-			t.Errorf("%s: the floor is %v, want %v", name, got, test.want)
+		if got := joinOf(edited, nil, test.removed, behind).After; !got.Equal(test.want) {
+			t.Errorf("%s: it begins after %v, want %v", name, got, test.want)
 		}
 	}
+}
+
+// withID returns a line under another id.
+func withID(id string, job Job) Job {
+	job.ID = id
+	return job
+}
+
+func TestLineWithANewIDDoesNotOverlapItself(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 90*time.Minute)
+		a := w.serve("a", slow)
+		w.until("1h10m")
+		a.reload(withID("named", slow))
+		w.until("3h10m")
+		w.expectStarts("named@03:00/a slow@01:00/a")
+		w.expectIDs("shop shop/named")
+		if got := w.status("shop/named").Counts; got != (cron.Counts{Succeeded: 1, Skipped: 1}) {
+			t.Errorf("the line has %+v", got)
+		}
+	})
+}
+
+func TestRunThatARolloutInterruptsIsRerunUnderANewID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 20*time.Minute)
+		slow.Rerun = true
+		a := w.serve("a", slow)
+		w.serve("b", withID("named", slow))
+		w.until("1h10m")
+		a.stop()
+		w.until("1h50m")
+		w.expectStarts("named@01:00/b slow@01:00/a")
+		if results := w.status("shop/named").Results; len(results) != 1 || results[0].Attempts != 2 {
+			t.Errorf("the line has %+v", results)
+		}
+	})
+}
+
+func TestLinesWithOneCommandKeepTheirOwnPauses(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		backup := func(id string, env ...string) Job {
+			job := withID(id, old)
+			job.Env = env
+			return job
+		}
+		a := w.serve("a", backup("a1", "DB=a"), backup("b1", "DB=b"))
+		w.until("10m")
+		must(t, w.client.Pause(t.Context(), "shop/b1"))
+		rescheduled := backup("b2", "PATH=/bin", "DB=b")
+		rescheduled.Schedule = "30 * * * *"
+		a.reload(rescheduled, backup("a2", "PATH=/bin", "DB=a"))
+		w.until("1h40m")
+		w.expectStarts("a2@01:00/a")
+	})
+}
+
+func TestOnlyTheEditedLineCatchesUp(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		before, after, added := old, edited, hourly("added", 0)
+		before.Command, after.Command, added.Command = "php artisan mail", "php artisan mail >> log", "php artisan purge --all"
+		a := w.serve("a", before)
+		w.until("30m")
+		a.stop()
+		w.until("1h10m")
+		w.serve("b", added, after)
+		w.expectStarts("edited@01:00/b")
+	})
+}
+
+func TestEditedDaemonReplacesTheOldOne(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var running atomic.Int32
+		daemon := func(id string) Job {
+			return Job{Command: "./" + id, Job: cron.Job{ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
+				defer running.Add(-1)
+				if running.Add(1) > 1 {
+					t.Error("two daemons run")
+				}
+				<-ctx.Done()
+				return nil
+			}}}
+		}
+		a := w.serve("a", daemon("old"))
+		w.until("10m")
+		a.reload(daemon("edited"))
+		w.until("20m")
+		a.reload()
+		w.until("30m")
+		w.expectStarts("edited@00:10/a old@00:00/a")
+		w.expectIDs("shop")
+	})
+}
+
+func TestJobThatComesBackBehindTheHolderIsRetired(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old)
+		a.reload()
+		w.until("10m")
+		w.expectIDs("shop")
+		must(t, highlander.Run(t.Context(), w.operator, "shop/old", func(context.Context) error { return nil }, highlander.WithLogger(quiet)))
+		w.until("11m")
+		w.expectIDs("shop")
+	})
 }

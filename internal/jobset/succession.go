@@ -1,7 +1,9 @@
 package jobset
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"highlander"
@@ -18,51 +20,85 @@ type removedJob struct {
 	highlander.IDStatus
 	status cron.Status
 	origin child.Origin
-	recent bool // the version before this one had it
 }
 
 // removedJobs returns the jobs of a crontab in a report, except those that are kept. Other ids may
 // begin with its name, too.
-func removedJobs(report highlander.Report, name string, kept map[string]bool, before roster) []removedJob {
+func removedJobs(report highlander.Report, name string, kept []Job) []removedJob {
 	var removed []removedJob
+	isKept := idsOf(kept)
 	for _, id := range report.IDs {
-		if kept[id.ID] {
+		if isKept[id.ID] || !strings.HasPrefix(id.ID, JobID(name, "")) {
 			continue
 		}
 		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil && status.Crontab == name {
-			removed = append(removed, removedJob{IDStatus: id, status: status, origin: child.OriginOf(id.Checkpoint), recent: before.has(id.ID)})
+			removed = append(removed, removedJob{IDStatus: id, status: status, origin: child.OriginOf(id.Checkpoint)})
 		}
 	}
 	return removed
 }
 
-// joinOf returns where a job goes on that joins the crontab with a name.
-func joinOf(job Job, name string, removed []removedJob, now time.Time) *child.Join {
-	join := &child.Join{After: floorOf(job, removed, now)}
-	origin := job.origin(name)
-	if i := slices.IndexFunc(removed, func(r removedJob) bool { return r.recent && r.origin == origin }); i >= 0 {
-		join.Former = removed[i].Checkpoint
+// predecessors returns the removed job that each joining one most likely replaces, by id. That is
+// one with the same command, or else one whose next tick it shares. No two get the same.
+func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
+	type pair struct {
+		id       string
+		removed  *removedJob
+		edited   int // 1 if the command differs
+		distance int
 	}
-	return join
-}
-
-// floorOf returns the time after which a job that joins at now takes its ticks.
-//
-// If its next tick is that of a job which has just been removed, it may be an edit of that job, and
-// goes on where that has stopped. Otherwise it does not catch up. Since nothing says which line has
-// become which, it never takes a tick that any removed job has started.
-func floorOf(job Job, removed []removedJob, now time.Time) time.Time {
-	schedule, err := cron.Parse(job.Schedule, job.Zone)
-	if err != nil { // its Serve reports that
-		return now
-	}
-
-	floor := now
-	for _, r := range removed {
-		if last, next := r.progress(); r.recent && !next.IsZero() && last.Before(floor) && schedule.Next(last).Equal(next) {
-			floor = last
+	var pairs []pair
+	for _, job := range joining {
+		schedule := job.schedule()
+		for i := range removed {
+			r := &removed[i]
+			if r.origin.Command == job.origin.Command {
+				pairs = append(pairs, pair{job.ID, r, 0, distance(r.origin, job.origin)})
+			} else if r.sharesNextRun(job, schedule) {
+				pairs = append(pairs, pair{job.ID, r, 1, distance(r.origin, job.origin)})
+			}
 		}
 	}
+	slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Or(a.edited-b.edited, a.distance-b.distance) })
+
+	found, taken := map[string]*removedJob{}, map[string]bool{}
+	for _, p := range pairs {
+		if found[p.id] == nil && !taken[p.removed.ID] {
+			found[p.id], taken[p.removed.ID] = p.removed, true
+		}
+	}
+	return found
+}
+
+// sharesNextRun reports whether a job with a schedule would run when r was to run next.
+func (r removedJob) sharesNextRun(job Job, schedule cron.Schedule) bool {
+	if child.IsReboot(job.Schedule) {
+		return child.IsReboot(r.status.Schedule)
+	}
+	last, next := r.progress()
+	return !next.IsZero() && schedule.Next(last).Equal(next)
+}
+
+// joinOf returns where a job goes on that joins at now. Without a predecessor it does not catch up.
+func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Time) *child.Join {
+	if predecessor == nil {
+		return &child.Join{After: floorOf(job, now, removed, now)}
+	}
+
+	last, _ := predecessor.progress()
+	if predecessor.origin.Command == job.origin.Command {
+		return &child.Join{After: last, Former: predecessor.Checkpoint}
+	}
+	if predecessor.status.IsAhead(now) {
+		last = now
+	}
+	return &child.Join{After: floorOf(job, last, removed, now)}
+}
+
+// floorOf returns the time after which a job takes its ticks that would otherwise go on from floor.
+// Since its predecessor is only a guess, it takes no tick that any removed job has started.
+func floorOf(job Job, floor time.Time, removed []removedJob, now time.Time) time.Time {
+	schedule := job.schedule()
 	for _, r := range removed {
 		// This tick is later than now if the clock of this node is a little behind.
 		tick := r.lastStarted()

@@ -18,7 +18,7 @@ type term struct {
 	options []highlander.Option // of the jobs
 	values  context.Context     // for the jobs; it does not end
 	lines   map[string]*line    // by id, until they have stopped
-	joined  chan struct{}       // has an element when a line has joined
+	changed chan struct{}       // has an element when a line has joined or has been handed over
 
 	mu     sync.Mutex
 	pinned int // lines
@@ -44,7 +44,7 @@ func newTerm(ctx context.Context, s *Set, tenure tenure, options []highlander.Op
 		options: options,
 		values:  context.WithoutCancel(ctx),
 		lines:   map[string]*line{},
-		joined:  make(chan struct{}, 1),
+		changed: make(chan struct{}, 1),
 	}
 }
 
@@ -72,8 +72,15 @@ func (t *term) isOpen(id string) bool {
 	return l != nil && l.isOpen()
 }
 
+// isHandedOver reports whether the job with an id was served for a line with another id, and has
+// become idle.
+func (t *term) isHandedOver(id string) bool {
+	l := t.lines[id]
+	return l != nil && l.isHandedOver()
+}
+
 // closeAllBut returns when only the given jobs can take another tick, with the ids that it has
-// closed. Runs go on to their ends.
+// closed. Runs go on to their ends, except those of @reboot, which may have none.
 func (t *term) closeAllBut(jobs []Job) (closed []string) {
 	kept := idsOf(jobs)
 	for id, l := range t.lines {
@@ -82,10 +89,14 @@ func (t *term) closeAllBut(jobs []Job) (closed []string) {
 		}
 	}
 	for _, id := range closed {
-		t.lines[id].awaitLeave()
+		l := t.lines[id]
+		if child.IsReboot(l.Terms().Job.Schedule) {
+			l.shutDown()
+		}
+		l.awaitLeave()
 	}
 
-	maps.DeleteFunc(t.lines, func(_ string, l *line) bool { return l.hasStopped() })
+	maps.DeleteFunc(t.lines, func(id string, l *line) bool { return !kept[id] && l.hasStopped() })
 	return closed
 }
 
@@ -95,7 +106,7 @@ func (t *term) end() {
 		l.close()
 	}
 	for _, l := range t.lines {
-		l.stop()
+		l.shutDown()
 	}
 	for _, l := range t.lines {
 		l.awaitLeave()
@@ -119,12 +130,4 @@ func (t *term) unpin() {
 	if t.pinned--; t.pinned == 0 {
 		t.tenure.Unpin()
 	}
-}
-
-func idsOf(jobs []Job) map[string]bool {
-	ids := make(map[string]bool, len(jobs))
-	for _, job := range jobs {
-		ids[job.ID] = true
-	}
-	return ids
 }

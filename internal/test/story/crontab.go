@@ -26,7 +26,8 @@ type Crontab struct {
 type Line struct {
 	Job
 	Overlap bool
-	Edited  bool    // it has another id in each version
+	Edited  bool    // it has another command in each version
+	Renamed bool    // it has another id in each version, as an edited one does
 	Only    Version // the one version that has it; all if zero
 }
 
@@ -35,10 +36,18 @@ func (l Line) idIn(v Version) string {
 	switch {
 	case l.Only != 0 && l.Only != v:
 		return ""
-	case l.Edited:
+	case l.Edited || l.Renamed:
 		return fmt.Sprintf("%s-v%d", l.ID, v)
 	}
 	return l.ID
+}
+
+// commandIn returns the command of the line in a version of the crontab.
+func (l Line) commandIn(v Version) string {
+	if l.Edited && v == newVersion {
+		return "./run " + l.ID + " >> log"
+	}
+	return "./run " + l.ID
 }
 
 // idsIn returns the ids that the cluster has for the lines of a version, sorted.
@@ -68,7 +77,7 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 		if id == "" {
 			continue
 		}
-		jobs = append(jobs, jobset.Job{Line: id, Job: cron.Job{
+		jobs = append(jobs, jobset.Job{Command: line.commandIn(v), Job: cron.Job{
 			ID:       id,
 			Schedule: fmt.Sprintf("@every %ds", line.Every/time.Second),
 			Drain:    line.Drain,

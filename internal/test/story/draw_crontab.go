@@ -32,5 +32,5 @@ func (d dice) line(id string) Line {
 	job := Job{Child: Child{ID: id}, Every: oneOf(d, 15*second, 30*second, 30*second, 1*minute)}
 	job.Takes = oneOf(d, 50*ms, 1*second, job.Every/2, job.Every*3/2)
 	job.Drain = oneOf(d, 0, 0, -1, 45*second)
-	return Line{Job: job, Overlap: d.chance(30), Edited: d.chance(50), Only: oneOf(d, 0, 0, 0, 0, oldVersion, newVersion)}
+	return Line{Job: job, Overlap: d.chance(30), Edited: d.chance(40), Renamed: d.chance(30), Only: oneOf(d, 0, 0, 0, 0, oldVersion, newVersion)}
 }

@@ -26,12 +26,12 @@ func (c *checker) checkCrontab() {
 	c.checkRetired()
 }
 
-// checkLineOnce requires that no tick starts twice. Runs of different versions of a line may overlap.
+// checkLineOnce requires that no tick starts twice. Runs with different commands may overlap.
 func (c *checker) checkLineOnce(line Line) {
 	runs := c.runs[line.ID]
 	for i, r := range runs {
 		for _, earlier := range runs[:i] {
-			sameJob := line.idIn(earlier.CrontabVersion) == line.idIn(r.CrontabVersion)
+			sameJob := line.commandIn(earlier.CrontabVersion) == line.commandIn(r.CrontabVersion)
 			switch {
 			case earlier.Tick == r.Tick:
 				c.failf(line.ID, r.From, "tick %s starts again", clock(r.Tick))

@@ -1,0 +1,218 @@
+package jobset
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/internal/child"
+	"highlander/internal/retry"
+)
+
+const (
+	// requestTimeout limits a round of retirements, and the last save.
+	requestTimeout = 5 * time.Second
+
+	firstRetry    = 50 * time.Millisecond
+	retryInterval = time.Second
+)
+
+// nameHolder serves the jobs during one lease of the name. The goroutine of hold owns its fields.
+type nameHolder struct {
+	*term
+	inspector highlander.Inspector
+	state     child.Checkpointer
+	log       *slog.Logger
+
+	saved    roster          // as in the checkpoint
+	version  []Job           // the active one
+	jobs     []Job           // version, with the ids under which its lines are served now
+	deferred []deferredJob   // of jobs
+	closed   map[string]bool // the ids that this holder has removed, until they are retired
+	pauses   retry.Backoff   // between attempts to retire jobs
+}
+
+// deferredJob is a job with the schedule @reboot that waits for the end of the one that it replaces.
+type deferredJob struct {
+	job  Job
+	join *child.Join
+	id   string // of that one
+}
+
+// hold returns when ctx has ended or the roster cannot be saved, and no job can take another tick.
+func (h *nameHolder) hold(ctx context.Context) error {
+	data, err := h.state.Load(ctx)
+	if err != nil {
+		return err
+	}
+	if h.saved, err = decodeRoster(data); err != nil {
+		return err
+	}
+
+	defer h.end()
+	err = h.activateLatest(ctx)
+	retireAt := time.Now()
+	for err == nil {
+		select {
+		case <-h.set.updated:
+			err, retireAt = h.activateLatest(ctx), time.Now()
+		case <-h.changed:
+			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isHandedOver(job.ID) }) {
+				err, retireAt = h.activate(ctx), time.Now()
+			} else {
+				err = h.save(ctx, h.roster())
+			}
+		case <-time.After(time.Until(retireAt)):
+			retireAt = time.Now().Add(h.retire(ctx))
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return err
+}
+
+// end ends the term, and saves the jobs that have joined at the last moment. If that fails, they
+// join again under the next holder, which repeats no tick.
+func (h *nameHolder) end() {
+	r := h.roster()
+	maps.Copy(r, h.saved) // only an activation that goes on removes jobs
+	h.term.end()
+	if h.tenure.lasts() {
+		ctx, cancel := context.WithTimeout(h.values, requestTimeout)
+		defer cancel()
+		_ = h.save(ctx, r)
+	}
+}
+
+// activateLatest makes this node's latest version the active one.
+func (h *nameHolder) activateLatest(ctx context.Context) error {
+	drain(h.set.updated)
+	h.version = h.set.version()
+	if err := h.activate(ctx); err != nil {
+		return err
+	}
+	h.log.Info("the crontab is active on this node", "jobs", len(h.version))
+	return nil
+}
+
+// activate serves the lines of the active version, and closes all others.
+//
+// A line whose id has changed, and not its command, is served under its former id until it is idle.
+// So it does not overlap with itself, and an open run is recorded or rerun as that of any line.
+func (h *nameHolder) activate(ctx context.Context) error {
+	now := time.Now().Round(0)
+	before := h.roster()
+	maps.Copy(before, h.saved)
+
+	var jobs, joining []Job
+	for _, job := range h.version {
+		if h.saved.has(job.ID) || h.isOpen(job.ID) {
+			h.open(job, nil)
+			jobs = append(jobs, job)
+		} else {
+			joining = append(joining, job)
+		}
+	}
+
+	removed, err := h.awaitRemoved(ctx, h.version)
+	if err != nil {
+		return err
+	}
+	formers := predecessors(joining, inRoster(removed, before))
+	joining = slices.DeleteFunc(joining, func(job Job) bool {
+		alias, ok := h.aliasOf(job, formers[job.ID])
+		if ok {
+			h.open(alias, nil)
+			jobs = append(jobs, alias)
+		}
+		return ok
+	})
+
+	h.jobs = slices.Concat(jobs, joining)
+	for _, id := range h.closeAllBut(h.jobs) {
+		h.closed[id] = true
+	}
+	h.pauses = retry.Backoff{First: firstRetry, Max: retryInterval}
+	return h.admit(ctx, joining, formers, now)
+}
+
+// aliasOf returns a job under the id of its predecessor, if it has to be served so for now.
+func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
+	if former == nil || former.origin.Command != job.origin.Command || child.IsReboot(job.Schedule) || h.isHandedOver(former.ID) {
+		return Job{}, false
+	}
+	if !h.isOpen(former.ID) || !h.lines[former.ID].isTemporary() {
+		h.log.Info("a line has a new id, which it takes when it has no run", "job", former.ID, "new", job.ID)
+	}
+	job.ID, job.isAlias = former.ID, true
+	return job, true
+}
+
+// admit opens the jobs that join. The lines that they replace must be closed.
+func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[string]*removedJob, now time.Time) error {
+	h.deferred = nil
+	removed, err := h.awaitRemoved(ctx, h.jobs) // with their last ticks
+	if err != nil {
+		return err
+	}
+	// Removed jobs leave the roster before others take their ticks, or a rollback would repeat those.
+	if err := h.save(ctx, h.roster()); err != nil {
+		return err
+	}
+
+	for _, job := range joining {
+		var former *removedJob
+		if i := slices.IndexFunc(removed, func(r removedJob) bool { return formers[job.ID] != nil && r.ID == formers[job.ID].ID }); i >= 0 {
+			former = &removed[i]
+		}
+
+		join := joinOf(job, former, removed, now)
+		if former != nil && child.IsReboot(job.Schedule) {
+			h.deferred = append(h.deferred, deferredJob{job, join, former.ID})
+		} else {
+			h.open(job, join)
+		}
+	}
+	return nil
+}
+
+// awaitRemoved asks the cluster for the jobs of the crontab that are not kept, until it answers or
+// ctx ends.
+func (h *nameHolder) awaitRemoved(ctx context.Context, kept []Job) ([]removedJob, error) {
+	pause := retry.Backoff{First: firstRetry, Max: retryInterval}
+	for {
+		report, err := h.inspector.Inspect(ctx)
+		if err == nil || !pause.Sleep(ctx) {
+			return removedJobs(report, h.set.Name, kept), err
+		}
+	}
+}
+
+func inRoster(removed []removedJob, r roster) []removedJob {
+	return slices.DeleteFunc(slices.Clone(removed), func(job removedJob) bool { return !r.has(job.ID) })
+}
+
+// roster returns the jobs of the active version that have joined it.
+func (h *nameHolder) roster() roster {
+	r := roster{}
+	for _, job := range h.jobs {
+		if l := h.lines[job.ID]; h.saved.has(job.ID) || l != nil && l.hasJoined() {
+			r.add(job.ID)
+		}
+	}
+	return r
+}
+
+func (h *nameHolder) save(ctx context.Context, r roster) error {
+	if maps.Equal(r, h.saved) {
+		return nil
+	}
+	if err := h.state.Save(ctx, r.encode()); err != nil {
+		return err
+	}
+	h.saved = r
+	return nil
+}

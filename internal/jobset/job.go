@@ -1,0 +1,69 @@
+package jobset
+
+import (
+	"encoding/base64"
+	"fmt"
+	"math/bits"
+	"slices"
+	"strings"
+	"time"
+
+	"highlander/cron"
+	"highlander/internal/child"
+)
+
+// Job is one line of a crontab. Its Schedule must be set, not its Custom.
+type Job struct {
+	cron.Job
+
+	// Command and Env tell a named set which line has become which. Only digests are stored.
+	Command string
+	Env     []string
+
+	origin  child.Origin // set by Update
+	isAlias bool         // ID is the one that the line had before, and is used until the job is idle
+}
+
+// originIn returns what the state of the job says about it in the set with a name.
+func (j Job) originIn(name string) child.Origin {
+	if name == "" {
+		return child.Origin{}
+	}
+
+	var words [32]byte
+	for _, word := range slices.Concat(strings.Fields(j.Command), j.Env, []string{j.Schedule + " " + j.Zone.String()}) {
+		bit := keyOf(word)[0]
+		words[bit/8] |= 1 << (bit % 8)
+	}
+	return child.Origin{Crontab: name, Command: fmt.Sprintf("%x", keyOf(j.Command)), Words: base64.RawStdEncoding.EncodeToString(words[:])}
+}
+
+// distance returns about how many words only one of two lines has.
+func distance(a, b child.Origin) (n int) {
+	x, _ := base64.RawStdEncoding.DecodeString(a.Words) // after an error, lines are only less alike
+	y, _ := base64.RawStdEncoding.DecodeString(b.Words)
+	for i := range min(len(x), len(y)) {
+		n += bits.OnesCount8(x[i] ^ y[i])
+	}
+	return n
+}
+
+// schedule returns the schedule of the job. One that is not valid has no ticks; its Serve reports that.
+func (j Job) schedule() cron.Schedule {
+	if schedule, err := cron.Parse(j.Schedule, j.Zone); err == nil {
+		return schedule
+	}
+	return noTicks{}
+}
+
+type noTicks struct{}
+
+func (noTicks) Next(time.Time) time.Time { return time.Time{} }
+
+func idsOf(jobs []Job) map[string]bool {
+	ids := make(map[string]bool, len(jobs))
+	for _, job := range jobs {
+		ids[job.ID] = true
+	}
+	return ids
+}

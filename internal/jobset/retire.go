@@ -1,0 +1,81 @@
+package jobset
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/child"
+)
+
+// reviewInterval is how often a holder looks for removed jobs although it knows of none. In an
+// embedded cluster, a holder that was frozen may bring some back.
+const reviewInterval = 30 * time.Second
+
+// retire has the cluster forget the removed jobs whose last runs have ended, and opens the jobs that
+// have waited for those. It returns when to call it again.
+func (h *nameHolder) retire(ctx context.Context) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	report, err := h.inspector.Inspect(ctx)
+	if err != nil {
+		return retryInterval
+	}
+
+	// A job that was removed before its first save has no state that names its crontab.
+	kept := idsOf(h.jobs)
+	left := map[string]cron.Status{}
+	for _, id := range report.IDs {
+		if h.closed[id.ID] && !kept[id.ID] {
+			left[id.ID] = cron.Status{}
+		}
+	}
+	for _, r := range removedJobs(report, h.set.Name, h.jobs) {
+		left[r.ID] = r.status
+	}
+	for _, id := range report.IDs {
+		if status, ok := left[id.ID]; ok && id.Holder.Node == "" && h.forget(ctx, id.ID, status) {
+			delete(left, id.ID)
+		}
+	}
+
+	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := left[id]; return !ok })
+	h.deferred = slices.DeleteFunc(h.deferred, func(d deferredJob) bool {
+		_, waits := left[d.id]
+		if !waits {
+			h.open(d.job, d.join)
+		}
+		return !waits
+	})
+	if len(left) > 0 {
+		return h.pauses.Next()
+	}
+	return reviewInterval
+}
+
+// forget retires one job, and reports whether it is gone.
+func (h *nameHolder) forget(ctx context.Context, id string, last cron.Status) bool {
+	if err := h.inspector.Forget(ctx, id); err != nil {
+		return errors.Is(err, highlander.ErrUnknownID)
+	}
+
+	// The record goes with the job, so the log has to say this.
+	if run, ok := unfinishedRun(last); ok {
+		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
+	}
+	h.log.Info("a job that is no longer in the crontab is retired", "job", id)
+	return true
+}
+
+// unfinishedRun returns the last run of a job that nobody holds, if that has started and not finished.
+func unfinishedRun(s cron.Status) (cron.Result, bool) {
+	run, ok := s.LastRun()
+	if s.Running != nil && s.Running.Attempts > 0 {
+		run, ok = *s.Running, true
+	}
+	return run, ok && !child.IsReboot(s.Schedule) && (run.Outcome == "" || run.Outcome == cron.Interrupted)
+}
