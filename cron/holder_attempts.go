@@ -48,6 +48,7 @@ func (h *holder) collectAttempts() {
 	if len(h.attempts) == 0 {
 		return
 	}
+	h.leaving = h.runCtx.Err() != nil
 	if h.attempts = slices.DeleteFunc(h.attempts, h.collect); len(h.attempts) == 0 {
 		h.control.Unpin()
 		h.line.Unpin()

@@ -1,6 +1,9 @@
 package cron
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestRebootJobRunsAtEachTakeOver(t *testing.T) {
 	inWorld(t, func(w *world) {
@@ -14,5 +17,27 @@ func TestRebootJobRunsAtEachTakeOver(t *testing.T) {
 		w.Crash("b")
 		w.until("3h")
 		w.expect("a 00:00, b 01:00, c 02:00", "00:00 succeeded, 01:00 succeeded, 02:00 succeeded")
+	})
+}
+
+func TestDaemonThatMovesHasNotFailed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		job := Job{Schedule: "@reboot", Run: taking(100 * time.Hour)}
+		stop := w.serve("a", job)
+		w.serve("b", job)
+		w.serve("c", job)
+		w.until("1h")
+		stop()
+		w.until("2h")
+		w.Crash("b")
+		w.until("3h")
+		w.expect("a 00:00, b 01:00, c 02:00", "")
+
+		must(w.t, w.client.Stop(w.t.Context(), "job"))
+		w.expect("a 00:00, b 01:00, c 02:00", "02:00 interrupted")
+		must(w.t, w.client.Trigger(w.t.Context(), "job"))
+		if run, ok := w.status().LastRun(); ok {
+			w.t.Errorf("while the daemon runs, its last run is %+v", run)
+		}
 	})
 }

@@ -26,6 +26,7 @@ type ledger struct {
 	reportDue    time.Time // until then, the open runs of an earlier holder wait for their reports
 	dropped      bool      // a tick was dropped after its save, and no attempt has started since
 	takeOverDue  bool      // the run of a job with the schedule @reboot has not begun
+	leaving      bool      // the runs were told to stop because this holder ends
 	inBackground int       // attempts of this holder whose background processes are running
 
 	// Since the last save.
@@ -128,6 +129,12 @@ func (l *ledger) runAtTakeOver(now time.Time) {
 		l.beginRun(now, &entry{Tick: milliOf(now)})
 	}
 	l.takeOverDue = false
+}
+
+// isReplacedAtTakeOver reports whether a run of @reboot was interrupted by a change of holder. That
+// is how a daemon ends, and no work is lost, so it is not recorded.
+func (l *ledger) isReplacedAtTakeOver(run *entry) bool {
+	return l.plan.runsAtTakeOver() && run.Outcome == Interrupted && !run.Final && (l.leaving || l.takeOverDue)
 }
 
 // retry begins the next attempt of a run that waits for one, or gives the run up.
@@ -289,6 +296,12 @@ func (l *ledger) endAttempt(now time.Time, run *entry, end attemptEnd) {
 		return
 	}
 
+	if l.isReplacedAtTakeOver(run) {
+		l.log.Info("run has ended with its holder, and the next holder starts another", attrs...)
+		l.dropRun(run)
+		return
+	}
+
 	attrs = append(attrs, "outcome", end.outcome, "ran_on", run.Node, "error", end.cause)
 	pause, again := l.plan.retryPause(run)
 	replaced := run != l.Run && end.outcome != Interrupted // a later run has taken the place of its retries
@@ -336,7 +349,10 @@ func (l *ledger) closeRun(run *entry) {
 	} else {
 		l.record(*run)
 	}
+	l.dropRun(run)
+}
 
+func (l *ledger) dropRun(run *entry) {
 	l.Earlier = slices.DeleteFunc(l.Earlier, func(open *entry) bool { return open == run })
 	if run == l.Run {
 		l.Run, l.RetryAt = nil, 0

@@ -3,6 +3,8 @@ package cron
 import (
 	"errors"
 	"time"
+
+	"highlander/internal/child"
 )
 
 // MaxResults is the length of the longest Status.Results.
@@ -143,8 +145,12 @@ func (s Status) Due() time.Time {
 	return due
 }
 
-// LastRun returns the newest result that is a run, and false if there is none.
+// LastRun returns the newest result that is a run, and false if there is none. With the schedule
+// @reboot there is none while a run is going, which may be for as long as its holder lives.
 func (s Status) LastRun() (Result, bool) {
+	if child.IsReboot(s.Schedule) && s.Running != nil && s.Running.Outcome == "" {
+		return Result{}, false
+	}
 	for _, r := range s.Results {
 		if r.Attempts > 0 {
 			return r, true

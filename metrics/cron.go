@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/digest"
 )
 
 // OfJobs returns the metrics of scheduled jobs; cron_alerts.yaml has rules for them. Register
@@ -109,7 +110,7 @@ func collectJob(id string, status cron.Status, metrics chan<- prometheus.Metric)
 		gauge("due_timestamp_seconds", float64(due.Unix()), "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused.")
 	}
 	if run, ok := status.LastRun(); ok {
-		gauge("last_run_failed", oneIf(run.Outcome.IsFailure()), "1 if the last run failed, timed out or was interrupted, else 0.")
+		gauge("last_run_failed", oneIf(digest.HasFailed(run)), "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.")
 		gauge("last_run_duration_seconds", run.Duration.Seconds(), "How long the last run took.")
 	}
 }

@@ -107,3 +107,9 @@ func TestNewsOfAFlappingIDIsBoundedAndNotGrouped(t *testing.T) {
 func TestStartTimeIsShownAsNewest(t *testing.T) {
 	expectLines(t, []int64{-1, math.MaxInt32, night.UnixMilli()}, Priority, "-1", "2147483647", "newest")
 }
+
+func TestRunWhoseBackgroundWorkWasStoppedIsAProblem(t *testing.T) {
+	job := running("sync", "a#1", "b#1")
+	job.Checkpoint = []byte(`{"cron":1,"last":"2027-03-01T00:00:00Z","results":[{"t":1,"o":"succeeded","n":"a#1","a":1,"b":"stopped"}]}`)
+	expectLines(t, Problems([]highlander.IDStatus{job}), Problem.String, "sync: last run failed, on a (its background processes were stopped)")
+}

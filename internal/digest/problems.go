@@ -66,10 +66,12 @@ func ProblemOf(id highlander.IDStatus) (Problem, bool) {
 	case inCrashLoop(id):
 		p.Kind = CrashLoop
 		p.Detail = describeFailures(id)
-	case run.Outcome.IsFailure():
+	case HasFailed(run):
 		p.Kind = RunFailed
 		p.Detail = "on " + Host(run.Node)
-		if run.Outcome != cron.Failed {
+		if run.Outcome == cron.Succeeded {
+			p.Detail += " (its background processes were stopped)"
+		} else if run.Outcome != cron.Failed {
 			p.Detail += fmt.Sprintf(" (%s)", run.Outcome)
 		}
 	case id.Holder.Next == "":
@@ -79,6 +81,11 @@ func ProblemOf(id highlander.IDStatus) (Problem, bool) {
 		return Problem{}, false
 	}
 	return p, true
+}
+
+// HasFailed reports whether a run may have left work undone.
+func HasFailed(run cron.Result) bool {
+	return run.Outcome.IsFailure() || run.Background == cron.BackgroundStopped
 }
 
 // lastRun returns the last run of a scheduled job, or the zero value.
