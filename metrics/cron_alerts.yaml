@@ -25,3 +25,10 @@ groups:
         annotations:
           summary: "{{ $labels.id }} does not run, because its last tick is in the future"
           description: "Correct the clocks, then use `highlander cron reset`."
+
+      - alert: HighlanderCrontabNotReloaded
+        expr: highlander_cron_reload_failed == 1
+        for: 1m
+        annotations:
+          summary: "the crontab of {{ $labels.instance }} is bad or missing"
+          description: "The old one is still running, but this replica would not start again. See its log."

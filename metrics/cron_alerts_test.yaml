@@ -59,3 +59,17 @@ tests:
             exp_annotations:
               summary: "a does not run, because its last tick is in the future"
               description: "Correct the clocks, then use `highlander cron reset`."
+
+  - name: a bad crontab is reported until it is reloaded
+    interval: 1m
+    input_series:
+      - {series: 'highlander_cron_reload_failed{instance="x"}', values: "0x4 1x5 0x5"}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: HighlanderCrontabNotReloaded
+        exp_alerts:
+          - exp_labels: {instance: x}
+            exp_annotations:
+              summary: "the crontab of x is bad or missing"
+              description: "The old one is still running, but this replica would not start again. See its log."
+      - {eval_time: 13m, alertname: HighlanderCrontabNotReloaded}

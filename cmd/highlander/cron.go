@@ -11,6 +11,7 @@ import (
 
 	"highlander/cmd/highlander/internal/host"
 	"highlander/internal/async"
+	"highlander/internal/jobset"
 )
 
 func newCronCommand() *cobra.Command {
@@ -58,7 +59,7 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 		if err != nil {
 			return err
 		}
-		flags.logWarnings(log, flags.jobs, flags.warnings)
+		flags.logJobs(log, flags.jobs, flags.warnings)
 
 		n := &cronNode{flags: flags, cluster: cluster, log: log}
 		if flags.file != "" {
@@ -80,8 +81,8 @@ func (f *cronFlags) crontabName() string {
 	return f.id
 }
 
-// logWarnings logs what may not work as the author of the jobs expects.
-func (f *cronFlags) logWarnings(log *slog.Logger, jobs []cronJob, warnings []string) {
+// logJobs logs the ids that were derived, and what may not work as the author of the jobs expects.
+func (f *cronFlags) logJobs(log *slog.Logger, jobs []cronJob, warnings []string) {
 	for _, warning := range warnings {
 		if f.file == "" {
 			log.Warn("check the schedule", "warning", warning)
@@ -95,5 +96,11 @@ func (f *cronFlags) logWarnings(log *slog.Logger, jobs []cronJob, warnings []str
 	}
 	if f.file != "" && f.id == "" && slices.ContainsFunc(jobs, func(job cronJob) bool { return !job.namedID }) {
 		log.Warn("the crontab has no name, and ids are derived from its commands: an edited line runs twice during a rollout; name the crontab with --id", "file", f.file)
+	}
+
+	for _, job := range jobs {
+		if job.line > 0 && !job.namedID {
+			log.Info("the crontab has a job", "id", jobset.JobID(f.id, job.ID), "file", f.file, "line", job.line)
+		}
 	}
 }

@@ -85,7 +85,7 @@ func listJobs(report highlander.Report, ids []string) ([]listedJob, error) {
 }
 
 func noSuchJob(id string) error {
-	return fmt.Errorf(`the cluster has no job %.80q; "highlander cron list" shows the jobs`, id)
+	return fmt.Errorf(`the cluster has no job %.80q; "highlander cron list" shows the jobs, and those of a named crontab are NAME/ID`, id)
 }
 
 // formatJobs returns a table of the jobs, and one of the results of each.
@@ -114,7 +114,8 @@ func (j listedJob) describe(now time.Time) string {
 	case run != nil && run.Outcome != "":
 		state = append(state, "retrying at "+j.format(j.RetryAt))
 	case run != nil:
-		state = append(state, "running for "+max(0, now.Sub(run.Started)).Round(time.Second).String())
+		oldest := slices.MinFunc(append(slices.Clip(j.Earlier), *run), func(a, b cron.Result) int { return a.Started.Compare(b.Started) })
+		state = append(state, "running for "+max(0, now.Sub(oldest.Started)).Round(time.Second).String())
 	}
 	if len(j.Earlier) > 0 {
 		state = append(state, fmt.Sprintf("%d runs at once", len(j.Earlier)+1))

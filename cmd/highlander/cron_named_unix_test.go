@@ -64,6 +64,11 @@ func TestNamedCrontabThroughAnEditARollbackAndAKill(t *testing.T) {
 		c.signal(syscall.SIGTERM)
 		c.exits(0)
 
+		if d.server != nil {
+			command(t, "forget", "shop", "--cluster", d.url("c"))
+			d.await("c", "the crontab to be forgotten", func(ids []highlander.IDStatus) bool { return len(ids) == 0 })
+		}
+
 		data, err := os.ReadFile(ticks)
 		must(t, err)
 		started := slices.Sorted(strings.Lines(string(data)))
@@ -100,7 +105,8 @@ func TestNamedCrontabFollowsItsFile(t *testing.T) {
 	m := &configMap{t: t, dir: t.TempDir()}
 	m.set("# @every 1s echo one\n")
 	url := clusterURLs(t, 1)[0]
-	p := start(t, "cron", "--id", "shop", "--file", m.file(), "--cluster", url)
+	p := start(t, "cron", "--id", "shop", "--file", m.file(), "--cluster", url, "--http", "127.0.0.1:0")
+	_, page, _ := strings.Cut(p.stderr.next("serving the page"), "url=")
 	p.stderr.has("it has no job")
 
 	m.set("# id: a\n@every 1s echo one\n")
@@ -109,10 +115,12 @@ func TestNamedCrontabFollowsItsFile(t *testing.T) {
 	m.set("61 * * * * echo bad\n# id: a\n@every 1s echo two\n")
 	p.stderr.next("the old one is still running", "line 1: minute")
 	p.stderr.next("job output", "line=one")
+	expectPage(t, page+"metrics", "highlander_cron_reload_failed 1")
 
 	m.set("# id: b\n@every 1s echo three\n")
 	p.stderr.has("job output", "id=shop/b", "line=three")
 	p.stderr.has("is retired", "job=shop/a")
+	expectPage(t, page+"metrics", "highlander_cron_reload_failed 0")
 	if list := command(t, "cron", "list", "shop", "--cluster", url); !strings.Contains(list, "JOB (1)") || !strings.Contains(list, "shop/b") {
 		t.Errorf("the list is\n%s", list)
 	}
@@ -129,12 +137,31 @@ func TestUnnamedCrontabIsReloadedOnlyAtTheSignal(t *testing.T) {
 	m.set("@every 1s echo one\n")
 	p := start(t, "cron", "--file", m.file(), "--cluster", clusterURLs(t, 1)[0])
 	p.stderr.next("the crontab has no name")
+	p.stderr.next("the crontab has a job", "id=echo-", "line=1")
 
 	m.set("@every 1s echo two\n")
 	p.stderr.next("the crontab has changed", "SIGUSR2")
 	p.stderr.next("job output", "line=one")
 	p.signal(syscall.SIGUSR2)
 	p.stderr.next("job output", "line=two")
+}
+
+func TestCrontabThatLooksHalfWrittenGetsMoreTime(t *testing.T) {
+	for _, c := range []struct {
+		active, changed string
+		settled         bool
+	}{
+		{"@daily ./a\n", "@daily ./b\n", true},
+		{"@daily ./a", "@daily ./b", true},
+		{"@daily rm -r /srv/tmp\n", "@daily rm -r /srv", false},
+		{"@daily ./a", "", false},
+	} {
+		r := newCrontabReloader(&cronFlags{crontab: []byte(c.active)}, quietLog, nil)
+		content := crontabContent{data: []byte(c.changed)}
+		if r.hasSettled(content, 0) || r.hasSettled(content, settledAfter) != c.settled || !r.hasSettled(content, cutOffSettledAfter) {
+			t.Errorf("the change from %q to %q counts at the wrong time", c.active, c.changed)
+		}
+	}
 }
 
 func TestCrontabFromAPipeIsNotReadAgain(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
@@ -110,12 +112,20 @@ func (n *cronNode) serve(ctx context.Context) error {
 	}
 	defer n.guards.Close()
 
+	reloader := newCrontabReloader(n.flags, n.log, func(jobs []cronJob) {
+		n.update(jobs)
+		n.report(false)
+	})
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    n.flags.crontabName(),
 		Logger:  n.log,
 		Options: n.flags.placement.options,
 		OnChange: func(singletons []*highlander.Singleton, jobs []*cron.Scheduler) {
-			n.node.SetPages(ui.HealthOfAll(singletons...), metrics.Of(singletons...), metrics.OfJobs(cluster, jobs...))
+			own := []prometheus.Collector{metrics.Of(singletons...), metrics.OfJobs(cluster, jobs...)}
+			if n.flags.file != "" {
+				own = append(own, reloader.failed)
+			}
+			n.node.SetPages(ui.HealthOfAll(singletons...), own...)
 		},
 	})
 	n.update(n.flags.jobs)
@@ -126,12 +136,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	defer stop()
 	helpers.Go(func() { n.reportReady(ctx, cluster) })
 	if n.flags.file != "" {
-		helpers.Go(func() {
-			newCrontabReloader(n.flags, n.log, func(jobs []cronJob) {
-				n.update(jobs)
-				n.report(false)
-			}).run(ctx, n.reloads)
-		})
+		helpers.Go(func() { reloader.run(ctx, n.reloads) })
 	}
 	return n.set.Serve(ctx)
 }

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"os"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 const (
@@ -15,10 +17,10 @@ const (
 	// file system, and for a file that is replaced by a rename or through a link.
 	crontabInterval = 500 * time.Millisecond
 
-	// A change counts once it has lasted for so many intervals, as the file may be half written. An
-	// empty file is most likely about to be filled, as by "generate > FILE".
-	settledAfter      = 1
-	emptySettledAfter = 20
+	// A change counts once it has lasted for so many intervals, as the file may be half written. One
+	// that looks so, as during "generate > FILE", gets more time.
+	settledAfter       = 1
+	cutOffSettledAfter = 20
 )
 
 // crontabReloader follows the crontab file of a node.
@@ -26,6 +28,7 @@ type crontabReloader struct {
 	flags  *cronFlags
 	log    *slog.Logger
 	update func([]cronJob)
+	failed prometheus.Gauge // 1 while the last reload has failed
 
 	active  crontabContent // what the jobs were made of
 	handled crontabContent // the last change that was applied or reported
@@ -43,7 +46,11 @@ func (c crontabContent) equal(other crontabContent) bool {
 
 func newCrontabReloader(flags *cronFlags, log *slog.Logger, update func([]cronJob)) *crontabReloader {
 	first := crontabContent{data: flags.crontab}
-	return &crontabReloader{flags: flags, log: log, update: update, active: first, handled: first}
+	failed := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "highlander_cron_reload_failed",
+		Help: "1 if the crontab file of this process was bad or missing at its last reload, else 0.",
+	})
+	return &crontabReloader{flags: flags, log: log, update: update, failed: failed, active: first, handled: first}
 }
 
 // run reloads the file at each signal, and handles its changes, until ctx ends.
@@ -65,16 +72,18 @@ func (r *crontabReloader) run(ctx context.Context, signals <-chan os.Signal) {
 			if unchanged++; !content.equal(last) {
 				last, unchanged = content, 0
 			}
-			if hasSettled(content, unchanged) && !content.equal(r.handled) {
+			if r.hasSettled(content, unchanged) && !content.equal(r.handled) {
 				r.handleChange(content)
 			}
 		}
 	}
 }
 
-func hasSettled(content crontabContent, unchanged int) bool {
-	if content.err == nil && len(content.data) == 0 {
-		return unchanged >= emptySettledAfter
+func (r *crontabReloader) hasSettled(content crontabContent, unchanged int) bool {
+	newline := []byte("\n")
+	lostNewline := bytes.HasSuffix(r.active.data, newline) && !bytes.HasSuffix(content.data, newline)
+	if content.err == nil && (len(content.data) == 0 || lostNewline) {
+		return unchanged >= cutOffSettledAfter
 	}
 	return unchanged >= settledAfter
 }
@@ -113,6 +122,7 @@ func (r *crontabReloader) reload(content crontabContent) {
 		jobs, warnings, err = r.flags.parseCrontab(content.data)
 	}
 	if err != nil {
+		r.failed.Set(1)
 		for _, err := range splitErrors(err) {
 			r.log.Error("the crontab was not reloaded, and the old one is still running", "file", r.flags.file, "error", err)
 		}
@@ -120,7 +130,8 @@ func (r *crontabReloader) reload(content crontabContent) {
 	}
 
 	r.active = content
+	r.failed.Set(0)
 	r.update(jobs)
 	r.log.Info("the crontab was reloaded", "file", r.flags.file, "jobs", len(jobs))
-	r.flags.logWarnings(r.log, jobs, warnings)
+	r.flags.logJobs(r.log, jobs, warnings)
 }

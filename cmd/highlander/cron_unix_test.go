@@ -88,16 +88,22 @@ CRON_TZ=Asia/Tokyo
 	p.stderr.has("run did not succeed", "id=broken", "exited with code 3")
 
 	for path, want := range map[string]string{"metrics": `highlander_cron_paused{id="input"} 0`, "holder": "broken is running here"} {
-		response, err := http.Get(url + path)
-		must(t, err)
-		body, err := io.ReadAll(response.Body)
-		_ = response.Body.Close()
-		if err != nil || response.StatusCode != http.StatusOK || !strings.Contains(string(body), want) {
-			t.Errorf("/%s: %s, error %v:\n%s", path, response.Status, err, body)
-		}
+		expectPage(t, url+path, want)
 	}
 	p.signal(syscall.SIGTERM)
 	p.exits(0)
+}
+
+// expectPage requires that a URL answers with 200 and some text.
+func expectPage(t *testing.T, url, want string) {
+	t.Helper()
+	response, err := http.Get(url)
+	must(t, err)
+	body, err := io.ReadAll(response.Body)
+	_ = response.Body.Close()
+	if err != nil || response.StatusCode != http.StatusOK || !strings.Contains(string(body), want) {
+		t.Errorf("%s: %s, error %v, want %q in:\n%s", url, response.Status, err, want, body)
+	}
 }
 
 // startRareJob starts a node whose job runs only when it is triggered, until its input has a line.

@@ -16,7 +16,8 @@ func newForgetCommand() *cobra.Command {
 		Short: "Retire an id that is no longer meant to run",
 		Long: `Forget removes an id and its history from "highlander status" and the page, which
 otherwise report it as having no holder. Stop it on all nodes first. If the id runs
-again later, its fencing tokens go on growing.`,
+again later, its fencing tokens go on growing. The name of a crontab is forgotten with
+its jobs.`,
 		Example: `  highlander forget old-mailer`,
 		Args:    cobra.ExactArgs(1),
 	}

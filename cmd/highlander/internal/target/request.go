@@ -94,6 +94,17 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 		return fmt.Errorf("%q is held by %s; stop it on all nodes first", id, status.Holder.Node)
 	}
 
+	for _, job := range report.IDs { // no holder is left to retire the jobs of a crontab
+		if child.OriginOf(job.Checkpoint).Crontab == id {
+			if err := c.forget(ctx, job.ID); err != nil {
+				return fmt.Errorf("its job %q: %w", job.ID, err)
+			}
+		}
+	}
+	return c.forget(ctx, id)
+}
+
+func (c *Cluster) forget(ctx context.Context, id string) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, forgetTimeout, fmt.Errorf("no answer within %v", forgetTimeout))
 	defer cancel()
 	if c.server != nil {
