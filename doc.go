@@ -119,7 +119,7 @@
 // replica: see [ChildSpec.MaxRestarts]. These options cover more:
 //
 //   - [WithBackoff] retries with growing pauses instead of giving up, so that the replicas outlast an
-//     outage of the child's database. [Serve] has it by default.
+//     outage of the child's database. [Serve] and the singletons in a [Supervisor] have it by default.
 //   - [WithHealthCheck] stops a child that hangs, and starts it on another replica.
 //   - [WithEligibility] keeps a replica that cannot run the child from getting the lease.
 //

@@ -44,7 +44,7 @@ type life struct {
 	finished     *childRun       // the last run of a child that is done
 	intensity    intensity
 	streak       streak
-	pauses       retry.Backoff // of WithBackoff
+	pauses       retry.Backoff // of WithBackoff; Max is zero without back-off
 	restarting   bool          // the next start follows a failure
 	waitingSince time.Time     // for WithMaxWait
 	err          error         // what Serve returns
@@ -78,14 +78,22 @@ func (h *held) askToMove() {
 const releaseWithin = 5 * time.Second
 
 func newLife(ctx context.Context, s *Singleton) *life {
-	if s.log == nil {
-		s.log = async.Logger(slog.Default())
+	log, maxBackoff := slog.Default(), time.Duration(0)
+	if above := scopeOf(ctx); above.singleton == s {
+		log, maxBackoff = above.plainLog, defaultMaxBackoff
 	}
+	if s.log == nil {
+		s.log = async.Logger(log)
+	}
+	if s.options.maxBackoff != nil {
+		maxBackoff = *s.options.maxBackoff
+	}
+
 	return &life{
 		Singleton: s,
 		ctx:       ctx,
 		intensity: intensity{max: s.spec.MaxRestarts, window: s.spec.Window},
-		pauses:    retry.Backoff{First: firstBackoff, Max: s.options.maxBackoff},
+		pauses:    retry.Backoff{First: firstBackoff, Max: maxBackoff},
 	}
 }
 
@@ -312,7 +320,7 @@ func (l *life) failing() step {
 		}
 	}
 
-	if giveUp != nil && l.options.maxBackoff == 0 {
+	if giveUp != nil && l.pauses.Max == 0 {
 		l.err = giveUp
 		l.emit(EventGaveUp, l.err)
 		return l.releasing
@@ -339,7 +347,7 @@ func (l *life) afterFailure(err error, tooOften, preferMove bool) step {
 	inRow := slog.Int("failures", l.streak.failures)
 	switch {
 	case l.leaseEnded() || l.ctx.Err() != nil: // starting deals with both
-	case tooOften && l.options.maxBackoff > 0:
+	case tooOften && l.pauses.Max > 0:
 		pause := l.pauses.Next()
 		l.emit(EventBackoff, err, inRow, slog.Duration("pause", pause.Round(time.Millisecond)))
 		return l.yielding(pause)

@@ -13,7 +13,7 @@ const (
 	// firstBackoff is the first pause of WithBackoff, before the jitter.
 	firstBackoff = time.Second
 
-	// defaultMaxBackoff is the longest pause of [Serve].
+	// defaultMaxBackoff is the longest pause of [Serve], and of a singleton in a [Supervisor].
 	defaultMaxBackoff = 30 * time.Second
 
 	// yieldTime is how long a node whose child has failed lets other nodes queue up first.
@@ -27,8 +27,11 @@ const (
 //
 // The pauses double from one second up to maxPause, and each is shortened at random by up to
 // one half. A maxPause of zero turns back-off off. A child that is done is not run again: see Restart.
+//
+// Without this option, maxPause is 30 seconds for [Serve] and for a singleton that is the child of a
+// [Supervisor], and zero otherwise.
 func WithBackoff(maxPause time.Duration) Option {
-	return func(o *options) { o.maxBackoff = maxPause }
+	return func(o *options) { o.maxBackoff = &maxPause }
 }
 
 // streak counts the consecutive failures of a child. A singleton keeps it across leases.

@@ -23,6 +23,7 @@ func (l *life) startChild() {
 		maxRestarts: l.spec.MaxRestarts,
 		window:      l.spec.Window,
 		logger:      l.logger,
+		plainLog:    l.log,
 		report:      func(treeReport) {},
 		draining:    context.Background(),
 	}

@@ -92,7 +92,7 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 //   - The child failed more often than spec allows: the lease is released, and
 //     the error matches [ErrTooManyRestarts] and the last failure. Another node
 //     takes over; if Serve is called again, it waits at the end of the queue.
-//     With [WithBackoff], Serve pauses instead of returning.
+//     With [WithBackoff], or as the child of a [Supervisor], Serve pauses instead of returning.
 //   - The child is done, and [WithReleaseWhenDone] was given: the lease is
 //     released. The error is the child's own, which may be nil.
 //   - The time of [WithMaxWait] is up ([ErrHeld], [ErrIneligible]).
@@ -186,11 +186,11 @@ func (s *Singleton) Move(ctx context.Context) error {
 type Option func(*options)
 
 type options struct {
-	logger          *slog.Logger // nil: slog.Default when Serve starts
+	logger          *slog.Logger // nil: chosen when Serve starts
 	observer        func(Event)  // nil: none
 	releaseWhenDone bool
 	exitOnOverrun   bool
-	maxBackoff      time.Duration     // zero: no back-off
+	maxBackoff      *time.Duration    // nil: the default; zero: no back-off
 	maxWait         *time.Duration    // nil: no limit
 	health          *HealthCheck      // nil: none
 	eligibility     *Eligibility      // nil: always eligible
@@ -198,7 +198,10 @@ type options struct {
 }
 
 func (o *options) validate(c Cluster) error {
-	err := notNegative("the argument of WithBackoff", o.maxBackoff)
+	var err error
+	if o.maxBackoff != nil {
+		err = notNegative("the argument of WithBackoff", *o.maxBackoff)
+	}
 	if o.maxWait != nil {
 		err = cmp.Or(err, notNegative("the argument of WithMaxWait", *o.maxWait))
 	}
@@ -221,7 +224,8 @@ func notNegative[T int | time.Duration](name string, value T) error {
 	return nil
 }
 
-// WithLogger logs to logger instead of slog.Default. The steps of a take-over
+// WithLogger logs to logger instead of slog.Default or, for the child of a supervisor,
+// [Supervisor.Logger]. The steps of a take-over
 // are logged at level info, failures of the child at warn, giving up at error,
 // and the id in use at debug. A log that is slow or hangs delays nothing: up to
 // a thousand lines wait for it, further ones are dropped and counted. Only the method

@@ -25,6 +25,9 @@ const (
 // does. It is a [Service], so it can be the child of a [Singleton] or of another Supervisor. It can
 // also be the top of a program, and hold its singletons and scheduled jobs.
 //
+// A singleton among its children backs off as with [Serve], unless it was given [WithBackoff], so a
+// worker that keeps failing does not end the program.
+//
 // Create one with [Supervise]. Do not change its fields while it is served.
 type Supervisor struct {
 	// MaxRestarts is how many restarts of all children together are allowed within Window, and how
@@ -40,6 +43,9 @@ type Supervisor struct {
 
 	// Logger gets a line for each failure of a child. If nil, it is that of the supervisor or
 	// singleton above, or [slog.Default]. A log that hangs delays nothing, as with [WithLogger].
+	//
+	// Singletons among the children use it too, unless they have WithLogger. A scheduled job does
+	// not: set its own Logger.
 	Logger *slog.Logger
 
 	strategy Strategy

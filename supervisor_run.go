@@ -45,6 +45,7 @@ func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervis
 	s := &supervision{ctx: ctx, strategy: sup.strategy, scope: above, isTop: above.logger == nil, wake: make(chan struct{}, 1)}
 	if sup.Logger != nil || s.isTop {
 		s.log = async.Logger(cmp.Or(sup.Logger, slog.Default()))
+		s.scope.plainLog = s.log
 	} else {
 		s.log = above.logger()
 	}
@@ -190,7 +191,7 @@ func (s *supervision) startChild(c *slot) {
 	c.draining, c.drain = context.WithCancelCause(s.scope.draining)
 	c.toldAt, c.overran = time.Time{}, false
 	below := s.scope
-	below.path, below.draining = c.path, c.draining
+	below.path, below.draining, below.singleton = c.path, c.draining, c.singleton
 
 	s.log.Debug("starting a supervised child", "child", c.path)
 	started := make(chan struct{})

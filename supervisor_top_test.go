@@ -1,9 +1,12 @@
 package highlander_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,7 +74,7 @@ func TestClosedClusterEndsTheSupervisor(t *testing.T) {
 func TestSingletonThatGivesUpBecomesAStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := highlandertest.New()
-		broken := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "worker", Service: oneForOne(failsAfter(time.Second))})
+		broken := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "worker", Service: oneForOne(failsAfter(time.Second))}, highlander.WithBackoff(0))
 		served := make(chan error)
 		go func() { served <- oneForOne(broken).Serve(t.Context()) }()
 		t.Cleanup(func() {
@@ -88,9 +91,9 @@ func TestSingletonThatGivesUpBecomesAStandby(t *testing.T) {
 	})
 }
 
-func TestSingletonThatKeepsGivingUpEndsTheSupervisor(t *testing.T) {
+func TestSingletonWithoutBackoffThatKeepsGivingUpEndsTheSupervisor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		broken := highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "worker", Service: failsAfter(time.Second)})
+		broken := highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "worker", Service: failsAfter(time.Second)}, highlander.WithBackoff(0))
 		_, err := serveFor(t, oneForOne(broken), time.Hour)
 		mustMatch(t, err, highlander.ErrTooManyRestarts, errBoom)
 	})
@@ -109,4 +112,51 @@ func TestSingletonThatIsDoneIsNotRunAgain(t *testing.T) {
 			t.Errorf("Serve returned %v after %d runs, want %v after one", err, runs, result)
 		}
 	}
+}
+
+func TestProgramOutlastsAShortFaultOfItsWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl := newTimeline()
+		worker := named("worker", func(ctx context.Context) error {
+			if time.Since(tl.start) < 500*time.Millisecond {
+				return errBoom
+			}
+			return stopsIn(tl, "worker", 0).Serve(ctx)
+		})
+		pipeline := highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "pipeline", Service: oneForOne(worker)})
+
+		if _, err := serveFor(t, oneForOne(oneForOne(pipeline), stopsIn(tl, "web", 0)), time.Minute); err != nil {
+			t.Error(err)
+		}
+		tl.mustHave(t, "1m0s web told: shutdown", "1m0s worker told: shutdown")
+	})
+}
+
+func TestSingletonBehindAFunctionHasNoBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broken := highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "worker", Service: failsAfter(0)})
+		_, err := serveFor(t, oneForOne(named("function", broken.Serve)), time.Hour)
+		mustMatch(t, err, highlander.ErrTooManyRestarts)
+	})
+}
+
+func TestSingletonsUseTheLoggerOfTheirSupervisor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var inherited, own bytes.Buffer
+		node := highlandertest.New().Node("a")
+		wrap := func(id string, service highlander.Service, opts ...highlander.Option) highlander.Service {
+			return highlander.Wrap(node, highlander.ChildSpec{ID: id, Service: service}, opts...)
+		}
+		app := oneForOne(oneForOne(wrap("outer", oneForOne(wrap("inner", oneForOne())))), wrap("own", oneForOne(), textLogger(&own, slog.LevelInfo)))
+		app.Logger = slog.New(slog.NewTextHandler(&inherited, nil))
+		if _, err := serveFor(t, app, time.Second); err != nil {
+			t.Fatal(err)
+		}
+
+		for id, log := range map[string]*bytes.Buffer{"outer": &inherited, "inner": &inherited, "own": &own} {
+			if want := `"lease acquired" id=` + id; !strings.Contains(log.String(), want) {
+				t.Errorf("%s is missing in\n%s", want, log)
+			}
+		}
+	})
 }

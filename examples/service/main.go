@@ -66,7 +66,7 @@ func run(ctx context.Context, addr, adminAddr string) error {
 
 	// Each of these runs on one replica.
 	workers := highlander.Supervise(highlander.OneForOne,
-		highlander.Wrap(cluster, highlander.ChildSpec{ID: "relay", Service: highlander.ServiceFunc(shop.relay)}, highlander.WithBackoff(30*time.Second)),
+		highlander.Wrap(cluster, highlander.ChildSpec{ID: "relay", Service: highlander.ServiceFunc(shop.relay)}),
 		cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "0 6 * * *", Run: shop.report, Retries: 3, Rerun: true}),
 		cron.Wrap(cluster, cron.Job{ID: "purge", Schedule: "@hourly", Run: shop.purge}),
 	)
