@@ -91,12 +91,20 @@ func (r *childRun) noteTreeFailure(now time.Time, givenUp bool) {
 	r.healthySince, r.passedAfter, r.givenUp = now, 0, givenUp
 }
 
-// isDone reports whether a child that ended by itself with err is done.
-func (r Restart) isDone(err error) bool {
-	return r == Temporary || r == Transient && err == nil || isFinal(err)
+// isDone reports whether a service that ended by itself with err is done.
+func (r Restart) isDone(service Service, err error) bool {
+	return r == Temporary || r == Transient && err == nil || isFinal(service, err)
 }
 
-func isFinal(err error) bool { return errors.As(err, new(child.FinalError)) }
+// isFinal reports whether a service that has failed with err must not run again. A function that
+// passes on the error of a supervisor has merely failed.
+func isFinal(service Service, err error) bool {
+	if _, ok := service.(*Supervisor); ok {
+		_, done := err.(doneError) //nolint:errorlint // an escalation may wrap one
+		return done
+	}
+	return errors.As(err, new(child.FinalError))
+}
 
 var (
 	errReturned = errors.New("the child returned without an error, but is to run all the time")

@@ -246,7 +246,7 @@ func (l *life) running() step {
 			l.showStable()
 		}
 		switch {
-		case l.child.hasReturned() && l.spec.Restart.isDone(l.child.err):
+		case l.child.hasReturned() && l.spec.Restart.isDone(l.spec.Service, l.child.err):
 			l.noteDone(l.forgetChild())
 			l.emit(EventDone, l.finished.err)
 			return l.done
@@ -286,6 +286,7 @@ func (l *life) failing() step {
 	if err == nil {
 		err = errReturned
 	}
+	escalated := escalationOf(l.spec.Service, run)
 	l.emit(EventFailed, err)
 	if handOver, ok := errors.AsType[child.HandOverError](err); ok {
 		return l.handingOver(handOver)
@@ -307,7 +308,7 @@ func (l *life) failing() step {
 	}
 
 	// A supervisor within the child has made the restarts already: more would multiply the counts.
-	if escalated, ok := errors.AsType[*escalation](err); ok {
+	if escalated != nil {
 		switch escalated.reason {
 		case invalidTree:
 			l.err = escalated.err
@@ -321,12 +322,27 @@ func (l *life) failing() step {
 	}
 
 	if giveUp != nil && l.pauses.Max == 0 {
-		l.err = giveUp
+		l.err = gaveUpError{giveUp, l.Singleton}
 		l.emit(EventGaveUp, l.err)
 		return l.releasing
 	}
 	tooOften = tooOften || giveUp != nil
 	return l.afterFailure(err, tooOften, tooOften)
+}
+
+// gaveUpError is the error of a singleton whose child has failed too often. ErrTooManyRestarts does
+// not identify it, as the error of a child that is done may match that too.
+type gaveUpError struct {
+	error
+	singleton *Singleton
+}
+
+func (e gaveUpError) Unwrap() error { return e.error }
+
+// gaveUp reports whether Serve has returned err because the child has failed too often.
+func (s *Singleton) gaveUp(err error) bool {
+	e, ok := errors.AsType[gaveUpError](err)
+	return ok && e.singleton == s
 }
 
 // unhealthy stops a child that has failed its health checks, then decides where and when it
@@ -379,7 +395,7 @@ func (l *life) stopping() step {
 	l.err = l.interrupted()
 	run := l.child
 	return l.stopWithLease(ErrShutdown, func() step {
-		if isFinal(run.err) {
+		if isFinal(l.spec.Service, run.err) {
 			l.held.reason = ReasonFailed
 			l.failedInRow++
 		}

@@ -71,6 +71,7 @@ func Supervise(strategy Strategy, children ...Service) *Supervisor {
 //     the tree moves to another node.
 //   - All children are done: see [Restart]. Serve returns nil, or the errors of the [Temporary]
 //     children that failed. A supervisor or singleton that has it as its child is done with it.
+//     If a function returns that error, it is an ordinary failure of the function.
 //   - A singleton or job among the children ends with another error than [ErrTooManyRestarts], such
 //     as [ErrClosed], or a child is not valid. Serve returns that error.
 //
@@ -89,7 +90,7 @@ func (s *Supervisor) Serve(ctx context.Context) error {
 func (s *Supervisor) serve(ctx context.Context, started func()) error {
 	above := scopeOf(ctx)
 	if err := s.validate(above.path); err != nil {
-		return &escalation{err: err, reason: invalidTree}
+		return escalate(ctx, invalidTree, err)
 	}
 	return newSupervision(ctx, s, above).run(started)
 }

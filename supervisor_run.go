@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"highlander/internal/async"
-	"highlander/internal/child"
 )
 
 // supervision is one call of Supervisor.Serve. The goroutine of that call owns all fields.
@@ -78,7 +77,7 @@ func (s *supervision) run(started func()) error {
 			continue
 		}
 		if !slices.ContainsFunc(s.slots, func(c *slot) bool { return c.run != nil }) {
-			return s.doneError()
+			return s.result()
 		}
 
 		select {
@@ -103,19 +102,19 @@ func (s *supervision) firstReturned() (index int, ok bool) {
 func (s *supervision) handleReturn(i int) error {
 	c := s.slots[i]
 	drained := c.singleton != nil && c.draining.Err() != nil
+	escalated := escalationOf(c.Service, c.run)
 	err := s.forget(c)
 	if drained || c.retired {
 		return nil
 	}
 
-	escalated, isEscalation := errors.AsType[*escalation](err)
 	switch {
-	case c.singleton != nil && errors.Is(err, ErrTooManyRestarts): // it has made way for another node, and can be a standby
+	case c.singleton != nil && c.singleton.gaveUp(err): // it has made way for another node, and can be a standby
 	case c.singleton != nil && err != nil:
-		return &escalation{err: failure(err), reason: singletonEnded}
-	case isEscalation:
-		return &escalation{err: failure(err), reason: escalated.reason}
-	case c.Restart.isDone(err):
+		return escalate(s.ctx, singletonEnded, failure(err))
+	case escalated != nil:
+		return escalate(s.ctx, escalated.reason, failure(err))
+	case c.Restart.isDone(c.Service, err):
 		c.streak = streak{}
 		return nil
 	}
@@ -143,13 +142,13 @@ func (s *supervision) countFailure(c *slot, err error) error {
 	err = failure(cmp.Or(err, errReturned))
 	report := treeReport{kind: childRestarts, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.streak.failures}
 
-	var escalated *escalation
+	var escalated error
 	switch {
 	case tooFast:
-		escalated = &escalation{err: s.intensity.exceeded(c.path, err), reason: failedTooFast}
+		escalated = escalate(s.ctx, failedTooFast, s.intensity.exceeded(c.path, err))
 	case tooOften:
-		escalated = &escalation{reason: failedInRow, err: fmt.Errorf("%w of child %q: more than %d failures in a row; the last failure: %w",
-			ErrTooManyRestarts, c.path, s.intensity.max, err)}
+		escalated = escalate(s.ctx, failedInRow, fmt.Errorf("%w of child %q: more than %d failures in a row; the last failure: %w",
+			ErrTooManyRestarts, c.path, s.intensity.max, err))
 	default:
 		s.logFailure(slog.LevelWarn, "supervised child failed, restarting it", c, err)
 		s.scope.report(report)
@@ -162,14 +161,14 @@ func (s *supervision) countFailure(c *slot, err error) error {
 	return escalated
 }
 
-// doneError returns the result of a supervisor whose children are all done.
-func (s *supervision) doneError() error {
+// result returns the error of a supervisor whose children are all done.
+func (s *supervision) result() error {
 	var failures []error
 	for _, c := range s.slots {
 		failures = append(failures, c.failure)
 	}
 	if err := errors.Join(failures...); err != nil {
-		return child.FinalError{Err: err}
+		return doneError{err}
 	}
 	return nil
 }
@@ -297,7 +296,7 @@ func (s *supervision) forget(c *slot) error {
 	c.run = nil
 	c.drain(nil)
 	c.streak.noteRun(run)
-	c.retired = c.Restart == Temporary || c.singleton == nil && isFinal(err)
+	c.retired = c.Restart == Temporary || c.singleton == nil && isFinal(c.Service, err)
 
 	switch {
 	case err == nil:

@@ -2,6 +2,7 @@ package highlander
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 )
@@ -63,6 +64,28 @@ const (
 type escalation struct {
 	err    error
 	reason escalationReason
+	to     *scope // of the run in which the supervisor was served; nil at the top of a program
+}
+
+// escalate returns the error of a supervisor that was served with ctx.
+func escalate(ctx context.Context, reason escalationReason, err error) error {
+	to, _ := ctx.Value(scopeKey{}).(*scope)
+	return &escalation{err: err, reason: reason, to: to}
+}
+
+// escalationOf returns the escalation with which a run of service has ended, or nil.
+//
+// An error may wrap escalations that were handled already, by a nested singleton or by the
+// supervisor of a [Temporary] subtree. Those were addressed to another run, and do not count.
+func escalationOf(service Service, run *childRun) *escalation {
+	e, ok := errors.AsType[*escalation](run.err)
+	if !ok || e.to != run.ctx.Value(scopeKey{}) {
+		return nil
+	}
+	if _, direct := service.(*Supervisor); !direct && e.reason == singletonEnded {
+		return nil
+	}
+	return e
 }
 
 func (e *escalation) Error() string { return e.err.Error() }
@@ -76,3 +99,8 @@ const (
 	singletonEnded                         // a singleton or job has returned an error that a restart does not cure
 	invalidTree
 )
+
+// doneError is the error of a supervisor whose children are all done, and not all with success.
+type doneError struct{ error }
+
+func (e doneError) Unwrap() error { return e.error }
