@@ -121,8 +121,6 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 		l.add(&l.acquired)
 	case kind == EventLost && errors.Is(err, ErrConflict):
 		l.add(&l.conflicts)
-	case kind == EventFailed || kind == EventRestarted:
-		l.add(&l.failures.Exits)
 	case kind == EventCheckFailed:
 		l.add(&l.failures.Checks)
 	case kind == EventUnhealthy:

@@ -287,6 +287,9 @@ func (l *life) failing() step {
 		err = errReturned
 	}
 	escalated := escalationOf(l.spec.Service, run)
+	if escalated == nil || l.tree.reports == nil { // otherwise the supervisor has reported the failure
+		l.add(&l.failures.Exits)
+	}
 	l.emit(EventFailed, err)
 	if handOver, ok := errors.AsType[child.HandOverError](err); ok {
 		return l.handingOver(handOver)

@@ -87,7 +87,7 @@ func (l *life) noteRun(run *childRun) {
 
 // showStable stops reporting earlier failures of a child that has proved stable.
 func (l *life) showStable() {
-	l.failedInRow, l.tree.failuresBefore = 0, 0
+	l.failedInRow, l.tree.failuresBefore, l.tree.failuresOf = 0, 0, nil
 	l.setCondition("")
 }
 

@@ -2,6 +2,8 @@ package highlander
 
 import (
 	"context"
+	"maps"
+	"strings"
 	"time"
 
 	"highlander/internal/child"
@@ -14,6 +16,8 @@ type treeLink struct {
 	reports        chan treeReport
 	hurry          context.CancelCauseFunc // ends scope.urgent
 	failuresBefore int                     // Singleton.failedInRow without the failures of this run
+	failuresOf     map[string]int          // the most failures in a row of each supervised child, by path
+	escalated      string                  // the path of the child that has escalated last
 }
 
 // startChild runs the child, with a scope for supervisors.
@@ -55,15 +59,48 @@ func (l *life) handleTreeReport(r treeReport) (failed bool) {
 		l.emit(EventUnhealthy, r.err)
 	case childRestarts:
 		l.add(&l.restarts)
+		l.add(&l.failures.Exits)
 		l.emit(EventRestarted, r.err)
 		if r.inRow == 0 {
 			return false
 		}
-		l.failedInRow = max(l.failedInRow, l.tree.failuresBefore+r.inRow)
-		l.setCondition("")
-	case childEscalates: // the state failing counts it when the tree has returned
+		if l.tree.failuresOf == nil {
+			l.tree.failuresOf = map[string]int{}
+		}
+		l.tree.failuresOf[r.path] = max(l.tree.failuresOf[r.path], r.inRow)
+		l.showTreeFailures()
+	case childEscalates:
+		l.add(&l.failures.Exits)
+		l.tree.escalated = r.path
+	case childFails:
+		l.add(&l.failures.Exits)
+		return false
+	case childRetires:
+		l.forgetSubtree(r.path)
+		return false
 	}
 
 	l.child.noteTreeFailure(time.Now(), r.kind != childRestarts)
 	return true
+}
+
+// forgetSubtree stops showing the failures of children that never run again: they are no crash loop.
+func (l *life) forgetSubtree(root string) {
+	isBelow := func(path string) bool { return strings.HasPrefix(path, root+"/") }
+	maps.DeleteFunc(l.tree.failuresOf, func(path string, _ int) bool { return isBelow(path) })
+	l.showTreeFailures()
+
+	if isBelow(l.tree.escalated) { // the escalation ends here, and the rest of the tree goes on
+		l.tree.escalated, l.child.givenUp = "", false
+	}
+}
+
+// showTreeFailures tells the cluster the failures in a row of the child that has most.
+func (l *life) showTreeFailures() {
+	most := 0
+	for _, failures := range l.tree.failuresOf {
+		most = max(most, failures)
+	}
+	l.failedInRow = l.tree.failuresBefore + most
+	l.setCondition("")
 }

@@ -260,3 +260,33 @@ func TestRestartsInATreeAreLoggedAndDoNotWaitForTheLog(t *testing.T) {
 			1m0s worker/reader: supervised child failed too often, stopping its supervisor`)
 	})
 }
+
+func TestEveryFailureInATreeCountsOnceAndADeadSubtreeIsNoCrashLoop(t *testing.T) {
+	fail, idle := highlander.ServiceFunc(failAtOnce), highlander.ServiceFunc(untilStopped)
+	for name, test := range map[string]struct {
+		tree         *highlander.Supervisor
+		exits, shown int
+	}{
+		"temporary child":            {oneForOne(idle, temporary(fail)), 1, 0},
+		"only a temporary child":     {oneForOne(oneForOne(temporary(fail))), 1, 1},
+		"temporary subtree":          {oneForOne(idle, temporary(oneForOne(oneForOne(fail)))), 4, 0},
+		"subtree behind a function":  {oneForOne(idle, temporary(highlander.ServiceFunc(oneForOne(fail).Serve))), 4, 0},
+		"beside a child that failed": {oneForOne(failsAfter(0, 0, time.Hour), temporary(oneForOne(failsAfter(time.Second)))), 6, 2},
+		"escalation":                 {oneForOne(oneForOne(failsAfter(0, 0, 0, 0, time.Hour))), 4, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := highlandertest.New().Node("a")
+				s := highlander.Wrap(node, highlander.ChildSpec{ID: "worker", Service: test.tree})
+				served := make(chan error)
+				go func() { served <- oneForOne(s).Serve(t.Context()) }()
+				t.Cleanup(func() { <-served })
+
+				time.Sleep(10 * time.Second)
+				if exits, shown := s.Failures().Exits, idStatus(t, node).Failures; exits != test.exits || shown != test.shown {
+					t.Errorf("%d failures are counted and %d shown, want %d and %d", exits, shown, test.exits, test.shown)
+				}
+			})
+		})
+	}
+}

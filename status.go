@@ -96,7 +96,7 @@ func (s *Singleton) Status() Status {
 
 // Failures counts what has gone wrong with the child on this node since Wrap was called.
 type Failures struct {
-	Exits     int // how often the child, or a supervised one within it, ended and was to run again: EventFailed, EventRestarted
+	Exits     int // how often the child ended and was to run again (EventFailed), or a supervised one within it failed
 	Checks    int // how many health checks failed: EventCheckFailed
 	Unhealthy int // how often the child became unhealthy: EventUnhealthy
 }

@@ -111,6 +111,7 @@ func (s *supervision) handleReturn(i int) error {
 	switch {
 	case c.singleton != nil && c.singleton.gaveUp(err): // it has made way for another node, and can be a standby
 	case c.singleton != nil && err != nil:
+		s.scope.report(treeReport{kind: childFails})
 		return escalate(s.ctx, singletonEnded, failure(err))
 	case escalated != nil:
 		return escalate(s.ctx, escalated.reason, failure(err))
@@ -140,7 +141,7 @@ func (s *supervision) countFailure(c *slot, err error) error {
 	tooFast := !s.intensity.allow(time.Now())
 	tooOften := c.streak.noteExit(err, tooFast, s.intensity.max)
 	err = failure(cmp.Or(err, errReturned))
-	report := treeReport{kind: childRestarts, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.streak.failures}
+	report := treeReport{kind: childRestarts, path: c.path, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.streak.failures}
 
 	var escalated error
 	switch {
@@ -311,6 +312,13 @@ func (s *supervision) forget(c *slot) error {
 		}
 		c.failure = fmt.Errorf("%s: %w", c.path, c.failure)
 		s.logFailure(slog.LevelWarn, "supervised child failed and will not run again", c, err)
+		if escalationOf(c.Service, run) == nil { // otherwise its supervisor has reported the failure
+			s.scope.report(treeReport{kind: childFails})
+		}
+	}
+
+	if c.retired {
+		s.scope.report(treeReport{kind: childRetires, path: c.path})
 	}
 	return err
 }

@@ -48,6 +48,7 @@ func scopeOf(ctx context.Context) scope {
 // treeReport tells a singleton about a child of a supervisor below it.
 type treeReport struct {
 	kind  treeReportKind
+	path  string
 	err   error // names the child
 	inRow int   // failures of that child; zero after a clean exit
 }
@@ -57,6 +58,8 @@ type treeReportKind int
 const (
 	childRestarts  treeReportKind = iota // it has ended, and is run again
 	childEscalates                       // it has failed too often, and the supervisors stop
+	childFails                           // it has failed, and its supervisor does not restart it
+	childRetires                         // it never runs again in this run of its supervisor
 	childIsStuck                         // it does not stop, which holds up a restart or an escalation
 )
 
