@@ -51,7 +51,7 @@ const (
 	// EventCheckFailed: a health check failed, after the start period; Err is why.
 	EventCheckFailed
 	// EventUnhealthy: HealthCheck.Retries checks in a row failed; Err is the last failure. Or a
-	// supervised child holds up a restart, because it does not stop.
+	// supervised child holds up a restart or a move, because it does not stop.
 	EventUnhealthy
 	// EventIneligible: the eligibility check began to fail; Err is why.
 	EventIneligible

@@ -550,6 +550,9 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 			l.overrun(cause, holding, first)
 			first, left, pause = false, countdown(pause), 2*pause
 		}
+		if !first && errors.Is(cause, ErrMoved) {
+			l.hangIfTreeIsStuck()
+		}
 	}
 }
 

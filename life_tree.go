@@ -14,6 +14,7 @@ import (
 // treeLink connects one run of the child to the supervisors within it.
 type treeLink struct {
 	reports        chan treeReport
+	overruns       *overruns
 	hurry          context.CancelCauseFunc // ends scope.urgent
 	failuresBefore int                     // Singleton.failedInRow without the failures of this run
 	failuresOf     map[string]int          // the most failures in a row of each supervised child, by path
@@ -28,10 +29,11 @@ func (l *life) startChild() {
 		window:      l.spec.Window,
 		logger:      l.logger,
 		plainLog:    l.log,
+		overruns:    &overruns{},
 		report:      func(treeReport) {},
 		draining:    context.Background(),
 	}
-	l.tree = treeLink{failuresBefore: l.failedInRow}
+	l.tree = treeLink{overruns: below.overruns, failuresBefore: l.failedInRow}
 	below.urgent, l.tree.hurry = context.WithCancelCause(scopeOf(l.ctx).urgent)
 	run := newChildRun(withScope(l.leaseContext(), below))
 
@@ -82,6 +84,17 @@ func (l *life) handleTreeReport(r treeReport) (failed bool) {
 
 	l.child.noteTreeFailure(time.Now(), r.kind != childRestarts)
 	return true
+}
+
+// hangIfTreeIsStuck is called during a move whose time is up. A tree whose other children have
+// stopped does its work nowhere, so it is unhealthy, as it is when a child holds up a restart.
+func (l *life) hangIfTreeIsStuck() {
+	if err := l.tree.overruns.stuck(); err != nil && l.child.unhealthy == nil {
+		l.stopChecks()
+		l.child.unhealthy = err
+		l.emit(EventUnhealthy, err)
+		l.hang()
+	}
 }
 
 // forgetSubtree stops showing the failures of children that never run again: they are no crash loop.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -286,6 +287,43 @@ func TestEveryFailureInATreeCountsOnceAndADeadSubtreeIsNoCrashLoop(t *testing.T)
 				if exits, shown := s.Failures().Exits, idStatus(t, node).Failures; exits != test.exits || shown != test.shown {
 					t.Errorf("%d failures are counted and %d shown, want %d and %d", exits, shown, test.exits, test.shown)
 				}
+			})
+		})
+	}
+}
+
+func TestTreeWithAChildThatHoldsUpAMoveIsHung(t *testing.T) {
+	const never = time.Hour
+	behindFunction := func(tree *highlander.Supervisor) highlander.Service { return highlander.ServiceFunc(tree.Serve) }
+	nested := func(tree *highlander.Supervisor) highlander.Service { return oneForOne(tree) }
+	move := func(r *rig) { go func() { _ = r.Move(context.Background()) }() }
+	for name, test := range map[string]struct {
+		wrap        func(*highlander.Supervisor) highlander.Service
+		stop        func(*rig)
+		first, last time.Duration // how long the children take; each may take 5s
+		hung        bool
+	}{
+		"move":                        {nested, move, 0, never, true},
+		"move behind a function":      {behindFunction, move, never, 4 * time.Second, true},
+		"shutdown":                    {nested, func(r *rig) { r.end() }, 0, never, false},
+		"late, but within the sum":    {nested, move, 0, 9 * time.Second, false},
+		"each child keeps to its own": {behindFunction, move, 4 * time.Second, 4 * time.Second, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tl := newTimeline()
+				tree := oneForOne(stopsIn(tl, "first", test.first), stopsIn(tl, "last", test.last))
+				r := newRig(tl, highlander.ChildSpec{Service: test.wrap(tree)}, highlander.WithExitOnOverrun())
+				r.exits()
+				r.start(t)
+				r.cluster.grant(t)
+
+				test.stop(r)
+				time.Sleep(11 * time.Second)
+				if hung, exited := r.Status().Hung, strings.Contains(tl.text(), "exit 1"); hung != test.hung || exited != test.hung {
+					t.Errorf("hung: %v, want %v after\n%s", hung, test.hung, tl.text())
+				}
+				time.Sleep(never)
 			})
 		})
 	}

@@ -263,8 +263,9 @@ func WithReleaseWhenDone() Option {
 // once. A goroutine cannot be killed, a process can.
 //
 // The process also ends if the child is unhealthy (see [WithHealthCheck]) and has not returned
-// within ChildSpec.Shutdown. Otherwise a child may take as long as it likes to stop while the
-// lease is kept: a mere shutdown never exits.
+// within ChildSpec.Shutdown. That includes a [Supervisor] with a child that overruns its
+// [Child.Shutdown] in a restart, an escalation or a move. Otherwise a child may take as long as it
+// likes to stop while the lease is kept: a mere shutdown never exits.
 func WithExitOnOverrun() Option {
 	return func(o *options) { o.exitOnOverrun = true }
 }

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"sync/atomic"
 	"time"
+
+	"highlander/internal/child"
 )
 
 // Strategy says which children a [Supervisor] restarts when one of them fails.
@@ -50,6 +53,7 @@ type Supervisor struct {
 
 	strategy Strategy
 	children []member
+	overruns atomic.Pointer[overruns] // of the last call of Serve; nil before the first
 }
 
 // Supervise returns a [Supervisor] of children, which are listed in the order in which they start.
@@ -95,13 +99,21 @@ func (s *Supervisor) serve(ctx context.Context, started func()) error {
 	return newSupervision(ctx, s, above).run(started)
 }
 
-// All returns every service below s, depth first: its children, those of nested supervisors, the
-// singleton of each job, and the child of each singleton. For a [Child] it has the Service. Packages
-// metrics and ui find the singletons and jobs of a program with it.
-func (s *Supervisor) All() iter.Seq[Service] {
-	return func(yield func(Service) bool) { s.walk(yield) }
+func init() {
+	child.ServicesBelow = func(s child.Service) iter.Seq[child.Service] {
+		return func(yield func(child.Service) bool) {
+			s.(*Supervisor).walk(func(service Service) bool { return yield(service) })
+		}
+	}
+	child.StuckChild = func(s child.Service) error {
+		if overruns := s.(*Supervisor).overruns.Load(); overruns != nil {
+			return overruns.stuck()
+		}
+		return nil
+	}
 }
 
+// walk yields the services below s, as [child.ServicesBelow] describes, until yield returns false.
 func (s *Supervisor) walk(yield func(Service) bool) bool {
 	for _, m := range s.children {
 		if !walk(m.Service, yield) {

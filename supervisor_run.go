@@ -49,6 +49,11 @@ func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervis
 		s.log = above.logger()
 	}
 
+	if s.isTop {
+		s.scope.overruns = &overruns{}
+	}
+	sup.overruns.Store(s.scope.overruns)
+
 	s.scope.logger = func() *slog.Logger { return s.log }
 	s.scope.maxRestarts = max(0, cmp.Or(sup.MaxRestarts, above.maxRestarts))
 	s.scope.window = cmp.Or(sup.Window, above.window)
@@ -284,8 +289,12 @@ func (s *supervision) await(c *slot, urgent, interrupt <-chan struct{}) {
 	case <-time.After(c.Shutdown - time.Since(c.toldAt)):
 		c.overran = true
 		s.log.Warn("supervised child is still running after its time to stop", "child", c.path, "shutdown", c.Shutdown)
-		if s.ctx.Err() == nil { // otherwise whoever stops this supervisor is watching the time
-			s.scope.report(treeReport{kind: childIsStuck, err: fmt.Errorf("%s has not stopped within %v", c.path, c.Shutdown)})
+
+		// In any other stop, whoever stops this supervisor is watching the time.
+		if cause := context.Cause(s.ctx); cause == nil || errors.Is(cause, ErrMoved) {
+			err := fmt.Errorf("%s has not stopped within %v", c.path, c.Shutdown)
+			s.scope.overruns.add(c.run, err)
+			s.scope.report(treeReport{kind: childIsStuck, err: err})
 		}
 	}
 }

@@ -16,7 +16,8 @@ type scope struct {
 	logger      func() *slog.Logger // of a logger that never blocks; nil at the top of a program
 	plainLog    *slog.Logger        // that logger without the id of the singleton above
 	report      func(treeReport)    // to the singleton above
-	singleton   *Singleton          // of the child that has this scope, if a supervisor serves it
+	overruns    *overruns
+	singleton   *Singleton // of the child that has this scope, if a supervisor serves it
 
 	// draining ends when a supervisor above is going to stop this child, before it is the child's
 	// turn. Singletons below stop then.

@@ -18,6 +18,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
+	"highlander/internal/child"
 )
 
 // stopsIn is a child that notes when and why it is told to stop, and returns cleanup later.
@@ -247,7 +248,7 @@ func TestInvalidTreeStartsNothing(t *testing.T) {
 	mustSay(t, err, `highlander: child "w/nil": Child.Service is nil; a child needs one`)
 }
 
-func TestAllListsEveryServiceBelow(t *testing.T) {
+func TestServicesBelowListsEveryServiceBelow(t *testing.T) {
 	node := highlandertest.New().Node("a")
 	leaf := &plainService{untilStopped}
 	tree := oneForOne(leaf)
@@ -256,12 +257,12 @@ func TestAllListsEveryServiceBelow(t *testing.T) {
 	jobs := oneForOne(highlander.Child{Service: job})
 	app := oneForOne(nil, singleton, jobs)
 
-	want := []highlander.Service{singleton, tree, leaf, jobs, job, job.Singleton()}
-	if got := slices.Collect(app.All()); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
-		t.Errorf("All has %v, want %v", got, want)
+	want := []child.Service{singleton, tree, leaf, jobs, job, job.Singleton()}
+	if got := slices.Collect(child.ServicesBelow(app)); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+		t.Errorf("it has %v, want %v", got, want)
 	}
-	for service := range app.All() { // the runtime panics if All goes on after the break
-		if service == highlander.Service(leaf) {
+	for service := range child.ServicesBelow(app) { // the runtime panics if it goes on after the break
+		if service == child.Service(leaf) {
 			break
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/child"
 	"highlander/internal/digest"
 )
 
@@ -36,7 +37,7 @@ func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector 
 func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Collector {
 	var singletons []*highlander.Singleton
 	var jobs []*cron.Scheduler
-	for service := range s.All() {
+	for service := range child.ServicesBelow(s) {
 		switch service := service.(type) {
 		case *highlander.Singleton:
 			singletons = append(singletons, service)

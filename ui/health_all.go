@@ -7,23 +7,30 @@ import (
 	"sync"
 
 	"highlander"
+	"highlander/internal/child"
 )
 
 // HealthOfSupervisor is [HealthOfAll] for all singletons and scheduled jobs below s, also in nested
-// supervisors.
+// supervisors. /healthz also fails while a supervisor of the program waits for a child that has
+// overrun its time to stop in a restart or an escalation.
 func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 	var singletons []*highlander.Singleton
-	for service := range s.All() {
+	for service := range child.ServicesBelow(s) {
 		if singleton, ok := service.(*highlander.Singleton); ok {
 			singletons = append(singletons, singleton)
 		}
 	}
-	return HealthOfAll(singletons...)
+	return healthOfAll(singletons, func() error { return child.StuckChild(s) })
 }
 
 // HealthOfAll is Health for several singletons, such as the jobs of a crontab. /healthz and
 // /readyz pass if all of them do, and /holder if one of them does.
 func HealthOfAll(singletons ...*highlander.Singleton) http.Handler {
+	return healthOfAll(singletons, func() error { return nil })
+}
+
+// healthOfAll is HealthOfAll with a /healthz that also fails if stuckChild does.
+func healthOfAll(singletons []*highlander.Singleton, stuckChild func() error) http.Handler {
 	type statuses = []highlander.Status
 	mux := http.NewServeMux()
 	for path, isGood := range map[string]func(statuses) bool{
@@ -46,11 +53,15 @@ func HealthOfAll(singletons ...*highlander.Singleton) http.Handler {
 			asking.Wait()
 
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			if !isGood(all) {
+			stuck := stuckChild()
+			if !isGood(all) || stuck != nil && path == "GET /healthz" {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 			for _, st := range all {
 				_, _ = fmt.Fprintf(w, "%s is %v here, and held by %q\n", st.ID, st.State, st.Holder.Node)
+			}
+			if stuck != nil {
+				_, _ = fmt.Fprintln(w, "the supervised child", stuck)
 			}
 		})
 	}

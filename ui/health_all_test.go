@@ -2,10 +2,12 @@ package ui_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"highlander"
 	"highlander/cron"
@@ -42,4 +44,59 @@ func TestProbesOfASupervisorCoverAllSingletonsAndJobs(t *testing.T) {
 		_ = node.Close()
 		expect(503, "relay is idle here, and held by \"\"\nreport is idle here, and held by \"\"\n")
 	})
+}
+
+func TestLivenessFailsWhileASupervisorWaitsForAStuckChild(t *testing.T) {
+	for name, test := range map[string]struct {
+		strategy highlander.Strategy
+		failures int
+		want     int
+	}{
+		"restart":    {highlander.OneForAll, 1, 503},
+		"escalation": {highlander.OneForOne, 4, 503},
+		"shutdown":   {highlander.OneForAll, 0, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				runs := 0
+				web := highlander.ServiceFunc(func(ctx context.Context) error {
+					if runs++; runs <= test.failures {
+						return errors.New("boom")
+					}
+					<-ctx.Done()
+					return nil
+				})
+				unblock := make(chan struct{})
+				stuck := highlander.ServiceFunc(func(ctx context.Context) error {
+					<-ctx.Done()
+					<-unblock
+					return nil
+				})
+				nested := highlander.Supervise(highlander.OneForOne, stuck)
+				app := highlander.Supervise(test.strategy, nested, web)
+				app.Logger = suite.Logger()
+				expect := func(want int) {
+					t.Helper()
+					synctest.Wait()
+					for _, s := range []*highlander.Supervisor{app, nested} {
+						answer := httptest.NewRecorder()
+						ui.HealthOfSupervisor(s).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/healthz", nil))
+						if answer.Code != want {
+							t.Errorf("/healthz answers %d, want %d:\n%s", answer.Code, want, answer.Body)
+						}
+					}
+				}
+
+				expect(200)
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+				go func() { _ = app.Serve(ctx) }()
+				expect(200)
+				time.Sleep(time.Minute)
+				expect(test.want)
+				close(unblock)
+				expect(200)
+			})
+		})
+	}
 }
