@@ -176,8 +176,18 @@ func validateChild(typeName string, service Service, restart Restart, shutdown t
 		return bad("Restart", restart, "Permanent, Transient and Temporary are allowed")
 	case shutdown < 0:
 		return bad("Shutdown", shutdown, "it must not be negative (zero means "+DefaultShutdown.String()+")")
+	case isChild(service):
+		return bad("Service", "a Child", "its settings would be ignored here: give its Service instead, and set them in this "+typeName)
 	}
 	return nil
+}
+
+func isChild(service Service) bool {
+	switch service.(type) {
+	case Child, *Child:
+		return true
+	}
+	return false
 }
 
 // isSutureSupervisor reports whether service is a *suture.Supervisor of any major

@@ -157,6 +157,22 @@ func (s *Supervisor) validate(path string) error {
 			return err
 		}
 	}
+	return s.validateIDs()
+}
+
+// validateIDs refuses two singletons with one id: one of them would never run.
+func (s *Supervisor) validateIDs() error {
+	seen := map[string]bool{}
+	for service := range child.ServicesBelow(s) {
+		singleton, ok := service.(*Singleton)
+		if !ok {
+			continue
+		}
+		if seen[singleton.spec.ID] {
+			return fmt.Errorf("highlander: two singletons or jobs in one supervisor have the id %q; each needs its own", singleton.spec.ID)
+		}
+		seen[singleton.spec.ID] = true
+	}
 	return nil
 }
 

@@ -3,6 +3,7 @@ package highlander
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"reflect"
@@ -12,7 +13,7 @@ import (
 )
 
 // Child is a [Service] with settings for its [Supervisor]. Pass it to [Supervise] in place of the
-// bare service. For the child of a singleton, see [ChildSpec].
+// bare service. [Wrap] and another Child refuse it: for the child of a singleton, see [ChildSpec].
 type Child struct {
 	// Name identifies the child in errors and logs. If empty, it is the id of a singleton or job,
 	// the result of the service's String method, or the name of its function or type.
@@ -33,8 +34,14 @@ type Child struct {
 	Shutdown time.Duration
 }
 
-// Serve calls the Serve method of c.Service. The other fields have an effect only in [Supervise].
-func (c Child) Serve(ctx context.Context) error { return c.Service.Serve(ctx) }
+// Serve calls the Serve method of c.Service. [Supervise] does not use it. It returns an error if
+// Restart or Shutdown is set, since they would have no effect.
+func (c Child) Serve(ctx context.Context) error {
+	if c.Restart != Permanent || c.Shutdown != 0 {
+		return escalate(ctx, invalidTree, errors.New("highlander: Child.Restart or Child.Shutdown is set, and would be ignored here; pass the Child directly to Supervise"))
+	}
+	return c.Service.Serve(ctx)
+}
 
 // singletonOwner is a service that is built on a singleton, such as a scheduled job.
 type singletonOwner interface {

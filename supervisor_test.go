@@ -219,6 +219,9 @@ func TestInvalidTreeStartsNothing(t *testing.T) {
 		t.Error("a child was started")
 		return nil
 	})
+	wrap := func(id string, service highlander.Service) highlander.Service {
+		return highlander.Wrap(node, highlander.ChildSpec{ID: id, Service: service})
+	}
 	negativeWindow := oneForOne()
 	negativeWindow.Window = -1
 	for _, test := range []struct {
@@ -232,6 +235,10 @@ func TestInvalidTreeStartsNothing(t *testing.T) {
 		{`Child.Service is a *suture.Supervisor`, suture.NewSimple("x")},
 		{`Child.Restart is Restart(7)`, highlander.Child{Service: sound, Restart: 7}},
 		{`Child.Shutdown is -1ns`, highlander.Child{Service: sound, Shutdown: -1}},
+		{`Child.Service is a Child; its settings would be ignored`, highlander.Child{Service: sound}},
+		{`ChildSpec.Service is a Child`, highlander.Wrap(node, highlander.ChildSpec{ID: "w", Service: &sound})},
+		{`in one supervisor have the id "w"`, oneForOne(wrap("w", sound.Service), oneForOne(wrap("w", sound.Service)))},
+		{`in one supervisor have the id "w"`, wrap("w", oneForOne(cron.Wrap(node, cron.Job{ID: "w", Schedule: "@daily", Run: sound.Serve})))},
 		{`the Strategy is 3`, highlander.Supervise(3)},
 		{`Supervisor.Window is -1ns`, negativeWindow},
 		{`ChildSpec.ID`, highlander.Wrap(node, highlander.ChildSpec{Service: sound})},
@@ -246,6 +253,8 @@ func TestInvalidTreeStartsNothing(t *testing.T) {
 	// Back-off must not retry what can never work.
 	err := highlander.Serve(t.Context(), node, "w", oneForOne(nil).Serve)
 	mustSay(t, err, `highlander: child "w/nil": Child.Service is nil; a child needs one`)
+	err = highlander.Serve(t.Context(), node, "w", highlander.Child{Service: sound, Restart: highlander.Transient}.Serve)
+	mustSay(t, err, "highlander: Child.Restart or Child.Shutdown is set, and would be ignored here; pass the Child directly to Supervise")
 }
 
 func TestServicesBelowListsEveryServiceBelow(t *testing.T) {

@@ -46,7 +46,7 @@ func TestSingletonsTakeNoWorkWhileLaterChildrenStop(t *testing.T) {
 			tl.add("tick")
 			return nil
 		}})
-		relay := highlander.Wrap(node, highlander.ChildSpec{ID: "relay", Service: stopsIn(tl, "relay", 0)})
+		relay := highlander.Wrap(node, highlander.ChildSpec{ID: "relay", Service: stopsIn(tl, "relay", 0).Service})
 		app := oneForOne(relay, oneForOne(stopsIn(tl, "pool", 0), oneForOne(job)), stopsIn(tl, "web", 4*time.Second))
 
 		if _, err := serveFor(t, app, 58*time.Second); err != nil {
