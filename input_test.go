@@ -66,7 +66,7 @@ func TestBadInput(t *testing.T) {
 func TestBadArguments(t *testing.T) {
 	fine := highlander.ServiceFunc(func(context.Context) error { return nil })
 	s := highlander.Wrap(nil, highlander.ChildSpec{ID: "worker", Service: fine})
-	mustRefuse(t, s.Serve(t.Context()), `highlander: child "worker": the Cluster given to Wrap is nil; a singleton needs one`)
+	mustRefuse(t, s.Serve(t.Context()), `highlander: child "worker": the Cluster is nil; a singleton needs one`)
 	if status := s.Status(); status != (highlander.Status{ID: "worker"}) {
 		t.Errorf("status is %+v", status)
 	}
@@ -74,7 +74,7 @@ func TestBadArguments(t *testing.T) {
 	mustRefuse(t, highlander.Run(t.Context(), cluster, "migrate", nil),
 		`highlander: child "migrate": ChildSpec.Service is nil; a child needs one`)
 	mustRefuse(t, highlander.Run(t.Context(), nil, "migrate", fine),
-		`highlander: child "migrate": the Cluster given to Wrap is nil; a singleton needs one`)
+		`highlander: child "migrate": the Cluster is nil; a singleton needs one`)
 	mustMatch(t, highlander.Run(t.Context(), cluster, "", fine), highlander.ErrInvalidID)
 }
 

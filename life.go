@@ -312,6 +312,7 @@ func (l *life) failing() step {
 
 	// A supervisor within the child has made the restarts already: more would multiply the counts.
 	if escalated != nil {
+		l.streak.failures = max(l.streak.failures, l.failedInRow)
 		switch escalated.reason {
 		case invalidTree:
 			l.err = escalated.err

@@ -1,9 +1,11 @@
 package highlander_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -327,4 +329,19 @@ func TestTreeWithAChildThatHoldsUpAMoveIsHung(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHandOverOfATreeLogsTheFailuresOfItsChild(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		cluster := highlandertest.New()
+		t.Cleanup(func() { // after the replicas have ended
+			if !regexp.MustCompile(`handing the failing child over.* failures=4 `).Match(log.Bytes()) {
+				t.Errorf("no hand-over after four failures in\n%s", &log)
+			}
+		})
+		replica(t, cluster.Node("a"), oneForOne(failsAfter(3*time.Second)).Serve, textLogger(&log, slog.LevelWarn))
+		replica(t, cluster.Node("b"), untilStopped)
+		time.Sleep(time.Minute)
+	})
 }

@@ -69,7 +69,7 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 		s.afterLoss = spec.shutdownAfterLoss()
 	}
 	if s.invalid == nil && c == nil {
-		s.invalid = fmt.Errorf("highlander: child %q: the Cluster given to Wrap is nil; a singleton needs one", spec.ID)
+		s.invalid = fmt.Errorf("highlander: child %q: the Cluster is nil; a singleton needs one", spec.ID)
 	}
 	if err := s.options.validate(c); s.invalid == nil && err != nil {
 		s.invalid = fmt.Errorf("highlander: child %q: %w", spec.ID, err)
@@ -295,7 +295,7 @@ func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) e
 
 // Run runs fn once, on one node of the cluster c, then releases the lease of
 // id and returns fn's error. It is for jobs such as migrations and reports; for
-// a child that runs all the time, use Wrap.
+// a child that runs all the time, use [Serve].
 //
 // Replicas that call Run with the same id run fn one after the other, so fn
 // must check whether its work is already done. If fn is told to stop because the

@@ -29,8 +29,9 @@ type slot struct {
 	member
 	path    string
 	streak  streak
-	retired bool  // it never runs again
-	failure error // with which it retired
+	own     intensity // its share of the restarts
+	retired bool      // it never runs again
+	failure error     // with which it retired
 
 	// These belong to the current run.
 	run      *childRun // nil unless it runs
@@ -60,7 +61,7 @@ func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervis
 	s.intensity = intensity{max: s.scope.maxRestarts, window: s.scope.window}
 
 	for _, m := range sup.children {
-		s.slots = append(s.slots, &slot{member: m, path: joinPath(above.path, m.Name)})
+		s.slots = append(s.slots, &slot{member: m, own: s.intensity, path: joinPath(above.path, m.Name)})
 	}
 	return s
 }
@@ -144,12 +145,20 @@ func (s *supervision) handleReturn(i int) error {
 // escalation if c may not be restarted.
 func (s *supervision) countFailure(c *slot, err error) error {
 	tooFast := !s.intensity.allow(time.Now())
+	bySiblings := c.own.allow(time.Now()) && tooFast
 	tooOften := c.streak.noteExit(err, tooFast, s.intensity.max)
 	err = failure(cmp.Or(err, errReturned))
 	report := treeReport{kind: childRestarts, path: c.path, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.streak.failures}
 
 	var escalated error
 	switch {
+	case c.singleton != nil && tooFast: // its error says already which child has failed too often
+		escalated = escalate(s.ctx, failedTooFast, err)
+	case c.singleton != nil && tooOften:
+		escalated = escalate(s.ctx, failedInRow, err)
+	case bySiblings:
+		escalated = escalate(s.ctx, failedTooFast, fmt.Errorf("%w of child %q and its siblings: more than %d within %v; the last failure: %w",
+			ErrTooManyRestarts, c.path, s.intensity.max, s.intensity.window, err))
 	case tooFast:
 		escalated = escalate(s.ctx, failedTooFast, s.intensity.exceeded(c.path, err))
 	case tooOften:

@@ -276,3 +276,10 @@ func TestServicesBelowListsEveryServiceBelow(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorSaysWhenSiblingsHaveUsedUpTheRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, err := serveFor(t, oneForOne(failsAfter(0, 0, 0, time.Hour), named("last", failsAfter(time.Second))), time.Hour)
+		mustSay(t, err, `highlander: too many restarts of child "last" and its siblings: more than 3 within 5s; the last failure: boom`)
+	})
+}

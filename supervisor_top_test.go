@@ -96,6 +96,7 @@ func TestSingletonWithoutBackoffThatKeepsGivingUpEndsTheSupervisor(t *testing.T)
 		broken := highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "worker", Service: failsAfter(time.Second)}, highlander.WithBackoff(0))
 		_, err := serveFor(t, oneForOne(broken), time.Hour)
 		mustMatch(t, err, highlander.ErrTooManyRestarts, errBoom)
+		mustSay(t, err, `highlander: too many restarts of child "worker": more than 3 within 5s; the last failure: boom`)
 	})
 }
 

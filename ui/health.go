@@ -29,13 +29,25 @@ func Health(s *highlander.Singleton) http.Handler {
 			if !isGood(st) {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
-			fmt.Fprintf(w, "%s is %v here, and held by %q\n", st.ID, st.State, st.Holder.Node)
+			_, _ = fmt.Fprintln(w, describeStatus(st))
 			if st.Hung {
 				_, _ = fmt.Fprintln(w, "the child is unhealthy and does not stop")
 			}
 		})
 	}
 	return mux
+}
+
+// describeStatus returns the line of a probe for one singleton.
+func describeStatus(st highlander.Status) string {
+	holder := fmt.Sprintf("held by %q", st.Holder.Node)
+	switch {
+	case !st.Known:
+		holder = "its holder is unknown"
+	case st.Holder.Node == "":
+		holder = "has no holder"
+	}
+	return fmt.Sprintf("%s is %v here, and %s", st.ID, st.State, holder)
 }
 
 func isLive(st highlander.Status) bool {

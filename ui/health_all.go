@@ -58,7 +58,7 @@ func healthOfAll(singletons []*highlander.Singleton, stuckChild func() error) ht
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 			for _, st := range all {
-				_, _ = fmt.Fprintf(w, "%s is %v here, and held by %q\n", st.ID, st.State, st.Holder.Node)
+				_, _ = fmt.Fprintln(w, describeStatus(st))
 			}
 			if stuck != nil {
 				_, _ = fmt.Fprintln(w, "the supervised child", stuck)
