@@ -2,7 +2,9 @@
 // them relays the outbox, and each scheduled job runs on one of them.
 //
 // The orders are in the PostgreSQL database that DATABASE_URL names, and so are the leases. Set
-// HIGHLANDER_CLUSTER=gossip:// to have the replicas keep the leases among themselves instead.
+// HIGHLANDER_CLUSTER=gossip:// to have the replicas keep the leases among themselves instead. The
+// tokens of different clusters cannot be compared: to switch, stop all replicas and empty the table
+// fences, or the relay may be fenced off for good.
 //
 //	export DATABASE_URL=postgres://app@localhost/app
 //	service -addr :8080 -admin 127.0.0.1:9080 &

@@ -100,7 +100,8 @@ func (s *shop) send(ctx context.Context, id int64, body string) error {
 		return err
 	}
 	if fence.RowsAffected() == 0 {
-		return fmt.Errorf("token %d is fenced off: the table fences has a higher one", token)
+		return fmt.Errorf("token %d is fenced off: the table fences has a higher one; "+
+			"if HIGHLANDER_CLUSTER has changed, stop all replicas and run DELETE FROM fences", token)
 	}
 
 	if err := publish(id, token, body); err != nil {
