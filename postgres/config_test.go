@@ -82,6 +82,13 @@ func TestBadURLsAndOptionsAreRefusedInOneLine(t *testing.T) {
 	}
 }
 
+func TestBadPortInADSNGetsNoAdviceAboutURLs(t *testing.T) {
+	_, err := postgres.Open("host=localhost port=abc")
+	if err == nil || !strings.HasSuffix(err.Error(), "invalid port: 1 to 65535 are allowed") {
+		t.Errorf("error is %v, want the allowed ports and no more", err)
+	}
+}
+
 func TestGoodURLs(t *testing.T) {
 	for _, url := range []string{
 		"postgres://",

@@ -263,6 +263,8 @@ func (d *dsn) explainParseError(err error) error {
 		return errors.New(`KEYWORD=VALUE pairs are allowed, separated by spaces; put a value that contains a space in single quotes, and write \' and \\ in it`)
 	case strings.HasPrefix(reason, "failed to parse as URL") && strings.Contains(d.text, "password="):
 		return errors.New("the parameters cannot be parsed; in a value '&', '=', '%' and a space are written %26, %3D, %25 and %20")
+	case reason == "invalid port" && IsDSN(d.text):
+		return errors.New("invalid port: 1 to 65535 are allowed")
 	case reason == "invalid port":
 		return errors.New("invalid port: 1 to 65535 are allowed; in a password '/' is written %2F")
 	}
