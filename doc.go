@@ -71,7 +71,7 @@
 // failed, were interrupted or were missed:
 //
 //	report := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "30 2 * * *", Run: writeReport})
-//	err := report.Serve(ctx)
+//	err := highlander.Supervise(highlander.OneForOne, report).Serve(ctx)
 //
 // # Supervision trees
 //

@@ -46,7 +46,8 @@ func ExampleServe() {
 }
 
 // A reader and a writer run together on one replica. The reader keeps failing, so the replica gives
-// the tree up, and another one would take over.
+// the tree up, and another one would take over. To keep retrying instead, serve the singleton in a
+// supervisor, as the next example does, or give it WithBackoff.
 func ExampleSupervise() {
 	cluster := highlandertest.New().Node("a") // in a program: highlander.Open
 	reader := highlander.ServiceFunc(func(context.Context) error {
@@ -115,8 +116,8 @@ func Example_scheduledJob() {
 		return nil
 	}
 
-	err := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "@every 1s", Run: report}).Serve(ctx)
-	if !errors.Is(err, highlander.ErrShutdown) {
+	job := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "@every 1s", Run: report})
+	if err := highlander.Supervise(highlander.OneForOne, job).Serve(ctx); err != nil {
 		log.Fatal(err)
 	}
 	// Output: report runs in zone UTC

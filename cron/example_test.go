@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
 )
@@ -23,8 +24,10 @@ func ExampleWrap() {
 		stop()
 		return nil
 	}
-	err := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "@every 1s", Run: report}).Serve(ctx)
-	log.Print(err)
+	job := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "@every 1s", Run: report})
+	if err := highlander.Supervise(highlander.OneForOne, job).Serve(ctx); err != nil {
+		log.Print(err)
+	}
 	// Output: a whole second: true
 }
 

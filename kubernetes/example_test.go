@@ -25,12 +25,11 @@ func ExampleOpen() {
 	}
 	defer cluster.Close()
 
-	worker := highlander.ServiceFunc(func(ctx context.Context) error {
+	worker := func(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
-	})
-	singleton := highlander.Wrap(cluster, highlander.ChildSpec{ID: "worker", Service: worker})
-	if err := singleton.Serve(ctx); err != nil {
+	}
+	if err := highlander.Serve(ctx, cluster, "worker", worker); err != nil {
 		log.Print(err)
 	}
 }

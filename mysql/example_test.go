@@ -24,7 +24,7 @@ func ExampleNew() {
 	}
 	defer func() { _ = cluster.Close() }()
 
-	worker := highlander.ServiceFunc(func(ctx context.Context) error {
+	worker := func(ctx context.Context) error {
 		// The column is "token bigint unsigned not null default 0": tokens do not fit into an int.
 		lease, _ := highlander.FromContext(ctx)
 		_, err := db.ExecContext(ctx, "update job set state = 'running', token = ? where token <= ?", lease.Token(), lease.Token())
@@ -33,8 +33,10 @@ func ExampleNew() {
 		}
 		<-ctx.Done()
 		return nil
-	})
-	log.Print(highlander.Wrap(cluster, highlander.ChildSpec{ID: "worker", Service: worker}).Serve(context.Background()))
+	}
+	if err := highlander.Serve(context.Background(), cluster, "worker", worker); err != nil {
+		log.Print(err)
+	}
 }
 
 // A URL, as highlander run takes it.

@@ -27,15 +27,19 @@ func ExampleNew() {
 	}
 	defer func() { _ = cluster.Close() }()
 
-	worker := highlander.ServiceFunc(func(ctx context.Context) error {
+	worker := func(ctx context.Context) error {
 		lease, _ := highlander.FromContext(ctx)
 		// The column is "token bigint not null default 0": tokens do not fit into an integer.
 		_, err := pool.Exec(ctx, "update job set state = 'running', token = $1 where token <= $1", int64(lease.Token()))
+		if err != nil {
+			return err
+		}
 		<-ctx.Done()
-		return err
-	})
-	err = highlander.Wrap(cluster, highlander.ChildSpec{ID: "worker", Service: worker}).Serve(ctx)
-	log.Print(err)
+		return nil
+	}
+	if err := highlander.Serve(ctx, cluster, "worker", worker); err != nil {
+		log.Print(err)
+	}
 }
 
 // The program uses database/sql, directly or through GORM or sqlx.

@@ -3,7 +3,6 @@ package clientgo_test
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"log"
 	"os/signal"
 	"syscall"
@@ -47,7 +46,7 @@ func ExampleHold() {
 		log.Fatal(err)
 	}
 	defer func() { _ = cluster.Close() }()
-	if err := highlander.Wrap(cluster, spec).Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
+	if err := highlander.Supervise(highlander.OneForOne, highlander.Wrap(cluster, spec)).Serve(ctx); err != nil {
 		log.Print(err)
 	}
 }
