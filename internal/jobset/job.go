@@ -38,12 +38,14 @@ func (j Job) originIn(name string) child.Origin {
 	return child.Origin{Crontab: name, Command: fmt.Sprintf("%x", keyOf(j.Command)), Words: base64.RawStdEncoding.EncodeToString(words[:])}
 }
 
-// distance returns about how many words only one of two lines has.
-func distance(a, b child.Origin) (n int) {
-	x, _ := base64.RawStdEncoding.DecodeString(a.Words) // after an error, lines are only less alike
-	y, _ := base64.RawStdEncoding.DecodeString(b.Words)
+// distance estimates how much a line would have had to change to become another. Edits mostly add
+// words, such as a redirection, so one that is lost counts for more.
+func distance(before, after child.Origin) (n int) {
+	const lostWeight = 8
+	x, _ := base64.RawStdEncoding.DecodeString(before.Words) // an error only makes the estimate worse
+	y, _ := base64.RawStdEncoding.DecodeString(after.Words)
 	for i := range min(len(x), len(y)) {
-		n += bits.OnesCount8(x[i] ^ y[i])
+		n += lostWeight*bits.OnesCount8(x[i]&^y[i]) + bits.OnesCount8(y[i]&^x[i])
 	}
 	return n
 }

@@ -44,7 +44,7 @@ func (l *line) open(job Job, join *child.Join) bool {
 		return false
 	}
 
-	l.closed = false
+	l.closed, l.handedOver = false, false
 	l.terms.Job = &job.Job
 	l.terms.Origin = job.origin
 	l.temporary = job.isAlias

@@ -411,7 +411,7 @@ func TestLinesWithOneCommandKeepTheirOwnPauses(t *testing.T) {
 func TestOnlyTheEditedLineCatchesUp(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		before, after, added := old, edited, hourly("added", 0)
-		before.Command, after.Command, added.Command = "php artisan mail", "php artisan mail >> log", "php artisan purge --all"
+		before.Command, after.Command, added.Command = "php artisan mail", "php artisan mail >> log 2>&1", "php artisan purge"
 		a := w.serve("a", before)
 		w.until("30m")
 		a.stop()
