@@ -56,6 +56,9 @@ func (l *ledger) join(j *child.Join) {
 		l.inherit(former)
 	}
 
+	if !j.Missed.IsZero() {
+		l.pass(Missed, j.Missed, 1)
+	}
 	if j.After.After(l.Last) {
 		l.Last = j.After
 	}

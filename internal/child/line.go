@@ -60,7 +60,8 @@ func OriginOf(checkpoint []byte) Origin {
 
 // Join says where a job goes on that joins a set.
 type Join struct {
-	After time.Time // the ticks up to this time are not its own
+	After  time.Time // the ticks up to this time are not its own
+	Missed time.Time // one of them that the job which it replaces has not started, if any
 
 	// Former is the checkpoint that a line with the same command had under another id, if any.
 	Former []byte

@@ -353,6 +353,28 @@ func TestEditedLineBeginsAfterTheLastTickThatWasStarted(t *testing.T) {
 	}
 }
 
+// Which line has become which is only a guess, and a tick must not start twice.
+func TestTickThatOnlyAnotherRemovedLineHasStartedIsMissed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		behind := hourly("behind", 0)
+		a := w.serve("a", old, behind)
+		a.stop()
+		w.until("10m")
+		_, err := w.operator.Acquire(t.Context(), "shop/behind", highlander.AcquireOptions{}) // so it takes no tick
+		must(t, err)
+		b := w.serve("b", old, behind)
+
+		w.until("1h10m")
+		behind.ID, behind.Command = "edited", "./behind >> log"
+		b.reload(behind)
+		w.until("1h20m")
+		w.expectStarts("old@01:00/b")
+		if got := w.status("shop/edited").Counts; got != (cron.Counts{Missed: 1}) {
+			t.Errorf("the edited line has %+v", got)
+		}
+	})
+}
+
 // withID returns a line under another id.
 func withID(id string, job Job) Job {
 	job.ID = id

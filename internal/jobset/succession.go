@@ -85,14 +85,19 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 		return &child.Join{After: floorOf(job, now, removed, now)}
 	}
 
-	last, _ := predecessor.progress()
+	last, next := predecessor.progress()
 	if predecessor.origin.Command == job.origin.Command {
 		return &child.Join{After: last, Former: predecessor.Checkpoint}
 	}
 	if predecessor.status.IsAhead(now) {
 		last = now
 	}
-	return &child.Join{After: floorOf(job, last, removed, now)}
+
+	join := &child.Join{After: floorOf(job, last, removed, now)}
+	if !next.After(join.After) {
+		join.Missed = next
+	}
+	return join
 }
 
 // floorOf returns the time after which a job takes its ticks that would otherwise go on from floor.

@@ -65,10 +65,26 @@ func (c *checker) checkLineTicks(line Line) {
 		due := Span{tick, available.deadline(tick)}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
 		superseded := due.To >= tick+line.Every
-		if !started && !superseded && !c.lineWasBusy(line, due) && !c.mayBeLost(line.Job, tick) {
+		if !started && !superseded && !c.lineWasBusy(line, due) && !c.mayBeLost(line.Job, tick) && !c.mayBeLostToEdit(line, tick) {
 			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
 		}
 	}
+}
+
+// mayBeLostToEdit reports whether the command of a line changed while a tick was being started: another
+// line of the old version has started it, or an outage has kept its save from being confirmed.
+func (c *checker) mayBeLostToEdit(line Line, tick time.Duration) bool {
+	if !line.Edited {
+		return false
+	}
+
+	var next Version
+	if i := slices.IndexFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick > tick }); i >= 0 {
+		next = c.runs[line.ID][i].CrontabVersion
+	}
+	startedByOld := func(r *Run) bool { return r.Tick == tick && r.CrontabVersion != 0 && r.CrontabVersion != next }
+	saving := func(o *Outage) bool { return o.overlaps(Span{tick, tick + noticeTime}) }
+	return slices.ContainsFunc(c.Runs, startedByOld) || slices.ContainsFunc(c.Outages, saving)
 }
 
 // lineWasBusy reports whether a run stood in the way of a tick. With Overlap, only one that is
