@@ -104,7 +104,8 @@ var plantedFaults = []struct {
 		last(j.RunsOf("edited")).Tick = j.RunsOf("edited")[0].Tick
 	}},
 	{"a lost tick of an edited line", 6, "has not started", func(j *Journal, _, _ []*Run) {
-		j.RunsOf("edited")[3].ID = ""
+		lost := j.RunsOf("edited")[4] // the first tick after the reload
+		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return r == lost })
 	}},
 	{"a new line that catches up", 6, "catches up", func(j *Journal, _, _ []*Run) {
 		j.RunsOf("added")[0].Tick = minute
