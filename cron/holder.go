@@ -168,7 +168,7 @@ var errAskedToMove = errors.New("asked to move")
 // step deals with a message, if any, and with what is due, and saves the result.
 func (h *holder) step(ctx context.Context, message string) error {
 	if h.takesTicks = ctx.Err() == nil && h.line.Enter(); h.takesTicks {
-		defer func() { h.line.Leave(len(h.openRuns()) == 0 && !h.changed) }()
+		defer func() { h.line.Leave(len(h.openRuns())+len(h.attempts) == 0 && !h.changed) }()
 	}
 	h.followLine(wallClock())
 	if r, ok := parseReport(message); ok {

@@ -32,8 +32,9 @@ func (h *holder) startAttempt(ctx context.Context) error {
 }
 
 // pin keeps placement from moving the job or its crontab, and reports false if it is too late for that.
+// A run of @reboot may never end, and the next holder starts another.
 func (h *holder) pin() bool {
-	if !h.control.Pin() {
+	if !h.plan.runsAtTakeOver() && !h.control.Pin() {
 		return false
 	}
 	if !h.line.Pin() {

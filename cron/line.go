@@ -45,6 +45,7 @@ func (h *holder) followLine(now time.Time) {
 	}
 	if h.plan != before {
 		h.adoptSchedule(now)
+		h.takeOverDue = h.takeOverDue && h.plan.runsAtTakeOver()
 	}
 }
 
@@ -56,6 +57,9 @@ func (l *ledger) join(j *child.Join) {
 		l.inherit(former)
 	}
 
+	if j.Continues {
+		l.takeOverDue = false
+	}
 	if !j.Missed.IsZero() {
 		l.pass(Missed, j.Missed, 1)
 	}

@@ -41,3 +41,15 @@ func TestDaemonThatMovesHasNotFailed(t *testing.T) {
 		}
 	})
 }
+
+func TestRebootJobThatIsPausedRunsWhenItIsResumed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		stop := w.serve("a", Job{Schedule: "@reboot"})
+		w.serve("b", Job{Schedule: "@reboot"})
+		must(w.t, w.client.Pause(w.t.Context(), "job"))
+		stop()
+		w.until("1h")
+		must(w.t, w.client.Resume(w.t.Context(), "job"))
+		w.expect("a 00:00, b 01:00", "00:00 succeeded, 01:00 succeeded")
+	})
+}

@@ -128,7 +128,6 @@ func (l *ledger) runAtTakeOver(now time.Time) {
 		l.endRetries()
 		l.beginRun(now, &entry{Tick: milliOf(now)})
 	}
-	l.takeOverDue = false
 }
 
 // isReplacedAtTakeOver reports whether a run of @reboot was interrupted by a change of holder. That
@@ -216,7 +215,7 @@ func (l *ledger) dropIfLate(now time.Time) bool {
 func (l *ledger) wakeAt(now time.Time) time.Time {
 	var runDue time.Time
 	switch {
-	case l.earlierRerun() != nil:
+	case l.earlierRerun() != nil, l.takeOverDue && !l.Paused && !l.awaitsReport():
 		return now
 	case l.awaitsReport() && l.plan.Rerun:
 		return l.reportDue

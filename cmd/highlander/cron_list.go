@@ -59,6 +59,8 @@ type listedJob struct {
 	Holder string `json:"holder,omitempty"`
 	Error  string `json:"error,omitempty"` // why Status is nil
 	*cron.Status
+
+	removed bool // from its crontab, and not yet retired
 }
 
 // listJobs returns the jobs with the given ids and those of the crontabs with such names, or all.
@@ -71,7 +73,8 @@ func listJobs(report highlander.Report, ids []string) ([]listedJob, error) {
 		case err != nil:
 			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Error: err.Error()})
 		default:
-			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Status: &status})
+			crontab, _ := target.FindID(report, status.Crontab)
+			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Status: &status, removed: jobset.IsRemoved(crontab.Checkpoint, id.ID)})
 		}
 	}
 
@@ -123,7 +126,9 @@ func (j listedJob) describe(now time.Time) string {
 	if j.Paused {
 		state = append(state, "paused")
 	}
-	if due := j.Due(); !due.IsZero() && now.Sub(due) > overdueAfter {
+	if j.removed {
+		state = append(state, "no longer in its crontab")
+	} else if due := j.Due(); !due.IsZero() && now.Sub(due) > overdueAfter {
 		state = append(state, "overdue by "+now.Sub(due).Round(time.Second).String())
 	}
 	if j.IsAhead(now) {

@@ -65,6 +65,9 @@ type Join struct {
 
 	// Former is the checkpoint that a line with the same command had under another id, if any.
 	Former []byte
+
+	// Continues says that this node has served the line until now, so that this is no take-over.
+	Continues bool
 }
 
 type lineKey struct{}

@@ -27,19 +27,19 @@ type nameHolder struct {
 	state     child.Checkpointer
 	log       *slog.Logger
 
-	saved    roster          // as in the checkpoint
-	version  []Job           // the active one
-	jobs     []Job           // version, with the ids under which its lines are served now
-	deferred []deferredJob   // of jobs
-	closed   map[string]bool // the ids that this holder has removed, until they are retired
-	pauses   retry.Backoff   // between attempts to retire jobs
+	saved   roster          // as in the checkpoint
+	version []Job           // the active one
+	jobs    []Job           // version, with the ids under which its lines are served now
+	heirs   map[string]heir // by the id of the removed job
+	closed  map[string]bool // the ids that this holder has removed, until they are retired
+	pauses  retry.Backoff   // between attempts to retire jobs
 }
 
-// deferredJob is a job with the schedule @reboot that waits for the end of the one that it replaces.
-type deferredJob struct {
+// heir is a job that replaces a removed one. That is not retired until its heir has joined, so that
+// another holder could do the same.
+type heir struct {
 	job  Job
-	join *child.Join
-	id   string // of that one
+	join *child.Join // nil once it is open; with @reboot, it waits for the end of the old run
 }
 
 // hold returns when ctx has ended or the roster cannot be saved, and no job can take another tick.
@@ -80,6 +80,7 @@ func (h *nameHolder) end() {
 	r := h.roster()
 	maps.Copy(r, h.saved) // only an activation that goes on removes jobs
 	h.term.end()
+	h.set.monitor(h.set.version())
 	if h.tenure.lasts() {
 		ctx, cancel := context.WithTimeout(h.values, requestTimeout)
 		defer cancel()
@@ -107,9 +108,18 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	before := h.roster()
 	maps.Copy(before, h.saved)
 
+	report, err := h.inspect(ctx)
+	if err != nil {
+		return err
+	}
+	listed := map[string]bool{} // a job that an operator has forgotten joins again
+	for _, id := range report.IDs {
+		listed[id.ID] = true
+	}
+
 	var jobs, joining []Job
 	for _, job := range h.version {
-		if h.saved.has(job.ID) || h.isOpen(job.ID) {
+		if h.saved.has(job.ID) && listed[job.ID] || h.isOpen(job.ID) {
 			h.open(job, nil)
 			jobs = append(jobs, job)
 		} else {
@@ -117,13 +127,14 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		}
 	}
 
-	removed, err := h.awaitRemoved(ctx, h.version)
-	if err != nil {
-		return err
-	}
-	formers := predecessors(joining, inRoster(removed, before))
+	formers := predecessors(joining, removedJobs(report, h.set.Name, h.version, before))
 	joining = slices.DeleteFunc(joining, func(job Job) bool {
-		alias, ok := h.aliasOf(job, formers[job.ID])
+		former := formers[job.ID]
+		if former == nil {
+			return false
+		}
+		former.handedOver = h.isHandedOver(former.ID)
+		alias, ok := h.aliasOf(job, former)
 		if ok {
 			h.open(alias, nil)
 			jobs = append(jobs, alias)
@@ -136,12 +147,16 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		h.closed[id] = true
 	}
 	h.pauses = retry.Backoff{First: firstRetry, Max: retryInterval}
-	return h.admit(ctx, joining, formers, now)
+	h.set.monitor(h.jobs)
+	return h.admit(ctx, joining, formers, before, now)
 }
 
 // aliasOf returns a job under the id of its predecessor, if it has to be served so for now.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
-	if former == nil || former.origin.Command != job.origin.Command || child.IsReboot(job.Schedule) || h.isHandedOver(former.ID) {
+	if !former.recent || former.origin.Command != job.origin.Command || former.handedOver {
+		return Job{}, false
+	}
+	if child.IsReboot(job.Schedule) && !h.isOpen(former.ID) { // it runs at this take-over in any case
 		return Job{}, false
 	}
 	if !h.isOpen(former.ID) || !h.lines[former.ID].isTemporary() {
@@ -152,9 +167,8 @@ func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
 }
 
 // admit opens the jobs that join. The lines that they replace must be closed.
-func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[string]*removedJob, now time.Time) error {
-	h.deferred = nil
-	removed, err := h.awaitRemoved(ctx, h.jobs) // with their last ticks
+func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[string]*removedJob, before roster, now time.Time) error {
+	report, err := h.inspect(ctx) // with their last ticks
 	if err != nil {
 		return err
 	}
@@ -163,43 +177,40 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 		return err
 	}
 
+	removed := removedJobs(report, h.set.Name, h.jobs, before)
+	maps.DeleteFunc(h.heirs, func(_ string, heir heir) bool { return !h.isOpen(heir.job.ID) })
 	for _, job := range joining {
-		var former *removedJob
-		if i := slices.IndexFunc(removed, func(r removedJob) bool { return formers[job.ID] != nil && r.ID == formers[job.ID].ID }); i >= 0 {
-			former = &removed[i]
-		}
-
+		former := formers[job.ID].latestIn(removed)
 		join := joinOf(job, former, removed, now)
-		if former != nil && child.IsReboot(job.Schedule) {
-			h.deferred = append(h.deferred, deferredJob{job, join, former.ID})
-		} else {
+		switch {
+		case former == nil:
+			h.open(job, join)
+		case child.IsReboot(job.Schedule):
+			h.heirs[former.ID] = heir{job, join}
+		default:
+			h.heirs[former.ID] = heir{job: job}
 			h.open(job, join)
 		}
 	}
 	return nil
 }
 
-// awaitRemoved asks the cluster for the jobs of the crontab that are not kept, until it answers or
-// ctx ends.
-func (h *nameHolder) awaitRemoved(ctx context.Context, kept []Job) ([]removedJob, error) {
+// inspect asks the cluster until it answers, or ctx ends.
+func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	pause := retry.Backoff{First: firstRetry, Max: retryInterval}
 	for {
 		report, err := h.inspector.Inspect(ctx)
 		if err == nil || !pause.Sleep(ctx) {
-			return removedJobs(report, h.set.Name, kept), err
+			return report, err
 		}
 	}
-}
-
-func inRoster(removed []removedJob, r roster) []removedJob {
-	return slices.DeleteFunc(slices.Clone(removed), func(job removedJob) bool { return !r.has(job.ID) })
 }
 
 // roster returns the jobs of the active version that have joined it.
 func (h *nameHolder) roster() roster {
 	r := roster{}
 	for _, job := range h.jobs {
-		if l := h.lines[job.ID]; h.saved.has(job.ID) || l != nil && l.hasJoined() {
+		if l := h.lines[job.ID]; l != nil && l.hasJoined() {
 			r.add(job.ID)
 		}
 	}

@@ -21,7 +21,8 @@ type line struct {
 	terms   child.Terms[cron.Job]
 	closed  bool
 	entered bool
-	pinned  bool
+	busy    bool // the job has a run
+	pinned  bool // and so has pinned the term
 	stopped bool
 
 	temporary  bool // the line closes as soon as its job is idle
@@ -66,7 +67,7 @@ func (l *line) close() bool {
 }
 
 func (l *line) stopIfIdle() {
-	if l.closed && !l.entered && !l.pinned {
+	if l.closed && !l.entered && !l.busy {
 		l.stopped = true
 		l.stop()
 	}
@@ -100,7 +101,7 @@ func (l *line) isOpen() bool {
 func (l *line) hasJoined() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.closed && l.terms.Join == nil
+	return (!l.closed || l.handedOver) && l.terms.Join == nil
 }
 
 func (l *line) isTemporary() bool {
@@ -159,20 +160,23 @@ func (l *line) Leave(idle bool) {
 }
 
 func (l *line) Pin() bool {
-	if !l.term.pin() {
-		return false
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pinned = true
+	pins := !child.IsReboot(l.terms.Job.Schedule) // a daemon would keep the set in place for ever
+	if pins && !l.term.pin() {
+		return false
+	}
+	l.busy, l.pinned = true, pins
 	return true
 }
 
 func (l *line) Unpin() {
-	l.term.unpin()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pinned = false
+	if l.pinned {
+		l.term.unpin()
+	}
+	l.busy, l.pinned = false, false
 	l.stopIfIdle()
 }
 

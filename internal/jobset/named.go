@@ -48,6 +48,7 @@ func (n nameService) Serve(ctx context.Context) error {
 		inspector: inspector,
 		state:     control.State,
 		log:       n.set.Logger.With("id", lease.ID, "node", lease.Node),
+		heirs:     map[string]heir{},
 		closed:    map[string]bool{},
 	}
 	if err := h.hold(ctx); ctx.Err() == nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"time"
 
 	"highlander"
@@ -34,23 +33,30 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 			left[id.ID] = cron.Status{}
 		}
 	}
-	for _, r := range removedJobs(report, h.set.Name, h.jobs) {
+	for _, r := range removedJobs(report, h.set.Name, h.jobs, nil) {
 		left[r.ID] = r.status
 	}
+
+	held := map[string]bool{}
 	for _, id := range report.IDs {
-		if status, ok := left[id.ID]; ok && id.Holder.Node == "" && h.forget(ctx, id.ID, status) {
-			delete(left, id.ID)
+		held[id.ID] = id.Holder.Node != ""
+	}
+	for id, heir := range h.heirs {
+		if heir.join != nil && !held[id] {
+			h.open(heir.job, heir.join)
+			heir.join = nil
+			h.heirs[id] = heir
+		}
+		if heir.join == nil && h.lines[heir.job.ID].hasJoined() {
+			delete(h.heirs, id)
 		}
 	}
 
-	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := left[id]; return !ok })
-	h.deferred = slices.DeleteFunc(h.deferred, func(d deferredJob) bool {
-		_, waits := left[d.id]
-		if !waits {
-			h.open(d.job, d.join)
-		}
-		return !waits
+	maps.DeleteFunc(left, func(id string, last cron.Status) bool {
+		_, awaitsHeir := h.heirs[id]
+		return !held[id] && !awaitsHeir && h.forget(ctx, id, last)
 	})
+	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := left[id]; return !ok })
 	if len(left) > 0 {
 		return h.pauses.Next()
 	}

@@ -63,3 +63,10 @@ func decodeRoster(data []byte) (roster, error) {
 
 // IsCrontab reports whether a checkpoint is that of the name of a set.
 func IsCrontab(checkpoint []byte) bool { return bytes.HasPrefix(checkpoint, []byte(rosterHeader)) }
+
+// IsRemoved reports whether the job with an id is not in the active version of a named set, given
+// the checkpoint of the name. That is also so for a moment while a job joins.
+func IsRemoved(checkpoint []byte, id string) bool {
+	r, err := decodeRoster(checkpoint)
+	return err == nil && IsCrontab(checkpoint) && !r.has(id)
+}

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 
@@ -46,6 +47,9 @@ type Set struct {
 	updated chan struct{} // has an element when jobs has changed
 	mu      sync.Mutex
 	jobs    []Job // with the name in their ids; replaced, never changed
+
+	monitoring sync.Mutex
+	monitored  map[string]bool // the ids of the last call of OnChange
 }
 
 // New returns a set without jobs. Call [Set.Update] before [Set.Serve]: a named set retires the
@@ -81,15 +85,29 @@ func (s *Set) Update(jobs []Job) {
 	s.mu.Lock()
 	s.jobs = jobs
 	s.mu.Unlock()
-	notify(s.updated)
 
-	if s.Name != "" && s.OnChange != nil { // a standby reports on the jobs, too
-		schedulers := make([]*cron.Scheduler, len(jobs))
-		for i, job := range jobs {
-			schedulers[i] = cron.Wrap(s.cluster, job.Job)
-		}
-		s.OnChange([]*highlander.Singleton{s.singleton}, schedulers)
+	if s.Name != "" {
+		s.monitor(jobs)
 	}
+	notify(s.updated)
+}
+
+// monitor calls OnChange for a named set, if its jobs have other ids than before. A standby reports on
+// the jobs, too.
+func (s *Set) monitor(jobs []Job) {
+	s.monitoring.Lock()
+	defer s.monitoring.Unlock()
+	ids := idsOf(jobs)
+	if s.OnChange == nil || s.monitored != nil && maps.Equal(ids, s.monitored) {
+		return
+	}
+
+	s.monitored = ids
+	schedulers := make([]*cron.Scheduler, len(jobs))
+	for i, job := range jobs {
+		schedulers[i] = cron.Wrap(s.cluster, job.Job)
+	}
+	s.OnChange([]*highlander.Singleton{s.singleton}, schedulers)
 }
 
 // version returns the jobs of the last Update.

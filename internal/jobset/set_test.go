@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,6 +18,8 @@ var (
 	old    = hourly("old", 0)
 	edited = hourly("edited", 0)
 	same   = hourly("same", 0)
+
+	preferred = []highlander.Option{highlander.WithPriority(1), highlander.WithPreempt(time.Second)}
 )
 
 func TestOneVersionIsActiveDuringARolloutAndARollback(t *testing.T) {
@@ -234,7 +237,7 @@ func TestPlacementWaitsForTheRunsOfAllLines(t *testing.T) {
 		slow := hourly("slow", 30*time.Minute)
 		w.serve("a", slow, same)
 		w.until("1h1m")
-		w.serveSet("b", Config{Name: "shop", Options: []highlander.Option{highlander.WithPriority(1), highlander.WithPreempt(time.Second)}}, slow, same)
+		w.serveSet("b", Config{Name: "shop", Options: preferred}, slow, same)
 		w.until("2h10m")
 		w.expectStarts("same@01:00/a same@02:00/b slow@01:00/a slow@02:00/b")
 		if got := w.status("shop/slow").Counts; got != (cron.Counts{Succeeded: 1}) {
@@ -443,22 +446,29 @@ func TestOnlyTheEditedLineCatchesUp(t *testing.T) {
 	})
 }
 
+// daemons returns a maker of @reboot lines, of which only one may run at a time.
+func daemons(t *testing.T) func(id string) Job {
+	var running atomic.Int32
+	return func(id string) Job {
+		return Job{Command: "./" + id, Job: cron.Job{ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
+			defer running.Add(-1)
+			if running.Add(1) > 1 {
+				t.Error("two daemons run")
+			}
+			<-ctx.Done()
+			return nil
+		}}}
+	}
+}
+
 func TestEditedDaemonReplacesTheOldOne(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		var running atomic.Int32
-		daemon := func(id string) Job {
-			return Job{Command: "./" + id, Job: cron.Job{ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
-				defer running.Add(-1)
-				if running.Add(1) > 1 {
-					t.Error("two daemons run")
-				}
-				<-ctx.Done()
-				return nil
-			}}}
-		}
+		daemon := daemons(t)
 		a := w.serve("a", daemon("old"))
 		w.until("10m")
 		a.reload(daemon("edited"))
+		w.until("10m5s")
+		a.reload(daemon("edited"), same) // while the old one drains
 		w.until("20m")
 		a.reload()
 		w.until("30m")
@@ -476,5 +486,80 @@ func TestJobThatComesBackBehindTheHolderIsRetired(t *testing.T) {
 		must(t, highlander.Run(t.Context(), w.operator, "shop/old", func(context.Context) error { return nil }, highlander.WithLogger(quiet)))
 		w.until("11m")
 		w.expectIDs("shop")
+	})
+}
+
+func TestEditedDaemonWaitsAcrossAChangeOfHolder(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)
+		a := w.serve("a", daemon("old"))
+		b := w.serve("b", daemon("edited"))
+		a.stop()
+		w.until("10s")
+		b.stop()
+		w.serve("c", daemon("edited"))
+		w.until("1m")
+		w.expectStarts("edited@00:00/c old@00:00/a")
+		w.expectIDs("shop shop/edited")
+	})
+}
+
+func TestRebootLineDoesNotRunAgainForANewID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		once := hourly("once", 0)
+		once.Schedule = "@reboot"
+		daemon := daemons(t)("daemon")
+		var monitored []string
+		a := w.serveSet("a", Config{Name: "shop", OnChange: func(_ []*highlander.Singleton, jobs []*cron.Scheduler) {
+			monitored = []string{jobs[0].ID(), jobs[1].ID()}
+		}}, once, daemon)
+		w.until("10m")
+		a.reload(withID("once2", once), withID("daemon2", daemon))
+		w.until("20m")
+		w.expectStarts("daemon@00:00/a once@00:00/a")
+		w.expectIDs("shop shop/daemon shop/once2")
+		if slices.Sort(monitored); !slices.Equal(monitored, []string{"shop/daemon", "shop/once2"}) {
+			t.Errorf("the jobs %q are monitored", monitored)
+		}
+	})
+}
+
+func TestDaemonDoesNotKeepPlacementWaiting(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)("daemon")
+		w.serve("a", daemon)
+		w.until("10m")
+		w.serveSet("b", Config{Name: "shop", Options: preferred}, daemon)
+		w.until("20m")
+		w.expectStarts("daemon@00:00/a daemon@00:10/b")
+	})
+}
+
+func TestPauseOutlastsAHolderThatStopsDuringAChangeOfID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old)
+		must(t, w.client.Pause(t.Context(), "shop/old"))
+		lease, err := w.operator.Acquire(t.Context(), "shop/named", highlander.AcquireOptions{}) // so the line cannot join
+		must(t, err)
+		a.reload(withID("named", old))
+		w.until("10m")
+		a.stop()
+		w.until("11m")
+		must(t, lease.Release(t.Context()))
+
+		w.serve("b", withID("named", old))
+		w.until("1h10m")
+		w.expectStarts("")
+		w.expectIDs("shop shop/named")
+	})
+}
+
+func TestForgottenJobDoesNotCatchUp(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.serve("a", old, same).stop()
+		w.until("1h10m")
+		must(t, w.operator.Forget(t.Context(), "shop/old"))
+		w.serve("b", old, same)
+		w.expectStarts("same@01:00/b")
 	})
 }

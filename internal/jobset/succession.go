@@ -20,11 +20,25 @@ type removedJob struct {
 	highlander.IDStatus
 	status cron.Status
 	origin child.Origin
+
+	recent     bool // the version before the active one had it
+	handedOver bool // this holder has served its line under this id until now
+}
+
+// latestIn returns r as a later list has it, or nil. r may be nil.
+func (r *removedJob) latestIn(later []removedJob) *removedJob {
+	for _, latest := range later {
+		if r != nil && latest.ID == r.ID {
+			latest.handedOver = r.handedOver
+			return &latest
+		}
+	}
+	return nil
 }
 
 // removedJobs returns the jobs of a crontab in a report, except those that are kept. Other ids may
 // begin with its name, too.
-func removedJobs(report highlander.Report, name string, kept []Job) []removedJob {
+func removedJobs(report highlander.Report, name string, kept []Job, before roster) []removedJob {
 	var removed []removedJob
 	isKept := idsOf(kept)
 	for _, id := range report.IDs {
@@ -32,7 +46,7 @@ func removedJobs(report highlander.Report, name string, kept []Job) []removedJob
 			continue
 		}
 		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil && status.Crontab == name {
-			removed = append(removed, removedJob{IDStatus: id, status: status, origin: child.OriginOf(id.Checkpoint)})
+			removed = append(removed, removedJob{IDStatus: id, status: status, origin: child.OriginOf(id.Checkpoint), recent: before.has(id.ID)})
 		}
 	}
 	return removed
@@ -76,7 +90,7 @@ func (r removedJob) sharesNextRun(job Job, schedule cron.Schedule) bool {
 		return child.IsReboot(r.status.Schedule)
 	}
 	last, next := r.progress()
-	return !next.IsZero() && schedule.Next(last).Equal(next)
+	return r.recent && !next.IsZero() && schedule.Next(last).Equal(next)
 }
 
 // joinOf returns where a job goes on that joins at now. Without a predecessor it does not catch up.
@@ -87,7 +101,10 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 
 	last, next := predecessor.progress()
 	if predecessor.origin.Command == job.origin.Command {
-		return &child.Join{After: last, Former: predecessor.Checkpoint}
+		if !predecessor.recent { // the crontab has been without the line
+			last = floorOf(job, now, removed, now)
+		}
+		return &child.Join{After: last, Former: predecessor.Checkpoint, Continues: predecessor.handedOver}
 	}
 	if predecessor.status.IsAhead(now) {
 		last = now
