@@ -318,14 +318,19 @@ func (s *script) allSee(what string, look func(viewer highlander.Cluster) error)
 // eventually calls f again and again until it returns nil.
 func (s *script) eventually(what string, f func() error) {
 	s.t.Helper()
+	var obstacle error
 	for {
 		err := f()
 		if err == nil {
 			return
 		}
+		if obstacle == nil || s.ctx.Err() == nil { // a call that the time-out has ended says less
+			obstacle = err
+		}
+
 		select {
 		case <-s.ctx.Done():
-			s.t.Fatalf("waited in vain: %s: %v", what, err)
+			s.t.Fatalf("waited in vain: %s: %v", what, obstacle)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
