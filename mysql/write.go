@@ -25,9 +25,13 @@ const (
 	statementOverhead = 2 << 10
 	recordOverhead    = 200
 
-	// maxAttempts is how often a statement is run that the server rolls back to end a deadlock or a
+	// maxAttempts is how often a query is run that the server rolls back to end a deadlock or a
 	// conflict with another member of a group.
 	maxAttempts = 10
+
+	// maxWriteAttempts lasts for some seconds. A member of Group Replication refuses a write until it
+	// has applied the one that conflicts with it, which takes longer if its applier has met a deadlock.
+	maxWriteAttempts = 60
 
 	// probeInterval is how often a write that waits for a restore looks at the table.
 	probeInterval = 100 * time.Millisecond
@@ -101,7 +105,7 @@ func (s *source) write(ctx context.Context, conn *sql.Conn, server string, recor
 // exec runs a statement. On a table that was dropped it has no effect, as the next read shows.
 func exec(ctx context.Context, conn *sql.Conn, statement string) (err error) {
 	backoff := retry.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
-	for range maxAttempts {
+	for range maxWriteAttempts {
 		_, err = conn.ExecContext(ctx, statement)
 		switch errorNumber(err) {
 		case errDeadlock, errRecordChanged, errGroupConflict, errDuringCommit:
