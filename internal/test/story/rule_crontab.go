@@ -82,7 +82,9 @@ func (c *checker) mayBeLostToEdit(line Line, tick time.Duration) bool {
 	if i := slices.IndexFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick > tick }); i >= 0 {
 		next = c.runs[line.ID][i].CrontabVersion
 	}
-	startedByOld := func(r *Run) bool { return r.Tick == tick && r.CrontabVersion != 0 && r.CrontabVersion != next }
+	startedByOld := func(r *Run) bool {
+		return r.Tick == tick && r.CrontabVersion != 0 && (r.CrontabVersion != next || r.Process.Stopping <= tick+noticeTime)
+	}
 	saving := func(o *Outage) bool { return o.overlaps(Span{tick, tick + noticeTime}) }
 	return slices.ContainsFunc(c.Runs, startedByOld) || slices.ContainsFunc(c.Outages, saving)
 }
