@@ -185,7 +185,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 		switch {
 		case former == nil:
 			h.open(job, join)
-		case child.IsReboot(job.Schedule):
+		case child.IsReboot(job.Schedule) && !former.handedOver:
 			h.heirs[former.ID] = heir{job, join}
 		default:
 			h.heirs[former.ID] = heir{job: job}

@@ -69,7 +69,7 @@ func (h *nameHolder) forget(ctx context.Context, id string, last cron.Status) bo
 		return errors.Is(err, highlander.ErrUnknownID)
 	}
 
-	// The record goes with the job, so the log has to say this.
+	// The job is no longer listed, so the log has to say this.
 	if run, ok := unfinishedRun(last); ok {
 		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}
