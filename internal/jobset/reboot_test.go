@@ -1,0 +1,88 @@
+package jobset
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"highlander"
+	"highlander/cron"
+)
+
+// daemons returns a maker of @reboot lines, of which only one may run at a time.
+func daemons(t *testing.T) func(id string) Job {
+	var running atomic.Int32
+	return func(id string) Job {
+		return Job{Command: "./" + id, Job: cron.Job{ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
+			defer running.Add(-1)
+			if running.Add(1) > 1 {
+				t.Error("two daemons run")
+			}
+			<-ctx.Done()
+			return nil
+		}}}
+	}
+}
+
+func TestEditedDaemonReplacesTheOldOne(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)
+		a := w.serve("a", daemon("old"))
+		w.until("10m")
+		a.reload(daemon("edited"))
+		w.until("10m5s")
+		a.reload(daemon("edited"), same) // while the old one drains
+		w.until("20m")
+		a.reload()
+		w.until("30m")
+		w.expectStarts("edited@00:10/a old@00:00/a")
+		w.expectIDs("shop")
+	})
+}
+
+func TestEditedDaemonWaitsAcrossAChangeOfHolder(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)
+		a := w.serve("a", daemon("old"))
+		b := w.serve("b", daemon("edited"))
+		a.stop()
+		w.until("10s")
+		b.stop()
+		w.serve("c", daemon("edited"))
+		w.until("1m")
+		w.expectStarts("edited@00:00/c old@00:00/a")
+		w.expectIDs("shop shop/edited")
+	})
+}
+
+func TestRebootLineDoesNotRunAgainForANewID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		once := hourly("once", 0)
+		once.Schedule = "@reboot"
+		daemon := daemons(t)("daemon")
+		var monitored []string
+		a := w.serveSet("a", Config{Name: "shop", OnChange: func(_ []*highlander.Singleton, jobs []*cron.Scheduler) {
+			monitored = []string{jobs[0].ID(), jobs[1].ID()}
+		}}, once, daemon)
+		w.until("10m")
+		a.reload(withID("once2", once), withID("daemon2", daemon))
+		w.until("20m")
+		w.expectStarts("daemon@00:00/a once@00:00/a")
+		w.expectIDs("shop shop/daemon shop/once2")
+		if slices.Sort(monitored); !slices.Equal(monitored, []string{"shop/daemon", "shop/once2"}) {
+			t.Errorf("the jobs %q are monitored", monitored)
+		}
+	})
+}
+
+func TestDaemonDoesNotKeepPlacementWaiting(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)("daemon")
+		w.serve("a", daemon)
+		w.until("10m")
+		w.serveSet("b", Config{Name: "shop", Options: preferred}, daemon)
+		w.until("20m")
+		w.expectStarts("daemon@00:00/a daemon@00:10/b")
+	})
+}
