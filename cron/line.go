@@ -57,7 +57,7 @@ func (l *ledger) join(j *child.Join) {
 		l.inherit(former)
 	}
 
-	if j.Continues {
+	if j.Continues && !l.Paused { // a paused job may still owe the run of this take-over
 		l.takeOverDue = false
 	}
 	if !j.Missed.IsZero() {

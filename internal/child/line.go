@@ -47,6 +47,7 @@ type Origin struct {
 	Crontab string `json:"crontab,omitempty"`
 	Command string `json:"command,omitempty"` // a digest
 	Words   string `json:"words,omitempty"`   // one bit for each word of the line and of its variables
+	NewID   string `json:"new_id,omitempty"`  // a digest of the id that the line takes when it is idle
 }
 
 // OriginOf returns the origin in the checkpoint of a job.

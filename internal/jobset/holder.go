@@ -153,16 +153,17 @@ func (h *nameHolder) activate(ctx context.Context) error {
 
 // aliasOf returns a job under the id of its predecessor, if it has to be served so for now.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
-	if !former.recent || former.origin.Command != job.origin.Command || former.handedOver {
+	if !former.recent || !former.isSameLine(job) || former.handedOver {
 		return Job{}, false
 	}
 	if child.IsReboot(job.Schedule) && !h.isOpen(former.ID) { // it runs at this take-over in any case
 		return Job{}, false
 	}
-	if !h.isOpen(former.ID) || !h.lines[former.ID].isTemporary() {
+	if !h.isOpen(former.ID) || !former.wasToBecome(job) {
 		h.log.Info("a line has a new id, which it takes when it has no run", "job", former.ID, "new", job.ID)
 	}
-	job.ID, job.isAlias = former.ID, true
+	job.origin.NewID = digestOf(job.ID)
+	job.ID = former.ID
 	return job, true
 }
 

@@ -20,8 +20,7 @@ type Job struct {
 	Command string
 	Env     []string
 
-	origin  child.Origin // set by Update
-	isAlias bool         // ID is the one that the line had before, and is used until the job is idle
+	origin child.Origin // set by Update
 }
 
 // originIn returns what the state of the job says about it in the set with a name.
@@ -35,8 +34,10 @@ func (j Job) originIn(name string) child.Origin {
 		bit := keyOf(word)[0]
 		words[bit/8] |= 1 << (bit % 8)
 	}
-	return child.Origin{Crontab: name, Command: fmt.Sprintf("%x", keyOf(j.Command)), Words: base64.RawStdEncoding.EncodeToString(words[:])}
+	return child.Origin{Crontab: name, Command: digestOf(j.Command), Words: base64.RawStdEncoding.EncodeToString(words[:])}
 }
+
+func digestOf(text string) string { return fmt.Sprintf("%x", keyOf(text)) }
 
 // distance estimates how much a line would have had to change to become another. Edits mostly add
 // words, such as a redirection, so one that is lost counts for more.

@@ -25,8 +25,7 @@ type line struct {
 	pinned  bool // and so has pinned the term
 	stopped bool
 
-	temporary  bool // the line closes as soon as its job is idle
-	handedOver bool // it has done so
+	handedOver bool // the line has closed because its job is idle, and is to take a new id
 }
 
 var _ child.Line[cron.Job] = (*line)(nil)
@@ -48,7 +47,6 @@ func (l *line) open(job Job, join *child.Join) bool {
 	l.closed, l.handedOver = false, false
 	l.terms.Job = &job.Job
 	l.terms.Origin = job.origin
-	l.temporary = job.isAlias
 	if join != nil {
 		l.terms.Join = join
 	}
@@ -104,12 +102,6 @@ func (l *line) hasJoined() bool {
 	return (!l.closed || l.handedOver) && l.terms.Join == nil
 }
 
-func (l *line) isTemporary() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.temporary
-}
-
 func (l *line) isHandedOver() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,7 +144,7 @@ func (l *line) Leave(idle bool) {
 	defer l.mu.Unlock()
 	l.entered = false
 	l.left.Broadcast()
-	if idle && l.temporary && !l.closed {
+	if idle && l.terms.Origin.NewID != "" && !l.closed {
 		l.closed, l.handedOver = true, true
 		notify(l.term.changed)
 	}

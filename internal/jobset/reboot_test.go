@@ -2,6 +2,7 @@ package jobset
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -84,5 +85,51 @@ func TestDaemonDoesNotKeepPlacementWaiting(t *testing.T) {
 		w.serveSet("b", Config{Name: "shop", Options: preferred}, daemon)
 		w.until("20m")
 		w.expectStarts("daemon@00:00/a daemon@00:10/b")
+	})
+}
+
+func TestDaemonWaitsForTheLatestOfItsPredecessors(t *testing.T) {
+	removed := []removedJob{{recent: false}, {recent: true}}
+	for i, id := range []string{"first", "second"} {
+		removed[i].ID, removed[i].status.Schedule = id, "@reboot"
+	}
+	third := daemons(t)("third")
+	third.origin = third.originIn("shop")
+	if got := predecessors([]Job{third}, removed)["third"]; got.ID != "second" {
+		t.Errorf("it replaces %q", got.ID)
+	}
+}
+
+func TestPausedDaemonStartsUnderANewIDWhenItIsResumed(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)("daemon")
+		a := w.serve("a", daemon)
+		b := w.serve("b", daemon)
+		must(t, w.client.Pause(t.Context(), "shop/daemon"))
+		a.stop()
+		w.until("10m")
+		b.reload(withID("named", daemon))
+		w.until("20m")
+		must(t, w.client.Resume(t.Context(), "shop/named"))
+		w.until("30m")
+		w.expectStarts("daemon@00:00/a named@00:20/b")
+	})
+}
+
+func TestRebootLineDoesNotRunAgainWhenAllIDsChange(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		once := hourly("once", 0)
+		once.Schedule = "@reboot"
+		lines := []Job{once, old, same, edited}
+		a := w.serve("a", lines...)
+		for round := range 50 {
+			var renamed []Job
+			for _, line := range lines {
+				renamed = append(renamed, withID(fmt.Sprint(line.ID, round), line))
+			}
+			a.reload(renamed...)
+			w.until(fmt.Sprint(10*(round+1), "s"))
+		}
+		w.expectStarts("once@00:00/a")
 	})
 }

@@ -1,7 +1,6 @@
 package jobset
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -53,27 +52,24 @@ func removedJobs(report highlander.Report, name string, kept []Job, before roste
 }
 
 // predecessors returns the removed job that each joining one most likely replaces, by id. That is
-// one with the same command, or else one whose next tick it shares. No two get the same.
+// the same line under another id, or else one whose next tick it shares. No two get the same.
 func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	type pair struct {
-		id       string
-		removed  *removedJob
-		edited   int // 1 if the command differs
-		distance int
+		id      string
+		removed *removedJob
+		rank    []int // the lower, the more likely
 	}
 	var pairs []pair
 	for _, job := range joining {
 		schedule := job.schedule()
 		for i := range removed {
-			r := &removed[i]
-			if r.origin.Command == job.origin.Command {
-				pairs = append(pairs, pair{job.ID, r, 0, distance(r.origin, job.origin)})
-			} else if r.sharesNextRun(job, schedule) {
-				pairs = append(pairs, pair{job.ID, r, 1, distance(r.origin, job.origin)})
+			if r := &removed[i]; r.isSameLine(job) || r.sharesNextRun(job, schedule) {
+				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.recent), distance(r.origin, job.origin)}
+				pairs = append(pairs, pair{job.ID, r, rank})
 			}
 		}
 	}
-	slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Or(a.edited-b.edited, a.distance-b.distance) })
+	slices.SortStableFunc(pairs, func(a, b pair) int { return slices.Compare(a.rank, b.rank) })
 
 	found, taken := map[string]*removedJob{}, map[string]bool{}
 	for _, p := range pairs {
@@ -82,6 +78,21 @@ func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 		}
 	}
 	return found
+}
+
+func oneUnless(condition bool) int {
+	if condition {
+		return 0
+	}
+	return 1
+}
+
+// wasToBecome reports whether r was served for a line that had the id of a job.
+func (r removedJob) wasToBecome(job Job) bool { return r.origin.NewID == digestOf(job.ID) }
+
+// isSameLine reports whether a job is r under another id, and so keeps its history and its pause.
+func (r removedJob) isSameLine(job Job) bool {
+	return r.origin.Command == job.origin.Command || r.wasToBecome(job)
 }
 
 // sharesNextRun reports whether a job with a schedule would run when r was to run next.
@@ -100,9 +111,14 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 	}
 
 	last, next := predecessor.progress()
-	if predecessor.origin.Command == job.origin.Command {
-		if !predecessor.recent { // the crontab has been without the line
-			last = floorOf(job, now, removed, now)
+	if predecessor.isSameLine(job) {
+		// The crontab has been without the line. If that was only for a moment, a holder has stopped
+		// in the middle of a change of id, which must not cost a tick.
+		if !predecessor.recent {
+			if now.Sub(next) > reviewInterval {
+				last = now
+			}
+			last = floorOf(job, last, removed, now)
 		}
 		return &child.Join{After: last, Former: predecessor.Checkpoint, Continues: predecessor.handedOver}
 	}

@@ -235,3 +235,38 @@ func TestForgottenJobDoesNotCatchUp(t *testing.T) {
 		w.expectStarts("same@01:00/b")
 	})
 }
+
+func TestLineThatStillHasItsFormerIDStaysPausedWhenItIsEdited(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		slow := hourly("slow", 10*time.Hour)
+		a := w.serve("a", slow)
+		w.until("1h10m")
+		named := withID("named", slow)
+		a.reload(named)
+		must(t, w.client.Pause(t.Context(), "shop/slow"))
+
+		named.Command += " --fixed"
+		w.serve("b", named)
+		a.stop()
+		w.until("3h10m")
+		w.expectStarts("slow@01:00/a")
+		w.expectIDs("shop shop/named")
+	})
+}
+
+func TestLineLosesNoTickToAHolderThatStopsDuringAChangeOfID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old)
+		lease, err := w.operator.Acquire(t.Context(), "shop/named", highlander.AcquireOptions{}) // so the line cannot join
+		must(t, err)
+		w.until("59m59s")
+		a.reload(withID("named", old))
+		w.until("1h0m1s")
+		a.stop()
+		w.until("1h0m2s")
+		must(t, lease.Release(t.Context()))
+
+		w.serve("b", withID("named", old))
+		w.expectStarts("named@01:00/b")
+	})
+}
