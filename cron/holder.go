@@ -313,16 +313,5 @@ func (h *holder) timeToSave() time.Duration {
 	return lastSaveTimeout
 }
 
-// hasLease also reads the clock: after a freeze, the cluster may not have noticed the loss yet.
-func (h *holder) hasLease() bool {
-	select {
-	case <-h.lease.Done():
-		return false
-	default:
-		expires := h.lease.Expires()
-		return expires.IsZero() || time.Until(expires) > 0
-	}
-}
-
 // wallClock returns the time without its monotonic reading, so that comparisons follow the clock.
 func wallClock() time.Time { return time.Now().Round(0) }

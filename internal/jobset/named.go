@@ -63,13 +63,4 @@ type nameLease struct {
 	lease highlander.LeaseInfo
 }
 
-// lasts also reads the clock: after a freeze, the cluster may not have noticed the loss yet.
-func (n nameLease) lasts() bool {
-	select {
-	case <-n.lease.Done():
-		return false
-	default:
-		expires := n.lease.Expires()
-		return expires.IsZero() || time.Until(expires) > 0
-	}
-}
+func (n nameLease) lasts() bool { return child.IsHeld(n.lease) }
