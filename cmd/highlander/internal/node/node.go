@@ -43,15 +43,20 @@ func Start(ctx context.Context, cluster *target.Cluster, ln net.Listener, log *s
 	n.Go(n.Systemd.FeedWatchdog)
 
 	if ln != nil {
-		n.pages = new(httpserver.Pages)
-		log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
-		n.Go(func(ctx context.Context) {
-			if err := httpserver.Serve(ctx, ln, n.pages); err != nil {
-				log.Error("the page of the cluster is not served any more", "error", err)
-			}
-		})
+		n.ServePages(ln, new(httpserver.Pages), log)
 	}
 	return n
+}
+
+// ServePages serves pages on ln, for a node that was started without a listener.
+func (n *Node) ServePages(ln net.Listener, pages *httpserver.Pages, log *slog.Logger) {
+	n.pages = pages
+	log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
+	n.Go(func(ctx context.Context) {
+		if err := httpserver.Serve(ctx, ln, pages); err != nil {
+			log.Error("the page of the cluster is not served any more", "error", err)
+		}
+	})
 }
 
 // Go runs helper in a goroutine. Close cancels its context and waits for it.
