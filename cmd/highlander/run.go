@@ -116,7 +116,7 @@ func (r *runner) stopAtSignal() {
 func (r *runner) serve(ctx context.Context) error {
 	input := guard.NewInput(r.program.inherited)
 	defer input.Close()
-	service := &commandService{program: r.program, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
+	service := &commandService{run: r.program.run, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
 	observe, err := r.eventObserver()
 	if err != nil {
 		return err

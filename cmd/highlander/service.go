@@ -22,7 +22,7 @@ const waitAfterFreeze = 4 * time.Second
 // commandService is the child of "highlander run". It translates the end of the command
 // into what the singleton does next, and into highlander's exit code.
 type commandService struct {
-	program *program
+	run     func(context.Context) (guard.Exit, error) // runs the command once, as [program.run] does
 	input   *guard.Input
 	restart restartPolicy
 	stop    context.CancelCauseFunc // ends highlander, with an *exitError
@@ -35,7 +35,7 @@ type commandService struct {
 func (s *commandService) Serve(ctx context.Context) error {
 	s.exit = guard.Exit{}
 	s.input.Prepare()
-	exit, err := s.program.run(ctx)
+	exit, err := s.run(ctx)
 	if exit.BeforeDeadline && s.isDone(exit) {
 		err = nil // the command is done, though highlander or the guard may have failed since
 	}
