@@ -42,6 +42,10 @@ type IDStatus struct {
 	// Failures is the Condition.Failures of the holder, or of the last one if there is none.
 	Failures int `json:"failures,omitempty"`
 
+	// Failure is the last failure on any node. It is nil if there was none, or the cluster does not
+	// keep it. Nodes of releases 0.1 and 0.2 report none.
+	Failure *Failure `json:"failure,omitempty"`
+
 	// History has the ends of the last leases, at most MaxHistory, the newest first. For an id
 	// without a holder, the first one says since when, where it ran last, and why it stopped.
 	History []LeaseEnd `json:"history,omitempty"`
@@ -81,6 +85,9 @@ const (
 	ReasonUnhealthy Reason = "unhealthy" // the child failed its health checks
 	ReasonFinished  Reason = "finished"  // the child is done
 	ReasonDied      Reason = "died"      // the node crashed, froze or was cut off
+
+	ReasonDisconnected Reason = "disconnected" // the node went on running, but could not reach the server
+	ReasonIneligible   Reason = "ineligible"   // the node failed its eligibility check
 )
 
 // ConditionSetter is an optional interface of a Lease, by which a holder tells the cluster how
@@ -99,4 +106,7 @@ type Condition struct {
 
 	// Failures is how often the child has failed in a row on this node.
 	Failures int
+
+	// Failure replaces [IDStatus.Failure], unless it is nil. One with a zero Time removes that.
+	Failure *Failure
 }

@@ -1,10 +1,12 @@
 package highlander
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"highlander/internal/async"
@@ -61,8 +63,11 @@ type held struct {
 	moving chan struct{} // has an element when another node is to have the lease
 
 	reason    Reason        // why the child does not run, for the release; empty if it runs or was shut down
-	condition Condition     // as the cluster knows it
 	goLastFor time.Duration // after a failure, if the usual time is too short
+
+	mu        sync.Mutex // guards what follows, as a job reports its runs from its own goroutine
+	condition Condition  // as the cluster knows it
+	failure   *Failure   // the last one; replaced, never modified
 }
 
 // askToMove has the state running stop the child, so that another node gets the lease. A child that
@@ -154,6 +159,7 @@ func (l *life) ineligible(err error) step {
 // withdraw releases the lease because the eligibility check has failed with err.
 func (l *life) withdraw(err error) step {
 	l.emit(EventIneligible, err)
+	l.held.reason = cmp.Or(l.held.reason, ReasonIneligible)
 	l.releaseLease()
 	return l.ineligible(err)
 }
@@ -182,6 +188,7 @@ func (l *life) waiting() step {
 	}
 	h.lease, h.since = lease, time.Now()
 	l.held = h
+	l.inheritFailure()
 	l.emit(EventAcquired, nil)
 	if l.finished != nil {
 		return l.done
@@ -269,7 +276,8 @@ func (l *life) running() step {
 
 // stableTimer fires when the child has run for long enough for its failures not to be shown any more.
 func (l *life) stableTimer() <-chan time.Time {
-	if l.failedInRow == 0 || l.options.health != nil { // with a health check, it takes one that passes
+	hasFailed := l.failedInRow > 0 || l.held.failuresInRow() > 0
+	if !hasFailed || l.options.health != nil { // with a health check, it takes one that passes
 		return nil
 	}
 	return time.After(stableAfter)
@@ -300,11 +308,13 @@ func (l *life) failing() step {
 	l.restarting = true
 	if l.streak.failures == 0 {
 		l.failedInRow = 0
+		l.noteCleanExit()
 		return l.starting
 	}
 
 	l.held.reason = ReasonFailed
 	l.failedInRow++
+	l.noteNextFailure(err)
 	var giveUp error
 	if tooFast {
 		giveUp = l.intensity.exceeded(l.spec.ID, err)
@@ -353,6 +363,7 @@ func (s *Singleton) gaveUp(err error) bool {
 // runs again. This node still has the lease.
 func (l *life) unhealthy() step {
 	err := l.child.unhealthy
+	l.noteNextFailure(fmt.Errorf("unhealthy: %w", err))
 	return l.stopWithLease(ErrUnhealthy, func() step {
 		l.held.reason = ReasonUnhealthy
 		l.failedInRow++
@@ -402,6 +413,7 @@ func (l *life) stopping() step {
 		if isFinal(l.spec.Service, run.err) {
 			l.held.reason = ReasonFailed
 			l.failedInRow++
+			l.recordFailure(run.err, l.held.failuresInRow()+1)
 		}
 		return l.releasing
 	})
@@ -569,6 +581,7 @@ func (l *life) forgetChild() *childRun {
 	l.tree.hurry(nil) // frees the context
 	l.stopChecks()
 	l.showHung(false)
+	l.held.setStuck(l.node, nil)
 	l.noteRun(run)
 	l.waitingSince = time.Now()
 	return run
@@ -593,6 +606,7 @@ func (l *life) release(timeout time.Duration) error {
 
 // letGo forgets a lease that was released.
 func (l *life) letGo() {
+	l.lastFailure = l.held.failure // no child runs that could change it
 	l.held = nil
 	l.show(Stopping, nil)
 }

@@ -80,6 +80,7 @@ func (l *life) noteRun(run *childRun) {
 		l.pauses.Reset()
 		if run.healthySince.Equal(run.startedAt) { // otherwise a supervised child has failed since
 			l.failedInRow = 0
+			l.held.lowerFailuresInRow(0)
 		}
 	}
 	l.demotion.NoteRun(healthyFor)
@@ -88,6 +89,8 @@ func (l *life) noteRun(run *childRun) {
 // showStable stops reporting earlier failures of a child that has proved stable.
 func (l *life) showStable() {
 	l.failedInRow, l.tree.failuresBefore, l.tree.failuresOf = 0, 0, nil
+	l.tree.inRowBefore = 0
+	l.held.lowerFailuresInRow(0)
 	l.setCondition("")
 }
 

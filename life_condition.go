@@ -4,12 +4,18 @@ import "errors"
 
 // setCondition tells the cluster how the child is doing, if that has changed.
 func (l *life) setCondition(reason Reason) {
-	condition := Condition{Reason: reason, Failures: l.failedInRow}
-	setter, ok := l.held.lease.(ConditionSetter)
-	if ok && condition != l.held.condition {
-		l.held.condition = condition
+	l.held.mu.Lock()
+	defer l.held.mu.Unlock()
+	l.held.publish(Condition{Reason: reason, Failures: l.failedInRow})
+}
+
+// publish sends a condition with the last failure, unless the cluster has that. The caller holds h.mu.
+func (h *held) publish(condition Condition) {
+	condition.Failure = h.failure
+	if setter, ok := h.lease.(ConditionSetter); ok && condition != h.condition {
 		setter.SetCondition(condition)
 	}
+	h.condition = condition
 }
 
 // noteDone records how a child that is done has ended.
@@ -18,8 +24,10 @@ func (l *life) noteDone(run *childRun) {
 	switch l.doneReason() {
 	case ReasonFinished:
 		l.failedInRow = 0
+		l.held.lowerFailuresInRow(0)
 	case ReasonFailed:
 		l.failedInRow++
+		l.noteFinalFailure(run.err)
 	}
 }
 

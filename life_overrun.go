@@ -1,6 +1,7 @@
 package highlander
 
 import (
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -55,6 +56,7 @@ func (l *life) overrun(cause error, holding, first bool) {
 // hang reports an unhealthy child whose time to stop is up.
 func (l *life) hang() {
 	l.showHung(true)
+	l.held.setStuck(l.node, fmt.Errorf("the child is unhealthy and does not stop: %w", l.child.unhealthy))
 	if !l.options.exitOnOverrun {
 		l.logger().Error("unhealthy child does not return; restart this process", "token", l.held.lease.Token())
 		return

@@ -17,6 +17,7 @@ type treeLink struct {
 	overruns       *overruns
 	hurry          context.CancelCauseFunc // ends scope.urgent
 	failuresBefore int                     // Singleton.failedInRow without the failures of this run
+	inRowBefore    int                     // Failure.InRow without them
 	failuresOf     map[string]int          // the most failures in a row of each supervised child, by path
 	escalated      string                  // the path of the child that has escalated last
 }
@@ -33,7 +34,7 @@ func (l *life) startChild() {
 		report:      func(treeReport) {},
 		draining:    context.Background(),
 	}
-	l.tree = treeLink{overruns: below.overruns, failuresBefore: l.failedInRow}
+	l.tree = treeLink{overruns: below.overruns, failuresBefore: l.failedInRow, inRowBefore: l.held.failuresInRow()}
 	below.urgent, l.tree.hurry = context.WithCancelCause(scopeOf(l.ctx).urgent)
 	run := newChildRun(withScope(l.leaseContext(), below))
 
@@ -70,12 +71,13 @@ func (l *life) handleTreeReport(r treeReport) (failed bool) {
 			l.tree.failuresOf = map[string]int{}
 		}
 		l.tree.failuresOf[r.path] = max(l.tree.failuresOf[r.path], r.inRow)
-		l.showTreeFailures()
+		l.noteFailure(r.err, l.tree.inRowBefore+l.showTreeFailures())
 	case childEscalates:
 		l.add(&l.failures.Exits)
 		l.tree.escalated = r.path
 	case childFails:
 		l.add(&l.failures.Exits)
+		l.noteFailure(r.err, l.held.failuresInRow())
 		return false
 	case childRetires:
 		l.forgetSubtree(r.path)
@@ -101,19 +103,19 @@ func (l *life) hangIfTreeIsStuck() {
 func (l *life) forgetSubtree(root string) {
 	isBelow := func(path string) bool { return strings.HasPrefix(path, root+"/") }
 	maps.DeleteFunc(l.tree.failuresOf, func(path string, _ int) bool { return isBelow(path) })
-	l.showTreeFailures()
+	l.held.lowerFailuresInRow(l.tree.inRowBefore + l.showTreeFailures())
 
 	if isBelow(l.tree.escalated) { // the escalation ends here, and the rest of the tree goes on
 		l.tree.escalated, l.child.givenUp = "", false
 	}
 }
 
-// showTreeFailures tells the cluster the failures in a row of the child that has most.
-func (l *life) showTreeFailures() {
-	most := 0
+// showTreeFailures tells the cluster the failures in a row of the child that has most, and returns them.
+func (l *life) showTreeFailures() (most int) {
 	for _, failures := range l.tree.failuresOf {
 		most = max(most, failures)
 	}
 	l.failedInRow = l.tree.failuresBefore + most
 	l.setCondition("")
+	return most
 }

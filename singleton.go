@@ -35,7 +35,8 @@ type Singleton struct {
 	eligibilityChecker *checker
 
 	// They outlive a call of Serve, as a supervisor calls it again after ErrTooManyRestarts.
-	failedInRow int // for Condition.Failures
+	failedInRow int      // for Condition.Failures
+	lastFailure *Failure // as of the end of the last lease
 	demotion    demotion.Demotion
 
 	mu        sync.Mutex // guards what follows

@@ -117,7 +117,7 @@ func (s *supervision) handleReturn(i int) error {
 	switch {
 	case c.singleton != nil && c.singleton.gaveUp(err): // it has made way for another node, and can be a standby
 	case c.singleton != nil && err != nil:
-		s.scope.report(treeReport{kind: childFails})
+		s.scope.report(treeReport{kind: childFails, err: err})
 		return escalate(s.ctx, singletonEnded, failure(err))
 	case escalated != nil:
 		return escalate(s.ctx, escalated.reason, failure(err))
@@ -331,7 +331,7 @@ func (s *supervision) forget(c *slot) error {
 		c.failure = fmt.Errorf("%s: %w", c.path, c.failure)
 		s.logFailure(slog.LevelWarn, "supervised child failed and will not run again", c, err)
 		if escalationOf(c.Service, run) == nil { // otherwise its supervisor has reported the failure
-			s.scope.report(treeReport{kind: childFails})
+			s.scope.report(treeReport{kind: childFails, err: c.failure})
 		}
 	}
 

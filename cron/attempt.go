@@ -18,6 +18,7 @@ type attemptEnd struct {
 	took       time.Duration
 	cause      string
 	background Background
+	evidence   child.Evidence
 }
 
 // attempt is one call of Job.Run, as its holder sees it.
@@ -54,8 +55,9 @@ func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 
 	started := time.Now()
 	end := func(err error, background Background) {
-		outcome, cause := p.judge(context.Cause(ctx), safeerr.Of(err))
-		report(attemptEnd{outcome: outcome, took: time.Since(started), cause: cause, background: background})
+		err = safeerr.Of(err)
+		outcome, cause := p.judge(context.Cause(ctx), err)
+		report(attemptEnd{outcome: outcome, took: time.Since(started), cause: cause, background: background, evidence: child.EvidenceOf(err)})
 	}
 
 	err := errors.New("the run called runtime.Goexit, as t.FailNow does")

@@ -119,6 +119,8 @@ func (h *holder) load(ctx context.Context) error {
 		return err
 	case err != nil:
 		h.log.Error("job does not run: its id has a checkpoint that it cannot read; use another id, or discard the checkpoint with highlander cron reset", "error", err)
+		h.control.SetStuck(fmt.Errorf("its checkpoint cannot be read (%w); use another id, or highlander cron reset", err))
+		defer h.control.SetStuck(nil)
 		return h.awaitReset(ctx)
 	}
 
@@ -301,6 +303,10 @@ func (h *holder) save(ctx context.Context) error {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
 	h.markSaved()
+	for _, end := range h.ended { // only now: the next holder would report them again
+		h.control.ReportRun(end)
+	}
+	h.ended = nil
 	h.line.Joined(h.joined)
 	return nil
 }

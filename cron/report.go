@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/cliptext"
 )
 
 // A holder that loses its lease may know more than the saved state shows: that it never started
@@ -31,7 +32,7 @@ type report struct {
 // String returns the report as a message: "cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND CAUSE".
 func (r report) String() string {
 	head := fmt.Sprintf("cron report %s %d %t %s %d %s ", r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background)
-	return head + clip(r.end.cause, highlander.MaxMessageLen-len(head))
+	return head + cliptext.Line(r.end.cause, highlander.MaxMessageLen-len(head))
 }
 
 func parseReport(message string) (r report, ok bool) {
@@ -136,6 +137,7 @@ func (l *ledger) correctResult(now time.Time, i int, r report) {
 		l.Results = slices.Delete(l.Results, i, i+1)
 		l.Run = &e
 		l.giveBack(now, r)
+		l.noteEnd(e.asMissed(), true)
 		return
 	default:
 		e = e.asMissed()
@@ -144,4 +146,5 @@ func (l *ledger) correctResult(now time.Time, i int, r report) {
 	l.log.Info("the result of a run has arrived late", "tick", l.format(e.Tick.time()), "outcome", e.Outcome)
 	l.Results[i] = e
 	l.count(string(e.Outcome), 1)
+	l.noteEnd(e, true)
 }

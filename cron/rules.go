@@ -5,6 +5,9 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"highlander/internal/child"
+	"highlander/internal/cliptext"
 )
 
 const (
@@ -32,7 +35,8 @@ type ledger struct {
 	// Since the last save.
 	unsaved []report // what this node knows of its attempts beyond the saved state
 	changed bool
-	passed  []entry // series of ticks that did not run
+	passed  []entry        // series of ticks that did not run
+	ended   []child.RunEnd // runs whose results are final
 }
 
 // newState returns the state of a first deploy, which does not catch up.
@@ -43,8 +47,8 @@ func newState(p *plan, now time.Time) *state {
 }
 
 func (s *state) setSchedule(p *plan) {
-	s.Schedule = clip(p.text, maxScheduleLen)
-	s.Zone = clip(p.Zone.String(), maxZoneLen)
+	s.Schedule = cliptext.Line(p.text, maxScheduleLen)
+	s.Zone = cliptext.Line(p.Zone.String(), maxZoneLen)
 	s.Digest = p.digest
 	s.setLast(p, s.Last)
 }
@@ -228,7 +232,7 @@ func (l *ledger) beginAttempt(now time.Time) {
 
 	run.Attempts++
 	run.Key = rand.Text()[:keyLen]
-	run.Node = clip(l.node, maxNodeLen)
+	run.Node = cliptext.Line(l.node, maxNodeLen)
 	run.Late = int64(milliOf(now) - run.Tick)
 	run.setEnd(attemptEnd{})
 	l.RetryAt = 0
@@ -332,8 +336,33 @@ func (l *ledger) closeRun(run *entry) {
 		l.passed = append(l.passed, run.asMissed())
 	} else {
 		l.record(*run)
+		l.noteEnd(*run, false)
 	}
 	l.dropRun(run)
+}
+
+// noteEnd keeps the final result of a run, for the status of the id. A run that an operator has
+// stopped has neither failed nor succeeded.
+func (l *ledger) noteEnd(run entry, corrects bool) {
+	if run.Outcome == Interrupted && run.Error == errStopped.Error() {
+		return
+	}
+
+	end := child.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(run.end().took), Node: run.Node, Corrects: corrects}
+	if run.Outcome.IsFailure() {
+		end.Error, end.Evidence = run.describeFailure(), run.evidence
+	}
+	l.ended = append(l.ended, end)
+}
+
+func (e entry) describeFailure() string {
+	switch {
+	case e.Error == "":
+		return string(e.Outcome)
+	case e.Outcome == Failed:
+		return e.Error
+	}
+	return string(e.Outcome) + ": " + e.Error
 }
 
 func (l *ledger) dropRun(run *entry) {

@@ -10,11 +10,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"highlander"
 	"highlander/internal/child"
+	"highlander/internal/cliptext"
 )
 
 // stateFormat is raised only for a change that older nodes must not work with. They keep fields
@@ -70,19 +69,21 @@ type entry struct {
 	Background Background `json:"b,omitempty"`
 	Final      bool       `json:"x,omitempty"` // no attempt follows this one, while the run is open
 
-	unknown unknownFields
+	evidence child.Evidence // of the last attempt; only the node that has made it knows this
+	unknown  unknownFields
 }
 
 func (e entry) end() attemptEnd {
-	return attemptEnd{outcome: e.Outcome, took: time.Duration(e.Millis) * time.Millisecond, cause: e.Error, background: e.Background}
+	return attemptEnd{outcome: e.Outcome, took: time.Duration(e.Millis) * time.Millisecond, cause: e.Error, background: e.Background, evidence: e.evidence}
 }
 
 func (e *entry) setEnd(end attemptEnd) {
 	e.WaitEnds = 0
 	e.Outcome = end.outcome
 	e.Background = end.background
+	e.evidence = end.evidence
 	e.Millis = end.took.Milliseconds()
-	e.Error = clip(end.cause, maxErrorLen)
+	e.Error = cliptext.Line(end.cause, maxErrorLen)
 }
 
 // asMissed returns the result of a run that has not started.
@@ -193,37 +194,9 @@ func (s *state) shrink() bool {
 
 func (e *entry) shorten(errorLen, nodeLen int) bool {
 	before := len(e.Error) + len(e.Node)
-	e.Error = clip(e.Error, errorLen)
-	e.Node = clip(e.Node, nodeLen)
+	e.Error = cliptext.Line(e.Error, errorLen)
+	e.Node = cliptext.Line(e.Node, nodeLen)
 	return len(e.Error)+len(e.Node) < before
-}
-
-// clip returns text as one line of at most limit bytes. It cuts out the middle, since the names
-// of replicas differ at their end, and errors have their cause there.
-func clip(text string, limit int) string {
-	text = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r // Map replaces invalid UTF-8
-	}, text)
-
-	const mark = "…"
-	switch {
-	case len(text) <= limit:
-		return text
-	case limit <= len(mark):
-		return ""
-	}
-	head := (limit - len(mark)) / 3
-	tail := len(text) - (limit - len(mark) - head)
-	for !utf8.RuneStart(text[head]) {
-		head--
-	}
-	for tail < len(text) && !utf8.RuneStart(text[tail]) {
-		tail++
-	}
-	return text[:head] + mark + text[tail:]
 }
 
 // plainEntry is an entry without its JSON methods.

@@ -173,7 +173,7 @@ func (a *agent) finish() {
 func (a *agent) carryOut(r coordinator.Ready) {
 	for _, c := range r.Granted { // before Lost: a lease can be in both
 		if l := a.leases[c.Number]; l != nil { // else it was released meanwhile
-			l.grant(c.Token)
+			l.grant(c)
 		}
 	}
 	for _, c := range r.Lost {

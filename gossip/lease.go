@@ -27,6 +27,8 @@ type lease struct {
 	granted chan struct{}
 	onMove  func()
 
+	inheritedFailure *highlander.Failure // set before granted is closed
+
 	makeMessages sync.Once // most leases never need the channel
 	messages     chan string
 	lastNote     coordinator.Note // only the agent's goroutine uses it
@@ -61,8 +63,9 @@ func (l *lease) Release(context.Context) error {
 
 // grant lets Acquire return the lease. For a lease that was granted already it only sets a
 // higher token, as after a netsplit.
-func (l *lease) grant(token uint64) {
-	if l.token.Swap(token) == 0 {
+func (l *lease) grant(c coordinator.Claim) {
+	if l.token.Swap(c.Token) == 0 {
+		l.inheritedFailure = c.Condition.Failure
 		close(l.granted)
 	}
 }
@@ -71,6 +74,9 @@ func (l *lease) grant(token uint64) {
 func (l *lease) SetCondition(condition highlander.Condition) {
 	l.agent.post(func() { l.agent.node.SetCondition(l.number, condition) })
 }
+
+// InheritedFailure returns the last failure of the id when the lease began.
+func (l *lease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
 // Pin implements [child.Pinner].
 func (l *lease) Pin() bool {

@@ -30,6 +30,8 @@ type claim struct {
 	condition highlander.Condition
 	messages  chan string
 
+	inheritedFailure *highlander.Failure
+
 	// For placement.
 	queuedAt    time.Time
 	inherited   instant // placement.Candidate.Inherited
@@ -123,7 +125,13 @@ func (cl *claim) SetCondition(condition highlander.Condition) {
 	if !cl.ended {
 		cl.change(func() { cl.condition = condition })
 	}
+	if !cl.ended && cl.node.side() != alone && cl.record().holder == cl {
+		cl.record().failure = cmp.Or(condition.Failure, cl.record().failure)
+	}
 }
+
+// InheritedFailure returns the last failure of the id when the lease began.
+func (cl *claim) InheritedFailure() *highlander.Failure { return cl.inheritedFailure }
 
 // Messages implements highlander.MessageReceiver.
 func (cl *claim) Messages() <-chan string { return cl.messages }

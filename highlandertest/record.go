@@ -20,6 +20,7 @@ type record struct {
 	silentAt time.Time // when the holder became unreachable; zero while it is reachable
 	history  []highlander.LeaseEnd
 	failures int
+	failure  *highlander.Failure // the last one that any holder has reported
 
 	checkpoints [child.NumSlots]string
 	usedBy      uint64 // the token of the last holder that has saved or loaded
@@ -50,6 +51,7 @@ func (cl *claim) recordStart() {
 	r.history = r.ends()
 	r.holder = cl
 	r.silentAt = time.Time{}
+	cl.inheritedFailure = r.failure
 	cl.node.cluster.touch(r)
 }
 
@@ -164,6 +166,9 @@ func (n *node) statusOf(id string) (status highlander.IDStatus, listed bool) {
 		return status, false
 	}
 	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.failures, Checkpoint: r.checkpoint(child.MainSlot)}
+	if r.failure != nil && !r.failure.Time.IsZero() {
+		status.Failure = r.failure
+	}
 	if r.holder != nil {
 		status.Failures = r.holder.condition.Failures
 	}

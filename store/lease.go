@@ -20,6 +20,8 @@ type clusterLease struct {
 	onMove  func()
 	granted chan struct{} // closed when the lease begins
 
+	inheritedFailure *highlander.Failure // set before granted is closed
+
 	token atomic.Uint64 // zero before the lease begins
 	end   atomic.Int64  // leasing.Lease.End
 
@@ -71,6 +73,9 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 	c := l.cluster
 	c.post(c.ctx, func() { c.node.SetCondition(l.claim, condition) })
 }
+
+// InheritedFailure returns the last failure of the id when the lease began.
+func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
 // Pin implements [child.Pinner].
 func (l *clusterLease) Pin() bool {
@@ -152,6 +157,7 @@ func (c *Cluster) updateLeases(ready leasing.Ready) {
 	for _, grant := range ready.Granted {
 		l := c.leases[grant.Claim]
 		l.Ending = lease.NewEnding()
+		l.inheritedFailure = grant.Failure
 		l.token.Store(grant.Token)
 		close(l.granted)
 	}

@@ -74,6 +74,7 @@ func (n *Node) noteConflict(c *claim) {
 func (n *Node) noteLease(c *claim) {
 	r := n.table.get(c.ID)
 	last := LastLease{Node: c.peer.Name, Won: c.Won, Condition: c.Condition, Stamp: r.Last.Stamp}
+	last.Condition.Failure = cmp.Or(c.Condition.Failure, r.Last.Condition.Failure)
 	for _, end := range r.Ends {
 		if end.Guessed && end.isOf(last.Node, last.Won) {
 			last.Survived = end.Time
@@ -157,6 +158,9 @@ func (n *Node) statusOf(id string) (status highlander.IDStatus, listed bool) {
 	r, holder := n.table.get(id), n.holderOf(id)
 	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.Last.Condition.Failures, Checkpoint: r.Checkpoint.Data}
 	status.History = n.historyOf(id)
+	if failure := r.Last.Condition.Failure; failure != nil && !failure.Time.IsZero() {
+		status.Failure = failure
+	}
 	if holder == nil {
 		if len(r.Ends) > 0 && r.Ends[0].Reason == highlander.ReasonFinished {
 			status.State = highlander.IDFinished

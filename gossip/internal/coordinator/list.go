@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+
+	"highlander"
 )
 
 // entry is an id on the coordinator's list.
@@ -262,7 +264,8 @@ func (n *Node) grant(c *claim) {
 	c.Token, c.renew = n.topToken, false
 	c.peer.load += c.load()
 	n.self.group = n.self.Name
-	n.sendClaim(c.peer, Claim{Number: c.Number, Token: c.Token, Won: c.Won})
+	inherited := highlander.Condition{Failure: n.table.get(c.ID).Last.Condition.Failure}
+	n.sendClaim(c.peer, Claim{Number: c.Number, Token: c.Token, Won: c.Won, Condition: inherited})
 }
 
 // sendClaim tells a peer what the coordinator has decided about its claim.

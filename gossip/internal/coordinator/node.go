@@ -305,6 +305,7 @@ func (n *Node) applyDecision(told Claim) {
 	}
 	c.Token, c.Won = told.Token, told.Won
 	n.claims[c.Number] = c
+	c.Condition.Failure = told.Condition.Failure // what the lease inherits
 	n.ready.Granted = append(n.ready.Granted, c)
 	n.restoreCheckpoint(c.Number)
 }

@@ -70,6 +70,10 @@ func (c *checker) mayHaveEnded(child Child, p *Process, reason highlander.Reason
 	switch reason {
 	case highlander.ReasonStopped: // also of a lease that was assigned, but had not begun
 		return p.Stopping <= t+c.cluster.ttl() || c.outageOf(p, nearby) != nil || c.mayBeIneligible(child, p, Span{t - noticeTime, t + noticeTime})
+	case highlander.ReasonIneligible:
+		return c.mayBeIneligible(child, p, Span{t - noticeTime, t + noticeTime})
+	case highlander.ReasonDisconnected:
+		return c.outageOf(p, nearby) != nil
 	case highlander.ReasonDied:
 		return p.Killed || c.outageOf(p, nearby) != nil || c.wasAsked(Expire, child.ID, nearby)
 	case highlander.ReasonMoved:

@@ -28,11 +28,13 @@ type claim struct {
 
 	// Once it is granted.
 	token       uint64
-	end         Instant // zero while the lease is renewed with the session
-	stopping    bool    // the child was told to stop
-	pinned      bool    // placement has to wait
-	countsFrom  Instant // the end of its probation
-	movedToken  uint64  // the token for which the child was last asked to move
+	end         Instant   // zero while the lease is renewed with the session
+	began       time.Time // idValue.Since
+	stopping    bool      // the child was told to stop
+	cutOff      bool      // because the server did not confirm a renewal
+	pinned      bool      // placement has to wait
+	countsFrom  Instant   // the end of its probation
+	movedToken  uint64    // the token for which the child was last asked to move
 	condition   highlander.Condition
 	conditionAt Instant // when it last changed
 	lastMessage message
@@ -87,16 +89,20 @@ func (n *Node) beginLease(id *idState) {
 	id.lease = c
 	id.usedToken = id.Token
 	c.token = id.Token
+	c.began = id.Since
 	c.countsFrom = n.now.Add(id.History.probation())
 	n.agenda.countRenewing(c.StopWithin, +1)
-	n.ready.Granted = append(n.ready.Granted, Lease{Claim: c.number, Token: c.token})
+	n.ready.Granted = append(n.ready.Granted, Lease{Claim: c.number, Token: c.token, Failure: id.Failure.parse()})
 }
 
 func (n *Node) endLease(id *idState) {
 	if c := id.lease; c != nil {
 		n.setLeaseEnd(c, n.leaseEnd(c))
 		id.lease = nil
-		id.ended = &endedLease{token: c.token, at: n.now, end: n.ownEnd(c), failures: c.condition.Failures}
+		id.ended = &endedLease{token: c.token, at: n.now, began: c.began, end: n.ownEnd(c), condition: c.condition}
+		if c.stopping {
+			id.lost = id.ended
+		}
 		n.failedMoves.NoteEnd(c.Placement, id.ended.end, id.History.ends, n.now)
 	}
 }
@@ -151,6 +157,7 @@ func (n *Node) updateLease(id *idState) Instant {
 	if at := stopAt(c.end, c.StopWithin); n.now < at {
 		return at
 	}
+	c.cutOff = n.isCutOff(c.end, c)
 	n.loseLease(c, c.end, false)
 	return n.awaitStop(id)
 }
@@ -169,6 +176,7 @@ func (n *Node) renewLease(id *idState) Instant {
 	n.deliverMove(id)
 
 	if n.now >= stopAt(n.sessionEnd(), c.StopWithin) {
+		c.cutOff = n.isCutOff(n.sessionEnd(), c)
 		n.loseLease(c, n.sessionEnd(), false)
 	}
 	return Never

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"highlander"
 	"highlander/internal/release"
 )
 
@@ -26,20 +27,41 @@ func (r Record) Encode() Encoded {
 		encoded.Value = encodeObject(r.session, r.session.unknown)
 	default:
 		encoded.Value = encodeObject(r.id, r.id.unknown)
-		if len(encoded.Value) > maxValueLen { // an id and metas of the greatest length
-			r.id.History = ""
-			encoded.Value = encodeObject(r.id, r.id.unknown)
+		if len(encoded.Value) > maxValueLen {
+			encoded.Value = encodeObject(r.id.fitted(), r.id.unknown)
 		}
 	}
 	return encoded
 }
 
-func encodeObject[T recordValue](value T, unknown unknownFields) string {
+// fitted returns the value without the hints that a record has no room for, as beside an id and
+// metas of the greatest length.
+func (v idValue) fitted() idValue {
+	isTooLong := func() bool { return len(encodeJSON(v)) > maxValueLen }
+	if isTooLong() {
+		v.Failure = v.Failure.withoutOutput()
+	}
+	if isTooLong() {
+		v.History = ""
+	}
+	if isTooLong() {
+		v.Failure = ""
+	}
+	return v
+}
+
+// encodeJSON is json.Marshal without the escapes for HTML, which take six bytes each. It returns ""
+// for a time beyond the year 9999.
+func encodeJSON[T recordValue | *highlander.Failure](value T) string {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(value) // these types can always be encoded
-	text := strings.TrimSpace(buffer.String())
+	_ = encoder.Encode(value)
+	return strings.TrimSpace(buffer.String())
+}
+
+func encodeObject[T recordValue](value T, unknown unknownFields) string {
+	text := encodeJSON(value)
 
 	// A record that is too long could never be written, and the id would be stuck.
 	if unknown == "" || len(text)+len(unknown) > maxValueLen {

@@ -2,6 +2,7 @@ package leasing
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,7 +53,25 @@ func (h history) probation() time.Duration {
 
 // with returns the history with one more end.
 func (h history) with(end highlander.LeaseEnd) history {
-	ends := append([]highlander.LeaseEnd{end}, h.ends()...)
+	return h.replacedBy(append([]highlander.LeaseEnd{end}, h.ends()...))
+}
+
+// amended returns the history with a node's own account of a lease that it has lost. That replaces
+// the guess of another node, which knows neither why nor when the child has stopped.
+func (h history) amended(lost *endedLease) history {
+	ends := h.ends()
+	i := slices.IndexFunc(ends, func(e highlander.LeaseEnd) bool {
+		return e.Node == lost.end.Node && !e.Time.Before(lost.began) && !e.Time.After(lost.end.Time)
+	})
+	if i >= 0 {
+		ends[i] = lost.end
+	} else if len(ends) == 0 { // the server has lost its data
+		ends = append(ends, lost.end)
+	}
+	return h.replacedBy(ends)
+}
+
+func (h history) replacedBy(ends []highlander.LeaseEnd) history {
 	text, err := json.Marshal(ends[:min(len(ends), highlander.MaxHistory)])
 	if err != nil { // a time from a damaged record
 		return h
@@ -74,7 +93,9 @@ func (n *Node) ownEnd(c *claim) highlander.LeaseEnd {
 	end := highlander.LeaseEnd{Time: n.timeOfDay(), Node: n.config.Name, Reason: c.condition.Reason}
 	switch {
 	case end.Reason != "":
-	case c.stopping: // it could not renew in time
+	case c.cutOff:
+		end.Reason = highlander.ReasonDisconnected
+	case c.stopping: // it was frozen, or another node has taken it for dead
 		end.Reason = highlander.ReasonDied
 	default:
 		end.Reason = highlander.ReasonStopped
@@ -82,10 +103,40 @@ func (n *Node) ownEnd(c *claim) highlander.LeaseEnd {
 	return end
 }
 
+// isCutOff reports whether a lease that ends at end is being lost for want of the server. A node that
+// was frozen notices the loss late.
+func (n *Node) isCutOff(end Instant, c *claim) bool {
+	const maxDelay = time.Second
+	return n.now.Sub(stopAt(end, c.StopWithin)) < maxDelay
+}
+
+func isLoss(end highlander.LeaseEnd) bool {
+	return end.Reason == highlander.ReasonDied || end.Reason == highlander.ReasonDisconnected
+}
+
+// amendHistory corrects the history once the record no longer shows a lease that this node has
+// lost. It waits for a quiet moment, so as not to hold up the next holder.
+func (n *Node) amendHistory(id *idState) Instant {
+	switch {
+	case id.lost == nil || id.revision == "" || id.unreadable != nil:
+		return Never
+	case id.holder != nil && (id.Token == id.lost.token || id.holder.Ended): // the next holder adds an end
+		return Never
+	}
+
+	value := id.idValue
+	if value.History = id.History.amended(id.lost); value.History == id.History || id.Forgotten || value.fitted() != value {
+		id.lost = nil
+		return Never
+	}
+	next, _ := n.write(&id.stored, id.changedAt.Add(conditionDelay), Record{id: value})
+	return next
+}
+
 // unreleasedEnd returns the end of a lease whose holder is gone and has not released it. That
 // also happens in a clean shutdown: a session may end before a release is stored, or just as the
 // id is handed to it.
-func unreleasedEnd(id *idState) highlander.LeaseEnd {
+func (n *Node) unreleasedEnd(id *idState) highlander.LeaseEnd {
 	end := highlander.LeaseEnd{Time: id.holder.lastRenewal(), Node: id.holder.Node, Reason: highlander.ReasonDied}
 	if end.Time.Before(id.Since) {
 		end.Time = id.Since
@@ -95,8 +146,20 @@ func unreleasedEnd(id *idState) highlander.LeaseEnd {
 		end.Reason = highlander.ReasonFinished
 	case id.holder.Closed:
 		end.Reason = highlander.ReasonStopped
+	case n.hasLiveSession(id.holder.Node):
+		end.Reason = highlander.ReasonDisconnected
 	}
 	return end
+}
+
+// hasLiveSession reports whether a node is known to be running.
+func (n *Node) hasLiveSession(node string) bool {
+	for _, s := range n.sessions {
+		if s.Node == node && !s.over && n.isAlive(s) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastRenewal returns when a session was last renewed, by the clock of its node. Beat is

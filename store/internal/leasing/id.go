@@ -24,6 +24,7 @@ type idState struct {
 	lease         *claim        // holds the id, or is stopping; nil if there is none
 	releasing     []*claim      // have returned, and the record may still show their lease
 	ended         *endedLease   // the last lease of this node, while the record shows it
+	lost          *endedLease   // the last one that it has lost, until the history has its end
 	loadTurn      time.Duration // caches Node.loadTurn for this revision
 	loadTurnKnown bool
 	askedToMove   bool // the last write of this node asks the holder to move
@@ -38,10 +39,11 @@ type idState struct {
 
 // endedLease is what the release of a lease adds to the record.
 type endedLease struct {
-	token    uint64
-	at       Instant
-	end      highlander.LeaseEnd
-	failures int
+	token     uint64
+	at        Instant
+	began     time.Time // idValue.Since of the lease
+	end       highlander.LeaseEnd
+	condition highlander.Condition
 }
 
 func (n *Node) idState(key string) *idState {

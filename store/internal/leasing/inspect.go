@@ -56,6 +56,7 @@ type inspectedID struct {
 	status     highlander.IDStatus // its History has only an end that is not stored
 	since      time.Time
 	history    history
+	failure    failure
 	checkpoint checkpointValue
 }
 
@@ -77,7 +78,7 @@ func (n *Node) isListed(id *idState) bool {
 	case id.Forgotten:
 		return n.isAlive(id.holder)
 	default: // not if it is wanted, and was never held
-		return id.holder != nil || id.Token != firstToken
+		return id.holder != nil || id.Token != firstToken || id.History != ""
 	}
 }
 
@@ -86,6 +87,7 @@ func (n *Node) inspectID(id *idState) inspectedID {
 		status:  highlander.IDStatus{ID: id.name, State: highlander.IDVacant, Failures: id.Failures},
 		since:   id.Since,
 		history: id.History,
+		failure: id.Failure,
 	}
 	if c := id.checkpoints[child.MainSlot]; c != nil {
 		inspected.checkpoint = c.newest
@@ -93,7 +95,7 @@ func (n *Node) inspectID(id *idState) inspectedID {
 	if n.isAlive(id.holder) {
 		n.describeHolder(id, &inspected.status)
 	} else if id.holder != nil {
-		inspected.status.History = []highlander.LeaseEnd{unreleasedEnd(id)}
+		inspected.status.History = []highlander.LeaseEnd{n.unreleasedEnd(id)}
 	}
 	return inspected
 }
@@ -111,6 +113,7 @@ func (i Inspection) Report() highlander.Report {
 func (id inspectedID) parse() highlander.IDStatus {
 	status := id.status
 	status.Checkpoint = id.checkpoint.bytes()
+	status.Failure = id.failure.parse()
 	status.History = append(status.History, id.history.ends()...)
 	status.History = status.History[:min(len(status.History), highlander.MaxHistory)]
 	if status.State != highlander.IDVacant {
@@ -157,5 +160,6 @@ func (n *Node) RequestForget(name string, previous Request) (Request, error) {
 	value.Forgotten = true
 	value.History = ""
 	value.Failures = 0
+	value.Failure = ""
 	return id.request(value)
 }

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"time"
 
+	"highlander"
 	"highlander/internal/placement"
 )
 
@@ -97,6 +98,8 @@ type Lease struct {
 	Claim ClaimID
 	Token uint64
 	End   Instant // zero while the lease is renewed with the session: see Ready.LeasesEnd
+
+	Failure *highlander.Failure // of a new lease: what it inherits
 }
 
 // Loss tells a holder to stop.

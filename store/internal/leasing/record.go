@@ -74,6 +74,7 @@ type idValue struct {
 	Forgotten  bool           `json:"forgotten,omitempty"` // an operator has retired the id
 	Message    message        `json:"message,omitzero"`
 	History    history        `json:"history,omitempty"`
+	Failure    failure        `json:"failure,omitempty"`
 
 	unknown unknownFields
 }

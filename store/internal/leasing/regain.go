@@ -3,7 +3,6 @@ package leasing
 import (
 	"time"
 
-	"highlander"
 	"highlander/internal/placement"
 )
 
@@ -27,7 +26,7 @@ func (r *recovery) noteRenewal(now Instant, ttl time.Duration) {
 
 // wasLost reports whether the record still shows a lease that this node could not renew in time.
 func (id *idState) wasLost() bool {
-	return id.ended != nil && id.ended.token == id.Token && id.ended.end.Reason == highlander.ReasonDied
+	return id.ended != nil && id.ended.token == id.Token && isLoss(id.ended.end)
 }
 
 // regains reports whether this node, with a rank, keeps an id whose lease it has lost.

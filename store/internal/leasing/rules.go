@@ -16,7 +16,7 @@ func (n *Node) decide(id *idState) Instant {
 	n.confirmReleases(id)
 	n.reportWait(id)
 	n.inheritDemotion(id)
-	return min(n.updateLease(id), n.updateRecord(id), n.updateCheckpoint(id))
+	return min(n.updateLease(id), n.updateRecord(id), n.amendHistory(id), n.updateCheckpoint(id))
 }
 
 // updateRecord makes the record of an id agree with the claims of this node.
@@ -88,6 +88,9 @@ func (n *Node) keep(id *idState) Instant {
 	value.Finished = c.condition.Reason == highlander.ReasonFinished
 	value.Failures = c.condition.Failures
 	value.Forgotten = false
+	if value.Failure = value.Failure.updated(c.condition); value.Failure != id.Failure {
+		value = value.fitted() // or it would never equal the stored one
+	}
 	switch {
 	case value != id.idValue:
 		return n.writeID(id, at, value)
@@ -119,8 +122,9 @@ func (n *Node) take(id *idState, notBefore Instant) Instant {
 	switch {
 	case id.ended != nil && id.ended.token == id.Token: // an earlier session of this node held it
 		value.History = value.History.with(id.ended.end)
+		value.Failure = value.Failure.updated(id.ended.condition)
 	case id.holder != nil && !id.Forgotten:
-		value.History = value.History.with(unreleasedEnd(id))
+		value.History = value.History.with(n.unreleasedEnd(id))
 	}
 	return n.writeID(id, at, value)
 }
@@ -202,8 +206,9 @@ func (n *Node) release(id *idState) Instant {
 	// Without a lease of its own, this node only passes the id on.
 	if id.ended != nil && id.ended.token == id.Token {
 		value.History = value.History.with(id.ended.end)
+		value.Failure = value.Failure.updated(id.ended.condition)
 		if value.Holder == "" {
-			value.Failures = id.ended.failures
+			value.Failures = id.ended.condition.Failures
 		}
 	}
 	return n.writeID(id, n.now, value)
@@ -211,7 +216,7 @@ func (n *Node) release(id *idState) Instant {
 
 // vacated returns the value of an id with a new token, and neither holder nor heir.
 func (n *Node) vacated(id *idState) idValue {
-	return idValue{Token: n.nextToken(id), History: id.History}
+	return idValue{Token: n.nextToken(id), History: id.History, Failure: id.Failure}
 }
 
 // heldBySelf returns the value of an id with a new token, for a claim of this node.
