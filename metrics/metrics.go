@@ -8,7 +8,6 @@
 package metrics
 
 import (
-	"context"
 	"sync"
 	"time"
 
@@ -64,23 +63,6 @@ func collect(st highlander.Status, failures highlander.Failures, metrics chan<- 
 	if !st.Expires.IsZero() {
 		send(gauge, "lease_remaining_seconds", time.Until(st.Expires).Seconds(), "For how long the lease of this node lasts without renewal; absent where leases do not run out.")
 	}
-}
-
-// OfCluster returns how many nodes a cluster has. Each scrape asks the cluster, which takes
-// a second at most; the metric is absent without an answer, or if the cluster cannot tell.
-func OfCluster(c highlander.Cluster) prometheus.Collector {
-	lister, ok := c.(highlander.MemberLister)
-	return collector(func(metrics chan<- prometheus.Metric) {
-		if !ok {
-			return
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		if nodes, err := lister.Members(ctx); err == nil {
-			desc := prometheus.NewDesc("highlander_members", "How many nodes this node sees in the cluster, with itself.", nil, nil)
-			metrics <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(len(nodes)))
-		}
-	})
 }
 
 func oneIf(yes bool) float64 {

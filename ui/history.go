@@ -67,7 +67,8 @@ func (s span) isOf(h highlander.Holder) bool { return s.Node == h.Node && s.From
 func (m *message) take(now time.Time, v View) {
 	m.Error = ""
 	m.Nodes = append([]Node{}, v.Nodes...)
-	m.Problems = digest.Problems(v.IDs)
+	assessment := digest.Assess(v.IDs, now)
+	m.Problems = assessment.Problems
 
 	holders := map[string][]highlander.Holder{}
 	for _, holder := range v.Holders {
@@ -90,7 +91,8 @@ func (m *message) take(now time.Time, v View) {
 
 		moved := r.follow(now, holders[r.ID])
 		recorded := digest.Changes(status, r.History)
-		r.setStatus(status)
+		problem, _ := assessment.ProblemOf(r.ID)
+		r.setStatus(status, problem.Kind)
 		// The cluster's record is preferred: it has the reasons, and what happened between two
 		// looks. It cannot tell of two holders.
 		switch {
@@ -130,16 +132,13 @@ func (m *message) addRows(v View) {
 }
 
 // setStatus takes over what the cluster knows of the id; the zero value if it knows nothing.
-func (r *row) setStatus(status highlander.IDStatus) {
+func (r *row) setStatus(status highlander.IDStatus, problem digest.Kind) {
 	r.State = status.State
 	r.Failures = status.Failures
 	r.Priority = status.Priority
 	r.NextPriority = status.NextPriority
 	r.History = status.History
-	r.Problem = ""
-	if problem, found := digest.ProblemOf(status); found && status.State != "" {
-		r.Problem = problem.Kind
-	}
+	r.Problem = problem
 
 	r.Job, r.JobError = nil, ""
 	switch job, err := cron.DecodeStatus(status.Checkpoint); {

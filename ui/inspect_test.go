@@ -73,7 +73,7 @@ func TestChangesBetweenTwoLooksAreToldOnce(t *testing.T) {
 
 	for range 2 {
 		news := state(t, url).News
-		if len(news) != 2 || news[0].Text != "x finished on b#1" || news[1].Text != "x moved from a#1 to b#1: a#1 gave up after the child failed" {
+		if len(news) != 2 || news[0].Text != "x finished on b#1" || news[1].Text != "x moved from a#1 to b#1: a#1 released it after the child failed" {
 			t.Errorf("the news is %+v", news)
 		}
 	}
@@ -101,7 +101,7 @@ func TestJobIsShownAndAnotherCheckpointIsNot(t *testing.T) {
 
 		expectJSON(t, newPage(t, ui.Of(c.Node("watcher")), ui.Options{}),
 			`"next":"2000-01-01T02:00:00Z"`, `"duration_ns":1000000000`, `"error":"no paper"`,
-			`{"kind":"last run failed","subject":"report","count":1,"detail":"on b"}`,
+			`{"kind":"last run failed","severity":"error","subject":"report","count":1,`,
 			`"state":"running","problem":"no standby"},{"id":"report"`)
 	})
 }

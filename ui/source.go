@@ -34,7 +34,7 @@ type Node struct {
 
 // ViewOf returns the view of a report.
 func ViewOf(report highlander.Report) View {
-	v := View{Nodes: nodesOf(report.Members), IDs: digest.WithStandbys(report.IDs)}
+	v := View{Nodes: nodesOf(report.Members), IDs: digest.Assess(report.IDs, time.Now()).IDs}
 	for _, id := range v.IDs {
 		if id.Holder.Node != "" {
 			v.Holders = append(v.Holders, id.Holder)

@@ -1,5 +1,5 @@
-// Package digest puts a highlander.Report into words, for "highlander status" and the page: what
-// is wrong now, and what has happened. Many ids with the same story share one line.
+// Package digest puts a highlander.Report into words, for "highlander status", the page and the
+// metrics: what is wrong now, and what has happened. Many ids with the same story share one line.
 package digest
 
 import (
@@ -29,12 +29,14 @@ func Host(node string) string {
 }
 
 // countIDs returns a text such as "2,000 ids".
-func countIDs(n int) string {
+func countIDs(n int) string { return groupDigits(n) + " ids" }
+
+func groupDigits(n int) string {
 	digits := strconv.Itoa(n)
 	for i := len(digits) - 3; i > 0; i -= 3 {
 		digits = digits[:i] + "," + digits[i:]
 	}
-	return digits + " ids"
+	return digits
 }
 
 // Cause says why a lease has ended, as a clause about its node: "m1 stopped renewing".
@@ -50,12 +52,16 @@ func predicate(reason highlander.Reason) string {
 	switch reason {
 	case highlander.ReasonDied:
 		return "stopped renewing"
+	case highlander.ReasonDisconnected:
+		return "could not reach the server"
+	case highlander.ReasonIneligible:
+		return "failed its eligibility check"
 	case highlander.ReasonStopped:
 		return "was stopped"
 	case highlander.ReasonMoved:
 		return "was asked to move it"
 	case highlander.ReasonFailed:
-		return "gave up after the child failed"
+		return "released it after the child failed"
 	case highlander.ReasonUnhealthy:
 		return "found the child unhealthy"
 	case highlander.ReasonFinished:

@@ -44,7 +44,7 @@ func textOf(item Item) string { return item.Text }
 
 func TestProblemsComeByUrgency(t *testing.T) {
 	failedTwice := []highlander.LeaseEnd{ended(-1, "b#1", "failed"), ended(-2, "a#1", "unhealthy")}
-	expectLines(t, Problems([]highlander.IDStatus{
+	expectLines(t, problems([]highlander.IDStatus{
 		running("alone", "a#1", ""),
 		failing(2, running("blip", "a#1", "b#1")),
 		{ID: "done", State: highlander.IDFinished},
@@ -57,9 +57,9 @@ func TestProblemsComeByUrgency(t *testing.T) {
 		failing(1, running("roaming", "a#1", "b#1", failedTwice...)),
 	}), Problem.String,
 		"mailer: no holder since 2027-03-01 03:12:00, last on m1, which stopped renewing",
-		"pausing: no holder since 2027-03-01 03:11:00, last on b, which gave up after the child failed (crash loop)",
 		"of-an-earlier-release: no holder since 2027-03-01 03:07:00",
 		"loop: crash loop, failed 3 times in a row on a",
+		"pausing: crash loop, failed 4 times in a row on b (no holder now)",
 		"roaming: crash loop, failed on a as on its last two holders",
 		"once: failed, and will not run again",
 		"alone: no standby, no other node would take over")
@@ -84,7 +84,7 @@ func TestManyIDsShareALine(t *testing.T) {
 	}
 	ids = append(ids, running("earlier", "b", "c", ended(-60, "a", "stopped")))
 
-	expectLines(t, Problems(ids), Problem.String,
+	expectLines(t, problems(ids), Problem.String,
 		"2,000 ids (t0, t1, t2, ...): no holder since 2027-03-01 03:12:00, last on b, which stopped renewing")
 	expectLines(t, NewsOf(ids), textOf,
 		"2,000 ids run nowhere: b stopped renewing",
@@ -108,8 +108,4 @@ func TestStartTimeIsShownAsNewest(t *testing.T) {
 	expectLines(t, []int64{-1, math.MaxInt32, night.UnixMilli()}, Priority, "-1", "2147483647", "newest")
 }
 
-func TestRunWhoseBackgroundWorkWasStoppedIsAProblem(t *testing.T) {
-	job := running("sync", "a#1", "b#1")
-	job.Checkpoint = []byte(`{"cron":1,"last":"2027-03-01T00:00:00Z","results":[{"t":1,"o":"succeeded","n":"a#1","a":1,"b":"stopped"}]}`)
-	expectLines(t, Problems([]highlander.IDStatus{job}), Problem.String, "sync: last run failed, on a (its background processes were stopped)")
-}
+func problems(ids []highlander.IDStatus) []Problem { return Assess(ids, night).Problems }

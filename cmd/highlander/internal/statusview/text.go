@@ -14,8 +14,11 @@ import (
 	"highlander/internal/digest"
 )
 
-// maxNewsLines is how much news the tables have. The JSON has more.
-const maxNewsLines = 10
+// How much news, and how many past failures, the tables have. The JSON has more.
+const (
+	maxNewsLines = 10
+	maxFailures  = 5
+)
 
 // table is rows of cells; the first is the heading.
 type table [][]string
@@ -48,12 +51,12 @@ func (t table) dropIfEmpty(heading string) {
 
 // Text returns the view as tables, the most urgent first.
 func (v View) Text() string {
-	sections := []string{oneline.Escape(cmp.Or(v.Server, "coordinator: "+v.Coordinator)) + "\n"}
-	if len(v.IDs) == 0 {
-		sections = append(sections, "Nothing runs: the cluster has no ids.\n")
-	}
+	sections := []string{oneline.Escape(cmp.Or(v.Server, "coordinator: "+v.Coordinator)) + "\n", oneline.Escape(v.Headline) + "\n"}
 	if len(v.Problems) > 0 {
 		sections = append(sections, v.problemTable().String())
+	}
+	if failures := v.failureTable(); len(failures) > 1 {
+		sections = append(sections, failures.String())
 	}
 	if len(v.News) > 0 {
 		sections = append(sections, "WHAT HAPPENED\n"+v.newsTable().String())
@@ -66,6 +69,34 @@ func (v View) problemTable() table {
 	t := table{{"PROBLEMS"}}
 	for _, p := range v.Problems {
 		t = append(t, []string{p.String()})
+		t = append(t, quoteOutput(p.Output)...)
+	}
+	return t
+}
+
+// failureTable has the latest failures that no problem describes.
+func (v View) failureTable() table {
+	ids := slices.DeleteFunc(slices.Clone(v.IDs), func(id ID) bool {
+		return id.Failure == nil || strings.HasSuffix(id.problem.Detail, id.Failure.Error)
+	})
+	slices.SortStableFunc(ids, func(a, b ID) int { return b.Failure.Time.Compare(a.Failure.Time) })
+
+	t := table{{"LAST FAILURES"}}
+	for _, id := range ids[:min(len(ids), maxFailures)] {
+		f := id.Failure
+		t = append(t, []string{fmt.Sprintf("%s  %s on %s: %s", localTime(f.Time), id.ID, digest.Host(f.Node), f.Error)})
+		t = append(t, quoteOutput(f.Output)...)
+	}
+	if len(ids) > maxFailures {
+		t = append(t, []string{fmt.Sprintf("and %d earlier ones: see --json", len(ids)-maxFailures)})
+	}
+	return t
+}
+
+// quoteOutput marks each line of a command's output, so that none looks like a line of status.
+func quoteOutput(output string) (t table) {
+	for line := range strings.Lines(output) {
+		t = append(t, []string{"  | " + strings.TrimSuffix(line, "\n")})
 	}
 	return t
 }
@@ -139,23 +170,24 @@ func localTime(t time.Time) string {
 	return t.Local().Format(time.DateTime)
 }
 
-// DescribeID returns the line of --check.
-func DescribeID(id highlander.IDStatus) string {
-	problem, hasProblem := digest.ProblemOf(id)
-	finished := id.State == highlander.IDFinished && !hasProblem
+// Line returns the line of --check.
+func (id ID) Line() string {
+	finished := id.State == highlander.IDFinished && id.Problem == ""
 	switch {
 	case id.Holder.Node == "" && finished:
 		return id.ID + ": finished, no holder"
+	case id.Holder.Node == "" && id.Problem == "":
+		return id.ID + ": no holder"
 	case id.Holder.Node == "":
-		return problem.String()
+		return id.problem.String()
 	}
 
 	line := fmt.Sprintf("%s: held by %s since %s", id.ID, id.Holder.Node, localTime(id.Holder.Since))
 	if finished {
 		line += "; finished"
 	}
-	if hasProblem {
-		line += fmt.Sprintf("; %s, %s", problem.Kind, problem.Detail)
+	if id.Problem != "" {
+		line += "; " + id.problem.Text()
 	}
 	return line
 }

@@ -17,10 +17,12 @@ func TestStatusTables(t *testing.T) {
 			{ID: "mailer", State: "vacant", History: []highlander.LeaseEnd{{Time: at, Node: "m1#1", Reason: "died"}}},
 			{ID: "report", State: "finished", Holder: highlander.Holder{Node: "a#1", Token: 9, Since: at, Meta: "\x1b[2J"}},
 		},
-	})
+	}, at)
 	v.Server = "redis://db"
 
 	const want = `redis://db
+
+Work is not being done (mailer: no holder).
 
 PROBLEMS
 mailer: no holder since 2027-03-01 03:12:00, last on m1, which stopped renewing

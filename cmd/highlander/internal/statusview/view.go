@@ -2,7 +2,10 @@
 package statusview
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
+	"time"
 
 	"highlander"
 	"highlander/internal/digest"
@@ -13,6 +16,8 @@ type View struct {
 	Server      string           `json:"server,omitempty"`      // gossip has none
 	Coordinator string           `json:"coordinator,omitempty"` // gossip: the node that gives out the ids
 	Expect      int              `json:"expect,omitempty"`      // gossip: how many members there should be
+	Severity    digest.Severity  `json:"severity"`              // of the worst problem
+	Headline    string           `json:"headline"`
 	Problems    []digest.Problem `json:"problems"`
 	News        []digest.Item    `json:"news"`
 	Members     []Member         `json:"members"`
@@ -35,23 +40,29 @@ type Holder struct {
 // ID is the state of one id.
 type ID struct {
 	highlander.IDStatus
-	Holder  Holder      `json:"holder,omitzero"`
-	Problem digest.Kind `json:"problem,omitempty"`
+	Holder   Holder          `json:"holder,omitzero"`
+	Problem  digest.Kind     `json:"problem,omitempty"`
+	Severity digest.Severity `json:"severity"`
+
+	problem digest.Problem
 }
 
 // New returns the view of a report. The caller sets Server, or Coordinator and Expect.
-func New(report highlander.Report) View {
-	report.IDs = digest.WithStandbys(report.IDs)
+func New(report highlander.Report, now time.Time) View {
+	assessment := digest.Assess(report.IDs, now)
 	v := View{
-		Problems: digest.Problems(report.IDs),
+		Severity: assessment.Severity(),
+		Headline: assessment.Headline(),
+		Problems: assessment.Problems,
 		News:     digest.NewsOf(report.IDs),
 		// An empty list is not null.
 		Members: []Member{}, Holders: []Holder{}, IDs: []ID{},
 	}
 
 	held := map[string]int{}
-	for _, status := range report.IDs {
-		id := NewID(status)
+	for _, status := range assessment.IDs {
+		problem, _ := assessment.ProblemOf(status.ID)
+		id := newID(status, problem)
 		v.IDs = append(v.IDs, id)
 		if id.Holder.Node != "" {
 			v.Holders = append(v.Holders, id.Holder)
@@ -64,10 +75,17 @@ func New(report highlander.Report) View {
 	return v
 }
 
-// NewID returns the view of one id.
-func NewID(status highlander.IDStatus) ID {
-	problem, _ := digest.ProblemOf(status)
-	id := ID{IDStatus: status, Problem: problem.Kind}
+// Find returns the view of one id, if the cluster lists it.
+func (v View) Find(id string) (ID, bool) {
+	i := slices.IndexFunc(v.IDs, func(listed ID) bool { return listed.ID == id })
+	if i < 0 {
+		return ID{}, false
+	}
+	return v.IDs[i], true
+}
+
+func newID(status highlander.IDStatus, problem digest.Problem) ID {
+	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, digest.OK), problem: problem}
 	if status.Holder.Node != "" {
 		id.Holder = Holder{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
 	}

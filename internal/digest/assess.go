@@ -1,0 +1,167 @@
+package digest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/internal/child"
+	"highlander/internal/jobset"
+)
+
+const (
+	// maxLinesPerKind is how many problems of one kind are listed. Further ones share a line.
+	maxLinesPerKind = 20
+
+	// followTime is how long the jobs of a crontab may take to follow its name to another node.
+	followTime = 10 * time.Second
+)
+
+// Assessment says whether the work of a cluster is being done.
+type Assessment struct {
+	// IDs are those that were assessed. The jobs of a named crontab have the next holder of that
+	// name: no node waits for such a job itself.
+	IDs []highlander.IDStatus
+
+	// Problems has the most urgent and the latest first. It is not nil.
+	Problems []Problem
+
+	byID map[string]Problem
+}
+
+// Assess decides what the problems are, for the page, "highlander status" and the metrics.
+func Assess(ids []highlander.IDStatus, now time.Time) Assessment {
+	crontabs := map[string]highlander.IDStatus{}
+	for _, id := range ids {
+		if jobset.IsCrontab(id.Checkpoint) {
+			crontabs[id.ID] = id
+		}
+	}
+
+	a := Assessment{IDs: slices.Clone(ids), byID: map[string]Problem{}}
+	var all []Problem
+	for i := range a.IDs {
+		id := &a.IDs[i]
+		if len(crontabs) > 0 {
+			name, isNamed := crontabs[child.OriginOf(id.Checkpoint).Crontab]
+			if id.Holder.Node != "" && id.Holder.Next == "" {
+				id.Holder.Next = name.Holder.Next
+			}
+			if isNamed && isInTransit(*id, name, now) {
+				continue
+			}
+		}
+
+		if p := problemOf(*id, now); p.Kind != "" {
+			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
+			a.byID[id.ID] = p
+			all = append(all, p)
+		}
+	}
+	a.Problems = summarize(all)
+	return a
+}
+
+// isInTransit reports whether a job has left its crontab, or is about to follow it to its new holder.
+func isInTransit(job, name highlander.IDStatus, now time.Time) bool {
+	if jobset.IsRemoved(name.Checkpoint, job.ID) {
+		return true
+	}
+	if job.Holder.Node != "" || name.Holder.Node == "" || len(job.History) == 0 {
+		return false
+	}
+	return now.Sub(job.History[0].Time) < followTime
+}
+
+// ProblemOf returns the most urgent problem of an id, if it has any.
+func (a Assessment) ProblemOf(id string) (Problem, bool) {
+	p, found := a.byID[id]
+	return p, found
+}
+
+// Severity returns that of the worst problem. A cluster without ids does no work, which is an [Error].
+func (a Assessment) Severity() Severity {
+	switch {
+	case len(a.IDs) == 0:
+		return Error
+	case len(a.Problems) == 0:
+		return OK
+	}
+	return a.Problems[0].Severity
+}
+
+// Headline returns one sentence about the worst problem.
+func (a Assessment) Headline() string {
+	if len(a.IDs) == 0 {
+		return "Nothing runs: the cluster has no ids."
+	}
+	if len(a.Problems) == 0 {
+		return "All work is being done."
+	}
+
+	worst, others := a.Problems[0], -a.Problems[0].Count
+	for _, p := range a.Problems {
+		if p.Severity == worst.Severity {
+			others += p.Count
+		}
+	}
+	which := fmt.Sprintf("%s: %s", worst.Subject, worst.Kind)
+	if others > 0 {
+		which += fmt.Sprintf(", and %s more", groupDigits(others))
+	}
+	if worst.Severity == Error {
+		return fmt.Sprintf("Work is not being done (%s).", which)
+	}
+	return fmt.Sprintf("Nothing fails, but there are warnings (%s).", which)
+}
+
+// summarize sorts problems, and lets many alike share a line.
+func summarize(all []Problem) []Problem {
+	type story struct {
+		kind  Kind
+		cause string
+	}
+	groups := map[story][]Problem{}
+	for _, p := range all {
+		key := story{p.Kind, cmp.Or(p.cause, p.Detail)}
+		groups[key] = append(groups[key], p)
+	}
+
+	byKind := map[Kind][]Problem{}
+	for key, group := range groups {
+		if len(group) > maxNamed {
+			group = []Problem{merge(group, key.cause)}
+		}
+		byKind[key.kind] = append(byKind[key.kind], group...)
+	}
+
+	problems := []Problem{}
+	for _, kind := range byUrgency {
+		lines := byKind[kind]
+		slices.SortFunc(lines, func(a, b Problem) int { return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(a.Subject, b.Subject)) })
+		if len(lines) > maxLinesPerKind+maxNamed {
+			lines = append(lines[:maxLinesPerKind], merge(lines[maxLinesPerKind:], "for various reasons"))
+		}
+		problems = append(problems, lines...)
+	}
+	return problems
+}
+
+// merge returns one problem for a group, with the time since which it holds for all.
+func merge(group []Problem, detail string) Problem {
+	merged := slices.MaxFunc(group, func(a, b Problem) int { return a.Since.Compare(b.Since) })
+	merged.Detail, merged.Output, merged.Count = detail, "", 0
+	for _, p := range group {
+		merged.Count += p.Count
+	}
+
+	var examples []string
+	for _, p := range group[:maxNamed] {
+		examples = append(examples, p.Subject)
+	}
+	merged.Subject = fmt.Sprintf("%s (%s, ...)", countIDs(merged.Count), strings.Join(examples, ", "))
+	return merged
+}

@@ -1,0 +1,149 @@
+package digest
+
+import (
+	"fmt"
+	"time"
+
+	"highlander"
+	"highlander/internal/child"
+)
+
+const (
+	// stableAfter is how long a child has to run for its crash loop to be over.
+	stableAfter = time.Minute
+
+	// unreportedAfter is how long a holder may take to report that. One of release 0.2 never does.
+	unreportedAfter = 10 * time.Minute
+
+	// maxRestartPause is longer than the kubelet waits before it restarts a container.
+	maxRestartPause = 6 * time.Minute
+)
+
+// problemOf returns the most urgent problem of an id, or the zero value.
+func problemOf(id highlander.IDStatus, now time.Time) Problem {
+	switch {
+	case id.State == highlander.IDFinished && id.Failures > 0:
+		return withError(Problem{Kind: Failed, Detail: "and will not run again"}, ownFailure(id))
+	case id.State == highlander.IDFinished:
+		return Problem{}
+	case id.Holder.Node == "" && !(endedInFailure(id) && inCrashLoop(id, now)):
+		return vacancy(id)
+	case id.Failure != nil && id.Failure.Stuck && id.Failure.Node == id.Holder.Node:
+		return withError(Problem{Kind: Stuck, Since: id.Failure.Time, Detail: "on " + Host(id.Holder.Node)}, id.Failure)
+	case inCrashLoop(id, now):
+		return crashLoop(id)
+	}
+
+	job := jobProblem(id, now)
+	switch deaths := DeathsInRow(id); {
+	case deaths >= child.CrashLoopFailures && now.Sub(id.Holder.Since) < stableAfter:
+		return deathLoop(id.History[:deaths])
+	case job.Kind != "":
+		return job
+	case id.Holder.Next == "":
+		return Problem{Kind: NoStandby, Detail: "no other node would take over"}
+	}
+	return Problem{}
+}
+
+// ownFailure returns the last failure of the child itself, unless it has recovered from that.
+func ownFailure(id highlander.IDStatus) *highlander.Failure {
+	if f := id.Failure; f != nil && f.Tick.IsZero() && f.InRow > 0 {
+		return f
+	}
+	return nil
+}
+
+// withError adds the error of a failure, which may be nil, to a problem.
+func withError(p Problem, f *highlander.Failure) Problem {
+	if f != nil {
+		p.Detail += ": " + f.Error
+		p.Output, p.cause = f.Output, f.Error
+	}
+	return p
+}
+
+func vacancy(id highlander.IDStatus) Problem {
+	p := Problem{Kind: NoHolder}
+	if len(id.History) == 0 {
+		return p
+	}
+
+	last := id.History[0]
+	p.Since = last.Time
+	if last.Node != "" {
+		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), predicate(last.Reason))
+	}
+	if deaths := DeathsInRow(id); deaths >= child.CrashLoopFailures {
+		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
+	}
+	if f := ownFailure(id); f != nil && isFailure(last) {
+		p.Since = f.Since
+		return withError(p, f)
+	}
+	return p
+}
+
+// inCrashLoop reports whether the child keeps failing, on one node or on one after the other.
+func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
+	if id.Failure != nil {
+		isStale := id.Holder.Node != "" && id.Failures == 0 && now.Sub(id.Holder.Since) > unreportedAfter
+		f := ownFailure(id)
+		return f != nil && f.InRow >= child.CrashLoopFailures && !isStale
+	}
+
+	// The nodes are of release 0.2, and count only their own failures.
+	if id.Failures >= child.CrashLoopFailures {
+		return true
+	}
+	return id.Failures > 0 && len(id.History) >= 2 && isFailure(id.History[0]) && isFailure(id.History[1])
+}
+
+func crashLoop(id highlander.IDStatus) Problem {
+	p, f := Problem{Kind: CrashLoop}, ownFailure(id)
+	node := id.Holder.Node
+	if node == "" {
+		node = id.History[0].Node
+	}
+
+	switch {
+	case f != nil:
+		p.Since = f.Since
+		p.Detail = fmt.Sprintf("failed %d times in a row, last at %s on %s", f.InRow, f.Time.Local().Format(time.TimeOnly), Host(f.Node))
+	case id.Failures < child.CrashLoopFailures:
+		p.Detail = fmt.Sprintf("failed on %s as on its last two holders", Host(node))
+	default:
+		p.Detail = fmt.Sprintf("failed %d times in a row on %s", id.Failures, Host(node))
+	}
+	if id.Holder.Node == "" {
+		p.Detail += " (no holder now)"
+	}
+	return withError(p, f)
+}
+
+// DeathsInRow returns how many of the last holders of an id have died, each soon after the other. A
+// child that takes its process with it, as in an OOM kill of a container, reports no failure.
+func DeathsInRow(id highlander.IDStatus) int {
+	for i, end := range id.History {
+		if end.Reason != highlander.ReasonDied || i > 0 && id.History[i-1].Time.Sub(end.Time) > maxRestartPause {
+			return i
+		}
+	}
+	return len(id.History)
+}
+
+func deathLoop(deaths []highlander.LeaseEnd) Problem {
+	return Problem{
+		Kind:   CrashLoop,
+		Since:  deaths[len(deaths)-1].Time,
+		Detail: fmt.Sprintf("its last %d holders have died or frozen, the last on %s", len(deaths), Host(deaths[0].Node)),
+	}
+}
+
+func endedInFailure(id highlander.IDStatus) bool {
+	return len(id.History) > 0 && isFailure(id.History[0])
+}
+
+func isFailure(end highlander.LeaseEnd) bool {
+	return end.Reason == highlander.ReasonFailed || end.Reason == highlander.ReasonUnhealthy
+}

@@ -1,0 +1,94 @@
+package digest
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+)
+
+const (
+	// A run hangs once so many ticks were skipped for it, or one was skipped so long ago.
+	hangsAfterTicks = 3
+	hangsAfter      = time.Hour
+
+	// overdueAfter is how late a holder may deal with a tick. It allows for clocks that differ.
+	overdueAfter = time.Minute
+)
+
+// jobProblem returns the most urgent problem of a scheduled job that has a holder, or the zero value.
+func jobProblem(id highlander.IDStatus, now time.Time) Problem {
+	job, err := cron.DecodeStatus(id.Checkpoint)
+	if errors.Is(err, cron.ErrNotJob) {
+		return Problem{}
+	} else if err != nil {
+		return Problem{Kind: Stuck, Detail: err.Error()}
+	}
+
+	run, _ := job.LastRun()
+	switch skipped := skippedTicks(job); {
+	case job.IsAhead(now.Add(overdueAfter)):
+		return Problem{Kind: ClockAhead, Detail: fmt.Sprintf("no tick runs before %s; correct the clocks, then use highlander cron reset", localTime(job.Last))}
+	case !job.Next.IsZero() && now.Sub(job.Next) > overdueAfter && job.Running == nil:
+		return Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"}
+	case skipped >= hangsAfterTicks || skipped > 0 && now.Sub(job.Due()) > hangsAfter:
+		detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
+		return Problem{Kind: RunHangs, Since: job.Running.Started, Detail: detail, cause: "their ticks are skipped"}
+	case HasFailed(run):
+		return failedRun(run, id.Failure)
+	case job.Paused:
+		return Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"}
+	case job.Running == nil && len(job.Results) > 0 && job.Results[0].Outcome == cron.Missed && !job.Results[0].Manual:
+		missed := job.Results[0]
+		return Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: "no node could start it in time"}
+	}
+	return Problem{}
+}
+
+// skippedTicks returns how many ticks of the schedule were skipped for the run that is going.
+func skippedTicks(job cron.Status) (skipped int64) {
+	if job.Running == nil || job.Running.Outcome != "" || job.Paused {
+		return 0
+	}
+	for _, r := range job.Results {
+		if r.Outcome != cron.Skipped || !r.Tick.After(job.Running.Tick) {
+			break
+		}
+		if !r.Manual {
+			skipped += r.Ticks
+		}
+	}
+	return skipped
+}
+
+// HasFailed reports whether a run may have left work undone.
+func HasFailed(run cron.Result) bool {
+	return run.Outcome.IsFailure() || run.Background == cron.BackgroundStopped
+}
+
+// failedRun describes the last run of a job. last may be nil, or about another run.
+func failedRun(run cron.Result, last *highlander.Failure) Problem {
+	p := Problem{Kind: RunFailed, Since: run.Started.Add(run.Duration), isEvent: true, Detail: "on " + Host(run.Node)}
+	if run.Outcome == cron.Succeeded {
+		p.Detail += " (its background processes were stopped)"
+		return p
+	}
+
+	if last == nil || !last.Tick.Equal(run.Tick) {
+		if run.Outcome != cron.Failed {
+			p.Detail += fmt.Sprintf(" (%s)", run.Outcome)
+		}
+		if run.Error == "" {
+			return p
+		}
+		return withError(p, &highlander.Failure{Error: run.Error})
+	}
+
+	if last.InRow > 1 {
+		p.Since, p.isEvent = last.Since, false
+		p.Detail = fmt.Sprintf("%d runs in a row, the last %s", last.InRow, p.Detail)
+	}
+	return withError(p, last)
+}

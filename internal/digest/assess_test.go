@@ -1,0 +1,129 @@
+package digest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+func minute(n int) time.Time { return night.Add(time.Duration(n) * time.Minute) }
+
+func with(f highlander.Failure, id highlander.IDStatus) highlander.IDStatus {
+	id.Failure = &f
+	return id
+}
+
+// job returns a job with a holder and a standby. In the fields of its state, @N is the time N minutes
+// from night, in milliseconds, and "@N" is the same as text.
+func job(fields string) highlander.IDStatus {
+	if !strings.Contains(fields, `"last"`) {
+		fields += `,"last":"@-1"`
+	}
+	for n := -120; n <= 120; n++ {
+		fields = strings.ReplaceAll(fields, fmt.Sprintf(`"@%d"`, n), `"`+minute(n).Format(time.RFC3339)+`"`)
+		fields = strings.ReplaceAll(fields, fmt.Sprintf("@%d,", n), fmt.Sprint(minute(n).UnixMilli(), ","))
+	}
+	id := running("x", "a#1", "b#1")
+	id.Checkpoint = []byte(`{"cron":1,` + fields + "}")
+	return id
+}
+
+func TestProblemOfAnID(t *testing.T) {
+	loop := highlander.Failure{Time: minute(0), Node: "b#1", Error: "exit status 37", InRow: 14, Since: minute(-60)}
+	recovered := highlander.Failure{Time: minute(-5), Node: "a#1", Error: "exit status 37"}
+	heldLong := running("x", "a#1", "b#1")
+	heldLong.Holder.Since = minute(-11)
+	deaths := []highlander.LeaseEnd{ended(0, "a#3", "died"), ended(-5, "a#2", "died"), ended(-8, "a#1", "died"), ended(-20, "a#0", "died")}
+	survivor := running("x", "a#4", "b#1", deaths...)
+	survivor.Holder.Since = minute(-1)
+	const failedRun = `"results":[{"t":@-1,"o":"failed","n":"b#1","a":1,"e":"exit status 3"}]`
+
+	for name, c := range map[string]struct {
+		id   highlander.IDStatus
+		want string
+	}{
+		"a crash loop that has just moved": {
+			with(loop, running("x", "a#1", "b#1")),
+			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last at 03:12:00 on b: exit status 37",
+		},
+		"a crash loop in a pause": {
+			with(loop, vacant("x", ended(0, "b#1", "failed"))),
+			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last at 03:12:00 on b (no holder now): exit status 37",
+		},
+		"a crash loop that was shut down": {
+			with(loop, vacant("x", ended(0, "b#1", "stopped"))),
+			"no holder since 2027-03-01 03:12:00, last on b, which was stopped",
+		},
+		"a crash loop that is over":               {with(recovered, failing(3, running("x", "a#1", "b#1"))), ""},
+		"a crash loop that 0.2 has long outlived": {with(loop, heldLong), ""},
+		"a child that kills its process": {
+			running("x", "a#4", "b#1", deaths...),
+			"crash loop since 2027-03-01 03:04:00, its last 3 holders have died or frozen, the last on a",
+		},
+		"a holder that survives":    {survivor, ""},
+		"two deaths":                {running("x", "a#4", "b#1", deaths[1:]...), ""},
+		"an outage":                 {vacant("x", ended(0, "a#1", "disconnected")), "no holder since 2027-03-01 03:12:00, last on a, which could not reach the server"},
+		"no node is eligible":       {vacant("x", ended(0, "a#1", "ineligible")), "no holder since 2027-03-01 03:12:00, last on a, which failed its eligibility check"},
+		"a child that is stuck":     {with(highlander.Failure{Time: night, Node: "a#1", Error: "why", Stuck: true}, running("x", "a#1", "")), "stuck since 2027-03-01 03:12:00, on a: why"},
+		"it was stuck elsewhere":    {with(highlander.Failure{Time: night, Node: "c#1", Stuck: true}, running("x", "a#1", "b#1")), ""},
+		"a job that is on time":     {job(`"next":"@0"`), ""},
+		"a job that is overdue":     {job(`"next":"@-2"`), "overdue since 2027-03-01 03:10:00, a holds it, and has not started that tick"},
+		"a job that is paused":      {job(`"paused":true`), "paused, no tick runs until highlander cron resume"},
+		"a job from the future":     {job(`"last":"@9"`), "clock ahead, no tick runs before 2027-03-01 03:21:00; correct the clocks, then use highlander cron reset"},
+		"a damaged job":             {job(`"last":null`), "stuck, the job's state is damaged: it has no last tick"},
+		"a missed tick":             {job(`"results":[{"t":@-1,"c":1,"o":"missed"}]`), "last tick missed at 2027-03-01 03:11:00, no node could start it in time"},
+		"a run that takes its time": {job(`"run":{"t":@-3,"n":"a#1","a":1},"results":[{"t":@-2,"c":2,"o":"skipped"}]`), ""},
+		"a run that hangs": {
+			job(`"run":{"t":@-4,"n":"a#1","a":1},"results":[{"t":@-3,"c":3,"o":"skipped"}]`),
+			"run hangs since 2027-03-01 03:08:00, on a; ticks skipped for it: 3",
+		},
+		"a rare run that hangs": {
+			job(`"run":{"t":@-120,"n":"a#1","a":1},"results":[{"t":@-61,"c":1,"o":"skipped"}]`),
+			"run hangs since 2027-03-01 01:12:00, on a; ticks skipped for it: 1",
+		},
+		"a run of 0.2 that has failed": {job(failedRun), "last run failed at 2027-03-01 03:11:00, on b: exit status 3"},
+		"a job that fails every run": {
+			with(highlander.Failure{Tick: minute(-1), Error: "exit status 3", InRow: 40, Since: minute(-40)}, job(failedRun)),
+			"last run failed since 2027-03-01 02:32:00, 40 runs in a row, the last on b: exit status 3",
+		},
+		"background work that was stopped": {
+			job(`"results":[{"t":@-1,"o":"succeeded","n":"a#1","a":1,"b":"stopped"}]`),
+			"last run failed at 2027-03-01 03:11:00, on a (its background processes were stopped)",
+		},
+	} {
+		if p, _ := Assess([]highlander.IDStatus{c.id}, night).ProblemOf("x"); p.Text() != c.want {
+			t.Errorf("%s:\ngot  %q\nwant %q", name, p.Text(), c.want)
+		}
+	}
+}
+
+func TestHeadlineFollowsTheWorstProblem(t *testing.T) {
+	good, alone := running("good", "a#1", "b#1"), running("alone", "a#1", "")
+	failed := job(`"results":[{"t":@-1,"o":"failed","n":"b#1","a":1}]`)
+	for want, ids := range map[string][]highlander.IDStatus{
+		"error: Nothing runs: the cluster has no ids.":                        nil,
+		"ok: All work is being done.":                                         {good},
+		"warning: Nothing fails, but there are warnings (alone: no standby).": {good, alone},
+		"error: Work is not being done (x: last run failed).":                 {good, alone, failed},
+		"error: Work is not being done (gone: no holder, and 1 more).":        {good, alone, failed, vacant("gone")},
+	} {
+		if a := Assess(ids, night); fmt.Sprint(a.Severity(), ": ", a.Headline()) != want {
+			t.Errorf("got %s: %s, want %s", a.Severity(), a.Headline(), want)
+		}
+	}
+}
+
+func TestManyDifferentErrorsAreBounded(t *testing.T) {
+	var ids []highlander.IDStatus
+	for i := range 1000 {
+		failure := highlander.Failure{Time: night, Error: fmt.Sprint("tenant ", i), InRow: 3, Since: night}
+		ids = append(ids, with(failure, running(fmt.Sprintf("t%03d", i), "a#1", "b#1")))
+	}
+
+	lines := problems(ids)
+	expectLines(t, lines[maxLinesPerKind:], Problem.String,
+		"980 ids (t020, t021, t022, ...): crash loop since 2027-03-01 03:12:00, for various reasons")
+}

@@ -1,0 +1,78 @@
+package digest
+
+import "time"
+
+// Kind says what is wrong with an id.
+type Kind string
+
+// The kinds of problems.
+const (
+	NoHolder  Kind = "no holder"
+	CrashLoop Kind = "crash loop"
+	Stuck     Kind = "stuck"
+	Failed    Kind = "failed"
+	NoStandby Kind = "no standby"
+
+	// Of a scheduled job.
+	RunHangs   Kind = "run hangs"
+	RunFailed  Kind = "last run failed"
+	TickMissed Kind = "last tick missed"
+	Overdue    Kind = "overdue"
+	ClockAhead Kind = "clock ahead"
+	Paused     Kind = "paused"
+)
+
+var byUrgency = []Kind{NoHolder, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed, Paused, NoStandby}
+
+// Severity says whether a problem keeps work from being done.
+type Severity string
+
+// The severities.
+const (
+	OK      Severity = "ok"      // there is no problem
+	Warning Severity = "warning" // the work is being done, or an operator has paused it
+	Error   Severity = "error"   // the work is not being done
+)
+
+func (k Kind) severity() Severity {
+	if k == Paused || k == NoStandby {
+		return Warning
+	}
+	return Error
+}
+
+// Problem is what is wrong with one id, or with several alike.
+type Problem struct {
+	Kind     Kind      `json:"kind"`
+	Severity Severity  `json:"severity"`
+	Subject  string    `json:"subject"` // the id, or "2,000 ids (a, b, c, ...)"
+	Count    int       `json:"count"`   // of ids
+	Since    time.Time `json:"since,omitzero"`
+	Detail   string    `json:"detail,omitempty"`
+	Output   string    `json:"output,omitempty"` // the last lines of the run that has failed
+
+	isEvent bool   // Since is when it happened, once
+	cause   string // the part of Detail that problems have in common if they share a line; all of it if empty
+}
+
+// String returns a line such as "mailer: no holder since 2027-03-01 03:12:00, last on m1, which
+// stopped renewing", in local time.
+func (p Problem) String() string { return p.Subject + ": " + p.Text() }
+
+// Text is String without the subject.
+func (p Problem) Text() string {
+	text := string(p.Kind)
+	switch {
+	case p.Since.IsZero():
+	case p.isEvent:
+		text += " at " + localTime(p.Since)
+	default:
+		text += " since " + localTime(p.Since)
+	}
+	if p.Detail != "" {
+		text += ", " + p.Detail
+	}
+	return text
+}
+
+func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }

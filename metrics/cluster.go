@@ -1,0 +1,46 @@
+package metrics
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"highlander"
+	"highlander/internal/digest"
+)
+
+var (
+	membersDesc = prometheus.NewDesc("highlander_members",
+		"How many nodes this node sees in the cluster, with itself.", nil, nil)
+	problemDesc = prometheus.NewDesc("highlander_problem",
+		"1 for the most urgent problem of an id, as highlander status shows it; absent if it has none.", []string{"id", "kind", "severity"}, nil)
+)
+
+// OfCluster returns how many nodes a cluster has, and the problems of all its ids. Each scrape asks
+// the cluster, which takes a second at most. A metric is absent without an answer, or if the cluster
+// cannot tell.
+func OfCluster(c highlander.Cluster) prometheus.Collector {
+	return collector(func(metrics chan<- prometheus.Metric) {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+
+		if lister, ok := c.(highlander.MemberLister); ok {
+			if nodes, err := lister.Members(ctx); err == nil {
+				metrics <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, float64(len(nodes)))
+			}
+		}
+		if inspector, ok := c.(highlander.Inspector); ok {
+			report, _ := inspector.Inspect(ctx) // it is empty after an error
+			collectProblems(digest.Assess(report.IDs, time.Now()), metrics)
+		}
+	})
+}
+
+func collectProblems(assessment digest.Assessment, metrics chan<- prometheus.Metric) {
+	for _, id := range assessment.IDs {
+		if p, found := assessment.ProblemOf(id.ID); found {
+			metrics <- prometheus.MustNewConstMetric(problemDesc, prometheus.GaugeValue, 1, string([]rune(id.ID)), string(p.Kind), string(p.Severity))
+		}
+	}
+}
