@@ -21,6 +21,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"highlander"
+	"highlander/internal/lifefile"
 	"highlander/internal/test/netproxy"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -33,6 +34,7 @@ import (
 const processEnv = "HIGHLANDER_POSTGRES_TEST_PROCESS"
 
 func runProcess(url string) {
+	lifefile.Base = "" // as on another host: only the server can prove its death
 	c, err := postgres.Open(url)
 	if err != nil {
 		panic(err)

@@ -62,6 +62,7 @@ type Cluster struct {
 	watchFailed  bool   // the watch has returned an error, so the server is not silent
 	awaited      string // the process whose death is awaited, or ""
 	stopAwaiting context.CancelFunc
+	neighbours   neighbours
 }
 
 var (
@@ -94,6 +95,7 @@ func New(s Store, o Options) (*Cluster, error) {
 		closing:    make(chan struct{}),
 		operations: map[leasing.OperationID]chan<- leasing.Completion{},
 		leases:     map[leasing.ClaimID]*clusterLease{},
+		neighbours: neighbours{off: o.Clock != nil, mortal: !o.WithoutProof},
 	}
 	if c.clock == nil {
 		c.clock = boottime.Now
@@ -136,6 +138,7 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 
 	l := newLease(c, opts.OnMove)
 	if err := c.call(func() {
+		c.createLifeFile()
 		l.claim = c.node.Acquire(leasing.Want{Placement: opts.Placement, ID: id, Meta: opts.Meta, StopWithin: opts.StopWithin})
 		c.leases[l.claim] = l
 	}); err != nil {
@@ -166,6 +169,7 @@ func (c *Cluster) Close() error {
 		}
 		c.cancel()
 		c.running.Wait()
+		c.neighbours.own.Close()
 		c.closeErr = errors.Join(c.closeErr, c.store.Close())
 	})
 	return c.closeErr

@@ -115,6 +115,9 @@ func (c *Cluster) step() leasing.Instant {
 	c.updateLeases(ready)
 	c.completeOperations(ready.Completed)
 	c.report(ready)
+	if ready.PeersChanged {
+		c.watchNeighbours()
+	}
 	if ready.Closed {
 		c.cancel()
 	}

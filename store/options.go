@@ -43,12 +43,13 @@ type Options struct {
 	Logger *slog.Logger
 
 	// WithoutProof says that something may outlive this process, such as a command that
-	// it has started. So the death of the process does not free its leases, even if the
-	// server proves that death: the leases run out, or EndNode frees them.
+	// it has started. So the death of the process does not free its leases, even if its
+	// host or the server could prove it: the leases expire, or [EndNode] frees them.
 	WithoutProof bool
 
 	// Clock is for tests in virtual time. It must never return 0 nor go back, and must go
-	// on while the machine sleeps, as the default does.
+	// on while the machine sleeps, as the default does. A node with a Clock neither
+	// gives nor seeks a proof of death on its host.
 	Clock func() time.Duration
 }
 

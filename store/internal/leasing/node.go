@@ -86,6 +86,9 @@ type Ready struct {
 	Paused     []Pause
 	Unreadable []Unreadable
 
+	// PeersChanged says that Peers may have changed, or that this node has begun a session.
+	PeersChanged bool
+
 	// WatchTimedOut is not zero if the watch has been silent for so long. Start a new one.
 	WatchTimedOut time.Duration
 

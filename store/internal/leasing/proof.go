@@ -3,6 +3,7 @@ package leasing
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // minRing is the number of nodes that watch each other even if they hold nothing, so that
@@ -17,6 +18,49 @@ func (n *Node) HandleDeathProof(process string, proved bool) {
 			s.unproved = !proved
 		}
 	}
+}
+
+// Peers returns the names of the other nodes that have a live session.
+func (n *Node) Peers() map[string]bool {
+	peers := map[string]bool{}
+	for _, s := range n.sessions {
+		if node := s.liveNode(); node != "" && node != n.config.Name {
+			peers[node] = true
+		}
+	}
+	return peers
+}
+
+// liveNode returns the node of a session that is stored and has not ended, and otherwise "".
+func (s *session) liveNode() string {
+	if s.Ended {
+		return ""
+	}
+	return s.Node
+}
+
+// HandleNodeDeath reports that the host of this node has proved the death of a peer. To avoid
+// conflicts, this node lets so many other witnesses end its sessions first, unless it is an heir.
+func (n *Node) HandleNodeDeath(node string, ahead int) {
+	for _, s := range n.sessions {
+		if s.liveNode() != node {
+			continue
+		}
+		s.over = true
+		s.endAt = n.now
+		if !n.isHeirOf(s) {
+			s.endAt = n.now.Add(min(time.Duration(ahead)*turnTime, maxTurnWait))
+		}
+	}
+}
+
+func (n *Node) isHeirOf(holder *session) bool {
+	for id := range holder.namedBy {
+		if id.holder == holder && id.heir == n.self {
+			return true
+		}
+	}
+	return false
 }
 
 // Neighbour returns the process whose death this node waits for, or "" if there is none. Each

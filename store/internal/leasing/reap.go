@@ -55,6 +55,10 @@ func (n *Node) expireSession(s *session) Instant {
 	if s.over && s.Node != n.config.Name { // its death was just proved
 		ended.noteDeathAt(n.timeOfDay())
 	}
+	if s.endAt != 0 { // most nodes have no proof, so they get no turn
+		next, _ := n.write(&s.stored, s.endAt, Record{session: ended})
+		return next
+	}
 	return n.writeSession(s, at, ended)
 }
 

@@ -15,6 +15,7 @@ type session struct {
 	spreadHeld   int                   // how many spread ids it holds
 	seenRenewed  bool                  // this node has seen it change
 	over         bool                  // its process is dead, or this node has replaced it: nobody waits for its TTL
+	endAt        Instant               // when this node ends it, as its host has proved its death; zero otherwise
 	endedEarlier bool                  // it had ended when this node first saw it
 	unproved     bool                  // the death of its process could not be proved, and it has not been renewed since
 }
@@ -64,12 +65,16 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		n.ready.Unreadable = append(n.ready.Unreadable, Unreadable{Key: s.key, Release: r.session.Release, Err: r.unreadable})
 	}
 
+	peer := s.liveNode()
 	n.retireTTL(s, r)
 	s.endedEarlier = r.session.Ended && !n.synced
 	s.seenRenewed = n.synced
 	s.update(r, n.now)
 	s.sessionValue = r.session
 	s.unproved = false
+	if s.liveNode() != peer {
+		n.ready.PeersChanged = true
+	}
 	if s == n.self {
 		n.confirmRenewal(r.session.Beat)
 	}
@@ -100,6 +105,7 @@ func (n *Node) beginSession() {
 	n.self = n.session(fmt.Sprint(SessionPrefix, n.config.Key, "-", n.sessionCount))
 	n.since = n.timeOfDay()
 	n.sessionBeganAt = n.now
+	n.ready.PeersChanged = true
 	n.flapCount = -1
 	n.beat = 0
 	n.sentAt = map[uint64]Instant{}

@@ -336,10 +336,13 @@ func (w *world) endSession(p *process) {
 	}
 }
 
-// proveDeath tells q that the process of p is dead, if q looks out for it.
+// proveDeath tells q that the process of p is dead, if q is on its host or looks out for it.
 func (w *world) proveDeath(q, p *process) {
 	w.input(q, 0, func() {
-		if q.Neighbour() == p.name {
+		if q.HasSession() && q != p && w.IntN(4) == 0 {
+			w.say(q, "finds the life file of", p.name, "closed")
+			q.HandleNodeDeath(p.name, w.IntN(3))
+		} else if q.Neighbour() == p.name {
 			proved := w.IntN(4) > 0
 			w.say(q, "has waited for the death of", p.name, "and has proof:", proved)
 			q.HandleDeathProof(p.name, proved)

@@ -1,0 +1,23 @@
+//go:build !linux
+
+package lifefile
+
+import (
+	"context"
+	"errors"
+)
+
+// File is always nil on this system.
+type File struct{}
+
+// Neighbour is always nil on this system.
+type Neighbour struct{}
+
+func Create(string) (*File, error)                  { return nil, errors.ErrUnsupported }
+func (*File) AddCommand() (string, error)           { return "", nil }
+func (*File) Close()                                {}
+func Find(string) *Neighbour                        { return nil }
+func (*Neighbour) AwaitDeath(context.Context) error { return errors.ErrUnsupported }
+func HasCommands(string) bool                       { return false }
+func Discard(string)                                {}
+func Sweep()                                        {}

@@ -1,0 +1,93 @@
+package store
+
+import (
+	"context"
+
+	"highlander/internal/lifefile"
+)
+
+// neighbours is a node's part in the proof of death among the processes of one host: see package
+// lifefile.
+type neighbours struct {
+	off     bool           // the node runs in virtual time, which stands still while a goroutine waits for a file
+	mortal  bool           // the death of this process frees the node's leases
+	started bool           // the node has called Acquire
+	own     *lifefile.File // nil if it has none
+
+	// peers has the other nodes with a live session. The value ends the wait for a node's death,
+	// and is nil if the node is no neighbour.
+	peers map[string]context.CancelFunc
+}
+
+// createLifeFile creates the node's life file, the first time that it is called.
+func (c *Cluster) createLifeFile() {
+	n := &c.neighbours
+	if n.off || n.started {
+		return
+	}
+	n.started = true
+	c.running.Go(lifefile.Sweep)
+	if !n.mortal {
+		return
+	}
+
+	var err error
+	if n.own, err = lifefile.Create(c.config.Name); err != nil {
+		c.log.Debug("the death of a process cannot be proved", "process", c.config.Name, "error", err)
+	}
+}
+
+// watchNeighbours waits for the death of each node on this host, for as long as it has a session.
+func (c *Cluster) watchNeighbours() {
+	n := &c.neighbours
+	if !n.started {
+		return
+	}
+
+	former := n.peers
+	n.peers = map[string]context.CancelFunc{}
+	for node := range c.node.Peers() {
+		stop, known := former[node]
+		if !known {
+			stop = c.watchNeighbour(node)
+		}
+		n.peers[node] = stop
+		delete(former, node)
+	}
+
+	for node, stop := range former {
+		if stop != nil {
+			stop()
+			c.running.Go(func() { lifefile.Discard(node) })
+		}
+	}
+}
+
+// watchNeighbour returns nil if a node is no neighbour, and otherwise a function that ends the wait.
+func (c *Cluster) watchNeighbour(node string) context.CancelFunc {
+	neighbour := lifefile.Find(node)
+	if neighbour == nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithCancel(c.ctx)
+	c.running.Go(func() {
+		switch err := neighbour.AwaitDeath(ctx); {
+		case err == nil:
+			c.post(ctx, func() { c.node.HandleNodeDeath(node, c.witnessesAhead(node)) })
+		case ctx.Err() == nil:
+			c.log.Debug("the death of a process cannot be proved", "process", node, "error", err)
+		}
+	})
+	return cancel
+}
+
+// witnessesAhead returns how many neighbours may report the death of a node before this one does.
+func (c *Cluster) witnessesAhead(dead string) (ahead int) {
+	for node, stop := range c.neighbours.peers {
+		if stop != nil && node != dead && node < c.config.Name {
+			ahead++
+		}
+	}
+	return ahead
+}

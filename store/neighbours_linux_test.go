@@ -1,0 +1,171 @@
+package store_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/internal/lifefile"
+	"highlander/internal/test/suite"
+	"highlander/store"
+	"highlander/store/storetest"
+)
+
+// lifeEnv makes the test binary hold a life file: its arguments are lifefile.Base and the node.
+const lifeEnv = "HIGHLANDER_TEST_LIFE"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(lifeEnv) == "" {
+		os.Exit(m.Run())
+	}
+
+	lifefile.Base = os.Args[1]
+	if _, err := lifefile.Create(os.Args[2]); err != nil {
+		panic(err)
+	}
+	fmt.Println("ready")
+	_, _ = io.Copy(io.Discard, os.Stdin)
+}
+
+// host is a server in memory, and nodes in real time that share a directory of life files. Their
+// sessions do not expire during a test.
+type host struct {
+	*testing.T
+	server *storetest.Server
+}
+
+func newHost(t *testing.T) *host {
+	t.Helper()
+	suite.SkipIfShort(t)
+	base, err := os.MkdirTemp("/dev/shm", "highlander-test-")
+	if err != nil {
+		t.Skip(err)
+	}
+	usual := lifefile.Base
+	lifefile.Base = base
+	t.Cleanup(func() {
+		lifefile.Base = usual
+		_ = os.RemoveAll(base)
+	})
+	return &host{T: t, server: storetest.NewServer()}
+}
+
+func (h *host) must(err error) {
+	h.Helper()
+	if err != nil {
+		h.Fatal(err)
+	}
+}
+
+func (h *host) open(client store.Store, opts ...store.Option) *store.Cluster {
+	c, err := store.New(client, store.Options{TTL: 10 * time.Minute, Logger: suite.Logger()}.With(opts...))
+	h.must(err)
+	h.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func (h *host) acquire(c *store.Cluster, id string) {
+	h.Helper()
+	ctx, cancel := context.WithTimeout(h.Context(), time.Minute)
+	defer cancel()
+	_, err := c.Acquire(ctx, id, highlander.AcquireOptions{})
+	h.must(err)
+}
+
+// startHolder starts a node that holds "id", and whose life file belongs to a process that kill ends.
+func (h *host) startHolder() (node string, kill func()) {
+	client := h.server.Open()
+	c := h.open(client, store.WithoutProof())
+	cmd := exec.Command(os.Args[0], lifefile.Base, c.Node())
+	cmd.Env, cmd.Stderr = append(os.Environ(), lifeEnv+"=1"), os.Stderr
+	_, inErr := cmd.StdinPipe()
+	output, outErr := cmd.StdoutPipe()
+	h.must(errors.Join(inErr, outErr, cmd.Start()))
+	end := func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
+	h.Cleanup(end)
+
+	_, err := bufio.NewReader(output).ReadString('\n')
+	h.must(err)
+	h.acquire(c, "id")
+	return c.Node(), func() {
+		h.Cleanup(client.CutSend())
+		end()
+	}
+}
+
+func (h *host) mustHaveFiles(want int) {
+	h.Helper()
+	if files, _ := filepath.Glob(filepath.Join(lifefile.Base, "*", "*")); len(files) != want {
+		h.Errorf("the life files are %q, want %d", files, want)
+	}
+}
+
+func TestNeighbourEndsTheSessionOfADeadNode(t *testing.T) {
+	for name, runsBefore := range map[string]bool{"running replica": true, "restarted process": false} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t)
+			dead, kill := h.startHolder()
+			next := h.open(h.server.Open())
+			if runsBefore {
+				h.acquire(next, "other id")
+			}
+
+			kill()
+			h.acquire(next, "id")
+			report, err := next.Inspect(t.Context())
+			h.must(err)
+			if history := report.IDs[0].History; len(history) != 1 || history[0].Node != dead || history[0].Reason != highlander.ReasonDied {
+				t.Errorf("the history is %+v, want the death of %s", history, dead)
+			}
+
+			h.must(next.Close())
+			h.mustHaveFiles(0)
+		})
+	}
+}
+
+func TestNodeOfAnotherClusterLeavesAProofAlone(t *testing.T) {
+	h := newHost(t)
+	_, kill := h.startHolder()
+	kill()
+
+	stranger := h.open(storetest.NewServer().Open())
+	h.acquire(stranger, "id")
+	h.must(stranger.Close())
+	h.acquire(h.open(h.server.Open()), "id")
+}
+
+func TestCloseEndsTheWaitForALivingNeighbour(t *testing.T) {
+	h := newHost(t)
+	holder, _ := h.startHolder()
+	neighbour := h.open(h.server.Open())
+	h.acquire(neighbour, "other id")
+	h.must(neighbour.Close())
+
+	if now, err := h.open(h.server.Open()).Lookup(t.Context(), "id"); err != nil || now.Node != holder {
+		t.Errorf("the holder is %q (%v), want %s", now.Node, err, holder)
+	}
+	h.mustHaveFiles(1)
+}
+
+func TestOnlyANodeThatCompetesHasALifeFile(t *testing.T) {
+	h := newHost(t)
+	h.acquire(h.open(h.server.Open(), store.WithoutProof()), "outlived")
+	c := h.open(h.server.Open())
+	_, err := c.Inspect(t.Context())
+	h.must(err)
+	h.mustHaveFiles(0)
+
+	h.acquire(c, "id")
+	h.mustHaveFiles(1)
+	h.must(c.Close())
+	h.mustHaveFiles(0)
+}
