@@ -19,6 +19,7 @@ import (
 	"golang.org/x/term"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/lifefile"
 )
 
 const (
@@ -44,10 +45,13 @@ var guards = struct {
 type Client struct {
 	opts    Options
 	process atomic.Pointer[guardProcess] // only Start and Run replace it
+	life    *lifefile.File               // of the node; nil if it has none. The Client with the Session owns it
 }
 
 // Start starts a guard. It takes a few milliseconds, and some ten with a Session, and is meant to be
 // called while there is nothing to run yet. On Linux it makes this process a subreaper.
+//
+// With a Session it creates the life file of the node, so call it before the node competes for a lease.
 func Start(opts Options) (*Client, error) {
 	if err := guardproc.BecomeSubreaper(); err != nil {
 		return nil, err
@@ -59,6 +63,13 @@ func Start(opts Options) (*Client, error) {
 	c := &Client{opts: opts}
 	if _, err := c.startGuard(); err != nil {
 		return nil, err
+	}
+
+	if opts.Session.Server != "" {
+		var err error
+		if c.life, err = lifefile.Create(opts.Session.Node); err != nil {
+			opts.Logger.Debug("the death of a process cannot be proved", "process", opts.Session.Node, "error", err)
+		}
 	}
 	return c, nil
 }
@@ -168,6 +179,9 @@ func (c *Client) Close() {
 	for range p.reports { // until it is gone
 	}
 	_ = c.opts.Port.Close() // Port may be nil
+	if c.opts.Session.Server != "" {
+		c.life.Close()
+	}
 }
 
 // Run runs cmd and returns when nothing of it is left: no process it forked, directly or
@@ -210,9 +224,15 @@ func (c *Client) run(ctx context.Context, task Task, until guardproc.Instant) (e
 		}
 	default:
 	}
+
+	link, err := c.life.AddCommand()
+	if err != nil {
+		return Exit{}, err
+	}
+	defer os.Remove(link) // the guard has done that, unless it was killed
 	cgroup := newCgroup(c.opts.Logger)
 	defer cgroup.Remove()
-	p.send(guardproc.Message{Kind: guardproc.MsgStart, Command: cmd, Paths: paths, Keep: keep, Cgroup: cgroup, Deadline: until})
+	p.send(guardproc.Message{Kind: guardproc.MsgStart, Command: cmd, Paths: paths, Keep: keep, Cgroup: cgroup, LifeLink: link, Deadline: until})
 
 	look := time.Tick(guardproc.CheckInterval)
 	noReport := time.After(startGrace) // for the guard to report

@@ -34,6 +34,11 @@
 // left: until then the guard keeps the port of an embedded cluster open. Then it ends the
 // session on a server.
 //
+// A node on a server also has a life file (package lifefile), with a link for each command. The
+// link is removed only by a process that has seen the last of the command end. So when both are
+// killed at once, the other nodes wait for the TTL, unless no command ran or the container has
+// ended too. Commands do not get the file: they could close it, and outlive it.
+//
 // The guard has a session of its own, and the command a process group: Ctrl-C and the end
 // of a terminal reach highlander alone, which decides what to pass on.
 //

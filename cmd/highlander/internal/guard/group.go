@@ -75,7 +75,11 @@ func (g *Group) start(task Task) (*Client, error) {
 	if opts.Port != nil {
 		opts.Port = duplicate(opts.Port)
 	}
-	return Start(opts)
+	client, err := Start(opts)
+	if err == nil && g.keeper != nil {
+		client.life = g.keeper.life
+	}
+	return client, err
 }
 
 // Close ends the group. Call it after the last Run has returned.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/lifefile"
 	"highlander/internal/retry"
 	"highlander/store"
 )
@@ -30,6 +31,10 @@ func endSession(session Session, openStore func(url string) (store.Store, error)
 	if session.Server == "" { // highlander died before it had named the session
 		return
 	}
+	if lifefile.HasCommands(session.Node) { // another guard of the group was killed too
+		return
+	}
+
 	server, err := openStore(session.Server)
 	if err != nil { // unlikely: highlander has opened the same URL
 		return
@@ -39,6 +44,10 @@ func endSession(session Session, openStore func(url string) (store.Store, error)
 	ctx, cancel := context.WithTimeout(context.Background(), endSessionTimeout)
 	defer cancel()
 	pause := retry.Backoff{First: 10 * time.Millisecond, Max: time.Second}
-	for store.EndNode(ctx, server, session.Node) != nil && pause.Sleep(ctx) {
+	for store.EndNode(ctx, server, session.Node) != nil {
+		if !pause.Sleep(ctx) {
+			return // the life file remains as a proof
+		}
 	}
+	lifefile.Discard(session.Node)
 }

@@ -53,8 +53,8 @@ func (c *Cluster) open(log *slog.Logger) error {
 	}
 
 	if openServer, ok := d.(storedriver.Func); ok {
-		// The server would report this node dead when its connections end, but the command lives
-		// a moment longer. The guard ends the session instead.
+		// Commands outlive this process, so its death alone must not free their leases. Package
+		// guard supplies a proof that includes them.
 		c.server, err = openServer(c.url, store.WithLogger(log), store.WithoutProof())
 	} else {
 		c.gossip, err = gossip.ParseURL(c.url)

@@ -25,6 +25,7 @@ type guard struct {
 
 	tree     *tree // the command and all it forked; nil if nothing is left
 	cgroup   Cgroup
+	link     lifeLink
 	command  Command
 	keep     bool // what the main process leaves behind keeps running
 	deadline Instant
@@ -65,6 +66,13 @@ func (g *guard) step() {
 
 func (g *guard) report(m Message) { _ = Send(g.reports, m) }
 
+// reportGone tells highlander, and the other nodes of this host, that nothing of the command is left.
+func (g *guard) reportGone(m Message) {
+	g.link.remove()
+	m.Kind = MsgGone
+	g.report(m)
+}
+
 func (g *guard) handle(m Message) {
 	switch m.Kind {
 	case MsgSetup:
@@ -95,9 +103,10 @@ func (g *guard) handle(m Message) {
 }
 
 func (g *guard) start(m Message) {
+	g.link = holdLifeLink(m.LifeLink)
 	command, err := resolve(m.Command, m.Paths, len(g.inherited) > 0)
 	if m.Deadline.Passed() { // highlander may have been frozen since it was given the lease
-		g.report(Message{Kind: MsgGone, Expired: true})
+		g.reportGone(Message{Expired: true})
 		return
 	}
 	var started *tree
@@ -106,7 +115,7 @@ func (g *guard) start(m Message) {
 	}
 	if err != nil {
 		errno, _ := errors.AsType[syscall.Errno](err)
-		g.report(Message{Kind: MsgGone, Errno: cmp.Or(errno, syscall.EINVAL)})
+		g.reportGone(Message{Errno: cmp.Or(errno, syscall.EINVAL)})
 		return
 	}
 
@@ -154,7 +163,7 @@ func (g *guard) check() {
 	}
 	if !left {
 		g.tree = nil
-		g.report(Message{Kind: MsgGone, Expired: g.expired})
+		g.reportGone(Message{Expired: g.expired})
 		return
 	}
 	switch { // the main process may have left others behind

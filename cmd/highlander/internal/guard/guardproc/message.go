@@ -20,6 +20,7 @@ type Message struct {
 	Paths     []string       // MsgStart: the directories in which to look for Command.Path; none if that is a path
 	Keep      bool           // MsgStart: what the main process leaves behind keeps running
 	Cgroup    Cgroup         // MsgStart: of the command
+	LifeLink  string         // MsgStart: the command's link to the life file of the node, or ""
 	Deadline  Instant        // MsgStart, MsgDeadline
 	Signal    syscall.Signal // MsgSignal
 	PID       int            // MsgStarted: the command, and its process group
@@ -45,6 +46,7 @@ func (m *Message) fields(c *codec) {
 	list(c, &m.Paths, func(dir *string) { text(c, dir) })
 	flag(c, &m.Keep)
 	text(c, &m.Cgroup)
+	text(c, &m.LifeLink)
 	number(c, &m.Signal)
 	number(c, &m.PID)
 	number(c, &m.Exit.Code)
