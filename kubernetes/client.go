@@ -34,10 +34,20 @@ var errNoConnection = errors.New("connecting to the API server timed out: check 
 
 // dial returns a client with connections of its own, which are made when they are needed.
 func dial(access *rest.Config) (client rest.Interface, closeConns func(), err error) {
-	access.UserAgent = "highlander"
 	access.ContentType = runtime.ContentTypeProtobuf
 	access.APIPath, access.GroupVersion = "/apis", &coordination.SchemeGroupVersion
 	access.NegotiatedSerializer = serializer.NewCodecFactory(newScheme()).WithoutConversion()
+	httpClient, closeConns, err := newHTTPClient(access)
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err = rest.RESTClientForConfigAndClient(access, httpClient)
+	return client, closeConns, err
+}
+
+// newHTTPClient returns a client that sends the credentials, and soon replaces a dead connection.
+func newHTTPClient(access *rest.Config) (client *http.Client, closeConns func(), err error) {
+	access.UserAgent = "highlander"
 	tls, err := rest.TLSConfigFor(access)
 	if err != nil {
 		return nil, nil, err
@@ -53,8 +63,7 @@ func dial(access *rest.Config) (client rest.Interface, closeConns func(), err er
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err = rest.RESTClientForConfigAndClient(access, &http.Client{Transport: transport})
-	return client, connections.CloseIdleConnections, err
+	return &http.Client{Transport: transport}, connections.CloseIdleConnections, nil
 }
 
 // newScheme returns a scheme that knows nothing but leases. That of a clientset has all types

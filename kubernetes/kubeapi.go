@@ -1,0 +1,45 @@
+package kubernetes
+
+import (
+	"errors"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"highlander/internal/kubeapi"
+)
+
+func init() { kubeapi.Open = openAPI }
+
+// openAPI implements [kubeapi.Open].
+func openAPI() (kubeapi.Server, error) {
+	server, err := loadServer()
+	switch {
+	case clientcmd.IsEmptyConfig(err):
+		return server, errors.New("there is no service account token and no kubeconfig: run this in a pod with automountServiceAccountToken: true")
+	case err != nil:
+		return server, kubeconfigError(err)
+	}
+	return server, checkNamespace(server.Namespace)
+}
+
+func loadServer() (server kubeapi.Server, err error) {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	config := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{})
+	if err := checkFiles(config, rules.GetLoadingPrecedence(), ""); err != nil {
+		return server, err
+	}
+	if server.Namespace, _, err = config.Namespace(); err != nil {
+		return server, err
+	}
+
+	access, err := config.ClientConfig()
+	if err != nil {
+		return server, err
+	}
+	if server.URL, _, err = rest.DefaultServerUrlFor(access); err != nil {
+		return server, err
+	}
+	server.Client, _, err = newHTTPClient(access)
+	return server, err
+}
