@@ -1,0 +1,294 @@
+// Package endpoint makes a Kubernetes Service reach only the holder of an id: the holder writes
+// its pod's address into the EndpointSlices of a Service that has no selector.
+package endpoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"highlander"
+	"highlander/internal/child"
+	"highlander/internal/kubeapi"
+	"highlander/internal/retry"
+)
+
+const (
+	// RepairInterval is how often the holder reads the Service and its slices.
+	RepairInterval = 2 * time.Second
+
+	// WithdrawTime is how long a planned stop waits for the address to be withdrawn.
+	WithdrawTime = 300 * time.Millisecond
+
+	firstRetry  = 100 * time.Millisecond
+	lastAttempt = time.Second // for a withdrawal that is outstanding when the process ends
+)
+
+const neededRights = "the Role needs get on services and get, create and update on endpointslices, and in some cases get on pods"
+
+var errLeaseEnded = errors.New("the lease has ended")
+
+// Publisher publishes this pod's address while the node does its work. A standby checks that it
+// could, so that a mistake shows before the hand-over. All requests are made by [Publisher.Run].
+type Publisher struct {
+	service string
+	self    self
+	api     client
+	log     *slog.Logger
+
+	repairInterval time.Duration
+	checkInterval  time.Duration // of a standby
+	challengeTime  time.Duration // see [Publisher.challenge]
+	withdrawTime   time.Duration
+
+	terms       chan *term // the newest one that Run has not seen
+	problem     atomic.Pointer[error]
+	unavailable atomic.Bool // the API server did not answer the last time
+
+	// Owned by Run.
+	published  map[string]string   // the slices that may have this pod's address, and as which node
+	challenged map[string]sighting // by slice
+	verified   bool                // the rights were checked, and nothing was refused since
+	logged     string              // the last problem that was logged
+}
+
+// term is one run of the work under a lease.
+type term struct {
+	ctx       context.Context // ends when the work is to stop, or has ended
+	node      string
+	lease     lease
+	withdrawn chan struct{} // closed after the first attempt to withdraw the address
+	reached   bool          // the Service has reached this pod; owned by Run
+}
+
+// lease is the part of [highlander.LeaseInfo] that a term needs.
+type lease interface {
+	child.Lease
+	Token() uint64
+}
+
+// New returns the publisher for a Service in the pod's namespace. It makes no request. An error is
+// a mistake in the name, the environment or the credentials.
+func New(service string, log *slog.Logger) (*Publisher, error) {
+	if len(validation.IsDNS1123Label(service)) > 0 {
+		return nil, errors.New("the name of a Service in this pod's namespace is allowed: at most 63 of a-z, 0-9 and '-'")
+	}
+	self, err := selfFromEnv()
+	if err != nil {
+		return nil, err
+	}
+	server, err := kubeapi.Open()
+	if err != nil {
+		return nil, err
+	}
+	return newPublisher(service, self, server, log), nil
+}
+
+func newPublisher(service string, self self, server kubeapi.Server, log *slog.Logger) *Publisher {
+	p := &Publisher{
+		service:        service,
+		self:           self,
+		api:            client{Server: server},
+		log:            log.With("service", service),
+		repairInterval: RepairInterval,
+		checkInterval:  5 * RepairInterval,
+		challengeTime:  5 * RepairInterval,
+		withdrawTime:   WithdrawTime,
+		terms:          make(chan *term, 1),
+		published:      make(map[string]string),
+		challenged:     make(map[string]sighting),
+	}
+	p.setProblem(errors.New("it has not been checked yet"))
+	return p
+}
+
+// Err returns why the Service does not reach this node as the holder, or would not. It may be called
+// concurrently.
+func (p *Publisher) Err() error {
+	if err := *p.problem.Load(); err != nil {
+		return fmt.Errorf("the Service %s: %w", p.service, err)
+	}
+	return nil
+}
+
+func (p *Publisher) setProblem(err error) { p.problem.Store(&err) }
+
+// While calls work at once, and has the address published meanwhile. ctx is that of a child. When it
+// ends, the context of work follows as soon as the address is withdrawn: after [WithdrawTime] at the
+// latest, and at once if the lease is lost or the API server is known to be unavailable.
+func (p *Publisher) While(ctx context.Context, work func(context.Context)) {
+	info, _ := highlander.FromContext(ctx)
+	p.while(ctx, info.Node, info, work)
+}
+
+func (p *Publisher) while(ctx context.Context, node string, lease lease, work func(context.Context)) {
+	publishing, end := context.WithCancel(ctx)
+	t := &term{ctx: publishing, node: node, lease: lease, withdrawn: make(chan struct{})}
+	select {
+	case <-p.terms: // it has ended before Run saw it
+	default:
+	}
+	p.terms <- t
+
+	working, stop := context.WithCancelCause(context.WithoutCancel(ctx))
+	if ctx.Err() != nil {
+		stop(context.Cause(ctx)) // or the work would begin
+	}
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		<-publishing.Done()
+		p.awaitWithdrawal(working, t)
+		stop(context.Cause(ctx))
+	}()
+
+	work(working)
+	stop(nil)
+	end()
+	<-stopped
+}
+
+func (p *Publisher) awaitWithdrawal(ctx context.Context, t *term) {
+	if p.unavailable.Load() {
+		return
+	}
+	select {
+	case <-t.withdrawn:
+	case <-t.lease.Done():
+	case <-time.After(p.withdrawTime):
+	case <-ctx.Done():
+	}
+}
+
+// Run keeps the slices up to date until ctx ends, which it must not do during [Publisher.While].
+func (p *Publisher) Run(ctx context.Context) {
+	for t := p.standBy(ctx); t != nil; t = p.standBy(ctx) {
+		p.repeat(t.ctx, p.repairInterval, t)
+		_ = p.withdrawAll(ctx, nil) // a standby tries again, and reports the error
+		close(t.withdrawn)
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastAttempt)
+	defer cancel()
+	if err := p.withdrawAll(ctx, nil); err != nil {
+		p.log.Warn("cannot withdraw this pod's address; it stays until the next holder replaces it", "error", err)
+	}
+}
+
+// standBy checks the Service until a term begins, which it returns, or until ctx ends.
+func (p *Publisher) standBy(ctx context.Context) *term {
+	checking, stop := context.WithCancel(ctx)
+	next := make(chan *term)
+	go func() {
+		var t *term
+		select {
+		case t = <-p.terms:
+		case <-ctx.Done():
+		}
+		stop()
+		next <- t
+	}()
+
+	p.repeat(checking, p.checkInterval, nil)
+	return <-next
+}
+
+// repeat calls sync at an interval, and sooner after an error, until ctx ends. t is nil on a standby.
+func (p *Publisher) repeat(ctx context.Context, interval time.Duration, t *term) {
+	pauses := retry.Backoff{First: firstRetry, Max: p.repairInterval}
+	for ctx.Err() == nil {
+		err := p.sync(ctx, t)
+		if ctx.Err() == nil && !errors.Is(err, errLeaseEnded) {
+			p.report(err, t)
+		}
+
+		if err != nil {
+			pauses.Sleep(ctx)
+		} else {
+			pauses.Reset()
+			retry.Sleep(ctx, interval)
+		}
+	}
+}
+
+// sync publishes the address of a holder, and withdraws it from where it does not belong.
+func (p *Publisher) sync(ctx context.Context, t *term) error {
+	if t == nil {
+		if err := p.withdrawAll(ctx, nil); err != nil {
+			return err
+		}
+	}
+
+	wanted, problem := p.wantedSlices(ctx)
+	if len(wanted) == 0 {
+		return problem
+	}
+
+	if t != nil {
+		for _, slice := range wanted {
+			problem = cmp.Or(p.publish(t, slice), problem)
+		}
+		problem = cmp.Or(problem, p.withdrawAll(ctx, wanted)) // the Service may have lost an IP family
+	}
+	if !p.verified {
+		for _, slice := range wanted {
+			problem = cmp.Or(problem, p.checkRights(ctx, slice))
+		}
+	}
+	return problem
+}
+
+// withdrawAll withdraws the address from all slices but the given ones.
+func (p *Publisher) withdrawAll(ctx context.Context, except []endpointSlice) (err error) {
+	for name := range p.published {
+		if !slices.ContainsFunc(except, func(s endpointSlice) bool { return s.Name == name }) {
+			err = cmp.Or(err, p.withdraw(ctx, name))
+		}
+	}
+	return err
+}
+
+// report records the result of sync for [Publisher.Err], and logs it if it has changed.
+func (p *Publisher) report(err error, t *term) {
+	unavailable := errors.Is(err, errUnavailable)
+	wasUnavailable := p.unavailable.Swap(unavailable)
+
+	switch {
+	case err == nil:
+		if wasUnavailable || p.logged != "" {
+			p.log.Info("the Service is in order again")
+		}
+		if t != nil {
+			t.reached = true
+		}
+		p.verified, p.logged = true, ""
+		p.setProblem(nil)
+
+	case unavailable:
+		if !wasUnavailable {
+			p.log.Warn("cannot check or update the Service; retrying", "error", err)
+		}
+		// An outage leaves a Service that works as it is, and must not make all pods unready.
+		if !p.verified || t != nil && !t.reached {
+			p.setProblem(err)
+		}
+
+	default:
+		if hasStatus(err, http.StatusForbidden) {
+			err = fmt.Errorf("%w; %s", err, neededRights)
+		}
+		if err.Error() != p.logged {
+			p.log.Error("the Service does not reach the holder", "error", err)
+		}
+		p.verified, p.logged = false, err.Error()
+		p.setProblem(err)
+	}
+}
