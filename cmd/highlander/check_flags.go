@@ -22,12 +22,13 @@ type checkFlags struct {
 	onlyIfArgs []string
 }
 
-func (f *checkFlags) add(set *pflag.FlagSet) {
-	set.String("health-cmd", "", "shell `COMMAND` that exits with 0 while the command is healthy; an unhealthy command is stopped and moves")
-	set.String("health-url", "", "`URL` that answers GET with a status below 400 while the command is healthy")
+// add adds the flags. Their help names what is checked, and the consequence of failed health checks.
+func (f *checkFlags) add(set *pflag.FlagSet, subject, consequence string) {
+	set.String("health-cmd", "", "shell `COMMAND` that exits with 0 while "+subject+" is healthy; "+consequence)
+	set.String("health-url", "", "`URL` that answers GET with a status below 400 while "+subject+" is healthy")
 	set.DurationVar(&f.health.Interval, "health-interval", highlander.DefaultHealthInterval, "time between health checks")
 	set.DurationVar(&f.health.Timeout, "health-timeout", highlander.DefaultHealthTimeout, "time after which a health check has failed")
-	set.IntVar(&f.health.Retries, "health-retries", highlander.DefaultHealthRetries, "consecutive failed checks that make the command unhealthy")
+	set.IntVar(&f.health.Retries, "health-retries", highlander.DefaultHealthRetries, "consecutive failed checks that make "+subject+" unhealthy")
 	set.DurationVar(&f.health.StartPeriod, "health-start-period", 0, "time after the start in which failed checks do not count, until one has passed")
 
 	set.String("only-if", "", "wait for the id only while this shell `COMMAND` exits with 0")

@@ -119,7 +119,7 @@ the same way, one runs it, the others watch and take over when it goes.`,
 	}
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(newRunCommand(), newStatusCommand(), newMoveCommand(), newForgetCommand(), newUICommand(), newDemoCommand(), newSchemaCommand(), newClustersHelp(), newManCommand())
-	root.AddCommand(newCronCommand())
+	root.AddCommand(newCronCommand(), newElectCommand())
 	root.AddCommand(formerCommands()...)
 	return root
 }

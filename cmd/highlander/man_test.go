@@ -15,7 +15,7 @@ func TestManPagesListEveryFlag(t *testing.T) {
 	dir, root := t.TempDir(), newRootCommand()
 	must(t, manpage.Write(root, dir))
 
-	for _, name := range []string{"run", "status", "move", "ui", "clusters"} {
+	for _, name := range []string{"run", "elect", "status", "move", "ui", "clusters"} {
 		page, err := os.ReadFile(filepath.Join(dir, "highlander-"+name+".1"))
 		must(t, err)
 		cmd, _, err := root.Find([]string{name})

@@ -57,6 +57,9 @@ within ` + frozenAfter(defaultPatience).String() + ` unless the URL has a patien
 		log := flags.log.newLogger(cmd.ErrOrStderr())
 		defer async.Flush(log, async.FlushTime)
 
+		if err := flags.service.open(cmd.Flags(), log.With("id", flags.id)); err != nil {
+			return err
+		}
 		cluster, err := nodeClusterOf(cmd, log)
 		if err != nil {
 			return err
@@ -99,6 +102,7 @@ func (r *runner) run(ctx context.Context) error {
 	}
 	defer r.node.Close()
 	r.node.Go(signals.handle)
+	r.node.Go(r.flags.service.run)
 
 	err = r.serve(serving)
 	if exit := new(exitError); errors.As(context.Cause(serving), &exit) {
@@ -116,7 +120,7 @@ func (r *runner) stopAtSignal() {
 func (r *runner) serve(ctx context.Context) error {
 	input := guard.NewInput(r.program.inherited)
 	defer input.Close()
-	service := &commandService{run: r.program.run, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
+	service := &commandService{run: r.runCommand, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
 	observe, err := r.eventObserver()
 	if err != nil {
 		return err
@@ -143,7 +147,7 @@ func (r *runner) serve(ctx context.Context) error {
 	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(observe))
 	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.options...)...)
 	r.node.Go(func(ctx context.Context) { watchStatus(ctx, singleton, r.statusObservers()...) })
-	r.node.SetPages(ui.Health(singleton), metrics.Of(singleton))
+	r.node.SetPages(r.flags.service.probes(ui.Health(singleton)), metrics.Of(singleton))
 
 	err = singleton.Serve(ctx)
 	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {
@@ -152,6 +156,12 @@ func (r *runner) serve(ctx context.Context) error {
 		return &exitError{code: r.flags.conflictExitCode}
 	}
 	return service.withExitCode(err)
+}
+
+// runCommand runs the command once. Meanwhile the Service of --service reaches this pod.
+func (r *runner) runCommand(ctx context.Context) (exit guard.Exit, err error) {
+	r.flags.service.while(ctx, func(ctx context.Context) { exit, err = r.program.run(ctx) })
+	return exit, err
 }
 
 // join joins the cluster, which may take for ever unless --wait is given.
@@ -188,10 +198,7 @@ func (r *runner) eventObserver() (func(highlander.Event), error) {
 }
 
 func (r *runner) statusObservers() []func(highlander.Status) {
-	observers := []func(highlander.Status){
-		holderLogger(r.log),
-		func(status highlander.Status) { r.node.Systemd.Report(status.Known, describeStatus(status)) },
-	}
+	observers := []func(highlander.Status){holderLogger(r.log), systemdReporter(r.node)}
 	if r.flags.waitLimited {
 		observers = append(observers, outageLimiter(r.answerLimit(), r.giveUpOnCluster))
 	}

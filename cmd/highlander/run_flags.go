@@ -22,6 +22,8 @@ const (
 	longestDuration = 100 * 365 * 24 * time.Hour
 )
 
+const eventsUsage = "append the events to this file, a JSON object a line"
+
 // restartPolicy is a value of --restart.
 type restartPolicy string
 
@@ -31,7 +33,7 @@ const (
 	restartNo        restartPolicy = "no"
 )
 
-// runFlags is the command line of "highlander run". It does not change after parse.
+// runFlags is the command line of "highlander run". It does not change once the node starts.
 type runFlags struct {
 	id          string
 	restart     restartPolicy
@@ -50,9 +52,10 @@ type runFlags struct {
 	checks    checkFlags
 	placement placementFlags
 
-	events string
-	http   string
-	log    logFlags
+	service serviceFlag
+	events  string
+	http    string
+	log     logFlags
 
 	command guard.Command // set by parse
 }
@@ -77,11 +80,12 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 	set.StringVar(&f.stopSignal, "stop-signal", "TERM", "the `SIGNAL` that stops the command; it also stops highlander")
 	set.BoolVar(&f.signalMain, "signal-main", false, "send the stop signal to the main process first, and to the others when that has ended")
 
-	f.checks.add(set)
+	f.checks.add(set, "the command", "an unhealthy command is stopped and moves")
 	f.placement.add(set)
 
-	set.StringVar(&f.events, "events", "", "append the events to this file, a JSON object a line")
+	set.StringVar(&f.events, "events", "", eventsUsage)
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
+	f.service.add(set)
 	f.log.add(set)
 	return f
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/retry"
 )
 
@@ -34,6 +35,11 @@ func holderLogger(log *slog.Logger) func(highlander.Status) {
 		}
 		last = status.Holder.Node
 	}
+}
+
+// systemdReporter returns an observer that keeps the status of the node's unit up to date.
+func systemdReporter(n *node.Node) func(highlander.Status) {
+	return func(status highlander.Status) { n.Systemd.Report(status.Known, describeStatus(status)) }
 }
 
 // outageLimiter returns an observer that calls giveUp when this node has been waiting for limit

@@ -17,6 +17,9 @@ import (
 // Pages is the handler of a node: the page of the cluster, the node's probes and its metrics.
 // The zero value answers that the node is joining. Its methods may be called concurrently.
 type Pages struct {
+	// Leader answers GET /leader, also while the node is joining. It may be nil.
+	Leader http.Handler
+
 	current atomic.Pointer[routes]
 }
 
@@ -55,6 +58,10 @@ func (p *Pages) Close() {
 
 // ServeHTTP implements [http.Handler].
 func (p *Pages) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	if p.Leader != nil && req.Method == http.MethodGet && req.URL.Path == "/leader" {
+		p.Leader.ServeHTTP(w, req)
+		return
+	}
 	if r := p.current.Load(); r != nil {
 		r.mux.ServeHTTP(w, req)
 		return

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/endpoint"
+	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/httpserver"
+	"highlander/cmd/highlander/internal/leader"
+	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/target"
+	"highlander/internal/async"
+	"highlander/metrics"
+	"highlander/ui"
+)
+
+// electBackoff is the longest pause of a sidecar whose program keeps failing its health checks.
+const electBackoff = 30 * time.Second
+
+func newElectCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "elect --id ID --http ADDRESS [flags]",
+		Short: "Tell a program that runs on every node whether it leads",
+		Long: `Elect runs beside a program, and answers GET /leader with JSON:
+
+  {"id":"web","leader":true,"node":"a#1","holder":"a#1","token":"7","valid_ms":1000}
+
+A yes holds for valid_ms, counted from when the request was sent, and for ` + leader.MaxYes.String() + ` at
+most. No other node says yes in that time, even if this one is killed or frozen,
+except on the other side of a netsplit in an embedded cluster. Ask again before the
+time is up, and take an error for a no.
+
+At SIGINT, SIGTERM or SIGHUP it answers no, releases the id when its last yes has run
+out, and exits with 0. A second signal does not shorten that.
+
+With --service, a Kubernetes Service reaches only the leader's pod. The holder checks
+its EndpointSlice every ` + endpoint.RepairInterval.String() + `, and /readyz fails while the Service cannot work.`,
+		Example: `  highlander elect --id web --http 4040
+  highlander elect --id web --http :4040 --cluster kubernetes:// --service web-leader
+  highlander elect --id web --http 4040 --health-url http://localhost:8080/ --health-interval 2s`,
+	}
+	flags := addElectFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if runtime.GOOS == "windows" {
+			return errors.New("elect does not work on Windows yet; a Go program can use the library there")
+		}
+		if err := flags.parse(cmd, args); err != nil {
+			return err
+		}
+		log := flags.log.newLogger(cmd.ErrOrStderr())
+		defer async.Flush(log, async.FlushTime)
+
+		if err := flags.service.open(cmd.Flags(), log.With("id", flags.id)); err != nil {
+			return err
+		}
+		cluster, err := nodeClusterOf(cmd, log)
+		if err != nil {
+			return err
+		}
+		return newSidecar(flags, cluster, log).run(cmd.Context())
+	}
+	return cmd
+}
+
+// sidecar is one execution of "highlander elect".
+type sidecar struct {
+	flags   *electFlags
+	cluster *target.Cluster
+	log     *slog.Logger
+	elector *leader.Elector
+
+	node      *node.Node                           // set by run
+	singleton atomic.Pointer[highlander.Singleton] // nil until the cluster is joined
+}
+
+func newSidecar(flags *electFlags, cluster *target.Cluster, log *slog.Logger) *sidecar {
+	elector := &leader.Elector{
+		Deadline:    func(lease highlander.LeaseInfo) time.Time { return deadline(lease.Expires(), cluster.Patience()) },
+		AfterFreeze: waitAfterFreeze,
+		Lead:        func(ctx context.Context) { flags.service.while(ctx, func(ctx context.Context) { <-ctx.Done() }) },
+		Log:         log.With("id", flags.id),
+	}
+	return &sidecar{flags: flags, cluster: cluster, log: log, elector: elector}
+}
+
+// run starts the node, and serves until a signal.
+func (s *sidecar) run(ctx context.Context) error {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	serving, restoreSignals := signal.NotifyContext(ctx, signals...)
+	defer restoreSignals() // last, so that a second signal has no effect
+
+	s.node = node.Start(ctx, s.cluster, nil, s.log)
+	defer s.node.Close()
+	if s.flags.http != "" {
+		ln, err := listenHTTP(ctx, s.flags.http)
+		if err != nil {
+			return err
+		}
+		s.node.ServePages(ln, &httpserver.Pages{Leader: s.elector.Handler(s.status)}, s.log)
+	}
+	s.node.Go(s.flags.service.run)
+
+	defer context.AfterFunc(serving, func() {
+		s.log.Info("stopping at a signal", "id", s.flags.id, "cause", context.Cause(serving))
+		s.node.Systemd.Stopping(leader.StopTime)
+	})()
+	if err := s.serve(serving); serving.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// serve joins the cluster and leads whenever this node holds the id, until ctx ends.
+func (s *sidecar) serve(ctx context.Context) error {
+	opts := []highlander.Option{highlander.WithBackoff(electBackoff), highlander.WithLogger(s.log)}
+	if s.flags.events != "" {
+		file, err := openEventFile(s.flags.events, s.log)
+		if err != nil {
+			return err
+		}
+		opts = append(opts, highlander.WithObserver(file.write))
+	}
+
+	cluster, guarded, err := s.node.Join(ctx)
+	if err != nil {
+		return err
+	}
+
+	// This guard runs no command. It reports the death of this process to the cluster.
+	guarded.Logger = s.log
+	witness, err := guard.Start(guarded)
+	if err != nil {
+		return err
+	}
+	defer witness.Close()
+	checks, err := startChecks(&s.flags.checks, "", highlander.LeaseInfo{ID: s.flags.id, Node: cluster.Node()})
+	if err != nil {
+		return err
+	}
+	defer checks.close()
+
+	spec := highlander.ChildSpec{ID: s.flags.id, Service: s.elector, Shutdown: leader.StopTime}
+	singleton := highlander.Wrap(cluster, spec, slices.Concat(opts, s.flags.placement.options, checks.options)...)
+	s.singleton.Store(singleton)
+	s.node.Go(func(ctx context.Context) { watchStatus(ctx, singleton, holderLogger(s.log), systemdReporter(s.node)) })
+	s.node.SetPages(s.probes(singleton), metrics.Of(singleton))
+	return singleton.Serve(ctx)
+}
+
+func (s *sidecar) status() highlander.Status {
+	if singleton := s.singleton.Load(); singleton != nil {
+		return singleton.Status()
+	}
+	return highlander.Status{ID: s.flags.id}
+}
+
+// probes returns the probes of run, in which /holder passes only while the answer is yes.
+func (s *sidecar) probes(singleton *highlander.Singleton) http.Handler {
+	return httpserver.Require(s.flags.service.probes(ui.Health(singleton)), "/holder", func() error {
+		if !s.elector.Leads() {
+			return errors.New("this replica does not lead")
+		}
+		return nil
+	})
+}

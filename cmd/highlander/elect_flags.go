@@ -1,0 +1,63 @@
+package main
+
+import (
+	"cmp"
+
+	"github.com/spf13/cobra"
+)
+
+// electFlags is the command line of "highlander elect".
+type electFlags struct {
+	id      string
+	http    string
+	service serviceFlag
+
+	checks    checkFlags
+	placement placementFlags
+
+	events string
+	log    logFlags
+}
+
+func addElectFlags(cmd *cobra.Command) *electFlags {
+	f := new(electFlags)
+	set := cmd.Flags()
+
+	set.StringVar(&f.id, "id", "", "one of the nodes with the same id leads (required)")
+	addClusterFlag(cmd)
+	set.StringVar(&f.http, "http", "", "serve /leader, a page of the cluster, /metrics, /healthz, /readyz and /holder at this address: 4040 for loopback, :4040 for all addresses")
+	f.service.add(set)
+
+	f.checks.add(set, "the program", "an unhealthy leader steps down")
+	f.placement.add(set)
+
+	set.StringVar(&f.events, "events", "", eventsUsage)
+	f.log.add(set)
+	return f
+}
+
+// parse validates the flags. Its errors are usage errors.
+func (f *electFlags) parse(cmd *cobra.Command, args []string) error {
+	return cmp.Or(
+		checkSwallowedFlags(cmd),
+		f.checkPurpose(cmd, args),
+		checkID(cmd, f.id),
+		f.log.check(),
+		checkNotNegative(cmd.Flags()),
+		f.checks.parse(cmd.Flags()),
+		f.placement.parse(cmd.Flags()),
+	)
+}
+
+func (f *electFlags) checkPurpose(cmd *cobra.Command, args []string) error {
+	const example = "as in: highlander elect --id ID --http 4040"
+	switch {
+	case len(args) > 0:
+		return usageErrorf("elect takes no command, but got %q; to run one on the holder, use highlander run", args[0])
+	case !cmd.Flags().Changed("id"):
+		return usageErrorf("--id is missing; write it %s", example)
+	case f.http == "" && !cmd.Flags().Changed("service"):
+		return usageErrorf("--http is missing, so no program could ask who leads; write it %s", example)
+	}
+	return nil
+}
