@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,7 +45,8 @@ within ` + frozenAfter(defaultPatience).String() + ` unless the URL has a patien
   highlander run --id mailer --backoff 30s --cluster 'gossip://10.0.0.5:7946?join=mail.internal&key-file=/etc/highlander.key' -- /usr/bin/mailer
   highlander run --id mailer --backoff 30s --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
   highlander run --id web --backoff 30s --stop-signal QUIT --health-url http://localhost/ -- nginx -g 'daemon off;'
-  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup`,
+  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup
+  highlander run --id migrate --restart no --stop-exit-code 143 -- ./migrate`,
 	}
 	flags := addRunFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -83,6 +85,8 @@ type runner struct {
 
 	// stop stops the command and ends the run. A cause that is an *exitError is its result.
 	stop context.CancelCauseFunc
+
+	signalled atomic.Bool // a signal has stopped the run
 }
 
 // run starts the node, and serves until a signal or the end of the command.
@@ -108,10 +112,14 @@ func (r *runner) run(ctx context.Context) error {
 	if exit := new(exitError); errors.As(context.Cause(serving), &exit) {
 		return exit
 	}
+	if err == nil && r.signalled.Load() {
+		return &exitError{code: r.flags.stopExitCode}
+	}
 	return err
 }
 
 func (r *runner) stopAtSignal() {
+	r.signalled.Store(true)
 	r.stop(nil)
 	r.node.Systemd.Stopping(r.flags.shutdown)
 }

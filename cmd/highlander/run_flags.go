@@ -45,9 +45,10 @@ type runFlags struct {
 	waitLimited      bool // --wait was given
 	conflictExitCode int
 
-	shutdown   time.Duration
-	stopSignal string
-	signalMain bool
+	stopExitCode int
+	shutdown     time.Duration
+	stopSignal   string
+	signalMain   bool
 
 	checks    checkFlags
 	placement placementFlags
@@ -79,6 +80,7 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 	set.DurationVar(&f.shutdown, "shutdown", highlander.DefaultShutdown, "how long the command may take from the stop signal to SIGKILL")
 	set.StringVar(&f.stopSignal, "stop-signal", "TERM", "the `SIGNAL` that stops the command; it also stops highlander")
 	set.BoolVar(&f.signalMain, "signal-main", false, "send the stop signal to the main process first, and to the others when that has ended")
+	set.IntVar(&f.stopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander, so that a job that was cut short or never ran does not count as done")
 
 	f.checks.add(set, "the command", "an unhealthy command is stopped and moves")
 	f.placement.add(set)
@@ -134,6 +136,8 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 		return usageErrorf("--shutdown %v: it must be above zero", f.shutdown)
 	case f.conflictExitCode < 0 || f.conflictExitCode > 255:
 		return usageErrorf("--conflict-exit-code %d: 0 to 255 are allowed", f.conflictExitCode)
+	case f.stopExitCode < 0 || f.stopExitCode > 255:
+		return usageErrorf("--stop-exit-code %d: 0 to 255 are allowed", f.stopExitCode)
 	case cmd.Flags().Changed("conflict-exit-code") && !f.waitLimited:
 		return usageErrorf("--conflict-exit-code has no effect without --wait")
 	}
