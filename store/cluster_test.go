@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -146,6 +147,39 @@ func TestDeathThatCannotBeProvedDoesNotHideTheNextOne(t *testing.T) {
 			t.Errorf("it took %v to get the lease of a dead process", took)
 		}
 	})
+}
+
+// After a crash of all nodes, each of the new ones finds out about other sessions that their
+// deaths cannot be proved. None may rely on a node that does not know that it has to watch.
+func TestHolderIsWatchedBesideSessionsWhoseDeathCannotBeProved(t *testing.T) {
+	for crashed := range 7 {
+		inBubble(t, func(b *bubble) {
+			dead := map[string]chan struct{}{"a": make(chan struct{}), "b": make(chan struct{}), "c": make(chan struct{})}
+			for i := range crashed {
+				name, client := "x"+strconv.Itoa(i), b.server.Open()
+				b.acquire(b.nodeWith(name, provable{client, name, nil}), "id of "+name)
+				client.CutSend()
+			}
+			holder := b.server.Open()
+			b.acquire(b.nodeWith("a", provable{holder, "a", dead}), "id")
+			acquired := make(chan error, 2)
+			for _, name := range []string{"b", "c"} {
+				standby := b.nodeWith(name, provable{b.server.Open(), name, dead})
+				go func() {
+					_, err := standby.Acquire(b.Context(), "id", highlander.AcquireOptions{})
+					acquired <- err
+				}()
+				time.Sleep(time.Second)
+			}
+
+			holder.CutSend()
+			died := time.Now()
+			close(dead["a"])
+			if err := <-acquired; err != nil || time.Since(died) > time.Second {
+				b.Errorf("beside %d crashed nodes, Acquire returned %v after %v", crashed, err, time.Since(died))
+			}
+		})
+	}
 }
 
 func TestDeathOfAnOutlivedProcessFreesNothing(t *testing.T) {

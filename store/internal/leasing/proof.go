@@ -64,7 +64,7 @@ func (n *Node) isHeirOf(holder *session) bool {
 }
 
 // Neighbour returns the process whose death this node waits for, or "" if there is none. Each
-// node of the ring watches the next one.
+// node of the ring watches the next one whose death it can still prove.
 func (n *Node) Neighbour() string {
 	if n.self == nil || n.process == "" {
 		return ""
@@ -76,7 +76,7 @@ func (n *Node) Neighbour() string {
 		return ""
 	}
 	for _, s := range slices.Concat(ring[own+1:], ring[:own]) {
-		if s.Process != n.process {
+		if s.Process != n.process && !s.over && !s.unproved {
 			return s.Process
 		}
 	}
@@ -86,11 +86,14 @@ func (n *Node) Neighbour() string {
 // ring returns the sessions whose nodes watch each other, in the order of their keys. Watching
 // costs a connection, and the death of a node that is neither holder nor heir blocks nothing,
 // so most of those stay out.
+//
+// The ring follows from the records alone. If it depended on what a node has found out, one node
+// could leave the holder to another that does not count itself in.
 func (n *Node) ring() []*session {
 	var named, others []*session
 	for _, s := range n.sessions {
 		switch {
-		case s != n.self && (s.Ended || s.over || s.unproved || s.Process == ""):
+		case s != n.self && (s.Ended || s.Process == ""):
 		case len(s.namedBy) > 0:
 			named = append(named, s)
 		default:
