@@ -37,14 +37,15 @@ const (
 
 	countConnections = `select count(*) from pg_stat_activity where application_name = $1 and datname = current_database()`
 
-	isFree = `select case when pg_try_advisory_lock($1) then pg_advisory_unlock($1) else false end`
+	// Those who wait take the lock shared, or each could take the other for the living process.
+	isFree = `select case when pg_try_advisory_lock_shared($1) then pg_advisory_unlock_shared($1) else false end`
 
 	// A statement that runs for long keeps VACUUM from its work, so each wait is short.
 	// Its time-out is caught, or the log of the server would have an error each time.
 	// The lock is a setting, or pg_stat_statements would keep an entry for each process.
 	awaitFree = `do $$ begin
-	perform pg_advisory_lock(current_setting('highlander.lock')::bigint);
-	perform pg_advisory_unlock(current_setting('highlander.lock')::bigint);
+	perform pg_advisory_lock_shared(current_setting('highlander.lock')::bigint);
+	perform pg_advisory_unlock_shared(current_setting('highlander.lock')::bigint);
 exception when lock_not_available then null;
 end $$`
 )
@@ -59,7 +60,7 @@ func ask[T any](ctx context.Context, conn *pgxConn, sql string, args ...any) (an
 }
 
 func logNoProof(log *slog.Logger, reason string) {
-	log.Info("proof of death is off; if this process is killed, the next holder waits for the TTL", "reason", reason)
+	log.Info("proof of death is off; if this process is killed, the next holder waits for the TTL unless this host proves the death", "reason", reason)
 }
 
 // openLifeConnection opens the life connection, unless the server still has the last

@@ -92,6 +92,25 @@ func TestKilledProcessIsSucceededLongBeforeItsLeaseRunsOut(t *testing.T) {
 	}
 }
 
+// Nodes that have not seen the same records yet may wait for the same process.
+func TestDeathIsProvedToEachOfSeveralObservers(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	l := newLiving(t, server.URL())
+	var observers []*observer
+	for i := range 8 {
+		observers = append(observers, newNthObserver(t, server, l.process, i+1))
+	}
+
+	l.watch.Stop()
+	must(t, postgres.LifeConnection(l.Store).PgConn().Conn().Close())
+	for _, o := range observers {
+		if err := o.result(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // withTLS turns TLS on, with the certificate of package httptest, and returns a URL that verifies it.
 func withTLS(t *testing.T, server *servers.Postgres) (url string) {
 	t.Helper()
@@ -120,6 +139,12 @@ type observer struct {
 // newObserver returns when the observer waits.
 func newObserver(t *testing.T, server *servers.Postgres, process string) *observer {
 	t.Helper()
+	return newNthObserver(t, server, process, 1)
+}
+
+// newNthObserver returns when n observers wait, this one included.
+func newNthObserver(t *testing.T, server *servers.Postgres, process string, n int) *observer {
+	t.Helper()
 	s := openStore(t, server.URL())
 	ctx, cancel := context.WithCancel(context.Background())
 	o := &observer{t: t, cancel: cancel, done: make(chan struct{})}
@@ -131,7 +156,7 @@ func newObserver(t *testing.T, server *servers.Postgres, process string) *observ
 	lock := process[strings.LastIndex(process, " ")+1:]
 	eventually(t, "the observer waits", func() bool {
 		return o.hasReturned() || admin[int](t, server, `select count(*) from pg_locks where locktype = 'advisory' and not granted
-			and (classid::bigint << 32 | objid::bigint) = `+lock) == 1
+			and (classid::bigint << 32 | objid::bigint) = `+lock) == n
 	})
 	return o
 }
