@@ -20,6 +20,7 @@ type script func(ctx context.Context, f *ongoing) error
 var scripts = map[Kind]script{
 	KillHighlander: kill(Highlander),
 	KillGuard:      killHelper(Guard),
+	Restart:        kill(Highlander),
 	Terminate:      terminate,
 	FreezeOne:      freeze(Highlander),
 	Throttle:       starve((*Node).Throttle),

@@ -72,8 +72,8 @@ func (ns *namespace) live(h host, made chan<- error) {
 	defer close(ns.ended)
 	runtime.LockOSThread()
 	err := unix.Unshare(unix.CLONE_NEWNET)
-	if err == nil && h.resolvConf != "" {
-		err = mountResolvConf(h.resolvConf)
+	if err == nil {
+		err = mountOwnFiles(h.resolvConf)
 	}
 	if err == nil {
 		err = ns.plug(h)
@@ -112,14 +112,21 @@ func (ns *namespace) close() {
 	<-ns.ended
 }
 
-// mountResolvConf puts a file at /etc/resolv.conf for this thread and for what it
-// starts.
-func mountResolvConf(path string) error {
+// mountOwnFiles gives this thread, and what it starts, the files in which hosts differ: an empty
+// /dev/shm, so that only a restart on the same node can prove a death, and the file at path as
+// /etc/resolv.conf, unless path is empty.
+func mountOwnFiles(path string) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("make a mount namespace: %w", err)
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("keep mounts private: %w", err)
+	}
+	if err := unix.Mount("tmpfs", "/dev/shm", "tmpfs", 0, ""); err != nil {
+		return fmt.Errorf("mount /dev/shm: %w", err)
+	}
+	if path == "" {
+		return nil
 	}
 	if err := unix.Mount(path, "/etc/resolv.conf", "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("mount %s at /etc/resolv.conf: %w", path, err)

@@ -51,6 +51,7 @@ type Kind string
 const (
 	KillHighlander Kind = "kill -9 highlander"
 	KillGuard      Kind = "kill -9 guard"
+	Restart        Kind = "kill -9 highlander, and start it at once"
 	Terminate      Kind = "SIGTERM"
 	FreezeOne      Kind = "freeze highlander"
 	FreezeBoth     Kind = "freeze highlander+guard" // not at random: nobody is left to stop the child
@@ -77,7 +78,7 @@ var Starvations = []Kind{Throttle, Exhaust}
 
 // Kinds are the other kinds of faults that are drawn at random.
 var Kinds = []Kind{
-	KillHighlander, KillGuard, Terminate, FreezeOne, Split, SplitUntilWon,
+	KillHighlander, KillGuard, Restart, Terminate, FreezeOne, Split, SplitUntilWon,
 	Partial, OneWay, Loss, Delay, Rolling, KillAll, TerminateAll, FreezeAll, KillServer, RestartServer, FreezeServer,
 }
 

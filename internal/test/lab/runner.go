@@ -287,6 +287,8 @@ func burstSize(random *rand.Rand) int { return []int{1, 1, 2, 2, 3, 4}[random.In
 // started again.
 func lasts(kind Kind, random *rand.Rand) time.Duration {
 	switch kind {
+	case Restart:
+		return 0 // the guard may still be ending the child
 	case KillGuard:
 		return time.Second // until the next fault may come over this node
 	case KillHighlander, KillAll, Terminate, TerminateAll, KillServer, RestartServer:

@@ -3,9 +3,12 @@
 package lab
 
 import (
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // scenario is a cluster that keeps its leases in PostgreSQL, in which one thing happens.
@@ -21,8 +24,13 @@ type scenario struct {
 // child.
 func begin(t *testing.T, how Child) *scenario {
 	t.Helper()
+	return beginWithTTL(t, how, serverTTL)
+}
+
+func beginWithTTL(t *testing.T, how Child, ttl time.Duration) *scenario {
+	t.Helper()
 	t.Parallel()
-	s := &scenario{Lab: newLab(t, Config{Nodes: 3, Shutdown: time.Second, TTL: serverTTL, Server: PostgreSQL(postgres(t))}), t: t}
+	s := &scenario{Lab: newLab(t, Config{Nodes: 3, Shutdown: time.Second, TTL: ttl, Server: PostgreSQL(postgres(t))}), t: t}
 	must(t, s.startServer(within(t)))
 	for _, n := range s.Nodes {
 		must(t, n.Start(how))
@@ -166,4 +174,33 @@ func TestWhenAllWhoCouldStopAChildAreFrozenTheTokenProtects(t *testing.T) {
 		t.Error("the first child ended before the next one began: this test shows nothing")
 	}
 	t.Logf("the first child went on for %v after the start of the next one: %d writes before, %d to be refused after", late.Round(time.Millisecond), accepted, refused)
+}
+
+// The guard cannot reach the server and is killed, so only the life file shows that the child is gone.
+func TestRestartedHighlanderProvesTheDeathOfItsPredecessor(t *testing.T) {
+	s := beginWithTTL(t, Child{Forks: 1, Sessions: true}, 10*time.Minute)
+	s.cutOff(func() {
+		guard, err := s.holder.find([]Part{Guard})
+		must(t, err)
+		defer guard.close()
+		must(t, s.holder.Kill(Highlander))
+		for s.holder.hasCommands() {
+			must(t, pause(within(t), time.Millisecond))
+		}
+		must(t, guard.signal(unix.SIGKILL))
+	})
+
+	must(t, s.holder.awaitEnd(within(t)))
+	must(t, s.holder.Start(Child{}))
+	must(t, s.Await(within(t), "the next child", func(running []Line) bool {
+		return len(running) == 1 && running[0].PID != s.child.PID
+	}))
+	s.spotless(s.end())
+}
+
+// hasCommands reports whether a life file on the node has the link of a command.
+func (n *Node) hasCommands() bool {
+	var links []string
+	n.ns.do(func() { links, _ = filepath.Glob("/dev/shm/highlander-*/*.*") })
+	return len(links) > 0
 }
