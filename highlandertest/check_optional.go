@@ -15,6 +15,7 @@ var optionalChecks = []check{
 	{"a job has a checkpoint of its own", passJobCheckpoint},
 	{"a message reaches the holder", sendMessage},
 	{"a report tells how leases ended", inspect},
+	{"the last failure stays with the id", keepFailure},
 	{"the members are the running nodes", listMembers},
 	{"placement chooses who is next", place},
 	{"only the next node preempts", preemptOnlyAsNext},

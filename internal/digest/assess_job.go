@@ -35,7 +35,7 @@ func jobProblem(id highlander.IDStatus, now time.Time) Problem {
 		return Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"}
 	case skipped >= hangsAfterTicks || skipped > 0 && now.Sub(job.Due()) > hangsAfter:
 		detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
-		return Problem{Kind: RunHangs, Since: job.Running.Started, Detail: detail, cause: "their ticks are skipped"}
+		return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}
 	case HasFailed(run):
 		return failedRun(run, id.Failure)
 	case job.Paused:

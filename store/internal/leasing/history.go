@@ -63,10 +63,14 @@ func (h history) amended(lost *endedLease) history {
 	i := slices.IndexFunc(ends, func(e highlander.LeaseEnd) bool {
 		return e.Node == lost.end.Node && !e.Time.Before(lost.began) && !e.Time.After(lost.end.Time)
 	})
-	if i >= 0 {
-		ends[i] = lost.end
-	} else if len(ends) == 0 { // the server has lost its data
+	switch {
+	case len(ends) == 0: // the server has lost its data
 		ends = append(ends, lost.end)
+	case i < 0:
+	case lost.end.Reason == highlander.ReasonDied: // a node that was frozen knows only when it woke
+		ends[i].Reason = highlander.ReasonDied
+	default:
+		ends[i] = lost.end
 	}
 	return h.replacedBy(ends)
 }
@@ -131,6 +135,16 @@ func (n *Node) amendHistory(id *idState) Instant {
 	}
 	next, _ := n.write(&id.stored, id.changedAt.Add(conditionDelay), Record{id: value})
 	return next
+}
+
+// wasPassedOnInOutage reports whether the record names a holder that has never begun its lease: the
+// release of a node that was cut off has reached the server only after that holder's last renewal.
+func (id *idState) wasPassedOnInOutage() bool {
+	if !strings.Contains(string(id.History), string(highlander.ReasonDisconnected)) || id.holder.lastRenewal().After(id.Since) {
+		return false
+	}
+	ends := id.History.ends()
+	return len(ends) > 0 && ends[0].Reason == highlander.ReasonDisconnected
 }
 
 // unreleasedEnd returns the end of a lease whose holder is gone and has not released it. That

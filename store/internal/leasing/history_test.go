@@ -1,6 +1,7 @@
 package leasing
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -55,5 +56,50 @@ func TestTimeOfDeathSurvivesExpiryByTheFirstRelease(t *testing.T) {
 	s.advance(2 * ttl)
 	if end := s.lastEnd(); end.Reason != highlander.ReasonDied || died.Sub(end.Time).Abs() > time.Second {
 		t.Errorf("a died at %v, and the last end is %+v", died, end)
+	}
+}
+
+// Another node takes it for dead. Only the holder knows what has happened, and when its child stopped.
+func TestHolderThatWasCutOffCorrectsTheHistory(t *testing.T) {
+	s, a, _ := begin(t)
+	a.watchHangs, a.loses = true, everything
+	for !a.x().lease.stopping {
+		s.advance(soon)
+	}
+	a.Advance(a.clock())
+	a.childReturns()
+	stopped := a.timeOfDay()
+	s.advance(2 * ttl)
+	s.expect("b")
+
+	a.watchHangs, a.loses = false, nil
+	s.advance(ttl)
+	if end := s.lastEnd(); end.Reason != highlander.ReasonDisconnected || !end.Time.Equal(stopped) {
+		t.Errorf("its child stopped at %v, and the last end is %+v", stopped, end)
+	}
+}
+
+func TestHolderThatWasFrozenDoesNotBlameTheServer(t *testing.T) {
+	s, a, _ := begin(t)
+	a.frozen = true
+	frozenAt := a.timeOfDay()
+	s.advance(2 * ttl)
+	s.expect("b")
+
+	a.frozen = false
+	s.advance(ttl)
+	if end := s.lastEnd(); end.Reason != highlander.ReasonDied || frozenAt.Sub(end.Time).Abs() > time.Second {
+		t.Errorf("it froze at %v, and the last end is %+v", frozenAt, end)
+	}
+}
+
+func TestRecordHasRoomForAFailure(t *testing.T) {
+	long := strings.Repeat(`"`, highlander.MaxMetaLen)
+	value := idValue{ID: "x", Token: 2, Meta: long, HeirMeta: long}
+	value.Failure = value.Failure.updated(highlander.Condition{Failure: &highlander.Failure{Time: time.Now(), Error: "why", Output: long + long}})
+
+	stored := Record{key: idKey("x"), revision: "1", id: value}.Encode()
+	if f := Decode(stored).id.Failure.parse(); len(stored.Value) > maxValueLen || f == nil || f.Error != "why" {
+		t.Errorf("the record has %d bytes, and the failure %+v", len(stored.Value), f)
 	}
 }

@@ -94,7 +94,7 @@ func (n *Node) inspectID(id *idState) inspectedID {
 	}
 	if n.isAlive(id.holder) {
 		n.describeHolder(id, &inspected.status)
-	} else if id.holder != nil {
+	} else if id.holder != nil && !id.wasPassedOnInOutage() {
 		inspected.status.History = []highlander.LeaseEnd{n.unreleasedEnd(id)}
 	}
 	return inspected

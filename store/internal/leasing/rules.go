@@ -123,7 +123,7 @@ func (n *Node) take(id *idState, notBefore Instant) Instant {
 	case id.ended != nil && id.ended.token == id.Token: // an earlier session of this node held it
 		value.History = value.History.with(id.ended.end)
 		value.Failure = value.Failure.updated(id.ended.condition)
-	case id.holder != nil && !id.Forgotten:
+	case id.holder != nil && !id.Forgotten && !id.wasPassedOnInOutage():
 		value.History = value.History.with(n.unreleasedEnd(id))
 	}
 	return n.writeID(id, at, value)
