@@ -19,6 +19,7 @@ var Rules = []Rule{
 	{"it comes to rest", (*checker).checkRest},
 	{"the records and the waits are right", func(c *checker) { c.checkRecords(); c.checkWaits() }},
 	{"a named crontab is deployed as a whole", (*checker).checkCrontab},
+	{"status says whether the work is being done, and why not", (*checker).checkStatus},
 }
 
 // Violation is a breach of a rule.

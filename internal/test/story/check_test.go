@@ -118,6 +118,22 @@ var plantedFaults = []struct {
 		s := &j.Snapshots[len(j.Snapshots)-1]
 		s.IDs = append(s.IDs, highlander.IDStatus{ID: "shop/edited-v1"})
 	}},
+	{"a worker that is gone, and looks well", 7, "has not run since", func(j *Journal, worker, _ []*Run) {
+		last(worker).To = j.Quiet.From
+	}},
+	{"a worker that works, and looks ill", 7, "has worked since", func(j *Journal, _, _ []*Run) {
+		last(j.Snapshots).IDs[len(last(j.Snapshots).IDs)-1].Failures = 3
+	}},
+	{"a failed run that is no problem", 7, "its last run has failed", func(_ *Journal, _, job []*Run) {
+		last(job).Ending = Failed
+	}},
+	{"a hung run that is no problem", 7, "its run has hung", func(j *Journal, _, job []*Run) {
+		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return slices.Contains(job[4:], r) })
+		job[3].To = Never
+	}},
+	{"a failure that did not happen", 7, "did not happen", func(j *Journal, worker, _ []*Run) {
+		last(j.Snapshots).IDs[0].Failure = &highlander.Failure{Time: epoch.Add(worker[0].To), Node: worker[0].Process.Node}
+	}},
 }
 
 func preferring(host Host) Placement {

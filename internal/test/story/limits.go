@@ -24,6 +24,11 @@ const (
 	maxReruns       = 3
 	failedTickLimit = 3
 	reportWait      = 10 * time.Second // for a report on an open run, on a server
+
+	// docs/monitor.md
+	crashLoopFailures = 3
+	hangsAfterTicks   = 3
+	overdueAfter      = time.Minute
 )
 
 const (

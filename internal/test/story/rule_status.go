@@ -1,0 +1,154 @@
+package story
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/internal/digest"
+)
+
+// status is what "highlander status" says about one id in one snapshot.
+type status struct {
+	highlander.IDStatus
+	at      time.Duration
+	problem digest.Problem // zero if there is none
+}
+
+func (s status) isError() bool { return s.problem.Severity == digest.Error }
+
+// checkStatus is the rule that work which is not being done is a problem, work which is being done
+// is none, and the cause that is named is the real one.
+func (c *checker) checkStatus() {
+	for _, snapshot := range c.Snapshots {
+		assessment := digest.Assess(snapshot.IDs, epoch.Add(snapshot.At))
+		statusOf := func(id string) status {
+			problem, _ := assessment.ProblemOf(id)
+			return status{snapshot.Status(id), snapshot.At, problem}
+		}
+
+		for _, w := range c.program.Workers {
+			c.checkWorkerStatus(w, statusOf(w.ID))
+		}
+		for _, job := range c.program.Jobs {
+			c.checkJobStatus(job, statusOf(job.ID))
+		}
+		for _, child := range c.children {
+			c.checkLastFailure(child, statusOf(child.ID))
+			c.checkLosses(statusOf(child.ID))
+		}
+		for _, id := range snapshot.IDs {
+			if strings.HasPrefix(id.ID, crontabName) {
+				c.checkCrontabStatus(statusOf(id.ID))
+			}
+		}
+	}
+}
+
+// isCalm reports whether the cluster has had the time, during a span, to learn all that its nodes know.
+func (c *checker) isCalm(id string, during Span) bool {
+	lag := c.cluster.ttl() + handOverTime
+	inOutage := func(o *Outage) bool { return c.untilReconnected(o).extended(lag).overlaps(during) }
+	inTakeOver := func(s Span) bool { return s.extended(handOverTime).overlaps(during) }
+	return !slices.ContainsFunc(c.Outages, inOutage) && !slices.ContainsFunc(c.takeOvers(id), inTakeOver)
+}
+
+// runsBefore returns the runs of an id that have started before t.
+func (c *checker) runsBefore(id string, t time.Duration) []*Run {
+	return filter(c.runs[id], func(r *Run) bool { return r.From < t })
+}
+
+// mayBeDeathLoop reports whether enough holders may have died for a crash loop.
+func (c *checker) mayBeDeathLoop(id string, t time.Duration) bool {
+	deaths := len(filter(c.Processes, func(p *Process) bool { return p.Killed && p.To <= t }))
+	deaths += len(filter(c.Commands, func(command *Command) bool { return command.Verb == Expire && command.ID == id }))
+	return deaths+len(c.Outages) >= crashLoopFailures
+}
+
+func (c *checker) checkWorkerStatus(w Worker, s status) {
+	runs := c.runsBefore(w.ID, s.at)
+	if len(runs) == 0 || !c.isCalm(w.ID, Span{s.at, s.at}) {
+		return
+	}
+
+	latest := last(runs)
+	isDone := w.Restart != highlander.Permanent && slices.ContainsFunc(runs, func(r *Run) bool { return r.Ending == Returned })
+	switch {
+	case latest.To < s.at-handOverTime && !isDone && !s.isError():
+		c.failf(w.ID, s.at, "it has not run since %s, but status shows %q", clock(latest.To), s.problem.Text())
+	case c.isInCrashLoop(w, runs, s.at) && (!s.isError() || s.Failure == nil || s.Failure.InRow < crashLoopFailures):
+		c.failf(w.ID, s.at, "it keeps failing, but status shows %q and %+v", s.problem.Text(), s.Failure)
+	case c.isSound(w, latest, s.at) && s.isError():
+		c.failf(w.ID, s.at, "it has worked since %s, but status shows %q", clock(latest.From), s.problem.Text())
+	}
+}
+
+// isInCrashLoop reports whether the last runs of a worker that have ended before t have each failed soon.
+func (c *checker) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
+	if r := last(runs); r.To > t-noticeTime {
+		if runs = runs[:len(runs)-1]; r.From < t-stableAfter+noticeTime || r.Ending == Returned {
+			return false
+		}
+	}
+	if len(runs) < crashLoopFailures || w.Restart == highlander.Temporary {
+		return false
+	}
+
+	series := runs[len(runs)-crashLoopFailures:]
+	counts := func(r *Run) bool { return r.isFailure() && r.length() < stableAfter && r.To < min(t-noticeTime, r.Process.Stopping) }
+	return len(filter(series, counts)) == len(series) && c.isCalm(w.ID, Span{series[0].From, t})
+}
+
+// isSound reports whether a run has worked for long enough at t for earlier failures to be over.
+func (c *checker) isSound(w Worker, r *Run, t time.Duration) bool {
+	settle := handOverTime
+	if c.isTroubled(w.ID) || c.mayBeDeathLoop(w.ID, t) {
+		settle += stableAfter
+		if w.Health != nil {
+			settle += max(w.Health.Interval, highlander.DefaultHealthInterval)
+		}
+	}
+	return r.From < t-settle && r.To > t && r.Told > t && w.Fault.on(r.Process.Replica) == Healthy
+}
+
+// checkLastFailure requires that the failure in the status has happened, where and when it says.
+func (c *checker) checkLastFailure(child Child, s status) {
+	f := s.Failure
+	if f == nil || strings.HasPrefix(f.Error, "interrupted") || !c.isTroubled(child.ID) && !c.isCalm(child.ID, Span{0, s.at}) {
+		return // the rule on records explains each interruption
+	}
+
+	failedAt := func(t time.Time, node string) bool {
+		return slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
+			around := Span{min(r.Told, r.To) - noticeTime, r.To + noticeTime}
+			return (r.isFailure() || r.Ending == Returned && !r.isJob()) && around.contains(t.Sub(epoch)) && (node == "" || node == r.Process.Node)
+		})
+	}
+	switch {
+	case !failedAt(f.Time, f.Node):
+		c.failf(child.ID, s.at, "status shows a failure that did not happen: %+v", *f)
+	case f.InRow > 0 && !failedAt(f.Since, "") && f.Tick.IsZero():
+		c.failf(child.ID, s.at, "nothing has failed when the series of %+v began", *f)
+	case child.Fault.Symptom == Fails && !strings.Contains(f.Error, errFault.Error()):
+		c.failf(child.ID, s.at, "status shows %q, not the error of the child", f.Error)
+	}
+}
+
+// checkLosses requires that a node which has outlived an outage is not said to have died, and that
+// the gap begins when its child has stopped.
+func (c *checker) checkLosses(s status) {
+	for _, r := range c.runs[s.ID] {
+		outlived := r.Process.Stopping > s.at && c.isCalm(s.ID, Span{s.at, s.at})
+		if r.Cause != highlander.ErrLeaseLost || r.To > s.at || !c.cluster.isServer() || !outlived {
+			continue
+		}
+		for _, end := range s.History {
+			at := end.Time.Sub(epoch)
+			isOfRun := end.Node == r.Process.Node && at > r.LeaseSince && at <= r.To
+			if isOfRun && (end.Reason != highlander.ReasonDisconnected || at < r.To-time.Millisecond) {
+				c.failf(s.ID, s.at, "an outage has stopped it at %s, but status shows %q at %s", clock(r.To), end.Reason, clock(at))
+			}
+		}
+	}
+}

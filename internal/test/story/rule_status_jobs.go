@@ -1,0 +1,56 @@
+package story
+
+import (
+	"slices"
+	"time"
+
+	"highlander/cron"
+	"highlander/internal/digest"
+)
+
+func (c *checker) checkJobStatus(job Job, s status) {
+	runs := c.runsBefore(job.ID, s.at)
+	if len(runs) == 0 || !c.isCalm(job.ID, Span{last(runs).From, s.at}) {
+		return
+	}
+
+	r := last(runs)
+	hasEnded := r.To < s.at-noticeTime
+	wasPaused := c.wasAsked(Pause, job.ID, Span{0, s.at})
+	nextTick := job.tickAfter(min(r.To, s.at))
+	switch {
+	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() || s.Failure == nil || s.Failure.Tick.Sub(epoch) != r.Tick):
+		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
+	case r.To > s.at && r.From < s.at-(hangsAfterTicks+1)*job.Every && !wasPaused && s.problem.Kind != digest.RunHangs:
+		c.failf(job.ID, s.at, "its run has hung since %s, but status shows %q", clock(r.From), s.problem.Text())
+	case hasEnded && nextTick < s.at-overdueAfter-noticeTime && !wasPaused && !s.isError():
+		c.failf(job.ID, s.at, "tick %s has not run, but status shows %q", clock(nextTick), s.problem.Text())
+	case hasEnded && r.Ending == Returned && nextTick > s.at && s.Holder.Node != "" && s.isError() && !c.mayBeDeathLoop(job.ID, s.at):
+		c.failf(job.ID, s.at, "its last run has succeeded, but status shows %q", s.problem.Text())
+	case s.problem.Kind == digest.RunHangs && (hasEnded || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
+		c.failf(job.ID, s.at, "no run hangs, but status shows %q", s.problem.Text())
+	}
+}
+
+// isFinal reports whether the last of the runs of a job, which has failed, has used up its retries.
+func (c *checker) isFinal(job Job, runs []*Run) bool {
+	return len(filter(runs, func(r *Run) bool { return r.Tick == last(runs).Tick && r.isFailure() })) > job.Retries
+}
+
+// checkCrontabStatus checks the name of the crontab or one of its jobs. Their commands are sound, so
+// once all has come to rest, only a run that a stop has cut short or that outlasts its ticks is a problem.
+func (c *checker) checkCrontabStatus(s status) {
+	atRest := Span{s.at - stableAfter - 2*c.cluster.ttl(), s.at}
+	serves := func(p *Process) bool { return p.serving().covers(atRest) }
+	if !s.isError() || atRest.From < c.Quiet.From || !slices.ContainsFunc(c.Processes, serves) {
+		return
+	}
+
+	job, _ := cron.DecodeStatus(s.Checkpoint) // the name is no job
+	run, _ := job.LastRun()
+	isCutShort := s.problem.Kind == digest.RunFailed && run.Outcome == cron.Interrupted
+	isSlow := s.problem.Kind == digest.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)
+	if !isCutShort && !isSlow {
+		c.failf(s.ID, s.at, "the crontab is served, but status shows %q", s.problem.Text())
+	}
+}
