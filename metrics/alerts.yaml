@@ -2,6 +2,14 @@
 groups:
   - name: highlander
     rules:
+      - alert: HighlanderWorkNotDone
+        # Without the label kind, which may change while the work is not being done.
+        expr: max by (id) (highlander_problem{severity="error"}) == 1
+        for: 5m
+        annotations:
+          summary: "the work of {{ $labels.id }} has not been done for five minutes"
+          description: "`highlander status` says why."
+
       - alert: HighlanderRunsNowhere
         # A child that is done runs nowhere, while its node keeps the lease.
         expr: sum by (id) (highlander_running) == 0 unless max by (id) (highlander_done) == 1

@@ -14,6 +14,22 @@ tests:
       - {eval_time: 15m, alertname: HighlanderRunsTwice}
       - {eval_time: 15m, alertname: HighlanderFlaps}
 
+  - name: one problem follows another, and another id has a warning
+    interval: 15s
+    input_series:
+      - {series: 'highlander_problem{id="a", kind="no holder", severity="error"}', values: "1x12 stale"}
+      - {series: 'highlander_problem{id="a", kind="crash loop", severity="error"}', values: "_x12 1x60"}
+      - {series: 'highlander_problem{id="b", kind="paused", severity="warning"}', values: "1x80"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: HighlanderWorkNotDone}
+      - eval_time: 6m
+        alertname: HighlanderWorkNotDone
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations:
+              summary: "the work of a has not been done for five minutes"
+              description: "`highlander status` says why."
+
   - name: nobody runs it
     interval: 15s
     input_series:

@@ -1,0 +1,37 @@
+package metrics_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"highlander"
+	"highlander/highlandertest"
+	"highlander/metrics"
+)
+
+func TestClusterHasTheProblemsOfStatus(t *testing.T) {
+	node := highlandertest.New().Node("a")
+	for _, id := range []string{"alone", "gone"} {
+		lease, err := node.Acquire(t.Context(), id, highlander.AcquireOptions{})
+		if err == nil && id == "gone" {
+			err = lease.Release(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metrics.OfCluster(node))
+	const want = `# HELP highlander_problem 1 for the most urgent problem of an id, as highlander status shows it; absent if it has none.
+# TYPE highlander_problem gauge
+highlander_problem{id="alone",kind="no standby",severity="warning"} 1
+highlander_problem{id="gone",kind="no holder",severity="error"} 1
+`
+	if err := testutil.GatherAndCompare(registry, strings.NewReader(want), "highlander_problem"); err != nil {
+		t.Error(err)
+	}
+}
