@@ -57,17 +57,9 @@ func (c *commandCheck) run(ctx context.Context) error {
 	if !held {
 		lease = c.standby
 	}
-	command := c.command
-	command.Env = environ(lease)
-	deadline, _ := ctx.Deadline()
 
-	lastLine := c.output.capture()
-	exit, err := c.guard.Run(ctx, command, func() time.Time { return deadline })
-	said := lastLine()
+	exit, said, err := c.runWith(ctx, environ(lease))
 	switch {
-	case errors.Is(err, guard.ErrDeadline):
-		<-ctx.Done() // which is due, too, and whose cause names the time-out
-		return context.Cause(ctx)
 	case err != nil:
 		return err
 	case exit.Code == 0:
@@ -76,6 +68,23 @@ func (c *commandCheck) run(ctx context.Context) error {
 		return fmt.Errorf("the check exited with code %d", exit.Code)
 	}
 	return fmt.Errorf("the check exited with code %d: %s", exit.Code, said)
+}
+
+// runWith runs the command in an environment, and returns its exit and the last line of its output.
+// Calls must not overlap.
+func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Exit, said string, err error) {
+	command := c.command
+	command.Env = env
+	deadline, _ := ctx.Deadline()
+
+	lastLine := c.output.capture()
+	exit, err = c.guard.Run(ctx, command, func() time.Time { return deadline })
+	said = lastLine()
+	if errors.Is(err, guard.ErrDeadline) || err == nil && exit.Code != 0 && ctx.Err() != nil {
+		<-ctx.Done() // which is due, too, and whose cause names the time-out
+		err = context.Cause(ctx)
+	}
+	return exit, said, err
 }
 
 func (c *commandCheck) close() {

@@ -31,17 +31,19 @@ type cronFlags struct {
 	checkOnly bool
 
 	// Set by parse.
-	crontab  []byte // the content of file
-	jobs     []cronJob
-	warnings []string // about the crontab or the schedule
+	onFailure []string // nil without the flag
+	crontab   []byte   // the content of file
+	jobs      []cronJob
+	warnings  []string // about the crontab or the schedule
 }
 
 // cronJob is a job that runs a command. It lacks Run and Logger.
 type cronJob struct {
 	cron.Job
-	command   guard.Command
-	env       []string // beyond what it inherits
-	rawOutput bool
+	command       guard.Command
+	env           []string // beyond what it inherits
+	rawOutput     bool
+	privateOutput bool
 
 	// Of a line of a crontab.
 	line    int
@@ -61,6 +63,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	addClusterFlag(cmd)
 	f.add(set)
 
+	addOnFailureFlag(set, "a run has failed, timed out or was interrupted, after its retries")
 	f.placement.add(set)
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
 	f.log.add(set)
@@ -82,6 +85,9 @@ func (f *cronFlags) parse(cmd *cobra.Command, args []string) error {
 		f.log.check(),
 		f.placement.parse(cmd.Flags()),
 	)
+	if err == nil {
+		f.onFailure, err = parseCheckCommand(cmd.Flags().Lookup("on-failure"))
+	}
 	switch {
 	case err != nil:
 		return err

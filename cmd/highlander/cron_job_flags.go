@@ -30,6 +30,7 @@ type jobFlags struct {
 	retryDelay time.Duration
 	rerun      bool
 	rawOutput  bool
+	private    bool
 
 	// Set by parse.
 	zone       *time.Location
@@ -61,6 +62,7 @@ func (f *jobFlags) add(set *pflag.FlagSet) {
 	set.DurationVar(&f.retryDelay, "retry-delay", f.retryDelay, "the pause before the first retry; each further one is twice as long")
 	set.BoolVar(&f.rerun, "rerun", f.rerun, "start an interrupted run again; only for idempotent jobs")
 	set.BoolVar(&f.rawOutput, "raw-output", f.rawOutput, "pass the output of a crontab's jobs through unchanged")
+	set.BoolVar(&f.private, "private-output", f.private, "do not store the last lines of a failed run in the cluster, where status and the page show them")
 }
 
 // parse validates the flags. Its errors are usage errors.
@@ -145,7 +147,8 @@ func (f *jobFlags) newJob() cronJob {
 			RetryDelay: f.retryDelay,
 			Rerun:      f.rerun,
 		},
-		command:   guard.Command{Dir: dir, StopSignal: f.stopSignal, Shutdown: f.shutdown},
-		rawOutput: f.rawOutput,
+		command:       guard.Command{Dir: dir, StopSignal: f.stopSignal, Shutdown: f.shutdown},
+		rawOutput:     f.rawOutput,
+		privateOutput: f.private,
 	}
 }

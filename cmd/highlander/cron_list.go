@@ -17,6 +17,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
+	"highlander/internal/digest"
 	"highlander/internal/jobset"
 )
 
@@ -24,10 +25,10 @@ func newCronListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [ID...] [flags]",
 		Short: "Show the jobs of the cluster, their next ticks and their last results",
-		Long: `List prints each job with its next tick and its last ten results, in the job's time zone.
-An ID may also be the name of a crontab. List takes no part in the cluster. A named crontab
-retires the lines that are removed from it. Any other job that no node serves any more
-stays in the list until "highlander forget" retires it.`,
+		Long: `List prints each job with its next tick, its last ten results and its last failure, in the
+job's time zone. An ID may also be the name of a crontab. List takes no part in the cluster.
+A named crontab retires the lines that are removed from it. Any other job that no node
+serves any more stays in the list until "highlander forget" retires it.`,
 		Example: `  highlander cron list
   highlander cron list report --json | jq '.jobs[0].results[0].outcome'`,
 	}
@@ -59,6 +60,8 @@ type listedJob struct {
 	Holder string `json:"holder,omitempty"`
 	Error  string `json:"error,omitempty"` // why Status is nil
 	*cron.Status
+	Problem     digest.Kind         `json:"problem,omitempty"`
+	LastFailure *highlander.Failure `json:"last_failure,omitempty"`
 
 	removed bool // from its crontab, and not yet retired
 }
@@ -66,6 +69,7 @@ type listedJob struct {
 // listJobs returns the jobs with the given ids and those of the crontabs with such names, or all.
 func listJobs(report highlander.Report, ids []string) ([]listedJob, error) {
 	jobs := []listedJob{}
+	assessment := digest.Assess(report.IDs, time.Now())
 	for _, id := range report.IDs {
 		status, err := cron.DecodeStatus(id.Checkpoint)
 		switch {
@@ -74,7 +78,15 @@ func listJobs(report highlander.Report, ids []string) ([]listedJob, error) {
 			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Error: err.Error()})
 		default:
 			crontab, _ := target.FindID(report, status.Crontab)
-			jobs = append(jobs, listedJob{ID: id.ID, Holder: id.Holder.Node, Status: &status, removed: jobset.IsRemoved(crontab.Checkpoint, id.ID)})
+			problem, _ := assessment.ProblemOf(id.ID)
+			jobs = append(jobs, listedJob{
+				ID:          id.ID,
+				Holder:      id.Holder.Node,
+				Status:      &status,
+				Problem:     problem.Kind,
+				LastFailure: id.Failure,
+				removed:     jobset.IsRemoved(crontab.Checkpoint, id.ID),
+			})
 		}
 	}
 
@@ -126,6 +138,9 @@ func (j listedJob) describe(now time.Time) string {
 	if j.Paused {
 		state = append(state, "paused")
 	}
+	if j.Problem == digest.RunHangs || j.Problem == digest.RunFailed || j.Problem == digest.TickMissed {
+		state = append(state, string(j.Problem))
+	}
 	if j.removed {
 		state = append(state, "no longer in its crontab")
 	} else if due := j.Due(); !due.IsZero() && now.Sub(due) > overdueAfter {
@@ -165,7 +180,20 @@ func (j listedJob) formatResults() string {
 
 	c := j.Counts
 	return fmt.Sprintf("\n%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped\n%s",
-		oneLine(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, formatRows(rows))
+		oneLine(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, formatRows(rows)+j.formatLastFailure())
+}
+
+func (j listedJob) formatLastFailure() string {
+	f := j.LastFailure
+	if f == nil {
+		return ""
+	}
+
+	text := oneLine(fmt.Sprintf("last failure: %s on %s: %s", j.format(f.Time), f.Node, f.Error)) + "\n"
+	for line := range strings.Lines(f.Output) {
+		text += "  | " + oneLine(strings.TrimSuffix(line, "\n")) + "\n"
+	}
+	return text
 }
 
 func resultDetails(r cron.Result) string {

@@ -21,6 +21,7 @@ import (
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/internal/child"
+	"highlander/internal/digest"
 	"highlander/internal/jobset"
 	"highlander/internal/retry"
 	"highlander/metrics"
@@ -112,10 +113,14 @@ func (n *cronNode) serve(ctx context.Context) error {
 	}
 	defer n.guards.Close()
 
+	alarm := newAlarm(n.kill, n.flags.onFailure, n.log)
+	defer alarm.close()
+	ctx = alarm.watch(ctx, digest.CrashLoop)
+
 	reloader := newCrontabReloader(n.flags, n.log, func(jobs []cronJob) {
 		n.update(jobs)
 		n.report(false)
-	})
+	}, func(err error) { n.set.SetReloadError(err) })
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    n.flags.crontabName(),
 		Logger:  n.log,
@@ -173,11 +178,23 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 	command := job.command
 	command.Env = job.environ(lease, cron.TickOf(ctx))
 
-	inBackground := false
+	var tail *pool.Tail
+	if !job.privateOutput {
+		tail = new(pool.Tail)
+	}
+	withOutput := func(err error) error {
+		if err == nil && ctx.Err() == nil { // a run that was told to stop has not succeeded
+			return nil
+		}
+		return child.OutputError{Err: err, Output: hidePasswords(tail.String(), []string{n.cluster.URL()})}
+	}
+
+	judge, inBackground := newExitJudge(), false
 	exit, err := n.guards.Run(ctx, pool.Request{
 		ID:        lease.ID,
 		Command:   command,
 		RawOutput: job.rawOutput,
+		Tail:      tail,
 		Deadline: func() time.Time {
 			if n.kill.Err() != nil {
 				return time.Now()
@@ -186,7 +203,7 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 		},
 		Background: func(exit guard.Exit) {
 			inBackground = true
-			child.GoOnInBackground(ctx, errorOf(exit))
+			child.GoOnInBackground(ctx, withOutput(judge.errorOf(exit)))
 		},
 	})
 
@@ -194,21 +211,12 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 	switch {
 	case inBackground: // the exit has been reported
 		return err
-	case killed && exit.BeforeDeadline: // it had ended by itself
+	case err == nil, killed && exit.BeforeDeadline: // it had ended by itself
+		err = judge.errorOf(exit)
 	case killed && n.kill.Err() != nil:
-		return fmt.Errorf("%w by a second signal", cron.ErrInterrupted)
+		err = fmt.Errorf("%w by a second signal", cron.ErrInterrupted)
 	case killed:
-		return fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
-	case err != nil:
-		return err
+		err = fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
 	}
-	return errorOf(exit)
-}
-
-// errorOf returns nil if a command has succeeded, and otherwise its exit.
-func errorOf(exit guard.Exit) error {
-	if exit.Code != 0 {
-		return exit
-	}
-	return nil
+	return withOutput(err)
 }

@@ -28,6 +28,7 @@ type crontabReloader struct {
 	flags  *cronFlags
 	log    *slog.Logger
 	update func([]cronJob)
+	report func(error)      // gets the result of each reload
 	failed prometheus.Gauge // 1 while the last reload has failed
 
 	active  crontabContent // what the jobs were made of
@@ -44,13 +45,13 @@ func (c crontabContent) equal(other crontabContent) bool {
 	return bytes.Equal(c.data, other.data) && fmt.Sprint(c.err) == fmt.Sprint(other.err)
 }
 
-func newCrontabReloader(flags *cronFlags, log *slog.Logger, update func([]cronJob)) *crontabReloader {
+func newCrontabReloader(flags *cronFlags, log *slog.Logger, update func([]cronJob), report func(error)) *crontabReloader {
 	first := crontabContent{data: flags.crontab}
 	failed := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "highlander_cron_reload_failed",
 		Help: "1 if the crontab file of this process was bad or missing at its last reload, else 0.",
 	})
-	return &crontabReloader{flags: flags, log: log, update: update, failed: failed, active: first, handled: first}
+	return &crontabReloader{flags: flags, log: log, update: update, report: report, failed: failed, active: first, handled: first}
 }
 
 // run reloads the file at each signal, and handles its changes, until ctx ends.
@@ -121,6 +122,7 @@ func (r *crontabReloader) reload(content crontabContent) {
 	if err == nil {
 		jobs, warnings, err = r.flags.parseCrontab(content.data)
 	}
+	r.report(err)
 	if err != nil {
 		r.failed.Set(1)
 		for _, err := range splitErrors(err) {

@@ -166,5 +166,5 @@ func TestStatusShowsACrashLoop(t *testing.T) {
 	t.Parallel()
 	url := startRedisURL(t)
 	startReplica(t, url, "m1", "mailer", "sleep 0.2; exit 1", "--max-restarts", "1000")
-	operator{t, url}.await("mailer: crash loop, failed", "times in a row on m1")
+	operator{t, url}.await("mailer: crash loop since", "times in a row", "on m1: the command exited with code 1")
 }

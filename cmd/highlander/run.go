@@ -152,7 +152,16 @@ func (r *runner) serve(ctx context.Context) error {
 	}
 	defer checks.close()
 
-	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(observe))
+	alarm := newAlarm(context.WithoutCancel(ctx), r.flags.onFailure, r.log)
+	defer alarm.close()
+	ctx = alarm.watch(ctx, r.flags.failureKind())
+
+	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(func(e highlander.Event) {
+		observe(e)
+		if e.Kind == highlander.EventAcquired {
+			alarm.checkDeaths(cluster, e.ID)
+		}
+	}))
 	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.options...)...)
 	r.node.Go(func(ctx context.Context) { watchStatus(ctx, singleton, r.statusObservers()...) })
 	r.node.SetPages(r.flags.service.probes(ui.Health(singleton)), metrics.Of(singleton))

@@ -13,6 +13,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/internal/digest"
 )
 
 const (
@@ -58,7 +59,9 @@ type runFlags struct {
 	http    string
 	log     logFlags
 
-	command guard.Command // set by parse
+	// Set by parse.
+	command   guard.Command
+	onFailure []string // nil without the flag
 }
 
 func addRunFlags(cmd *cobra.Command) *runFlags {
@@ -83,6 +86,7 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 	set.IntVar(&f.stopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander, so that a job that was cut short or never ran does not count as done")
 
 	f.checks.add(set, "the command", "an unhealthy command is stopped and moves")
+	addOnFailureFlag(set, "a crash loop begins, or the command fails with --restart no")
 	f.placement.add(set)
 
 	set.StringVar(&f.events, "events", "", eventsUsage)
@@ -112,7 +116,18 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	if f.onFailure, err = parseCheckCommand(cmd.Flags().Lookup("on-failure")); err != nil {
+		return err
+	}
 	return f.parseCommand(args)
+}
+
+// failureKind returns the problem that --on-failure tells of.
+func (f *runFlags) failureKind() digest.Kind {
+	if f.restart == restartNo {
+		return digest.Failed
+	}
+	return digest.CrashLoop
 }
 
 // checkNotNegative refuses a negative value for any number or duration.

@@ -35,7 +35,9 @@ type commandService struct {
 func (s *commandService) Serve(ctx context.Context) error {
 	s.exit = guard.Exit{}
 	s.input.Prepare()
+	judge := newExitJudge()
 	exit, err := s.run(ctx)
+	failure := judge.errorOf(exit)
 	if exit.BeforeDeadline && s.isDone(exit) {
 		err = nil // the command is done, though highlander or the guard may have failed since
 	}
@@ -52,7 +54,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 
 	cause := context.Cause(ctx)
 	refused := s.refuseRerunOnConsumedInput(exit, err, cause)
-	err = s.result(exit, err, cause)
+	err = s.result(exit, failure, err, cause)
 	if refused && err != nil {
 		return child.FinalError{Err: err}
 	}
@@ -88,8 +90,8 @@ func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause 
 }
 
 // result returns what Serve returns, and records the exit of a command that will not run again.
-// err is that of program.run, and cause is why the child has to stop, if it does.
-func (s *commandService) result(exit guard.Exit, err, cause error) error {
+// failure describes the exit, err is that of program.run, and cause is why the child has to stop, if it does.
+func (s *commandService) result(exit guard.Exit, failure, err, cause error) error {
 	killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)
 	shutDown := cause == highlander.ErrShutdown // errors.Is would match every cause
 	switch {
@@ -105,9 +107,9 @@ func (s *commandService) result(exit guard.Exit, err, cause error) error {
 	case exit.Code == 0 || s.restart == restartNo && shutDown:
 		return nil
 	case s.restart == restartNo:
-		return child.FinalError{Err: exit}
+		return child.FinalError{Err: failure}
 	}
-	return exit
+	return failure
 }
 
 // withExitCode adds an exit code to the error of Singleton.Serve: that of the command, if it

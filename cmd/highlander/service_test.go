@@ -32,7 +32,7 @@ func TestResultOfACommand(t *testing.T) {
 		"not started":                {err: other, cause: highlander.ErrShutdown, want: "other"},
 	} {
 		s := &commandService{restart: cmp.Or(test.restart, restartOnFailure)}
-		err := s.result(test.exit, test.err, test.cause)
+		err := s.result(test.exit, test.exit, test.err, test.cause)
 		if s.exit.Code != test.code || (err == nil) != (test.want == "") || err != nil && err.Error() != test.want {
 			t.Errorf("%s: exit code %d, error %v", name, s.exit.Code, err)
 		}

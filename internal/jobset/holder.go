@@ -25,6 +25,7 @@ type nameHolder struct {
 	*term
 	inspector highlander.Inspector
 	state     child.Checkpointer
+	setStuck  func(error)
 	log       *slog.Logger
 
 	saved   roster          // as in the checkpoint
@@ -53,12 +54,15 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	}
 
 	defer h.end()
+	h.setStuck(h.set.reloadError())
 	err = h.activateLatest(ctx)
 	retireAt := time.Now()
 	for err == nil {
 		select {
 		case <-h.set.updated:
 			err, retireAt = h.activateLatest(ctx), time.Now()
+		case <-h.set.reloaded:
+			h.setStuck(h.set.reloadError())
 		case <-h.changed:
 			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isHandedOver(job.ID) }) {
 				err, retireAt = h.activate(ctx), time.Now()

@@ -10,6 +10,7 @@ package jobset
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -48,6 +49,9 @@ type Set struct {
 	mu      sync.Mutex
 	jobs    []Job // with the name in their ids; replaced, never changed
 
+	reloadErr error         // guarded by mu
+	reloaded  chan struct{} // has an element when reloadErr was set
+
 	monitoring sync.Mutex
 	monitored  map[string]bool // the ids of the last call of OnChange
 }
@@ -55,7 +59,7 @@ type Set struct {
 // New returns a set without jobs. Call [Set.Update] before [Set.Serve]: a named set retires the
 // jobs that it lacks.
 func New(c highlander.Cluster, cfg Config) *Set {
-	s := &Set{Config: cfg, cluster: c, updated: make(chan struct{}, 1)}
+	s := &Set{Config: cfg, cluster: c, updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
 	s.Logger = async.Logger(cfg.Logger)
 	if s.Name != "" {
 		s.singleton = s.wrapName()
@@ -90,6 +94,25 @@ func (s *Set) Update(jobs []Job) {
 		s.monitor(jobs)
 	}
 	notify(s.updated)
+}
+
+// SetReloadError says why the jobs of this node are out of date, or with nil that they are not. While
+// this node holds the name of the set, that is a problem in the status of the name.
+func (s *Set) SetReloadError(err error) {
+	if err != nil {
+		err = fmt.Errorf("the crontab was not reloaded, and the old one is still running: %w", err)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reloadErr = err
+	notify(s.reloaded)
+}
+
+func (s *Set) reloadError() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reloadErr
 }
 
 // monitor calls OnChange for a named set, if its jobs have other ids than before. A standby reports on

@@ -96,13 +96,13 @@ func (c *Client) startGuard() (*guardProcess, error) {
 	}
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1") // each processor costs memory
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	if term.IsTerminal(int(os.Stdin.Fd())) {
+	if term.IsTerminal(int(os.Stdin.Fd())) || c.opts.Output != nil && !c.opts.KeepInput {
 		cmd.Stdin = nil // only the foreground process group may read from a terminal
 	}
 	if c.opts.Output != nil {
 		stdout, stderr := c.opts.Output, cmp.Or(c.opts.ErrorOutput, c.opts.Output)
 		_, _ = stdout.Chmod(0o666), stderr.Chmod(0o666) // for a Command.User that opens /dev/stdout
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = nil, stdout, stderr
+		cmd.Stdout, cmd.Stderr = stdout, stderr
 	}
 	cmd.ExtraFiles = []*os.File{ordersR, reportsW, c.opts.Port}
 	if c.opts.Port == nil {

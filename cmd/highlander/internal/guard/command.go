@@ -87,12 +87,16 @@ type Options struct {
 
 	// ErrorOutput, if set, is a pipe that takes the place of Output for the standard error.
 	ErrorOutput *os.File
+
+	// KeepInput gives commands highlander's standard input in spite of Output.
+	KeepInput bool
 }
 
 // Task is what [Group.Run] runs.
 type Task struct {
 	Command             Command
 	Output, ErrorOutput *os.File         // as in [Options]
+	KeepInput           bool             // as in [Options]
 	Deadline            func() time.Time // as for [Client.Run]
 
 	// Background is called at most once, with the exit of the main process, if that has ended

@@ -71,7 +71,7 @@ func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
 
 func (g *Group) start(task Task) (*Client, error) {
 	opts := g.opts
-	opts.Output, opts.ErrorOutput = task.Output, task.ErrorOutput
+	opts.Output, opts.ErrorOutput, opts.KeepInput = task.Output, task.ErrorOutput, task.KeepInput
 	if opts.Port != nil {
 		opts.Port = duplicate(opts.Port)
 	}

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"context"
+	"io"
 	"os"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 // output has the pipes of one run. A command that fills one waits until the sink takes more.
 type output struct {
 	id             string
+	tail           *Tail
 	stdout, stderr *os.File // for the command; stderr is nil if one pipe takes both
 
 	copying sync.WaitGroup
@@ -22,29 +24,36 @@ type output struct {
 // sink is where the output of runs goes.
 type sink interface {
 	// copy copies from the pipe of a run until that ends, or until ctx does.
-	copy(ctx context.Context, id string, pipe *os.File)
+	copy(ctx context.Context, id string, pipe io.Reader)
 }
 
 // openOutput starts to copy the output of a run. If it succeeds, call finishOutput after the run.
 func (p *Pool) openOutput(req Request) (out *output, err error) {
-	out = &output{id: req.ID}
+	out = &output{id: req.ID, tail: req.Tail}
 	out.ctx, out.drop = context.WithCancel(context.Background())
 
 	switch {
+	case p.output == nil && req.Tail == nil:
 	case p.output == nil:
-	case !req.RawOutput:
-		out.stdout, err = out.pipeTo(p.output)
+		err = out.pipeBoth(directSink{p.stdout.w}, directSink{p.stderr.w})
+	case req.RawOutput:
+		err = out.pipeBoth(p.stdout, p.stderr)
 	default:
-		out.stdout, err = out.pipeTo(p.stdout)
-		if err == nil && p.stderr != p.stdout {
-			out.stderr, err = out.pipeTo(p.stderr)
-		}
+		err = out.pipeBoth(p.output, p.output)
 	}
 	if err != nil {
 		p.finishOutput(out)
 		return nil, err
 	}
 	return out, nil
+}
+
+// pipeBoth opens the pipes. One takes both streams if their sinks are the same, which keeps their order.
+func (o *output) pipeBoth(stdout, stderr sink) (err error) {
+	if o.stdout, err = o.pipeTo(stdout); err == nil && stderr != stdout {
+		o.stderr, err = o.pipeTo(stderr)
+	}
+	return err
 }
 
 func (o *output) pipeTo(s sink) (*os.File, error) {
@@ -56,7 +65,7 @@ func (o *output) pipeTo(s sink) (*os.File, error) {
 		closePipe := func() { _ = r.Close() }
 		defer closePipe()
 		defer context.AfterFunc(o.ctx, closePipe)()
-		s.copy(o.ctx, o.id, r)
+		s.copy(o.ctx, o.id, io.TeeReader(r, o.tail))
 	})
 	return w, nil
 }

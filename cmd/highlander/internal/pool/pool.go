@@ -47,6 +47,10 @@ type Request struct {
 	// not interleaved.
 	RawOutput bool
 
+	// Tail, if set, gets the end of the output. A command that would have highlander's own output
+	// streams then has pipes, which are copied to those.
+	Tail *Tail
+
 	// Deadline returns when all processes of the command are killed: see [guard.Client.Run].
 	// It is not called on the goroutine of Run.
 	Deadline func() time.Time
@@ -113,6 +117,7 @@ func (p *Pool) Run(ctx context.Context, req Request) (exit guard.Exit, err error
 			Command:     req.Command,
 			Output:      out.stdout,
 			ErrorOutput: out.stderr,
+			KeepInput:   p.output == nil,
 			Deadline:    req.Deadline,
 			Background:  func(main guard.Exit) { background <- main },
 		})

@@ -6,7 +6,6 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"os"
 )
 
 const (
@@ -37,7 +36,7 @@ type logSink struct {
 	log  *slog.Logger
 }
 
-func (s *logSink) copy(ctx context.Context, id string, pipe *os.File) {
+func (s *logSink) copy(ctx context.Context, id string, pipe io.Reader) {
 	lines := bufio.NewReaderSize(pipe, maxLogLine)
 	for {
 		line, _, err := lines.ReadLine()
@@ -53,16 +52,25 @@ func (s *logSink) copy(ctx context.Context, id string, pipe *os.File) {
 	}
 }
 
+// directSink passes output on as it comes, as if the command wrote to w itself.
+type directSink struct{ w io.Writer }
+
+func (s directSink) copy(_ context.Context, _ string, pipe io.Reader) {
+	if _, err := io.Copy(s.w, pipe); err != nil {
+		_, _ = io.Copy(io.Discard, pipe) // a job must not fail because the reader of its output is gone
+	}
+}
+
 // rawSink passes output through, in whole lines. All that it adds is a newline between a line
 // that lacks one and the output of somebody else.
 type rawSink struct {
 	turn   turn
 	w      io.Writer
-	shared bool     // the log writes to w too, at any time
-	open   *os.File // the pipe whose line is not terminated yet, if any; guarded by turn
+	shared bool      // the log writes to w too, at any time
+	open   io.Reader // the pipe whose line is not terminated yet, if any; guarded by turn
 }
 
-func (s *rawSink) copy(ctx context.Context, _ string, pipe *os.File) {
+func (s *rawSink) copy(ctx context.Context, _ string, pipe io.Reader) {
 	chunks := bufio.NewScanner(pipe)
 	chunks.Buffer(nil, maxRawLine)
 	chunks.Split(func(data []byte, atEOF bool) (int, []byte, error) {
@@ -82,7 +90,7 @@ func (s *rawSink) copy(ctx context.Context, _ string, pipe *os.File) {
 }
 
 // write ignores errors: a job must not fail because the reader of its output is gone.
-func (s *rawSink) write(from *os.File, chunk []byte) {
+func (s *rawSink) write(from io.Reader, chunk []byte) {
 	if s.open != nil && s.open != from {
 		_, _ = io.WriteString(s.w, "\n")
 	}

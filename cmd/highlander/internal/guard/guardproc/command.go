@@ -66,6 +66,9 @@ type Exit struct {
 	BeforeDeadline bool
 }
 
+// ExitCode returns Code.
+func (e Exit) ExitCode() int { return e.Code }
+
 func (e Exit) Error() string {
 	if e.Signal != 0 {
 		return "the command was ended by signal " + e.Signal.String()

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"highlander"
+	"highlander/internal/async"
+	"highlander/internal/child"
+	"highlander/internal/digest"
+)
+
+// onFailureTimeout is how long the command of --on-failure may take.
+const onFailureTimeout = 20 * time.Second
+
+func addOnFailureFlag(set *pflag.FlagSet, when string) {
+	set.String("on-failure", "", fmt.Sprintf("shell `COMMAND` that runs on one node when %s, for up to %v; HIGHLANDER_MESSAGE says what has happened", when, onFailureTimeout))
+}
+
+// alarm runs the command of --on-failure, for one failure after the other. No lease waits for it.
+type alarm struct {
+	args    []string // nil without the flag
+	timeout time.Duration
+	log     *slog.Logger
+	queue   *async.Queue
+
+	ctx  context.Context // ends the commands
+	stop context.CancelFunc
+}
+
+// newAlarm returns an alarm that does nothing if args is nil. The end of ctx kills its commands. Call
+// close when no singleton is served any more.
+func newAlarm(ctx context.Context, args []string, log *slog.Logger) *alarm {
+	a := &alarm{args: args, timeout: onFailureTimeout, log: log}
+	a.ctx, a.stop = context.WithCancel(ctx)
+	a.queue = async.NewQueue(func(n int) { log.Error("too many failures at once; --on-failure was not run for some", "failures", n) })
+	return a
+}
+
+// watch returns a context in which singletons raise the alarm. kind is what it means that a
+// child has failed, as opposed to a run of a job.
+func (a *alarm) watch(ctx context.Context, kind digest.Kind) context.Context {
+	if a.args == nil {
+		return ctx
+	}
+	return child.WithAlarm(ctx, func(id string, failure highlander.Failure) {
+		a.queue.Call(func() { a.raise(id, kind, failure) })
+	})
+}
+
+// checkDeaths raises the alarm if a crash loop has begun in which the child takes its node with it.
+// Only the next holder can tell that, so call it when this node has acquired the id.
+func (a *alarm) checkDeaths(cluster highlander.Cluster, id string) {
+	inspector, ok := cluster.(highlander.Inspector)
+	if a.args == nil || !ok {
+		return
+	}
+
+	a.queue.Call(func() {
+		ctx, cancel := context.WithTimeout(a.ctx, a.timeout)
+		defer cancel()
+		report, _ := inspector.Inspect(ctx) // it is empty after an error
+		i := slices.IndexFunc(report.IDs, func(status highlander.IDStatus) bool { return status.ID == id })
+		if i < 0 || digest.DeathsInRow(report.IDs[i]) != child.CrashLoopFailures {
+			return
+		}
+
+		deaths := report.IDs[i].History[:child.CrashLoopFailures]
+		a.raise(id, digest.CrashLoop, highlander.Failure{
+			Node:  deaths[0].Node,
+			Error: "its holders die or freeze, one after the other",
+			InRow: len(deaths),
+			Since: deaths[len(deaths)-1].Time,
+		})
+	})
+}
+
+func (a *alarm) raise(id string, kind digest.Kind, failure highlander.Failure) {
+	if !failure.Tick.IsZero() {
+		kind = digest.RunFailed
+	}
+	if err := a.run(alarmEnviron(id, kind, failure)); err != nil {
+		a.log.Error("--on-failure has failed", "id", id, "error", err)
+	} else {
+		a.log.Info("--on-failure has run", "id", id, "problem", kind)
+	}
+}
+
+// run runs the command under a guard, so that nothing of it outlives its time-out or highlander.
+func (a *alarm) run(env []string) error {
+	if a.ctx.Err() != nil {
+		return errors.New("highlander has ended before its turn")
+	}
+	check, err := startCommandCheck(a.args, "", highlander.LeaseInfo{})
+	if err != nil {
+		return err
+	}
+	defer check.close()
+
+	ctx, cancel := context.WithTimeoutCause(a.ctx, a.timeout, fmt.Errorf("it was killed after %v", a.timeout))
+	defer cancel()
+	exit, said, err := check.runWith(ctx, env)
+	switch {
+	case err != nil:
+		return err
+	case exit.Code == 0:
+		return nil
+	case said == "":
+		return exit
+	}
+	return fmt.Errorf("%w: %s", exit, said)
+}
+
+// close waits for the commands that are due, but for no longer than one may take.
+func (a *alarm) close() {
+	defer time.AfterFunc(a.timeout, a.stop).Stop()
+	defer a.stop()
+	a.queue.Flush(a.timeout + async.FlushTime)
+}
+
+// alarmEnviron returns the environment of the command. A variable that does not apply is empty.
+func alarmEnviron(id string, kind digest.Kind, f highlander.Failure) []string {
+	formatTime := func(t time.Time) string {
+		if t.IsZero() {
+			return ""
+		}
+		return t.UTC().Format(time.RFC3339)
+	}
+	exitCode := ""
+	if f.ExitCode != 0 {
+		exitCode = strconv.Itoa(f.ExitCode)
+	}
+
+	env := environ(highlander.LeaseInfo{ID: id, Node: f.Node},
+		"HIGHLANDER_PROBLEM="+string(kind),
+		"HIGHLANDER_ERROR="+f.Error,
+		"HIGHLANDER_EXIT_CODE="+exitCode,
+		"HIGHLANDER_OUTPUT="+f.Output,
+		"HIGHLANDER_FAILURES="+strconv.Itoa(f.InRow),
+		"HIGHLANDER_SINCE="+formatTime(f.Since),
+		"HIGHLANDER_TICK="+formatTime(f.Tick),
+		"HIGHLANDER_MESSAGE="+strings.TrimSpace(fmt.Sprintf("%s: %s on %s: %s\n%s", id, kind, digest.Host(f.Node), f.Error, f.Output)),
+	)
+	return slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "HIGHLANDER_TOKEN=") })
+}
