@@ -18,36 +18,24 @@ import (
 //
 // A node that backs off or is not eligible passes /healthz and /readyz.
 func Health(s *highlander.Singleton) http.Handler {
-	mux := http.NewServeMux()
-	for path, isGood := range map[string]func(highlander.Status) bool{
-		"GET /healthz": isLive,
-		"GET /readyz":  func(st highlander.Status) bool { return st.Known },
-		"GET /holder":  func(st highlander.Status) bool { return st.State == highlander.Running },
-	} {
-		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
-			st := s.Status()
-			if !isGood(st) {
-				w.WriteHeader(http.StatusServiceUnavailable)
-			}
-			_, _ = fmt.Fprintln(w, describeStatus(st))
-			if st.Hung {
-				_, _ = fmt.Fprintln(w, "the child is unhealthy and does not stop")
-			}
-		})
-	}
-	return mux
+	return HealthOfAll(s)
 }
 
-// describeStatus returns the line of a probe for one singleton.
+// describeStatus returns what a probe says about one singleton.
 func describeStatus(st highlander.Status) string {
 	holder := fmt.Sprintf("held by %q", st.Holder.Node)
 	switch {
 	case !st.Known:
-		holder = "its holder is unknown"
+		holder = "its holder is unknown: the cluster does not answer"
 	case st.Holder.Node == "":
 		holder = "has no holder"
 	}
-	return fmt.Sprintf("%s is %v here, and %s", st.ID, st.State, holder)
+
+	text := fmt.Sprintf("%s is %v here, and %s", st.ID, st.State, holder)
+	if st.Hung {
+		text += "\nthe child is unhealthy and does not stop"
+	}
+	return text
 }
 
 func isLive(st highlander.Status) bool {

@@ -42,7 +42,8 @@ func TestProbesOfASupervisorCoverAllSingletonsAndJobs(t *testing.T) {
 		go func() { _ = app.Serve(t.Context()) }()
 		expect(200, "relay is running here, and held by \"a#1\"\nreport is running here, and held by \"a#1\"\n")
 		_ = node.Close()
-		expect(503, "relay is idle here, and its holder is unknown\nreport is idle here, and its holder is unknown\n")
+		expect(503, "relay is idle here, and its holder is unknown: the cluster does not answer\n"+
+			"report is idle here, and its holder is unknown: the cluster does not answer\n")
 	})
 }
 
