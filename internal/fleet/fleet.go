@@ -184,6 +184,11 @@ func (f *Fleet) Inspect(ctx context.Context, n highlander.Member) (highlander.Re
 	return gossip.Inspect(ctx, f.configFor(n))
 }
 
+// Send passes a message to the holder of an id that n can reach. It may be called like Look.
+func (f *Fleet) Send(ctx context.Context, n highlander.Member, id, message string) error {
+	return gossip.Send(ctx, f.configFor(n), id, message)
+}
+
 func (f *Fleet) configFor(n highlander.Member) gossip.Config {
 	return gossip.Config{Label: f.setup.Label, Join: []string{n.Addr}, Logger: quiet}
 }
