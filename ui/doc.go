@@ -1,14 +1,14 @@
-// Package ui shows a cluster as a web page: does each id run exactly once, on which node,
-// since when, who is next, what has happened, and how the runs of scheduled jobs went.
+// Package ui shows a cluster as a web page: whether the work is being done, and if not, why; where
+// each worker and scheduled job runs; and what has happened.
 //
 //	page := ui.New(ui.Of(cluster), ui.Options{})
 //	server.RegisterOnShutdown(page.Close)
 //	http.Handle("/highlander/", http.StripPrefix("/highlander", page))
 //
 // The page has no login. Whoever can open it sees the ids, the nodes, their addresses, and the
-// errors of scheduled jobs, so serve it where your metrics are. With
+// errors and last output of what has failed, so serve it where your metrics are. With
 //
-//	ui.Options{Move: ui.MoveOf(cluster)}
+//	ui.Options{Move: ui.MoveOf(cluster), Jobs: cron.NewClient(cluster)}
 //
-// they can also move an id to another node.
+// they can also move an id to another node, and run, stop, pause and resume jobs.
 package ui

@@ -54,7 +54,7 @@ func TestPageThatStartsAfterAnOutageShowsItUntilItIsForgotten(t *testing.T) {
 
 	watcher := c.Node("watcher")
 	page := newPage(t, ui.Of(watcher), ui.Options{})
-	expectJSON(t, page, `"spans":[],"state":"vacant"`, `"detail":"last on b, which found the child unhealthy"`,
+	expectJSON(t, page, `"spans":[]`, `"state":"vacant"`, `"detail":"last on b, which found the child unhealthy"`,
 		"mailer moved from a#1 to b#1: a#1 was asked to move it", "mailer runs nowhere: b#1 found the child unhealthy")
 
 	if err := watcher.(highlander.Inspector).Forget(t.Context(), "mailer"); err != nil {
@@ -102,7 +102,8 @@ func TestJobIsShownAndAnotherCheckpointIsNot(t *testing.T) {
 		expectJSON(t, newPage(t, ui.Of(c.Node("watcher")), ui.Options{}),
 			`"next":"2000-01-01T02:00:00Z"`, `"duration_ns":1000000000`, `"error":"no paper"`,
 			`{"kind":"last run failed","severity":"error","subject":"report","count":1,`,
-			`"state":"running","problem":"no standby"},{"id":"report"`)
+			`"failure":{"time":"2000-01-01T01:00:01Z","node":"b#1"`,
+			`"headline":"Work is not being done (report: last run failed)."`, `"state":"running"},{"id":"report"`)
 	})
 }
 

@@ -5,13 +5,12 @@ import (
 	"context"
 	"embed"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"io/fs"
 	"net/http"
 	"sync"
 	"time"
 
+	"highlander/cron"
 	"highlander/internal/digest"
 	"highlander/internal/retry"
 )
@@ -19,9 +18,6 @@ import (
 const (
 	lookEvery  = 10 * time.Second // while nobody has the page open, so that the history has no gap
 	lookWithin = 10 * time.Second // a cluster whose nodes have all died takes seconds to inspect
-	actWithin  = 30 * time.Second
-
-	maxFormSize = 16 << 10 // bytes
 )
 
 //go:embed static
@@ -35,6 +31,10 @@ type Options struct {
 	// Move lets whoever opens the page move an id to another node: see [MoveOf]. If it is nil,
 	// the page offers no moves.
 	Move func(ctx context.Context, id, to string) error
+
+	// Jobs lets whoever opens the page run, stop, pause and resume scheduled jobs: see
+	// [cron.NewClient]. If it is nil, the page offers none of that.
+	Jobs *cron.Client
 
 	// Act does what a Node's Actions offer.
 	Act func(ctx context.Context, node, action string) error
@@ -58,8 +58,9 @@ type Page struct {
 // New returns a page that follows a source until Close.
 func New(source Source, o Options) *Page {
 	p := &Page{source: source, message: message{
-		Title: cmp.Or(o.Title, "Highlander"),
-		Moves: o.Move != nil,
+		Title:      cmp.Or(o.Title, "Highlander"),
+		Moves:      o.Move != nil,
+		JobControl: o.Jobs != nil,
 		// An empty list is not null.
 		Problems: []digest.Problem{}, Nodes: []Node{}, IDs: []*row{}, News: []digest.Item{},
 	}}
@@ -69,6 +70,7 @@ func New(source Source, o Options) *Page {
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("GET /api/state", p.state)
 	mux.HandleFunc("POST /api/move", change(o.Move, "id", "to"))
+	mux.HandleFunc("POST /api/job", change(controlJob(o.Jobs), "id", "action"))
 	mux.HandleFunc("POST /api/act", change(o.Act, "node", "action"))
 	p.serve = http.NewCrossOriginProtection().Handler(mux)
 	p.looking.Go(func() {
@@ -105,7 +107,7 @@ func (p *Page) look() {
 	p.looked = time.Now()
 	p.encoded = nil
 	if err != nil {
-		p.message.Error = err.Error()
+		p.message.fail(err)
 		return
 	}
 	p.message.take(p.looked, view)
@@ -125,28 +127,4 @@ func (p *Page) state(w http.ResponseWriter, _ *http.Request) {
 	p.mu.Unlock()
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(text) // a browser that does not get the answer asks again
-}
-
-// change returns a handler that calls f with two values of a form.
-func change(f func(ctx context.Context, first, second string) error, first, second string) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if f == nil {
-			http.Error(w, "this page changes nothing", http.StatusForbidden)
-			return
-		}
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormSize)
-		// ParseMultipartForm drops the error of ParseForm if the form is not multipart.
-		if tooLarge := new(http.MaxBytesError); errors.As(errors.Join(r.ParseForm(), r.ParseMultipartForm(maxFormSize)), &tooLarge) {
-			http.Error(w, fmt.Sprintf("the request body is too large; at most %d bytes are allowed", maxFormSize), http.StatusRequestEntityTooLarge)
-			return
-		}
-
-		ctx, cancel := context.WithTimeout(r.Context(), actWithin)
-		defer cancel()
-		if err := f(ctx, r.FormValue(first), r.FormValue(second)); err != nil {
-			http.Error(w, err.Error(), http.StatusConflict)
-			return
-		}
-		w.WriteHeader(http.StatusNoContent)
-	}
 }

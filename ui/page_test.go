@@ -30,9 +30,9 @@ func serve(t *testing.T, source ui.Source, o ui.Options) string {
 }
 
 type message struct {
-	Error string
-	Nodes []struct{ Node string }
-	IDs   []struct {
+	Error, Severity string
+	Nodes           []struct{ Node string }
+	IDs             []struct {
 		ID    string
 		Next  string
 		Spans []struct {
@@ -68,14 +68,15 @@ func acquire(t *testing.T, n highlander.Cluster, id string) highlander.Lease {
 
 func TestPageFollowsATakeOver(t *testing.T) {
 	t.Run("inspector", func(t *testing.T) {
-		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return c })
+		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return c }, 1)
 	})
 	t.Run("no inspector", func(t *testing.T) {
-		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return struct{ highlander.Cluster }{c} })
+		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return struct{ highlander.Cluster }{c} }, 2)
 	})
 }
 
-func followTakeOver(t *testing.T, wrap func(highlander.Cluster) highlander.Cluster) {
+// followTakeOver expects so many lines of news in the end. With a history, a lease's end has one.
+func followTakeOver(t *testing.T, wrap func(highlander.Cluster) highlander.Cluster, lines int) {
 	c := highlandertest.New()
 	watcher := wrap(c.Node("watcher"))
 	a, other := acquire(t, c.Node("a"), "mailer"), acquire(t, c.Node("b"), "other")
@@ -95,7 +96,7 @@ func followTakeOver(t *testing.T, wrap func(highlander.Cluster) highlander.Clust
 	if len(m.IDs) != 2 || m.IDs[0].ID != "mailer" || len(m.IDs[0].Spans) != 2 {
 		t.Errorf("after the take-over the ids are %+v", m.IDs)
 	}
-	if len(m.News) != 2 || !strings.HasPrefix(m.News[0].Text, "mailer moved from a#1 to b#1") {
+	if len(m.News) != lines || !strings.HasPrefix(m.News[0].Text, "mailer moved from a#1 to b#1") {
 		t.Errorf("after the take-over the news is %+v", m.News)
 	}
 }
@@ -116,8 +117,8 @@ func TestTwoHoldersAreNews(t *testing.T) {
 
 func TestPageSaysWhyTheClusterCannotBeAsked(t *testing.T) {
 	source := func(context.Context) (ui.View, error) { return ui.View{}, errors.New("the server is away") }
-	if m := state(t, serve(t, source, ui.Options{})); m.Error != "the server is away" {
-		t.Errorf("the error is %q", m.Error)
+	if m := state(t, serve(t, source, ui.Options{})); m.Error != "the server is away" || m.Severity != "error" {
+		t.Errorf("the error is %q, with severity %q", m.Error, m.Severity)
 	}
 }
 

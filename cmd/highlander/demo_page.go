@@ -11,6 +11,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/httpserver"
+	"highlander/cron"
 	"highlander/internal/fleet"
 	"highlander/ui"
 )
@@ -43,6 +44,8 @@ var actions = map[string][]string{
 	fleet.CutOff: {actHeal, actKill},
 }
 
+var errNoNodeAnswers = errors.New("wake or heal a node first")
+
 // playOnPage serves the page until ctx ends.
 func playOnPage(ctx context.Context, addr string, out io.Writer) error {
 	ln, err := listenHTTP(ctx, addr)
@@ -60,7 +63,8 @@ func playOnPage(ctx context.Context, addr string, out io.Writer) error {
 	if err := s.begin(ctx); err != nil {
 		return err
 	}
-	page := ui.New(s.look, ui.Options{Title: "There can be only one", Act: s.act})
+	jobs := &cron.Client{Inspect: s.inspect, Send: s.send}
+	page := ui.New(s.look, ui.Options{Title: "There can be only one", Jobs: jobs, Act: s.act})
 	defer page.Close()
 	fmt.Fprintf(out, "Open http://%s/ and kill something. Ctrl-C ends it.\n", ln.Addr())
 	return httpserver.Serve(ctx, ln, page)
@@ -82,15 +86,39 @@ func (s *pageDemo) begin(ctx context.Context) error {
 	return nil
 }
 
-// look is a ui.Source. Each side of a netsplit is asked. The nodes come last: one that is
-// killed meanwhile must be gone when the page says why its ids have moved.
-func (s *pageDemo) look(ctx context.Context) (v ui.View, err error) {
-	sides := map[string]highlander.Member{} // a node of each side, by Node.State
+// sides returns a node of each side of a netsplit, by Node.State.
+func (s *pageDemo) sides() map[string]highlander.Member {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	sides := map[string]highlander.Member{}
 	for _, n := range s.fleet.Nodes {
 		sides[n.State] = n.Member
 	}
-	s.mu.Unlock()
+	return sides
+}
+
+// inspect and send reach the nodes that are neither frozen nor cut off, for a [cron.Client].
+func (s *pageDemo) inspect(ctx context.Context) (highlander.Report, error) {
+	n, found := s.sides()[""]
+	if !found {
+		return highlander.Report{}, errNoNodeAnswers
+	}
+	return s.fleet.Inspect(ctx, n)
+}
+
+func (s *pageDemo) send(ctx context.Context, id, message string) error {
+	n, found := s.sides()[""]
+	if !found {
+		return errNoNodeAnswers
+	}
+	return s.fleet.Send(ctx, n, id, message)
+}
+
+// look is a ui.Source. Each side of a netsplit is asked. The nodes come last: one that is
+// killed meanwhile must be gone when the page says why its ids have moved.
+func (s *pageDemo) look(ctx context.Context) (v ui.View, err error) {
+	sides := s.sides()
 	for _, state := range []string{"", fleet.CutOff} {
 		if sides[state].Addr == "" {
 			continue
@@ -118,6 +146,9 @@ func (s *pageDemo) look(ctx context.Context) (v ui.View, err error) {
 	v.Gaps = map[string]time.Duration{}
 	for _, n := range s.fleet.Nodes {
 		v.Nodes = append(v.Nodes, ui.Node{Member: n.Member, State: n.State, Actions: actions[n.State]})
+		if n.State == fleet.Frozen { // the others list it as a holder until their patience ends
+			v.Holders = slices.DeleteFunc(v.Holders, func(h highlander.Holder) bool { return h.Node == n.Member.Node })
+		}
 		for id, since := range n.Running {
 			if ended := s.fleet.Ended[id]; since.After(ended) && !ended.IsZero() {
 				v.Gaps[id] = since.Sub(ended)

@@ -128,8 +128,8 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 	t.Run("page", func(t *testing.T) {
 		page := browser(t)
 		must(t, chromedp.Do(page, chromedp.Navigate(start(t, "ui", "--http", "0", "--cluster", url).stdout.next("http://"))))
-		expectText(t, page, "#verdict.bad", "^mailer runs nowhere$")
-		expectText(t, page, "#problems", `^mailer: no holder since .*\d\d:\d\d:\d\d, last on m1, which stopped renewing$`)
+		expectText(t, page, "#verdict.bad", `^Work is not being done \(mailer: no holder\)`)
+		expectText(t, page, ".id.bad .problem", `^Since .*\d\d:\d\d:\d\d \(.*\), last on m1, which stopped renewing$`)
 		expectText(t, page, "#news", "mailer moved from m0 to m1: m0 was stopped")
 		saveScreenshot(t, page, "outage")
 	})

@@ -51,6 +51,18 @@ func ask[T any](t *testing.T, page context.Context, question chromedp.Action[T])
 	return answer
 }
 
+// click presses the button with a label, and confirms if it asks. A click at coordinates could miss
+// it, since rows change places.
+func click(t *testing.T, page context.Context, label string) {
+	t.Helper()
+	ask(t, page, chromedp.PollFunction[bool](`(label) => {
+		window.confirm = () => true;
+		const button = [...document.querySelectorAll("button:not([aria-disabled=true])")].find((b) => b.ariaLabel === label);
+		button?.click();
+		return Boolean(button);
+	}`, chromedp.WithPollingArgs(label), chromedp.WithPollingTimeout(safetyNet)))
+}
+
 // A person opens the page of the demo, kills the node that runs the mailer, and reads what
 // has happened.
 func TestPageShowsATakeOver(t *testing.T) {
@@ -64,31 +76,41 @@ func TestPageShowsATakeOver(t *testing.T) {
 	)
 	must(t, chromedp.Do(page, chromedp.Navigate(url)))
 	first := ask(t, page, chromedp.Poll[string](holder))
-	must(t, chromedp.Do(page, chromedp.Click(`[aria-label="kill -9 `+first+`"]`)))
+	click(t, page, "kill -9 "+first)
 	ask(t, page, chromedp.PollFunction[string](after, chromedp.WithPollingArgs(first)))
-	expectText(t, page, "#verdict.good", "^All 3 ids have one holder$")
+	expectText(t, page, "#verdict.good", "^All work is being done.$")
 	news := ask(t, page, chromedp.Poll[string](`[...document.querySelectorAll("#news li")].find((li) => li.textContent.includes("mailer moved"))?.textContent`))
 	if want := "moved from " + first + " to "; !strings.Contains(news, want) || !strings.Contains(news, first+" is gone") {
 		t.Errorf("the page says %q, not %q", news, want)
 	}
 
-	expectText(t, page, ".job", `^@every 3s \(UTC\): next tick .*✓ node-\d+ \d`)
+	expectText(t, page, ".schedule", `^@every 3s \(UTC\): next tick `)
+	expectText(t, page, ".results", "✓")
+	click(t, page, "pause report")
+	expectText(t, page, "#verdict.warn", "report: paused")
+	click(t, page, "resume report")
+	expectText(t, page, "#verdict.good", "^All work")
 
 	cut := ask(t, page, chromedp.Poll[string](holder))
 	press := func(button string, screenshotPause time.Duration) {
 		if *screenshot != "" { // let the timelines grow
 			time.Sleep(screenshotPause)
 		}
-		must(t, chromedp.Do(page, chromedp.Click(`[aria-label="`+button+`"]`)))
+		click(t, page, button)
 	}
 	press("cut off "+cut, 8*time.Second)
-	expectText(t, page, "#verdict.bad", `^(mailer runs|(2 of|All) 3 ids run) twice$`)
+	expectText(t, page, "#verdict.bad", `^Work is being done twice \(\w+: two holders`)
 	if *screenshot != "" {
 		saveScreenshot(t, page, "netsplit")
 		press("heal "+cut, 5*time.Second)
-		expectText(t, page, "#verdict.good", "one holder")
-		press("kill -9 "+ask(t, page, chromedp.Poll[string](holder)), 6*time.Second)
-		time.Sleep(4 * time.Second)
-		must(t, os.WriteFile(*screenshot, ask(t, page, chromedp.FullScreenshot(100)), 0o644))
+		expectText(t, page, "#verdict.good", "^All work")
+		frozen := ask(t, page, chromedp.Poll[string](holder))
+		press("freeze "+frozen, 6*time.Second)
+		ask(t, page, chromedp.PollFunction[string](after, chromedp.WithPollingArgs(frozen)))
+		press("kill -9 "+frozen, 2*time.Second)
+		time.Sleep(6 * time.Second)
+		expectText(t, page, "#verdict.good", "^All work")
+		must(t, chromedp.Do(page, chromedp.EmulateViewport(1280, 720)))
+		must(t, os.WriteFile(*screenshot, ask(t, page, chromedp.CaptureScreenshot()), 0o644))
 	}
 }

@@ -2,6 +2,7 @@ package digest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -101,30 +102,42 @@ type News struct {
 
 // event is like changes of different ids at about the same time.
 type event struct {
-	named []Change // the first maxNamed
-	ids   map[string]bool
+	first Change
+	ids   map[string]timing
+}
+
+// timing is what the changes of an event do not have in common.
+type timing struct {
+	time time.Time
+	gap  time.Duration
 }
 
 // Add adds changes. It sorts the slice.
 func (n *News) Add(changes []Change) {
 	slices.SortStableFunc(changes, func(a, b Change) int { return a.Time.Compare(b.Time) })
 	for _, c := range changes {
-		e := n.eventFor(c)
-		e.ids[c.ID] = true
-		if len(e.named) < maxNamed {
-			e.named = append(e.named, c)
-		}
+		n.eventFor(c).ids[c.ID] = timing{c.Time, c.Gap}
 	}
+}
+
+// Remove removes the change that tells of the end of a lease, so that a corrected one can be added.
+func (n *News) Remove(id string, end highlander.LeaseEnd) {
+	n.events = slices.DeleteFunc(n.events, func(e *event) bool {
+		if t, found := e.ids[id]; found && e.first.From == end.Node && t.time.Equal(end.Time) {
+			delete(e.ids, id)
+		}
+		return len(e.ids) == 0
+	})
 }
 
 // eventFor returns the event that a change belongs to, which may be a new one.
 func (n *News) eventFor(c Change) *event {
 	for _, e := range slices.Backward(n.events) {
 		// A change never joins an event that is older than the id's previous change.
-		if e.ids[c.ID] {
+		if _, found := e.ids[c.ID]; found {
 			break
 		}
-		if first := e.named[0]; first.Story == c.Story && c.Time.Sub(first.Time).Abs() <= groupWindow {
+		if e.first.Story == c.Story && c.Time.Sub(e.first.Time).Abs() <= groupWindow {
 			return e
 		}
 	}
@@ -132,7 +145,7 @@ func (n *News) eventFor(c Change) *event {
 	if len(n.events) == maxNews {
 		n.events = slices.Delete(n.events, 0, 1)
 	}
-	e := &event{ids: map[string]bool{}}
+	e := &event{first: c, ids: map[string]timing{}}
 	n.events = append(n.events, e)
 	return e
 }
@@ -142,11 +155,12 @@ func (n *News) Items() []Item {
 	items := []Item{}
 	for _, e := range slices.Backward(n.events) {
 		if len(e.ids) > maxNamed {
-			items = append(items, e.named[0].item(len(e.ids)))
+			items = append(items, e.first.item(len(e.ids)))
 			continue
 		}
-		for _, c := range e.named {
-			items = append(items, c.item(1))
+		for _, id := range slices.Sorted(maps.Keys(e.ids)) {
+			t := e.ids[id]
+			items = append(items, Change{ID: id, Time: t.time, Gap: t.gap, Story: e.first.Story}.item(1))
 		}
 	}
 	slices.SortStableFunc(items, func(a, b Item) int { return b.Time.Compare(a.Time) })

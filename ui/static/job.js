@@ -1,48 +1,71 @@
-"use strict";
-// Scheduled jobs: row.job is a cron.Status. The helpers are in page.js.
+// Scheduled jobs: row.job is a cron.Status.
 
-// results returns the runs that are going, and the last results, the newest first.
-function results(row) {
-  const open = [row.job.running, ...(row.job.earlier || [])].filter(Boolean);
+import { requestButton } from "./buttons.js";
+import { make, table } from "./dom.js";
+import { clock, duration, hostOf, since, timeText } from "./format.js";
+import { holdersOf, now } from "./state.js";
+
+const marks = { succeeded: "✓", failed: "✕", "timed-out": "✕", interrupted: "✕", running: "…", retrying: "↻" };
+
+// resultsOf returns the runs that are going, and the last results, the newest first.
+function resultsOf(row) {
+  const open = [row.job.running, ...(row.job.earlier ?? [])].filter(Boolean);
   // Without a holder the runs' node has died, and nobody has recorded that yet.
-  const going = running(row).length ? "running" : "interrupted";
+  const going = holdersOf(row).length ? "running" : "interrupted";
   return [...open.map((run) => ({ ...run, outcome: run.outcome ? "retrying" : going })), ...row.job.results];
 }
 
 function runTime(result) {
-  const ms = (result.duration_ns || 0) / 1e6;
-  if (!result.attempts || result.outcome === "running" || (!ms && result.outcome === "interrupted")) return "";
+  const ms = (result.duration_ns ?? 0) / 1e6;
+  if (result.outcome === "running") return result.started ? since(result.started) : "";
+  if (!result.attempts || (!ms && result.outcome === "interrupted")) return "";
   if (ms < 1000) return Math.round(ms) + " ms";
   return ms < 60_000 ? (ms / 1000).toFixed(1) + " s" : duration(ms);
 }
 
 const outcomeOf = (result) => (result.ticks > 1 ? `${result.ticks.toLocaleString()} ${result.outcome}` : result.outcome);
 
-const backgroundOf = (result) => result.background && "background processes " + result.background;
+function notesOf(result) {
+  const attempts = result.attempts > 1 && result.attempts + " attempts";
+  const background = result.background && "background processes " + result.background;
+  return [result.manual && "triggered", attempts, background, result.error].filter(Boolean);
+}
+
+const summaryOf = (result) => [outcomeOf(result), runTime(result), hostOf(result.node)].filter(Boolean).join(", ");
 
 function nextTick(job) {
   if (job.paused) return ["paused"];
   if (job.schedule.toLowerCase() === "@reboot") return ["runs at each take-over"];
-  if (Date.parse(job.last) > now() + 5000) return ["the last tick is in the future, at ", clock(job.last), "; see highlander cron reset"];
   if (!job.next) return ["no further tick"];
   const wait = Date.parse(job.next) - now();
-  if (wait < -5000) return ["overdue since ", clock(job.next)];
-  return ["next tick ", clock(job.next), `, in ${duration(wait)}`];
+  return ["next tick ", clock(job.next), wait > 0 && `, in ${duration(wait)}`];
 }
 
-// drawJob shows the schedule, the next tick, and a label for each result.
-function drawJob(row) {
-  const labels = results(row).map((result) => {
-    const title = [new Date(result.tick).toLocaleString(), outcomeOf(result), backgroundOf(result), result.error].filter(Boolean).join(", ");
-    const words = [result.outcome === "succeeded" ? "✓" : outcomeOf(result), short(result.node || ""), runTime(result)];
-    return make("span", { class: "result " + result.outcome, title }, words.filter(Boolean).join(" "));
-  });
-  return make("p", { class: "wide job" }, make("span", {}, make("code", {}, row.job.schedule), ` (${row.job.zone}): `, ...nextTick(row.job)), ...labels);
+// drawJob shows the schedule, a mark for each result with the newest on the right, and that one in words.
+export function drawJob(row) {
+  const results = resultsOf(row);
+  const drawMark = (result) => {
+    const title = [timeText(result.tick), summaryOf(result), ...notesOf(result)].join(", ");
+    return make("span", { class: "result " + result.outcome, role: "img", title }, marks[result.outcome] ?? "–");
+  };
+  return [
+    make("p", { class: "note schedule" }, make("code", {}, row.job.schedule), ` (${row.job.zone}): `, nextTick(row.job)),
+    make("p", { class: "note results" }, results.toReversed().map(drawMark), make("span", {}, results.length ? summaryOf(results[0]) : "no run yet")),
+  ];
 }
 
-function drawResults(row) {
-  return table(["tick", "node", "duration", "outcome", ""], results(row).map((result) => {
-    const notes = [result.manual && "triggered", result.attempts > 1 && result.attempts + " attempts", backgroundOf(result), result.error];
-    return [clock(result.tick), short(result.node || ""), runTime(result), outcomeOf(result), notes.filter(Boolean).join(", ")];
-  }));
+export function drawResults(row) {
+  return table(["tick", "host", "duration", "outcome", ""], resultsOf(row).map((result) =>
+    [clock(result.tick), hostOf(result.node), runTime(result), outcomeOf(result), notesOf(result).join(", ")]));
+}
+
+// jobButtons returns the same three buttons whatever the job is doing, so that none moves under the
+// pointer. The job's holder refuses what does not apply.
+export function jobButtons({ id, job }) {
+  const button = (text, action, done, question) => requestButton(text, id, { url: "api/job", values: { id, action }, done: `${id} ${done}.`, question });
+  return [
+    button("run now", "trigger", "was triggered", `Run ${id} now?`),
+    job.paused ? button("resume", "resume", "is resumed") : button("pause", "pause", "is paused"),
+    button("stop", "stop", "was told to stop", `Stop the runs of ${id} that are going?`),
+  ];
 }

@@ -1,0 +1,91 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"highlander"
+	"highlander/internal/digest"
+)
+
+// twoHolders is the one problem that [digest.Assess] cannot see: a report has one holder for each
+// id, and only a source that asks both sides of a netsplit shows more.
+const twoHolders digest.Kind = "two holders"
+
+// fail records that the cluster cannot be asked.
+func (m *message) fail(err error) {
+	m.Error = err.Error()
+	m.Severity, m.Headline = digest.Error, "The cluster does not answer."
+}
+
+// assess sets the problems of all rows, and the headline.
+func (m *message) assess(sightings map[string]sighting) {
+	ids := make([]highlander.IDStatus, len(m.IDs))
+	for i, r := range m.IDs {
+		ids[i] = r.statusToAssess(sightings[r.ID])
+	}
+	assessment := digest.Assess(ids, m.Seen)
+
+	var doubled []digest.Problem
+	for _, r := range m.IDs {
+		problem, _ := assessment.ProblemOf(r.ID)
+		if holders := sightings[r.ID].holders; len(holders) > 1 {
+			problem = twoHoldersProblem(holders)
+			doubled = append(doubled, problem)
+		}
+		r.Problem, r.Severity, r.ProblemSince, r.ProblemDetail = problem.Kind, problem.Severity, problem.Since, problem.Detail
+	}
+
+	m.Severity, m.Headline, m.Problems = assessment.Severity(), assessment.Headline(), assessment.Problems
+	switch {
+	case len(doubled) > 0:
+		m.putFirst(doubled)
+	case m.Severity == digest.OK && slices.ContainsFunc(m.IDs, func(r *row) bool { return r.State == "" }):
+		m.Headline = "Every id has a holder." // the source does not say whether the children fail
+	}
+}
+
+// statusToAssess returns the status of the id with the holder that the page shows. For an id that
+// View.IDs does not list, it is made from what the page has seen.
+func (r *row) statusToAssess(s sighting) highlander.IDStatus {
+	status := s.status
+	status.ID, status.Holder = r.ID, highlander.Holder{}
+	if len(s.holders) > 0 {
+		status.Holder = s.holders[0]
+		if !s.isListed() {
+			// Without a report, an empty Next may only mean that the cluster does not know.
+			status.Holder.Next = cmp.Or(status.Holder.Next, "unknown")
+		}
+	} else if g := r.openGap(); g != nil && len(status.History) == 0 {
+		status.History = []highlander.LeaseEnd{{Time: g.From}}
+	}
+	return status
+}
+
+func twoHoldersProblem(holders []highlander.Holder) digest.Problem {
+	var hosts []string
+	for _, h := range holders {
+		hosts = append(hosts, digest.Host(h.Node))
+	}
+	latest := slices.MaxFunc(holders, func(a, b highlander.Holder) int { return a.Since.Compare(b.Since) })
+	return digest.Problem{
+		Kind: twoHolders, Severity: digest.Error, Subject: latest.ID, Count: 1,
+		Since: latest.Since, Detail: "on " + strings.Join(hosts, " and "),
+	}
+}
+
+// putFirst puts the ids with two holders before all other problems.
+func (m *message) putFirst(doubled []digest.Problem) {
+	which := fmt.Sprintf("%s: %s", doubled[0].Subject, twoHolders)
+	if len(doubled) > 1 {
+		which += fmt.Sprintf(", and %d more", len(doubled)-1)
+	}
+
+	headline := fmt.Sprintf("Work is being done twice (%s).", which)
+	if m.Severity == digest.Error {
+		headline += " " + m.Headline
+	}
+	m.Severity, m.Headline, m.Problems = digest.Error, headline, append(doubled, m.Problems...)
+}

@@ -1,0 +1,167 @@
+package ui
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/digest"
+)
+
+// message is the answer of /api/state: what a cluster looks like, and has looked like for a while.
+type message struct {
+	Title string    `json:"title"`
+	Time  time.Time `json:"time"`            // of the server
+	Error string    `json:"error,omitempty"` // why the cluster cannot be asked
+	Seen  time.Time `json:"seen,omitzero"`   // when it last answered; nodes, ids and problems are of that time
+
+	Moves      bool `json:"moves"`       // ids can be moved
+	JobControl bool `json:"job_control"` // jobs can be run, stopped, paused and resumed
+
+	Severity digest.Severity  `json:"severity"`
+	Headline string           `json:"headline"`
+	Problems []digest.Problem `json:"problems"` // the most urgent first
+	Nodes    []Node           `json:"nodes"`
+	IDs      []*row           `json:"ids"`
+	News     []digest.Item    `json:"news"` // the latest first
+
+	news digest.News
+
+	// remembers is set once the cluster has listed the end of a lease. An embedded cluster whose
+	// coordinator is of the first release lists only holders, so an id that leaves its list has
+	// not been forgotten.
+	remembers bool
+}
+
+// row is an id and who has run it.
+type row struct {
+	ID   string `json:"id"`
+	Meta string `json:"meta,omitempty"`
+	Next string `json:"next,omitempty"`
+	timeline
+
+	// Its most urgent problem, if it has one.
+	Problem       digest.Kind     `json:"problem,omitempty"`
+	Severity      digest.Severity `json:"severity,omitempty"`
+	ProblemSince  time.Time       `json:"problem_since,omitzero"`
+	ProblemDetail string          `json:"problem_detail,omitempty"`
+
+	// The rest comes from View.IDs.
+	State        highlander.IDState    `json:"state,omitempty"`
+	Failures     int                   `json:"failures,omitempty"`
+	Failure      *highlander.Failure   `json:"failure,omitempty"`
+	Priority     int64                 `json:"priority,omitempty"`
+	NextPriority int64                 `json:"next_priority,omitempty"`
+	History      []highlander.LeaseEnd `json:"history,omitempty"`
+	Job          *cron.Status          `json:"job,omitempty"`
+	JobError     string                `json:"job_error,omitempty"` // why the state of a job cannot be read
+}
+
+// sighting is what one view shows of an id.
+type sighting struct {
+	time    time.Time
+	holders []highlander.Holder
+	status  highlander.IDStatus // zero unless View.IDs lists it
+	gap     time.Duration       // from View.Gaps
+}
+
+func (s sighting) isListed() bool { return s.status.ID != "" }
+
+// sightingsOf returns what a view shows, by id.
+func sightingsOf(v View) map[string]sighting {
+	sightings := make(map[string]sighting, len(v.IDs))
+	for _, status := range v.IDs {
+		sightings[status.ID] = sighting{status: status}
+	}
+	for _, holder := range v.Holders {
+		s := sightings[holder.ID]
+		s.holders, s.gap = append(s.holders, holder), v.Gaps[holder.ID]
+		sightings[holder.ID] = s
+	}
+	return sightings
+}
+
+// take updates the message from a view.
+func (m *message) take(now time.Time, v View) {
+	m.Error = ""
+	m.Nodes = append([]Node{}, v.Nodes...)
+	m.remembers = m.remembers || slices.ContainsFunc(v.IDs, func(id highlander.IDStatus) bool { return len(id.History) > 0 })
+	sightings := sightingsOf(v)
+	m.addRows(sightings)
+
+	var changes []digest.Change
+	for _, r := range m.IDs {
+		s, found := sightings[r.ID]
+		if m.remembers && r.State != "" && !found { // it was forgotten
+			*r = row{}
+			continue
+		}
+		s.time = now
+		changes = append(changes, m.updateRow(r, s)...)
+	}
+	m.IDs = slices.DeleteFunc(m.IDs, func(r *row) bool { return len(r.Spans) == 0 && r.State == "" })
+
+	m.news.Add(changes)
+	m.News = m.news.Items()
+	m.Seen = now
+	m.assess(sightings)
+}
+
+// addRows adds a row for each id that has none.
+func (m *message) addRows(sightings map[string]sighting) {
+	known := make(map[string]bool, len(m.IDs))
+	for _, r := range m.IDs {
+		known[r.ID] = true
+	}
+	for id := range sightings {
+		if !known[id] {
+			m.IDs = append(m.IDs, &row{ID: id, timeline: timeline{Spans: []span{}}})
+		}
+	}
+	slices.SortFunc(m.IDs, func(a, b *row) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// updateRow takes over a sighting, and returns the changes that are news.
+func (m *message) updateRow(r *row, s sighting) []digest.Change {
+	diff := compareHistories(r.History, s.status.History)
+	recorded := m.recordedChanges(r, s, diff)
+	moved := r.follow(m.Seen, s, diff)
+	r.setFacts(s)
+	defer r.dropOld(s.time)
+
+	// The cluster's record is preferred: it has the reasons, and what happened between two looks.
+	// It cannot tell of two holders.
+	switch {
+	case len(recorded) > 0 && len(s.holders) <= 1:
+		return recorded
+	case moved && !m.Seen.IsZero():
+		return []digest.Change{m.observedChange(r, s)}
+	}
+	return nil
+}
+
+// setFacts takes over what the cluster knows of the id.
+func (r *row) setFacts(s sighting) {
+	r.Next = ""
+	for _, h := range s.holders {
+		r.Next, r.Meta = cmp.Or(h.Next, r.Next), h.Meta
+	}
+
+	r.State = s.status.State
+	r.Failures = s.status.Failures
+	r.Failure = s.status.Failure
+	r.Priority = s.status.Priority
+	r.NextPriority = s.status.NextPriority
+	r.History = s.status.History
+
+	r.Job, r.JobError = nil, ""
+	switch job, err := cron.DecodeStatus(s.status.Checkpoint); {
+	case err == nil:
+		r.Job = &job
+	case !errors.Is(err, cron.ErrNotJob):
+		r.JobError = err.Error()
+	}
+}

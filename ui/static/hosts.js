@@ -1,0 +1,43 @@
+// The nodes, grouped by host.
+
+import { requestButton, shorten } from "./buttons.js";
+import { $, make, update } from "./dom.js";
+import { colourOf, hostOf, nameAmong } from "./format.js";
+import { holdersOf, state } from "./state.js";
+
+const shownHosts = 12;
+const namedIDs = 4; // more are counted
+
+export function drawHosts() {
+  const hosts = new Map();
+  for (const node of state.nodes) {
+    const name = hostOf(node.node);
+    if (!hosts.has(name)) hosts.set(name, { name, nodes: [], ids: [] });
+    hosts.get(name).nodes.push(node);
+  }
+  for (const row of state.ids) {
+    for (const holder of holdersOf(row)) hosts.get(hostOf(holder.node))?.ids.push(row.id);
+  }
+
+  const cards = shorten("hosts", [...hosts.values()], shownHosts, drawHost);
+  update($("hosts"), cards.length ? cards : make("li", { class: "none" }, "No node is known."));
+}
+
+function drawHost({ name, nodes, ids }) {
+  const title = nodes.map((node) => [node.node, node.addr, node.release].filter(Boolean).join(", ")).join("\n");
+  const work = ids.length === 0 ? "stands by" : "runs " + (ids.length <= namedIDs ? ids.join(", ") : ids.length.toLocaleString() + " ids");
+  return make("li", { class: "host " + colourOf(name), title },
+    make("h3", {}, make("b", {}, name), " ", nodes.length > 1 ? make("small", {}, nodes.length + " nodes") : drawState(nodes[0])),
+    make("p", { class: "note" }, work),
+    nodes.map((node) => drawNode(node, nodes)));
+}
+
+const drawState = (node) => node.state && make("span", { class: "badge warn" }, node.state);
+
+// drawNode shows the buttons of a node. Among several on a host, it also has its name and state.
+function drawNode(node, nodes) {
+  const name = nameAmong(node.node, nodes.map((other) => other.node));
+  const buttons = (node.actions ?? []).map((action) => requestButton(action, name, { url: "api/act", values: { node: node.node, action } }));
+  const label = nodes.length > 1 && (node.state || node.actions) && [make("small", {}, name), drawState(node)];
+  return make("div", { class: "actions" }, label, buttons);
+}
