@@ -59,8 +59,8 @@ type Config struct {
 	Advertise string
 
 	// Join lists nodes to join, host:port, or host if it uses the port in Bind; one is
-	// enough. A host may be a DNS name with many records. This node may be among them. The
-	// search for them goes on until Close.
+	// enough. A host is written as in a URL, and may be a DNS name with many records. This
+	// node may be among them. The search for them goes on until Close.
 	Join []string
 
 	// Keys encrypt all traffic: 16, 24 or 32 bytes each for AES-128, -192 or
@@ -230,12 +230,17 @@ func parseIPPort(text string) (netip.AddrPort, error) {
 	return addr, err
 }
 
-// withPort returns addr with that port if it has none.
+// withPort returns addr as HOST:PORT, with the given port if it has none. Without a port, an IPv6
+// address needs no brackets.
 func withPort(addr string, otherwise uint16) (string, error) {
-	host, port, err := net.SplitHostPort(addr)
-	if !strings.Contains(addr, ":") || net.ParseIP(addr) != nil {
-		host, port, err = addr, strconv.Itoa(int(otherwise)), nil
+	if ip, err := netip.ParseAddr(addr); err == nil && !strings.Contains(ip.Zone(), ":") {
+		return netip.AddrPortFrom(ip, otherwise).String(), nil
 	}
+	if !strings.Contains(addr, ":") || strings.HasSuffix(addr, "]") {
+		addr += ":" + strconv.Itoa(int(otherwise))
+	}
+
+	host, port, err := net.SplitHostPort(addr)
 	n, portErr := strconv.ParseUint(port, 10, 16)
 	if err != nil || portErr != nil || n == 0 || host == "" || strings.Contains(host, "..") || strings.ContainsAny(host, " /@") {
 		return "", errors.New("HOST and HOST:PORT are allowed, with a port other than 0")

@@ -48,6 +48,9 @@ func TestConfigSaysWhatIsWrong(t *testing.T) {
 		{gossip.Config{Bind: loopback, Join: []string{":7946"}}, `join ":7946": HOST and HOST:PORT are allowed, with a port other than 0`},
 		{gossip.Config{Bind: loopback, Join: []string{"a:b"}}, `join "a:b": HOST and HOST:PORT are allowed, with a port other than 0`},
 		{gossip.Config{Bind: loopback, Join: []string{"a:0"}}, `join "a:0": HOST and HOST:PORT are allowed, with a port other than 0`},
+		{gossip.Config{Bind: loopback, Join: []string{"[]"}}, `join "[]": HOST and HOST:PORT are allowed, with a port other than 0`},
+		{gossip.Config{Bind: loopback, Join: []string{"[::1"}}, `join "[::1": HOST and HOST:PORT are allowed, with a port other than 0`},
+		{gossip.Config{Bind: loopback, Join: []string{"fe80::1%eth0:7"}}, `join "fe80::1%eth0:7": HOST and HOST:PORT are allowed, with a port other than 0`},
 		{gossip.Config{Bind: loopback, Join: []string{"a:1:2"}}, `join "a:1:2": HOST and HOST:PORT are allowed, with a port other than 0`},
 
 		{gossip.Config{Bind: loopback, Keys: [][]byte{key, make([]byte, 15)}}, `key 2 has 15 bytes; 16, 24 and 32 are allowed`},

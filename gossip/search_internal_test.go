@@ -3,6 +3,7 @@ package gossip
 import (
 	"io"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -49,6 +50,35 @@ func TestAddressToJoinHasThePortOfThisNode(t *testing.T) {
 		cfg, err := Config{Bind: bind, Join: []string{"host", "host:7001"}}.withDefaults()
 		if err != nil || cfg.Join[0] != want || cfg.Join[1] != "host:7001" {
 			t.Errorf("bound to %q, it looks at %q, %v; want %s", bind, cfg.Join, err, want)
+		}
+	}
+}
+
+func TestJoinTakesEveryFormOfAHost(t *testing.T) {
+	for host, want := range map[string]string{
+		"db":                 "db",
+		"DB-1.Example.COM":   "DB-1.Example.COM",
+		"db.example.com.":    "db.example.com.",
+		"tasks.app_db":       "tasks.app_db",
+		"192.0.2.1":          "192.0.2.1",
+		"[2001:db8::1]":      "[2001:db8::1]",
+		"[2001:DB8:0::1]":    "[2001:DB8:0::1]",
+		"[::ffff:192.0.2.1]": "[::ffff:192.0.2.1]",
+		"[fe80::1%25eth0.5]": "[fe80::1%eth0.5]",
+		"%5B2001:db8::1%5D":  "[2001:db8::1]",
+	} {
+		cfg, err := ParseURL("gossip://127.0.0.1:7000?join=" + host + "," + host + ":7001")
+		if err == nil {
+			cfg, err = cfg.withDefaults()
+		}
+		if want := []string{want + ":7000", want + ":7001"}; err != nil || !slices.Equal(cfg.Join, want) {
+			t.Errorf("join=%s: it looks at %q, %v; want %q", host, cfg.Join, err, want)
+		}
+	}
+
+	for bare, want := range map[string]string{"2001:db8::1": "[2001:db8::1]:7000", "fe80::1%eth0": "[fe80::1%eth0]:7000"} {
+		if got, err := withPort(bare, 7000); got != want {
+			t.Errorf("join=%s: it looks at %q, %v; want %s", bare, got, err, want)
 		}
 	}
 }
