@@ -106,12 +106,22 @@ func Join(ctx context.Context, cfg Config) (*Cluster, error) {
 	c.updateMeta()
 	c.running.Go(c.search.run)
 	c.waitForCheckpoints(ctx)
-	if members := c.agent.state().members; len(members) > 1 {
-		c.log.Info("joined the cluster", "nodes", len(members), "coordinator", c.agent.state().coordinator.Name)
-	} else {
+	c.logStart()
+	return c, nil
+}
+
+// logStart logs whether this node has joined a cluster or started one.
+func (c *Cluster) logStart() {
+	s, unanswered := c.agent.state(), c.search.unanswered()
+	switch {
+	case len(s.members) > 1:
+		c.log.Info("joined the cluster", "nodes", len(s.members), "coordinator", s.coordinator.Name)
+	case len(unanswered) > 0 && c.cfg.Expect == 0:
+		c.log.Warn("no other node in join answered, so this one starts a cluster and may run a second child; "+
+			"check join, or set expect to more than half of the nodes", "addr", c.Addr(), "join", strings.Join(unanswered, ","))
+	default:
 		c.log.Info("found no other node; this one starts the cluster", "addr", c.Addr())
 	}
-	return c, nil
 }
 
 // open binds and starts everything but the search for others.

@@ -121,6 +121,48 @@ func TestAddressThatDoesNotAnswerIsTriedForEver(t *testing.T) {
 	w.see(2, c, other)
 }
 
+func TestNodeWarnsWhenItStartsAClusterThoughJoinHasOthers(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		listsOther bool
+		expect     int
+		want       string
+	}{
+		"the other is down":    {listsOther: true, want: `level=WARN msg="no other node in join answered`},
+		"it lists only itself": {want: `level=INFO msg="found no other node`},
+		"it is to start alone": {listsOther: true, expect: 1, want: `level=INFO msg="found no other node`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			own, other := bind(t, 0), bind(t, 0)
+			addrs := []string{addrOf(own)}
+			if test.listsOther {
+				addrs = append(addrs, addrOf(other))
+			}
+			_ = other.port.Close()
+
+			if _, err := w.tryJoinAs(t.Context(), gossip.Config{Expect: test.expect}.StartingAlone(), own, "a", addrs...); err != nil {
+				t.Fatal(err)
+			}
+			w.awaitLog(test.want, 1)
+		})
+	}
+}
+
+func TestNodeJoinsAHostInBracketsWithoutAPort(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	first := w.join("a")
+	cfg := w.config.Meeting()
+	cfg.Bind = first.Addr() // only its port counts
+	second, err := w.tryJoinAs(t.Context(), cfg, bind(t, 0), "b", "[::FFFF:"+ownIP+"]")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.see(2, first, second)
+}
+
 // The DNS record may appear later, as for a replica that starts at the same time.
 func TestNodeWaitsWhileNoSeedResolves(t *testing.T) {
 	t.Parallel()

@@ -39,6 +39,7 @@ type search struct {
 
 type seed struct {
 	addr     string // host:port
+	failed   bool   // at the last visit, one of its addresses led to no node
 	reminder reminder
 }
 
@@ -127,12 +128,25 @@ func (s *search) round() []result {
 			if !s.c.cfg.local && s.c.ctx.Err() == nil {
 				s.mu.Lock() // an earlier round may still run
 				defer s.mu.Unlock()
+				seed.failed = results[i].kind != found
 				seed.warn(results[i], s.c.log)
 			}
 		})
 	}
 	visits.Wait()
 	return results
+}
+
+// unanswered returns the seeds whose last visit failed.
+func (s *search) unanswered() (addrs []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, seed := range s.seeds {
+		if seed.failed {
+			addrs = append(addrs, seed.addr)
+		}
+	}
+	return addrs
 }
 
 func (s *search) forget(n lostNode) {
