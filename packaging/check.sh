@@ -54,4 +54,22 @@ await "$root/ran" '^check/job$'
 kill "$node"
 wait "$node" || fail "the unit for a crontab exited with $?: $(cat "$root/log")"
 
-echo "$deb is good"
+# The image has the package's command, under both of its indexes.
+image=$(echo highlander_*_linux_"$(go env GOARCH)".oci.tar)
+mkdir -p "$root/image/files"
+tar -xf "$image" -C "$root/image"
+(
+	cd "$root/image"
+	blob() { echo "blobs/$(jq -r "$2" "$1" | tr : /)"; }
+	for file in blobs/sha256/*; do echo "${file##*/}  $file"; done | shasum -a 256 --check --quiet
+	manifest=$(blob index.json '.manifests[0].digest')
+	config=$(blob "$manifest" .config.digest)
+	[ "$(jq -r '.[0].Config' manifest.json)" = "$config" ] || fail "the two indexes of $image differ"
+	[[ $(jq -r .config.User "$config") =~ ^[1-9][0-9]*: ]] || fail "the user of $image is root, or not a number"
+
+	for layer in $(jq -r '.[0].Layers[]' manifest.json); do tar -xzf "$layer" -C files; done
+	cmp "files$(jq -r '.config.Entrypoint[0]' "$config")" "$root/usr/bin/highlander"
+	grep -q 'BEGIN CERTIFICATE' files/etc/ssl/certs/ca-certificates.crt || fail "$image has no CA certificates"
+)
+
+echo "$deb and $image are good"

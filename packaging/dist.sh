@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the archives and packages for each OS/ARCH in the arguments into dist/.
+# Builds the archives, packages and images for each OS/ARCH in the arguments into dist/.
 # Run it through "make dist", which installs nfpm and sets $NFPM.
 set -euo pipefail
 umask 022
@@ -46,6 +46,8 @@ for shell in bash fish zsh; do
 	"$work/host" completion "$shell" >"$work/common/completions/highlander.$shell"
 done
 cp LICENSE "$work/common"
+mkdir -p "$work/image/usr/share/doc/highlander"
+cp LICENSE "$work/image/usr/share/doc/highlander"
 
 for platform; do
 	name=highlander_${VERSION#v}_${platform/\//_}
@@ -62,6 +64,9 @@ for platform; do
 		for format in deb rpm; do
 			"$NFPM" package --config packaging/nfpm.yaml --packager "$format" --target dist
 		done
+		# The tag of an image may have no plus sign.
+		go run ./packaging/image -name "localhost/highlander:${VERSION//+/_}" -arch "$ARCH" \
+			-o "dist/$name.oci.tar" "$FILES/highlander" "$work/image"
 	fi
 done
 

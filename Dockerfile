@@ -1,0 +1,19 @@
+# The image that "make dist" writes as an archive, built from a checkout instead:
+#
+#   docker build --tag localhost/highlander:v1.0.0 --build-arg VERSION=v1.0.0 .
+#
+# It has the command and CA certificates, and no shell. See docs/kubernetes.md.
+FROM --platform=$BUILDPLATFORM docker.io/library/golang:1.26 AS build
+ARG TARGETARCH
+ARG VERSION
+WORKDIR /src
+COPY . .
+RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -o /highlander \
+	-ldflags "-s -w -X $(go list .)/internal/release.version=$VERSION" ./cmd/highlander
+
+FROM scratch
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /highlander /usr/bin/
+ENV PATH=/usr/bin:/bin
+USER 65532:65532
+ENTRYPOINT ["/usr/bin/highlander"]

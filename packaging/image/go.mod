@@ -1,0 +1,12 @@
+module highlander/packaging/image
+
+go 1.26.0
+
+require (
+	github.com/opencontainers/go-digest v1.0.0
+	github.com/opencontainers/image-spec v1.1.1
+	golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
+	oras.land/oras-go/v2 v2.7.0
+)
+
+require golang.org/x/sync v0.24.0 // indirect
