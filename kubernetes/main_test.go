@@ -75,7 +75,7 @@ func startServer(t testing.TB) *servers.Kubernetes {
 }
 
 // namespace is one of its own for a test, with an account that has the rights of
-// docs/kubernetes-rbac.yaml and no others.
+// deploy/kubernetes/rbac/rbac.yaml and no others.
 type namespace struct {
 	t      testing.TB
 	server *rest.Config // for the administrator

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// rights are what is in docs/kubernetes-rbac.yaml, applied in a namespace. All
+// rights are what is in deploy/kubernetes/rbac/rbac.yaml, applied in a namespace. All
 // nodes of the tests have these rights, and no others.
 type rights struct {
 	t         testing.TB
@@ -30,7 +30,7 @@ type rights struct {
 func grantRights(t testing.TB, admin clientset.Interface, namespace string) *rights {
 	t.Helper()
 	r := &rights{t: t, admin: admin, namespace: namespace}
-	manifest, err := os.ReadFile("../docs/kubernetes-rbac.yaml")
+	manifest, err := os.ReadFile("../deploy/kubernetes/rbac/rbac.yaml")
 	must(t, err)
 	documents := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(manifest)))
 	for {

@@ -1,7 +1,4 @@
-# What highlander needs in Kubernetes, and nothing more. Apply it in the namespace
-# of the program:
-#
-#   kubectl apply -n NAMESPACE -f kubernetes-rbac.yaml
+# The rights that Highlander needs for leases in its namespace, and no others.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,0 +1,26 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: cron
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: cron}}
+  template:
+    metadata: {labels: {app: cron}}
+    spec:
+      serviceAccountName: highlander
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      terminationGracePeriodSeconds: 30  # keep it above --drain (20s) plus --shutdown (5s)
+      containers:
+        - name: cron
+          image: registry.example/app:1  # yours, with highlander, /bin/sh and the jobs' programs in it
+          command: [highlander, cron, --id, cron, --file, /etc/highlander/crontab, --priority, newest, --http, ":7980"]
+          env:
+            - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
+          readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
+          livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: crontab, mountPath: /etc/highlander}  # with a subPath, edits would not arrive
+      volumes:
+        - {name: crontab, configMap: {name: crontab}}

@@ -1,0 +1,30 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      serviceAccountName: highlander
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      initContainers:
+        - name: highlander
+          restartPolicy: Always  # a sidecar: it starts before the program, and stops after it
+          image: registry.example/highlander:1  # your copy of Highlander's image
+          # Without --health-url, a pod whose program has died would go on leading.
+          args: [elect, --id, web, --priority, newest, --http, ":4040", --health-url, "http://127.0.0.1:8080/", --health-interval, 5s]
+          env:
+            - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
+          readinessProbe: {httpGet: {path: /readyz, port: 4040}, periodSeconds: 2, timeoutSeconds: 5}
+          livenessProbe: {httpGet: {path: /healthz, port: 4040}, timeoutSeconds: 5}
+          resources: {requests: {cpu: 10m, memory: 32Mi}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+      containers:
+        - name: web
+          image: registry.example/app:1  # yours; it asks http://127.0.0.1:4040/leader
+          command: [/usr/bin/web]
+          readinessProbe: {httpGet: {path: /, port: 8080}, periodSeconds: 2, timeoutSeconds: 5}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -1,0 +1,28 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: embedded
+spec:
+  replicas: 3
+  minReadySeconds: 5  # time for a new pod to copy history and checkpoints
+  selector: {matchLabels: {app: embedded}}
+  template:
+    metadata: {labels: {app: embedded}}
+    spec:
+      automountServiceAccountToken: false  # Highlander does not use the API server
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      containers:
+        - name: worker
+          image: registry.example/app:1  # yours, with highlander in it
+          command: [highlander, run, --id, embedded, --backoff, 30s, --priority, newest, --http, ":7980", --, /usr/bin/worker]
+          env:
+            # Keep expect above half of the replicas. Without it, each new pod runs the command
+            # while DNS still has the addresses of pods that are gone.
+            - {name: HIGHLANDER_CLUSTER, value: "gossip://0.0.0.0:7946?join=embedded&expect=2&key-file=/etc/highlander/key"}
+          readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
+          livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: key, mountPath: /etc/highlander}
+      volumes:
+        - {name: key, secret: {secretName: embedded, defaultMode: 0440}}

@@ -1,0 +1,25 @@
+# The rights that "--service api" needs. A named targetPort also needs "get" on pods.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: api-endpoints
+rules:
+  - apiGroups: [""]
+    resources: [services]
+    resourceNames: [api]
+    verbs: [get]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [create]  # Kubernetes cannot limit this verb to a name
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    resourceNames: [api-highlander-ipv4, api-highlander-ipv6]
+    verbs: [get, update]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: api-endpoints
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: api-endpoints}
+subjects:
+  - {kind: ServiceAccount, name: highlander}

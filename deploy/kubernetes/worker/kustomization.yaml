@@ -1,0 +1,7 @@
+# A command that runs on one of three replicas.
+resources: [../rbac, deployment.yaml]
+
+# An account of its own, so that deleting another example leaves this one its rights.
+patches:
+  - target: {name: highlander}
+    patch: "- {op: replace, path: /metadata/name, value: worker}"
