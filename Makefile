@@ -2,12 +2,14 @@
 # make test-race   with the race detector, and with the long tests
 # make test-long   the long tests in which the race detector would see nothing or less
 # make compat      of those, the compatibility tests
+# make test-pods   of those, the test of the manifests in real pods
 # make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
 # make tidy        go mod tidy in every module, and complete go.work.sum
 # make check-sums  fail if a go command could add to go.work.sum
 # make bench       the figures of docs/figures.md
-# make dist        archives and packages in dist/; takes VERSION, PLATFORMS and MAINTAINER
+# make bench-pods  the recovery after a kill in real pods, beside that of client-go
+# make dist        archives, packages and images in dist/; takes VERSION, PLATFORMS and MAINTAINER
 #
 # .ci/run is the whole check.
 
@@ -29,11 +31,11 @@ PKG ?= $(addsuffix /...,$(MODULES))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # The tests of these packages only run programs that they build, without the race detector.
-BLACK_BOX := examples internal/test/compat internal/test/publish internal/test/lab
+BLACK_BOX := examples internal/test/compat internal/test/publish internal/test/lab internal/test/pods
 # The simulations of these run fewer seeds under the race detector.
 SIMULATED = $(sort $(dir $(shell git grep -lF 'suite.Seeds()' -- '*_test.go')))
 
-.PHONY: test test-race test-long compat lint vet tidy check-sums bench dist
+.PHONY: test test-race test-long compat test-pods lint vet tidy check-sums bench bench-pods dist
 
 test:
 	go test work
@@ -48,6 +50,9 @@ test-long:
 
 compat:
 	HIGHLANDER_TEST_LONG=1 go test -count=1 ./internal/test/compat
+
+test-pods:
+	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./internal/test/pods
 
 lint: $(GOLANGCI_LINT)
 	@unformatted=$$(go list -f '{{.Dir}}' $(PKG) | while read -r dir; do gofmt -l "$$dir"/*.go; done); \
@@ -74,6 +79,9 @@ check-sums:
 
 bench:
 	go run ./bench
+
+bench-pods:
+	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./internal/test/pods -run RecoveryTime -kills 15
 
 dist: $(NFPM)
 	NFPM=$(NFPM) packaging/dist.sh $(PLATFORMS)

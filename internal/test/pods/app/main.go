@@ -1,0 +1,193 @@
+// Command app stands in for the user's programs in the images of the test cluster. The name under
+// which it is called selects one. Each prints what it does, and reports it to a test, if one listens.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"highlander/internal/test/pods"
+)
+
+const (
+	workInterval = 10 * time.Millisecond
+	askInterval  = 100 * time.Millisecond
+
+	// stopTime is how long work goes on after SIGTERM, so that a lease that is released too early
+	// causes an overlap.
+	stopTime = 300 * time.Millisecond
+)
+
+var programs = map[string]func(context.Context) error{
+	"api":     api,
+	"client":  client,
+	"migrate": migrate,
+	"pause":   pause,
+	"report":  report,
+	"web":     web,
+	"worker":  worker,
+}
+
+func main() {
+	program, ok := programs[filepath.Base(os.Args[0])]
+	if !ok {
+		log.Fatalf("no program is called %s", os.Args[0])
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	if err := program(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// pause is the process that holds a pod's namespaces.
+func pause(ctx context.Context) error {
+	<-ctx.Done()
+	return nil
+}
+
+// worker works until it is stopped.
+func worker(ctx context.Context) error {
+	run := newRun(os.Getenv("HIGHLANDER_ID"))
+	log.Printf("working on %s with token %d", run.Work, run.Token)
+
+	var stopAt time.Time
+	for ; stopAt.IsZero() || time.Now().Before(stopAt); time.Sleep(workInterval) {
+		run.Until = time.Now()
+		send(run)
+		if ctx.Err() != nil && stopAt.IsZero() {
+			stopAt = time.Now().Add(stopTime)
+		}
+	}
+	return nil
+}
+
+// migrate works for a second. It fails if MIGRATION_FAILS is set.
+func migrate(ctx context.Context) error {
+	if os.Getenv("MIGRATION_FAILS") != "" {
+		return errors.New("the migration has failed")
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return worker(ctx)
+}
+
+// report is a scheduled job.
+func report(context.Context) error {
+	run := newRun(os.Getenv("HIGHLANDER_ID"))
+	run.Tick = os.Getenv("HIGHLANDER_TICK")
+	log.Printf("report for %s", run.Tick)
+	send(run)
+	return nil
+}
+
+// api is a worker that answers requests.
+func api(ctx context.Context) error {
+	go serve()
+	return worker(ctx)
+}
+
+// serve answers requests on port 8080 with this process's pod and token.
+func serve() {
+	log.Fatal(http.ListenAndServe(":8080", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(newRun(pods.Answers)) // the client notices
+	})))
+}
+
+// client keeps calling the Service "api", and reports who answers.
+func client(ctx context.Context) error {
+	for ; ctx.Err() == nil; time.Sleep(askInterval) {
+		var answer pods.Run
+		if err := get(ctx, "http://api/", &answer); err != nil {
+			log.Print(err)
+			continue
+		}
+		send(answer)
+	}
+	return nil
+}
+
+// web runs on every replica. It asks its sidecar, and reports the time for which each yes holds.
+func web(ctx context.Context) error {
+	start := newRun(pods.StartOf)
+	start.Work += start.Pod
+	send(start)
+	go serve()
+
+	for leading := false; ctx.Err() == nil; time.Sleep(askInterval) {
+		var answer struct {
+			ID      string
+			Leader  bool
+			Token   string
+			ValidMS int `json:"valid_ms"`
+		}
+		asked := time.Now()
+		_ = get(ctx, "http://127.0.0.1:4040/leader", &answer) // no answer is a no
+		if answer.Leader != leading {
+			leading = answer.Leader
+			log.Printf("leading: %t", leading)
+		}
+
+		run := newRun(answer.ID)
+		run.Token, _ = strconv.ParseUint(answer.Token, 10, 64) // the test refuses a zero
+		run.Until = asked.Add(time.Duration(answer.ValidMS) * time.Millisecond)
+		if leading && run.Until.After(run.From) {
+			send(run)
+		}
+	}
+	return nil
+}
+
+// get decodes the JSON at a URL, which it requests on a new connection.
+func get[T any](ctx context.Context, url string, answer *T) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	request.Close = true
+
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("%s answered %q: %w", url, body, err)
+	}
+	return nil
+}
+
+// newRun returns a run of this process that begins and ends now.
+func newRun(work string) pods.Run {
+	pod, _ := os.Hostname()                                              // never fails on Linux
+	token, _ := strconv.ParseUint(os.Getenv("HIGHLANDER_TOKEN"), 10, 64) // not every program has one
+	now := time.Now()
+	return pods.Run{Work: work, Pod: pod, Token: token, From: now, Until: now}
+}
+
+// send reports a run to the test. It ignores errors: in a cluster that is used by hand, nothing listens.
+func send(run pods.Run) {
+	if conn, err := net.Dial("udp", pods.WitnessAddr); err == nil {
+		_ = json.NewEncoder(conn).Encode(run)
+		_ = conn.Close()
+	}
+}

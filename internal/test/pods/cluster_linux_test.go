@@ -1,0 +1,164 @@
+package pods
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"highlander/internal/test/suite"
+)
+
+// patience limits every wait. It is far above what any step needs, for the sake of busy machines.
+const patience = 3 * time.Minute
+
+// cluster is a cluster of cluster.sh.
+type cluster struct {
+	dir     string
+	witness *witness
+}
+
+// startCluster starts a cluster, which the script removes when its input ends: at the end of the
+// test, or when this process dies.
+func startCluster(t *testing.T) *cluster {
+	suite.SkipIfShort(t)
+	suite.NeedLong(t)
+	if out, err := exec.Command("./cluster.sh", "check").CombinedOutput(); err != nil {
+		suite.Need(t, "pods", fmt.Errorf("%s (%w)", bytes.TrimSpace(out), err))
+	}
+
+	script := exec.Command("./cluster.sh", "hold")
+	script.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // it outlives a kill of the test's process group
+	var stderr bytes.Buffer
+	script.Stderr = &stderr
+	stdin, inErr := script.StdinPipe()
+	stdout, outErr := script.StdoutPipe()
+	must(t, errors.Join(inErr, outErr, script.Start()))
+	t.Cleanup(func() {
+		if err := errors.Join(stdin.Close(), script.Wait()); err != nil {
+			t.Errorf("cluster.sh: %v\n%s", err, &stderr)
+		}
+	})
+
+	dir, err := bufio.NewReader(stdout).ReadString('\n')
+	must(t, err)
+	c := &cluster{dir: strings.TrimSpace(dir)}
+	c.witness = c.startWitness(t)
+	return c
+}
+
+// try runs a command in the cluster, and returns its output.
+func (c *cluster) try(command ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "./cluster.sh", slices.Concat([]string{"run", c.dir}, command)...)
+	cmd.WaitDelay = time.Second
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s%s", strings.Join(command, " "), err, out, &stderr)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+// namespace is one test's part of the cluster.
+type namespace struct {
+	*cluster
+	t    *testing.T
+	name string
+}
+
+// newNamespace creates a namespace that admits only pods which meet the Pod Security Standard
+// "restricted". If the test fails, it shows the pods' states and logs.
+func (c *cluster) newNamespace(t *testing.T, name string) namespace {
+	n := namespace{cluster: c, t: t, name: name}
+	n.kubectl("create", "namespace", name)
+	n.kubectl("label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted")
+
+	t.Cleanup(func() {
+		if !t.Failed() {
+			return
+		}
+		for _, command := range []string{
+			"get pods --output wide",
+			"get events --field-selector type=Warning",
+			"logs --selector app --all-containers --prefix --ignore-errors --tail 30",
+		} {
+			out, err := n.tryKubectl(strings.Fields(command)...)
+			t.Logf("kubectl %s: %v\n%s", command, err, out)
+		}
+	})
+	return n
+}
+
+func (n namespace) tryKubectl(args ...string) (string, error) {
+	return n.try(slices.Concat([]string{"kubectl", "--namespace", n.name}, args)...)
+}
+
+func (n namespace) kubectl(args ...string) string {
+	n.t.Helper()
+	out, err := n.tryKubectl(args...)
+	must(n.t, err)
+	return out
+}
+
+// apply applies one of the shipped examples.
+func (n namespace) apply(example string) {
+	n.t.Helper()
+	n.kubectl("apply", "-k", manifests+example)
+}
+
+// get returns fields of an object, or of a list of them.
+func (n namespace) get(jsonPath string, what ...string) string {
+	n.t.Helper()
+	return n.kubectl(slices.Concat([]string{"get", "--output", "jsonpath=" + jsonPath}, what)...)
+}
+
+// await repeats a kubectl command until its output has a text.
+func (n namespace) await(text string, args ...string) {
+	n.t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(time.Second) {
+		out, err := n.tryKubectl(args...)
+		if strings.Contains(out, text) {
+			return
+		}
+		if time.Now().After(deadline) {
+			n.t.Fatalf("kubectl %s never printed %q: %v\n%s", strings.Join(args, " "), text, err, out)
+		}
+	}
+}
+
+// awaitRollout waits until all replicas of a Deployment are up to date and ready.
+func (n namespace) awaitRollout(deployment string) {
+	n.t.Helper()
+	n.kubectl("rollout", "status", "deployment/"+deployment)
+}
+
+// rollOut replaces the pods of a Deployment, and waits until the old ones are gone.
+func (n namespace) rollOut(deployment string) {
+	n.t.Helper()
+	old := strings.Fields(n.kubectl("get", "pods", "--output", "name"))
+	n.kubectl("rollout", "restart", "deployment/"+deployment)
+	n.awaitRollout(deployment)
+
+	old = slices.DeleteFunc(old, func(pod string) bool { return !strings.HasPrefix(pod, "pod/"+deployment+"-") })
+	n.kubectl(append([]string{"wait", "--for", "delete", "--timeout", patience.String()}, old...)...)
+}
+
+// kill sends SIGKILL to the first process of a pod's container, which ends all others. The kubelet
+// restarts a container at once only the first time; then it backs off, from 10 s up.
+func (n namespace) kill(pod, container string) {
+	n.t.Helper()
+	id := n.get(fmt.Sprintf(`{.status['containerStatuses','initContainerStatuses'][?(@.name=="%s")].containerID}`, container), "pod", pod)
+	_, err := n.try("ctr", "tasks", "kill", "--signal", "SIGKILL", strings.TrimPrefix(id, "containerd://"))
+	must(n.t, err)
+}

@@ -1,0 +1,216 @@
+package pods
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"highlander/internal/test/suite"
+)
+
+func TestMain(m *testing.M) {
+	suite.Parallel(16)
+	os.Exit(m.Run())
+}
+
+// TestManifests applies each example of deploy/kubernetes as it is shipped.
+func TestManifests(t *testing.T) {
+	c := startCluster(t)
+	for name, test := range map[string]func(namespace){
+		"worker":    testWorker,
+		"no-rights": testWorkerWithoutRights,
+		"cron":      testCron,
+		"embedded":  testEmbedded,
+		"elect":     testElect,
+		"service":   testService,
+		"migration": testMigration,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(c.newNamespace(t, name))
+		})
+	}
+}
+
+func testWorker(n namespace) {
+	n.apply("worker")
+	n.awaitRollout("worker")
+	first := n.current("worker")
+	n.checkStatus(first, "worker")
+
+	n.rollOut("worker")
+	second := n.next(first)
+	if runs := n.runs("worker"); len(runs) != 2 {
+		n.t.Errorf("the rollout did not move the work exactly once:\n%s", describe(runs...))
+	}
+
+	third := n.killAndRecover(second, "worker")
+
+	// The API server forgets the pod at once, while its processes still run.
+	n.kubectl("delete", "pod", third.Pod, "--force", "--grace-period", "0")
+	n.next(third)
+	n.awaitRollout("worker")
+	n.checkOneAtATime("worker")
+}
+
+// A pod that may not use the API server is alive, but not ready. It recovers without a restart.
+func testWorkerWithoutRights(n namespace) {
+	// Its id is not that of testWorker, whose runs the same witness sees.
+	n.kubectl("apply", "-k", "testdata/no-rights")
+	n.await("forbidden", "logs", "deployment/worker")
+	pod := n.get("{.items[0].metadata.name}", "pods")
+	n.await("Readiness probe failed: HTTP probe failed with statuscode: 503", "get", "events")
+	if ready := n.get(`{.status.conditions[?(@.type=="Ready")].status}`, "pod", pod); ready != "False" {
+		n.t.Errorf("without its Role, the pod's condition Ready is %s", ready)
+	}
+	liveness := n.get("http://{.status.podIP}:{.spec.containers[0].livenessProbe.httpGet.port}{.spec.containers[0].livenessProbe.httpGet.path}", "pod", pod)
+	_, err := n.try("busybox", "wget", "-O-", liveness)
+	must(n.t, err)
+
+	n.kubectl("create", "rolebinding", "worker", "--role", "worker", "--serviceaccount", n.name+":worker")
+	n.awaitRollout("worker")
+	n.current("no-rights")
+	if restarts := n.get("{.status.containerStatuses[0].restartCount}", "pod", pod); restarts != "0" {
+		n.t.Errorf("the pod was restarted %s times", restarts)
+	}
+}
+
+func testCron(n namespace) {
+	n.apply("cron")
+	n.awaitRollout("cron")
+	pods := n.kubectl("get", "pods", "--output", "name")
+
+	crontab := n.get("{.data.crontab}", "configmap", "crontab") + "\n# id: added\n@every 2s /usr/bin/report\n"
+	patch, err := json.Marshal(map[string]map[string]string{"data": {"crontab": crontab}})
+	must(n.t, err)
+	n.kubectl("patch", "configmap", "crontab", "--patch", string(patch))
+	first := n.current("cron/added")
+	if now := n.kubectl("get", "pods", "--output", "name"); now != pods {
+		n.t.Errorf("the edit replaced the pods\n%s\nby\n%s", pods, now)
+	}
+	n.checkStatus(first, "cron")
+
+	n.rollOut("cron")
+	n.killAndRecover(n.next(first), "cron")
+	n.current("cron/report") // the shipped line, which ticks once a minute
+
+	for _, job := range []string{"cron/added", "cron/report"} {
+		var last Run
+		for _, run := range n.runs(job) {
+			if run.Tick <= last.Tick || run.Token < last.Token {
+				n.t.Errorf("%s repeated a tick, or its token fell:\n%s", job, describe(last, run))
+			}
+			last = run
+		}
+	}
+}
+
+func testEmbedded(n namespace) {
+	n.kubectl("create", "secret", "generic", "embedded", "--from-literal", fmt.Sprintf("key=%x", rand.Text()[:16]))
+	n.apply("embedded")
+	first := n.current("embedded")
+
+	// All pods are replaced while the DNS cache has their addresses. The new ones find nobody.
+	n.renewDNSCache("embedded")
+	n.kubectl("delete", "pods", "--all")
+	n.await("nobody answers at an address to join", "logs", "--selector", "app", "--tail", "-1")
+	n.awaitRollout("embedded")
+	second := n.next(first)
+	n.checkStatus(second, "worker")
+
+	n.rollOut("embedded")
+	third := n.next(second)
+	n.kill(third.Pod, "worker")
+	n.next(third)
+	n.checkOneAtATime("embedded")
+}
+
+func testElect(n namespace) {
+	n.apply("elect")
+	n.awaitRollout("web")
+	first := n.current("web")
+	n.checkStatus(first, "highlander")
+
+	n.rollOut("web")
+	third := n.killAndRecover(n.next(first), "highlander")
+	n.kubectl("delete", "pod", third.Pod, "--force", "--grace-period", "0")
+	n.next(third)
+	n.checkOneAtATime("web")
+}
+
+func testService(n namespace) {
+	n.apply("service")
+	n.kubectl("apply", "-f", "testdata/client.yaml")
+	n.awaitRollout("api")
+	first := n.current("api")
+	n.checkStatus(first, "api")
+	n.checkServiceReaches(first)
+
+	n.rollOut("api")
+	second := n.next(first)
+	n.checkServiceReaches(second)
+
+	n.checkServiceReaches(n.killAndRecover(second, "api"))
+	n.checkOneAtATime("api")
+	n.checkOneAtATime(Answers)
+}
+
+// checkServiceReaches checks that a holder answers the client, and is the only endpoint.
+func (n namespace) checkServiceReaches(holder Run) {
+	n.t.Helper()
+	n.awaitRun(Answers, "from "+holder.Pod, func(r Run) bool { return r.Token == holder.Token })
+	endpoints := n.get("{.items[*].endpoints[*].addresses[*]}", "endpointslices", "--selector", "kubernetes.io/service-name=api")
+	if want := n.get("{.status.podIP}", "pod", holder.Pod); endpoints != want {
+		n.t.Errorf("the endpoints are %q, and the holder is at %s", endpoints, want)
+	}
+}
+
+func testMigration(n namespace) {
+	n.apply("migration")
+	n.awaitRollout("shop")
+	n.checkOneAtATime("migrate")
+	migrations := n.runs("migrate")
+	for pod := range strings.FieldsSeq(n.get("{.items[*].metadata.name}", "pods")) {
+		start := n.current(StartOf + pod).From
+		if !slices.ContainsFunc(migrations, func(r Run) bool { return r.Pod == pod && r.Until.Before(start) }) {
+			n.t.Errorf("%s started at %v, before its migration ended:\n%s", pod, start, describe(migrations...))
+		}
+	}
+
+	// A migration that fails stops the rollout, and the old replicas stay.
+	n.kubectl("patch", "deployment", "shop", "--type", "json", "--patch",
+		`[{"op": "add", "path": "/spec/template/spec/initContainers/0/env/-", "value": {"name": "MIGRATION_FAILS", "value": "1"}}]`)
+	n.await("exit 1;", "get", "pods", "--output", "jsonpath={range .items[*]}exit {.status.initContainerStatuses[0].lastState.terminated.exitCode};{end}")
+	if replicas := n.get("{.status.readyReplicas} of {.status.replicas}", "deployment", "shop"); replicas != "3 of 4" {
+		n.t.Errorf("after a failed migration, %s replicas are ready", replicas)
+	}
+}
+
+// checkStatus checks that "highlander status" needs no flags in a pod, and names the holder.
+func (n namespace) checkStatus(holder Run, container string) {
+	n.t.Helper()
+	out := n.kubectl("exec", holder.Pod, "--container", container, "--", "highlander", "status", "--check", holder.Work)
+	if !strings.Contains(out, holder.Pod+"#") {
+		n.t.Errorf("%s runs on %s, but status prints: %s", holder.Work, holder.Pod, out)
+	}
+}
+
+// killAndRecover kills the holder's container, and returns the next run. It checks that the lease
+// was freed because its holder was proven dead, and not because its TTL ran out.
+func (n namespace) killAndRecover(holder Run, container string) Run {
+	n.t.Helper()
+	n.kill(holder.Pod, container)
+	next := n.next(holder)
+
+	logs := n.kubectl("logs", holder.Pod, "--container", container)
+	if !slices.ContainsFunc(strings.Split(logs, "\n"), func(line string) bool {
+		return strings.Contains(line, "peer="+holder.Pod+"#") && strings.Contains(line, "dead=true")
+	}) {
+		n.t.Errorf("the restarted container did not prove the death of its predecessor:\n%s\n%s", describe(n.runs(holder.Work)...), logs)
+	}
+	return next
+}
