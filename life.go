@@ -410,6 +410,7 @@ func (l *life) stopping() step {
 	l.err = l.interrupted()
 	run := l.child
 	return l.stopWithLease(ErrShutdown, func() step {
+		l.held.reason = l.inheritedReason()
 		if isFinal(l.spec.Service, run.err) {
 			l.held.reason = ReasonFailed
 			l.failedInRow++

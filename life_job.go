@@ -2,6 +2,7 @@ package highlander
 
 import (
 	"context"
+	"errors"
 
 	"highlander/internal/child"
 )
@@ -62,4 +63,16 @@ func (l *life) handingOver(err child.HandOverError) step {
 		l.emit(EventHandOver, err)
 		return l.yielding(0)
 	}
+}
+
+// inheritedReason returns the reason for the release of a job that its crontab has stopped, if
+// that is not a shutdown.
+func (l *life) inheritedReason() Reason {
+	if _, isJob := l.spec.Service.(child.Job); !isJob {
+		return ""
+	}
+	if errors.Is(context.Cause(l.ctx), ErrMoved) {
+		return ReasonMoved
+	}
+	return ""
 }

@@ -53,7 +53,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		return err
 	}
 
-	defer h.end()
+	defer func() { h.end(context.Cause(ctx)) }()
 	h.setStuck(h.set.reloadError())
 	err = h.activateLatest(ctx)
 	retireAt := time.Now()
@@ -80,10 +80,10 @@ func (h *nameHolder) hold(ctx context.Context) error {
 
 // end ends the term, and saves the jobs that have joined at the last moment. If that fails, they
 // join again under the next holder, which repeats no tick.
-func (h *nameHolder) end() {
+func (h *nameHolder) end(cause error) {
 	r := h.roster()
 	maps.Copy(r, h.saved) // only an activation that goes on removes jobs
-	h.term.end()
+	h.term.end(cause)
 	h.set.monitor(h.set.version())
 	if h.tenure.lasts() {
 		ctx, cancel := context.WithTimeout(h.values, requestTimeout)

@@ -13,7 +13,7 @@ import (
 type line struct {
 	term      *term
 	scheduler *cron.Scheduler
-	stop      context.CancelFunc // of the scheduler
+	stop      context.CancelCauseFunc // of the scheduler
 	changed   chan struct{}
 
 	mu      sync.Mutex
@@ -30,7 +30,7 @@ type line struct {
 
 var _ child.Line[cron.Job] = (*line)(nil)
 
-func newLine(t *term, scheduler *cron.Scheduler, stop context.CancelFunc) *line {
+func newLine(t *term, scheduler *cron.Scheduler, stop context.CancelCauseFunc) *line {
 	l := &line{term: t, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1)}
 	l.left.L = &l.mu
 	return l
@@ -67,16 +67,16 @@ func (l *line) close() bool {
 func (l *line) stopIfIdle() {
 	if l.closed && !l.entered && !l.busy {
 		l.stopped = true
-		l.stop()
+		l.stop(nil)
 	}
 }
 
-// shutDown stops the scheduler of a closed line. Runs get their time to drain.
-func (l *line) shutDown() {
+// shutDown closes the line and stops its scheduler. Runs get their time to drain.
+func (l *line) shutDown(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.stopped = true
-	l.stop()
+	l.closed, l.handedOver, l.stopped = true, false, true
+	l.stop(cause)
 }
 
 // awaitLeave returns when the job has saved and started the tick that it was taking, if any. That

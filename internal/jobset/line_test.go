@@ -14,7 +14,7 @@ func (lapsed) lasts() bool { return false }
 // openLine returns a term with one open line, which no scheduler serves.
 func openLine(t *testing.T, tenure tenure) (*term, *line) {
 	term := newTerm(t.Context(), &Set{}, tenure, nil)
-	l := newLine(term, nil, func() {})
+	l := newLine(term, nil, func(error) {})
 	l.open(same, nil)
 	term.lines[same.ID] = l
 	return term, l
@@ -29,7 +29,7 @@ func TestLineTakesNoTickAfterTheLeaseOfItsName(t *testing.T) {
 func TestClosingWaitsForTheTickThatIsBeingTaken(t *testing.T) {
 	for name, closeLine := range map[string]func(*term){
 		"reload":    func(t *term) { t.closeAllBut(nil) },
-		"hand-over": (*term).end,
+		"hand-over": func(t *term) { t.end(nil) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			term, l := openLine(t, alone{})

@@ -167,7 +167,7 @@ func (s *Set) failUnlessShutDown(err error) {
 // serveUnnamed serves the jobs of each version until ctx ends.
 func (s *Set) serveUnnamed(ctx context.Context) {
 	t := newTerm(ctx, s, alone{}, s.Options)
-	defer t.end()
+	defer t.end(nil)
 
 	for {
 		drain(s.updated)

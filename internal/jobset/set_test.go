@@ -239,3 +239,18 @@ func TestJobThatComesBackBehindTheHolderIsRetired(t *testing.T) {
 		w.expectIDs("shop")
 	})
 }
+
+func TestJobsOfACrontabThatIsMovedAreNotSaidToHaveStopped(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.serve("a", same)
+		w.serve("b", same)
+		must(t, w.operator.Move(t.Context(), "shop", ""))
+		w.until("1m")
+
+		report, err := w.operator.Inspect(t.Context())
+		must(t, err)
+		if job := report.IDs[1]; len(job.History) != 1 || job.History[0].Reason != highlander.ReasonMoved {
+			t.Errorf("the history of %s is %+v", job.ID, job.History)
+		}
+	})
+}

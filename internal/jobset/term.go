@@ -55,12 +55,12 @@ func (t *term) open(job Job, join *child.Join) *cron.Scheduler {
 		return l.scheduler
 	}
 
-	ctx, stop := context.WithCancel(t.values)
+	ctx, stop := context.WithCancelCause(t.values)
 	l := newLine(t, cron.Wrap(t.set.cluster, job.Job, t.options...), stop)
 	l.open(job, join)
 	t.lines[job.ID] = l
 	t.set.serving.Go(func() {
-		defer stop()
+		defer stop(nil)
 		t.set.failUnlessShutDown(l.scheduler.Serve(child.WithLine[cron.Job](ctx, l)))
 	})
 	return l.scheduler
@@ -91,7 +91,7 @@ func (t *term) closeAllBut(jobs []Job) (closed []string) {
 	for _, id := range closed {
 		l := t.lines[id]
 		if child.IsReboot(l.Terms().Job.Schedule) {
-			l.shutDown()
+			l.shutDown(nil)
 		}
 		l.awaitLeave()
 	}
@@ -100,13 +100,10 @@ func (t *term) closeAllBut(jobs []Job) (closed []string) {
 	return closed
 }
 
-// end returns when no job can take another tick. Runs get their time to drain.
-func (t *term) end() {
+// end returns when no job can take another tick. Runs get their time to drain. cause is why the term ends.
+func (t *term) end(cause error) {
 	for _, l := range t.lines {
-		l.close()
-	}
-	for _, l := range t.lines {
-		l.shutDown()
+		l.shutDown(cause)
 	}
 	for _, l := range t.lines {
 		l.awaitLeave()
