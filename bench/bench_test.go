@@ -34,7 +34,7 @@ func TestBenchPrintsARowForEachMeasurement(t *testing.T) {
 		"NATS":       {only: "nats/hand-over", rows: 1},
 		"health":     {only: "embedded/health", rows: 2},
 		"MySQL":      {need: servers.MySQLProgram(), only: "mysql/hand-over,mysql/lock", rows: 3},
-		"Redis":      {need: "redis-server", only: "redis/hand-over", rows: 1},
+		"Redis":      {need: "redis-server", only: "redis/hand-over,redis/kill,redis/restart", rows: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.need != "" {

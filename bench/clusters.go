@@ -12,6 +12,7 @@ import (
 	"highlander/etcd"
 	"highlander/gossip"
 	"highlander/internal/fleet"
+	"highlander/internal/lifefile"
 	"highlander/kubernetes"
 	"highlander/mysql"
 	"highlander/nats"
@@ -65,8 +66,16 @@ func openURL(url string, opts ...store.Option) (*store.Cluster, error) {
 	return open[scheme](url, opts...)
 }
 
+// apartPrefix comes before the URL of nodes whose two standbys act as if they were on other hosts.
+const apartPrefix = "apart+"
+
+// openServer opens the node of a process.
 func openServer(url, name string) (highlander.Cluster, error) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	url, isApart := strings.CutPrefix(url, apartPrefix)
+	if isApart && (name == "node-2" || name == "node-3") {
+		lifefile.Base = ""
+	}
 	return openURL(url, store.WithName(name), store.WithLogger(log))
 }
 
@@ -86,7 +95,10 @@ type cluster struct {
 	noBaseline   bool // older commands do not support it
 }
 
-const ms = time.Millisecond
+const (
+	ms           = time.Millisecond
+	restartDelay = 100 * ms // the default of systemd
+)
 
 // handOver measures the time from the end of the child on a node that stops to its next start.
 func handOver(name, title, who string, rest time.Duration) measurement {
@@ -96,6 +108,16 @@ func handOver(name, title, who string, rest time.Duration) measurement {
 // kill measures the time from a kill -9 to the next start of the child.
 func kill(name, title, who string, rest time.Duration) measurement {
 	return measurement{name: name, title: title, who: who, ids: 1, rest: rest, do: (*fleet.Fleet).Kill}
+}
+
+// crashes returns the rows for a kill -9 of a Go program on a server.
+func crashes() []measurement {
+	const title = "`kill -9` of the holder"
+	restart := kill("restart", title+", which is restarted after 0.1 s; standbys on other hosts", "", 1000*ms)
+	restart.apart, restart.restartAfter = true, restartDelay
+	remote := kill("kill-remote", title+", which is not restarted; standbys on other hosts", "", 1000*ms)
+	remote.apart = true
+	return []measurement{kill("kill", title+"; standbys on the same host", "", 1000*ms), restart, remote}
 }
 
 // common returns what is measured on each cluster.
@@ -120,7 +142,7 @@ func outages(name, who string, compete fleet.Peer) []measurement {
 // onServer returns what is measured on each server, and what only some have. The many ids come
 // last, as a server keeps their records.
 func onServer(more ...measurement) []measurement {
-	return slices.Concat(common(500*ms), more, outages("outage", "", library), cronRows(),
+	return slices.Concat(common(500*ms), crashes(), more, outages("outage", "", library), cronRows(),
 		[]measurement{{name: "1000", title: "1,000 ids start on one node", ids: 1000}})
 }
 
@@ -171,7 +193,8 @@ func embedded() []measurement {
 
 // clusters are all that there is to measure.
 func clusters() []cluster {
-	killHolder := kill("kill", "`kill -9` of the holder", "", 1000*ms)
+	restartRedsync := kill("restart", "`kill -9` of the holder of a redsync mutex, which is restarted after 0.1 s", redsyncMutex, 2000*ms)
+	restartRedsync.restartAfter = restartDelay
 	tenThousand := measurement{name: "10000", title: "10,000 ids start on one node", ids: 10_000}
 	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
 	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
@@ -180,7 +203,6 @@ func clusters() []cluster {
 		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: append(onServer(
 			handOver("hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 500*ms),
 			handOver("lock", "hand-over with a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
-			killHolder,
 			kill("kill", "`kill -9` of the holder of an advisory lock that others try each 300 ms", polling, 500*ms),
 			kill("lock", "`kill -9` of the holder of a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
 			measurement{name: "connections", title: "connections of 30 replicas", figure: connections(""), ownServer: true},
@@ -189,7 +211,6 @@ func clusters() []cluster {
 		{name: "pgbouncer", title: "PostgreSQL through PgBouncer", start: startPgBouncer, noBaseline: true, measurements: append(onServer(pollFew, pollMany), busyTrafficRows()...)},
 		{name: "mysql", title: "MySQL or MariaDB", start: startMySQL, noBaseline: true, measurements: append(onServer(
 			handOver("lock", "hand-over with `GET_LOCK`", mysqlLock, 500*ms),
-			killHolder,
 			kill("lock", "`kill -9` of the holder of a `GET_LOCK`", mysqlLock, 500*ms),
 			pollFew, pollMany,
 			binlog(""), binlog(smallBinlog()),
@@ -204,7 +225,7 @@ func clusters() []cluster {
 		{name: "nats", title: "NATS", start: startNATS, measurements: onServer()},
 		{name: "redis", title: "Redis", start: startRedis, measurements: slices.Concat(onServer(
 			handOver("redsync", "hand-over with redsync", redsyncMutex, 500*ms),
-			killHolder,
+			restartRedsync,
 			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
 			countRestarts("package `cron`", cronLibrary),
 			countRestarts("gocron and a Redis locker", gocronLocker),

@@ -239,6 +239,9 @@ func once(ctx context.Context, m measurement, program, url string) (took time.Du
 	defer cancel()
 	ids := newIDs(m.ids)
 	setup := fleet.Setup{URL: url, Peer: m.who}
+	if m.apart {
+		setup.URL = apartPrefix + url
+	}
 	if m.runsCommand() {
 		setup.Command = commandLine(program, url, ids[0], m.failsCheck())
 	}

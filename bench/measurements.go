@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"highlander/internal/fleet"
+	"highlander/internal/retry"
 )
 
 // measurement is a row of the table of a cluster. Three nodes compete for ids.
@@ -24,6 +26,9 @@ type measurement struct {
 	// or a failed health check if the nodes have one.
 	rest time.Duration
 	do   func(*fleet.Fleet, *fleet.Node)
+
+	restartAfter time.Duration // if not zero, a new node starts on the holder's host so long after do
+	apart        bool          // the standbys are on other hosts, so the holder's life file proves nothing to them
 
 	figure    figure // if set, it is measured instead of all that, once
 	ownServer bool   // the figure needs a server that no other row has used
@@ -60,7 +65,15 @@ func (m measurement) round(ctx context.Context, f *fleet.Fleet, ids []string) (t
 	case m.do == nil:
 		return 0, nil
 	}
-	t, err := f.TakeOver(ctx, m.do, ids...)
+
+	var restartErr error
+	t, err := f.TakeOver(ctx, func(f *fleet.Fleet, n *fleet.Node) {
+		m.do(f, n)
+		if m.restartAfter > 0 && retry.Sleep(ctx, m.restartAfter) {
+			restartErr = f.Fill(ctx, 3, ids...)
+		}
+	}, ids...)
+	err = errors.Join(restartErr, err)
 	if err == nil && t.From.State == fleet.CutOff {
 		t, err = f.Heal(ctx, ids[0])
 	}
