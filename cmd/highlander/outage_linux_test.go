@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"highlander/cmd/highlander/internal/statusview"
+	"highlander/internal/lifefile"
 	"highlander/internal/proc"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -69,9 +71,17 @@ func nextToken(t *testing.T, replica *process) uint64 {
 	return token
 }
 
-// cutPower ends a node so that neither highlander nor its guard gets to tell the server.
+// cutPower ends a node so that neither highlander nor its guard gets to tell the server, and its
+// life file is lost.
 func cutPower(t *testing.T, node *process) {
 	t.Helper()
+	descriptors, _ := filepath.Glob("/proc/" + strconv.Itoa(node.cmd.Process.Pid) + "/fd/*")
+	for _, fd := range descriptors {
+		if path, _ := os.Readlink(fd); strings.HasPrefix(path, lifefile.Base+"/highlander-") {
+			must(t, os.Remove(path))
+		}
+	}
+
 	pids := []int{node.cmd.Process.Pid, guardOf(t, node)}
 	for _, parent := range pids {
 		for _, child := range proc.Children(parent) {
