@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -167,20 +168,51 @@ func (s *postgresStore) Process() string {
 	return s.connector.process
 }
 
-// AwaitDeath implements store.DeathProver. It uses one connection only, so a restart of
-// the server ends it.
-func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
-	conn, err := s.connector.connect(ctx)
+// noProofError is the server's answer that a death cannot be proved. The connection remains usable.
+type noProofError string
+
+func (e noProofError) Error() string { return string(e) }
+
+// connectToAwait opens the connection on which a node waits for deaths.
+func (c *connector) connectToAwait(ctx context.Context) (conn, error) {
+	conn, err := c.connect(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer conn.close()
+
 	if conn.pooled {
-		return errors.New("a pooler is between this process and the server")
+		err = errors.New("a pooler is between this process and the server")
+	} else {
+		err = conn.exec(ctx, "set application_name = 'highlander'; set statement_timeout = 0; set lock_timeout = '3s'")
 	}
-	if err := conn.PgConn().Exec(ctx, "set application_name = 'highlander'; set statement_timeout = 0; set lock_timeout = '3s'").Close(); err != nil {
-		return err
+	if err != nil {
+		conn.close()
+		return nil, err
 	}
+	return conn, nil
+}
+
+// AwaitDeath implements store.DeathProver. A call that follows another one takes over its connection:
+// a node may have to ask about many crashed processes before it comes to the holder.
+func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
+	select {
+	case free := <-s.awaiting.free:
+		var noProof error
+		err := s.awaiting.use(ctx, free, func(c conn) error {
+			err := awaitDeath(ctx, c.(*pgxConn), process)
+			if errors.As(err, new(noProofError)) {
+				noProof, err = err, nil
+			}
+			return err
+		})
+		return cmp.Or(err, noProof)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// awaitDeath uses one connection only, so a restart of the server ends it.
+func awaitDeath(ctx context.Context, conn *pgxConn, process string) error {
 	if _, err := ask[string](ctx, conn, "select set_config('highlander.lock', $1, false)", strconv.FormatInt(lifeLock(process), 10)); err != nil {
 		return err
 	}
@@ -202,7 +234,7 @@ func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
 			break
 		}
 		if connections == 0 {
-			return errors.New("its connections do not have its name")
+			return noProofError("its connections do not have its name")
 		}
 		before = ends
 		if err := conn.PgConn().Exec(ctx, awaitFree).Close(); err != nil {
@@ -210,7 +242,7 @@ func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
 		}
 	}
 	if before == nil {
-		return errors.New("the life connection ended earlier")
+		return noProofError("the life connection ended earlier")
 	}
 
 	for since := time.Now(); ; {
@@ -222,7 +254,7 @@ func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
 			break
 		}
 		if time.Since(since) > endsWithin {
-			return errors.New("other connections remain")
+			return noProofError("other connections remain")
 		}
 		retry.Sleep(ctx, time.Millisecond) // the next query notices that ctx is done
 	}
@@ -231,9 +263,9 @@ func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
 	case err != nil:
 		return err
 	case ends[0] != before[0]:
-		return errors.New("an administrator has ended sessions")
+		return noProofError("an administrator has ended sessions")
 	case ends[1] == before[1]:
-		return errors.New("connections closed normally")
+		return noProofError("connections closed normally")
 	}
 	return nil
 }

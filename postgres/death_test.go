@@ -15,10 +15,12 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"highlander"
 	"highlander/internal/lifefile"
@@ -108,6 +110,35 @@ func TestDeathIsProvedToEachOfSeveralObservers(t *testing.T) {
 		if err := o.result(); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// With a login for each, a node would come to the holder only seconds after its start.
+func TestQuestionsAboutCrashedProcessesShareAConnection(t *testing.T) {
+	t.Parallel()
+	config, err := pgxpool.ParseConfig(sharedServer(t).URL())
+	must(t, err)
+	var logins atomic.Int32
+	config.AfterConnect = func(context.Context, *pgx.Conn) error {
+		logins.Add(1)
+		return nil
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	must(t, err)
+	defer pool.Close()
+	c, err := postgres.New(pool, newSchema())
+	must(t, err)
+	defer c.Close()
+
+	const crashed = 20
+	for i := range crashed {
+		err := c.Store().(store.DeathProver).AwaitDeath(t.Context(), fmt.Sprint("crashed ", 1000+i))
+		if err == nil || !strings.Contains(err.Error(), "ended earlier") {
+			t.Fatalf("the error is %v", err)
+		}
+	}
+	if n := logins.Load(); n > crashed/2 {
+		t.Errorf("%d logins for %d processes", n, crashed)
 	}
 }
 

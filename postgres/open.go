@@ -109,6 +109,7 @@ func open(c *connector, schema string, o store.Options) (*store.Cluster, error) 
 		table:        t,
 		connector:    c,
 		spare:        p.source.spare,
+		awaiting:     newSpareSlot(c.connectToAwait, t.ttl),
 		polling:      p,
 		writes:       make(chan writeRequest),
 		withoutProof: o.WithoutProof,

@@ -25,6 +25,7 @@ type postgresStore struct {
 	table     *table
 	connector *connector
 	spare     *slot // shared with polling, which closes it
+	awaiting  *slot // for AwaitDeath
 
 	polling *polling
 	polls   atomic.Bool // once true, it stays so
@@ -109,5 +110,6 @@ func (s *postgresStore) Close() error {
 	if life := s.life.Load(); life != nil {
 		life.close()
 	}
+	s.awaiting.close()
 	return s.polling.Close()
 }
