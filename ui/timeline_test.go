@@ -134,7 +134,7 @@ func TestTimelineAndNewsFollowTheHistory(t *testing.T) {
 				}
 			}
 
-			if got := m.IDs[0].timeline.String(); got != test.timeline {
+			if got := m.IDs[0].String(); got != test.timeline {
 				t.Errorf("the timeline is %q, want %q", got, test.timeline)
 			}
 			var news []string
