@@ -128,7 +128,7 @@ func TestQuestionsAboutCrashedProcessesShareAConnection(t *testing.T) {
 	defer pool.Close()
 	c, err := postgres.New(pool, newSchema())
 	must(t, err)
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 
 	const crashed = 20
 	for i := range crashed {

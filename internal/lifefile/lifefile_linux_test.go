@@ -113,8 +113,8 @@ func TestProcessIsDeadWhenKilledButNotWhenFrozen(t *testing.T) {
 	newHost(t)
 	input, keepOpen, err := os.Pipe()
 	must(t, err)
-	defer input.Close()
-	defer keepOpen.Close()
+	defer func() { _ = input.Close() }()
+	defer func() { _ = keepOpen.Close() }()
 	cmd := exec.Command(os.Args[0])
 	cmd.Env, cmd.Stdin, cmd.Stderr = append(os.Environ(), nodeEnv+"="+Base), input, os.Stderr
 	output, err := cmd.StdoutPipe()

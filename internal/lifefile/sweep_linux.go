@@ -70,7 +70,7 @@ func (d dir) deadSince(name string) (since time.Time, dead bool) {
 	if err != nil {
 		return time.Time{}, false
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	info, err := f.Stat()
 	if err != nil || !isAbandoned(f) {
 		return time.Time{}, false

@@ -49,7 +49,7 @@ func Find(node string) *Neighbour {
 // AwaitDeath returns nil once it is proved that nothing of the node runs any more. It returns an
 // error when that cannot be proved, or when ctx ends.
 func (n *Neighbour) AwaitDeath(ctx context.Context) error {
-	defer n.pipe.Close()
+	defer func() { _ = n.pipe.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = n.pipe.SetReadDeadline(time.Unix(1, 0)) })()
 	if _, err := io.Copy(io.Discard, n.pipe); err != nil {
 		return err

@@ -229,7 +229,7 @@ func (c *Client) run(ctx context.Context, task Task, until guardproc.Instant) (e
 	if err != nil {
 		return Exit{}, err
 	}
-	defer os.Remove(link) // the guard has done that, unless it was killed
+	defer func() { _ = os.Remove(link) }() // the guard has done that, unless it was killed
 	cgroup := newCgroup(c.opts.Logger)
 	defer cgroup.Remove()
 	p.send(guardproc.Message{Kind: guardproc.MsgStart, Command: cmd, Paths: paths, Keep: keep, Cgroup: cgroup, LifeLink: link, Deadline: until})
