@@ -2,6 +2,8 @@ package pods
 
 import (
 	"flag"
+	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -27,34 +29,50 @@ func TestRecoveryTime(t *testing.T) {
 	n.kubectl("apply", "-f", "testdata/client-go.yaml")
 
 	contenders := []string{"worker", "client-go"}
-	down := map[string][]time.Duration{}
+	down, starting := map[string][]time.Duration{}, map[string][]time.Duration{}
 	for range *kills {
 		for _, work := range contenders {
-			down[work] = append(down[work], n.measureKill(work))
+			stopped, restarted, resumed := n.measureKill(work)
+			down[work] = append(down[work], resumed.Sub(stopped))
+			starting[work] = append(starting[work], resumed.Sub(restarted))
 		}
 	}
 
+	// The kubelet looks for dead containers once a second, which is most of the first figure's spread.
 	for _, work := range contenders {
-		times := slices.Sorted(slices.Values(down[work]))
-		t.Logf("%s: median %v, all %v", work, times[len(times)/2], times)
+		t.Logf("%s: down for %s; after the kubelet began the restart, %s", work, summarize(down[work]), summarize(starting[work]))
 	}
 }
 
-// measureKill returns the time between the last work before a kill and the first after it.
-func (n namespace) measureKill(work string) time.Duration {
+// measureKill kills the holder's container. It returns when the work stopped, when the kubelet
+// began to restart the container, and when the work resumed.
+func (n namespace) measureKill(work string) (stopped, restarted, resumed time.Time) {
 	n.awaitRollout(work)
 	holder := n.current(work)
 	n.kill(holder.Pod, "worker")
 	next := n.next(holder)
 	runs := n.runs(work)
-	down := next.From.Sub(runs[len(runs)-2].Until)
+	restarted = n.lastStart(holder.Pod, "worker")
 
 	// The kubelet would delay the next restart of this container.
 	n.kubectl("delete", "pod", holder.Pod)
 	if next.Pod == holder.Pod {
 		n.next(next)
 	}
-	return down.Round(10 * time.Millisecond)
+	return runs[len(runs)-2].Until, restarted, next.From
+}
+
+// lastStart returns when the kubelet last created a termination log for a container, as it does
+// before each start. The pod's status has only whole seconds.
+func (n namespace) lastStart(pod, container string) time.Time {
+	logs, err := os.Stat(filepath.Join(n.dir, "lib/kubelet/pods", n.get("{.metadata.uid}", "pod", pod), "containers", container))
+	must(n.t, err)
+	return logs.ModTime()
+}
+
+func summarize(times []time.Duration) string {
+	slices.Sort(times)
+	return fmt.Sprintf("%.2f s (%.2f to %.2f)", times[len(times)/2].Seconds(), times[0].Seconds(), times[len(times)-1].Seconds())
 }
 
 func runCommand(t *testing.T, cmd *exec.Cmd) {
