@@ -96,7 +96,9 @@ func (c *checker) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
 	}
 
 	series := runs[len(runs)-crashLoopFailures:]
-	counts := func(r *Run) bool { return r.isFailure() && r.length() < stableAfter && r.To < min(t-noticeTime, r.Process.Stopping) }
+	counts := func(r *Run) bool {
+		return r.isFailure() && r.length() < stableAfter && r.To < min(t-noticeTime, r.Process.Stopping)
+	}
 	return len(filter(series, counts)) == len(series) && c.isCalm(w.ID, Span{series[0].From, t})
 }
 
