@@ -48,6 +48,7 @@ type life struct {
 	streak       streak
 	pauses       retry.Backoff // of WithBackoff; Max is zero without back-off
 	restarting   bool          // the next start follows a failure
+	isRecorded   bool          // the id has had a holder since Serve was called
 	waitingSince time.Time     // for WithMaxWait
 	err          error         // what Serve returns
 }
@@ -144,11 +145,15 @@ func (l *life) ineligible(err error) step {
 			if !retry.Sleep(l.ctx, pause) {
 				return l.end(l.interrupted())
 			}
-			if _, err := l.lookup(); errors.Is(err, ErrClosed) { // no Acquire is there to notice
+			_, lookupErr := l.lookup()
+			if errors.Is(lookupErr, ErrClosed) { // no Acquire is there to notice
 				return l.end(fmt.Errorf("highlander: child %q: %w", l.spec.ID, ErrClosed))
 			}
 			if err = l.checkEligibility(l.ctx); l.ctx.Err() != nil {
 				return l.end(l.interrupted())
+			}
+			if l.isRecorded = l.isRecorded || lookupErr == nil; err != nil && errors.Is(lookupErr, ErrNotHeld) {
+				l.recordIneligibility()
 			}
 		}
 		l.emit(EventEligible, nil)
@@ -187,7 +192,7 @@ func (l *life) waiting() step {
 		return l.end(fmt.Errorf("highlander: child %q: acquire the lease: %w", l.spec.ID, err))
 	}
 	h.lease, h.since = lease, time.Now()
-	l.held = h
+	l.held, l.isRecorded = h, true
 	l.inheritFailure()
 	l.emit(EventAcquired, nil)
 	if l.finished != nil {

@@ -76,6 +76,27 @@ func (l *life) checkEligibility(ctx context.Context) error {
 	return l.eligibilityChecker.call(ctx)
 }
 
+// recordIneligibility puts the id into the status of the cluster if no node has been eligible since
+// Serve was called. A cluster lists only ids that have had a lease, so this node takes one and
+// releases it, without running the child.
+func (l *life) recordIneligibility() {
+	if _, ok := l.cluster.(Inspector); !ok || l.isRecorded || l.options.maxWait != nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(l.ctx, releaseWithin)
+	defer cancel()
+	lease, err := l.cluster.Acquire(ctx, l.spec.ID, AcquireOptions{})
+	if err != nil {
+		return
+	}
+	l.isRecorded = true
+	l.held = &held{lease: lease}
+	l.setCondition(ReasonIneligible)
+	_ = l.release(releaseWithin) // the cluster goes on trying
+	l.held = nil
+}
+
 // waitLeft returns how much is left of the time of WithMaxWait, and whether there is a limit.
 func (l *life) waitLeft() (left time.Duration, limited bool) {
 	if l.options.maxWait == nil || l.finished != nil {

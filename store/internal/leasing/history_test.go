@@ -103,3 +103,18 @@ func TestRecordHasRoomForAFailure(t *testing.T) {
 		t.Errorf("the record has %d bytes, and the failure %+v", len(stored.Value), f)
 	}
 }
+
+func TestIDIsListedWhileItsFirstLeaseIsPaused(t *testing.T) {
+	s := newScript(t)
+	a := s.start("a")
+	s.advance(soon)
+	a.watch(true)
+	a.wants()
+	s.advance(2 * time.Second)
+	s.expect("")
+
+	a.Advance(a.clock())
+	if ids := a.Inspect().Report().IDs; len(ids) != 1 || ids[0].State != highlander.IDVacant {
+		t.Errorf("the ids are %+v", ids)
+	}
+}

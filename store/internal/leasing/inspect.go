@@ -13,6 +13,9 @@ import (
 // maxProbeTime limits how long a node watches a session that looks dead before it says so.
 const maxProbeTime = 3500 * time.Millisecond
 
+// firstLeaseTime is longer than it takes to acquire an id whose record has just been created.
+const firstLeaseTime = time.Second
+
 // When all nodes have died, nobody expires their sessions. A report must not show them as
 // holders, so it also judges by the time of their last renewal. That compares two clocks, so it
 // is never used for a lease, and a node first watches the session for as long as a renewal takes.
@@ -77,9 +80,12 @@ func (n *Node) isListed(id *idState) bool {
 		return false
 	case id.Forgotten:
 		return n.isAlive(id.holder)
-	default: // not if it is wanted, and was never held
-		return id.holder != nil || id.Token != firstToken || id.History != ""
+	case id.holder != nil || id.Token != firstToken || id.History != "":
+		return true
 	}
+
+	// It is wanted, and was never held. That lasts, if the server has lost its data and leases are paused.
+	return n.timeOfDay().Sub(id.Since) > firstLeaseTime
 }
 
 func (n *Node) inspectID(id *idState) inspectedID {
