@@ -64,6 +64,7 @@ func TestPageControlsAJob(t *testing.T) {
 	finish.set()
 	click(t, page, "run now backup")
 	expectText(t, page, ".id.bad .failure b", "37")
+	expectText(t, page, ".id.bad .failure pre", "disk <b>full</b>")
 	expectText(t, page, "#verdict.bad", "backup: last run failed")
 	saveScreenshot(t, page, "job")
 }

@@ -65,15 +65,13 @@ func Assess(ids []highlander.IDStatus, now time.Time) Assessment {
 	return a
 }
 
-// isInTransit reports whether a job has left its crontab, or is about to follow it to its new holder.
+// isInTransit reports whether a job is ending its last run after it has left its crontab, or has only
+// just lost its holder: the holder of the name is about to take it over, or to retire it.
 func isInTransit(job, name highlander.IDStatus, now time.Time) bool {
-	if jobset.IsRemoved(name.Checkpoint, job.ID) {
-		return true
+	if job.Holder.Node != "" {
+		return jobset.IsRemoved(name.Checkpoint, job.ID)
 	}
-	if job.Holder.Node != "" || name.Holder.Node == "" || len(job.History) == 0 {
-		return false
-	}
-	return now.Sub(job.History[0].Time) < followTime
+	return name.Holder.Node != "" && len(job.History) > 0 && now.Sub(job.History[0].Time) < followTime
 }
 
 // ProblemOf returns the most urgent problem of an id, if it has any.
@@ -107,6 +105,9 @@ func (a Assessment) Headline() string {
 		if p.Severity == worst.Severity {
 			others += p.Count
 		}
+	}
+	if worst.Count > 1 {
+		worst.Subject = countIDs(worst.Count)
 	}
 	which := fmt.Sprintf("%s: %s", worst.Subject, worst.Kind)
 	if others > 0 {

@@ -26,7 +26,7 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 		return withError(Problem{Kind: Failed, Detail: "and will not run again"}, ownFailure(id))
 	case id.State == highlander.IDFinished:
 		return Problem{}
-	case id.Holder.Node == "" && !(endedInFailure(id) && inCrashLoop(id, now)):
+	case id.Holder.Node == "" && (!endedInFailure(id) || !inCrashLoop(id, now)):
 		return vacancy(id)
 	case id.Failure != nil && id.Failure.Stuck && id.Failure.Node == id.Holder.Node:
 		return withError(Problem{Kind: Stuck, Since: id.Failure.Time, Detail: "on " + Host(id.Holder.Node)}, id.Failure)
@@ -109,7 +109,7 @@ func crashLoop(id highlander.IDStatus) Problem {
 	switch {
 	case f != nil:
 		p.Since = f.Since
-		p.Detail = fmt.Sprintf("failed %d times in a row, last at %s on %s", f.InRow, f.Time.Local().Format(time.TimeOnly), Host(f.Node))
+		p.Detail = fmt.Sprintf("failed %d times in a row, last on %s", f.InRow, Host(f.Node))
 	case id.Failures < child.CrashLoopFailures:
 		p.Detail = fmt.Sprintf("failed on %s as on its last two holders", Host(node))
 	default:

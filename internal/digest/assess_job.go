@@ -30,7 +30,7 @@ func jobProblem(id highlander.IDStatus, now time.Time) Problem {
 	run, _ := job.LastRun()
 	switch skipped := skippedTicks(job); {
 	case job.IsAhead(now.Add(overdueAfter)):
-		return Problem{Kind: ClockAhead, Detail: fmt.Sprintf("no tick runs before %s; correct the clocks, then use highlander cron reset", localTime(job.Last))}
+		return Problem{Kind: ClockAhead, Detail: "its last tick is in the future; correct the clocks, then use highlander cron reset"}
 	case !job.Next.IsZero() && now.Sub(job.Next) > overdueAfter && job.Running == nil:
 		return Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"}
 	case skipped >= hangsAfterTicks || skipped > 0 && now.Sub(job.Due()) > hangsAfter:

@@ -47,11 +47,11 @@ func TestProblemOfAnID(t *testing.T) {
 	}{
 		"a crash loop that has just moved": {
 			with(loop, running("x", "a#1", "b#1")),
-			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last at 03:12:00 on b: exit status 37",
+			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last on b: exit status 37",
 		},
 		"a crash loop in a pause": {
 			with(loop, vacant("x", ended(0, "b#1", "failed"))),
-			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last at 03:12:00 on b (no holder now): exit status 37",
+			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last on b (no holder now): exit status 37",
 		},
 		"a crash loop that was shut down": {
 			with(loop, vacant("x", ended(0, "b#1", "stopped"))),
@@ -72,7 +72,7 @@ func TestProblemOfAnID(t *testing.T) {
 		"a job that is on time":     {job(`"next":"@0"`), ""},
 		"a job that is overdue":     {job(`"next":"@-2"`), "overdue since 2027-03-01 03:10:00, a holds it, and has not started that tick"},
 		"a job that is paused":      {job(`"paused":true`), "paused, no tick runs until highlander cron resume"},
-		"a job from the future":     {job(`"last":"@9"`), "clock ahead, no tick runs before 2027-03-01 03:21:00; correct the clocks, then use highlander cron reset"},
+		"a job from the future":     {job(`"last":"@9"`), "clock ahead, its last tick is in the future; correct the clocks, then use highlander cron reset"},
 		"a damaged job":             {job(`"last":null`), "stuck, the job's state is damaged: it has no last tick"},
 		"a missed tick":             {job(`"results":[{"t":@-1,"c":1,"o":"missed"}]`), "last tick missed at 2027-03-01 03:11:00, no node could start it in time"},
 		"a run that takes its time": {job(`"run":{"t":@-3,"n":"a#1","a":1},"results":[{"t":@-2,"c":2,"o":"skipped"}]`), ""},
@@ -112,6 +112,19 @@ func TestHeadlineFollowsTheWorstProblem(t *testing.T) {
 	} {
 		if a := Assess(ids, night); fmt.Sprint(a.Severity(), ": ", a.Headline()) != want {
 			t.Errorf("got %s: %s, want %s", a.Severity(), a.Headline(), want)
+		}
+	}
+}
+
+func TestJobWithoutAHolderIsAProblemUnlessItFollowsItsCrontab(t *testing.T) {
+	name := running("shop", "b#1", "a#1")
+	name.Checkpoint = []byte("crontab 1\n") // the job has yet to join
+	line := vacant("x", ended(0, "a#1", "disconnected"))
+	line.Checkpoint = job(`"origin":{"crontab":"shop"}`).Checkpoint
+
+	for after, want := range map[time.Duration]Severity{time.Second: OK, time.Minute: Error} {
+		if got := Assess([]highlander.IDStatus{name, line}, night.Add(after)).Severity(); got != want {
+			t.Errorf("after %v the severity is %s, want %s", after, got, want)
 		}
 	}
 }
