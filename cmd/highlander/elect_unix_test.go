@@ -47,7 +47,7 @@ func httpGet(t *testing.T, addr, path string) (*http.Response, string) {
 	t.Helper()
 	response, err := http.Get("http://" + addr + path)
 	must(t, err)
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	must(t, err)
 	return response, string(body)
