@@ -153,7 +153,7 @@ func (l *life) ineligible(err error) step {
 				return l.end(l.interrupted())
 			}
 			if l.isRecorded = l.isRecorded || lookupErr == nil; err != nil && errors.Is(lookupErr, ErrNotHeld) {
-				l.recordIneligibility()
+				l.recordIneligibility(err)
 			}
 		}
 		l.emit(EventEligible, nil)

@@ -159,7 +159,7 @@ func TestChildThatNoNodeMayRunIsListed(t *testing.T) {
 
 		retry.Sleep(t.Context(), time.Hour)
 		report, _ := r.viewer.Inspect(t.Context())
-		if len(report.IDs) != 1 || len(report.IDs[0].History) > 2 || report.IDs[0].History[0].Reason != highlander.ReasonIneligible {
+		if len(report.IDs) != 1 || len(report.IDs[0].History) > 2 || report.IDs[0].History[0].Reason != highlander.ReasonIneligible || report.IDs[0].Failure.Error != "no mount" {
 			t.Errorf("the report is %+v", report)
 		}
 	})

@@ -79,7 +79,7 @@ func (l *life) checkEligibility(ctx context.Context) error {
 // recordIneligibility puts the id into the status of the cluster if no node has been eligible since
 // Serve was called. A cluster lists only ids that have had a lease, so this node takes one and
 // releases it, without running the child.
-func (l *life) recordIneligibility() {
+func (l *life) recordIneligibility(cause error) {
 	if _, ok := l.cluster.(Inspector); !ok || l.isRecorded || l.options.maxWait != nil {
 		return
 	}
@@ -92,6 +92,8 @@ func (l *life) recordIneligibility() {
 	}
 	l.isRecorded = true
 	l.held = &held{lease: lease}
+	l.inheritFailure()
+	l.recordFailure(cause, 0)
 	l.setCondition(ReasonIneligible)
 	_ = l.release(releaseWithin) // the cluster goes on trying
 	l.held = nil

@@ -1,6 +1,11 @@
 package cron
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"highlander/internal/child"
+)
 
 // endBackground records how the background processes of an attempt have ended.
 func (l *ledger) endBackground(run entry, end attemptEnd) {
@@ -12,6 +17,7 @@ func (l *ledger) endBackground(run entry, end attemptEnd) {
 	} else {
 		background = BackgroundStopped
 		l.log.Warn("the background processes of a run were stopped", append(attrs, "cause", end.cause)...)
+		l.noteStoppedBackground(run, end)
 	}
 
 	for _, e := range l.entries() {
@@ -20,6 +26,18 @@ func (l *ledger) endBackground(run entry, end attemptEnd) {
 			l.changed = true
 		}
 	}
+}
+
+// noteStoppedBackground makes a run the last failure of its job, unless its processes were meant to
+// stop: an operator has asked for that, or they are a daemon of @reboot whose holder ends.
+func (l *ledger) noteStoppedBackground(run entry, end attemptEnd) {
+	if end.cause == errStopped.Error() || l.plan.runsAtTakeOver() && l.leaving {
+		return
+	}
+
+	failure := fmt.Sprintf("%s: its background processes were stopped: %s", end.outcome, end.cause)
+	l.ended = append(l.ended, child.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(end.took), Node: run.Node, Error: failure})
+	l.changed = true
 }
 
 // abandonBackground records that no background process has outlived the lease of an earlier holder.

@@ -103,6 +103,16 @@ func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
 	d.awaitProblem("a", "shop", digest.NoStandby)
 }
 
+func TestCheckOfACrontabCoversItsJobs(t *testing.T) {
+	t.Parallel()
+	d := deployEmbedded(t)
+	crontab := writeFile(t, "crontab", "# id: sync\n# highlander: --timeout 1s\n@reboot sleep 1000 &\n", 0o600)
+	node := d.startCron("a", "--id", "shop", "--file", crontab, "--on-failure", "true")
+	node.stderr.next("--on-failure has run")
+	d.await("a", "the failure", func(ids []highlander.IDStatus) bool { return len(ids) == 2 && ids[1].Failure != nil })
+	mustContain(t, d.strictStatus("a", 1, "--check", "shop"), "shop: held by a#", "; shop/sync: last run failed", "timed-out: its background processes were stopped")
+}
+
 // Each process gives up after one failure, as under systemd without --backoff.
 func TestCrashLoopIsOneSeriesAcrossProcesses(t *testing.T) {
 	onEachDeployment(t, func(t *testing.T, d *deployment) {

@@ -143,11 +143,15 @@ func printCheck(ctx context.Context, c *target.Cluster, out io.Writer, id string
 	if err != nil {
 		return err
 	}
-	status, listed := statusview.New(report, time.Now()).Find(id)
+	v := statusview.New(report, time.Now())
+	status, listed := v.Find(id)
 	if !listed {
 		return fmt.Errorf("%s: no holder; the cluster does not know this id", id)
 	}
 
+	if strict {
+		status = v.WithJobs(status)
+	}
 	line := oneLine(status.Line()) + "\n"
 	if asJSON {
 		if line, err = jsonLine(status); err != nil {

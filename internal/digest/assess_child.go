@@ -15,6 +15,9 @@ const (
 	// unreportedAfter is how long a holder may take to report that. One of release 0.2 never does.
 	unreportedAfter = 10 * time.Minute
 
+	// minProof is how long a child has to run on another node at least to show that it does better there.
+	minProof = 10 * time.Second
+
 	// maxRestartPause is longer than the kubelet waits before it restarts a container.
 	maxRestartPause = 6 * time.Minute
 )
@@ -34,12 +37,14 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 		return crashLoop(id)
 	}
 
-	job := jobProblem(id, now)
-	switch deaths := DeathsInRow(id); {
-	case deaths >= child.CrashLoopFailures && now.Sub(id.Holder.Since) < stableAfter:
-		return deathLoop(id.History[:deaths])
+	job, isJob := jobProblem(id, now)
+	switch deaths, f := DeathsInRow(id), ownFailure(id); {
 	case job.Kind != "":
 		return job
+	case !isJob && deaths >= child.CrashLoopFailures && now.Sub(id.Holder.Since) < stableAfter: // a job records what deaths interrupt
+		return deathLoop(id.History[:deaths])
+	case f != nil && now.Sub(f.Time) < unreportedAfter:
+		return withError(Problem{Kind: Unsteady, Since: f.Time, isEvent: true, Detail: "on " + Host(f.Node)}, f)
 	case id.Holder.Next == "":
 		return Problem{Kind: NoStandby, Detail: "no other node would take over"}
 	}
@@ -77,6 +82,9 @@ func vacancy(id highlander.IDStatus) Problem {
 	if deaths := DeathsInRow(id); deaths >= child.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
 	}
+	if f := id.Failure; f != nil && last.Reason == highlander.ReasonIneligible && f.Node == last.Node && f.Time.Sub(last.Time).Abs() < time.Second {
+		return withError(p, f)
+	}
 	if f := ownFailure(id); f != nil && isFailure(last) {
 		p.Since = f.Since
 		return withError(p, f)
@@ -87,9 +95,8 @@ func vacancy(id highlander.IDStatus) Problem {
 // inCrashLoop reports whether the child keeps failing, on one node or on one after the other.
 func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 	if id.Failure != nil {
-		isStale := id.Holder.Node != "" && id.Failures == 0 && now.Sub(id.Holder.Since) > unreportedAfter
 		f := ownFailure(id)
-		return f != nil && f.InRow >= child.CrashLoopFailures && !isStale
+		return f != nil && f.InRow >= child.CrashLoopFailures && !hasOutlived(id.Holder, f, now)
 	}
 
 	// The nodes are of release 0.2, and count only their own failures.
@@ -97,6 +104,13 @@ func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 		return true
 	}
 	return id.Failures > 0 && len(id.History) >= 2 && isFailure(id.History[0]) && isFailure(id.History[1])
+}
+
+// hasOutlived reports whether a new holder has run the child for much longer than it has lasted on
+// average during a crash loop, as when it has left a bad host.
+func hasOutlived(holder highlander.Holder, loop *highlander.Failure, now time.Time) bool {
+	interval := loop.Time.Sub(loop.Since) / time.Duration(loop.InRow-1)
+	return holder.Node != "" && holder.Node != loop.Node && now.Sub(holder.Since) > min(minProof+2*interval, unreportedAfter)
 }
 
 func crashLoop(id highlander.IDStatus) Problem {

@@ -18,15 +18,19 @@ const (
 	overdueAfter = time.Minute
 )
 
-// jobProblem returns the most urgent problem of a scheduled job that has a holder, or the zero value.
-func jobProblem(id highlander.IDStatus, now time.Time) Problem {
+// jobProblem returns the most urgent problem of an id that has a holder, if it is a scheduled job.
+func jobProblem(id highlander.IDStatus, now time.Time) (_ Problem, isJob bool) {
 	job, err := cron.DecodeStatus(id.Checkpoint)
-	if errors.Is(err, cron.ErrNotJob) {
-		return Problem{}
-	} else if err != nil {
-		return Problem{Kind: Stuck, Detail: err.Error()}
+	switch {
+	case errors.Is(err, cron.ErrNotJob):
+		return Problem{}, false
+	case err != nil:
+		return Problem{Kind: Stuck, Detail: err.Error()}, true
 	}
+	return scheduleProblem(id, job, now), true
+}
 
+func scheduleProblem(id highlander.IDStatus, job cron.Status, now time.Time) Problem {
 	run, _ := job.LastRun()
 	switch skipped := skippedTicks(job); {
 	case job.IsAhead(now.Add(overdueAfter)):
@@ -37,7 +41,11 @@ func jobProblem(id highlander.IDStatus, now time.Time) Problem {
 		detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
 		return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}
 	case HasFailed(run):
-		return failedRun(run, id.Failure)
+		return failedRun(run, id.Failure, job.Paused)
+	case job.Running != nil && job.Running.Outcome.IsFailure() && job.Running.Attempts > 0:
+		attempt := job.Running
+		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
+		return Problem{Kind: Unsteady, Since: attempt.Started.Add(attempt.Duration), isEvent: true, Detail: detail}
 	case job.Paused:
 		return Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"}
 	case job.Running == nil && len(job.Results) > 0 && job.Results[0].Outcome == cron.Missed && !job.Results[0].Manual:
@@ -69,14 +77,17 @@ func HasFailed(run cron.Result) bool {
 }
 
 // failedRun describes the last run of a job. last may be nil, or about another run.
-func failedRun(run cron.Result, last *highlander.Failure) Problem {
+func failedRun(run cron.Result, last *highlander.Failure, paused bool) Problem {
 	p := Problem{Kind: RunFailed, Since: run.Started.Add(run.Duration), isEvent: true, Detail: "on " + Host(run.Node)}
-	if run.Outcome == cron.Succeeded {
-		p.Detail += " (its background processes were stopped)"
-		return p
+	if paused {
+		p.Detail += " (paused now)"
 	}
 
 	if last == nil || !last.Tick.Equal(run.Tick) {
+		if run.Outcome == cron.Succeeded {
+			p.Detail += " (its background processes were stopped)"
+			return p
+		}
 		if run.Outcome != cron.Failed {
 			p.Detail += fmt.Sprintf(" (%s)", run.Outcome)
 		}

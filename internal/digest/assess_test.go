@@ -36,9 +36,13 @@ func TestProblemOfAnID(t *testing.T) {
 	recovered := highlander.Failure{Time: minute(-5), Node: "a#1", Error: "exit status 37"}
 	heldLong := running("x", "a#1", "b#1")
 	heldLong.Holder.Since = minute(-11)
+	oldLoop := loop
+	oldLoop.Time = minute(-11)
 	deaths := []highlander.LeaseEnd{ended(0, "a#3", "died"), ended(-5, "a#2", "died"), ended(-8, "a#1", "died"), ended(-20, "a#0", "died")}
 	survivor := running("x", "a#4", "b#1", deaths...)
 	survivor.Holder.Since = minute(-1)
+	idleJob := job(`"next":"@0"`)
+	idleJob.History = deaths
 	const failedRun = `"results":[{"t":@-1,"o":"failed","n":"b#1","a":1,"e":"exit status 3"}]`
 
 	for name, c := range map[string]struct {
@@ -57,8 +61,17 @@ func TestProblemOfAnID(t *testing.T) {
 			with(loop, vacant("x", ended(0, "b#1", "stopped"))),
 			"no holder since 2027-03-01 03:12:00, last on b, which was stopped",
 		},
+		"a child that has left a bad host": {
+			with(highlander.Failure{Time: minute(-1), Node: "b#1", Error: "no disk", InRow: 4, Since: minute(-1).Add(-9 * time.Second)}, survivor),
+			"failed recently at 2027-03-01 03:11:00, on b: no disk",
+		},
+		"a run that waits for a retry": {
+			job(`"run":{"t":@-1,"o":"failed","n":"a#1","a":1,"e":"no disk"}`),
+			"failed recently at 2027-03-01 03:11:00, on a, and will be tried again: no disk",
+		},
+		"deaths between the runs of a job":        {idleJob, ""},
 		"a crash loop that is over":               {with(recovered, failing(3, running("x", "a#1", "b#1"))), ""},
-		"a crash loop that 0.2 has long outlived": {with(loop, heldLong), ""},
+		"a crash loop that 0.2 has long outlived": {with(oldLoop, heldLong), ""},
 		"a child that kills its process": {
 			running("x", "a#4", "b#1", deaths...),
 			"crash loop since 2027-03-01 03:04:00, its last 3 holders have died or frozen, the last on a",

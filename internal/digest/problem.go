@@ -11,6 +11,7 @@ const (
 	CrashLoop Kind = "crash loop"
 	Stuck     Kind = "stuck"
 	Failed    Kind = "failed"
+	Unsteady  Kind = "failed recently"
 	NoStandby Kind = "no standby"
 
 	// Of a scheduled job.
@@ -22,7 +23,7 @@ const (
 	Paused     Kind = "paused"
 )
 
-var byUrgency = []Kind{NoHolder, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed, Paused, NoStandby}
+var byUrgency = []Kind{NoHolder, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed, Unsteady, Paused, NoStandby}
 
 // Severity says whether a problem keeps work from being done.
 type Severity string
@@ -30,12 +31,12 @@ type Severity string
 // The severities.
 const (
 	OK      Severity = "ok"      // there is no problem
-	Warning Severity = "warning" // the work is being done, or an operator has paused it
+	Warning Severity = "warning" // the work is being done or retried, or an operator has paused it
 	Error   Severity = "error"   // the work is not being done
 )
 
 func (k Kind) severity() Severity {
-	if k == Paused || k == NoStandby {
+	if k == Unsteady || k == Paused || k == NoStandby {
 		return Warning
 	}
 	return Error

@@ -87,7 +87,7 @@ func (c *checker) checkWorkerStatus(w Worker, s status) {
 // isInCrashLoop reports whether the last runs of a worker that have ended before t have each failed soon.
 func (c *checker) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
 	if r := last(runs); r.To > t-noticeTime {
-		if runs = runs[:len(runs)-1]; r.From < t-stableAfter+noticeTime || r.Ending == Returned {
+		if runs = runs[:len(runs)-1]; r.From < t-stableAfter+noticeTime || r.Ending == Returned || w.Fault.on(r.Process.Replica) == Healthy {
 			return false
 		}
 	}
@@ -117,6 +117,9 @@ func (c *checker) isSound(w Worker, r *Run, t time.Duration) bool {
 // checkLastFailure requires that the failure in the status has happened, where and when it says.
 func (c *checker) checkLastFailure(child Child, s status) {
 	f := s.Failure
+	if f != nil && f.Error == errNoMount.Error() && child.checksEligibility() {
+		return
+	}
 	if f == nil || strings.HasPrefix(f.Error, "interrupted") || !c.isTroubled(child.ID) && !c.isCalm(child.ID, Span{0, s.at}) {
 		return // the rule on records explains each interruption
 	}

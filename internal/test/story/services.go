@@ -13,7 +13,10 @@ import (
 	"highlander/internal/test/suite"
 )
 
-var errFault = errors.New("the child is faulty")
+var (
+	errFault   = errors.New("the child is faulty")
+	errNoMount = errors.New("the host lacks a mount")
+)
 
 // services wraps the children of a program as its main function would, and returns them by id.
 func (p *process) services(program Program) map[string]highlander.Service {
@@ -143,7 +146,7 @@ func (p *process) checkEligibility(c Child) error {
 	eligible := c.isEligible(p.Replica)
 	p.record(func(j *Journal) { eligible = eligible && !j.isUnmounted(p.Host, Span{now(), now()}) })
 	if !eligible {
-		return errors.New("the host lacks a mount")
+		return errNoMount
 	}
 	return nil
 }

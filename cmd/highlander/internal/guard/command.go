@@ -64,7 +64,7 @@ var (
 
 	// ErrDeadline is returned by Run when the deadline has passed: the command was killed
 	// then, or had ended by itself, or was not started. Another node may run it.
-	ErrDeadline = errors.New("the deadline of the command has passed")
+	ErrDeadline = errors.New("the command was killed, as highlander was frozen or had lost its lease")
 )
 
 // Options go with Start.

@@ -186,8 +186,12 @@ func (id ID) Line() string {
 	if finished {
 		line += "; finished"
 	}
-	if id.Problem != "" {
+	switch id.problem.Subject {
+	case "":
+	case id.ID:
 		line += "; " + id.problem.Text()
+	default:
+		line += "; " + id.problem.String()
 	}
 	return line
 }

@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"highlander"
 	"highlander/internal/digest"
+	"highlander/internal/jobset"
 )
 
 // View is what status shows, and its JSON.
@@ -82,6 +84,21 @@ func (v View) Find(id string) (ID, bool) {
 		return ID{}, false
 	}
 	return v.IDs[i], true
+}
+
+// WithJobs returns the view of an id in which the name of a crontab has the problem of a job
+// whose work is not being done, if it has no such problem itself.
+func (v View) WithJobs(id ID) ID {
+	if !jobset.IsCrontab(id.Checkpoint) || id.Severity == digest.Error {
+		return id
+	}
+	for _, job := range v.IDs {
+		if strings.HasPrefix(job.ID, jobset.JobID(id.ID, "")) && job.Severity == digest.Error {
+			id.Problem, id.Severity, id.problem = job.Problem, job.Severity, job.problem
+			break
+		}
+	}
+	return id
 }
 
 func newID(status highlander.IDStatus, problem digest.Problem) ID {
