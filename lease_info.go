@@ -16,6 +16,7 @@ type LeaseInfo struct {
 	Since time.Time // when this node got the lease
 
 	lease Lease
+	held  *held
 	ofJob bool // Save and Load use the second checkpoint
 }
 

@@ -595,7 +595,7 @@ func (l *life) forgetChild() *childRun {
 
 // leaseContext returns the context of Serve, with the lease for FromContext.
 func (l *life) leaseContext() context.Context {
-	info := LeaseInfo{ID: l.spec.ID, Node: l.node, Since: l.held.since, lease: l.held.lease}
+	info := LeaseInfo{ID: l.spec.ID, Node: l.node, Since: l.held.since, lease: l.held.lease, held: l.held}
 	if _, ok := l.spec.Service.(child.Job); ok {
 		return l.jobContext(info)
 	}

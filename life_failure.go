@@ -2,6 +2,7 @@ package highlander
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -19,6 +20,14 @@ const (
 	maxFailureOutputLen   = 1000
 	maxFailureOutputLines = 10
 )
+
+func init() {
+	child.SetStuck = func(ctx context.Context, err error) {
+		if lease, _ := FromContext(ctx); lease.held != nil {
+			lease.held.setStuck(lease.Node, err)
+		}
+	}
+}
 
 // inheritFailure begins the condition of a new lease with the last failure of the id.
 func (l *life) inheritFailure() {

@@ -12,13 +12,11 @@ import (
 // jobContext returns the context of a job. It keeps the checkpoint of the id for the job's state,
 // and gives the second one to all who call [FromContext].
 func (l *life) jobContext(info LeaseInfo) context.Context {
-	h := l.held
 	control := child.Control{
 		State:            info,
 		Pinner:           unpinnable{},
 		CheckEligibility: l.checkEligibilityForRun,
-		ReportRun:        func(end child.RunEnd) { l.noteRunEnd(h, end) },
-		SetStuck:         func(err error) { h.setStuck(info.Node, err) },
+		ReportRun:        func(end child.RunEnd) { l.noteRunEnd(info.held, end) },
 	}
 	if pinner, ok := info.lease.(child.Pinner); ok {
 		control.Pinner = pinner

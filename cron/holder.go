@@ -119,8 +119,8 @@ func (h *holder) load(ctx context.Context) error {
 		return err
 	case err != nil:
 		h.log.Error("job does not run: its id has a checkpoint that it cannot read; use another id, or discard the checkpoint with highlander cron reset", "error", err)
-		h.control.SetStuck(fmt.Errorf("its checkpoint cannot be read (%w); use another id, or highlander cron reset", err))
-		defer h.control.SetStuck(nil)
+		child.SetStuck(ctx, fmt.Errorf("its checkpoint cannot be read (%w); use another id, or highlander cron reset", err))
+		defer child.SetStuck(ctx, nil)
 		return h.awaitReset(ctx)
 	}
 

@@ -50,12 +50,14 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 			if response, body := httpGet(t, addr, "/readyz"); response.StatusCode == http.StatusOK || !strings.Contains(body, "does not exist") {
 				t.Errorf("without the Service, /readyz answers %s: %s", response.Status, body)
 			}
+			awaitStrictStatus(t, urls[0], "web: stuck since")
 
 			var service core.Service
 			must(t, yaml.Unmarshal([]byte(docBlock(t, "elect.md", "yaml", "apiVersion: v1")), &service))
 			_, err := admin.CoreV1().Services(namespace).Create(t.Context(), &service, meta.CreateOptions{})
 			must(t, err)
 			reaches("10.1.0.1")
+			awaitStrictStatus(t, urls[0], "web: no standby")
 
 			second, addr := startPod(urls[1], "10.1.0.2")
 			second.stderr.has("another node holds the id")
@@ -73,6 +75,15 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 			}
 		})
 	}
+}
+
+func awaitStrictStatus(t *testing.T, url, problem string) {
+	t.Helper()
+	pollUntil(t, "status shows "+problem, func() bool {
+		var out strings.Builder
+		code := execute([]string{"status", "--strict", "--cluster", url}, &out, &out)
+		return strings.Contains(out.String(), problem) && (code == 0) == strings.Contains(problem, "no standby")
+	})
 }
 
 // newKubernetesNamespace returns a new namespace on the shared server, and a kubeconfig that names it.

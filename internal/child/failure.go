@@ -54,6 +54,10 @@ type RunEnd struct {
 	Corrects bool
 }
 
+// SetStuck shows in the status of an id why its child, which has ctx, cannot do its work. That lasts
+// until the child returns, or calls SetStuck with nil. Package highlander sets this variable.
+var SetStuck func(ctx context.Context, err error)
+
 type alarmKey struct{}
 
 // WithAlarm returns a context in which a singleton calls alarm when a run of a job has failed for

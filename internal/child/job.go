@@ -24,9 +24,6 @@ type Control struct {
 
 	// ReportRun shows the result of a run in the status of the id. Call it once the result is saved.
 	ReportRun func(RunEnd)
-
-	// SetStuck shows there why the Job cannot do its work, until it returns or calls SetStuck with nil.
-	SetStuck func(error)
 }
 
 // Checkpointer is highlander.Checkpointer, which this package cannot import.

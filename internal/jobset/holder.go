@@ -25,7 +25,6 @@ type nameHolder struct {
 	*term
 	inspector highlander.Inspector
 	state     child.Checkpointer
-	setStuck  func(error)
 	log       *slog.Logger
 
 	saved   roster          // as in the checkpoint
@@ -54,7 +53,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	}
 
 	defer func() { h.end(context.Cause(ctx)) }()
-	h.setStuck(h.set.reloadError())
+	child.SetStuck(ctx, h.set.reloadError())
 	err = h.activateLatest(ctx)
 	retireAt := time.Now()
 	for err == nil {
@@ -62,7 +61,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case <-h.set.updated:
 			err, retireAt = h.activateLatest(ctx), time.Now()
 		case <-h.set.reloaded:
-			h.setStuck(h.set.reloadError())
+			child.SetStuck(ctx, h.set.reloadError())
 		case <-h.changed:
 			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isHandedOver(job.ID) }) {
 				err, retireAt = h.activate(ctx), time.Now()

@@ -47,7 +47,6 @@ func (n nameService) Serve(ctx context.Context) error {
 		term:      newTerm(ctx, n.set, nameLease{Pinner: control.Pinner, lease: lease}, nil),
 		inspector: inspector,
 		state:     control.State,
-		setStuck:  control.SetStuck,
 		log:       n.set.Logger.With("id", lease.ID, "node", lease.Node),
 		heirs:     map[string]heir{},
 		closed:    map[string]bool{},

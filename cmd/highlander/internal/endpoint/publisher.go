@@ -208,6 +208,9 @@ func (p *Publisher) repeat(ctx context.Context, interval time.Duration, t *term)
 		err := p.sync(ctx, t)
 		if ctx.Err() == nil && !errors.Is(err, errLeaseEnded) {
 			p.report(err, t)
+			if t != nil {
+				child.SetStuck(t.ctx, p.Err())
+			}
 		}
 
 		if err != nil {
