@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 
 	"highlander/internal/lifefile"
 )
@@ -32,8 +33,8 @@ func (c *Cluster) createLifeFile() {
 	}
 
 	var err error
-	if n.own, err = lifefile.Create(c.config.Name); err != nil {
-		c.log.Debug("the death of a process cannot be proved", "process", c.config.Name, "error", err)
+	if n.own, err = lifefile.Create(c.config.Name); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		c.log.Info("this node has no life file, so its host cannot prove its death", "error", err)
 	}
 }
 
@@ -75,6 +76,8 @@ func (c *Cluster) watchNeighbour(node string) context.CancelFunc {
 		switch err := neighbour.AwaitDeath(ctx); {
 		case err == nil:
 			c.post(ctx, func() { c.node.HandleNodeDeath(node, c.witnessesAhead(node)) })
+		case errors.Is(err, lifefile.ErrCommands):
+			c.log.Warn("a node on this host was killed with its guard; end what its command has forked, or that runs beside the next holder", "peer", node)
 		case ctx.Err() == nil:
 			c.log.Debug("the death of a process cannot be proved", "process", node, "error", err)
 		}

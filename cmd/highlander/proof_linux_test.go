@@ -107,12 +107,16 @@ func TestKilledHighlanderIsDeadOnlyWhenItsGuardHasEndedTheCommand(t *testing.T) 
 
 func TestDeathOfHighlanderAndGuardIsNoProofWhileACommandRuns(t *testing.T) {
 	t.Parallel()
-	p := startNode(t, lastingCluster(t), daemonizing)
+	url := lastingCluster(t)
+	p := startNode(t, url, daemonizing)
 	daemon, node := daemonOf(t, p.stdout)
+	standby := startNode(t, url, forever)
+	standby.stderr.next("another node holds the id")
 
 	survive(t, daemon, node, guardOf(t, p), p.cmd.Process.Pid)
 	p.exits(-1)
 	mustNotBeProvedDead(t, node)
+	standby.stderr.next("level=WARN", "was killed with its guard", node)
 }
 
 func TestDeathOfHighlanderAndGuardIsAProofIfNoCommandRuns(t *testing.T) {

@@ -12,6 +12,11 @@
 // Each user has one directory for the nodes of all clusters. Only Linux has life files.
 package lifefile
 
+import "errors"
+
+// ErrCommands says that a node has died, and its commands may have survived it.
+var ErrCommands = errors.New("its commands may still be running")
+
 // Base is where the users' directories are. Tests and benchmarks change it before they start a
 // node, to put a process on a host of its own; "" is a host without life files.
 var Base = "/dev/shm"

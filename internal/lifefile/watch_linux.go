@@ -16,10 +16,7 @@ import (
 // the files of the first process before it kills the others.
 const teardownTime = 400 * time.Millisecond
 
-var (
-	errRemoved  = errors.New("its life file was removed")
-	errCommands = errors.New("its commands may still be running")
-)
+var errRemoved = errors.New("its life file was removed")
 
 // Neighbour is a node in another process of this host and user.
 type Neighbour struct {
@@ -78,7 +75,7 @@ func (n *Neighbour) AwaitDeath(ctx context.Context) error {
 func (n *Neighbour) awaitContainer(ctx context.Context, d dir) error {
 	links := d.list(n.name + linkSeparator)
 	if len(links) == 0 {
-		return errCommands
+		return ErrCommands
 	}
 
 	theirs := parseContainer(links[0][strings.LastIndex(links[0], linkSeparator)+1:])
@@ -86,7 +83,7 @@ func (n *Neighbour) awaitContainer(ctx context.Context, d dir) error {
 	case ownContainer().replaces(theirs):
 		return nil
 	case !theirs.isInit:
-		return errCommands
+		return ErrCommands
 	case !retry.Sleep(ctx, teardownTime):
 		return context.Cause(ctx)
 	}

@@ -67,8 +67,8 @@ func Start(opts Options) (*Client, error) {
 
 	if opts.Session.Server != "" {
 		var err error
-		if c.life, err = lifefile.Create(opts.Session.Node); err != nil {
-			opts.Logger.Debug("the death of a process cannot be proved", "process", opts.Session.Node, "error", err)
+		if c.life, err = lifefile.Create(opts.Session.Node); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			opts.Logger.Info("this node has no life file, so its host cannot prove its death", "error", err)
 		}
 	}
 	return c, nil

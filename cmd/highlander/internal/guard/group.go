@@ -4,6 +4,7 @@ package guard
 
 import (
 	"context"
+	"log/slog"
 	"os"
 	"time"
 
@@ -71,6 +72,7 @@ func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
 
 func (g *Group) start(task Task) (*Client, error) {
 	opts := g.opts
+	opts.Logger = slog.New(slog.DiscardHandler) // the caller logs the start and the end of a run
 	opts.Output, opts.ErrorOutput, opts.KeepInput = task.Output, task.ErrorOutput, task.KeepInput
 	if opts.Port != nil {
 		opts.Port = duplicate(opts.Port)

@@ -73,7 +73,7 @@ type Pool struct {
 
 // Start returns a pool. Call [Pool.Close] after the last run.
 func Start(opts Options) (*Pool, error) {
-	opts.Guard.Logger = slog.New(slog.DiscardHandler) // package cron logs the start and the end of a run
+	opts.Guard.Logger = opts.Logger
 	group, err := guard.StartGroup(opts.Guard)
 	if err != nil {
 		return nil, err
