@@ -78,7 +78,7 @@ func cutPower(t *testing.T, node *process) {
 	descriptors, _ := filepath.Glob("/proc/" + strconv.Itoa(node.cmd.Process.Pid) + "/fd/*")
 	for _, fd := range descriptors {
 		if path, _ := os.Readlink(fd); strings.HasPrefix(path, lifefile.Base+"/highlander-") {
-			must(t, os.Remove(path))
+			_ = os.Remove(path) // that of a neighbour may be gone
 		}
 	}
 
