@@ -31,7 +31,9 @@ PKG ?= $(addsuffix /...,$(MODULES))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # The tests of these packages only run programs that they build, without the race detector.
-BLACK_BOX := examples internal/test/compat internal/test/publish internal/test/lab internal/test/pods
+BLACK_BOX := examples internal/test/compat internal/test/publish internal/test/lab
+# This one runs by itself: its cluster would starve the nodes of the lab.
+PODS := internal/test/pods
 # The simulations of these run fewer seeds under the race detector.
 SIMULATED = $(sort $(dir $(shell git grep -lF 'suite.Seeds()' -- '*_test.go')))
 
@@ -42,17 +44,18 @@ test:
 
 test-race:
 	HIGHLANDER_TEST_LONG=1 go test -race -timeout 20m \
-		$$(go list work | grep -vxF "$$(go list $(addprefix ./,$(BLACK_BOX)))")
+		$$(go list work | grep -vxF "$$(go list $(addprefix ./,$(BLACK_BOX) $(PODS)))")
 
 # -count=1, because Go's test cache does not notice changes in a program that a test builds.
 test-long:
 	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m $(addprefix ./,$(BLACK_BOX) $(SIMULATED))
+	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m ./$(PODS)
 
 compat:
 	HIGHLANDER_TEST_LONG=1 go test -count=1 ./internal/test/compat
 
 test-pods:
-	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./internal/test/pods
+	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./$(PODS)
 
 lint: $(GOLANGCI_LINT)
 	@unformatted=$$(go list -f '{{.Dir}}' $(PKG) | while read -r dir; do gofmt -l "$$dir"/*.go; done); \
@@ -81,7 +84,7 @@ bench:
 	go run ./bench
 
 bench-pods:
-	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./internal/test/pods -run RecoveryTime -kills 15
+	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./$(PODS) -run RecoveryTime -kills 15
 
 dist: $(NFPM)
 	NFPM=$(NFPM) packaging/dist.sh $(PLATFORMS)
