@@ -39,6 +39,19 @@ func startThree(t *testing.T, start func(t *testing.T, url string) *process) (fi
 	return first, others
 }
 
+// awaitSuccessor waits until one of the others runs the command, and the rest know that. Until then they
+// are not the larger group, and a frozen holder that wakes would keep its lease.
+func awaitSuccessor(t *testing.T, others []*process) *process {
+	t.Helper()
+	second := oneRuns(t, others...)
+	for _, p := range others {
+		if p != second {
+			p.stderr.next("another node holds the id")
+		}
+	}
+	return second
+}
+
 // The guard kills the command, which ignores SIGTERM, before others give highlander up.
 // The lock says so: the next one takes it when it starts.
 func TestCommandOfAFrozenHighlanderIsKilledBeforeAnotherStarts(t *testing.T) {
@@ -47,7 +60,7 @@ func TestCommandOfAFrozenHighlanderIsKilledBeforeAnotherStarts(t *testing.T) {
 	first, others := startThree(t, func(t *testing.T, url string) *process { return startLocked(t, url, lock) })
 	frozenAt := time.Now()
 	must(t, servers.Freeze(first.cmd.Process.Pid))
-	oneRuns(t, others...)
+	awaitSuccessor(t, others)
 	if took := time.Since(frozenAt); took >= gossip.DefaultPatience {
 		t.Errorf("the take-over took %v: the node has the patience of the library", took)
 	}
@@ -72,7 +85,7 @@ func TestWithHighlanderAndGuardFrozenOnlyTheTokenProtects(t *testing.T) {
 	})
 	all := []int{first.cmd.Process.Pid, guardOf(t, first)}
 	must(t, servers.Freeze(all...))
-	second := oneRuns(t, others...)
+	second := awaitSuccessor(t, others)
 	ticks := first.stdout.count("tick")
 	for begin := time.Now(); first.stdout.count("tick") == ticks; time.Sleep(time.Millisecond) {
 		if time.Since(begin) > safetyNet {
