@@ -93,7 +93,9 @@ func (l *life) recordIneligibility(cause error) {
 	l.isRecorded = true
 	l.held = &held{lease: lease}
 	l.inheritFailure()
-	l.recordFailure(cause, 0)
+	if l.held.currentFailure().InRow == 0 { // otherwise an eligible node may only be backing off
+		l.recordFailure(cause, 0)
+	}
 	l.setCondition(ReasonIneligible)
 	_ = l.release(releaseWithin) // the cluster goes on trying
 	l.held = nil

@@ -154,8 +154,14 @@ func deathLoop(deaths []highlander.LeaseEnd) Problem {
 	}
 }
 
+// endedInFailure reports whether the last node that could run the child has released it after a failure.
 func endedInFailure(id highlander.IDStatus) bool {
-	return len(id.History) > 0 && isFailure(id.History[0])
+	for _, end := range id.History {
+		if end.Reason != highlander.ReasonIneligible {
+			return isFailure(end)
+		}
+	}
+	return false
 }
 
 func isFailure(end highlander.LeaseEnd) bool {

@@ -57,6 +57,10 @@ func TestProblemOfAnID(t *testing.T) {
 			with(loop, vacant("x", ended(0, "b#1", "failed"))),
 			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last on b (no holder now): exit status 37",
 		},
+		"a crash loop beside a node that is not eligible": {
+			with(loop, vacant("x", ended(0, "a#1", "ineligible"), ended(0, "b#1", "failed"))),
+			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last on b (no holder now): exit status 37",
+		},
 		"a crash loop that was shut down": {
 			with(loop, vacant("x", ended(0, "b#1", "stopped"))),
 			"no holder since 2027-03-01 03:12:00, last on b, which was stopped",
