@@ -46,9 +46,7 @@ func newHost(t *testing.T) *host {
 	t.Helper()
 	suite.SkipIfShort(t)
 	base, err := os.MkdirTemp("/dev/shm", "highlander-test-")
-	if err != nil {
-		t.Skip(err)
-	}
+	suite.Need(t, "shm", err)
 	usual := lifefile.Base
 	lifefile.Base = base
 	t.Cleanup(func() {

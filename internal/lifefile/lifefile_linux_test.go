@@ -53,9 +53,7 @@ func must(t *testing.T, err error) {
 func newHost(t *testing.T) {
 	t.Helper()
 	base, err := os.MkdirTemp("/dev/shm", "highlander-test-")
-	if err != nil {
-		t.Skip(err)
-	}
+	suite.Need(t, "shm", err)
 	Base = base
 	t.Cleanup(func() { must(t, os.RemoveAll(base)) })
 }
@@ -227,9 +225,7 @@ func TestDirectoryThatOthersControlIsNotUsed(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T){
 		"others may write": func(t *testing.T) { must(t, os.Chmod(dirPath(), 0o777)) },
 		"another owner": func(t *testing.T) {
-			if err := os.Chown(dirPath(), os.Geteuid()+1, -1); err != nil {
-				t.Skip(err)
-			}
+			suite.Need(t, "chown", os.Chown(dirPath(), os.Geteuid()+1, -1))
 		},
 		"a symbolic link": func(t *testing.T) {
 			elsewhere := filepath.Join(Base, "elsewhere")
