@@ -22,7 +22,8 @@ type agent struct {
 	checks        map[string]*check // that are running, by the name of the node
 	starvation    *starvation
 	slowReminders map[string]*reminder // by the name of the node
-	turnEnded     time.Duration        // when the last turn ended
+	turnBegan     time.Duration        // when the last turn began
+	turnEnded     time.Duration        // when it ended
 
 	starved atomic.Bool  // node.IsStarved
 	offset  atomic.Int64 // the cluster's time minus boottime.Now
@@ -61,7 +62,7 @@ func (a *agent) clock() int64 { return a.offset.Load() + int64(boottime.Now()) }
 func newAgent(c *Cluster, self coordinator.Peer) *agent {
 	now := boottime.Now()
 	a := &agent{
-		c: c, node: coordinator.New(self, now, c.cfg.peerTimeout), turnEnded: now,
+		c: c, node: coordinator.New(self, now, c.cfg.peerTimeout), turnBegan: now, turnEnded: now,
 		leases: map[uint64]*lease{}, links: map[coordinator.Stream]*link{}, checks: map[string]*check{},
 		results:    map[uint64]chan<- coordinator.Result{},
 		starvation: &starvation{log: c.log, patience: c.cfg.Patience, running: &c.running}, slowReminders: map[string]*reminder{},
@@ -88,13 +89,17 @@ func (a *agent) run() {
 	}
 }
 
-// turn runs all inputs. If too much time has passed since the last turn, the process was
-// frozen or starved; the time that a turn itself takes does not count.
+// turn runs all inputs. A long pause since the last turn is a stall: the process was frozen or
+// starved. A long turn counts only as starvation, because recovering from a stall takes work, and
+// could make the next turn long, too.
 func (a *agent) turn() {
 	now := boottime.Now()
+	lastTurn, pause := a.turnEnded-a.turnBegan, now-a.turnEnded
+	a.turnBegan = now
+
 	a.node.Advance(now)
-	a.node.Idled(now - a.turnEnded)
-	if a.starvation.check(now, now-a.turnEnded) {
+	a.node.Idled(pause)
+	if a.starvation.check(now, lastTurn, pause) {
 		a.node.Starved()
 	}
 	a.starved.Store(a.node.IsStarved())

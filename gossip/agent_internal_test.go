@@ -4,10 +4,12 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"time"
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
 	leases "highlander/internal/lease"
+	"highlander/internal/test/suite"
 )
 
 // Acquire must return the lease though it is lost already. Otherwise it would return
@@ -19,5 +21,27 @@ func TestLeaseIsGrantedBeforeItIsLost(t *testing.T) {
 	a.carryOut(coordinator.Ready{Granted: claim, Lost: claim})
 	if l.Token() != 7 || !errors.Is(l.Err(), highlander.ErrConflict) {
 		t.Errorf("the lease has token %d and ended with %v, want 7 and a conflict", l.Token(), l.Err())
+	}
+}
+
+// A starved process may be descheduled in the middle of a turn. Then there is no pause before the
+// next turn, and the probe may have run in time.
+func TestLongTurnGivesUpNoNode(t *testing.T) {
+	const peerTimeout = 2 * starvedAfter
+	c := &Cluster{log: suite.Logger(), cfg: Config{peerTimeout: peerTimeout, Patience: time.Hour}}
+	c.search = newSearch(c)
+	defer c.running.Wait()
+	a := newAgent(c, coordinator.Peer{Name: "a", Born: 1, Patience: time.Hour})
+	a.checks["b"] = new(check) // it has not connected yet
+
+	a.post(func() {
+		a.node.Listed(coordinator.Peer{Name: "b", Born: 2})
+		time.Sleep(peerTimeout + coordinator.TickEvery) // the duration of the fault
+	})
+	a.turn()
+	a.turn()
+
+	if members := a.node.Members(); len(members) != 2 {
+		t.Errorf("the members are %v, want a and b", members)
 	}
 }

@@ -41,9 +41,11 @@ type starvation struct {
 	cpuReminder, descriptorReminder reminder
 }
 
-// check says whether the process is starved. pause is the time since the agent's last turn.
-func (s *starvation) check(now, pause time.Duration) bool {
-	delay := s.schedulingDelay(now)
+// check says whether the process is starved. lastTurn is how long the agent's last turn took, and
+// pause is the time since its end.
+func (s *starvation) check(now, lastTurn, pause time.Duration) bool {
+	// If the agent is descheduled within a turn, there may be no probe under way to show it.
+	delay := max(s.schedulingDelay(now), lastTurn)
 	if longest := max(delay, pause); longest > logStarvedAfter && s.cpuReminder.due(0) {
 		s.log.Warn("this node was starved of CPU time, or frozen", "for", longest.Round(time.Millisecond), "patience", s.patience)
 	}
