@@ -84,6 +84,8 @@ func (l *life) noteRunEnd(h *held, end child.RunEnd) {
 			return last
 		case end.Corrects && end.Error == "":
 			return Failure{}
+		case end.Error == "" && last.Tick.After(end.Tick) && last.Tick.Before(end.Time):
+			return last // a later tick has failed while this run was going
 		case end.Error == "":
 			last.continueSeries(last, 0)
 			return last

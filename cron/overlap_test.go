@@ -34,6 +34,27 @@ func TestOverlapSkipsNoTickForASlowRun(t *testing.T) {
 	})
 }
 
+func TestSuccessOfAnEarlierTickEndsNoSeriesOfFailures(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", Job{Overlap: true, Run: func(ctx context.Context) error {
+			if hour := TickOf(ctx).Hour(); hour == 2 || hour == 3 {
+				return errors.New("no disk")
+			}
+			return slowAt(150*time.Minute, 1)(ctx)
+		}})
+		expectInRow := func(at string, want int) {
+			w.until(at)
+			report, err := w.client.Inspect(w.t.Context())
+			must(w.t, err)
+			if failure := report.IDs[0].Failure; failure == nil || failure.InRow != want {
+				w.t.Errorf("at %s the failure is %+v, want %d in a row", at, failure, want)
+			}
+		}
+		expectInRow("3h40m", 2)
+		expectInRow("4h10m", 0)
+	})
+}
+
 func TestOverlapIsBounded(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.serve(strings.Repeat("n", 60), Job{Overlap: true, Run: taking(100 * time.Hour)})

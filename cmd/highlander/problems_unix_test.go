@@ -88,6 +88,21 @@ func TestRunThatHangsIsAProblem(t *testing.T) {
 	mustContain(t, d.strictStatus("a", 1, "--check", "sync"), "sync: held by a#", "; run hangs since ")
 }
 
+func TestOverlappingRunsThatHangAreAProblem(t *testing.T) {
+	t.Parallel()
+	d := deployEmbedded(t)
+	broken := filepath.Join(t.TempDir(), "broken")
+	d.startCron("a", "--id", "sync", "--schedule", "@every 1s", "--overlap", "--drain", "0s", "--", "sh", "-c", `test ! -e "$0" || sleep 1000`, broken)
+	d.awaitJobs("a", 1, "a run that succeeds", func(job cron.Status) bool { return job.Counts.Succeeded > 0 })
+
+	must(t, os.WriteFile(broken, nil, 0o600))
+	d.await("a", "the pile of runs", func(ids []highlander.IDStatus) bool {
+		problem, _ := digest.Assess(ids, time.Now()).ProblemOf("sync")
+		return strings.Contains(problem.Detail, "on a; no run has ended since")
+	})
+	mustContain(t, d.strictStatus("a", 1), "sync: run hangs since ")
+}
+
 func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
 	t.Parallel()
 	d := deployEmbedded(t)

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// A run hangs once so many ticks were skipped for it, or one was skipped so long ago.
+	// A run hangs once it has outlasted so many further ticks, or one of them for so long.
 	hangsAfterTicks = 3
 	hangsAfter      = time.Hour
 
@@ -31,13 +31,17 @@ func jobProblem(id highlander.IDStatus, now time.Time) (_ Problem, isJob bool) {
 }
 
 func scheduleProblem(id highlander.IDStatus, job cron.Status, now time.Time) Problem {
-	run, _ := job.LastRun()
+	run := decisiveRun(job)
+	pile, pilesUp := pileUp(job, now)
+
 	switch skipped := skippedTicks(job); {
 	case job.IsAhead(now.Add(overdueAfter)):
 		return Problem{Kind: ClockAhead, Detail: "its last tick is in the future; correct the clocks, then use highlander cron reset"}
 	case !job.Next.IsZero() && now.Sub(job.Next) > overdueAfter && job.Running == nil:
 		return Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"}
-	case skipped >= hangsAfterTicks || skipped > 0 && now.Sub(job.Due()) > hangsAfter:
+	case pilesUp:
+		return pile
+	case isHang(skipped, now.Sub(job.Due())):
 		detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
 		return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}
 	case HasFailed(run):
@@ -45,7 +49,7 @@ func scheduleProblem(id highlander.IDStatus, job cron.Status, now time.Time) Pro
 	case job.Running != nil && job.Running.Outcome.IsFailure() && job.Running.Attempts > 0:
 		attempt := job.Running
 		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
-		return Problem{Kind: Unsteady, Since: attempt.Started.Add(attempt.Duration), isEvent: true, Detail: detail}
+		return Problem{Kind: Unsteady, Since: endOf(*attempt), isEvent: true, Detail: detail}
 	case job.Paused:
 		return Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"}
 	case job.Running == nil && len(job.Results) > 0 && job.Results[0].Outcome == cron.Missed && !job.Results[0].Manual:
@@ -54,6 +58,13 @@ func scheduleProblem(id highlander.IDStatus, job cron.Status, now time.Time) Pro
 	}
 	return Problem{}
 }
+
+// isHang reports whether a run hangs that has outlasted so many ticks, the first one for so long.
+func isHang(ticks int64, sinceFirst time.Duration) bool {
+	return ticks >= hangsAfterTicks || ticks > 0 && sinceFirst > hangsAfter
+}
+
+func endOf(run cron.Result) time.Time { return run.Started.Add(run.Duration) }
 
 // skippedTicks returns how many ticks of the schedule were skipped for the run that is going.
 func skippedTicks(job cron.Status) (skipped int64) {
@@ -78,7 +89,7 @@ func HasFailed(run cron.Result) bool {
 
 // failedRun describes the last run of a job. last may be nil, or about another run.
 func failedRun(run cron.Result, last *highlander.Failure, paused bool) Problem {
-	p := Problem{Kind: RunFailed, Since: run.Started.Add(run.Duration), isEvent: true, Detail: "on " + Host(run.Node)}
+	p := Problem{Kind: RunFailed, Since: endOf(run), isEvent: true, Detail: "on " + Host(run.Node)}
 	if paused {
 		p.Detail += " (paused now)"
 	}

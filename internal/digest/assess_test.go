@@ -44,6 +44,7 @@ func TestProblemOfAnID(t *testing.T) {
 	idleJob := job(`"next":"@0"`)
 	idleJob.History = deaths
 	const failedRun = `"results":[{"t":@-1,"o":"failed","n":"b#1","a":1,"e":"exit status 3"}]`
+	const fourRuns = `"run":{"t":@-1,"n":"a#1","a":1},"earlier":[{"t":@-2,"a":1},{"t":@-3,"a":1},{"t":@-4,"n":"a#1","a":1}]`
 
 	for name, c := range map[string]struct {
 		id   highlander.IDStatus
@@ -100,6 +101,28 @@ func TestProblemOfAnID(t *testing.T) {
 		"a rare run that hangs": {
 			job(`"run":{"t":@-120,"n":"a#1","a":1},"results":[{"t":@-61,"c":1,"o":"skipped"}]`),
 			"run hangs since 2027-03-01 01:12:00, on a; ticks skipped for it: 1",
+		},
+		"overlapping runs that hang": {
+			job(fourRuns + `,"results":[{"t":@-5,"o":"succeeded","a":1,"d":9000}]`),
+			"run hangs since 2027-03-01 03:08:00, on a; no run has ended since, and 4 are going",
+		},
+		"rare overlapping runs that hang": {
+			job(`"run":{"t":@-61,"a":1},"earlier":[{"t":@-90,"n":"a#1","a":1}],"results":[{"t":@-119,"o":"succeeded","a":1}]`),
+			"run hangs since 2027-03-01 01:42:00, on a; no run has ended since, and 2 are going",
+		},
+		"overlapping runs that are always long": {job(fourRuns + `,"results":[{"t":@-30,"o":"succeeded","a":1,"d":300000}]`), ""},
+		"overlapping runs of a new job":         {job(fourRuns), ""},
+		"overlapping runs beside one that has ended": {
+			job(`"run":{"t":@-1,"a":1},"earlier":[{"t":@-3,"a":1},{"t":@-4,"a":1},{"t":@-5,"a":1}],"results":[{"t":@-2,"o":"succeeded","a":1}]`),
+			"",
+		},
+		"a success that is older than a failure": {
+			job(`"results":[{"t":@-3,"o":"succeeded","a":1,"d":170000},{"t":@-1,"o":"failed","n":"b#1","a":1}]`),
+			"last run failed at 2027-03-01 03:11:00, on b",
+		},
+		"a success after a failure under a fast clock": {
+			job(`"results":[{"t":@-1,"o":"succeeded","a":1},{"t":@60,"o":"failed","n":"b#1","a":1}]`),
+			"",
 		},
 		"a run of 0.2 that has failed": {job(failedRun), "last run failed at 2027-03-01 03:11:00, on b: exit status 3"},
 		"a job that fails every run": {
