@@ -69,6 +69,7 @@ type held struct {
 	mu        sync.Mutex // guards what follows, as a job reports its runs from its own goroutine
 	condition Condition  // as the cluster knows it
 	failure   *Failure   // the last one; replaced, never modified
+	displaced Failure    // the one before the last failed run, in case that run's result is corrected
 }
 
 // askToMove has the state running stop the child, so that another node gets the lease. A child that

@@ -83,7 +83,8 @@ func (l *life) noteRunEnd(h *held, end child.RunEnd) {
 		case end.Corrects && !isSameRun:
 			return last
 		case end.Corrects && end.Error == "":
-			return Failure{}
+			h.displaced.continueSeries(last, 0)
+			return h.displaced
 		case end.Error == "" && last.Tick.After(end.Tick) && last.Tick.Before(end.Time):
 			return last // a later tick has failed while this run was going
 		case end.Error == "":
@@ -91,11 +92,13 @@ func (l *life) noteRunEnd(h *held, end child.RunEnd) {
 			return last
 		case end.Corrects:
 			failure.continueSeries(last, last.InRow)
+			return failure
 		case last.Tick.IsZero():
 			failure.continueSeries(last, 1)
 		default:
 			failure.continueSeries(last, last.InRow+1)
 		}
+		h.displaced = last
 		return failure
 	})
 

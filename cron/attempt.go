@@ -23,7 +23,7 @@ type attemptEnd struct {
 
 // attempt is one call of Job.Run, as its holder sees it.
 type attempt struct {
-	run  entry // at the start
+	run  entry // at the start; with the outcome of its command once it is in the background
 	stop context.CancelCauseFunc
 
 	// ends gets the result. If that has BackgroundRunning, the end of the background work follows.

@@ -28,15 +28,17 @@ func (l *ledger) endBackground(run entry, end attemptEnd) {
 	}
 }
 
-// noteStoppedBackground makes a run the last failure of its job, unless its processes were meant to
-// stop: an operator has asked for that, or they are a daemon of @reboot whose holder ends.
+// noteStoppedBackground makes a run the last failure of its job, unless its command has failed already,
+// or its processes were meant to stop: an operator has asked for that, or they are a daemon of @reboot
+// whose holder ends.
 func (l *ledger) noteStoppedBackground(run entry, end attemptEnd) {
-	if end.cause == errStopped.Error() || l.plan.runsAtTakeOver() && l.leaving {
+	if run.Outcome.IsFailure() || end.cause == errStopped.Error() || l.plan.runsAtTakeOver() && l.leaving {
 		return
 	}
 
 	failure := fmt.Sprintf("%s: its background processes were stopped: %s", end.outcome, end.cause)
-	l.ended = append(l.ended, child.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(end.took), Node: run.Node, Error: failure})
+	stopped := child.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(end.took), Node: run.Node, Error: failure}
+	l.ended = append(l.ended, runEnd{RunEnd: stopped})
 	l.changed = true
 }
 

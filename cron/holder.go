@@ -43,6 +43,7 @@ type holder struct {
 	attempted     bool            // during this lease
 	healthyFor    time.Duration   // from the start of the lease to the last run that has succeeded
 	joined        *child.Join     // the last one that was applied
+	savedEnds     endQueue
 	reportedAhead bool
 }
 
@@ -60,6 +61,9 @@ func (h *holder) hold(ctx context.Context) error {
 		for len(h.attempts) > 0 { // for the reports
 			<-h.attemptEnded
 			h.collectAttempts()
+		}
+		for _, end := range h.savedEnds { // the next holder knows nothing of them
+			h.control.ReportRun(end.RunEnd)
 		}
 	}()
 
@@ -252,6 +256,9 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) {
 		sleep = min(sleep, at.Sub(now))
 	}
+	if len(h.savedEnds) > 0 {
+		sleep = min(sleep, h.savedEnds.dueAt().Sub(now))
+	}
 	stop := ctx.Done()
 	if len(h.attempts) > 0 { // drain ends them
 		stop = nil
@@ -264,6 +271,7 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	case <-time.After(sleep):
 	case <-stop:
 	}
+	h.savedEnds.passOn(wallClock(), h.control.ReportRun)
 	h.collectAttempts() // in any case: a run that has ended must not make a tick be skipped
 	return message
 }
@@ -304,9 +312,10 @@ func (h *holder) save(ctx context.Context) error {
 	}
 	h.markSaved()
 	for _, end := range h.ended { // only now: the next holder would report them again
-		h.control.ReportRun(end)
+		h.savedEnds.add(end)
 	}
 	h.ended = nil
+	h.savedEnds.passOn(wallClock(), h.control.ReportRun)
 	h.line.Joined(h.joined)
 	return nil
 }

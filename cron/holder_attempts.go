@@ -73,7 +73,7 @@ func (h *holder) collect(a *attempt) bool {
 		if end.background == "" {
 			return true
 		}
-		a.inBackground = true
+		a.inBackground, a.run.Outcome = true, end.outcome
 	}
 	return false
 }

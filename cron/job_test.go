@@ -13,6 +13,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/child"
 	"highlander/internal/retry"
 )
 
@@ -26,6 +27,7 @@ type world struct {
 
 	mu     sync.Mutex
 	starts []string
+	alarms []string // their errors
 }
 
 func inWorld(t *testing.T, test func(w *world)) {
@@ -57,7 +59,7 @@ func (w *world) serve(name string, job Job, opts ...highlander.Option) (stop fun
 }
 
 func (w *world) start(name string, serve func(context.Context, highlander.Cluster)) (stop func()) {
-	ctx, stop := context.WithCancel(w.t.Context())
+	ctx, stop := context.WithCancel(child.WithAlarm(w.t.Context(), w.noteAlarm))
 	node := w.open(name)
 	var serving sync.WaitGroup
 	serving.Go(func() { serve(ctx, node) })

@@ -44,9 +44,7 @@ func TestSuccessOfAnEarlierTickEndsNoSeriesOfFailures(t *testing.T) {
 		}})
 		expectInRow := func(at string, want int) {
 			w.until(at)
-			report, err := w.client.Inspect(w.t.Context())
-			must(w.t, err)
-			if failure := report.IDs[0].Failure; failure == nil || failure.InRow != want {
+			if failure := w.lastFailure(); failure.InRow != want {
 				w.t.Errorf("at %s the failure is %+v, want %d in a row", at, failure, want)
 			}
 		}

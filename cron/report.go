@@ -1,6 +1,7 @@
 package cron
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -29,24 +30,28 @@ type report struct {
 	end attemptEnd
 }
 
-// String returns the report as a message: "cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND CAUSE".
+// String returns the report as a message, which has no room for the output:
+// "cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND EXITCODE CAUSE".
 func (r report) String() string {
-	head := fmt.Sprintf("cron report %s %d %t %s %d %s ", r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background)
+	head := fmt.Sprintf("cron report %s %d %t %s %d %s %d ",
+		r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background, r.end.evidence.ExitCode)
 	return head + cliptext.Line(r.end.cause, highlander.MaxMessageLen-len(head))
 }
 
 func parseReport(message string) (r report, ok bool) {
 	rest, ok := strings.CutPrefix(message, "cron report ")
-	words := strings.SplitN(rest, " ", 7)
-	if !ok || len(words) != 7 {
+	words := strings.SplitN(rest, " ", 8)
+	if !ok || len(words) != 8 {
 		return report{}, false
 	}
 
 	attempt, attemptErr := strconv.Atoi(words[1])
 	started, startedErr := strconv.ParseBool(words[2])
 	millis, millisErr := strconv.ParseInt(words[4], 10, 64)
-	end := attemptEnd{outcome: Outcome(words[3]), took: time.Duration(millis) * time.Millisecond, background: Background(words[5]), cause: words[6]}
-	ok = attemptErr == nil && startedErr == nil && millisErr == nil && (end.outcome == Succeeded || end.outcome.IsFailure())
+	exitCode, exitCodeErr := strconv.Atoi(words[6])
+	end := attemptEnd{outcome: Outcome(words[3]), took: time.Duration(millis) * time.Millisecond, background: Background(words[5]), cause: words[7]}
+	end.evidence.ExitCode = exitCode
+	ok = cmp.Or(attemptErr, startedErr, millisErr, exitCodeErr) == nil && (end.outcome == Succeeded || end.outcome.IsFailure())
 	return report{key: words[0], attempt: attempt, started: started, end: end}, ok
 }
 
@@ -84,10 +89,15 @@ func (l *ledger) beginWait(now time.Time) {
 // abandonRuns records the open runs of an earlier holder as interrupted. They keep their keys, as
 // the reports may yet come.
 func (l *ledger) abandonRuns(now time.Time) {
-	l.reportDue = time.Time{}
+	known := len(l.ended)
 	for _, run := range slices.Backward(l.goingRuns()) {
 		l.endAttempt(now, run, attemptEnd{outcome: Interrupted, cause: "the node died or lost the lease"})
 	}
+
+	for i := known; i < len(l.ended); i++ {
+		l.ended[i].guessedUntil = l.reportDue
+	}
+	l.reportDue = time.Time{}
 }
 
 // applyReport applies a report, unless the state has moved on or has it already.

@@ -35,8 +35,8 @@ type ledger struct {
 	// Since the last save.
 	unsaved []report // what this node knows of its attempts beyond the saved state
 	changed bool
-	passed  []entry        // series of ticks that did not run
-	ended   []child.RunEnd // runs whose results are final
+	passed  []entry  // series of ticks that did not run
+	ended   []runEnd // runs whose results are final
 }
 
 // newState returns the state of a first deploy, which does not catch up.
@@ -352,7 +352,7 @@ func (l *ledger) noteEnd(run entry, corrects bool) {
 	if run.Outcome.IsFailure() {
 		end.Error, end.Evidence = run.describeFailure(), run.evidence
 	}
-	l.ended = append(l.ended, end)
+	l.ended = append(l.ended, runEnd{RunEnd: end})
 }
 
 func (e entry) describeFailure() string {
