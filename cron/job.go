@@ -102,9 +102,6 @@ var (
 	// ErrInterrupted, if the error of Job.Run matches it, has the run recorded as interrupted
 	// instead of failed.
 	ErrInterrupted = errors.New("the run was interrupted")
-
-	// errStopped is the cause with which a run is told to stop after [Client.Stop].
-	errStopped = errors.New("stopped by an operator")
 )
 
 type tickKey struct{}

@@ -3,10 +3,12 @@ package digest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/child"
 )
 
 const (
@@ -44,8 +46,8 @@ func scheduleProblem(id highlander.IDStatus, job cron.Status, now time.Time) Pro
 	case isHang(skipped, now.Sub(job.Due())):
 		detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
 		return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}
-	case HasFailed(run):
-		return failedRun(run, id.Failure, job.Paused)
+	case HasFailed(run) && (!job.Paused || run.Error != child.ErrStopped.Error()):
+		return failedRun(id, run, job.Paused)
 	case job.Running != nil && job.Running.Outcome.IsFailure() && job.Running.Attempts > 0:
 		attempt := job.Running
 		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
@@ -87,13 +89,17 @@ func HasFailed(run cron.Result) bool {
 	return run.Outcome.IsFailure() || run.Background == cron.BackgroundStopped
 }
 
-// failedRun describes the last run of a job. last may be nil, or about another run.
-func failedRun(run cron.Result, last *highlander.Failure, paused bool) Problem {
+// failedRun describes the last run of a job.
+func failedRun(id highlander.IDStatus, run cron.Result, paused bool) Problem {
 	p := Problem{Kind: RunFailed, Since: endOf(run), isEvent: true, Detail: "on " + Host(run.Node)}
+	if wasDisconnected(id, run) {
+		p.Detail += ", which " + predicate(highlander.ReasonDisconnected)
+	}
 	if paused {
 		p.Detail += " (paused now)"
 	}
 
+	last := id.Failure
 	if last == nil || !last.Tick.Equal(run.Tick) {
 		if run.Outcome == cron.Succeeded {
 			p.Detail += " (its background processes were stopped)"
@@ -113,4 +119,13 @@ func failedRun(run cron.Result, last *highlander.Failure, paused bool) Problem {
 		p.Detail = fmt.Sprintf("%d runs in a row, the last %s", last.InRow, p.Detail)
 	}
 	return withError(p, last)
+}
+
+// wasDisconnected reports whether a run was cut short because its node could not reach the server.
+func wasDisconnected(id highlander.IDStatus, run cron.Result) bool {
+	const margin = time.Second // a lease's end is dated just after that of its runs
+	return run.Outcome == cron.Interrupted && slices.ContainsFunc(id.History, func(end highlander.LeaseEnd) bool {
+		return end.Reason == highlander.ReasonDisconnected && Host(end.Node) == Host(run.Node) &&
+			end.Time.After(run.Started) && end.Time.Before(endOf(run).Add(margin))
+	})
 }

@@ -43,6 +43,11 @@ func TestProblemOfAnID(t *testing.T) {
 	survivor.Holder.Since = minute(-1)
 	idleJob := job(`"next":"@0"`)
 	idleJob.History = deaths
+	afterOutage := func(results string) highlander.IDStatus {
+		id := job(results)
+		id.History = []highlander.LeaseEnd{ended(-1, "b#1", "disconnected")}
+		return id
+	}
 	const failedRun = `"results":[{"t":@-1,"o":"failed","n":"b#1","a":1,"e":"exit status 3"}]`
 	const fourRuns = `"run":{"t":@-1,"n":"a#1","a":1},"earlier":[{"t":@-2,"a":1},{"t":@-3,"a":1},{"t":@-4,"n":"a#1","a":1}]`
 
@@ -123,6 +128,18 @@ func TestProblemOfAnID(t *testing.T) {
 		"a success after a failure under a fast clock": {
 			job(`"results":[{"t":@-1,"o":"succeeded","a":1},{"t":@60,"o":"failed","n":"b#1","a":1}]`),
 			"",
+		},
+		"a run that an outage has cut short": {
+			afterOutage(`"results":[{"t":@-2,"o":"interrupted","n":"b#1","a":1,"d":60000,"e":"lease lost"}]`),
+			"last run failed at 2027-03-01 03:11:00, on b, which could not reach the server (interrupted): lease lost",
+		},
+		"a run that was stopped before an outage": {
+			afterOutage(`"results":[{"t":@-5,"o":"interrupted","n":"b#1","a":1,"e":"stopped by an operator"}]`),
+			"last run failed at 2027-03-01 03:07:00, on b (interrupted): stopped by an operator",
+		},
+		"a job that was stopped and paused": {
+			job(`"paused":true,"results":[{"t":@-5,"o":"interrupted","n":"b#1","a":1,"e":"stopped by an operator"}]`),
+			"paused, no tick runs until highlander cron resume",
 		},
 		"a run of 0.2 that has failed": {job(failedRun), "last run failed at 2027-03-01 03:11:00, on b: exit status 3"},
 		"a job that fails every run": {
