@@ -9,6 +9,7 @@ import (
 
 	"highlander/internal/child"
 	"highlander/internal/cliptext"
+	"highlander/internal/safeerr"
 )
 
 // This file keeps the [Failure] of an id. Each holder continues that of the last one, so a crash
@@ -111,9 +112,9 @@ func newFailure(at time.Time, node, text string, evidence child.Evidence) Failur
 	return Failure{
 		Time:     at.UTC().Truncate(time.Millisecond),
 		Node:     node,
-		Error:    cliptext.Line(text, maxFailureErrorLen),
+		Error:    cliptext.Line(safeerr.HidePasswords(text), maxFailureErrorLen),
 		ExitCode: evidence.ExitCode,
-		Output:   cliptext.Tail(evidence.Output, maxFailureOutputLines, maxFailureOutputLen),
+		Output:   cliptext.Tail(safeerr.HidePasswords(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
 	}
 }
 

@@ -57,6 +57,7 @@ func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 	end := func(err error, background Background) {
 		err = safeerr.Of(err)
 		outcome, cause := p.judge(context.Cause(ctx), err)
+		cause = safeerr.HidePasswords(cause)
 		report(attemptEnd{outcome: outcome, took: time.Since(started), cause: cause, background: background, evidence: child.EvidenceOf(err)})
 	}
 

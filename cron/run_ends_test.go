@@ -131,3 +131,17 @@ func TestCertainFailureDoesNotWaitBehindAGuess(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestPasswordsOfAFailedRunAreNotStored(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", Job{Run: func(context.Context) error {
+			return child.OutputError{Err: errors.New("dial postgres://app:s3cret@db"), Output: "+ PGPASSWORD=s3cret psql"}
+		}})
+		w.until("1h10m")
+
+		const want = "dial postgres://app:xxxxx@db"
+		if failure, run := w.lastFailure(), w.status().Results[0]; failure.Error != want || run.Error != want || failure.Output != "+ PGPASSWORD=xxxxx psql" {
+			w.t.Errorf("the failure is %+v, and the result %+v", failure, run)
+		}
+	})
+}

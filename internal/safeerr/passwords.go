@@ -1,0 +1,23 @@
+package safeerr
+
+import (
+	"regexp"
+	"sync"
+)
+
+// passwords capture the text before a password, and the text after it.
+var passwords = sync.OnceValue(func() []*regexp.Regexp {
+	return []*regexp.Regexp{
+		regexp.MustCompile(`(://[^\s:/@]*:)[^\s/]+(@)`),
+		regexp.MustCompile(`(?i)(password=)(?:'[^'\n]*'|"[^"\n]*"|[^\s&'"]+)()`),
+	}
+})
+
+// HidePasswords returns text without the passwords in its URLs and in settings such as
+// PGPASSWORD=secret. Call it before the text is shortened, which may cut off what marks them.
+func HidePasswords(text string) string {
+	for _, pattern := range passwords() {
+		text = pattern.ReplaceAllString(text, "${1}xxxxx${2}")
+	}
+	return text
+}
