@@ -87,6 +87,14 @@ func splitErrors(err error) []error {
 	return []error{err}
 }
 
+// firstError returns the first of joined errors, with the number of the others.
+func firstError(err error) error {
+	if all := splitErrors(err); len(all) > 1 {
+		return fmt.Errorf("%w (and %d more)", all[0], len(all)-1)
+	}
+	return err
+}
+
 // lineOf returns the N of a message that begins with "line N: ".
 func lineOf(message string) (line int) {
 	_, _ = fmt.Sscanf(message, "line %d:", &line)

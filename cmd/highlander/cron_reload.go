@@ -122,7 +122,7 @@ func (r *crontabReloader) reload(content crontabContent) {
 	if err == nil {
 		jobs, warnings, err = r.flags.parseCrontab(content.data)
 	}
-	r.report(err)
+	r.report(firstError(err))
 	if err != nil {
 		r.failed.Set(1)
 		for _, err := range splitErrors(err) {

@@ -110,9 +110,9 @@ func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
 	d.startCron("a", "--id", "shop", "--file", crontab)
 	d.awaitProblem("a", "shop", digest.NoStandby)
 
-	must(t, os.WriteFile(crontab, []byte("@yearly true\n61 * * * * new\n"), 0o600))
+	must(t, os.WriteFile(crontab, []byte("@yearly true\n61 * * * * new\n* 25 * * * other\n"), 0o600))
 	d.awaitProblem("a", "shop", digest.Stuck)
-	mustContain(t, d.strictStatus("a", 1), "shop: stuck since ", "the crontab was not reloaded", "61")
+	mustContain(t, d.strictStatus("a", 1), "shop: stuck since ", "the crontab was not reloaded", "line 2: ", "61", "(and 1 more)\n")
 
 	must(t, os.WriteFile(crontab, []byte("@yearly true\n"), 0o600))
 	d.awaitProblem("a", "shop", digest.NoStandby)
