@@ -45,7 +45,7 @@ func (l *life) noteFailure(err error, inRow int) {
 	before := l.held.failuresInRow()
 	failure := l.recordFailure(err, inRow)
 	if before < child.CrashLoopFailures && inRow >= child.CrashLoopFailures {
-		child.RaiseAlarm(l.ctx, l.spec.ID, failure)
+		child.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
 	}
 }
 
@@ -54,7 +54,7 @@ func (l *life) noteNextFailure(err error) { l.noteFailure(err, l.held.failuresIn
 
 // noteFinalFailure records the failure of a child that will not run again.
 func (l *life) noteFinalFailure(err error) {
-	child.RaiseAlarm(l.ctx, l.spec.ID, l.recordFailure(err, l.held.failuresInRow()+1))
+	child.RaiseAlarm(l.ctx, l.spec.ID, l.recordFailure(err, l.held.failuresInRow()+1), true)
 }
 
 func (l *life) recordFailure(err error, inRow int) Failure {
@@ -104,7 +104,7 @@ func (l *life) noteRunEnd(h *held, end child.RunEnd) {
 	})
 
 	if end.Error != "" && !end.Corrects {
-		child.RaiseAlarm(l.ctx, l.spec.ID, failure)
+		child.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
 	}
 }
 

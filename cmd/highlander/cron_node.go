@@ -21,7 +21,6 @@ import (
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/internal/child"
-	"highlander/internal/digest"
 	"highlander/internal/jobset"
 	"highlander/internal/retry"
 	"highlander/metrics"
@@ -115,7 +114,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 
 	alarm := newAlarm(n.kill, n.flags.onFailure, n.log)
 	defer alarm.close()
-	ctx = alarm.watch(ctx, digest.CrashLoop)
+	ctx = alarm.watch(ctx)
 
 	reloader := newCrontabReloader(n.flags, n.log, func(jobs []cronJob) {
 		n.update(jobs)

@@ -45,13 +45,19 @@ func newAlarm(ctx context.Context, args []string, log *slog.Logger) *alarm {
 	return a
 }
 
-// watch returns a context in which singletons raise the alarm. kind is what it means that a
-// child has failed, as opposed to a run of a job.
-func (a *alarm) watch(ctx context.Context, kind digest.Kind) context.Context {
+// watch returns a context in which singletons raise the alarm.
+func (a *alarm) watch(ctx context.Context) context.Context {
 	if a.args == nil {
 		return ctx
 	}
-	return child.WithAlarm(ctx, func(id string, failure highlander.Failure) {
+	return child.WithAlarm(ctx, func(id string, failure highlander.Failure, final bool) {
+		kind := digest.CrashLoop
+		switch {
+		case final:
+			kind = digest.Failed
+		case !failure.Tick.IsZero():
+			kind = digest.RunFailed
+		}
 		a.queue.Call(func() { a.raise(id, kind, failure) })
 	})
 }
@@ -84,9 +90,6 @@ func (a *alarm) checkDeaths(cluster highlander.Cluster, id string) {
 }
 
 func (a *alarm) raise(id string, kind digest.Kind, failure highlander.Failure) {
-	if !failure.Tick.IsZero() {
-		kind = digest.RunFailed
-	}
 	if err := a.run(alarmEnviron(id, kind, failure)); err != nil {
 		a.log.Error("--on-failure has failed", "id", id, "error", err)
 	} else {

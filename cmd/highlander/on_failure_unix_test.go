@@ -87,6 +87,13 @@ func TestOnFailureThatHangsDelaysNoLease(t *testing.T) {
 	}
 }
 
+func TestOnFailureCallsTheRestartsOfAnUnhealthyCommandACrashLoop(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, deployEmbedded(t).url("a"), forever, "--restart", "no", "--on-failure", "true", "--backoff", "1s",
+		"--health-cmd", "false", "--health-interval", "100ms", "--health-retries", "1", "--health-start-period", "0s")
+	mustContain(t, node.stderr.next("--on-failure has run"), `problem="crash loop"`)
+}
+
 func TestOnFailureTellsOfAChildThatKillsItsNodes(t *testing.T) {
 	t.Parallel()
 	d := deployOnRedis(t, "ttl=1m&")

@@ -154,7 +154,7 @@ func (r *runner) serve(ctx context.Context) error {
 
 	alarm := newAlarm(context.WithoutCancel(ctx), r.flags.onFailure, r.log)
 	defer alarm.close()
-	ctx = alarm.watch(ctx, r.flags.failureKind())
+	ctx = alarm.watch(ctx)
 
 	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(func(e highlander.Event) {
 		observe(e)

@@ -13,7 +13,6 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/digest"
 )
 
 const (
@@ -120,14 +119,6 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	return f.parseCommand(args)
-}
-
-// failureKind returns the problem that --on-failure tells of.
-func (f *runFlags) failureKind() digest.Kind {
-	if f.restart == restartNo {
-		return digest.Failed
-	}
-	return digest.CrashLoop
 }
 
 // checkNotNegative refuses a negative value for any number or duration.
