@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -33,14 +32,14 @@ type alarm struct {
 	queue   *async.Queue
 
 	ctx  context.Context // ends the commands
-	stop context.CancelFunc
+	stop context.CancelCauseFunc
 }
 
 // newAlarm returns an alarm that does nothing if args is nil. The end of ctx kills its commands. Call
 // close when no singleton is served any more.
 func newAlarm(ctx context.Context, args []string, log *slog.Logger) *alarm {
 	a := &alarm{args: args, timeout: onFailureTimeout, log: log}
-	a.ctx, a.stop = context.WithCancel(ctx)
+	a.ctx, a.stop = context.WithCancelCause(ctx)
 	a.queue = async.NewQueue(func(n int) { log.Error("too many failures at once; --on-failure was not run for some", "failures", n) })
 	return a
 }
@@ -100,7 +99,7 @@ func (a *alarm) raise(id string, kind digest.Kind, failure highlander.Failure) {
 // run runs the command under a guard, so that nothing of it outlives its time-out or highlander.
 func (a *alarm) run(env []string) error {
 	if a.ctx.Err() != nil {
-		return errors.New("highlander has ended before its turn")
+		return fmt.Errorf("highlander has ended before its turn: %w", context.Cause(a.ctx))
 	}
 	check, err := startCommandCheck(a.args, "", highlander.LeaseInfo{})
 	if err != nil {
@@ -108,7 +107,7 @@ func (a *alarm) run(env []string) error {
 	}
 	defer check.close()
 
-	ctx, cancel := context.WithTimeoutCause(a.ctx, a.timeout, fmt.Errorf("it was killed after %v", a.timeout))
+	ctx, cancel := context.WithTimeoutCause(a.ctx, a.timeout, a.timedOut())
 	defer cancel()
 	exit, said, err := check.runWith(ctx, env)
 	switch {
@@ -122,10 +121,12 @@ func (a *alarm) run(env []string) error {
 	return fmt.Errorf("%w: %s", exit, said)
 }
 
+func (a *alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a.timeout) }
+
 // close waits for the commands that are due, but for no longer than one may take.
 func (a *alarm) close() {
-	defer time.AfterFunc(a.timeout, a.stop).Stop()
-	defer a.stop()
+	defer time.AfterFunc(a.timeout, func() { a.stop(a.timedOut()) }).Stop()
+	defer a.stop(nil)
 	a.queue.Flush(a.timeout + async.FlushTime)
 }
 

@@ -120,6 +120,14 @@ func TestOnFailureTellsOfAChildThatKillsItsNodes(t *testing.T) {
 	}
 }
 
+func TestOnFailureIsKilledAtASecondSignal(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, deployEmbedded(t).url("a"), "exit 5", "--restart", "no", "--on-failure", "sleep 1000")
+	node.stderr.next("lease released")
+	pollUntil(t, "the node ends", func() bool { return node.cmd.Process.Signal(syscall.SIGTERM) != nil })
+	node.stderr.has("--on-failure has failed", "the second signal")
+}
+
 func TestOnFailureIsKilledAtItsTimeOut(t *testing.T) {
 	suite.SkipIfShort(t)
 	t.Parallel()

@@ -97,7 +97,9 @@ func (r *runner) run(ctx context.Context) error {
 	r.stop = stop
 	defer stop(nil)
 
-	signals := catchSignals(r.program, r.stopAtSignal, r.log.With("id", r.flags.id))
+	aborting, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	signals := catchSignals(r.program, r.stopAtSignal, abort, r.log.With("id", r.flags.id))
 	defer signals.close()
 
 	var err error
@@ -108,7 +110,7 @@ func (r *runner) run(ctx context.Context) error {
 	r.node.Go(signals.handle)
 	r.node.Go(r.flags.service.run)
 
-	err = r.serve(serving)
+	err = r.serve(serving, aborting)
 	if exit := new(exitError); errors.As(context.Cause(serving), &exit) {
 		return exit
 	}
@@ -125,7 +127,8 @@ func (r *runner) stopAtSignal() {
 }
 
 // serve joins the cluster and runs the command whenever this node holds the id, until ctx ends.
-func (r *runner) serve(ctx context.Context) error {
+// The command of --on-failure goes on until aborting ends.
+func (r *runner) serve(ctx, aborting context.Context) error {
 	input := guard.NewInput(r.program.inherited)
 	defer input.Close()
 	service := &commandService{run: r.runCommand, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
@@ -152,7 +155,7 @@ func (r *runner) serve(ctx context.Context) error {
 	}
 	defer checks.close()
 
-	alarm := newAlarm(context.WithoutCancel(ctx), r.flags.onFailure, r.log)
+	alarm := newAlarm(aborting, r.flags.onFailure, r.log)
 	defer alarm.close()
 	ctx = alarm.watch(ctx)
 

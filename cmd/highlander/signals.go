@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -21,6 +22,7 @@ type signalHandler struct {
 	signals     chan os.Signal
 	program     *program
 	stop        func()
+	abort       func(cause error) // called at a second signal
 	hadTerminal bool
 	log         *slog.Logger
 
@@ -28,11 +30,12 @@ type signalHandler struct {
 }
 
 // catchSignals queues signals for handle, until close is called.
-func catchSignals(program *program, stop func(), log *slog.Logger) *signalHandler {
+func catchSignals(program *program, stop func(), abort func(error), log *slog.Logger) *signalHandler {
 	h := &signalHandler{
 		signals:     make(chan os.Signal, 64),
 		program:     program,
 		stop:        stop,
+		abort:       abort,
 		hadTerminal: hasTerminal(), // before a SIGHUP can say that it is gone
 		log:         log,
 	}
@@ -61,8 +64,10 @@ func (h *signalHandler) handleSignal(sig syscall.Signal) {
 	case terminates && h.terminatedAt.IsZero():
 		h.terminatedAt = time.Now()
 		h.stopAt(sig)
+	case terminates && time.Since(h.terminatedAt) < signalWithin:
 	case terminates:
-		if time.Since(h.terminatedAt) >= signalWithin && h.program.running.Load() {
+		h.abort(errors.New("stopped at the second signal"))
+		if h.program.running.Load() {
 			h.log.Warn("killing the command at the second signal", "signal", sig.String())
 			h.program.signal(syscall.SIGKILL)
 		}
