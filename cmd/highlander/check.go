@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	"highlander"
 )
@@ -14,13 +16,15 @@ import (
 // checks are the health and eligibility checks of a node.
 type checks struct {
 	options  []highlander.Option
+	health   highlander.HealthCheck // Check is nil without the flags
+	onlyIf   highlander.Eligibility // likewise
 	commands []*commandCheck
 }
 
 // startChecks prepares the checks that the flags ask for. dir is their working directory, and
 // standby describes this node to checks that run without a lease. If it succeeds, call close.
 func startChecks(flags *checkFlags, dir string, standby highlander.LeaseInfo) (*checks, error) {
-	c := new(checks)
+	c := &checks{health: flags.health, onlyIf: flags.onlyIf}
 	var health []func(context.Context) error
 
 	if flags.healthURL != nil {
@@ -35,9 +39,8 @@ func startChecks(flags *checkFlags, dir string, standby highlander.LeaseInfo) (*
 		health = append(health, check.run)
 	}
 	if len(health) > 0 {
-		check := flags.health
-		check.Check = allOf(health)
-		c.options = append(c.options, highlander.WithHealthCheck(check))
+		c.health.Check = allOf(health)
+		c.options = append(c.options, highlander.WithHealthCheck(c.health))
 	}
 
 	if flags.onlyIfArgs != nil {
@@ -47,11 +50,28 @@ func startChecks(flags *checkFlags, dir string, standby highlander.LeaseInfo) (*
 			return nil, fmt.Errorf("--only-if: %w", err)
 		}
 		c.commands = append(c.commands, check)
-		eligibility := flags.onlyIf
-		eligibility.Check = check.run
-		c.options = append(c.options, highlander.WithEligibility(eligibility))
+		c.onlyIf.Check = check.run
+		c.options = append(c.options, highlander.WithEligibility(c.onlyIf))
 	}
 	return c, nil
+}
+
+// requireHealth makes the health checks part of the eligibility check, for a program that also runs
+// on a standby. Each check keeps its own time-out.
+func (c *checks) requireHealth() {
+	if c.health.Check == nil {
+		return
+	}
+
+	healthTimeout := cmp.Or(c.health.Timeout, highlander.DefaultHealthTimeout)
+	onlyIfTimeout := cmp.Or(c.onlyIf.Timeout, highlander.DefaultEligibilityTimeout)
+	all := []func(context.Context) error{withTimeout(c.health.Check, healthTimeout)}
+	if c.onlyIf.Check != nil {
+		all = append(all, withTimeout(c.onlyIf.Check, onlyIfTimeout))
+	}
+
+	eligibility := highlander.Eligibility{Check: allOf(all), Interval: c.onlyIf.Interval, Timeout: healthTimeout + onlyIfTimeout}
+	c.options = append(c.options, highlander.WithEligibility(eligibility)) // it replaces that of --only-if
 }
 
 func (c *checks) close() {
@@ -69,6 +89,15 @@ func allOf(checks []func(context.Context) error) func(context.Context) error {
 			}
 		}
 		return nil
+	}
+}
+
+// withTimeout returns a check whose context ends after timeout.
+func withTimeout(check func(context.Context) error, timeout time.Duration) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the check timed out after %v", timeout))
+		defer cancel()
+		return check(ctx)
 	}
 }
 

@@ -43,6 +43,10 @@ most. No other node says yes in that time, even if this one is killed or frozen,
 except on the other side of a netsplit in an embedded cluster. Ask again before the
 time is up, and take an error for a no.
 
+With --health-url or --health-cmd, a node waits for the id only while its program is
+healthy, so the check must pass on a standby, too. There it runs every ` + standbyCheckInterval.String() + `, followed
+by --only-if; --only-if-interval sets another interval for both.
+
 At SIGINT, SIGTERM or SIGHUP it answers no, releases the id when its last yes has run
 out, and exits with 0. A second signal does not shorten that.
 
@@ -154,6 +158,7 @@ func (s *sidecar) serve(ctx context.Context) error {
 		return err
 	}
 	defer checks.close()
+	checks.requireHealth()
 
 	spec := highlander.ChildSpec{ID: s.flags.id, Service: s.elector, Shutdown: leader.StopTime}
 	singleton := highlander.Wrap(cluster, spec, slices.Concat(opts, s.flags.placement.options, checks.options)...)

@@ -2,9 +2,13 @@ package main
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/spf13/cobra"
 )
+
+// standbyCheckInterval is how often a sidecar that does not lead checks the health of its program.
+const standbyCheckInterval = time.Second
 
 // electFlags is the command line of "highlander elect".
 type electFlags struct {
@@ -28,7 +32,7 @@ func addElectFlags(cmd *cobra.Command) *electFlags {
 	set.StringVar(&f.http, "http", "", "serve /leader, a page of the cluster, /metrics, /healthz, /readyz and /holder at this address: 4040 for loopback, :4040 for all addresses")
 	f.service.add(set)
 
-	f.checks.add(set, "the program", "an unhealthy leader steps down")
+	f.checks.add(set, "the program", "only a healthy program leads")
 	f.placement.add(set)
 
 	set.StringVar(&f.events, "events", "", eventsUsage)
@@ -38,14 +42,19 @@ func addElectFlags(cmd *cobra.Command) *electFlags {
 
 // parse validates the flags. Its errors are usage errors.
 func (f *electFlags) parse(cmd *cobra.Command, args []string) error {
+	set := cmd.Flags()
+	if (set.Changed("health-url") || set.Changed("health-cmd")) && !set.Changed("only-if-interval") {
+		f.checks.onlyIf.Interval = standbyCheckInterval // see [checks.requireHealth]
+	}
+
 	return cmp.Or(
 		checkSwallowedFlags(cmd),
 		f.checkPurpose(cmd, args),
 		checkID(cmd, f.id),
 		f.log.check(),
-		checkNotNegative(cmd.Flags()),
-		f.checks.parse(cmd.Flags()),
-		f.placement.parse(cmd.Flags()),
+		checkNotNegative(set),
+		f.checks.parse(set),
+		f.placement.parse(set),
 	)
 }
 

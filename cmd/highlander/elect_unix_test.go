@@ -137,6 +137,42 @@ func TestElectReleasesWhenItsLastYesHasRunOut(t *testing.T) {
 	}
 }
 
+func TestElectLeadsOnlyWithAHealthyProgram(t *testing.T) {
+	t.Parallel()
+	healthy := newMarker(t)
+	r := startSidecar(t, alone+"?patience=1m", "--health-cmd", healthy.isSet(), "--health-interval", "1h")
+	r.stderr.has("eligibility check failed")
+	pollUntil(t, "the sidecar is ready", func() bool {
+		response, body := httpGet(t, r.addr, "/readyz")
+		return response.StatusCode == http.StatusOK && strings.Contains(body, "ineligible")
+	})
+	if r.ask().Leader {
+		t.Error("the replica leads before its program is healthy")
+	}
+
+	healthy.set()
+	r.awaitYes()
+}
+
+func TestElectWithAHealthyProgramObeysOnlyIf(t *testing.T) {
+	t.Parallel()
+	r := startSidecar(t, alone, "--health-cmd", "true", "--health-timeout", "1h", "--only-if", "sleep 1000", "--only-if-timeout", "100ms")
+	r.stderr.has("eligibility check failed", "timed out after 100ms")
+}
+
+func TestElectLeadsUntilItsRetriesAreUsedUp(t *testing.T) {
+	t.Parallel()
+	sick := newMarker(t)
+	r := startSidecar(t, alone+"?patience=1m", "--health-cmd", "! "+sick.isSet(), "--health-interval", "500ms", "--health-retries", "1000")
+	r.awaitYes()
+
+	sick.set()
+	r.stderr.has("failures=4", "retries=1000") // later than a standby would notice
+	if !r.ask().Leader {
+		t.Error("the leader has stepped down")
+	}
+}
+
 func TestElectOutwaitsTheYesOfAKilledSidecar(t *testing.T) {
 	test := func(t *testing.T, urls ...string) {
 		// The one that is killed has got the id after a clean release, whose note must not last.

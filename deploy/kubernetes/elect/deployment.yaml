@@ -14,7 +14,7 @@ spec:
         - name: highlander
           restartPolicy: Always  # a sidecar: it starts before the program, and stops after it
           image: registry.example/highlander:1  # your copy of Highlander's image
-          # Without --health-url, a pod whose program has died would go on leading.
+          # Without --health-url, a pod would lead while its program is starting, or has died.
           args: [elect, --id, web, --priority, newest, --http, ":4040", --health-url, "http://127.0.0.1:8080/", --health-interval, 5s]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
