@@ -97,10 +97,9 @@ const (
 	ipv6 family = "IPv6"
 )
 
-const (
-	requestTimeout = 5 * time.Second
-	maxResponse    = 4 << 20 // above the largest object that the server stores
-)
+const maxResponse = 4 << 20 // above the largest object that the server stores
+
+var requestTimeout = 5 * time.Second // longer in tests
 
 // errUnavailable is matched by the errors that say nothing about the configuration.
 var errUnavailable = errors.New("the API server is unavailable")

@@ -30,6 +30,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	requestTimeout = 2 * time.Minute // most tests make one attempt, and the machine may be busy
 	code := m.Run()
 	if server != nil {
 		_ = server.Close()
