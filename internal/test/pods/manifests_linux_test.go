@@ -112,14 +112,9 @@ func testCron(n namespace) {
 func testEmbedded(n namespace) {
 	n.kubectl("create", "secret", "generic", "embedded", "--from-literal", fmt.Sprintf("key=%x", rand.Text()[:16]))
 	n.apply("embedded")
-	first := n.current("embedded")
+	n.current("embedded")
 
-	// All pods are replaced while the DNS cache has their addresses. The new ones find nobody.
-	n.renewDNSCache("embedded")
-	n.kubectl("delete", "pods", "--all")
-	n.await("nobody answers at an address to join", "logs", "--selector", "app", "--tail", "-1")
-	n.awaitRollout("embedded")
-	second := n.next(first)
+	second := n.replaceBehindDNSCache("embedded")
 	n.checkStatus(second, "worker")
 
 	n.rollOut("embedded")
@@ -127,6 +122,27 @@ func testEmbedded(n namespace) {
 	n.kill(third.Pod, "worker")
 	n.next(third)
 	n.checkOneAtATime("embedded")
+}
+
+// replaceBehindDNSCache replaces all pods while the DNS cache has their addresses, so that the new
+// ones find nobody, and returns the run that follows. It tries again if the cache expires first.
+func (n namespace) replaceBehindDNSCache(name string) Run {
+	n.t.Helper()
+	const attempts, warning = 4, "nobody answers at an address to join"
+	for range attempts {
+		n.renewDNSCache(name)
+		old := strings.Fields(n.get("{.items[*].metadata.name}", "pods"))
+		n.kubectl("delete", "pods", "--all")
+		n.awaitRun(name, "on a new pod", func(r Run) bool { return !slices.Contains(old, r.Pod) })
+		n.awaitRollout(name)
+
+		if strings.Contains(n.kubectl("logs", "--selector", "app", "--tail", "-1"), warning) {
+			return n.current(name)
+		}
+		n.t.Logf("no new pod has logged %q", warning)
+	}
+	n.t.Fatalf("in %d attempts, no pod started while the cache had the old addresses", attempts)
+	return Run{}
 }
 
 func testElect(n namespace) {
