@@ -123,18 +123,44 @@ func (n namespace) get(jsonPath string, what ...string) string {
 	return n.kubectl(slices.Concat([]string{"get", "--output", "jsonpath=" + jsonPath}, what)...)
 }
 
+// poll calls done until it returns true, and reports whether it did in time.
+func poll(done func() bool) bool {
+	for deadline := time.Now().Add(patience); !done(); time.Sleep(time.Second) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
 // await repeats a kubectl command until its output has a text.
 func (n namespace) await(text string, args ...string) {
 	n.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Second) {
-		out, err := n.tryKubectl(args...)
-		if strings.Contains(out, text) {
-			return
-		}
-		if time.Now().After(deadline) {
-			n.t.Fatalf("kubectl %s never printed %q: %v\n%s", strings.Join(args, " "), text, err, out)
-		}
+	var out string
+	var err error
+	if !poll(func() bool {
+		out, err = n.tryKubectl(args...)
+		return strings.Contains(out, text)
+	}) {
+		n.t.Fatalf("kubectl %s never printed %q: %v\n%s", strings.Join(args, " "), text, err, out)
 	}
+}
+
+// awaitRestart waits until a container runs again, and returns when it started, in whole seconds.
+func (n namespace) awaitRestart(pod, container string) time.Time {
+	n.t.Helper()
+	fields := fmt.Sprintf(`{range .status['containerStatuses','initContainerStatuses'][?(@.name=="%s")]}{.restartCount} {.state.running.startedAt}{end}`, container)
+	var restarts, startedAt string
+	if !poll(func() bool {
+		restarts, startedAt, _ = strings.Cut(strings.TrimSpace(n.get(fields, "pod", pod)), " ")
+		return restarts != "0" && startedAt != ""
+	}) {
+		n.t.Fatalf("the container %s of %s was not restarted", container, pod)
+	}
+
+	started, err := time.Parse(time.RFC3339, startedAt)
+	must(n.t, err)
+	return started
 }
 
 // awaitRollout waits until all replicas of a Deployment are up to date and ready.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"highlander/internal/test/suite"
 )
@@ -215,16 +216,29 @@ func (n namespace) checkStatus(holder Run, container string) {
 	}
 }
 
-// killAndRecover kills the holder's container, and returns the next run. It checks that the lease
-// was freed because its holder was proven dead, and not because its TTL ran out.
+// promptRestart is well within the 17 s for which a lease lasts.
+const promptRestart = 5 * time.Second
+
+// killAndRecover kills the holder's container, and returns the next run. If the kubelet restarts the
+// container promptly, it checks that the lease was freed because its holder was proven dead, and not
+// because its TTL ran out.
 func (n namespace) killAndRecover(holder Run, container string) Run {
 	n.t.Helper()
+	killed := time.Now()
 	n.kill(holder.Pod, container)
 	next := n.next(holder)
 
-	logs := n.kubectl("logs", holder.Pod, "--container", container)
-	if !slices.ContainsFunc(strings.Split(logs, "\n"), func(line string) bool {
-		return strings.Contains(line, "peer="+holder.Pod+"#") && strings.Contains(line, "dead=true")
+	if delay := n.awaitRestart(holder.Pod, container).Sub(killed); delay > promptRestart {
+		n.t.Logf("the container was restarted after %v, too late to require a proof of death", delay)
+		return next
+	}
+
+	var logs string
+	if !poll(func() bool {
+		logs, _ = n.tryKubectl("logs", holder.Pod, "--container", container)
+		return slices.ContainsFunc(strings.Split(logs, "\n"), func(line string) bool {
+			return strings.Contains(line, "peer="+holder.Pod+"#") && strings.Contains(line, "dead=true")
+		})
 	}) {
 		n.t.Errorf("the restarted container did not prove the death of its predecessor:\n%s\n%s", describe(n.runs(holder.Work)...), logs)
 	}
