@@ -47,9 +47,10 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 			first, addr := startPod(urls[0], "10.1.0.1")
 			first.stderr.has("child started")
 			first.stderr.has("level=ERROR", "does not exist")
-			if response, body := httpGet(t, addr, "/readyz"); response.StatusCode == http.StatusOK || !strings.Contains(body, "does not exist") {
-				t.Errorf("without the Service, /readyz answers %s: %s", response.Status, body)
-			}
+			pollUntil(t, "/readyz fails for the missing Service", func() bool {
+				response, body := httpGet(t, addr, "/readyz")
+				return response.StatusCode != http.StatusOK && strings.Contains(body, "does not exist")
+			})
 			awaitStrictStatus(t, urls[0], "web: stuck since")
 
 			var service core.Service
