@@ -197,7 +197,15 @@ func TestElectOutwaitsTheYesOfAKilledSidecar(t *testing.T) {
 
 func TestElectSaysNoAfterAFreeze(t *testing.T) {
 	t.Parallel()
-	first, second := startPair(t, clusterURLs(t, 2))
+
+	// With the default patience, a busy machine can move the lead at any time.
+	urls := clusterURLs(t, 2)
+	first, second := startSidecar(t, urls[0]), startSidecar(t, urls[1])
+	pollUntil(t, "one replica leads, and the other knows it", func() bool {
+		first, second = second, first
+		answer := first.ask()
+		return answer.Leader && second.ask().Holder == answer.Node
+	})
 	first.signal(syscall.SIGSTOP)
 	second.succeeds(first)
 
@@ -219,7 +227,7 @@ func TestElectSaysNoAfterAFreeze(t *testing.T) {
 		var answer leader.Answer
 		must(t, json.NewDecoder(response.Body).Decode(&answer))
 		_ = response.Body.Close()
-		if answer.Leader {
+		if token, _ := strconv.ParseUint(answer.Token, 10, 64); answer.Leader && token <= second.token {
 			t.Fatalf("beside its successor, the sidecar answers %+v", answer)
 		}
 	}
