@@ -171,6 +171,7 @@ func (p *Publisher) awaitWithdrawal(ctx context.Context, t *term) {
 // Run keeps the slices up to date until ctx ends, which it must not do during [Publisher.While].
 func (p *Publisher) Run(ctx context.Context) {
 	for t := p.standBy(ctx); t != nil; t = p.standBy(ctx) {
+		clear(p.challenged) // a standby does not watch the slices
 		p.repeat(t.ctx, p.repairInterval, t)
 		_ = p.withdrawAll(ctx, nil) // a standby tries again, and reports the error
 		close(t.withdrawn)
@@ -232,6 +233,7 @@ func (p *Publisher) sync(ctx context.Context, t *term) error {
 
 	wanted, problem := p.wantedSlices(ctx)
 	if len(wanted) == 0 {
+		clear(p.challenged) // the other holder cannot answer either
 		return problem
 	}
 

@@ -67,6 +67,53 @@ func TestHigherTokenOfAnotherClusterIsTakenOver(t *testing.T) {
 	n.mustReach("10.1.0.2")
 }
 
+// challengeLongAgo returns an earlier holder that has challenged a later one for longer than it must.
+func challengeLongAgo(t *testing.T) (*namespace, holder) {
+	t.Helper()
+	n := newNamespace(t, plainService, rulesOfTheDocs(t))
+	must(t, n.holder("10.1.0.2", 2).repair())
+
+	h := n.holder("10.1.0.1", 1)
+	h.challengeTime = time.Hour
+	for range 2 {
+		mustFail(t, h.repair(), "with the token 2")
+	}
+	h.challenged[sliceName] = sighting{version: h.challenged[sliceName].version, at: time.Now().Add(-h.challengeTime)}
+	return n, h
+}
+
+func TestOutageRestartsAChallenge(t *testing.T) {
+	for _, resource := range []string{"services", "endpointslices"} {
+		t.Run(resource, func(t *testing.T) {
+			n, h := challengeLongAgo(t)
+			down := true
+			h.intercept(func(r *http.Request) error {
+				if down && strings.Contains(r.URL.Path, resource) {
+					return errors.New("connection refused")
+				}
+				return nil
+			})
+			mustFail(t, h.repair(), "unavailable")
+
+			down = false
+			mustFail(t, h.repair(), "with the token 2")
+			n.mustReach("10.1.0.2")
+		})
+	}
+}
+
+func TestNewTermRestartsAChallenge(t *testing.T) {
+	n, h := challengeLongAgo(t)
+	h.start(t)
+	defer h.work(t, func() {})()
+
+	eventually(t, "the holder has read the slice", func() bool {
+		err := h.Err()
+		return err != nil && strings.Contains(err.Error(), "with the token 2") || n.reached() != "10.1.0.2"
+	})
+	n.mustReach("10.1.0.2")
+}
+
 func TestSliceIsRepaired(t *testing.T) {
 	n := newNamespace(t, plainService, rulesOfTheDocs(t))
 	h := n.holder("10.1.0.1", 1)

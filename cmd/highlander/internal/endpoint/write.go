@@ -61,6 +61,7 @@ func (p *Publisher) publish(t *term, wanted endpointSlice) error {
 
 	switch {
 	case err != nil:
+		delete(p.challenged, wanted.Name) // the other holder may be unable to answer
 		return err
 	case written && problem == nil:
 		p.log.Info("published this pod's address", "address", wanted.Endpoints[0].Addresses[0], "token", t.lease.Token())
@@ -91,7 +92,8 @@ func (p *Publisher) challenge(stored endpointSlice, node string) *endpointSlice 
 	return nil
 }
 
-// isAbandoned reports whether the holder of a slice has left a challenge unanswered.
+// isAbandoned reports whether the holder of a slice has left a challenge unanswered. Only time in
+// which this node could read the slice counts: a failed request or a new term restarts the wait.
 func (p *Publisher) isAbandoned(stored endpointSlice) bool {
 	seen, ok := p.challenged[stored.Name]
 	return ok && seen.version == stored.ResourceVersion && time.Since(seen.at) >= p.challengeTime
