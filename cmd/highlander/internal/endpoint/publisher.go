@@ -284,6 +284,8 @@ func (p *Publisher) report(err error, t *term) {
 		// An outage leaves a Service that works as it is, and must not make all pods unready.
 		if !p.verified || t != nil && !t.reached {
 			p.setProblem(err)
+		} else {
+			p.setProblem(nil) // a holder that could not publish may be a standby again
 		}
 
 	default:

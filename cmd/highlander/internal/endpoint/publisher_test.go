@@ -277,8 +277,13 @@ func TestOutageMakesOnlyAnUnpublishedHolderUnready(t *testing.T) {
 	h.start(t)
 	staysReady()
 
-	defer h.work(t, func() {})()
+	stop := h.work(t, func() {})
 	eventually(t, "the holder is unready", func() bool { return h.Err() != nil })
+	stop()
+	eventually(t, "the standby is ready", func() bool { return h.Err() == nil })
+
+	defer h.work(t, func() {})()
+	eventually(t, "the holder is unready again", func() bool { return h.Err() != nil })
 	down.Store(false)
 	staysReady()
 	n.mustReach("10.1.0.1")
