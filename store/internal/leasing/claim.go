@@ -31,6 +31,7 @@ type claim struct {
 	end         Instant   // zero while the lease is renewed with the session
 	began       time.Time // idValue.Since
 	stopping    bool      // the child was told to stop
+	lostAt      Instant   // when
 	cutOff      bool      // because the server did not confirm a renewal
 	pinned      bool      // placement has to wait
 	countsFrom  Instant   // the end of its probation
@@ -99,7 +100,7 @@ func (n *Node) endLease(id *idState) {
 	if c := id.lease; c != nil {
 		n.setLeaseEnd(c, n.leaseEnd(c))
 		id.lease = nil
-		id.ended = &endedLease{token: c.token, at: n.now, began: c.began, end: n.ownEnd(c), condition: c.condition}
+		id.ended = &endedLease{token: c.token, lostAt: c.lostAt, began: c.began, end: n.ownEnd(c), condition: c.condition}
 		if c.stopping {
 			id.lost = id.ended
 		}
@@ -184,7 +185,7 @@ func (n *Node) renewLease(id *idState) Instant {
 
 func (n *Node) loseLease(c *claim, end Instant, conflict bool) {
 	n.setLeaseEnd(c, end)
-	c.stopping = true
+	c.stopping, c.lostAt = true, n.now
 	if conflict { // the next child may be running already
 		end = n.now
 	}

@@ -137,16 +137,6 @@ func (n *Node) amendHistory(id *idState) Instant {
 	return next
 }
 
-// wasPassedOnInOutage reports whether the record names a holder that has never begun its lease: the
-// release of a node that was cut off has reached the server only after that holder's last renewal.
-func (id *idState) wasPassedOnInOutage() bool {
-	if !strings.Contains(string(id.History), string(highlander.ReasonDisconnected)) || id.holder.lastRenewal().After(id.Since) {
-		return false
-	}
-	ends := id.History.ends()
-	return len(ends) > 0 && ends[0].Reason == highlander.ReasonDisconnected
-}
-
 // unreleasedEnd returns the end of a lease whose holder is gone and has not released it. That
 // also happens in a clean shutdown: a session may end before a release is stored, or just as the
 // id is handed to it.

@@ -79,6 +79,33 @@ func TestHolderThatWasCutOffCorrectsTheHistory(t *testing.T) {
 	}
 }
 
+// The server restarts, and takes writes again before the watches have reported the pause that follows.
+func TestNextLeaseIsNotDatedBeforeTheEndOfAnOutage(t *testing.T) {
+	s, a, b := begin(t)
+	b.watchHangs, b.loses = true, everything
+	a.watchHangs, a.loses = true, everything
+	for !a.x().lease.stopping {
+		s.advance(soon)
+	}
+	a.Advance(a.clock())
+	a.childReturns()
+	a.wants()
+	a.loses = nil
+	s.advance(soon)
+
+	b.loses = nil
+	for _, node := range []*actor{a, b} {
+		node.watchHangs = false
+		node.watch(true)
+	}
+	for s.running() == "" {
+		s.advance(soon)
+	}
+	if early := a.timeOfDay().Sub(s.records[idKey("x")].id.Since); early > 2*soon {
+		t.Errorf("the lease is dated %v before its child has started", early)
+	}
+}
+
 func TestHolderThatWasFrozenDoesNotBlameTheServer(t *testing.T) {
 	s, a, _ := begin(t)
 	a.frozen = true

@@ -100,7 +100,7 @@ func (n *Node) inspectID(id *idState) inspectedID {
 	}
 	if n.isAlive(id.holder) {
 		n.describeHolder(id, &inspected.status)
-	} else if id.holder != nil && !id.wasPassedOnInOutage() {
+	} else if id.holder != nil {
 		inspected.status.History = []highlander.LeaseEnd{n.unreleasedEnd(id)}
 	}
 	return inspected

@@ -35,10 +35,10 @@ func (id *idState) regains(own placement.Rank) bool {
 }
 
 // defersRelease reports whether this node holds back the release of a lost lease until the server
-// answers again. A release during the outage would erase the ranks from the record.
+// answers again. A release during the outage would erase the ranks from the record, and would name a
+// holder from a time at which none can begin.
 func (n *Node) defersRelease(id *idState) bool {
-	isPlaced := id.HolderRank != placement.Rank{} || id.HeirRank != placement.Rank{}
-	return isPlaced && id.wasLost() && n.renewedAt < id.ended.at
+	return id.wasLost() && n.recovery.confirmedAt < id.ended.lostAt
 }
 
 // reconnectWait returns until when this node leaves the id of an expired session to a better holder

@@ -123,7 +123,7 @@ func (n *Node) take(id *idState, notBefore Instant) Instant {
 	case id.ended != nil && id.ended.token == id.Token: // an earlier session of this node held it
 		value.History = value.History.with(id.ended.end)
 		value.Failure = value.Failure.updated(id.ended.condition)
-	case id.holder != nil && !id.Forgotten && !id.wasPassedOnInOutage():
+	case id.holder != nil && !id.Forgotten:
 		value.History = value.History.with(n.unreleasedEnd(id))
 	}
 	return n.writeID(id, at, value)
@@ -153,7 +153,7 @@ func (n *Node) resignAsHeir(id *idState) Instant {
 
 // beginOrRelease decides about an id whose record names this node while no child runs here.
 func (n *Node) beginOrRelease(id *idState) Instant {
-	if len(id.waiting) == 0 && n.defersRelease(id) {
+	if n.defersRelease(id) {
 		n.agenda.afterRenewal = append(n.agenda.afterRenewal, id)
 		return Never
 	}
