@@ -32,13 +32,14 @@ func (s *script) outage(fault Fault) {
 	waiters := []*waiter{s.start(b, "id"), s.start(c, "id")}
 	s.traffic()
 	before := l.Expires()
+	lost := s.whenDone(l) // on a busy machine, the fault and the new node may take longer than the lease
 	resume := sync.OnceFunc(fault.Do(s.t, a, "id"))
 	defer resume()
 	waiters = append(waiters, s.start(s.open("d"), "id"))
 	select {
-	case <-l.Done():
+	case lostAt := <-lost:
 		ends, err := l.Expires(), l.Err()
-		if left := time.Until(ends); !errors.Is(err, highlander.ErrConflict) && (!errors.Is(err, highlander.ErrLeaseLost) || left <= 0) {
+		if left := ends.Sub(lostAt); !errors.Is(err, highlander.ErrConflict) && (!errors.Is(err, highlander.ErrLeaseLost) || left <= 0) {
 			s.t.Errorf("%v: it was lost %v before it runs out, with the error %v; want ErrLeaseLost in time", l, left, err)
 		}
 		time.Sleep(ttl) // others get the id, if they reach the server
@@ -56,4 +57,19 @@ func (s *script) outage(fault Fault) {
 	resume()
 	s.release(l)
 	s.eachHasItsTurn(append(waiters, s.start(a, "id"))...)
+}
+
+// whenDone returns a channel that gets the time at which a lease ends.
+func (s *script) whenDone(l highlander.Lease) <-chan time.Time {
+	done := make(chan time.Time, 1)
+	var watching sync.WaitGroup
+	s.t.Cleanup(watching.Wait)
+	watching.Go(func() {
+		select {
+		case <-l.Done():
+			done <- time.Now()
+		case <-s.t.Context().Done():
+		}
+	})
+	return done
 }
