@@ -36,7 +36,7 @@ func expectText(t *testing.T, page context.Context, selector, pattern string) {
 // expectTrue waits until an expression in the page is true.
 func expectTrue(t *testing.T, page context.Context, what, expression string) {
 	t.Helper()
-	if _, err := chromedp.Run(page, chromedp.Poll[bool](expression)); err != nil {
+	if _, err := chromedp.Run(page, poll[bool]("() => "+expression)); err != nil {
 		t.Errorf("gave up waiting until %s: %v", what, err)
 	}
 }

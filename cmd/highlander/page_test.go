@@ -31,7 +31,8 @@ func browser(t *testing.T) context.Context {
 	if err != nil {
 		suite.Need(t, "chromium", fmt.Errorf("on Debian: apt-get install chromium: %w", err))
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WindowSize(1280, 860), chromedp.Flag("force-dark-mode", true))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(safetyNet),
+		chromedp.WindowSize(1280, 860), chromedp.Flag("force-dark-mode", true))
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // it does not start as root else
 	}
@@ -51,16 +52,21 @@ func ask[T any](t *testing.T, page context.Context, question chromedp.Action[T])
 	return answer
 }
 
+// poll waits until a JavaScript function returns something true, for as long as the browser is open.
+func poll[T any](function string, args ...any) chromedp.Action[T] {
+	return chromedp.PollFunction[T](function, chromedp.WithPollingArgs(args...), chromedp.WithPollingTimeout(safetyNet))
+}
+
 // click presses the button with a label, and confirms if it asks. A click at coordinates could miss
 // it, since rows change places.
 func click(t *testing.T, page context.Context, label string) {
 	t.Helper()
-	ask(t, page, chromedp.PollFunction[bool](`(label) => {
+	ask(t, page, poll[bool](`(label) => {
 		window.confirm = () => true;
 		const button = [...document.querySelectorAll("button:not([aria-disabled=true])")].find((b) => b.ariaLabel === label);
 		button?.click();
 		return Boolean(button);
-	}`, chromedp.WithPollingArgs(label), chromedp.WithPollingTimeout(safetyNet)))
+	}`, label))
 }
 
 // A person opens the page of the demo, kills the node that runs the mailer, and reads what
@@ -75,11 +81,11 @@ func TestPageShowsATakeOver(t *testing.T) {
 		after  = `(old) => { const now = ` + holder + `; return now && now !== old ? now : "" }`
 	)
 	must(t, chromedp.Do(page, chromedp.Navigate(url)))
-	first := ask(t, page, chromedp.Poll[string](holder))
+	first := ask(t, page, poll[string]("() => "+holder))
 	click(t, page, "kill -9 "+first)
-	ask(t, page, chromedp.PollFunction[string](after, chromedp.WithPollingArgs(first)))
+	ask(t, page, poll[string](after, first))
 	expectText(t, page, "#verdict.good", "^All work is being done.$")
-	news := ask(t, page, chromedp.Poll[string](`[...document.querySelectorAll("#news li")].find((li) => li.textContent.includes("mailer moved"))?.textContent`))
+	news := ask(t, page, poll[string](`() => [...document.querySelectorAll("#news li")].find((li) => li.textContent.includes("mailer moved"))?.textContent`))
 	if want := "moved from " + first + " to "; !strings.Contains(news, want) || !strings.Contains(news, first+" is gone") {
 		t.Errorf("the page says %q, not %q", news, want)
 	}
@@ -91,7 +97,7 @@ func TestPageShowsATakeOver(t *testing.T) {
 	click(t, page, "resume report")
 	expectText(t, page, "#verdict.good", "^All work")
 
-	cut := ask(t, page, chromedp.Poll[string](holder))
+	cut := ask(t, page, poll[string]("() => "+holder))
 	press := func(button string, screenshotPause time.Duration) {
 		if *screenshot != "" { // let the timelines grow
 			time.Sleep(screenshotPause)
@@ -104,9 +110,9 @@ func TestPageShowsATakeOver(t *testing.T) {
 		saveScreenshot(t, page, "netsplit")
 		press("heal "+cut, 5*time.Second)
 		expectText(t, page, "#verdict.good", "^All work")
-		frozen := ask(t, page, chromedp.Poll[string](holder))
+		frozen := ask(t, page, poll[string]("() => "+holder))
 		press("freeze "+frozen, 6*time.Second)
-		ask(t, page, chromedp.PollFunction[string](after, chromedp.WithPollingArgs(frozen)))
+		ask(t, page, poll[string](after, frozen))
 		press("kill -9 "+frozen, 2*time.Second)
 		time.Sleep(6 * time.Second)
 		expectText(t, page, "#verdict.good", "^All work")

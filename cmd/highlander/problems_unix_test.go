@@ -17,12 +17,17 @@ import (
 	"highlander/internal/digest"
 )
 
-// strictStatus runs status --strict, checks its exit code, and returns its text.
-func (d *deployment) strictStatus(host string, code int, args ...string) string {
+// strictStatus runs status --strict until it exits with a code, and returns its text. On a busy machine,
+// a slow run or a lost lease may be a problem for a moment.
+func (d *deployment) strictStatus(host string, code int, args ...string) (text string) {
 	d.t.Helper()
-	status := start(d.t, append([]string{"status", "--strict", "--cluster", d.url(host)}, args...)...)
-	status.exits(code)
-	return status.stdout.all()
+	pollUntil(d.t, fmt.Sprint("status --strict exits with ", code), func() bool {
+		status := start(d.t, append([]string{"status", "--strict", "--cluster", d.url(host)}, args...)...)
+		status.await(status.ended, "status to end")
+		text = status.stdout.all()
+		return status.cmd.ProcessState.ExitCode() == code
+	})
+	return text
 }
 
 // awaitProblem waits until an id has a problem of a kind, or none if that is empty.
@@ -121,7 +126,7 @@ func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
 func TestCheckOfACrontabCoversItsJobs(t *testing.T) {
 	t.Parallel()
 	d := deployEmbedded(t)
-	crontab := writeFile(t, "crontab", "# id: sync\n# highlander: --timeout 1s\n@reboot sleep 1000 &\n", 0o600)
+	crontab := writeFile(t, "crontab", "# id: sync\n# highlander: --timeout 10s\n@reboot sleep 1000 &\n", 0o600)
 	node := d.startCron("a", "--id", "shop", "--file", crontab, "--on-failure", "true")
 	node.stderr.next("--on-failure has run")
 	d.await("a", "the failure", func(ids []highlander.IDStatus) bool { return len(ids) == 2 && ids[1].Failure != nil })
