@@ -217,7 +217,7 @@ func (n namespace) checkStatus(holder Run, container string) {
 }
 
 // promptRestart is well within the 17 s for which a lease lasts.
-const promptRestart = 5 * time.Second
+const promptRestart = 10 * time.Second
 
 // killAndRecover kills the holder's container, and returns the next run. If the kubelet restarts the
 // container promptly, it checks that the lease was freed because its holder was proven dead, and not
