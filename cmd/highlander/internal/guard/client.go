@@ -48,10 +48,12 @@ type Client struct {
 	life    *lifefile.File               // of the node; nil if it has none. The Client with the Session owns it
 }
 
-// Start starts a guard. It takes a few milliseconds, and some ten with a Session, and is meant to be
-// called while there is nothing to run yet. On Linux it makes this process a subreaper.
+// Start starts a guard. It takes a few milliseconds, and is meant to be called while there is nothing
+// to run yet. On Linux it makes this process a subreaper.
 //
 // With a Session it creates the life file of the node, so call it before the node competes for a lease.
+// Such a guard takes as long to start as highlander does. Only the first Run waits for that, since a
+// restarted node may have to prove the death of its predecessor.
 func Start(opts Options) (*Client, error) {
 	if err := guardproc.BecomeSubreaper(); err != nil {
 		return nil, err
@@ -61,15 +63,15 @@ func Start(opts Options) (*Client, error) {
 		opts.Port = duplicate(opts.Port)
 	}
 	c := &Client{opts: opts}
-	if _, err := c.startGuard(); err != nil {
+	p, err := c.startGuard()
+	if err != nil {
 		return nil, err
 	}
 
-	if opts.Session.Server != "" {
-		var err error
-		if c.life, err = lifefile.Create(opts.Session.Node); err != nil && !errors.Is(err, errors.ErrUnsupported) {
-			opts.Logger.Info("this node has no life file, so its host cannot prove its death", "error", err)
-		}
+	if opts.Session.Server == "" {
+		p.awaitReady()
+	} else if c.life, err = lifefile.Create(opts.Session.Node); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		opts.Logger.Info("this node has no life file, so its host cannot prove its death", "error", err)
 	}
 	return c, nil
 }
@@ -79,6 +81,7 @@ type guardProcess struct {
 	process *os.Process
 	pipe    *os.File               // for orders
 	reports chan guardproc.Message // closed when the guard is gone
+	ready   bool                   // its first report was taken
 }
 
 func (c *Client) startGuard() (*guardProcess, error) {
@@ -133,11 +136,17 @@ func (c *Client) startGuard() (*guardProcess, error) {
 		ordersW.Close()
 	}()
 	p.send(guardproc.Message{Kind: guardproc.MsgSetup, Session: c.opts.Session, Inherited: inherited})
-	hangs := time.AfterFunc(startGrace, p.kill)
-	<-p.reports // MsgReady; if it has died instead, Run starts another one
-	hangs.Stop()
 	c.process.Store(p)
 	return p, nil
+}
+
+// awaitReady waits until the guard takes messages, or has died.
+func (p *guardProcess) awaitReady() {
+	if !p.ready {
+		defer time.AfterFunc(startGrace, p.kill).Stop()
+		<-p.reports // MsgReady
+		p.ready = true
+	}
 }
 
 func startRegistered(guard *exec.Cmd) error {
@@ -217,11 +226,13 @@ func (c *Client) run(ctx context.Context, task Task, until guardproc.Instant) (e
 	}
 
 	p := c.process.Load()
+	p.awaitReady()
 	select {
 	case <-p.reports: // it has died: between commands a guard reports nothing
 		if p, err = c.startGuard(); err != nil {
 			return Exit{}, err
 		}
+		p.awaitReady()
 	default:
 	}
 
