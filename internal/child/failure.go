@@ -64,9 +64,8 @@ var SetStuck func(ctx context.Context, err error)
 type alarmKey struct{}
 
 // WithAlarm returns a context in which a singleton calls alarm when a run of a job has failed for
-// good, a crash loop begins, or a child has failed and will not run again. final marks the last case. That
-// happens on one node of the cluster. alarm must not block. F is highlander.Failure, which this
-// package cannot import.
+// good, a crash loop begins, or a child has failed and will not run again (final). That happens on one
+// node of the cluster. alarm must not block. F is highlander.Failure, which this package cannot import.
 func WithAlarm[F any](ctx context.Context, alarm func(id string, failure F, final bool)) context.Context {
 	return context.WithValue(ctx, alarmKey{}, alarm)
 }
