@@ -368,7 +368,7 @@ func sendSignals(t *testing.T, hadTerminal bool, send func(signals chan<- os.Sig
 		ctx, end := context.WithCancel(t.Context())
 		signals := make(chan os.Signal)
 		handler := &signalHandler{
-			signals: signals, program: new(program), stop: func() { stopped = true },
+			signals: signals, program: new(program), stop: func() { stopped = true }, abort: func(error) {},
 			hadTerminal: hadTerminal, log: slog.New(slog.NewTextHandler(&out, nil)),
 		}
 		var passing sync.WaitGroup
