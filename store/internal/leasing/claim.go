@@ -100,7 +100,7 @@ func (n *Node) endLease(id *idState) {
 	if c := id.lease; c != nil {
 		n.setLeaseEnd(c, n.leaseEnd(c))
 		id.lease = nil
-		id.ended = &endedLease{token: c.token, lostAt: c.lostAt, began: c.began, end: n.ownEnd(c), condition: c.condition}
+		id.ended = &endedLease{token: c.token, at: n.now, lostAt: c.lostAt, began: c.began, end: n.ownEnd(c), condition: c.condition}
 		if c.stopping {
 			id.lost = id.ended
 		}

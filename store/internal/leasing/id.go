@@ -40,6 +40,7 @@ type idState struct {
 // endedLease is what the release of a lease adds to the record.
 type endedLease struct {
 	token     uint64
+	at        Instant
 	lostAt    Instant   // zero unless it was lost
 	began     time.Time // idValue.Since of the lease
 	end       highlander.LeaseEnd

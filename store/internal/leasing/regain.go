@@ -34,11 +34,17 @@ func (id *idState) regains(own placement.Rank) bool {
 	return id.wasLost() && !id.isMoving() && own.Regains(id.HeirRank)
 }
 
-// defersRelease reports whether this node holds back the release of a lost lease until the server
-// answers again. A release during the outage would erase the ranks from the record, and would name a
-// holder from a time at which none can begin.
+// defersRelease reports whether this node holds back the release of a lost lease until the next
+// renewal. A release during the outage would name a holder from a time at which none can begin. And
+// one that comes before this node waits again would erase its rank from the record.
 func (n *Node) defersRelease(id *idState) bool {
-	return id.wasLost() && n.recovery.confirmedAt < id.ended.lostAt
+	if !id.wasLost() {
+		return false
+	}
+
+	inOutage := n.recovery.confirmedAt < id.ended.lostAt
+	isPlaced := id.HolderRank != placement.Rank{} || id.HeirRank != placement.Rank{}
+	return inOutage || isPlaced && len(id.waiting) == 0 && n.renewedAt < id.ended.at
 }
 
 // reconnectWait returns until when this node leaves the id of an expired session to a better holder
