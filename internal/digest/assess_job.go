@@ -123,7 +123,7 @@ func failedRun(id highlander.IDStatus, run cron.Result, paused bool) Problem {
 
 // wasDisconnected reports whether a run was cut short because its node could not reach the server.
 func wasDisconnected(id highlander.IDStatus, run cron.Result) bool {
-	const margin = time.Second // a lease's end is dated just after that of its runs
+	const margin = 10 * time.Second // the holder first tries to save the result
 	return run.Outcome == cron.Interrupted && slices.ContainsFunc(id.History, func(end highlander.LeaseEnd) bool {
 		return end.Reason == highlander.ReasonDisconnected && Host(end.Node) == Host(run.Node) &&
 			end.Time.After(run.Started) && end.Time.Before(endOf(run).Add(margin))

@@ -130,8 +130,8 @@ func TestProblemOfAnID(t *testing.T) {
 			"",
 		},
 		"a run that an outage has cut short": {
-			afterOutage(`"results":[{"t":@-2,"o":"interrupted","n":"b#1","a":1,"d":60000,"e":"lease lost"}]`),
-			"last run failed at 2027-03-01 03:11:00, on b, which could not reach the server (interrupted): lease lost",
+			afterOutage(`"results":[{"t":@-2,"o":"interrupted","n":"b#1","a":1,"d":57000,"e":"lease lost"}]`),
+			"last run failed at 2027-03-01 03:10:57, on b, which could not reach the server (interrupted): lease lost",
 		},
 		"a run that was stopped before an outage": {
 			afterOutage(`"results":[{"t":@-5,"o":"interrupted","n":"b#1","a":1,"e":"stopped by an operator"}]`),
