@@ -8,7 +8,8 @@ import (
 // passwords capture the text before a password, and the text after it.
 var passwords = sync.OnceValue(func() []*regexp.Regexp {
 	return []*regexp.Regexp{
-		regexp.MustCompile(`(://[^\s:/@]*:)[^\s/]+(@)`),
+		// JSON may escape the slashes. A password may have a slash, unless it then reads as a port and a path.
+		regexp.MustCompile(`(:(?:\\?/){2}[^\s:/@]*:)(?:[^\s/]+|\d*[^\s\d/\\][^\s@]*)(@)`),
 		regexp.MustCompile(`(?i)(password=)(?:'[^'\n]*'|"[^"\n]*"|[^\s&'"]+)()`),
 	}
 })
