@@ -39,7 +39,18 @@ func SkipAllIfShort() {
 }
 
 // IsLong says whether the tests that take long run, too.
-func IsLong() bool { return os.Getenv("HIGHLANDER_TEST_LONG") != "" }
+func IsLong() bool { return os.Getenv("HIGHLANDER_TEST_LONG") != "" || IsSoak() }
+
+// IsSoak reports whether the tests of "make soak" run, too.
+func IsSoak() bool { return os.Getenv("HIGHLANDER_TEST_SOAK") != "" }
+
+// NeedSoak skips a test that only "make soak" runs.
+func NeedSoak(t testing.TB) {
+	t.Helper()
+	if !IsSoak() {
+		t.Skip("only the soak check runs this test: set HIGHLANDER_TEST_SOAK=1")
+	}
+}
 
 // NeedLong skips a test that takes long, unless such tests run, too.
 func NeedLong(t *testing.T) {
