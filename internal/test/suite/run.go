@@ -4,9 +4,6 @@ package suite
 import (
 	"flag"
 	"fmt"
-	"log/slog"
-	"math/rand/v2"
-	"net"
 	"os"
 	"runtime"
 	"slices"
@@ -58,23 +55,6 @@ func NeedLong(t *testing.T) {
 	if !IsLong() {
 		t.Skip("this test takes long: HIGHLANDER_TEST_LONG=1 runs it")
 	}
-}
-
-// LoopbackIP returns an address of this machine, on Linux one that hardly anybody else uses:
-// a port that was free there is free until the test listens on it, and afterwards.
-func LoopbackIP() string {
-	if runtime.GOOS != "linux" {
-		return "127.0.0.1"
-	}
-	return net.IPv4(127, 1+rand.N[byte](254), rand.N[byte](255), 1+rand.N[byte](254)).String()
-}
-
-// Logger returns a logger for nodes. With HIGHLANDER_TEST_LOG, it writes to standard error.
-func Logger() *slog.Logger {
-	if os.Getenv("HIGHLANDER_TEST_LOG") == "" {
-		return slog.New(slog.DiscardHandler)
-	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
 // Seeds returns how many runs of a simulation are enough to find most mistakes in seconds, or
