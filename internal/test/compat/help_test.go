@@ -18,11 +18,11 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// eventually calls check until it succeeds.
+// eventually calls check until it succeeds. The pauses grow, because many checks start a process.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(safetyNet)
-	for {
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
 		err := check()
 		if err == nil {
 			return
@@ -30,7 +30,7 @@ func eventually(t *testing.T, what string, check func() error) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s: %v", what, err)
 		}
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(pause)
 	}
 }
 
@@ -46,9 +46,18 @@ func containsAll(got, want []string) error {
 // hasFields checks that a JSON text has fields, each given with its path and the Go type that
 // it decodes to, as in "holders.token float64". The elements of an array have the array's path.
 func hasFields(text string, want ...string) error {
+	fields, err := fieldsOf(text)
+	if err != nil {
+		return err
+	}
+	return containsAll(fields, want)
+}
+
+// fieldsOf returns the fields of a JSON text, in the notation of hasFields.
+func fieldsOf(text string) ([]string, error) {
 	var root map[string]any
 	if err := json.Unmarshal([]byte(text), &root); err != nil {
-		return fmt.Errorf("%q: %w", text, err)
+		return nil, fmt.Errorf("%q: %w", text, err)
 	}
 	var fields []string
 	var walk func(path string, value any)
@@ -68,5 +77,13 @@ func hasFields(text string, want ...string) error {
 	}
 	walk("", root)
 	slices.Sort(fields)
-	return containsAll(slices.Compact(fields), want)
+	return slices.Compact(fields), nil
+}
+
+func withPrefix(prefix string, texts ...string) []string {
+	prefixed := make([]string, len(texts))
+	for i, text := range texts {
+		prefixed[i] = prefix + text
+	}
+	return prefixed
 }

@@ -17,7 +17,6 @@ func TestMain(m *testing.M) {
 		runChild(dir)
 		return
 	}
-	suite.SkipAllIfShort()
 	suite.Parallel(8)
 
 	var err error

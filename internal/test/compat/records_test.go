@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/digest"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -99,6 +100,7 @@ func TestNamesOfEventsAndStatesStay(t *testing.T) {
 		highlander.EventGaveUp: "gave-up", highlander.EventReleased: "released",
 		highlander.EventHandOver: "hand-over", highlander.EventBackoff: "backoff", highlander.EventCheckFailed: "check-failed",
 		highlander.EventUnhealthy: "unhealthy", highlander.EventIneligible: "ineligible", highlander.EventEligible: "eligible",
+		highlander.EventRestarted: "restarted",
 
 		highlander.Idle: "idle", highlander.Waiting: "waiting", highlander.Running: "running",
 		highlander.Stopping: "stopping", highlander.Done: "done",
@@ -106,6 +108,25 @@ func TestNamesOfEventsAndStatesStay(t *testing.T) {
 	} {
 		if got := value.String(); got != want {
 			t.Errorf("%T %q is now %q", value, want, got)
+		}
+	}
+}
+
+// The names appear in JSON, in the labels of highlander_problem, and in HIGHLANDER_PROBLEM.
+func TestNamesOfProblemsStay(t *testing.T) {
+	for got, want := range map[digest.Kind]string{
+		digest.NoHolder: "no holder", digest.CrashLoop: "crash loop", digest.Stuck: "stuck", digest.Failed: "failed",
+		digest.Unsteady: "failed recently", digest.NoStandby: "no standby", digest.RunHangs: "run hangs",
+		digest.RunFailed: "last run failed", digest.TickMissed: "last tick missed", digest.Overdue: "overdue",
+		digest.ClockAhead: "clock ahead", digest.Paused: "paused",
+	} {
+		if string(got) != want {
+			t.Errorf("the problem %q is now %q", want, got)
+		}
+	}
+	for got, want := range map[digest.Severity]string{digest.OK: "ok", digest.Warning: "warning", digest.Error: "error"} {
+		if string(got) != want {
+			t.Errorf("the severity %q is now %q", want, got)
 		}
 	}
 }
