@@ -16,7 +16,7 @@ import (
 const apidiffVersion = "v0.0.0-20261121134650-e1094eeca1b5"
 
 func TestPublicPackagesKeepTheirAPI(t *testing.T) {
-	forEachPublished(t, v01, func(t *testing.T, old *release) {
+	runOn(t, published, func(t *testing.T, old *release) {
 		for _, pkg := range publicPackages(t, old.source(t)) {
 			// apidiff exits with 0 whatever it finds.
 			changes, err := output(checkout, apidiff(t), "-incompatible", old.api(t, pkg), current.api(t, pkg))
@@ -56,7 +56,8 @@ func publicPackages(t *testing.T, workspace string) []string {
 	list, err := output(workspace, "go", "list", "-find", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "work")
 	must(t, err)
 	packages := slices.DeleteFunc(strings.Fields(list), func(pkg string) bool {
-		return slices.Contains(strings.Split(pkg, "/"), "internal")
+		isTestOnly := strings.HasSuffix(pkg, "/bench/failures") // it exports nothing, so it may be removed
+		return isTestOnly || slices.Contains(strings.Split(pkg, "/"), "internal")
 	})
 	if len(packages) == 0 {
 		t.Fatal("no public packages in", workspace)

@@ -22,9 +22,16 @@ func (r *release) binary(t *testing.T) string {
 	t.Helper()
 	source := r.source(t)
 	return r.artifact(t, "highlander", func(path string) error {
-		_, err := output(source, "go", "build", "-buildvcs=false", "-o", path, "./cmd/highlander")
-		return err
+		return build(source, "./cmd/highlander", path)
 	})
+}
+
+// build builds a main package of a workspace. It sets no flag that affects the compiler, so all
+// releases share their compiled dependencies with a plain "go build" in this checkout. Omitting the
+// debug information makes the link faster.
+func build(workspace, pkg, path string) error {
+	_, err := output(workspace, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path, pkg)
+	return err
 }
 
 // source returns a directory with the files of the release, under the module path that this

@@ -5,7 +5,6 @@ package compat
 import (
 	"net"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -71,9 +70,9 @@ func startRedis(t *testing.T) clusterURLs {
 
 // startNATS builds the server that the tests of package nats use as a library.
 func startNATS(t *testing.T) clusterURLs {
-	binary := filepath.Join(t.TempDir(), "nats-server")
-	_, err := output(checkout, "go", "build", "-o", binary, "github.com/nats-io/nats-server/v2")
-	must(t, err)
+	binary := current.artifact(t, "nats-server", func(path string) error {
+		return build(checkout, "github.com/nats-io/nats-server/v2", path)
+	})
 
 	addr := servers.FreeAddr()
 	host, port, err := net.SplitHostPort(addr)

@@ -36,6 +36,10 @@ var (
 func flagsOf(t *testing.T, r *release, command string) []string {
 	help, err := r.run(t, strings.Fields(command+" --help")...)
 	must(t, err)
+	// For an unknown subcommand, --help prints the help of its parent.
+	if !strings.Contains(help, strings.TrimRight("\nUsage:\n  highlander "+command, " ")+" ") {
+		t.Errorf("%s has no subcommand %q", r.name, command)
+	}
 	_, help, _ = strings.Cut(help, "\nFlags:\n")
 
 	var facts []string
@@ -98,20 +102,34 @@ func TestExitCodesStay(t *testing.T) {
 				{"the address of --http is malformed", run("--http", "127.0.0.1:99999", "--", "true"), 2},
 			}...)
 		}
+		if r.atLeast(v03) {
+			tests = append(tests, []exit{
+				{"no node answers a strict check", []string{"status", "--strict", "--cluster", "gossip://" + servers.FreeAddr()}, 1},
+				{"no node answers a request", []string{"cron", "stop", jobID, "--cluster", "gossip://" + servers.FreeAddr()}, 1},
+				{"the job to stop is missing", []string{"cron", "stop"}, 2},
+				{"elect has no id", []string{"elect", "--http", servers.FreeAddr(), "--cluster", "gossip://" + servers.FreeAddr()}, 2},
+				{"the command succeeds without a signal", run("--stop-exit-code", "9", "--", "true"), 0},
+			}...)
+		}
 		for _, test := range tests {
 			if got := r.start(t, test.args...).wait(t); got != test.want {
 				t.Errorf("exit code %d when %s, want %d", got, test.when, test.want)
 			}
 		}
 
-		started := filepath.Join(t.TempDir(), "started")
-		holder := r.start(t, run("--", "sh", "-c", `: >"$0"; exec sleep 1000`, started)...)
-		eventually(t, "the command starts", func() error {
-			_, err := os.Stat(started)
-			return err
-		})
+		holder := r.start(t, run("--", "sh", "-c", "echo child started; exec sleep 1000")...)
+		holder.awaitReports(t, "child", 1)
 		if got := holder.stop(t, syscall.SIGTERM); got != 143 {
 			t.Errorf("exit code %d after SIGTERM, want 143", got)
+		}
+
+		if r.atLeast(v03) {
+			const exitsCleanly = `trap "exit 0" TERM; echo child started; sleep 1000 & wait`
+			holder := r.start(t, run("--stop-exit-code", "9", "--", "sh", "-c", exitsCleanly)...)
+			holder.awaitReports(t, "child", 1)
+			if got := holder.stop(t, syscall.SIGTERM); got != 9 {
+				t.Errorf("exit code %d after SIGTERM, want the 9 of --stop-exit-code", got)
+			}
 		}
 	})
 }

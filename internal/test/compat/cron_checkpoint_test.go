@@ -2,11 +2,27 @@
 
 package compat
 
-import "testing"
+import (
+	"testing"
+
+	"highlander/internal/test/suite"
+)
+
+func TestJobCheckpointCarriesOver(t *testing.T) {
+	forEachUpgrade(t, v03, func(t *testing.T, m *migration) {
+		first := m.from.startProgram(t, m.fromURL, "job-checkpoint", "01")
+		checkLoadsAndSaves(t, first, "")
+		second := m.replaceWithProgram(first, "job-checkpoint", "02")
+		checkLoadsAndSaves(t, second, "01")
+		third := m.back().replaceWithProgram(second, "job-checkpoint", "03")
+		checkLoadsAndSaves(t, third, "02")
+	})
+}
 
 // Release 0.2 has no checkpoint for the runs of a job, and has to keep that of a later release.
 func TestJobCheckpointSurvivesARollback(t *testing.T) {
-	forEachMigration(t, v02, func(t *testing.T, m *migration) {
+	suite.NeedSoak(t)
+	forEachMigrationOf(t, []*release{v02}, func(t *testing.T, m *migration) {
 		var first *process
 		if m.from == current {
 			first = m.from.startProgram(t, m.fromURL, "job-checkpoint", "01")

@@ -55,7 +55,13 @@ func (r *release) awaitJob(t *testing.T, url, what string, condition func(listed
 // request sends a request, such as "pause", to the job, and waits until it has taken effect.
 func (r *release) request(t *testing.T, url, action string) {
 	t.Helper()
-	_, err := r.run(t, "cron", action, jobID, "--cluster", url)
+	r.requestOf(t, url, action, jobID)
+}
+
+// requestOf is request for a job with another id.
+func (r *release) requestOf(t *testing.T, url, action, id string) {
+	t.Helper()
+	_, err := r.run(t, "cron", action, id, "--cluster", url)
 	must(t, err)
 }
 

@@ -77,9 +77,5 @@ func jobFields(prefix string) []string {
 	} {
 		fields = append(fields, "running."+field, "results."+field)
 	}
-
-	for i := range fields {
-		fields[i] = prefix + fields[i]
-	}
-	return fields
+	return withPrefix(prefix, fields...)
 }

@@ -50,13 +50,18 @@ func TestJobStateCarriesOver(t *testing.T) {
 // checkRunsAreCounted compares the counts of a job with the ticks that its runs have reported.
 func checkRunsAreCounted(t *testing.T, job listedJob, ticks []string) {
 	t.Helper()
-	if !slices.IsSorted(ticks) || len(slices.Compact(slices.Clone(ticks))) != len(ticks) {
-		t.Errorf("a tick ran twice or out of order: %q", ticks)
-	}
+	checkTicksRanOnce(t, ticks)
 	// An interrupted run may not have started.
 	c, runs := job.Counts, int64(len(ticks))
 	if ended := c.Succeeded + c.Failed; runs < ended || runs > ended+c.Interrupted {
 		t.Errorf("%d runs have started, but the counts are %+v", runs, c)
+	}
+}
+
+func checkTicksRanOnce(t *testing.T, ticks []string) {
+	t.Helper()
+	if !slices.IsSorted(ticks) || len(slices.Compact(slices.Clone(ticks))) != len(ticks) {
+		t.Errorf("a tick ran twice or out of order: %q", ticks)
 	}
 }
 

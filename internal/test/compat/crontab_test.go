@@ -24,6 +24,14 @@ func TestCrontabIDsAndTicksStay(t *testing.T) {
 	})
 }
 
+func TestCrontabSyntaxOf03Stays(t *testing.T) {
+	forEachPublished(t, v03, func(t *testing.T, old *release) {
+		checkSameTicks(t, old, crontabFile, "--id", crontabName)
+		checkSameTicks(t, old, "testdata/crontab-0.3", "--id", crontabName, "-n", "3")
+		checkSameTicks(t, old, "testdata/crontab-system")
+	})
+}
+
 // These lines resemble what newer releases read differently: a user column, seven fields, a job
 // after a variable, and flags in a comment.
 func TestCrontabsThatResembleNewerSyntaxStay(t *testing.T) {
@@ -48,10 +56,11 @@ func TestCrontabsThatResembleNewerSyntaxStay(t *testing.T) {
 }
 
 // checkSameTicks compares the ids and ticks of a crontab with those in an old release, and returns them.
-func checkSameTicks(t *testing.T, old *release, file string) string {
+func checkSameTicks(t *testing.T, old *release, file string, flags ...string) string {
 	t.Helper()
 	next := func(r *release) string {
-		text, err := r.run(t, "cron", "next", "--file", file, "--after", "2027-01-01T00:00:00Z", "-n", "1")
+		args := []string{"cron", "next", "--file", file, "--after", "2027-01-01T00:00:00Z", "-n", "1"}
+		text, err := r.run(t, append(args, flags...)...)
 		must(t, err)
 		return text
 	}

@@ -1,6 +1,12 @@
 // Package compat tests that what worked with a published release still works: its Go API, its
 // command line, its stored data, and a cluster that has nodes of that release and of this checkout.
 //
-// The tests that need a release itself build it from the git history and keep the build in the
-// user's cache directory. They are long tests: run them with "make compat".
+// The tests run at three levels:
+//
+//   - By default, they check stored records and names, in memory.
+//   - The long tests also compare the API with every release, and run the programs of the latest
+//     release beside those of this checkout.
+//   - The soak check runs the programs of every release.
+//
+// A release is built from the git history, and the build is kept in the user's cache directory.
 package compat

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -26,17 +27,36 @@ type migration struct {
 	embedded       bool
 }
 
-// forEachMigration runs a test for the upgrade from each published release since first, and for
+// migrationKinds has one server, since all servers store the same records.
+var migrationKinds = []string{"embedded", "redis"}
+
+// forEachMigration runs a test for the upgrade from each runnable release since first, and for
 // the rollback to it, on a server and embedded.
 func forEachMigration(t *testing.T, first *release, test func(*testing.T, *migration)) {
-	forEachPublished(t, first, func(t *testing.T, old *release) {
+	forEachMigrationOf(t, runnableSince(first), test)
+}
+
+func forEachMigrationOf(t *testing.T, olds []*release, test func(*testing.T, *migration)) {
+	runOn(t, olds, func(t *testing.T, old *release) {
 		for direction, releases := range map[string][2]*release{"upgrade": {old, current}, "rollback": {current, old}} {
-			for _, kind := range []string{"embedded", "redis"} {
+			for _, kind := range migrationKinds {
 				t.Run(direction+"/"+kind, func(t *testing.T) {
 					t.Parallel()
 					test(t, newMigration(t, kind, releases[0], releases[1]))
 				})
 			}
+		}
+	})
+}
+
+// forEachUpgrade is forEachMigration without the rollbacks, for tests that call [migration.back].
+func forEachUpgrade(t *testing.T, first *release, test func(*testing.T, *migration)) {
+	forEachPublished(t, first, func(t *testing.T, old *release) {
+		for _, kind := range migrationKinds {
+			t.Run(kind, func(t *testing.T) {
+				t.Parallel()
+				test(t, newMigration(t, kind, old, current))
+			})
 		}
 	})
 }
@@ -113,7 +133,8 @@ func (m *migration) checkStandby() error {
 		return errors.New("no id has a holder")
 	}
 	for _, holder := range status.Holders {
-		if holder.Next == "" {
+		// The jobs of a named crontab have no standby: they follow the holder of the name.
+		if holder.Next == "" && !strings.HasPrefix(holder.ID, crontabName+"/") {
 			return fmt.Errorf("%s has no standby", holder.ID)
 		}
 	}

@@ -43,7 +43,7 @@ func TestMonitoringStays(t *testing.T) {
 				whileOn := func(holder, what string, check func() error) {
 					eventually(t, what, func() error {
 						if _, err := get(nodes[holder], "/holder", http.StatusOK); err != nil {
-							return errors.Join(err, postMove(ui, holder))
+							return errors.Join(err, post(ui, "/api/move", url.Values{"id": {jobID}, "to": {holder}}))
 						}
 						return check()
 					})
@@ -130,6 +130,9 @@ func checkState(r *release, addr string) error {
 		want = append(want, "nodes.release string", "news.count float64", "ids.state string", "ids.spans.token_string string",
 			"ids.history.time string", "ids.history.node string", "ids.history.reason string")
 	}
+	if r.atLeast(v03) {
+		want = append(want, "severity string", "headline string", "job_control bool", "seen string")
+	}
 	return hasFields(text, want...)
 }
 
@@ -196,8 +199,8 @@ func get(addr, path string, status int) (string, error) {
 	return readBody(response, status)
 }
 
-func postMove(addr, to string) error {
-	response, err := client.PostForm("http://"+addr+"/api/move", url.Values{"id": {jobID}, "to": {to}})
+func post(addr, path string, form url.Values) error {
+	response, err := client.PostForm("http://"+addr+path, form)
 	if err != nil {
 		return err
 	}

@@ -20,8 +20,7 @@ func (r *release) startProgram(t *testing.T, url string, modeAndArgument ...stri
 	// The program changes with this checkout, so it is not cached. Go resolves the imports of
 	// a file that is named on the command line in the workspace of the current directory.
 	binary := createOnce(t, filepath.Join(scratch, "node-"+r.name), func(path string) error {
-		_, err := output(source, "go", "build", "-buildvcs=false", "-o", path, main)
-		return err
+		return build(source, main, path)
 	})
 	return r.startBinary(t, binary, append([]string{url, jobID}, modeAndArgument...)...)
 }

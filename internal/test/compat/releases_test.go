@@ -38,10 +38,16 @@ var (
 		// 0.2 has the format of 0.1, which covers the other servers but has no MySQL.
 		mixedOn: []string{"embedded", "postgres", "mysql"},
 	}
+	v03 = &release{
+		name:     "0.3",
+		commit:   "1e96db521f50a888a7465c9671ec747fdafd3e51",
+		commands: slices.Concat(v02.commands, []string{"elect", "cron stop"}),
+		mixedOn:  []string{"embedded", "postgres", "mysql", "etcd", "kubernetes", "nats", "redis"},
+	}
 	current = &release{name: "current"}
 
 	// published are the supported releases, the oldest first. See docs/upgrading.md.
-	published = []*release{v01, v02}
+	published = []*release{v01, v02, v03}
 )
 
 // publishedSince returns first and the published releases after it.
@@ -52,20 +58,30 @@ func (r *release) atLeast(first *release) bool {
 	return r == current || slices.Contains(publishedSince(first), r)
 }
 
-// forEachPublished runs a test for first and for each published release after it.
+// runnableSince returns the releases of publishedSince whose programs the tests may build and run:
+// all of them in the soak check, and otherwise only the latest.
+func runnableSince(first *release) []*release {
+	if suite.IsSoak() {
+		return publishedSince(first)
+	}
+	return published[len(published)-1:]
+}
+
+// forEachPublished runs a test for each runnable release since first.
 func forEachPublished(t *testing.T, first *release, test func(*testing.T, *release)) {
-	runOn(t, publishedSince(first), test)
+	runOn(t, runnableSince(first), test)
 }
 
 // forEachRelease also runs the test for this checkout. The runs for the published releases prove
 // that the test expects what they did.
 func forEachRelease(t *testing.T, first *release, test func(*testing.T, *release)) {
-	runOn(t, slices.Concat(publishedSince(first), []*release{current}), test)
+	runOn(t, slices.Concat(runnableSince(first), []*release{current}), test)
 }
 
 // runOn runs a parallel subtest for each release. It skips the test unless long tests run and the
 // git history has the published releases.
 func runOn(t *testing.T, releases []*release, test func(*testing.T, *release)) {
+	suite.SkipIfShort(t)
 	suite.NeedLong(t)
 	for _, r := range published {
 		_, err := output(checkout, "git", "cat-file", "-e", r.commit)
