@@ -1,0 +1,135 @@
+//go:build unix
+
+package compat
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"highlander/internal/test/servers"
+)
+
+// What scripts and Prometheus read about a named crontab whose job fails.
+func TestProblemMonitoringStays(t *testing.T) {
+	forEachRelease(t, v03, func(t *testing.T, r *release) {
+		cluster, addr := "gossip://"+servers.FreeAddr()+"?expect=1", servers.FreeAddr()
+		alarm := filepath.Join(t.TempDir(), "alarm")
+		r.startCrontab(t, cluster, "# id: backup\n"+leapDay+" echo disk full; exit 7\n",
+			"--http", addr, "--on-failure", "env >'"+alarm+"'")
+		r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.Holder != "" })
+
+		checkExitCode := func(want int, args ...string) {
+			t.Helper()
+			if got := r.start(t, append(args, "--cluster", cluster)...).wait(t); got != want {
+				t.Errorf("exit code %d of %q, want %d", got, args, want)
+			}
+		}
+		const backup = crontabName + "/backup"
+		checkExitCode(0, "status", "--strict")
+		checkExitCode(1, "status", "--strict", "--check", "unknown")
+		checkExitCode(1, "cron", "stop", backup) // it has no run
+
+		r.requestOf(t, cluster, "trigger", backup)
+		eventually(t, "status --json", func() error {
+			text, err := r.run(t, "status", "--json", "--cluster", cluster)
+			if err != nil {
+				return err
+			}
+			return hasFields(text, problemFields()...)
+		})
+		checkExitCode(0, "status")
+		checkExitCode(0, "status", "--check", backup)
+		checkExitCode(1, "status", "--strict")
+		checkExitCode(1, "status", "--strict", "--check", crontabName)
+
+		eventually(t, "cron list --json", func() error {
+			text, err := r.run(t, "cron", "list", crontabName, "--json", "--cluster", cluster)
+			if err != nil {
+				return err
+			}
+			return hasFields(text, append(failureFields("jobs.last_failure."), "jobs.crontab string", "jobs.problem string")...)
+		})
+		eventually(t, "/api/state", func() error {
+			text, err := get(addr, "/api/state", http.StatusOK)
+			if err != nil {
+				return err
+			}
+			return hasFields(text, append(problemFields(), "ids.problem_since string", "ids.problem_detail string", "ids.job.crontab string")...)
+		})
+		eventually(t, "/metrics", func() error {
+			return hasMetrics(addr, "highlander_problem gauge {id,kind,severity}", "highlander_cron_reload_failed gauge")
+		})
+		eventually(t, "--on-failure", func() error { return checkAlarm(alarm, backup) })
+	})
+}
+
+// problemFields returns the JSON fields that the status and the page have for a failed run.
+func problemFields() []string {
+	return append(failureFields("ids.failure."),
+		"severity string", "headline string", "ids.problem string", "ids.severity string",
+		"problems.kind string", "problems.severity string", "problems.subject string", "problems.count float64",
+		"problems.since string", "problems.detail string", "problems.output string")
+}
+
+func failureFields(prefix string) []string {
+	return withPrefix(prefix, "time string", "node string", "tick string", "error string", "exit_code float64",
+		"output string", "in_row float64", "since string")
+}
+
+// checkAlarm checks the environment that the command of --on-failure has written to a file.
+func checkAlarm(file, id string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	variables := strings.Split(string(text), "\n")
+	var names []string
+	for _, variable := range variables {
+		if name, value, _ := strings.Cut(variable, "="); value != "" {
+			names = append(names, name)
+		}
+	}
+	return errors.Join(
+		containsAll(variables, withPrefix("HIGHLANDER_", "ID="+id, "PROBLEM=last run failed", "EXIT_CODE=7", "OUTPUT=disk full", "FAILURES=1")),
+		containsAll(names, withPrefix("HIGHLANDER_", "MESSAGE", "NODE", "ERROR", "SINCE", "TICK")),
+	)
+}
+
+// The page and the command control runs that overlap.
+func TestJobControlStays(t *testing.T) {
+	forEachRelease(t, v03, func(t *testing.T, r *release) {
+		cluster, ui := "gossip://"+servers.FreeAddr()+"?expect=1", servers.FreeAddr()
+		r.start(t, "cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay, "--overlap", "--", "sleep", "1000")
+		r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.Holder != "" })
+		r.start(t, "ui", "--cluster", cluster, "--http", ui, "--allow-job-control")
+		eventually(t, "the page is served", func() error {
+			_, err := get(ui, "/api/state", http.StatusOK)
+			return err
+		})
+
+		control := func(action string, hasEffect func(listedJob) bool) {
+			t.Helper()
+			must(t, post(ui, "/api/job", url.Values{"id": {jobID}, "action": {action}}))
+			r.awaitJob(t, cluster, action+" takes effect", hasEffect)
+		}
+		isRunning := func(j listedJob) bool { return j.Running != nil && j.Running.Attempts > 0 }
+		control("pause", func(j listedJob) bool { return j.Paused })
+		control("resume", func(j listedJob) bool { return !j.Paused })
+		control("trigger", isRunning)
+		control("trigger", func(j listedJob) bool { return isRunning(j) && len(j.Earlier) == 1 })
+
+		text, err := r.run(t, "cron", "list", "--json", "--cluster", cluster)
+		must(t, err)
+		must(t, hasFields(text, withPrefix("jobs.earlier.", "tick string", "manual bool", "node string", "started string")...))
+
+		control("stop", func(j listedJob) bool { return j.Counts.Interrupted == 2 })
+		control("trigger", isRunning)
+		r.request(t, cluster, "stop")
+		r.awaitJob(t, cluster, "cron stop takes effect", func(j listedJob) bool { return j.Counts.Interrupted == 3 })
+	})
+}
