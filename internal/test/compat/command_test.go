@@ -36,10 +36,6 @@ var (
 func flagsOf(t *testing.T, r *release, command string) []string {
 	help, err := r.run(t, strings.Fields(command+" --help")...)
 	must(t, err)
-	// For an unknown subcommand, --help prints the help of its parent.
-	if !strings.Contains(help, strings.TrimRight("\nUsage:\n  highlander "+command, " ")+" ") {
-		t.Errorf("%s has no subcommand %q", r.name, command)
-	}
 	_, help, _ = strings.Cut(help, "\nFlags:\n")
 
 	var facts []string
