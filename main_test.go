@@ -21,8 +21,8 @@ func TestMain(m *testing.M) {
 		os.Exit(runTreeReplica(host))
 	}
 	checks := "2000"
-	if suite.IsShort() {
-		checks = "200"
+	if suite.Soak && !suite.Race {
+		checks = "50000"
 	}
 	for name, value := range map[string]string{"rapid.checks": checks, "rapid.nofailfile": "true"} { // the command line still counts
 		if err := flag.Set(name, value); err != nil {

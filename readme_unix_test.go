@@ -79,7 +79,7 @@ func TestProgramOfTheReadme(t *testing.T) {
 // buildReadme builds the first whole program in the README.
 func buildReadme(t *testing.T) (binary string) {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	readme, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)

@@ -68,7 +68,7 @@ type treeReplica struct {
 }
 
 func startTreeReplica(t *testing.T, host string, join ...string) *treeReplica {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -19,8 +19,7 @@ func TestMain(m *testing.M) {
 
 // What is measured stands in the table, with as many rounds as were asked for.
 func TestBenchPrintsARowForEachMeasurement(t *testing.T) {
-	suite.SkipIfShort(t)
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	for name, test := range map[string]struct {
 		need string // a program
 		only string

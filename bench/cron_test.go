@@ -31,7 +31,7 @@ func TestLatencyIsThatOfTheLastRunAfterTheDeploy(t *testing.T) {
 }
 
 func TestTicksAreCountedThroughRestarts(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	servers.Need(t, "redis-server")
 	t.Parallel()
 	*restarts = 1

@@ -31,7 +31,7 @@ func must(t testing.TB, err error) {
 
 func startServer(t testing.TB, members int) *servers.Etcd {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	s, err := servers.StartEtcd(members)
 	must(t, err)
 	t.Cleanup(func() { s.Close() })

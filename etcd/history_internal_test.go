@@ -15,7 +15,7 @@ import (
 
 // An etcd that keeps its history is warned of once, and one that does not is not.
 func TestALongHistoryIsWarnedOf(t *testing.T) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	server, err := servers.StartEtcd(1)
 	if err != nil {

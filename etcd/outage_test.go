@@ -12,7 +12,7 @@ import (
 
 // The TTL is for a busy machine, on which an election takes long.
 func TestLeaderChangesCostNoLease(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	const ttl = 30 * time.Second
 	s := startServer(t, 3)

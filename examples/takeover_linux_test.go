@@ -21,7 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.SkipAllIfShort()
+	suite.AllNeedCI()
 	suite.Parallel(8)
 	os.Exit(m.Run())
 }
@@ -184,7 +184,7 @@ func isolate(t *testing.T) string {
 
 func startRedis(t *testing.T) string {
 	t.Helper()
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	server, err := exec.LookPath("redis-server")
 	if err != nil {
 		suite.Need(t, "redis-server", fmt.Errorf("on Debian: apt-get install redis-server: %w", err))
@@ -208,7 +208,7 @@ func startRedis(t *testing.T) string {
 
 func startKubernetes(t *testing.T) string {
 	t.Helper()
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	servers.Need(t, "kube-apiserver")
 	server, err := servers.StartKubernetes()
 	if err != nil {

@@ -71,7 +71,7 @@ func TestConfigSaysWhatIsWrong(t *testing.T) {
 }
 
 func TestPortInUse(t *testing.T) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -18,7 +18,7 @@ func TestCluster(t *testing.T) { conformance(t, gossip.Config{}) }
 func TestEncryptedCluster(t *testing.T) { conformance(t, encrypted) }
 
 func conformance(t *testing.T, cfg gossip.Config) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	highlandertest.TestCluster(t, func(t *testing.T) highlandertest.Fixture {
 		f := &fixture{world: newWorld(t)}
 		f.world.config = cfg

@@ -112,7 +112,7 @@ func newWorld(t testing.TB) *world {
 
 // newDetectingWorld returns a world with the failure detection of production.
 func newDetectingWorld(t testing.TB) *world {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	w := &world{t: t, faults: map[*gossip.Cluster]*faultyTransport{}}
 	w.log, w.text = logTo(t, slog.LevelInfo)
 	t.Cleanup(w.closeAll)

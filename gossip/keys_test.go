@@ -110,7 +110,7 @@ func TestNodeWithARemovedKeyLosesItsLeases(t *testing.T) {
 
 // If the file becomes invalid, the node keeps its keys and logs the problem once.
 func TestKeyFileIsFollowed(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	w := newWorld(t)
 	dir := t.TempDir()

@@ -40,7 +40,7 @@ func virtually(t *testing.T, newFixture func(*testing.T) Fixture) {
 // TestWrongClustersAreCaught tests the suite: each cluster is wrong in one way,
 // and the check that is there for it must fail, and say what is wrong.
 func TestWrongClustersAreCaught(t *testing.T) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	for _, wrong := range wrongClusters {
 		t.Run(wrong.name, func(t *testing.T) {
 			t.Parallel()

@@ -25,7 +25,7 @@ func TestCluster(t *testing.T) {
 		var server *servers.Kubernetes // nil for the checks that do nothing to it
 		admin := sharedServer(t)
 		if strings.Contains(t.Name(), "/Faults") {
-			suite.NeedLong(t)
+			suite.NeedCI(t)
 			server = own()
 			admin = adminOf(server)
 		}

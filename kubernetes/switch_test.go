@@ -148,7 +148,7 @@ func (d *deployment) rollOut(r release) {
 }
 
 func TestARollingSwitchFromClientGoAndBackHasOneLeader(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	d := &deployment{t: t, n: newNamespace(t, sharedServer(t))}
 	defer func() {

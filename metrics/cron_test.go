@@ -75,7 +75,7 @@ func gatherJobs(t *testing.T, registry *prometheus.Registry) map[string]float64 
 }
 
 func TestJobAlerts(t *testing.T) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		suite.Need(t, "promtool", fmt.Errorf("on Debian: apt-get install prometheus: %w", err))
 	}

@@ -156,7 +156,7 @@ func TestClusterSaysHowManyNodesItHas(t *testing.T) {
 }
 
 func TestAlertRules(t *testing.T) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		suite.Need(t, "promtool", fmt.Errorf("on Debian: apt-get install prometheus: %w", err))
 	}

@@ -12,7 +12,7 @@ import (
 
 // mysqldump locks all tables, unless it has --single-transaction.
 func TestNodesKeepFewConnectionsWhileABackupLocksTheirTable(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	const nodes = 10
 	server, table := sharedServer(t), newTable()

@@ -55,7 +55,7 @@ func TestAConnectionIsReserved(t *testing.T) {
 
 // Time is counted in requests, which a busy machine slows down too.
 func TestALostConnectionIsReplacedAheadOfOtherWaiters(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	server, table := sharedServer(t), newTable()
 	user := "busy_" + table
@@ -110,7 +110,7 @@ func TestASmallPoolKeepsAllItsConnections(t *testing.T) {
 }
 
 func TestAProgramThatNeedsTheReservedConnectionGetsIt(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	db := openDB(t, sharedServer(t).DSN())
 	db.SetMaxOpenConns(3)

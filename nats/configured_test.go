@@ -52,7 +52,7 @@ func serveConfig(file string) error {
 // startConfigured starts a server at addr with the lines of a configuration file.
 func startConfigured(t *testing.T, addr string, config ...string) *natsServer {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	p, err := servers.Start("nats", func(p *servers.Process) (*exec.Cmd, error) {
 		self, err := os.Executable()
 		if err != nil {

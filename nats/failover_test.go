@@ -21,7 +21,7 @@ import (
 // busy machine costs no lease, and that package store would replace a dead watch too late for
 // the test: the store has to recover by itself.
 func TestLeasesOutlastTheLeaderOfTheBucket(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	const ttl = 10 * time.Minute
 	for name, fail := range map[string]func(*natsServer) error{

@@ -97,7 +97,7 @@ type natsServer struct {
 
 func startServer(t testing.TB) *natsServer {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	addr := servers.FreeAddr()
 	s := &natsServer{addr: addr}
 	var err error

@@ -124,7 +124,7 @@ func (l logLines) Write(line []byte) (int, error) {
 }
 
 func TestOneReplicaInAClusterIsLogged(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	addr := startCluster(t)[0].addr
 	for query, want := range map[string]int{"/a": 1, "/b?replicas=1": 0, "/c?replicas=3": 0} {

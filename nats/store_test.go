@@ -95,7 +95,7 @@ func TestBucketWithFewerReplicasThanAskedForIsRefused(t *testing.T) {
 // then they do not answer all requests.
 func startServers(t *testing.T, count int) (addrs []string) {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	var routes []*neturl.URL // how they talk to each other
 	for range count {
 		routes = append(routes, &neturl.URL{Scheme: "nats", Host: servers.FreeAddr()})

@@ -16,7 +16,7 @@ import (
 // A restore with --single-transaction locks the table until it ends.
 func TestNodesKeepFewConnectionsWhileTheirTableIsLocked(t *testing.T) {
 	t.Parallel()
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	const nodes = 10
 	server := startServer(t)
 	var last *store.Cluster

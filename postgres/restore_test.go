@@ -68,7 +68,7 @@ func storedHolder(t *testing.T, server *servers.Postgres, schema string) string 
 
 func TestDumpIsRestoredWhileNodesRun(t *testing.T) {
 	t.Parallel()
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	server := startServer(t)
 	needClients(t, server)
 	for _, test := range []struct {

@@ -20,7 +20,7 @@ import (
 // leaves room for a busy machine.
 func TestHoldersKeepTheirLeasesWhenCommitsAreSlow(t *testing.T) {
 	t.Parallel()
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	server := startServer(t)
 	adminExec(t, server, "set role app;"+postgres.Schema(""))
 

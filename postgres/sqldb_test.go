@@ -40,7 +40,7 @@ func newDBCluster(t *testing.T, db *sql.DB, schema string) *store.Cluster {
 
 func TestStoreOnADB(t *testing.T) {
 	t.Parallel()
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	url := startPooler(t, sharedServer(t)).URL()
 	for _, driver := range drivers {
 		t.Run(driver, func(t *testing.T) {

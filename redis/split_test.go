@@ -59,7 +59,7 @@ func awaitRenewals(t *testing.T, server redisServer, hash string) {
 
 // The servers are cut off from each other by their ACLs, so that the nodes still reach all.
 func TestNodesFollowTheMajorityOfSplitSentinels(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	d := startSentinels(t)
 	cutOff, majority := d.others[0], d.others[1:]

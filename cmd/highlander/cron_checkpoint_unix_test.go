@@ -44,7 +44,7 @@ func serveCursorJob(url, cursor string) error {
 }
 
 func TestJobContinuesFromItsCheckpointAfterAKill(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	runTogether(t, map[string]func(*testing.T){
 		"embedded": func(t *testing.T) { checkJobContinuesAfterAKill(t, deployEmbedded(t)) },
 		"redis":    func(t *testing.T) { checkJobContinuesAfterAKill(t, deployOnRedis(t, "")) }, // the TTL has to pass

@@ -18,14 +18,14 @@ import (
 const moveTime = 3 * time.Second
 
 func TestSpreadInterruptsNoRun(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		checkPlacementWaitsForRuns(t, d, "--spread", 10*time.Second, 3)
 	})
 }
 
 func TestPreemptionInterruptsNoRun(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		checkPlacementWaitsForRuns(t, d, "--priority 10 --preempt-after 1s", time.Second, 6)
 	})
@@ -70,7 +70,7 @@ func checkPlacementWaitsForRuns(t *testing.T, d *deployment, flags string, due t
 }
 
 func TestJobLeavesAHostAfterThreeFailedTicks(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		broken := newMarker(t)
 		job := []string{"--id", "report", "--schedule", "@every 1s", "--", "sh", "-c"}

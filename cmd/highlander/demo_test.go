@@ -40,7 +40,7 @@ func TestDemoTellsItsStoryAndEndsWithATable(t *testing.T) {
 }
 
 func TestDemoFailsWhenSomethingDoesNotHold(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	steps := demoSteps
 	t.Cleanup(func() { demoSteps = steps })
 	for want, lie := range map[string]func(*fleet.Fleet, context.Context, string) (fleet.TakeOver, error){

@@ -224,7 +224,7 @@ func TestOnlyIfKeepsAHostOutUntilItsVolumeIsMounted(t *testing.T) {
 }
 
 func TestLongShutdownOnAServer(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	server := startEtcd(t)
 	t.Cleanup(func() { must(t, server.Close()) })

@@ -74,7 +74,7 @@ type process struct {
 // prepare makes a process that is not started yet.
 func prepare(t *testing.T, role string, args ...string) *process {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	p := &process{t: t, cmd: exec.Command(os.Args[0], args...), ended: make(chan struct{})}
 	// The race detector makes a program that exits with 0 wait for a second.
 	p.cmd.Env = append(os.Environ(), roleEnv+"="+role, "GORACE="+os.Getenv("GORACE")+" atexit_sleep_ms=0")

@@ -129,7 +129,7 @@ func TestOnFailureIsKilledAtASecondSignal(t *testing.T) {
 }
 
 func TestOnFailureIsKilledAtItsTimeOut(t *testing.T) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	var log strings.Builder
 	a := newAlarm(t.Context(), []string{"/bin/sh", "-c", "trap '' TERM; sleep 1000"}, slog.New(slog.NewTextHandler(&log, nil)))

@@ -104,7 +104,7 @@ const (
 // All nodes are gone, so nobody expires the dead holder, and each command that looks is a new
 // process that has seen nothing.
 func TestOutageThatNobodyWatched(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	url := startRedisURL(t)
 	onCall := operator{t, url}

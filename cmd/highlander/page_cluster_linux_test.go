@@ -70,7 +70,7 @@ func TestPageControlsAJob(t *testing.T) {
 }
 
 func TestPageNamesTheServerAsTheCauseOfAnOutage(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	page := browser(t)
 	d := deployOnRedis(t, "")

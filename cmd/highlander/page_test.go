@@ -26,7 +26,7 @@ var screenshot = flag.String("screenshot", "", "write a picture of the page to t
 // browser opens a real browser; the test is skipped where there is none.
 func browser(t *testing.T) context.Context {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	path, err := exec.LookPath("chromium")
 	if err != nil {
 		suite.Need(t, "chromium", fmt.Errorf("on Debian: apt-get install chromium: %w", err))

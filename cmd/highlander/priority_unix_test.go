@@ -11,12 +11,12 @@ import (
 )
 
 func TestOldReplicaTakesOverFromNewOnesThatKeepFailing(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) { checkOldReplicaTakesOver(t, d, "sleep 0.5; exit 1") })
 }
 
 func TestOldReplicaTakesOverFromNewOnesThatExitAtOnce(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) { checkOldReplicaTakesOver(t, d, "sleep 0.5") })
 }
 
@@ -51,7 +51,7 @@ func checkOldReplicaTakesOver(t *testing.T, d *deployment, broken string) {
 }
 
 func TestOnlyTheNextNodePreempts(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		holder := startNode(t, d.url("a"), forever, "--priority", "0")
 		holder.stdout.next("runs on")

@@ -12,7 +12,7 @@ import (
 
 func startEtcd(t *testing.T) *testServer {
 	t.Helper()
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	s, err := servers.StartEtcd(1)
 	must(t, err)
 	return &testServer{

@@ -160,7 +160,7 @@ func TestCommandRunsOnOneNodeOfAServer(t *testing.T) {
 // While the server hangs, nobody renews: the command is gone before the lease
 // ends, and runs again when the server goes on.
 func TestCommandEndsWithALeaseThatTheServerDoesNotRenew(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachServer(t, func(t *testing.T, s *testServer) {
 		lock := filepath.Join(t.TempDir(), "lock")
 		url := s.with("ttl=" + serverTTL.String())

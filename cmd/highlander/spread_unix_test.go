@@ -30,7 +30,7 @@ const (
 )
 
 func TestIDThatFailsEverywhereMovesNoHealthyID(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		var workers tenants
 		hosts := []string{"a", "b", "c"}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestCommandThatExitsCleanlyStaysOnItsHost(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		holder := startNode(t, d.url("holder"), "sleep 2", "--restart", "always")
 		holder.stderr.next("command started")
@@ -33,7 +33,7 @@ func TestCommandThatExitsCleanlyStaysOnItsHost(t *testing.T) {
 // The default health checks take 90 s to give up, which is longer than a run has to be healthy to
 // reset the streak. The first run fails at once, so that one unhealthy run is enough.
 func TestUnhealthyRunDoesNotResetTheStreak(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	failedOnce := newMarker(t)
 	script := failedOnce.isSet() + " && exec sleep 1000; touch '" + failedOnce.path + "'; exit 1"

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) {
 	Main(nil, nil)
-	suite.SkipAllIfShort()
+	suite.AllNeedCI()
 	suite.Parallel(8)
 	os.Exit(m.Run())
 }

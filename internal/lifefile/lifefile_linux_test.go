@@ -107,7 +107,7 @@ func files(t *testing.T) int {
 }
 
 func TestProcessIsDeadWhenKilledButNotWhenFrozen(t *testing.T) {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	newHost(t)
 	input, keepOpen, err := os.Pipe()
 	must(t, err)

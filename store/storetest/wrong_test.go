@@ -177,7 +177,7 @@ func withStoredRevisions(c *Client, records []store.Record, some func(store.Reco
 const wrongStoreVariable = "HIGHLANDER_TEST_WRONG_STORE"
 
 func TestWrongStoresAreCaught(t *testing.T) {
-	testsuite.SkipIfShort(t)
+	testsuite.NeedCI(t)
 	for _, wrong := range wrongStores {
 		t.Run(wrong.name, func(t *testing.T) {
 			t.Parallel()

@@ -1,10 +1,10 @@
 // Package compat tests that what worked with a published release still works: its Go API, its
 // command line, its stored data, and a cluster that has nodes of that release and of this checkout.
 //
-// The tests run at three levels:
+// What runs depends on the check:
 //
-//   - By default, they check stored records and names, in memory.
-//   - The long tests also compare the API with every release, and run the programs of the latest
+//   - The quick check covers stored records and names, in memory.
+//   - CI also compares the API with every release, and runs the programs of the latest
 //     release beside those of this checkout.
 //   - The soak check runs the programs of every release.
 //

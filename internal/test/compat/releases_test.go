@@ -61,7 +61,7 @@ func (r *release) atLeast(first *release) bool {
 // runnableSince returns the releases of publishedSince whose programs the tests may build and run:
 // all of them in the soak check, and otherwise only the latest.
 func runnableSince(first *release) []*release {
-	if suite.IsSoak() {
+	if suite.Soak {
 		return publishedSince(first)
 	}
 	return published[len(published)-1:]
@@ -78,11 +78,10 @@ func forEachRelease(t *testing.T, first *release, test func(*testing.T, *release
 	runOn(t, slices.Concat(runnableSince(first), []*release{current}), test)
 }
 
-// runOn runs a parallel subtest for each release. It skips the test unless long tests run and the
-// git history has the published releases.
+// runOn runs a parallel subtest for each release. It skips the test in the quick check, and if the
+// git history lacks a published release.
 func runOn(t *testing.T, releases []*release, test func(*testing.T, *release)) {
-	suite.SkipIfShort(t)
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	for _, r := range published {
 		_, err := output(checkout, "git", "cat-file", "-e", r.commit)
 		suite.Need(t, "history", err)

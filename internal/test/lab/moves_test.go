@@ -17,7 +17,7 @@ import (
 const longEnough = 7 * time.Second
 
 func TestWaitingNodeWhoseAddressChangesStartsNoChild(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	for name, asleep := range map[string]bool{"while it is awake": false, "as it wakes up": true} {
 		t.Run(name, func(t *testing.T) {
@@ -58,7 +58,7 @@ func TestNodeThatStartsBeforeItsNetworkStartsNoChild(t *testing.T) {
 
 // Both the names and the seed take their time.
 func TestSeedThatStartsWhileItsNameIsLookedUpIsFound(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	names := &Names{DeadFirst: true}
 	names.Set("seed.lab", nodeAddr(0))

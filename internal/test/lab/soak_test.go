@@ -26,7 +26,7 @@ var (
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	faults, labs := 9, 2
-	if suite.IsLong() && !suite.Race {
+	if suite.CI && !suite.Race {
 		faults, labs = 63, 3 // so each lab has every kind
 	}
 	if *faultsFlag > 0 {
@@ -34,7 +34,7 @@ func TestFaults(t *testing.T) {
 	}
 	onServers := func(t *testing.T) {
 		if *faultsFlag == 0 {
-			suite.NeedLong(t)
+			suite.NeedCI(t)
 		}
 		t.Parallel()
 	}

@@ -14,7 +14,7 @@ import (
 // Each of these mistakes would give the wrong node a cluster and a child of its
 // own, were nobody told.
 func TestNodeThatJoinsWithAMistakeIsToldSo(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		params   string

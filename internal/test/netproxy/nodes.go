@@ -20,12 +20,10 @@ type Server interface {
 
 // Fixture returns the fixture of a cluster that keeps its leases on a server at addr, with the faults
 // that all servers have. Each node has a proxy of its own, whose address open gets. The TTL is for the
-// checks that wait until a lease has run out, which need HIGHLANDER_TEST_LONG.
+// checks that wait until a lease has run out.
 func Fixture(t *testing.T, server Server, addr string, ttl time.Duration, open func(addr string, options ...store.Option) (*store.Cluster, error)) highlandertest.Fixture {
 	if strings.Contains(t.Name(), "/Leases") {
 		ttl = time.Minute // a busy machine makes nobody lose a lease
-	} else {
-		suite.NeedLong(t) // package store tests in virtual time what happens when nodes die and leases run out
 	}
 	if strings.Contains(t.Name(), "/a_short_restart") || strings.Contains(t.Name(), "/Nodes") {
 		ttl *= 4 // here, too, nobody may lose a lease that is renewed

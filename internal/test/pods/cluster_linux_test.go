@@ -28,8 +28,7 @@ type cluster struct {
 // startCluster starts a cluster, which the script removes when its input ends: at the end of the
 // test, or when this process dies.
 func startCluster(t *testing.T) *cluster {
-	suite.SkipIfShort(t)
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	if out, err := exec.Command("./cluster.sh", "check").CombinedOutput(); err != nil {
 		suite.Need(t, "pods", fmt.Errorf("%s (%w)", bytes.TrimSpace(out), err))
 	}

@@ -45,7 +45,7 @@ func main() {
 // An owner publishes a checkout with the commands that publish prints, and
 // somebody else gets the modules from a proxy and uses them.
 func TestPublishedModulesCanBeUsed(t *testing.T) {
-	suite.NeedLong(t)
+	suite.NeedCI(t)
 	// The path is new each time, as Go keeps what it downloaded once.
 	host := fmt.Sprintf("example.com/test%d", time.Now().UnixNano())
 	module := host + "/highlander"
@@ -147,7 +147,7 @@ func publish(checkout string, args ...string) (string, error) {
 
 // copyCheckout returns a repository with the files of this one as they are now.
 func copyCheckout(t *testing.T) string {
-	suite.SkipIfShort(t)
+	suite.NeedCI(t)
 	root, checkout := filepath.Join("..", "..", ".."), t.TempDir()
 	files, err := exec.Command("git", "-C", root, "ls-files").Output()
 	if err != nil {

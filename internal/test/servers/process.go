@@ -226,7 +226,6 @@ func init() { // Debian has the programs of PostgreSQL where PATH does not lead
 // Need skips the test where the program of a server is not installed, as suite.Need does.
 func Need(t testing.TB, program string) {
 	t.Helper()
-	suite.SkipIfShort(t)
 	_, err := exec.LookPath(program)
 	suite.Need(t, program, err)
 }

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	suite.SkipAllIfShort()
+	suite.AllNeedCI()
 	suite.Parallel(16)
 	os.Exit(m.Run())
 }

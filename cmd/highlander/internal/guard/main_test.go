@@ -51,7 +51,7 @@ func TestMain(m *testing.M) {
 	}
 	// With -race every process would sleep for a second before it exits.
 	os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0")
-	suite.SkipAllIfShort()
+	suite.AllNeedCI()
 	os.Exit(m.Run())
 }
 

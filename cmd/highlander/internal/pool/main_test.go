@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) {
 	guard.Main(nil)
-	suite.SkipAllIfShort()
+	suite.AllNeedCI()
 	os.Exit(m.Run())
 }
 

@@ -1,0 +1,9 @@
+//go:build ci && !soak
+
+package suite
+
+// Which check runs.
+const (
+	CI   = true // the check of CI, or the soak check
+	Soak = false
+)
