@@ -12,12 +12,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 func mustParse(t testing.TB, text, zoneName string) Schedule {
 	t.Helper()

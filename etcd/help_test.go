@@ -22,12 +22,7 @@ func TestMain(m *testing.M) {
 // patience is how long a step may take. It is a safety net.
 const patience = 60 * time.Second
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 func startServer(t testing.TB, members int) *servers.Etcd {
 	t.Helper()

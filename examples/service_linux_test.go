@@ -20,6 +20,7 @@ import (
 	"highlander/cron"
 	_ "highlander/gossip"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 	_ "highlander/postgres"
 )
 
@@ -219,9 +220,4 @@ func eventually(t *testing.T, try func() error) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must

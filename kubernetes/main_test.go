@@ -172,9 +172,4 @@ func eventually(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must

@@ -82,12 +82,7 @@ func serve(dir, addr string) error {
 
 const patience = 60 * time.Second
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 // natsServer is a server in a process of its own.
 type natsServer struct {

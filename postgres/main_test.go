@@ -193,9 +193,4 @@ var schemas atomic.Int64
 // newSchema returns the name of a schema that was not used yet.
 func newSchema() string { return fmt.Sprintf("test %d", schemas.Add(1)) }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must

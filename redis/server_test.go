@@ -25,12 +25,7 @@ func TestMain(m *testing.M) {
 
 const patience = 60 * time.Second
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 // redisServer is a real server. Its user app has no rights but those of docs/redis.md.
 type redisServer struct{ *servers.Redis }

@@ -65,7 +65,7 @@ type singleTickJob struct {
 // startSingleTickJob returns a job whose replicas are ready, and whose tick is still to come.
 func startSingleTickJob(t *testing.T, deploy deployer, args ...string) *singleTickJob {
 	t.Helper()
-	for lead := 10 * time.Second; lead < safetyNet; lead *= 2 {
+	for lead := 10 * time.Second; lead < suite.Timeout; lead *= 2 {
 		d := deploy(t)
 		job := &singleTickJob{deployment: d, tick: time.Now().Add(lead).Truncate(time.Second)}
 		// The ticks of @every are the multiples of its interval since the Unix epoch.

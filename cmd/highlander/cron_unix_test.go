@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/test/suite"
 )
 
 func TestCronNext(t *testing.T) {
@@ -122,7 +123,7 @@ func startRareJob(t *testing.T, url string, flags ...string) (*process, io.Write
 func awaitJob(t *testing.T, url string) {
 	t.Helper()
 	var said bytes.Buffer
-	for limit := time.Now().Add(safetyNet); time.Now().Before(limit); time.Sleep(50 * time.Millisecond) {
+	for limit := time.Now().Add(suite.Timeout); time.Now().Before(limit); time.Sleep(50 * time.Millisecond) {
 		var list struct{ Jobs []cron.Status }
 		said.Reset()
 		if execute([]string{"cron", "list", "report", "--json", "--cluster", url}, &said, &said) == 0 {

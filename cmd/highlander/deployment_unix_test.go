@@ -15,6 +15,7 @@ import (
 	"highlander/cron"
 	"highlander/internal/nodename"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 // deployment is a real cluster whose nodes run on named hosts.
@@ -88,7 +89,7 @@ func (d *deployment) startCron(host string, args ...string) *process {
 // await waits until the ids, as a host sees them, meet a condition, and returns them.
 func (d *deployment) await(host, what string, condition func([]highlander.IDStatus) bool) []highlander.IDStatus {
 	d.t.Helper()
-	for deadline := time.Now().Add(safetyNet); ; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(suite.Timeout); ; time.Sleep(200 * time.Millisecond) {
 		report, err := d.inspect(host)
 		if err == nil && condition(report.IDs) {
 			return report.IDs

@@ -8,6 +8,7 @@ import (
 
 	"highlander/gossip"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 // thaw lets processes go on. The first to wake may have killed the next one, which
@@ -88,7 +89,7 @@ func TestWithHighlanderAndGuardFrozenOnlyTheTokenProtects(t *testing.T) {
 	second := awaitSuccessor(t, others)
 	ticks := first.stdout.count("tick")
 	for begin := time.Now(); first.stdout.count("tick") == ticks; time.Sleep(time.Millisecond) {
-		if time.Since(begin) > safetyNet {
+		if time.Since(begin) > suite.Timeout {
 			t.Fatal("the command of the frozen does not live on: there is nothing to show")
 		}
 	}

@@ -12,15 +12,16 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/httpserver"
+	"highlander/internal/test/suite"
 )
 
 // send opens a connection, which stays open until the test ends, and writes a text to it.
 func send(t *testing.T, addr, text string) net.Conn {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, safetyNet)
+	conn, err := net.DialTimeout("tcp", addr, suite.Timeout)
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	must(t, conn.SetDeadline(time.Now().Add(safetyNet)))
+	must(t, conn.SetDeadline(time.Now().Add(suite.Timeout)))
 	_, _ = io.WriteString(conn, text) // the server may have closed it already
 	return conn
 }

@@ -58,10 +58,6 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// safetyNet is when a test gives up. Nothing is expected to take as long, also on
-// a machine that does twenty other things.
-const safetyNet = 3 * time.Minute
-
 // process is a program that a test has started, this one in a role.
 type process struct {
 	t      *testing.T
@@ -121,7 +117,7 @@ func (p *process) await(c <-chan struct{}, what string) {
 	p.t.Helper()
 	select {
 	case <-c:
-	case <-time.After(safetyNet):
+	case <-time.After(suite.Timeout):
 		p.t.Fatalf("gave up waiting for %s", what)
 	}
 }
@@ -180,7 +176,7 @@ func (o *output) add(line string, eof bool) {
 // lines up to it will not be looked at again.
 func (o *output) next(words ...string) string {
 	o.t.Helper()
-	net := time.After(safetyNet)
+	net := time.After(suite.Timeout)
 	for {
 		line, found, more := o.take(words)
 		switch {
@@ -211,7 +207,7 @@ func (o *output) nextEach(words ...string) {
 func (o *output) has(words ...string) {
 	o.t.Helper()
 	from := &output{t: o.t, name: o.name}
-	for net := time.After(safetyNet); ; {
+	for net := time.After(suite.Timeout); ; {
 		o.mu.Lock()
 		from.lines, from.eof, from.more = o.lines, o.eof, o.more
 		o.mu.Unlock()
@@ -339,9 +335,4 @@ func exists(path string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must

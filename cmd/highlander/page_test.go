@@ -31,12 +31,12 @@ func browser(t *testing.T) context.Context {
 	if err != nil {
 		suite.Need(t, "chromium", fmt.Errorf("on Debian: apt-get install chromium: %w", err))
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(safetyNet),
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(suite.Timeout),
 		chromedp.WindowSize(1280, 860), chromedp.Flag("force-dark-mode", true))
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // it does not start as root else
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), safetyNet)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewExecAllocator(ctx, options...)
 	t.Cleanup(cancel)
@@ -54,7 +54,7 @@ func ask[T any](t *testing.T, page context.Context, question chromedp.Action[T])
 
 // poll waits until a JavaScript function returns something true, for as long as the browser is open.
 func poll[T any](function string, args ...any) chromedp.Action[T] {
-	return chromedp.PollFunction[T](function, chromedp.WithPollingArgs(args...), chromedp.WithPollingTimeout(safetyNet))
+	return chromedp.PollFunction[T](function, chromedp.WithPollingArgs(args...), chromedp.WithPollingTimeout(suite.Timeout))
 }
 
 // click presses the button with a label, and confirms if it asks. A click at coordinates could miss

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 // Tests that count runs use a long patience: on a busy machine, the guard must not take
@@ -64,7 +66,7 @@ func (p *process) inShell(script string) *process { return p.under("sh", "-c", s
 func pollUntil(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	for begin := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begin) > safetyNet {
+		if time.Since(begin) > suite.Timeout {
 			t.Fatalf("gave up waiting for %s", what)
 		}
 	}

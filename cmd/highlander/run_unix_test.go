@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 // What the tests run as the command. A shell hears a signal while it waits, but
@@ -81,7 +82,7 @@ func (p *pulse) stops() {
 	p.t.Helper()
 	select {
 	case <-p.ended:
-	case <-time.After(safetyNet):
+	case <-time.After(suite.Timeout):
 		p.t.Fatal("something of the command is still alive")
 	}
 }
@@ -418,7 +419,7 @@ func TestNodeThatStillLooksForOthersStopsAtASignal(t *testing.T) {
 			conn.Close()
 			break
 		}
-		if time.Since(begin) > safetyNet {
+		if time.Since(begin) > suite.Timeout {
 			t.Fatal("it does not listen")
 		}
 	}
@@ -648,7 +649,7 @@ func TestHealthIsServedBeforeTheNodeHasJoined(t *testing.T) {
 // oneRuns waits until one of up to three nodes says that it runs the command.
 func oneRuns(t *testing.T, nodes ...*process) *process {
 	t.Helper()
-	limit := time.After(safetyNet)
+	limit := time.After(suite.Timeout)
 	for {
 		var more [3]<-chan struct{}
 		for i, p := range nodes {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
 )
@@ -41,12 +42,7 @@ func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
 	})
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 func (w *world) openNode(name string, client *storetest.Client) *store.Cluster {
 	clock := func() time.Duration { return time.Duration(time.Now().UnixNano()) }

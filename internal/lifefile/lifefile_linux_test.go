@@ -42,12 +42,7 @@ func runNode() {
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 // newHost gives the test a Base of its own.
 func newHost(t *testing.T) {

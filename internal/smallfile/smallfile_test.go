@@ -14,14 +14,10 @@ import (
 
 	"highlander/internal/smallfile"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 func write(t *testing.T, text string) string {
 	t.Helper()

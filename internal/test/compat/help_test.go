@@ -6,22 +6,16 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
-// safetyNet is when a test gives up. Nothing is expected to take as long.
-const safetyNet = 90 * time.Second
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 // eventually calls check until it succeeds. The pauses grow, because many checks start a process.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
-	deadline := time.Now().Add(safetyNet)
+	deadline := time.Now().Add(suite.Timeout)
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
 		err := check()
 		if err == nil {

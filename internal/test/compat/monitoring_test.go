@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 // What scripts, load balancers and Prometheus read from a holder and a standby.
@@ -189,7 +190,7 @@ func checkEvents(file string) error {
 		"line.time string", "line.event string", "line.id string", "line.node string", "line.token float64", "line.cause string")
 }
 
-var client = &http.Client{Timeout: safetyNet, Transport: &http.Transport{DisableKeepAlives: true}}
+var client = &http.Client{Timeout: suite.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
 func get(addr, path string, status int) (string, error) {
 	response, err := client.Get("http://" + addr + path)

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 const (
@@ -139,7 +141,7 @@ func (p *process) wait(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-p.ended:
-	case <-time.After(safetyNet):
+	case <-time.After(suite.Timeout):
 		t.Errorf("%s does not end", p.cmd)
 		_ = p.cmd.Process.Kill()
 		<-p.ended

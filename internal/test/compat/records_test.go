@@ -82,7 +82,7 @@ func TestRecordsOfFormat1AreRead(t *testing.T) {
 		t.Errorf("the holders are %+v, want %+v", holders, want)
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), safetyNet)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
 	defer cancel()
 	lease, err := node.Acquire(ctx, "orphan", highlander.AcquireOptions{})
 	must(t, err)

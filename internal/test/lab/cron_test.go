@@ -158,7 +158,7 @@ func (j *cronLab) runs() (lines []runLine) {
 }
 
 func (j *cronLab) poll(what string, done func() bool) {
-	ctx, cancel := context.WithTimeout(j.t.Context(), safetyNet)
+	ctx, cancel := context.WithTimeout(j.t.Context(), suite.Timeout)
 	defer cancel()
 	for !done() {
 		if pause(ctx, 100*time.Millisecond) != nil {

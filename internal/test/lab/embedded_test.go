@@ -92,7 +92,7 @@ const lookEvery = 20 * time.Millisecond
 // soon as wrong finds something.
 func (d *embeddedLab) until(what string, cond func() bool) {
 	d.t.Helper()
-	ctx, cancel := context.WithTimeout(d.t.Context(), safetyNet)
+	ctx, cancel := context.WithTimeout(d.t.Context(), suite.Timeout)
 	defer cancel()
 	for !cond() {
 		if wrong := d.wrong(); wrong != "" {

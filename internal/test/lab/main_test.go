@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"time"
 
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -29,9 +28,6 @@ func TestMain(m *testing.M) {
 	}
 	os.Exit(code)
 }
-
-// safetyNet is when a test gives up. Nothing is expected to take as long.
-const safetyNet = 60 * time.Second
 
 // program is one that the tests build, once: ./cmd/highlander, or another package that its
 // module depends on.
@@ -106,7 +102,7 @@ func newLab(t *testing.T, cfg Config) *Lab {
 
 // within is a context that ends with the test or when it takes too long.
 func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), safetyNet)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 // forge makes a record from a script: a line is an entry of the ledger, or a
@@ -47,12 +49,7 @@ func forge(t *testing.T, r Record, script string) Record {
 	return r
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 func forgeTime(t *testing.T, seconds string) time.Duration {
 	t.Helper()

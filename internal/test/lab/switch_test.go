@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 // wire is three namespaces joined by a switch, each with a socket in it.
@@ -52,7 +54,7 @@ func (w *wire) send(t testing.TB, from, to int, text string) {
 func (w *wire) receive(t testing.TB, to int) string {
 	t.Helper()
 	buf := make([]byte, 2000)
-	must(t, w.socks[to].SetReadDeadline(time.Now().Add(safetyNet)))
+	must(t, w.socks[to].SetReadDeadline(time.Now().Add(suite.Timeout)))
 	n, _, err := w.socks[to].ReadFrom(buf)
 	must(t, err)
 	return string(buf[:n])
@@ -170,7 +172,7 @@ func TestSwitchRefusesOneDirection(t *testing.T) {
 	dial := func(from, to int) (net.Conn, error) {
 		var conn net.Conn
 		var err error
-		w.spaces[from].do(func() { conn, err = net.DialTimeout("tcp", addrPort(to, 9).String(), safetyNet) })
+		w.spaces[from].do(func() { conn, err = net.DialTimeout("tcp", addrPort(to, 9).String(), suite.Timeout) })
 		return conn, err
 	}
 	for i := range 2 {
@@ -184,7 +186,7 @@ func TestSwitchRefusesOneDirection(t *testing.T) {
 	must(t, err)
 	defer open.Close()
 	w.Set(func(from, to int) Link { return Link{Refuse: from == 0 && to == 1} })
-	must(t, open.SetDeadline(time.Now().Add(safetyNet)))
+	must(t, open.SetDeadline(time.Now().Add(suite.Timeout)))
 	if _, err := open.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the open connection ends with %v, want a reset", err)
 	}

@@ -34,20 +34,14 @@ func Fixture(t *testing.T, server Server, addr string, ttl time.Duration, open f
 			proxy.Close()
 		}
 	})
-	must := func(t *testing.T, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	return highlandertest.Fixture{
 		TTL: ttl,
 		Node: func(t *testing.T, name string) highlander.Cluster {
 			t.Helper()
 			proxy, err := New(addr)
-			must(t, err)
+			suite.Must(t, err)
 			node, err := open(proxy.Addr(), store.WithName(name), store.WithTTL(ttl), store.WithLogger(suite.Logger()))
-			must(t, err)
+			suite.Must(t, err)
 			proxies[node] = proxy
 			return node
 		},
@@ -58,12 +52,12 @@ func Fixture(t *testing.T, server Server, addr string, ttl time.Duration, open f
 		},
 		Faults: []highlandertest.Fault{
 			{Name: "a short restart", CostsNoLease: true, Do: func(t *testing.T, _ highlander.Cluster, _ string) func() {
-				must(t, server.Restart())
+				suite.Must(t, server.Restart())
 				return func() {}
 			}},
 			{Name: "the server hangs", Do: func(t *testing.T, _ highlander.Cluster, _ string) func() {
-				must(t, server.Freeze())
-				return func() { must(t, server.Thaw()) }
+				suite.Must(t, server.Freeze())
+				return func() { suite.Must(t, server.Thaw()) }
 			}},
 			{Name: "the holder is cut off", Do: func(_ *testing.T, holder highlander.Cluster, _ string) func() {
 				proxies[holder].CutSend()

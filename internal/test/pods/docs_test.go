@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 const manifests = "../../../deploy/kubernetes/"
@@ -19,9 +21,4 @@ func TestDocsShowTheWorkerThatIsTested(t *testing.T) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must

@@ -7,14 +7,11 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 func TestProcessIsFrozenWithItsChildrenAndStartsAgainAfterACrash(t *testing.T) {
 	script := `while [ -e "$1/log" ]; do sleep 0.1; done & : >"$1/ready"; wait`

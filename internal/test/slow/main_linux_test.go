@@ -19,9 +19,6 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// safetyNet is when a test gives up. Nothing is expected to take as long.
-const safetyNet = 2 * time.Minute
-
 func TestMain(m *testing.M) {
 	if url := os.Getenv(replicaEnv); url != "" {
 		if err := runReplica(url); err != nil {
@@ -35,12 +32,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 // replica is a process that runs runReplica.
 type replica struct {
@@ -122,7 +114,7 @@ func (r *replica) said(texts ...string) bool {
 // await waits until one line of the output contains all texts.
 func (r *replica) await(texts ...string) {
 	r.t.Helper()
-	for end := time.Now().Add(safetyNet); !r.said(texts...); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(suite.Timeout); !r.said(texts...); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			r.t.Fatalf("%s has not said %q", r.name, texts)
 		}

@@ -20,6 +20,7 @@ import (
 	"highlander/cmd/highlander/internal/guard/guardproc"
 	"highlander/internal/proc"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 var discard = slog.New(slog.DiscardHandler)
@@ -70,7 +71,7 @@ func await(t testing.TB, c <-chan outcome) outcome {
 	select {
 	case o := <-c:
 		return o
-	case <-time.After(safetyNet):
+	case <-time.After(suite.Timeout):
 		t.Fatal("Run did not return")
 		panic("unreachable")
 	}
@@ -221,7 +222,7 @@ func TestCommandOutlivesDeadlineThatIsMoved(t *testing.T) {
 		listener.wait(t, 1)
 		select {
 		case <-ended:
-			if limit > safetyNet/4 {
+			if limit > suite.Timeout/4 {
 				t.Fatalf("the command is killed though its deadline moves, %v ahead", limit)
 			}
 			continue

@@ -55,9 +55,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// safetyNet is when a test gives up. Nothing is expected to take as long.
-const safetyNet = 60 * time.Second
-
 // listener is where the processes of a command report. Each holds its connection
 // open until it ends, so the end of the connection proves the end of the process.
 type listener struct {
@@ -106,7 +103,7 @@ func newListener(t testing.TB) *listener {
 // wait returns the next n processes to join.
 func (l *listener) wait(t testing.TB, n int) []*member {
 	t.Helper()
-	timeout := time.After(safetyNet)
+	timeout := time.After(suite.Timeout)
 	var all []*member
 	for range n {
 		select {
@@ -122,7 +119,7 @@ func (l *listener) wait(t testing.TB, n int) []*member {
 // next returns the next line that the process reports.
 func (m *member) next(t testing.TB) string {
 	t.Helper()
-	_ = m.conn.SetReadDeadline(time.Now().Add(safetyNet))
+	_ = m.conn.SetReadDeadline(time.Now().Add(suite.Timeout))
 	if !m.lines.Scan() {
 		t.Fatalf("process %d reported nothing: %v", m.pid, m.lines.Err())
 	}
@@ -132,7 +129,7 @@ func (m *member) next(t testing.TB) string {
 // waitEnd returns when the process has ended.
 func (m *member) waitEnd(t testing.TB) {
 	t.Helper()
-	_ = m.conn.SetReadDeadline(time.Now().Add(safetyNet))
+	_ = m.conn.SetReadDeadline(time.Now().Add(suite.Timeout))
 	for m.lines.Scan() {
 	}
 	if err := m.lines.Err(); err != nil && !strings.Contains(err.Error(), "reset by peer") {
@@ -175,7 +172,7 @@ func (l *listener) command(t testing.TB, words ...string) Command {
 		Path:     executable(t),
 		Args:     append([]string{"command", commandMode}, words...),
 		Env:      append(os.Environ(), "LISTENER="+l.path),
-		Shutdown: 10 * safetyNet,
+		Shutdown: 10 * suite.Timeout,
 	}
 }
 
@@ -371,7 +368,7 @@ func (h *highlander) ready(t testing.TB) {
 
 func (h *highlander) report(t testing.TB) string {
 	t.Helper()
-	_ = h.pipe.SetReadDeadline(time.Now().Add(safetyNet))
+	_ = h.pipe.SetReadDeadline(time.Now().Add(suite.Timeout))
 	if !h.reports.Scan() {
 		t.Fatalf("highlander reported nothing: %v", h.reports.Err())
 	}
@@ -388,7 +385,7 @@ func (h *highlander) tell(t testing.TB, verb string) {
 // waitAllGone returns when highlander, guard and the command are gone.
 func (h *highlander) waitAllGone(t testing.TB) {
 	t.Helper()
-	_ = h.output.SetReadDeadline(time.Now().Add(safetyNet))
+	_ = h.output.SetReadDeadline(time.Now().Add(suite.Timeout))
 	if _, err := h.output.Read(make([]byte, 1)); err == nil || !strings.Contains(err.Error(), "EOF") {
 		t.Fatalf("something survived: %v; %v", err, h.left())
 	}

@@ -78,7 +78,7 @@ func (s leaseStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 // caller.
 func (s *leaseServer) asked(t testing.TB) net.Conn {
 	t.Helper()
-	s.ln.SetDeadline(time.Now().Add(safetyNet))
+	s.ln.SetDeadline(time.Now().Add(suite.Timeout))
 	conn, err := s.ln.Accept()
 	if err != nil {
 		t.Fatalf("nobody ends the session: %v", err)
@@ -138,7 +138,7 @@ func gone(t testing.TB, pid int) {
 		t.Fatal(err)
 	}
 	defer unix.Close(fd)
-	if !isReadable(t, fd, safetyNet) {
+	if !isReadable(t, fd, suite.Timeout) {
 		t.Fatalf("process %d does not end", pid)
 	}
 }
@@ -327,7 +327,7 @@ func TestPortIsOpenUntilTheCommandIsGoneAfterTheDeathOfHighlander(t *testing.T) 
 		if err == nil { // else it was closed in between
 			conn.Close()
 		}
-		if time.Since(begin) > safetyNet {
+		if time.Since(begin) > suite.Timeout {
 			t.Fatal("the port stays open")
 		}
 	}

@@ -11,14 +11,11 @@ import (
 	"slices"
 	"testing"
 	_ "time/tzdata"
+
+	"highlander/internal/test/suite"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = suite.Must
 
 func writeFile(t *testing.T, path, text string) {
 	t.Helper()

@@ -23,9 +23,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// safetyNet is when a test gives up. Nothing is expected to take as long.
-const safetyNet = time.Minute
-
 // stream is a pipe that stands for a standard stream of highlander.
 type stream struct {
 	r, w   *os.File
@@ -39,7 +36,7 @@ func newStream(t *testing.T) *stream {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = r.Close(), w.Close() })
-	_ = r.SetReadDeadline(time.Now().Add(safetyNet))
+	_ = r.SetReadDeadline(time.Now().Add(suite.Timeout))
 	return &stream{r: r, w: w, reader: bufio.NewReader(r)}
 }
 
@@ -89,7 +86,7 @@ func startPoolWith(t *testing.T, stdout, stderr *stream) *testPool {
 func script(text string, args ...string) Request {
 	return Request{
 		ID:        "job",
-		Command:   guard.Command{Path: "/bin/sh", Args: append([]string{"sh", "-c", text, "sh"}, args...), Env: os.Environ(), Shutdown: 10 * safetyNet},
+		Command:   guard.Command{Path: "/bin/sh", Args: append([]string{"sh", "-c", text, "sh"}, args...), Env: os.Environ(), Shutdown: 10 * suite.Timeout},
 		RawOutput: true,
 		Deadline:  func() time.Time { return time.Now().Add(time.Hour) },
 	}
@@ -122,7 +119,7 @@ func await[T any](t *testing.T, c <-chan T) T {
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(safetyNet):
+	case <-time.After(suite.Timeout):
 		t.Fatal("gave up waiting")
 		panic("unreachable")
 	}
