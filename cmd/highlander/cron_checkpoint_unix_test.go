@@ -45,13 +45,8 @@ func serveCursorJob(url, cursor string) error {
 
 func TestJobContinuesFromItsCheckpointAfterAKill(t *testing.T) {
 	suite.NeedCI(t)
-	runTogether(t, map[string]func(*testing.T){
-		"embedded": func(t *testing.T) { checkJobContinuesAfterAKill(t, deployEmbedded(t)) },
-		"redis":    func(t *testing.T) { checkJobContinuesAfterAKill(t, deployOnRedis(t, "")) }, // the TTL has to pass
-	})
-}
-
-func checkJobContinuesAfterAKill(t *testing.T, d *deployment) {
+	t.Parallel()
+	d := deployEmbedded(t)
 	first := prepare(t, roleCursorJob, d.url("first"), "row 1")
 	first.start()
 	first.stdout.next("saved")

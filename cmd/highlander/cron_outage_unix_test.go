@@ -18,7 +18,7 @@ type deployer func(*testing.T) *deployment
 // onEachOutage runs a test for outages that cost the holder its lease. With the default TTL, its
 // session survives one of 7 s, and has expired after one of 15 s.
 func onEachOutage(t *testing.T, test func(t *testing.T, deploy deployer, length time.Duration)) {
-	suite.NeedCI(t)
+	suite.NeedSoak(t) // the stories simulate these outages
 	onRedis := func(t *testing.T) *deployment { return deployOnRedis(t, "") }
 	tests := map[string]func(*testing.T){}
 	for _, length := range []time.Duration{7 * time.Second, 15 * time.Second} {

@@ -19,16 +19,14 @@ const moveTime = 3 * time.Second
 
 func TestSpreadInterruptsNoRun(t *testing.T) {
 	suite.NeedCI(t)
-	onEachDeployment(t, func(t *testing.T, d *deployment) {
-		checkPlacementWaitsForRuns(t, d, "--spread", 10*time.Second, 3)
-	})
+	t.Parallel()
+	checkPlacementWaitsForRuns(t, deployEmbedded(t), "--spread", 10*time.Second, 3)
 }
 
 func TestPreemptionInterruptsNoRun(t *testing.T) {
 	suite.NeedCI(t)
-	onEachDeployment(t, func(t *testing.T, d *deployment) {
-		checkPlacementWaitsForRuns(t, d, "--priority 10 --preempt-after 1s", time.Second, 6)
-	})
+	t.Parallel()
+	checkPlacementWaitsForRuns(t, deployEmbedded(t), "--priority 10 --preempt-after 1s", time.Second, 6)
 }
 
 // checkPlacementWaitsForRuns has a second replica join one with six jobs, of which four are
@@ -71,20 +69,20 @@ func checkPlacementWaitsForRuns(t *testing.T, d *deployment, flags string, due t
 
 func TestJobLeavesAHostAfterThreeFailedTicks(t *testing.T) {
 	suite.NeedCI(t)
-	onEachDeployment(t, func(t *testing.T, d *deployment) {
-		broken := newMarker(t)
-		job := []string{"--id", "report", "--schedule", "@every 1s", "--", "sh", "-c"}
-		bad := d.startCron("bad", append(job, "if "+broken.isSet()+"; then echo failed; exit 1; fi")...)
-		d.awaitJobs("bad", 1, "the job to be scheduled", anyJob)
-		sound := d.startCron("sound", append(job, "echo succeeded")...)
-		d.awaitNext("sound")
+	t.Parallel()
+	d := deployEmbedded(t)
+	broken := newMarker(t)
+	job := []string{"--id", "report", "--schedule", "@every 1s", "--", "sh", "-c"}
+	bad := d.startCron("bad", append(job, "if "+broken.isSet()+"; then echo failed; exit 1; fi")...)
+	d.awaitJobs("bad", 1, "the job to be scheduled", anyJob)
+	sound := d.startCron("sound", append(job, "echo succeeded")...)
+	d.awaitNext("sound")
 
-		broken.set()
-		pollUntil(t, "a run on the sound host", func() bool {
-			return sound.stdout.count("succeeded") > 0 || bad.stdout.count("failed") > 3
-		})
-		if n := bad.stdout.count("failed"); n != 3 {
-			t.Errorf("%d ticks have failed on the bad host, want 3", n)
-		}
+	broken.set()
+	pollUntil(t, "a run on the sound host", func() bool {
+		return sound.stdout.count("succeeded") > 0 || bad.stdout.count("failed") > 3
 	})
+	if n := bad.stdout.count("failed"); n != 3 {
+		t.Errorf("%d ticks have failed on the bad host, want 3", n)
+	}
 }

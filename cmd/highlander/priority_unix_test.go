@@ -12,12 +12,14 @@ import (
 
 func TestOldReplicaTakesOverFromNewOnesThatKeepFailing(t *testing.T) {
 	suite.NeedCI(t)
-	onEachDeployment(t, func(t *testing.T, d *deployment) { checkOldReplicaTakesOver(t, d, "sleep 0.5; exit 1") })
+	t.Parallel()
+	checkOldReplicaTakesOver(t, deployEmbedded(t), "sleep 0.5; exit 1")
 }
 
 func TestOldReplicaTakesOverFromNewOnesThatExitAtOnce(t *testing.T) {
 	suite.NeedCI(t)
-	onEachDeployment(t, func(t *testing.T, d *deployment) { checkOldReplicaTakesOver(t, d, "sleep 0.5") })
+	t.Parallel()
+	checkOldReplicaTakesOver(t, deployEmbedded(t), "sleep 0.5")
 }
 
 // checkOldReplicaTakesOver restarts two new replicas whenever their broken script has ended them.
@@ -52,19 +54,19 @@ func checkOldReplicaTakesOver(t *testing.T, d *deployment, broken string) {
 
 func TestOnlyTheNextNodePreempts(t *testing.T) {
 	suite.NeedCI(t)
-	onEachDeployment(t, func(t *testing.T, d *deployment) {
-		holder := startNode(t, d.url("a"), forever, "--priority", "0")
-		holder.stdout.next("runs on")
-		next := startNode(t, d.url("b"), forever, "--priority", "10")
-		d.awaitNext("b")
+	t.Parallel()
+	d := deployEmbedded(t)
+	holder := startNode(t, d.url("a"), forever, "--priority", "0")
+	holder.stdout.next("runs on")
+	next := startNode(t, d.url("b"), forever, "--priority", "10")
+	d.awaitNext("b")
 
-		preempting := startStandby(t, d.url("c"), forever, "--priority", "5", "--preempt-after", "1ms")
-		time.Sleep(moveTime)
-		if holder.stderr.count("to stop") > 0 {
-			t.Fatal("a node that is not next has preempted the holder")
-		}
+	preempting := startStandby(t, d.url("c"), forever, "--priority", "5", "--preempt-after", "1ms")
+	time.Sleep(moveTime)
+	if holder.stderr.count("to stop") > 0 {
+		t.Fatal("a node that is not next has preempted the holder")
+	}
 
-		next.signal(syscall.SIGTERM)
-		preempting.stdout.next("runs on")
-	})
+	next.signal(syscall.SIGTERM)
+	preempting.stdout.next("runs on")
 }

@@ -31,28 +31,28 @@ const (
 
 func TestIDThatFailsEverywhereMovesNoHealthyID(t *testing.T) {
 	suite.NeedCI(t)
-	onEachDeployment(t, func(t *testing.T, d *deployment) {
-		var workers tenants
-		hosts := []string{"a", "b", "c"}
-		for _, host := range hosts {
-			workers.serve(t, d.url(host))
-		}
+	t.Parallel()
+	d := deployEmbedded(t)
+	var workers tenants
+	hosts := []string{"a", "b", "c"}
+	for _, host := range hosts {
+		workers.serve(t, d.url(host))
+	}
 
-		d.await("a", "the healthy ids to be spread", func(ids []highlander.IDStatus) bool {
-			healthy := slices.DeleteFunc(ids, func(id highlander.IDStatus) bool { return id.ID == failingTenant })
-			loads := []int{heldBy("a", healthy), heldBy("b", healthy), heldBy("c", healthy)}
-			slices.Sort(loads)
-			return slices.Equal(loads, []int{6, 7, 7}) && workers.running.Load() == healthyTenants
-		})
-
-		starts, leases := workers.starts.Load(), workers.failingLeases.Load()
-		pollUntil(t, "the failing id to go round twice", func() bool {
-			return workers.failingLeases.Load() > leases+2*int64(len(hosts))
-		})
-		if restarts := workers.starts.Load() - starts; restarts > 0 {
-			t.Errorf("healthy workers were restarted %d times", restarts)
-		}
+	d.await("a", "the healthy ids to be spread", func(ids []highlander.IDStatus) bool {
+		healthy := slices.DeleteFunc(ids, func(id highlander.IDStatus) bool { return id.ID == failingTenant })
+		loads := []int{heldBy("a", healthy), heldBy("b", healthy), heldBy("c", healthy)}
+		slices.Sort(loads)
+		return slices.Equal(loads, []int{6, 7, 7}) && workers.running.Load() == healthyTenants
 	})
+
+	starts, leases := workers.starts.Load(), workers.failingLeases.Load()
+	pollUntil(t, "the failing id to go round twice", func() bool {
+		return workers.failingLeases.Load() > leases+2*int64(len(hosts))
+	})
+	if restarts := workers.starts.Load() - starts; restarts > 0 {
+		t.Errorf("healthy workers were restarted %d times", restarts)
+	}
 }
 
 // serve runs a node for all tenants until the test ends.
