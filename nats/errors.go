@@ -3,7 +3,9 @@ package nats
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
+	"syscall"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -13,14 +15,18 @@ var errNoAnswer = errors.New("JetStream does not answer; its servers may be elec
 
 // explainDial adds the remedy to the error of a connection attempt that a wrong setting causes.
 func explainDial(err error) error {
+	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	var remedy string
 	switch text := strings.ToLower(err.Error()); {
 	case strings.Contains(text, "authorization violation"):
 		remedy = "check USER:PASSWORD@ in the URL, or creds-file="
 	case strings.Contains(text, "signed by unknown authority"):
 		remedy = "name the certificate of the authority with ca-file="
-	case strings.Contains(text, "certificate required"), strings.Contains(text, "bad certificate"):
+	case strings.Contains(text, "certificate required"), strings.Contains(text, "bad certificate"), strings.Contains(text, "unknown certificate authority"):
 		remedy = "the server requires a client certificate that it trusts; set cert-file= and key-file="
+	case closed && errors.Is(err, nats.ErrTLS):
+		// A server that rejects a client certificate often resets the connection before its alert is read.
+		remedy = "if the server requires a client certificate, set cert-file= and key-file= to one that it trusts"
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		remedy = "the server does not use TLS; use nats:// without ca-file= and cert-file="
 	default:

@@ -15,24 +15,19 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
 )
 
-// checkErrors checks that each URL fails with one line that has a text, and no password. It
-// tries several times, as a busy machine causes other errors.
+// checkErrors checks that each URL fails with one line that has a text, and no password.
 func checkErrors(t *testing.T, wanted map[string]string) {
 	t.Helper()
 	for url, want := range wanted {
-		var err error
-		for try := 0; try < 10 && !strings.Contains(fmt.Sprint(err), want); try++ {
-			s := openStore(t, url)
-			ctx, cancel := context.WithCancel(t.Context())
-			err = s.Watch(ctx, func(store.Changes) { cancel() })
-			cancel()
-			must(t, s.Close())
-		}
+		s := openStore(t, url)
+		ctx, cancel := context.WithCancel(t.Context())
+		err := s.Watch(ctx, func(store.Changes) { cancel() })
+		cancel()
+		must(t, s.Close())
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "secret") || strings.Contains(text, "\n") {
 			t.Errorf("%s: got the error %v, want %q", url, err, want)
 		}
@@ -95,10 +90,20 @@ func TestClientCertificate(t *testing.T) {
 	startConfigured(t, addr, withJetStream, fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true, timeout: 60 }", cert, key, cert))
 
 	acquire(t, openNode(t, "tls://"+servers.FreeAddr()+",tls://"+addr+"?ca-file="+cert+"&cert-file="+cert+"&key-file="+key), "worker")
+	otherCert, otherKey, err := servers.WriteSelfSigned(t.TempDir(), host)
+	must(t, err)
+	untrusted := "&cert-file=" + otherCert + "&key-file=" + otherKey
 	checkErrors(t, map[string]string{
-		"tls://" + addr:                      "with ca-file=",
-		"tls://" + addr + "?ca-file=" + cert: "set cert-file= and key-file=",
+		"tls://" + addr:                                  "with ca-file=",
+		"tls://" + addr + "?ca-file=" + cert:             "set cert-file= and key-file=",
+		"tls://" + addr + "?ca-file=" + cert + untrusted: "set cert-file= and key-file=",
 	})
+}
+
+func TestResetAfterTheHandshakeGetsTheAdviceAboutClientCertificates(t *testing.T) {
+	t.Parallel()
+	addr, ca := servers.ResetAfterHandshake(t, `INFO {"tls_required":true}`+"\r\n")
+	checkErrors(t, map[string]string{"tls://" + addr + "?ca-file=" + ca: "set cert-file= and key-file="})
 }
 
 // logOf returns what a node logs until it has a lease.
@@ -124,7 +129,6 @@ func (l logLines) Write(line []byte) (int, error) {
 }
 
 func TestOneReplicaInAClusterIsLogged(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	addr := startCluster(t)[0].addr
 	for query, want := range map[string]int{"/a": 1, "/b?replicas=1": 0, "/c?replicas=3": 0} {

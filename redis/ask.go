@@ -55,12 +55,18 @@ func (l *locator) ask(ctx context.Context, host string) (location, error) {
 		}
 	}
 
+	usesTLS, answered := l.client.TLSConfig != nil, at.mode != ""
+	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	switch {
 	case err == nil:
 		return at, nil
-	case l.client.TLSConfig == nil && at.mode == "" && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+	case answered:
+	case closed && usesTLS:
+		// A server that rejects a client certificate often resets the connection before its alert is read.
+		return at, fmt.Errorf("%s has closed the connection: %w (if it requires a client certificate, set cert-file= and key-file= to one that it trusts)", host, err)
+	case closed:
 		return at, fmt.Errorf("%s has closed the connection: %w (if it requires TLS, use rediss://)", host, err)
-	case l.client.TLSConfig != nil && at.mode == "" && errors.Is(err, context.DeadlineExceeded):
+	case usesTLS && errors.Is(err, context.DeadlineExceeded):
 		return at, fmt.Errorf("%s does not answer: %w (if it does not use TLS, use redis://)", host, err)
 	}
 	return at, fmt.Errorf("%s: %w", host, err)

@@ -94,11 +94,21 @@ func TestTLS(t *testing.T) {
 
 	target := addr + "?dial_timeout=1m&read_timeout=1m" // a handshake is slow on a busy machine
 	handOver(t, "valkeys://app:secret@"+target+"&ca-file="+cert+"&cert-file="+cert+"&key-file="+key)
+	otherCert, otherKey, err := servers.WriteSelfSigned(t.TempDir(), host)
+	must(t, err)
+	untrusted := "&cert-file=" + otherCert + "&key-file=" + otherKey
 	checkErrors(t, map[string]string{
-		"redis://" + target:                       "if it requires TLS, use rediss://",
-		"rediss://" + target:                      "with ca-file=",
-		"rediss://" + target + "&ca-file=" + cert: "cert-file= and key-file=",
+		"redis://" + target:                                   "if it requires TLS, use rediss://",
+		"rediss://" + target:                                  "with ca-file=",
+		"rediss://" + target + "&ca-file=" + cert:             "cert-file= and key-file=",
+		"rediss://" + target + "&ca-file=" + cert + untrusted: "cert-file= and key-file=",
 	})
+}
+
+func TestResetAfterTheHandshakeGetsTheAdviceAboutClientCertificates(t *testing.T) {
+	t.Parallel()
+	addr, ca := servers.ResetAfterHandshake(t, "")
+	checkErrors(t, map[string]string{"rediss://" + addr + "?dial_timeout=1m&read_timeout=1m&ca-file=" + ca: "cert-file= and key-file="})
 }
 
 func TestErrorsNameTheRemedy(t *testing.T) {

@@ -46,8 +46,8 @@ func (s *redisStore) explain(err error) error {
 		remedy = "fewer replicas are connected than min-replicas-to-write requires"
 	case says("x509: certificate signed by unknown authority"):
 		remedy = "name the certificate of the authority with ca-file="
-	case says("tls: certificate required"):
-		remedy = "the server requires a client certificate; set cert-file= and key-file="
+	case says("tls: certificate required", "tls: bad certificate", "tls: unknown certificate authority"):
+		remedy = "the server requires a client certificate that it trusts; set cert-file= and key-file="
 	default:
 		return err
 	}
