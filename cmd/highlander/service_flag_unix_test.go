@@ -3,18 +3,13 @@
 package main
 
 import (
+	"encoding/json"
 	"net/http"
-	neturl "net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-
-	core "k8s.io/api/core/v1"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/yaml"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"highlander/internal/test/servers"
 )
@@ -25,7 +20,12 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 	for name, command := range map[string][]string{"run": {"--", "sleep", "1000"}, "elect": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			admin, namespace, kubeconfig := newKubernetesNamespace(t)
+			server := sharedServer(t, "kubernetes", startKubernetes).serverProcess.(*servers.Kubernetes)
+			namespace, err := server.NewNamespace(t.Context())
+			must(t, err)
+			kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+			must(t, servers.WriteKubeconfig(kubeconfig, server.Addr, server.Token, namespace))
+
 			startPod := func(url, ip string) (*process, string) {
 				p := prepare(t, roleHighlander, append([]string{name, "--id", "web", "--service", "web", "--http", "0", "--cluster", url}, command...)...)
 				p.cmd.Env = append(p.cmd.Env, "KUBECONFIG="+kubeconfig, "POD_IP="+ip)
@@ -34,12 +34,19 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 			}
 			reaches := func(want string) {
 				pollUntil(t, "the Service reaches "+want, func() bool {
-					slice, err := admin.DiscoveryV1().EndpointSlices(namespace).Get(t.Context(), "web-highlander-ipv4", meta.GetOptions{})
+					data, err := server.Request(t.Context(), http.MethodGet, "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices/web-highlander-ipv4", "")
+					if err != nil {
+						return false
+					}
+					var slice struct {
+						Endpoints []struct{ Addresses []string }
+					}
+					must(t, json.Unmarshal(data, &slice))
 					var addresses []string
 					for _, e := range slice.Endpoints {
 						addresses = append(addresses, e.Addresses...)
 					}
-					return err == nil && strings.Join(addresses, " ") == want
+					return strings.Join(addresses, " ") == want
 				})
 			}
 
@@ -53,9 +60,7 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 			})
 			awaitStrictStatus(t, urls[0], "web: stuck since")
 
-			var service core.Service
-			must(t, yaml.Unmarshal([]byte(docBlock(t, "elect.md", "yaml", "apiVersion: v1")), &service))
-			_, err := admin.CoreV1().Services(namespace).Create(t.Context(), &service, meta.CreateOptions{})
+			_, err = server.Request(t.Context(), http.MethodPost, "/api/v1/namespaces/"+namespace+"/services", docBlock(t, "elect.md", "yaml", "apiVersion: v1"))
 			must(t, err)
 			reaches("10.1.0.1")
 			awaitStrictStatus(t, urls[0], "web: no standby")
@@ -85,20 +90,4 @@ func awaitStrictStatus(t *testing.T, url, problem string) {
 		code := execute([]string{"status", "--strict", "--cluster", url}, &out, &out)
 		return strings.Contains(out.String(), problem) && (code == 0) == strings.Contains(problem, "no standby")
 	})
-}
-
-// newKubernetesNamespace returns a new namespace on the shared server, and a kubeconfig that names it.
-func newKubernetesNamespace(t *testing.T) (admin *kubernetes.Clientset, namespace, kubeconfig string) {
-	t.Helper()
-	url, err := neturl.Parse(sharedServer(t, "kubernetes", startKubernetes).other(t))
-	must(t, err)
-	access, err := clientcmd.BuildConfigFromFlags("", url.Query().Get("kubeconfig"))
-	must(t, err)
-	access.QPS = -1
-	admin, err = kubernetes.NewForConfig(access)
-	must(t, err)
-
-	kubeconfig = writeFile(t, "kubeconfig", "", 0o600)
-	must(t, servers.WriteKubeconfig(kubeconfig, strings.TrimPrefix(access.Host, "https://"), access.BearerToken, url.Host))
-	return admin, url.Host, kubeconfig
 }

@@ -1,6 +1,7 @@
 package servers
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -8,10 +9,13 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
+	"strings"
 )
 
 // Kubernetes is a kube-apiserver with RBAC on an etcd, without controllers, scheduler and nodes. The
@@ -68,6 +72,35 @@ func (s *Kubernetes) command(p *Process) (*exec.Cmd, error) {
 }
 
 func (s *Kubernetes) isReady(*Process) bool { return isOK("https://" + s.Addr + "/readyz") }
+
+// Request sends a request as the administrator, with a body in YAML or JSON, and returns the JSON
+// of the answer.
+func (s *Kubernetes) Request(ctx context.Context, method, path, body string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, "https://"+s.Addr+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Authorization", "Bearer "+s.Token)
+	request.Header.Set("Content-Type", "application/yaml")
+	answer, err := trustingTransport.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = answer.Body.Close() }()
+
+	data, err := io.ReadAll(answer.Body)
+	if err == nil && answer.StatusCode >= http.StatusBadRequest {
+		return nil, fmt.Errorf("%s %s: %s: %s", method, path, answer.Status, data)
+	}
+	return data, err
+}
+
+// NewNamespace creates a namespace with a random name.
+func (s *Kubernetes) NewNamespace(ctx context.Context) (name string, err error) {
+	name = "test-" + strings.ToLower(rand.Text())
+	_, err = s.Request(ctx, http.MethodPost, "/api/v1/namespaces", "metadata: {name: "+name+"}")
+	return name, err
+}
 
 // Kubeconfig is a file for the administrator, with the namespace "default".
 func (s *Kubernetes) Kubeconfig() string { return s.File("kubeconfig") }

@@ -230,12 +230,15 @@ func Need(t testing.TB, program string) {
 	suite.Need(t, program, err)
 }
 
+// trustingTransport accepts the self-signed certificates of the servers.
+var trustingTransport = &http.Transport{
+	DisableKeepAlives: true, // no goroutine is left
+	TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+}
+
 // isOK reports whether a server answers with 200 within a second.
 func isOK(url string) bool {
-	client := http.Client{Timeout: time.Second, Transport: &http.Transport{
-		DisableKeepAlives: true, // no goroutine is left
-		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
-	}}
+	client := http.Client{Timeout: time.Second, Transport: trustingTransport}
 	answer, err := client.Get(url)
 	if err != nil {
 		return false
