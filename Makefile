@@ -1,8 +1,10 @@
-# make test        the tests that need only Go
-# make test-race   with the race detector, and with the long tests
-# make test-long   the long tests in which the race detector would see nothing or less
-# make compat      of those, the compatibility tests
-# make test-pods   of those, the test of the manifests in real pods
+# make test        the quick check: go test work
+# make test-ci     the tests of CI, in the four parts below
+# make test-race   with the race detector
+# make test-plain  without it, where it would see nothing or cost too much
+# make simulate    the simulations, with more seeds than in the quick check
+# make test-pods   the manifests in real pods
+# make soak        the long check: older releases, many seeds, and labs of 1,000 faults
 # make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
 # make tidy        go mod tidy in every module, and complete go.work.sum
@@ -11,7 +13,7 @@
 # make bench-pods  the recovery after a kill in real pods, beside that of client-go
 # make dist        archives, packages and images in dist/; takes VERSION, PLATFORMS and MAINTAINER
 #
-# .ci/run is the whole check.
+# .ci/run is the check for every submission. CONTRIBUTING.md says which check to run when.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -29,33 +31,59 @@ MODULES = $(patsubst $(CURDIR)%,.%,$(realpath $(shell go list -m -f '{{.Dir}}'))
 PKG ?= $(addsuffix /...,$(MODULES))
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+FAULTS ?= 1000
 
-# The tests of these packages only run programs that they build, without the race detector.
-BLACK_BOX := examples internal/test/compat internal/test/publish internal/test/lab
-# This one runs by itself: its cluster would starve the nodes of the lab.
+# The race detector would see nothing in these tests: they run programs that they build, or one goroutine.
+BLACK_BOX := bench examples internal/test/compat internal/test/lab internal/test/portable internal/test/publish
+PROTOCOLS := gossip/internal/coordinator store/internal/leasing
+# These tests import all of client-go, which takes minutes to compile for the race detector. CI runs
+# the Kubernetes store under it through the tests of the command, and the soak check runs the rest.
+CLIENT_GO := kubernetes kubernetes/clientgo
+# This one runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
-# The simulations of these run fewer seeds under the race detector.
-SIMULATED = $(sort $(dir $(shell git grep -lF 'suite.Seeds()' -- '*_test.go')))
 
-.PHONY: test test-race test-long compat test-pods lint vet tidy check-sums bench bench-pods dist
+TESTED = $(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' work)
+RACED = $(filter-out $(shell go list $(addprefix ./,$(BLACK_BOX) $(PROTOCOLS) $(CLIENT_GO) $(PODS))),$(TESTED))
+
+# CHECK is the build tag that selects the tests: see internal/test/suite. Go's test cache does not
+# notice changes in a program that a test builds, hence -count=1. The quick check has run go vet.
+CHECK := ci
+TIMEOUT := 20m
+TEST = go test -tags $(CHECK) -count=1 -timeout $(TIMEOUT) -vet=off
+RACE := CGO_ENABLED=1
+
+.PHONY: test test-ci test-race compile-race test-plain simulate test-pods soak lint vet tidy check-sums bench bench-pods dist
 
 test:
 	go test work
 
-test-race:
-	HIGHLANDER_TEST_LONG=1 go test -race -timeout 20m \
-		$$(go list work | grep -vxF "$$(go list $(addprefix ./,$(BLACK_BOX) $(PODS)))")
+test-ci: test-race test-plain simulate test-pods
 
-# -count=1, because Go's test cache does not notice changes in a program that a test builds.
-test-long:
-	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m $(addprefix ./,$(BLACK_BOX) $(SIMULATED))
-	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m ./$(PODS)
+# Tests with servers mostly wait, so more packages run at once than there are cores.
+test-race: compile-race
+	$(RACE) $(TEST) -race -p 5 $(RACED)
 
-compat:
-	HIGHLANDER_TEST_LONG=1 go test -count=1 ./internal/test/compat
+# Five compilers at once would starve the first tests.
+compile-race:
+	$(RACE) go list -tags $(CHECK) -race -test -export $(RACED) >/dev/null
+
+test-plain:
+	$(TEST) -p 3 $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
+
+simulate:
+	$(TEST) $(addprefix ./,$(PROTOCOLS) internal/test/story)
 
 test-pods:
-	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./$(PODS)
+	$(TEST) ./$(PODS)
+
+soak: CHECK := soak
+soak: TIMEOUT := 0
+soak: vet test-ci
+	$(RACE) $(TEST) -race $(addprefix ./,$(CLIENT_GO))
+	$(TEST) . ./cron
+	for lab in TestFaults/{embedded,postgres,mysql,etcd} TestCronFaults/{postgres,etcd}; do \
+		$(TEST) ./internal/test/lab -v -run $$lab -labs 8 -faults $(FAULTS); \
+	done
 
 lint: $(GOLANGCI_LINT)
 	@unformatted=$$(go list -f '{{.Dir}}' $(PKG) | while read -r dir; do gofmt -l "$$dir"/*.go; done); \
@@ -84,7 +112,7 @@ bench:
 	go run ./bench
 
 bench-pods:
-	HIGHLANDER_TEST_LONG=1 go test -count=1 -timeout 20m -v ./$(PODS) -run RecoveryTime -kills 15
+	$(TEST) -v ./$(PODS) -run RecoveryTime -kills 15
 
 dist: $(NFPM)
 	NFPM=$(NFPM) packaging/dist.sh $(PLATFORMS)
