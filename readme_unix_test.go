@@ -18,6 +18,7 @@ import (
 // The README's program, pasted and built, runs as three replicas: one prints, another
 // takes over when that one is killed, and the others end cleanly at SIGTERM.
 func TestProgramOfTheReadme(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	binary := buildReadme(t)
 	prints := make(chan int, 100) // which replica has printed

@@ -110,6 +110,7 @@ func (r *treeReplica) await(t *testing.T, text string) string {
 }
 
 func TestTreeWhoseWorkerIsBrokenOnOneHostEndsUpOnAnother(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	broken := startTreeReplica(t, "broken")
 	address := broken.await(t, "address ")

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
 )
 
 func TestRunsAreCounted(t *testing.T) {
@@ -31,7 +30,6 @@ func TestLatencyIsThatOfTheLastRunAfterTheDeploy(t *testing.T) {
 }
 
 func TestTicksAreCountedThroughRestarts(t *testing.T) {
-	suite.NeedCI(t)
 	servers.Need(t, "redis-server")
 	t.Parallel()
 	*restarts = 1

@@ -296,7 +296,7 @@ var modelZones = strings.Fields(`UTC Europe/Berlin Europe/London Europe/Dublin E
 func TestTicksAgreeWithAMinuteByMinuteModel(t *testing.T) {
 	t.Parallel()
 	years := []int{2011, 2027, 2040}
-	if suite.CI && !suite.Race {
+	if suite.Soak && !suite.Race {
 		years = []int{1996, 2007, 2011, 2015, 2018, 2023, 2024, 2027, 2028, 2037, 2038, 2040, 2100}
 	}
 	random := rand.New(rand.NewPCG(1, 2))

@@ -15,7 +15,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Parallel(4)
 	os.Exit(m.Run())
 }
 

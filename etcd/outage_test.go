@@ -5,14 +5,12 @@ import (
 	"time"
 
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
 )
 
 // The TTL is for a busy machine, on which an election takes long.
 func TestLeaderChangesCostNoLease(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	const ttl = 30 * time.Second
 	s := startServer(t, 3)

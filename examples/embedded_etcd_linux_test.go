@@ -17,7 +17,6 @@ import (
 )
 
 func TestEmbeddedEtcdNeverRunsTwo(t *testing.T) {
-	suite.NeedCI(t)
 	runtime.LockOSThread() // for good, as it moves between network namespaces
 	binary := filepath.Join(t.TempDir(), "embedded-etcd")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./embedded-etcd").CombinedOutput(); err != nil {

@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) {
 	suite.AllNeedCI()
-	suite.Parallel(8)
+	suite.Parallel(4)
 	os.Exit(m.Run())
 }
 
@@ -184,7 +184,6 @@ func isolate(t *testing.T) string {
 
 func startRedis(t *testing.T) string {
 	t.Helper()
-	suite.NeedCI(t)
 	server, err := exec.LookPath("redis-server")
 	if err != nil {
 		suite.Need(t, "redis-server", fmt.Errorf("on Debian: apt-get install redis-server: %w", err))
@@ -208,7 +207,6 @@ func startRedis(t *testing.T) string {
 
 func startKubernetes(t *testing.T) string {
 	t.Helper()
-	suite.NeedCI(t)
 	servers.Need(t, "kube-apiserver")
 	server, err := servers.StartKubernetes()
 	if err != nil {

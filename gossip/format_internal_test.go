@@ -86,7 +86,6 @@ func TestSilenceIsNotLoggedAsAWrongKey(t *testing.T) {
 }
 
 func TestSilentNodeIsNotBlamedForAClosedPort(t *testing.T) {
-	suite.NeedCI(t)
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

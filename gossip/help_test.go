@@ -28,7 +28,7 @@ const patience = 60 * time.Second
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
-	suite.Parallel(12)
+	suite.Parallel(8)
 	code := m.Run()
 	if code == 0 && !goroutinesEnd() {
 		code = 1
@@ -112,7 +112,6 @@ func newWorld(t testing.TB) *world {
 
 // newDetectingWorld returns a world with the failure detection of production.
 func newDetectingWorld(t testing.TB) *world {
-	suite.NeedCI(t)
 	w := &world{t: t, faults: map[*gossip.Cluster]*faultyTransport{}}
 	w.log, w.text = logTo(t, slog.LevelInfo)
 	t.Cleanup(w.closeAll)

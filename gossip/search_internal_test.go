@@ -13,7 +13,6 @@ import (
 
 // The node accepts connections and does not answer, as when it is frozen.
 func TestSearchGoesOnWhileALostNodeHangs(t *testing.T) {
-	suite.NeedCI(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

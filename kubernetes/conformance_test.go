@@ -13,7 +13,6 @@ import (
 	"highlander/highlandertest"
 	"highlander/internal/test/netproxy"
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
 	"highlander/kubernetes"
 	"highlander/store"
 )
@@ -25,7 +24,6 @@ func TestCluster(t *testing.T) {
 		var server *servers.Kubernetes // nil for the checks that do nothing to it
 		admin := sharedServer(t)
 		if strings.Contains(t.Name(), "/Faults") {
-			suite.NeedCI(t)
 			server = own()
 			admin = adminOf(server)
 		}

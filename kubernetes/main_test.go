@@ -28,7 +28,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Parallel(4)
 	code := m.Run()
 	if shared.server != nil {
 		if err := shared.server.Close(); err != nil {

@@ -45,7 +45,6 @@ func awaitRenewal(t testing.TB, l highlander.Lease) bool {
 // The leases reserve no time to stop, which leaves that time to a busy machine. BenchmarkOutage
 // has no such slack.
 func TestALeaseSurvivesAnOutage(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	n := newNamespace(t, sharedServer(t))
 	routes, leases := map[outage]*route{}, map[outage]highlander.Lease{}

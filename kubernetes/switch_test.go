@@ -148,7 +148,6 @@ func (d *deployment) rollOut(r release) {
 }
 
 func TestARollingSwitchFromClientGoAndBackHasOneLeader(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	d := &deployment{t: t, n: newNamespace(t, sharedServer(t))}
 	defer func() {

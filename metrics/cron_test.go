@@ -3,7 +3,6 @@ package metrics_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os/exec"
 	"strings"
@@ -15,7 +14,7 @@ import (
 
 	"highlander/cron"
 	"highlander/highlandertest"
-	"highlander/internal/test/suite"
+	"highlander/internal/test/servers"
 	"highlander/metrics"
 )
 
@@ -75,10 +74,7 @@ func gatherJobs(t *testing.T, registry *prometheus.Registry) map[string]float64 
 }
 
 func TestJobAlerts(t *testing.T) {
-	suite.NeedCI(t)
-	if _, err := exec.LookPath("promtool"); err != nil {
-		suite.Need(t, "promtool", fmt.Errorf("on Debian: apt-get install prometheus: %w", err))
-	}
+	servers.Need(t, "promtool")
 	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", "cron_alerts_test.yaml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

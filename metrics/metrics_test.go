@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 	"highlander/metrics"
 )
@@ -156,10 +156,7 @@ func TestClusterSaysHowManyNodesItHas(t *testing.T) {
 }
 
 func TestAlertRules(t *testing.T) {
-	suite.NeedCI(t)
-	if _, err := exec.LookPath("promtool"); err != nil {
-		suite.Need(t, "promtool", fmt.Errorf("on Debian: apt-get install prometheus: %w", err))
-	}
+	servers.Need(t, "promtool")
 	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", "alerts_test.yaml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

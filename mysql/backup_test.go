@@ -6,13 +6,11 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/test/suite"
 	"highlander/store"
 )
 
 // mysqldump locks all tables, unless it has --single-transaction.
 func TestNodesKeepFewConnectionsWhileABackupLocksTheirTable(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	const nodes = 10
 	server, table := sharedServer(t), newTable()

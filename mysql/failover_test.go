@@ -123,7 +123,6 @@ func TestAReplicaIsRefusedUntilItIsPromoted(t *testing.T) {
 
 // The primary crashes with a lease that its replica never got.
 func TestAFailOverThatForgetsALeaseStartsNoSecondHolder(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	p := startPair(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
@@ -167,7 +166,6 @@ func TestAFailOverThatForgetsALeaseStartsNoSecondHolder(t *testing.T) {
 }
 
 func TestAStatementBasedBinaryLogAndSmallPackets(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	p := startPair(t, "--binlog-format=STATEMENT", "--max-allowed-packet=16K")
 	admin(t, p.primary, "set global transaction isolation level read committed", "set global autocommit = 0")

@@ -15,7 +15,6 @@ import (
 )
 
 func TestGroupReplication(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	_, err := servers.FindMySQL()
 	suite.Need(t, "mysqld", err)
@@ -27,7 +26,6 @@ func TestGroupReplication(t *testing.T) {
 }
 
 func TestGalera(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	_, err := os.Stat(servers.GaleraLibrary)
 	suite.Need(t, "galera", err)

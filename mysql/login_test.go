@@ -66,7 +66,6 @@ func (c *client) open(t *testing.T, constructor, params string) *store.Cluster {
 }
 
 func TestFailingLoginsDoNotBlockTheHost(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	cert, key, err := servers.WriteSelfSigned(t.TempDir(), "127.0.0.1")
 	must(t, err)

@@ -19,7 +19,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Parallel(4)
 	code := m.Run()
 	if shared.server != nil {
 		if err := shared.server.Close(); err != nil {

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
 )
@@ -55,7 +54,6 @@ func TestAConnectionIsReserved(t *testing.T) {
 
 // Time is counted in requests, which a busy machine slows down too.
 func TestALostConnectionIsReplacedAheadOfOtherWaiters(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	server, table := sharedServer(t), newTable()
 	user := "busy_" + table
@@ -110,7 +108,6 @@ func TestASmallPoolKeepsAllItsConnections(t *testing.T) {
 }
 
 func TestAProgramThatNeedsTheReservedConnectionGetsIt(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	db := openDB(t, sharedServer(t).DSN())
 	db.SetMaxOpenConns(3)

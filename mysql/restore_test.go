@@ -9,7 +9,6 @@ import (
 
 	"highlander"
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
 	"highlander/store"
 )
 
@@ -82,7 +81,6 @@ func wantOnlyHolder(t *testing.T, lease highlander.Lease, rival *store.Cluster, 
 }
 
 func TestADumpIsRestoredWhileNodesRun(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for name, args := range map[string][]string{"its tables": nil, "the whole database": {"--add-drop-database", "--databases"}} {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +110,6 @@ func TestADumpIsRestoredWhileNodesRun(t *testing.T) {
 }
 
 func TestANodeThatStartsDuringARestoreWaitsForIt(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	server := sharedServer(t)
 	database, url := newDatabase(t, server)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/test/suite"
 	"highlander/nats"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -21,7 +20,6 @@ import (
 // busy machine costs no lease, and that package store would replace a dead watch too late for
 // the test: the store has to recover by itself.
 func TestLeasesOutlastTheLeaderOfTheBucket(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	const ttl = 10 * time.Minute
 	for name, fail := range map[string]func(*natsServer) error{

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	suite.Parallel(8)
+	suite.Parallel(4)
 	os.Exit(m.Run())
 }
 

@@ -27,7 +27,6 @@ func TestMain(m *testing.M) {
 		runProcess(url)
 		return
 	}
-	suite.Parallel(4)
 	code := m.Run()
 	if shared.server != nil {
 		if err := shared.server.Close(); err != nil {

@@ -32,7 +32,6 @@ var replicaOptions = strings.Fields("--repl-diskless-sync-delay 0 --appendonly n
 
 func startSentinel(t *testing.T, config ...string) redisServer {
 	t.Helper()
-	suite.NeedCI(t)
 	s, err := servers.StartRedisSentinel(config...)
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })
@@ -192,7 +191,6 @@ func (d deployment) checkFailOver(t *testing.T, openers []opener, fail func()) {
 }
 
 func TestSentinelFailOver(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	detectQuickly := func(t *testing.T, sentinels []redisServer) {
 		for _, s := range sentinels {
@@ -234,7 +232,6 @@ func TestSentinelFailOver(t *testing.T) {
 }
 
 func TestRedisClusterFailOver(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	detectQuickly := func(t *testing.T, d deployment) {
 		for _, node := range append(slices.Clone(d.others), d.replica) {

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) {
 	logging.Disable()
-	suite.Parallel(8)
+	suite.Parallel(4)
 	os.Exit(m.Run())
 }
 

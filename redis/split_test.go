@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/test/suite"
 	"highlander/redis"
 	"highlander/store"
 )
@@ -59,7 +58,6 @@ func awaitRenewals(t *testing.T, server redisServer, hash string) {
 
 // The servers are cut off from each other by their ACLs, so that the nodes still reach all.
 func TestNodesFollowTheMajorityOfSplitSentinels(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	d := startSentinels(t)
 	cutOff, majority := d.others[0], d.others[1:]

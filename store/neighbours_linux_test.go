@@ -44,7 +44,6 @@ type host struct {
 
 func newHost(t *testing.T) *host {
 	t.Helper()
-	suite.NeedCI(t)
 	base, err := os.MkdirTemp("/dev/shm", "highlander-test-")
 	suite.Need(t, "shm", err)
 	usual := lifefile.Base

@@ -44,7 +44,7 @@ func serveCursorJob(url, cursor string) error {
 }
 
 func TestJobContinuesFromItsCheckpointAfterAKill(t *testing.T) {
-	suite.NeedCI(t)
+	suite.Quick(t)
 	t.Parallel()
 	d := deployEmbedded(t)
 	first := prepare(t, roleCursorJob, d.url("first"), "row 1")

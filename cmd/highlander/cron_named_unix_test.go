@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"highlander"
+	"highlander/internal/test/suite"
 )
 
 // cronD returns a file as in /etc/cron.d. Both of its lines append their ticks to a file, and log
@@ -30,6 +31,7 @@ TICKS=%s
 }
 
 func TestNamedCrontabThroughAnEditARollbackAndAKill(t *testing.T) {
+	suite.Quick(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		ticks := filepath.Join(t.TempDir(), "ticks")
 		deploy := func(host, version string) *process {

@@ -11,20 +11,17 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/test/suite"
 )
 
 // moveTime is how long a test watches for a move that must not happen, once it would be due.
 const moveTime = 3 * time.Second
 
 func TestSpreadInterruptsNoRun(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	checkPlacementWaitsForRuns(t, deployEmbedded(t), "--spread", 10*time.Second, 3)
 }
 
 func TestPreemptionInterruptsNoRun(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	checkPlacementWaitsForRuns(t, deployEmbedded(t), "--priority 10 --preempt-after 1s", time.Second, 6)
 }
@@ -68,7 +65,6 @@ func checkPlacementWaitsForRuns(t *testing.T, d *deployment, flags string, due t
 }
 
 func TestJobLeavesAHostAfterThreeFailedTicks(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	d := deployEmbedded(t)
 	broken := newMarker(t)

@@ -137,6 +137,7 @@ func awaitJob(t *testing.T, url string) {
 }
 
 func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
+	suite.Quick(t)
 	onSharedServers(t, func(t *testing.T, s *testServer) {
 		url := s.with("ttl=30s")
 		ask := func(verb string, code int, want string) {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestDemoTellsItsStoryAndEndsWithATable(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	demo := start(t, "demo")
 	for _, want := range []string{

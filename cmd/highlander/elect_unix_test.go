@@ -174,6 +174,7 @@ func TestElectLeadsUntilItsRetriesAreUsedUp(t *testing.T) {
 }
 
 func TestElectOutwaitsTheYesOfAKilledSidecar(t *testing.T) {
+	suite.Quick(t)
 	test := func(t *testing.T, urls ...string) {
 		// The one that is killed has got the id after a clean release, whose note must not last.
 		first, second := startPair(t, urls)

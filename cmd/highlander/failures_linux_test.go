@@ -33,6 +33,7 @@ func TestSlowCrashLoopMovesToAGoodHost(t *testing.T) {
 }
 
 func TestBackoffOutlastsAnOutageOfTheCommandsDatabase(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	database := newMarker(t)
 	script := database.isSet() + " || exit 1\n" + forever
@@ -62,6 +63,7 @@ func TestBackoffOutlastsAnOutageOfTheCommandsDatabase(t *testing.T) {
 }
 
 func TestUnhealthyCommandMovesToAnotherHost(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	first, second := patientPair(t)
 	sick, events := newMarker(t), filepath.Join(t.TempDir(), "events")
@@ -224,7 +226,6 @@ func TestOnlyIfKeepsAHostOutUntilItsVolumeIsMounted(t *testing.T) {
 }
 
 func TestLongShutdownOnAServer(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	server := startEtcd(t)
 	t.Cleanup(func() { must(t, server.Close()) })

@@ -56,6 +56,7 @@ func awaitSuccessor(t *testing.T, others []*process) *process {
 // The guard kills the command, which ignores SIGTERM, before others give highlander up.
 // The lock says so: the next one takes it when it starts.
 func TestCommandOfAFrozenHighlanderIsKilledBeforeAnotherStarts(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	lock := filepath.Join(t.TempDir(), "lock")
 	first, others := startThree(t, func(t *testing.T, url string) *process { return startLocked(t, url, lock) })

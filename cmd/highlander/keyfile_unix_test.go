@@ -8,11 +8,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 // The key is changed in three steps on nodes that run. The command of the holder
 // goes on over all of them; then the other node takes over, with the new key.
 func TestKeyIsChangedWhileACommandRuns(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	key := func(b string) string { return hex.EncodeToString([]byte(strings.Repeat(b, 32))) + "\n" }
 	before, after := key("a"), key("b")

@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 	if signal.Ignored(syscall.SIGHUP) { // with nohup, what tests start would ignore it, too
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
-	suite.Parallel(8)
+	suite.Parallel(6)
 	code := m.Run()
 	for _, end := range atEnd {
 		end()

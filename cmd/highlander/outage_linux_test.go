@@ -16,7 +16,6 @@ import (
 	"highlander/internal/lifefile"
 	"highlander/internal/proc"
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
 )
 
 // operator runs commands against a cluster, as the person on call does.
@@ -104,7 +103,6 @@ const (
 // All nodes are gone, so nobody expires the dead holder, and each command that looks is a new
 // process that has seen nothing.
 func TestOutageThatNobodyWatched(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	url := startRedisURL(t)
 	onCall := operator{t, url}

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
-
-	"highlander/internal/test/suite"
 )
 
 // startPage starts highlander ui, and returns the URL of its page.
@@ -70,7 +68,6 @@ func TestPageControlsAJob(t *testing.T) {
 }
 
 func TestPageNamesTheServerAsTheCauseOfAnOutage(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	page := browser(t)
 	d := deployOnRedis(t, "")

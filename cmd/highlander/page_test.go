@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -20,17 +19,14 @@ import (
 // screenshot is where to write what the page looks like, for docs/page.png. Pictures of other
 // states go into the same directory:
 //
-//	go test ./cmd/highlander -run TestPageShows -screenshot /tmp/page.png
+//	go test -tags ci ./cmd/highlander -run TestPageShows -screenshot /tmp/page.png
 var screenshot = flag.String("screenshot", "", "write a picture of the page to this file")
 
 // browser opens a real browser; the test is skipped where there is none.
 func browser(t *testing.T) context.Context {
 	t.Helper()
-	suite.NeedCI(t)
 	path, err := exec.LookPath("chromium")
-	if err != nil {
-		suite.Need(t, "chromium", fmt.Errorf("on Debian: apt-get install chromium: %w", err))
-	}
+	suite.Need(t, "chromium", err)
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(suite.Timeout),
 		chromedp.WindowSize(1280, 860), chromedp.Flag("force-dark-mode", true))
 	if os.Getuid() == 0 {

@@ -6,18 +6,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"highlander/internal/test/suite"
 )
 
 func TestOldReplicaTakesOverFromNewOnesThatKeepFailing(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	checkOldReplicaTakesOver(t, deployEmbedded(t), "sleep 0.5; exit 1")
 }
 
 func TestOldReplicaTakesOverFromNewOnesThatExitAtOnce(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	checkOldReplicaTakesOver(t, deployEmbedded(t), "sleep 0.5")
 }
@@ -53,7 +49,6 @@ func checkOldReplicaTakesOver(t *testing.T, d *deployment, broken string) {
 }
 
 func TestOnlyTheNextNodePreempts(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	d := deployEmbedded(t)
 	holder := startNode(t, d.url("a"), forever, "--priority", "0")

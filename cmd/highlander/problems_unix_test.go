@@ -15,6 +15,7 @@ import (
 	"highlander/cmd/highlander/internal/statusview"
 	"highlander/cron"
 	"highlander/internal/digest"
+	"highlander/internal/test/suite"
 )
 
 // strictStatus runs status --strict until it exits with a code, and returns its text. On a busy machine,
@@ -49,6 +50,7 @@ func mustContain(t *testing.T, text string, parts ...string) {
 }
 
 func TestFailureOfAJobIsAProblemAndOutlastsItsResult(t *testing.T) {
+	suite.Quick(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		repaired := filepath.Join(t.TempDir(), "repaired")
 		script := `test -e "$0" && exit; echo reading; printf '\033[31mno <paper>\033[0m\a\n' >&2; exit 3`
@@ -85,6 +87,7 @@ func TestOutputOfAJobCanStayOutOfTheCluster(t *testing.T) {
 }
 
 func TestRunThatHangsIsAProblem(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	d := deployEmbedded(t)
 	d.startCron("a", "--id", "sync", "--schedule", "@every 1s", "--drain", "0s", "--", "sleep", "1000")
@@ -135,6 +138,7 @@ func TestCheckOfACrontabCoversItsJobs(t *testing.T) {
 
 // Each process gives up after one failure, as under systemd without --backoff.
 func TestCrashLoopIsOneSeriesAcrossProcesses(t *testing.T) {
+	suite.Quick(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		d.startCron("keeper", "--id", "other", "--schedule", "@yearly", "--", "true")
 		d.awaitProblem("keeper", "other", digest.NoStandby)

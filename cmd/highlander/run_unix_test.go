@@ -109,6 +109,7 @@ func nodeIn(line string) string {
 }
 
 func TestThreeTerminalsWithNoConfiguration(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	url := "gossip://?label=" + label(t)
 	first := startNode(t, url, forever)
@@ -136,6 +137,7 @@ func TestThreeTerminalsWithNoConfiguration(t *testing.T) {
 }
 
 func TestKilledHighlanderLeavesNothingAndAnotherGoesOn(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	urls, pulse := clusterURLs(t, 2), newPulse(t)
 	first := prepareNode(t, urls[0], foreverWithPulse)
@@ -612,6 +614,7 @@ func TestLogIsJSONOnRequestAndOnStandardErrorOnly(t *testing.T) {
 }
 
 func TestRunServesPageHealthAndMetrics(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	p := startNode(t, alone, forever, "--http", "127.0.0.1:0")
 	_, url, _ := strings.Cut(p.stderr.next("serving the page of the cluster"), "url=")

@@ -118,6 +118,7 @@ func startWaiting(t *testing.T, s *testServer, lock string) *process {
 }
 
 func TestCommandRunsOnOneNodeOfAServer(t *testing.T) {
+	suite.Quick(t)
 	onSharedServers(t, func(t *testing.T, s *testServer) {
 		lock := filepath.Join(t.TempDir(), "lock")
 		first := startLocked(t, s.with("ttl="+steadyTTL.String()), lock)
@@ -160,7 +161,6 @@ func TestCommandRunsOnOneNodeOfAServer(t *testing.T) {
 // While the server hangs, nobody renews: the command is gone before the lease
 // ends, and runs again when the server goes on.
 func TestCommandEndsWithALeaseThatTheServerDoesNotRenew(t *testing.T) {
-	suite.NeedCI(t)
 	onEachServer(t, func(t *testing.T, s *testServer) {
 		lock := filepath.Join(t.TempDir(), "lock")
 		url := s.with("ttl=" + serverTTL.String())
@@ -178,8 +178,8 @@ func TestCommandEndsWithALeaseThatTheServerDoesNotRenew(t *testing.T) {
 		}
 		watch.stderr.next("no answer within", "trying again")
 		must(t, s.Thaw())
-		watch.stdout.next("hello")
-		node.stdout.next("runs on")
+		token := strings.Fields(node.stdout.next("runs on"))[5]
+		watch.stdout.next("hello", token)
 
 		// One that starts while there is no server says so, and waits.
 		must(t, s.Crash())

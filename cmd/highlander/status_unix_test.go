@@ -12,9 +12,11 @@ import (
 
 	"highlander/cmd/highlander/internal/statusview"
 	"highlander/internal/release"
+	"highlander/internal/test/suite"
 )
 
 func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	urls := clusterURLs(t, 2)
 	events := filepath.Join(t.TempDir(), "events")

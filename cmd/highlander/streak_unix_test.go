@@ -6,11 +6,9 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/test/suite"
 )
 
 func TestCommandThatExitsCleanlyStaysOnItsHost(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	d := deployEmbedded(t)
 	holder := startNode(t, d.url("holder"), "sleep 2", "--restart", "always")

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 // listenAsSystemd gives p a notification socket, and returns the lines that arrive there.
@@ -35,6 +37,7 @@ func listenAsSystemd(t *testing.T, p *process) *output {
 }
 
 func TestStandbyTellsSystemdThatItIsReady(t *testing.T) {
+	suite.Quick(t)
 	t.Parallel()
 	first, second := patientPair(t)
 	holder := startNode(t, first, forever)

@@ -6,8 +6,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"highlander/internal/test/suite"
 )
 
 func TestWaitGivesUpWhileAnotherNodeRunsTheCommand(t *testing.T) {
@@ -50,7 +48,6 @@ func TestWaitGivesUpOnANodeThatIsNotEligible(t *testing.T) {
 
 // Otherwise the jobs that cron starts during an outage would pile up, and all run afterwards.
 func TestWaitFailsWhenTheClusterDoesNotAnswer(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	embedded := startNode(t, alone+"?expect=2", "echo ran", "--wait", "0")
 	server := startNode(t, "redis://"+freeAddrs(t, 1)[0], "echo ran", "--wait", "0")

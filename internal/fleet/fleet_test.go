@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) {
 	Main(nil, nil)
 	suite.AllNeedCI()
-	suite.Parallel(8)
+	suite.Parallel(4)
 	os.Exit(m.Run())
 }
 

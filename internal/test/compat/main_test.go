@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 		runChild(dir)
 		return
 	}
-	suite.Parallel(8)
+	suite.Parallel(4)
 
 	var err error
 	if scratch, err = os.MkdirTemp("", "highlander-compat-*"); err != nil {

@@ -65,7 +65,6 @@ func TestCronRollingRestarts(t *testing.T) {
 func onCronServers(t *testing.T, asked, few int, run func(t *testing.T, cfg Config, count int) cron.Counts) {
 	total, labs := asked, max(*labsFlag, 1)
 	if asked == 0 {
-		suite.NeedCI(t)
 		total, labs = few, 1
 	}
 	t.Parallel()

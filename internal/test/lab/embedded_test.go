@@ -336,7 +336,6 @@ func TestHostsWithOnlyAPublicAddressRunOneChild(t *testing.T) {
 }
 
 func TestSlowNameServersCauseNoSecondChild(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		delay time.Duration
@@ -361,7 +360,6 @@ func TestSlowNameServersCauseNoSecondChild(t *testing.T) {
 // As the name of a headless Service whose pods are not ready, or on a host that
 // boots faster than its network.
 func TestNameThatDoesNotResolveYetIsTriedAgain(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for name, silent := range map[string]bool{"no such name": false, "no answer": true} {
 		t.Run(name, func(t *testing.T) {

@@ -10,12 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"highlander/internal/test/suite"
 )
 
 func TestHolderThatRefusesOneNodeForASecondIsKept(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for _, nodes := range []int{2, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -86,7 +83,6 @@ func gapLengths(r Record) (lengths []time.Duration) {
 // As when an address was lent by DHCP and is not lent again. Nobody can reach the
 // holder then: until they have found each other there may be two children.
 func TestHolderWhoseAddressChangesIsFoundAgain(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for name, seed := range map[string]int{"which is the seed": 0, "which is not the seed": 1} {
 		t.Run(name, func(t *testing.T) {
@@ -135,9 +131,6 @@ func TestStartsAndRollingRestartsLeaveNoGapAndNoSecondChild(t *testing.T) {
 	t.Parallel()
 	for name, join := range map[string]string{"join one node": "10.77.0.1", "join all": "10.77.0.1,10.77.0.2,10.77.0.3", "join a DNS name": "all.lab"} {
 		t.Run(name, func(t *testing.T) {
-			if join != "10.77.0.1" {
-				suite.NeedCI(t)
-			}
 			t.Parallel()
 			names := &Names{}
 			names.Set("all.lab", nodeAddr(0), nodeAddr(1), nodeAddr(2))
@@ -161,7 +154,6 @@ func TestStartsAndRollingRestartsLeaveNoGapAndNoSecondChild(t *testing.T) {
 }
 
 func TestIdleClusterHardlyUsesTheNetwork(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	const span = 15 * time.Second
 	for name, dead := range map[string]bool{"all are up": false, "one is dead": true} {

@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) {
 	ChildMain()
 	suite.AllNeedCI()
-	suite.Parallel(16)
+	suite.Parallel(8)
 	// With -race every child would sleep for a second before it exits.
 	os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0")
 	code := m.Run()

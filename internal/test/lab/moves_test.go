@@ -9,15 +9,12 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"highlander/internal/test/suite"
 )
 
 // longEnough is longer than a node takes to start a child that it should not start.
 const longEnough = 7 * time.Second
 
 func TestWaitingNodeWhoseAddressChangesStartsNoChild(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for name, asleep := range map[string]bool{"while it is awake": false, "as it wakes up": true} {
 		t.Run(name, func(t *testing.T) {
@@ -58,7 +55,6 @@ func TestNodeThatStartsBeforeItsNetworkStartsNoChild(t *testing.T) {
 
 // Both the names and the seed take their time.
 func TestSeedThatStartsWhileItsNameIsLookedUpIsFound(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	names := &Names{DeadFirst: true}
 	names.Set("seed.lab", nodeAddr(0))

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
 )
 
 var (
@@ -25,34 +24,25 @@ var (
 // Faults of all kinds, drawn at random, several at a time.
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	faults, labs := 9, 2
-	if suite.CI && !suite.Race {
-		faults, labs = 63, 3 // so each lab has every kind
-	}
+	faults, labs := 63, 3 // so each lab has every kind
 	if *faultsFlag > 0 {
 		faults, labs = *faultsFlag, max(*labsFlag, 1)
-	}
-	onServers := func(t *testing.T) {
-		if *faultsFlag == 0 {
-			suite.NeedCI(t)
-		}
-		t.Parallel()
 	}
 	t.Run("embedded", func(t *testing.T) {
 		t.Parallel()
 		runLabs(t, Config{}, faults, labs)
 	})
 	t.Run("postgres", func(t *testing.T) {
-		onServers(t)
+		t.Parallel()
 		runLabs(t, Config{TTL: serverTTL, Server: PostgreSQL(postgres(t))}, faults, labs)
 	})
 	t.Run("mysql", func(t *testing.T) {
-		onServers(t)
+		t.Parallel()
 		servers.Need(t, "mariadbd")
 		runLabs(t, Config{TTL: serverTTL, Server: MariaDB()}, faults, labs)
 	})
 	t.Run("etcd", func(t *testing.T) {
-		onServers(t)
+		t.Parallel()
 		runLabs(t, Config{TTL: serverTTL, Server: Etcd(etcd.build(t), 3)}, faults, labs)
 	})
 }
@@ -82,7 +72,7 @@ func runLab(t *testing.T, cfg Config, faults int) Record {
 	l := newLab(t, cfg)
 	var log strings.Builder
 	mode, _, _ := strings.Cut(t.Name(), "/labs")
-	fmt.Fprintf(&log, "the same faults again: go test ./internal/test/lab -run '%s' -timeout 0 -faults %d -seed %d\n", mode, faults, cfg.Seed)
+	fmt.Fprintf(&log, "the same faults again: go test -tags ci ./internal/test/lab -run '%s' -timeout 0 -faults %d -seed %d\n", mode, faults, cfg.Seed)
 	kinds := slices.DeleteFunc(slices.Clone(Kinds), func(k Kind) bool { return k.hitsServer() && cfg.Server.Nodes == 0 })
 	if *faultsFlag > 0 && canThrottle() == nil { // they slow down a machine that other tests share
 		kinds = append(kinds, Starvations...)

@@ -22,7 +22,6 @@ func canThrottle() error {
 
 // With a long patience, neither the guard nor the other nodes give the holder up.
 func TestStarvedHolderKeepsItsCommand(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for kind, how := range map[Kind]func(*Node) (func() error, error){Throttle: (*Node).Throttle, Exhaust: (*Node).Exhaust} {
 		t.Run(string(kind), func(t *testing.T) {
@@ -52,7 +51,6 @@ func TestStarvedHolderKeepsItsCommand(t *testing.T) {
 
 // The connection that showed the machine to be there must not stand in for it any longer.
 func TestPatienceEndsWhenTheMachineOfASlowNodeBecomesUnreachable(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	d := newEmbeddedLab(t, Config{Nodes: 2}, "join=10.77.0.1&patience=1h")
 	d.start(d.Nodes...)

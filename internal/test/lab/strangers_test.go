@@ -7,14 +7,11 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"highlander/internal/test/suite"
 )
 
 // Each of these mistakes would give the wrong node a cluster and a child of its
 // own, were nobody told.
 func TestNodeThatJoinsWithAMistakeIsToldSo(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		params   string

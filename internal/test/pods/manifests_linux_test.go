@@ -14,7 +14,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Parallel(16)
+	suite.Parallel(8)
 	os.Exit(m.Run())
 }
 

@@ -45,7 +45,7 @@ func main() {
 // An owner publishes a checkout with the commands that publish prints, and
 // somebody else gets the modules from a proxy and uses them.
 func TestPublishedModulesCanBeUsed(t *testing.T) {
-	suite.NeedCI(t)
+	suite.NeedSoak(t)
 	// The path is new each time, as Go keeps what it downloaded once.
 	host := fmt.Sprintf("example.com/test%d", time.Now().UnixNano())
 	module := host + "/highlander"

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	suite.AllNeedCI()
-	suite.Parallel(16)
+	suite.Parallel(8)
 	os.Exit(m.Run())
 }
 

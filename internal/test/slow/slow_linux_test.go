@@ -39,7 +39,6 @@ func forHolders(t *testing.T, params string, test func(t *testing.T, holder, sta
 // Each replica has a tenth of a CPU, and the child has 100 goroutines that compute. The holder
 // then takes seconds to answer.
 func TestThrottledReplicasRunOneChild(t *testing.T) {
-	suite.NeedCI(t)
 	t.Parallel()
 	for i, name := range []string{"coordinator", "follower"} {
 		t.Run(name, func(t *testing.T) {

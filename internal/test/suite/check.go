@@ -73,13 +73,13 @@ func Need(t testing.TB, thing string, err error) {
 func Seeds() uint64 {
 	switch {
 	case Race:
-		return 50
+		return 200
 	case Soak:
-		return 25000
+		return 100_000
 	case CI:
-		return 1500
+		return 2500
 	}
-	return 250
+	return 500
 }
 
 // Parallel lets the given number of tests run at once, unless -parallel is set. TestMain calls it

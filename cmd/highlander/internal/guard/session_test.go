@@ -78,7 +78,7 @@ func (s leaseStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 // caller.
 func (s *leaseServer) asked(t testing.TB) net.Conn {
 	t.Helper()
-	s.ln.SetDeadline(time.Now().Add(suite.Timeout))
+	suite.Must(t, s.ln.SetDeadline(time.Now().Add(suite.Timeout)))
 	conn, err := s.ln.Accept()
 	if err != nil {
 		t.Fatalf("nobody ends the session: %v", err)
