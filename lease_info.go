@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // LeaseInfo describes the lease under which a child runs.
@@ -94,7 +94,7 @@ func (i LeaseInfo) checkpointer() (Checkpointer, error) {
 		return nil, fmt.Errorf("the context is not that of a child: %w", ErrNotHeld)
 	}
 	if i.ofJob {
-		if lease, ok := i.lease.(child.JobCheckpointer); ok {
+		if lease, ok := i.lease.(lease.JobCheckpointer); ok {
 			return jobCheckpoint{lease}, nil
 		}
 		return nil, fmt.Errorf("this cluster has no checkpoint for the runs of a job (its lease is a %T): %w", i.lease, errors.ErrUnsupported)

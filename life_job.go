@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // This file has what a singleton does for a scheduled job of package cron: see [child.Job].
@@ -18,7 +19,7 @@ func (l *life) jobContext(info LeaseInfo) context.Context {
 		CheckEligibility: l.checkEligibilityForRun,
 		ReportRun:        func(end child.RunEnd) { l.noteRunEnd(info.held, end) },
 	}
-	if pinner, ok := info.lease.(child.Pinner); ok {
+	if pinner, ok := info.lease.(lease.Pinner); ok {
 		control.Pinner = pinner
 	}
 
@@ -38,14 +39,14 @@ func (s *Singleton) checkEligibilityForRun(ctx context.Context) error {
 	return nil
 }
 
-// unpinnable stands in for a lease that is no [child.Pinner].
+// unpinnable stands in for a lease that is no [lease.Pinner].
 type unpinnable struct{}
 
 func (unpinnable) Pin() bool { return true }
 func (unpinnable) Unpin()    {}
 
 // jobCheckpoint is the second checkpoint of a lease.
-type jobCheckpoint struct{ lease child.JobCheckpointer }
+type jobCheckpoint struct{ lease lease.JobCheckpointer }
 
 func (c jobCheckpoint) Save(ctx context.Context, data []byte) error {
 	return c.lease.SaveForJob(ctx, data)

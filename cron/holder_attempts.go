@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // startAttempt starts the attempt that has been saved. No other node will start it, so it starts
 // even during a shutdown.
 func (h *holder) startAttempt(ctx context.Context) error {
-	if !child.IsHeld(h.lease) || h.runCtx.Err() != nil {
+	if !lease.IsHeld(h.lease) || h.runCtx.Err() != nil {
 		return cmp.Or(h.leaveRun(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
 	}
 	if len(h.attempts) == 0 && !h.pin() {

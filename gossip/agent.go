@@ -16,7 +16,7 @@ import (
 type agent struct {
 	c             *Cluster
 	node          *coordinator.Node
-	leases        map[uint64]*lease                    // by claim number
+	leases        map[uint64]*clusterLease             // by claim number
 	results       map[uint64]chan<- coordinator.Result // by Seq; each has room for its result
 	links         map[coordinator.Stream]*link
 	checks        map[string]*check // that are running, by the name of the node
@@ -63,7 +63,7 @@ func newAgent(c *Cluster, self coordinator.Peer) *agent {
 	now := boottime.Now()
 	a := &agent{
 		c: c, node: coordinator.New(self, now, c.cfg.peerTimeout), turnBegan: now, turnEnded: now,
-		leases: map[uint64]*lease{}, links: map[coordinator.Stream]*link{}, checks: map[string]*check{},
+		leases: map[uint64]*clusterLease{}, links: map[coordinator.Stream]*link{}, checks: map[string]*check{},
 		results:    map[uint64]chan<- coordinator.Result{},
 		starvation: &starvation{log: c.log, patience: c.cfg.Patience, running: &c.running}, slowReminders: map[string]*reminder{},
 		quit: make(chan struct{}), stopped: make(chan struct{}), wake: make(chan struct{}, 1),

@@ -8,15 +8,15 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	leases "highlander/internal/lease"
+	"highlander/internal/lease"
 	"highlander/internal/test/suite"
 )
 
 // Acquire must return the lease though it is lost already. Otherwise it would return
 // ErrClosed, and the singleton would end.
 func TestLeaseIsGrantedBeforeItIsLost(t *testing.T) {
-	l := &lease{granted: make(chan struct{}), Ending: leases.NewEnding()}
-	a := &agent{c: &Cluster{log: slog.Default()}, leases: map[uint64]*lease{1: l}}
+	l := &clusterLease{granted: make(chan struct{}), Ending: lease.NewEnding()}
+	a := &agent{c: &Cluster{log: slog.Default()}, leases: map[uint64]*clusterLease{1: l}}
 	claim := []coordinator.Claim{{Number: 1, ID: "id", Token: 7}}
 	a.carryOut(coordinator.Ready{Granted: claim, Lost: claim})
 	if l.Token() != 7 || !errors.Is(l.Err(), highlander.ErrConflict) {

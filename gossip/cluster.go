@@ -30,7 +30,7 @@ import (
 	"highlander"
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/async"
-	leases "highlander/internal/lease"
+	"highlander/internal/lease"
 	"highlander/internal/nodename"
 	"highlander/internal/placement"
 	"highlander/internal/release"
@@ -258,7 +258,7 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	l := &lease{agent: c.agent, granted: make(chan struct{}), Ending: leases.NewEnding(), onMove: opts.OnMove}
+	l := &clusterLease{agent: c.agent, granted: make(chan struct{}), Ending: lease.NewEnding(), onMove: opts.OnMove}
 	if !c.agent.do(func() {
 		l.number = c.agent.node.AcquirePlaced(id, opts.Meta, opts.Placement)
 		c.agent.leases[l.number] = l

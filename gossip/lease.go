@@ -11,16 +11,15 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/child"
-	leases "highlander/internal/lease"
+	"highlander/internal/lease"
 )
 
 // messageBuffer is how many messages a lease keeps until they are received.
 const messageBuffer = 8
 
-// lease is a call of Acquire, and the lease that it returns.
-type lease struct {
-	leases.Ending
+// clusterLease is a call of Acquire, and the lease that it returns.
+type clusterLease struct {
+	lease.Ending
 	agent   *agent
 	number  uint64 // of the claim; only the agent's goroutine uses it
 	token   atomic.Uint64
@@ -35,22 +34,22 @@ type lease struct {
 }
 
 var (
-	_ highlander.Lease           = (*lease)(nil)
-	_ highlander.Checkpointer    = (*lease)(nil)
-	_ child.JobCheckpointer      = (*lease)(nil)
-	_ highlander.ConditionSetter = (*lease)(nil)
-	_ highlander.MessageReceiver = (*lease)(nil)
-	_ child.Pinner               = (*lease)(nil)
+	_ highlander.Lease           = (*clusterLease)(nil)
+	_ highlander.Checkpointer    = (*clusterLease)(nil)
+	_ lease.JobCheckpointer      = (*clusterLease)(nil)
+	_ highlander.ConditionSetter = (*clusterLease)(nil)
+	_ highlander.MessageReceiver = (*clusterLease)(nil)
+	_ lease.Pinner               = (*clusterLease)(nil)
 )
 
 // Token returns the fencing token.
-func (l *lease) Token() uint64 { return l.token.Load() }
+func (l *clusterLease) Token() uint64 { return l.token.Load() }
 
 // Expires returns the zero time: the lease does not run out.
-func (l *lease) Expires() time.Time { return time.Time{} }
+func (l *clusterLease) Expires() time.Time { return time.Time{} }
 
 // Release does not wait until the coordinator has heard of it. It may be called again.
-func (l *lease) Release(context.Context) error {
+func (l *clusterLease) Release(context.Context) error {
 	l.agent.do(func() { // after Close there is nothing to release
 		if l.agent.leases[l.number] == l {
 			l.agent.node.Release(l.number)
@@ -63,7 +62,7 @@ func (l *lease) Release(context.Context) error {
 
 // grant lets Acquire return the lease. For a lease that was granted already it only sets a
 // higher token, as after a netsplit.
-func (l *lease) grant(c coordinator.Claim) {
+func (l *clusterLease) grant(c coordinator.Claim) {
 	if l.token.Swap(c.Token) == 0 {
 		l.inheritedFailure = c.Condition.Failure
 		close(l.granted)
@@ -71,30 +70,30 @@ func (l *lease) grant(c coordinator.Claim) {
 }
 
 // SetCondition implements highlander.ConditionSetter.
-func (l *lease) SetCondition(condition highlander.Condition) {
+func (l *clusterLease) SetCondition(condition highlander.Condition) {
 	l.agent.post(func() { l.agent.node.SetCondition(l.number, condition) })
 }
 
 // InheritedFailure returns the last failure of the id when the lease began.
-func (l *lease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
+func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
-// Pin implements [child.Pinner].
-func (l *lease) Pin() bool {
+// Pin implements [lease.Pinner].
+func (l *clusterLease) Pin() bool {
 	var pinned bool
 	return l.agent.do(func() { pinned = l.agent.node.Pin(l.number) }) && pinned
 }
 
-// Unpin implements [child.Pinner].
-func (l *lease) Unpin() { l.agent.post(func() { l.agent.node.Unpin(l.number) }) }
+// Unpin implements [lease.Pinner].
+func (l *clusterLease) Unpin() { l.agent.post(func() { l.agent.node.Unpin(l.number) }) }
 
 // Messages implements highlander.MessageReceiver.
-func (l *lease) Messages() <-chan string {
+func (l *clusterLease) Messages() <-chan string {
 	l.makeMessages.Do(func() { l.messages = make(chan string, messageBuffer) })
 	return l.messages
 }
 
 // deliver passes a message on, unless it is a repetition or the buffer is full.
-func (l *lease) deliver(note coordinator.Note) {
+func (l *clusterLease) deliver(note coordinator.Note) {
 	if note == l.lastNote {
 		return
 	}
@@ -110,23 +109,25 @@ func (l *lease) deliver(note coordinator.Note) {
 // is one. The checkpoint is kept in memory: each side of a netsplit has its own, and it is lost when
 // all nodes stop. The error matches errors.ErrUnsupported if the coordinator runs a release
 // without checkpoints.
-func (l *lease) Save(ctx context.Context, data []byte) error {
-	return l.save(ctx, child.MainSlot, data)
+func (l *clusterLease) Save(ctx context.Context, data []byte) error {
+	return l.save(ctx, lease.MainSlot, data)
 }
 
 // Load implements highlander.Checkpointer, with the limits of Save.
-func (l *lease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, child.MainSlot) }
+func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, lease.MainSlot) }
 
-// SaveForJob implements [child.JobCheckpointer], with the limits of Save. The error also matches
+// SaveForJob implements [lease.JobCheckpointer], with the limits of Save. The error also matches
 // [errors.ErrUnsupported] if the coordinator runs release 0.2.
-func (l *lease) SaveForJob(ctx context.Context, data []byte) error {
-	return l.save(ctx, child.JobSlot, data)
+func (l *clusterLease) SaveForJob(ctx context.Context, data []byte) error {
+	return l.save(ctx, lease.JobSlot, data)
 }
 
-// LoadForJob implements [child.JobCheckpointer], with the limits of SaveForJob.
-func (l *lease) LoadForJob(ctx context.Context) ([]byte, error) { return l.load(ctx, child.JobSlot) }
+// LoadForJob implements [lease.JobCheckpointer], with the limits of SaveForJob.
+func (l *clusterLease) LoadForJob(ctx context.Context) ([]byte, error) {
+	return l.load(ctx, lease.JobSlot)
+}
 
-func (l *lease) save(ctx context.Context, slot child.Slot, data []byte) error {
+func (l *clusterLease) save(ctx context.Context, slot lease.Slot, data []byte) error {
 	if err := highlander.ValidateCheckpoint(data); err != nil {
 		return fmt.Errorf("save checkpoint: %w", err)
 	}
@@ -137,7 +138,7 @@ func (l *lease) save(ctx context.Context, slot child.Slot, data []byte) error {
 	return nil
 }
 
-func (l *lease) load(ctx context.Context, slot child.Slot) ([]byte, error) {
+func (l *clusterLease) load(ctx context.Context, slot lease.Slot) ([]byte, error) {
 	data, err := l.request(ctx, func() uint64 { return l.agent.node.Load(l.number, slot) })
 	if err != nil {
 		return nil, fmt.Errorf("load checkpoint: %w", err)
@@ -149,7 +150,7 @@ func (l *lease) load(ctx context.Context, slot child.Slot) ([]byte, error) {
 }
 
 // request calls start on the agent's goroutine, and waits for the result of the request.
-func (l *lease) request(ctx context.Context, start func() (seq uint64)) ([]byte, error) {
+func (l *clusterLease) request(ctx context.Context, start func() (seq uint64)) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

@@ -132,7 +132,7 @@ func oddIDs(s *script) {
 	for i, id := range oddIDList() {
 		waiters = append(waiters, s.start(s.nodes[i%3], id))
 	}
-	var leases []*lease
+	var leases []*checkedLease
 	for _, w := range waiters { // all are held at once, so no two may share a lease
 		leases = append(leases, w.lease())
 	}
@@ -171,7 +171,7 @@ func manyIDs(s *script) {
 	for i := range count {
 		first = append(first, s.start(s.nodes[i%3], fmt.Sprint("id", i)))
 	}
-	var leases []*lease
+	var leases []*checkedLease
 	for i, w := range first {
 		leases = append(leases, w.lease())
 		next = append(next, s.start(s.nodes[(i+1)%3], fmt.Sprint("id", i)))

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // preemptionTime is enough for any cluster to ask for a move that is due. In a check that expects
@@ -14,7 +14,7 @@ const preemptionTime = 2 * time.Second
 
 // placedLease is a lease with a channel that is closed when its holder is asked to move.
 type placedLease struct {
-	*lease
+	*checkedLease
 	asked chan struct{}
 }
 
@@ -56,11 +56,11 @@ func (s *script) needPolicy() {
 	s.t.Helper()
 	l := s.acquire(s.nodes[0], "policy")
 	s.release(l)
-	need[child.Pinner](s, l.Lease)
+	need[lease.Pinner](s, l.Lease)
 }
 
 // releaseAsFailed releases a lease whose child has failed too often.
-func (s *script) releaseAsFailed(l *lease) {
+func (s *script) releaseAsFailed(l *checkedLease) {
 	s.t.Helper()
 	need[highlander.ConditionSetter](s, l.Lease).SetCondition(highlander.Condition{Reason: highlander.ReasonFailed})
 	s.release(l)
@@ -74,7 +74,7 @@ func place(s *script) {
 	s.awaitNext("id", b)
 	usual := s.startPlaced(c, "id", highlander.Placement{Priority: 1})
 	s.awaitNext("id", c)
-	s.staysHeld(l.lease, goesLast, usual)
+	s.staysHeld(l.checkedLease, goesLast, usual)
 	s.expectNoMove(l, 0, "a node that may not preempt it")
 
 	goesLast.cancel(errEnough)
@@ -82,8 +82,8 @@ func place(s *script) {
 	preempts := s.startPlaced(b, "id", highlander.Placement{Priority: 2, PreemptAfter: time.Millisecond})
 	s.awaitNext("id", b)
 	s.awaitMove(l, "a higher priority")
-	s.staysHeld(l.lease, usual, preempts)
-	s.release(l.lease)
+	s.staysHeld(l.checkedLease, usual, preempts)
+	s.release(l.checkedLease)
 	s.eachHasItsTurn(usual, preempts)
 }
 
@@ -103,9 +103,9 @@ func preemptOnlyAsNext(s *script) {
 
 func pinLease(s *script) {
 	a, b := s.nodes[0], s.nodes[1]
-	pin := func(id string) (placedLease, child.Pinner) {
+	pin := func(id string) (placedLease, lease.Pinner) {
 		l := s.acquirePlaced(a, id, highlander.Placement{})
-		pinner := need[child.Pinner](s, l.Lease)
+		pinner := need[lease.Pinner](s, l.Lease)
 		if !pinner.Pin() {
 			s.t.Fatal("Pin refuses a lease that nobody has asked for")
 		}
@@ -134,7 +134,7 @@ func inheritDemotion(s *script) {
 	failing := s.acquirePlaced(a, "id", preferred)
 	holder := s.startPlaced(b, "id", highlander.Placement{})
 	s.awaitNext("id", b)
-	s.releaseAsFailed(failing.lease)
+	s.releaseAsFailed(failing.checkedLease)
 	holder.lease()
 	s.gone(a)
 	s.close(a)
@@ -151,7 +151,7 @@ func leaveOutFailingID(s *script) {
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	spread := highlander.Placement{Spread: true}
 	for _, id := range []string{"failing-1", "failing-2", "failing-3"} {
-		s.releaseAsFailed(s.acquirePlaced(b, id, spread).lease)
+		s.releaseAsFailed(s.acquirePlaced(b, id, spread).checkedLease)
 		s.acquirePlaced(a, id, spread)
 	}
 	s.acquirePlaced(c, "healthy-1", spread)

@@ -5,28 +5,28 @@ import (
 	"errors"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
-var _ child.JobCheckpointer = (*claim)(nil)
+var _ lease.JobCheckpointer = (*claim)(nil)
 
 // Save implements highlander.Checkpointer.
 func (cl *claim) Save(ctx context.Context, data []byte) error {
-	return cl.save(ctx, child.MainSlot, data)
+	return cl.save(ctx, lease.MainSlot, data)
 }
 
 // Load implements highlander.Checkpointer.
-func (cl *claim) Load(ctx context.Context) ([]byte, error) { return cl.load(ctx, child.MainSlot) }
+func (cl *claim) Load(ctx context.Context) ([]byte, error) { return cl.load(ctx, lease.MainSlot) }
 
-// SaveForJob implements [child.JobCheckpointer].
+// SaveForJob implements [lease.JobCheckpointer].
 func (cl *claim) SaveForJob(ctx context.Context, data []byte) error {
-	return cl.save(ctx, child.JobSlot, data)
+	return cl.save(ctx, lease.JobSlot, data)
 }
 
-// LoadForJob implements [child.JobCheckpointer].
-func (cl *claim) LoadForJob(ctx context.Context) ([]byte, error) { return cl.load(ctx, child.JobSlot) }
+// LoadForJob implements [lease.JobCheckpointer].
+func (cl *claim) LoadForJob(ctx context.Context) ([]byte, error) { return cl.load(ctx, lease.JobSlot) }
 
-func (cl *claim) save(ctx context.Context, slot child.Slot, data []byte) error {
+func (cl *claim) save(ctx context.Context, slot lease.Slot, data []byte) error {
 	if err := highlander.ValidateCheckpoint(data); err != nil {
 		return err
 	}
@@ -36,13 +36,13 @@ func (cl *claim) save(ctx context.Context, slot child.Slot, data []byte) error {
 	})
 }
 
-func (cl *claim) load(ctx context.Context, slot child.Slot) (data []byte, err error) {
+func (cl *claim) load(ctx context.Context, slot lease.Slot) (data []byte, err error) {
 	err = cl.useCheckpoint(ctx, func(r *record) { data = r.checkpoint(slot) })
 	return data, err
 }
 
 // checkpoint returns a copy of a checkpoint, or nil if it is empty.
-func (r *record) checkpoint(slot child.Slot) []byte {
+func (r *record) checkpoint(slot lease.Slot) []byte {
 	return append([]byte(nil), r.checkpoints[slot]...)
 }
 

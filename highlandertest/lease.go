@@ -7,18 +7,17 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
-	ending "highlander/internal/lease"
+	"highlander/internal/lease"
 	"highlander/internal/placement"
 )
 
 // claim is one Acquire: it waits, then holds, then has ended. It is also the
 // Lease that Acquire returns. Its fields are guarded by node.cluster.mu.
 type claim struct {
-	ending.Ending // finished when the claim has ended, or is about to
-	node          *node
-	id            string
-	opts          highlander.AcquireOptions
+	lease.Ending // finished when the claim has ended, or is about to
+	node         *node
+	id           string
+	opts         highlander.AcquireOptions
 
 	granted chan struct{} // closed when the claim gets the lease
 	token   uint64        // 0 while the claim waits
@@ -46,7 +45,7 @@ var (
 	_ highlander.Checkpointer    = (*claim)(nil)
 	_ highlander.ConditionSetter = (*claim)(nil)
 	_ highlander.MessageReceiver = (*claim)(nil)
-	_ child.Pinner               = (*claim)(nil)
+	_ lease.Pinner               = (*claim)(nil)
 )
 
 // messageBuffer is how many messages wait for a holder.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	ending "highlander/internal/lease"
+	"highlander/internal/lease"
 	"highlander/internal/placement"
 )
 
@@ -65,7 +65,7 @@ func (n *node) Acquire(ctx context.Context, id string, opts highlander.AcquireOp
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	c, cl := n.cluster, &claim{Ending: ending.NewEnding(), node: n, id: id, opts: opts, granted: make(chan struct{}), queuedAt: time.Now()}
+	c, cl := n.cluster, &claim{Ending: lease.NewEnding(), node: n, id: id, opts: opts, granted: make(chan struct{}), queuedAt: time.Now()}
 	c.mu.Lock()
 	if !n.closed {
 		c.claims[id] = append(c.claims[id], cl)

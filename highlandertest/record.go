@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // record is what one side of the network remembers of an id.
@@ -22,7 +22,7 @@ type record struct {
 	failures int
 	failure  *highlander.Failure // the last one that any holder has reported
 
-	checkpoints [child.NumSlots]string
+	checkpoints [lease.NumSlots]string
 	usedBy      uint64 // the token of the last holder that has saved or loaded
 }
 
@@ -165,7 +165,7 @@ func (n *node) statusOf(id string) (status highlander.IDStatus, listed bool) {
 	if r == nil {
 		return status, false
 	}
-	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.failures, Checkpoint: r.checkpoint(child.MainSlot)}
+	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.failures, Checkpoint: r.checkpoint(lease.MainSlot)}
 	if r.failure != nil && !r.failure.Time.IsZero() {
 		status.Failure = r.failure
 	}

@@ -26,14 +26,14 @@ type script struct {
 	waits   sync.WaitGroup            // for Acquires, and in the end for Closes
 
 	mu     sync.Mutex
-	newest map[string]*lease // by id: the last one that was given out
+	newest map[string]*checkedLease // by id: the last one that was given out
 }
 
 // newScript starts a script without nodes. In the end it waits for all Acquires and closes the
 // nodes.
 func newScript(t *testing.T, f Fixture) *script {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	s := &script{t: t, ctx: ctx, fixture: f, names: map[string]bool{}, newest: map[string]*lease{}}
+	s := &script{t: t, ctx: ctx, fixture: f, names: map[string]bool{}, newest: map[string]*checkedLease{}}
 	t.Cleanup(func() {
 		cancel()
 		s.waits.Wait()
@@ -76,26 +76,26 @@ func (s *script) close(node highlander.Cluster) {
 	}
 }
 
-// lease is a lease that a node was given.
-type lease struct {
+// checkedLease is a lease that a node was given.
+type checkedLease struct {
 	highlander.Lease
 	id, meta string
 	node     highlander.Cluster
 	over     time.Time // when the script has ended it, or its node; zero before
 }
 
-func (l *lease) String() string {
+func (l *checkedLease) String() string {
 	return fmt.Sprintf("lease of %q at %s with token %d", l.id, l.node.Node(), l.Token())
 }
 
 // acquireNow calls Acquire, and checks that nobody else has the lease. It may be called from
 // any goroutine.
-func (s *script) acquireNow(ctx context.Context, node highlander.Cluster, id string, opts highlander.AcquireOptions) (*lease, error) {
+func (s *script) acquireNow(ctx context.Context, node highlander.Cluster, id string, opts highlander.AcquireOptions) (*checkedLease, error) {
 	given, err := node.Acquire(ctx, id, opts)
 	if err != nil {
 		return nil, fmt.Errorf("%s.Acquire(%.99q): %w", node.Node(), id, err)
 	}
-	l := &lease{Lease: given, id: id, meta: opts.Meta, node: node}
+	l := &checkedLease{Lease: given, id: id, meta: opts.Meta, node: node}
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +108,7 @@ func (s *script) acquireNow(ctx context.Context, node highlander.Cluster, id str
 
 // mayFollow checks that a lease was not given out before the last one was over. The child of a
 // lease that is lost may need all the time until it has run out.
-func (s *script) mayFollow(last, next *lease, now time.Time) {
+func (s *script) mayFollow(last, next *checkedLease, now time.Time) {
 	over := last.over
 	if over.IsZero() {
 		over = last.Expires()
@@ -124,7 +124,7 @@ func (s *script) mayFollow(last, next *lease, now time.Time) {
 }
 
 // release releases a lease. It may be called from any goroutine.
-func (s *script) release(l *lease) {
+func (s *script) release(l *checkedLease) {
 	s.t.Helper()
 	s.mu.Lock()
 	if l.over.IsZero() {
@@ -141,7 +141,7 @@ type waiter struct {
 	s      *script
 	cancel context.CancelCauseFunc
 	done   chan struct{} // closed when Acquire has returned; then the fields below are valid
-	got    *lease
+	got    *checkedLease
 	err    error
 }
 
@@ -157,13 +157,13 @@ func (s *script) start(node highlander.Cluster, id string) *waiter {
 }
 
 // acquire acquires a lease that is free, or about to be.
-func (s *script) acquire(node highlander.Cluster, id string) *lease {
+func (s *script) acquire(node highlander.Cluster, id string) *checkedLease {
 	s.t.Helper()
 	return s.start(node, id).lease()
 }
 
 // lease waits until the waiter has the lease.
-func (w *waiter) lease() *lease {
+func (w *waiter) lease() *checkedLease {
 	w.s.t.Helper()
 	<-w.done
 	w.s.must(w.err)
@@ -180,7 +180,7 @@ func (w *waiter) failsWith(want error) {
 }
 
 // staysHeld checks that a lease outlasts some traffic, and that the others go on waiting.
-func (s *script) staysHeld(l *lease, waiters ...*waiter) {
+func (s *script) staysHeld(l *checkedLease, waiters ...*waiter) {
 	s.t.Helper()
 	s.traffic()
 	s.isHeld(l)
@@ -222,7 +222,7 @@ func (s *script) eachHasItsTurn(waiters ...*waiter) {
 }
 
 // isHeld checks that a lease is held now, and ends within the TTL, or not at all if leases last.
-func (s *script) isHeld(l *lease) {
+func (s *script) isHeld(l *checkedLease) {
 	s.t.Helper()
 	ends := l.Expires()
 	left := time.Until(ends)
@@ -240,7 +240,7 @@ func (s *script) isHeld(l *lease) {
 }
 
 // isClosed checks that a lease is done with ErrClosed.
-func (s *script) isClosed(l *lease) {
+func (s *script) isClosed(l *checkedLease) {
 	s.t.Helper()
 	select {
 	case <-l.Done():
@@ -265,7 +265,7 @@ func (s *script) awaitNext(id string, next highlander.Cluster) {
 }
 
 // see waits until all nodes see these leases, in Holders and with Lookup.
-func (s *script) see(leases ...*lease) {
+func (s *script) see(leases ...*checkedLease) {
 	s.t.Helper()
 	s.allSee(fmt.Sprintf("who has %d ids", len(leases)), func(viewer highlander.Cluster) error {
 		holders, err := viewer.Holders(s.ctx)

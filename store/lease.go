@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
 	"highlander/internal/lease"
 	"highlander/store/internal/leasing"
 )
@@ -37,7 +36,7 @@ var (
 	_ highlander.ConditionSetter = (*clusterLease)(nil)
 	_ highlander.Checkpointer    = (*clusterLease)(nil)
 	_ highlander.MessageReceiver = (*clusterLease)(nil)
-	_ child.Pinner               = (*clusterLease)(nil)
+	_ lease.Pinner               = (*clusterLease)(nil)
 )
 
 // messageBuffer is how many messages wait for a holder.
@@ -77,14 +76,14 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
-// Pin implements [child.Pinner].
+// Pin implements [lease.Pinner].
 func (l *clusterLease) Pin() bool {
 	var pinned bool
 	err := l.cluster.call(func() { pinned = l.cluster.node.Pin(l.claim) })
 	return err == nil && pinned
 }
 
-// Unpin implements [child.Pinner].
+// Unpin implements [lease.Pinner].
 func (l *clusterLease) Unpin() {
 	c := l.cluster
 	c.post(c.ctx, func() { c.node.Unpin(l.claim) })

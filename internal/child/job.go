@@ -3,6 +3,8 @@ package child
 import (
 	"context"
 	"time"
+
+	"highlander/internal/lease"
 )
 
 // Job is a Service that does its work in runs, and is idle between them. It keeps its state in the
@@ -16,7 +18,7 @@ type Job interface {
 // Control is what a singleton gives a Job beyond the LeaseInfo.
 type Control struct {
 	State Checkpointer // the checkpoint of the id
-	Pinner
+	lease.Pinner
 
 	// CheckEligibility returns an [IneligibleError] if this node must not start a run. Calls must
 	// not overlap, nor outlast the Job.
@@ -30,16 +32,6 @@ type Control struct {
 type Checkpointer interface {
 	Save(ctx context.Context, data []byte) error
 	Load(ctx context.Context) ([]byte, error)
-}
-
-// Pinner is an optional interface of a lease that can be kept from moving for a time.
-type Pinner interface {
-	// Pin keeps placement from moving the lease until Unpin; an operator still can. It reports
-	// false, and does nothing, if the holder has been asked to move already.
-	Pin() bool
-
-	// Unpin lets placement move the lease again.
-	Unpin()
 }
 
 type controlKey struct{}

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"strings"
 	"time"
+
+	"highlander/internal/lease"
 )
 
 // Line ties a scheduled job to the set of jobs that serves it, such as a crontab. The set puts it
@@ -13,7 +15,7 @@ import (
 // The job's holder calls the methods, from one goroutine at a time.
 type Line[J any] interface {
 	// Pinner is pinned while the job has a run, and keeps the whole set from moving.
-	Pinner
+	lease.Pinner
 
 	// Terms returns what the set asks of the job now. It may be called concurrently.
 	Terms() Terms[J]

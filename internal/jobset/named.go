@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 const (
@@ -59,8 +60,8 @@ func (n nameService) Serve(ctx context.Context) error {
 
 // nameLease is the tenure of a named set.
 type nameLease struct {
-	child.Pinner
+	lease.Pinner
 	lease highlander.LeaseInfo
 }
 
-func (n nameLease) lasts() bool { return child.IsHeld(n.lease) }
+func (n nameLease) lasts() bool { return lease.IsHeld(n.lease) }

@@ -8,6 +8,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // term is the time during which this node serves the jobs: one lease of the name, or all of
@@ -26,7 +27,7 @@ type term struct {
 
 // tenure is the right to start ticks.
 type tenure interface {
-	child.Pinner
+	lease.Pinner
 	lasts() bool
 }
 

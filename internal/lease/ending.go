@@ -1,4 +1,5 @@
-// Package lease implements the end of a lease, for all clusters.
+// Package lease has what the leases of all clusters share beyond the public API: their optional
+// interfaces for scheduled jobs, and how they end.
 package lease
 
 import "context"

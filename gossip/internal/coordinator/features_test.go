@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // features adds placement and checkpoints to a run. Each holder loads both checkpoints, and then
@@ -22,8 +22,8 @@ type features struct {
 
 	calls     map[callKey]call
 	saved     int
-	confirmed map[string]call   // by record, the last save that was confirmed
-	loadedBy  map[string]*lease // by record, the last lease that has loaded
+	confirmed map[string]call      // by record, the last save that was confirmed
+	loadedBy  map[string]*simLease // by record, the last lease that has loaded
 	loads     int
 }
 
@@ -35,8 +35,8 @@ type callKey struct {
 // call is a Load or a Save.
 type call struct {
 	id     string
-	slot   child.Slot
-	lease  *lease
+	slot   lease.Slot
+	lease  *simLease
 	value  int // zero for a Load
 	at     time.Duration
 	deaths int  // how many processes had ended by then
@@ -48,7 +48,7 @@ func (c call) record() string { return recordID(c.id, c.slot) }
 func withFeatures(r *run, seed uint64) *features {
 	f := &features{
 		run: r, random: rand.New(rand.NewPCG(seed, 3)), mixed: seed%4 == 0,
-		calls: map[callKey]call{}, confirmed: map[string]call{}, loadedBy: map[string]*lease{},
+		calls: map[callKey]call{}, confirmed: map[string]call{}, loadedBy: map[string]*simLease{},
 	}
 	r.features = f
 	r.onReady = f.handleReady
@@ -77,7 +77,7 @@ func (f *features) handleReady(p *process, r Ready) {
 	}
 	for _, c := range r.Granted {
 		if l := p.wants[c.ID]; !p.basic && l != nil && l.granted == f.now {
-			for slot := range child.NumSlots {
+			for slot := range lease.NumSlots {
 				f.begin(p, call{id: c.ID, slot: slot, lease: l})
 			}
 		}
@@ -91,7 +91,7 @@ func (f *features) handleReady(p *process, r Ready) {
 }
 
 // whileHeld calls do a little later, if p still has the lease and the run is not about to end.
-func (f *features) whileHeld(p *process, id string, l *lease, do func()) {
+func (f *features) whileHeld(p *process, id string, l *simLease, do func()) {
 	f.after(time.Duration(f.random.IntN(1<<f.random.IntN(11)))*ms, func() {
 		p.run(func() {
 			if l != nil && p.wants[id] == l && f.now < endAt-10*sec {
@@ -179,7 +179,7 @@ func (f *features) checkEnd() {
 
 	for _, id := range f.ids {
 		for _, p := range f.processes() {
-			for slot := range child.NumSlots {
+			for slot := range lease.NumSlots {
 				first, key := f.processes()[0], recordID(id, slot)
 				if r, other := p.node.table.get(key), first.node.table.get(key); !r.equal(other) {
 					f.violation("%s has the record %+v, and %s has %+v", p.name, r, first.name, other)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // fleet is a scenario with many ids. Its processes release an id when they are asked to, and then
@@ -20,7 +20,7 @@ type fleet struct {
 	moves      int
 	split      bool
 	stubborn   bool       // holders ignore requests to move
-	slot       child.Slot // of saves and loads
+	slot       lease.Slot // of saves and loads
 }
 
 func newFleet(t *testing.T, hosts int) *fleet {
@@ -89,7 +89,7 @@ func (f *fleet) handleReady(p *process, r Ready) {
 }
 
 func (f *fleet) claim(p *process, id string, placement highlander.Placement) {
-	p.wants[id] = &lease{number: p.node.AcquirePlaced(id, "", placement)}
+	p.wants[id] = &simLease{number: p.node.AcquirePlaced(id, "", placement)}
 }
 
 // acquire makes p want ids, and lets a moment pass.

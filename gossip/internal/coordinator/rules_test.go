@@ -58,7 +58,7 @@ func (s *scenario) node(others ...*process) *process {
 
 func (s *scenario) want(all ...*process) {
 	for _, p := range all {
-		l := &lease{}
+		l := &simLease{}
 		p.wants["id"] = l
 		p.input(func() { l.number = p.node.Acquire("id", "") })
 	}

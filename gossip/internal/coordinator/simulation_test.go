@@ -213,7 +213,7 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 
 func (r *run) want(p *process, id string) {
 	if p.wants[id] == nil && p.alive {
-		l := &lease{asked: r.now}
+		l := &simLease{asked: r.now}
 		p.wants[id] = l
 		p.input(func() { l.number = p.node.AcquirePlaced(id, "", r.features.placement(p)) })
 	}
@@ -294,7 +294,7 @@ func (r *run) release(p *process, id string) {
 	r.after(r.upTo(3*sec), func() { p.run(func() { r.want(p, id) }) })
 }
 
-func (r *run) over(id string, l *lease) {
+func (r *run) over(id string, l *simLease) {
 	if l.has && len(r.holders(id)) == 0 {
 		r.ended[id] = r.now
 	}
@@ -314,7 +314,7 @@ func (r *run) lost(p *process, c Claim) {
 }
 
 // checkHeal checks that the holder on the larger side of a split has kept the id.
-func (r *run) checkHeal(loser *process, lost *lease, id string, left []*process) {
+func (r *run) checkHeal(loser *process, lost *simLease, id string, left []*process) {
 	if len(left) != 1 || r.sides == nil || r.now-r.healed > 8*sec || lost.granted > r.healed || left[0].wants[id].granted > r.healed {
 		return
 	}

@@ -4,35 +4,35 @@ import (
 	"math"
 	"strings"
 
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
-// The checkpoint in child.JobSlot is a Record of its own, so that nodes of release 0.2 store and
+// The checkpoint in lease.JobSlot is a Record of its own, so that nodes of release 0.2 store and
 // replicate it. It has no lease and no history, so no release lists it.
 
 // jobSuffix ends the Record.ID of a job's checkpoint. No valid id has a control character.
 const jobSuffix = "\x00job"
 
 // recordID returns the ID of the record that has a checkpoint of id.
-func recordID(id string, slot child.Slot) string {
-	if slot == child.JobSlot {
+func recordID(id string, slot lease.Slot) string {
+	if slot == lease.JobSlot {
 		return id + jobSuffix
 	}
 	return id
 }
 
 // parseRecordID is the inverse of recordID.
-func parseRecordID(recordID string) (id string, slot child.Slot) {
+func parseRecordID(recordID string) (id string, slot lease.Slot) {
 	if id, isJob := strings.CutSuffix(recordID, jobSuffix); isJob {
-		return id, child.JobSlot
+		return id, lease.JobSlot
 	}
-	return recordID, child.MainSlot
+	return recordID, lease.MainSlot
 }
 
 // checkpointRecord returns the record that stores a checkpoint of id.
-func checkpointRecord(id string, slot child.Slot, checkpoint Checkpoint) Record {
+func checkpointRecord(id string, slot lease.Slot, checkpoint Checkpoint) Record {
 	r := Record{ID: recordID(id, slot), Checkpoint: checkpoint}
-	if slot == child.JobSlot {
+	if slot == lease.JobSlot {
 		// Release 0.2 takes the record for that of an idle id, and evicts the oldest of those first.
 		// This time makes it the newest.
 		r.ForgottenAt = math.MaxInt64

@@ -123,10 +123,10 @@ func TestPatienceEndsWithTheSlowNode(t *testing.T) {
 func TestOnlyTheIDsOfASlowNodeWaitForIt(t *testing.T) {
 	s, nodes := patientCluster(t, 4)
 	first, slow, holder, next := nodes[0], nodes[1], nodes[2], nodes[3]
-	slow.wants["its own"] = &lease{}
+	slow.wants["its own"] = &simLease{}
 	slow.input(func() { slow.node.Acquire("its own", "") })
 	s.wantInTurn(holder, slow, next)
-	first.wants["its own"] = &lease{}
+	first.wants["its own"] = &simLease{}
 	first.input(func() { first.node.Acquire("its own", "") })
 
 	slow.frozen = true

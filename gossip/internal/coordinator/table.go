@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // MaxIdleIDs is how many ids without a holder a node remembers. Beyond that it drops those that
@@ -48,7 +48,7 @@ func (t *table) get(id string) Record {
 
 // topToken returns the highest token that has saved a checkpoint of an id, or zero.
 func (t *table) topToken(id string) (token uint64) {
-	for slot := range child.NumSlots {
+	for slot := range lease.NumSlots {
 		if r := t.checkpoints[recordID(id, slot)]; r != nil {
 			token = max(token, r.Checkpoint.Token)
 		}
@@ -122,7 +122,7 @@ func (t *table) evict(isClaimed func(id string) bool) {
 	for _, r := range t.rows {
 		switch id, slot := parseRecordID(r.ID); {
 		case r.isOpen() || isClaimed(id):
-		case slot == child.MainSlot:
+		case slot == lease.MainSlot:
 			idle = append(idle, idleID{id, r.changedAt()})
 		case t.rows[id] == nil: // only the job's checkpoint is known, so the id counts as the oldest
 			idle = append(idle, idleID{id: id})
@@ -141,7 +141,7 @@ func (t *table) evict(isClaimed func(id string) bool) {
 
 // drop removes the records of an id.
 func (t *table) drop(id string) {
-	for slot := range child.NumSlots {
+	for slot := range lease.NumSlots {
 		if r := t.rows[recordID(id, slot)]; r != nil {
 			delete(t.rows, r.ID)
 			delete(t.checkpoints, r.ID)

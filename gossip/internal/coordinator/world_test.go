@@ -56,7 +56,7 @@ type process struct {
 	ends   map[Stream]*end
 	sees   map[*process]bool          // processes that its memberlist reports alive
 	news   map[*process]time.Duration // when its memberlist will report a change
-	wants  map[string]*lease
+	wants  map[string]*simLease
 	moves  int // how often it was asked to release a lease to another node
 	leases leaseEvents
 
@@ -74,8 +74,8 @@ type leaseEvents interface {
 	lost(p *process, c Claim)
 }
 
-// lease is an id that a process wants or has.
-type lease struct {
+// simLease is an id that a process wants or has.
+type simLease struct {
 	number  uint64
 	asked   time.Duration
 	has     bool
@@ -148,7 +148,7 @@ func (w *world) start(h *host, leases leaseEvents) *process {
 	w.starts++
 	p := &process{
 		w: w, host: h, name: fmt.Sprintf("n%03d", w.starts), alive: true, woke: -time.Hour, worked: w.now, leases: leases,
-		ends: map[Stream]*end{}, sees: map[*process]bool{}, news: map[*process]time.Duration{}, wants: map[string]*lease{},
+		ends: map[Stream]*end{}, sees: map[*process]bool{}, news: map[*process]time.Duration{}, wants: map[string]*simLease{},
 		awaits: map[string]int{},
 	}
 	if w.hostNames {

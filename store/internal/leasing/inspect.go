@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 )
 
 // maxProbeTime limits how long a node watches a session that looks dead before it says so.
@@ -95,7 +95,7 @@ func (n *Node) inspectID(id *idState) inspectedID {
 		history: id.History,
 		failure: id.Failure,
 	}
-	if c := id.checkpoints[child.MainSlot]; c != nil {
+	if c := id.checkpoints[lease.MainSlot]; c != nil {
 		inspected.checkpoint = c.newest
 	}
 	if n.isAlive(id.holder) {

@@ -69,7 +69,7 @@ func (n *Node) deliverMove(id *idState) {
 	}
 }
 
-// Pin implements child.Pinner for a granted claim.
+// Pin implements lease.Pinner for a granted claim.
 func (n *Node) Pin(number ClaimID) bool {
 	c := n.claims[number]
 	if c == nil || c.id.lease != c {
@@ -82,7 +82,7 @@ func (n *Node) Pin(number ClaimID) bool {
 	return c.pinned
 }
 
-// Unpin implements child.Pinner for a granted claim.
+// Unpin implements lease.Pinner for a granted claim.
 func (n *Node) Unpin(number ClaimID) {
 	if c := n.claims[number]; c != nil {
 		c.pinned = false

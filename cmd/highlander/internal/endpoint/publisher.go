@@ -18,6 +18,7 @@ import (
 	"highlander"
 	"highlander/internal/child"
 	"highlander/internal/kubeapi"
+	"highlander/internal/lease"
 	"highlander/internal/retry"
 )
 
@@ -64,14 +65,14 @@ type Publisher struct {
 type term struct {
 	ctx       context.Context // ends when the work is to stop, or has ended
 	node      string
-	lease     lease
+	lease     termLease
 	withdrawn chan struct{} // closed after the first attempt to withdraw the address
 	reached   bool          // the Service has reached this pod; owned by Run
 }
 
-// lease is the part of [highlander.LeaseInfo] that a term needs.
-type lease interface {
-	child.Lease
+// termLease is the part of [highlander.LeaseInfo] that a term needs.
+type termLease interface {
+	lease.Lifetime
 	Token() uint64
 }
 
@@ -129,7 +130,7 @@ func (p *Publisher) While(ctx context.Context, work func(context.Context)) {
 	p.while(ctx, info.Node, info, work)
 }
 
-func (p *Publisher) while(ctx context.Context, node string, lease lease, work func(context.Context)) {
+func (p *Publisher) while(ctx context.Context, node string, lease termLease, work func(context.Context)) {
 	publishing, end := context.WithCancel(ctx)
 	t := &term{ctx: publishing, node: node, lease: lease, withdrawn: make(chan struct{})}
 	select {

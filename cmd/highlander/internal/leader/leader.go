@@ -18,7 +18,7 @@ import (
 
 	"highlander"
 	"highlander/internal/boottime"
-	"highlander/internal/child"
+	"highlander/internal/lease"
 	"highlander/internal/retry"
 )
 
@@ -63,15 +63,15 @@ type Elector struct {
 
 // Serve says yes for as long as the rules allow. It implements [highlander.Service].
 func (e *Elector) Serve(ctx context.Context) error {
-	lease, _ := highlander.FromContext(ctx)
+	info, _ := highlander.FromContext(ctx)
 	e.mu.Lock()
-	e.deadline = e.nextDeadline(lease)
+	e.deadline = e.nextDeadline(info)
 	e.mu.Unlock()
 
 	term, end := context.WithCancelCause(ctx)
 	var renewing sync.WaitGroup
-	renewing.Go(func() { end(e.renewDeadline(term, lease)) })
-	err := e.serveTerm(term, lease)
+	renewing.Go(func() { end(e.renewDeadline(term, info)) })
+	err := e.serveTerm(term, info)
 	end(nil)
 	renewing.Wait()
 
@@ -86,8 +86,8 @@ func (e *Elector) Serve(ctx context.Context) error {
 	return err
 }
 
-func (e *Elector) serveTerm(ctx context.Context, lease highlander.LeaseInfo) error {
-	marked, err := e.awaitPredecessor(ctx, lease)
+func (e *Elector) serveTerm(ctx context.Context, info highlander.LeaseInfo) error {
+	marked, err := e.awaitPredecessor(ctx, info)
 	if err != nil {
 		return err
 	}
@@ -95,31 +95,31 @@ func (e *Elector) serveTerm(ctx context.Context, lease highlander.LeaseInfo) err
 	e.mu.Lock()
 	e.leading = ctx
 	e.mu.Unlock()
-	e.Log.Info("this replica leads", "token", lease.Token())
+	e.Log.Info("this replica leads", "token", info.Token())
 	e.Lead(ctx)
 	<-ctx.Done()
 
 	e.awaitLastYes()
-	if marked && child.IsHeld(lease) && !errors.Is(context.Cause(ctx), errFrozen) { // else another node may say yes
+	if marked && lease.IsHeld(info) && !errors.Is(context.Cause(ctx), errFrozen) { // else another node may say yes
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 		defer cancel()
-		_ = lease.Save(ctx, []byte(silent)) // without it, the next holder waits
+		_ = info.Save(ctx, []byte(silent)) // without it, the next holder waits
 	}
 	return nil
 }
 
 // awaitPredecessor returns when no yes of an earlier holder can hold. It reports whether it has marked
 // the checkpoint, which it leaves alone if that is another program's or the cluster has none.
-func (e *Elector) awaitPredecessor(ctx context.Context, lease highlander.LeaseInfo) (marked bool, err error) {
+func (e *Elector) awaitPredecessor(ctx context.Context, info highlander.LeaseInfo) (marked bool, err error) {
 	over := time.After(MaxYes)
-	data, err := lease.Load(ctx)
+	data, err := info.Load(ctx)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return false, err
 	}
 
 	last := string(data)
 	if marked = err == nil && (last == "" || last == answering || last == silent); marked {
-		if err := lease.Save(ctx, []byte(answering)); err != nil {
+		if err := info.Save(ctx, []byte(answering)); err != nil {
 			return false, err
 		}
 	}
@@ -144,9 +144,9 @@ func (e *Elector) awaitLastYes() {
 }
 
 // renewDeadline moves the deadline on until ctx ends, or returns errFrozen if it has passed.
-func (e *Elector) renewDeadline(ctx context.Context, lease highlander.LeaseInfo) error {
+func (e *Elector) renewDeadline(ctx context.Context, info highlander.LeaseInfo) error {
 	for retry.Sleep(ctx, renewInterval) {
-		next := e.nextDeadline(lease) // before the check, as the process may freeze between the two
+		next := e.nextDeadline(info) // before the check, as the process may freeze between the two
 
 		e.mu.Lock()
 		passed := boottime.Now() >= e.deadline
@@ -162,9 +162,9 @@ func (e *Elector) renewDeadline(ctx context.Context, lease highlander.LeaseInfo)
 	return nil
 }
 
-func (e *Elector) nextDeadline(lease highlander.LeaseInfo) time.Duration {
+func (e *Elector) nextDeadline(info highlander.LeaseInfo) time.Duration {
 	now := boottime.Now()
-	return now + boottime.Until(e.Deadline(lease))
+	return now + boottime.Until(e.Deadline(info))
 }
 
 // promise gives a yes, and returns its lease and how long it holds: zero for a no.
@@ -173,11 +173,11 @@ func (e *Elector) promise() (highlander.LeaseInfo, time.Duration) {
 	defer e.mu.Unlock()
 
 	now := boottime.Now()
-	lease, valid := e.validAt(now)
+	info, valid := e.validAt(now)
 	if valid > 0 {
 		e.promised = max(e.promised, now+valid)
 	}
-	return lease, valid
+	return info, valid
 }
 
 // Leads reports whether the answer would be yes. It promises nothing.
@@ -194,9 +194,9 @@ func (e *Elector) validAt(now time.Duration) (highlander.LeaseInfo, time.Duratio
 	if e.leading == nil || e.leading.Err() != nil {
 		return highlander.LeaseInfo{}, 0
 	}
-	lease, _ := highlander.FromContext(e.leading)
-	if !child.IsHeld(lease) {
-		return lease, 0
+	info, _ := highlander.FromContext(e.leading)
+	if !lease.IsHeld(info) {
+		return info, 0
 	}
-	return lease, max(0, min(MaxYes, e.deadline-now)).Truncate(time.Millisecond)
+	return info, max(0, min(MaxYes, e.deadline-now)).Truncate(time.Millisecond)
 }

@@ -1,4 +1,4 @@
-package child
+package lease
 
 import "context"
 

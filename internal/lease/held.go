@@ -1,0 +1,31 @@
+package lease
+
+import "time"
+
+// Lifetime is the part of highlander.LeaseInfo that says how long a lease lasts.
+type Lifetime interface {
+	Done() <-chan struct{}
+	Expires() time.Time
+}
+
+// IsHeld reports whether a lease still lasts. It also reads the clock: after a freeze, the cluster
+// may not have noticed the loss yet.
+func IsHeld(lease Lifetime) bool {
+	select {
+	case <-lease.Done():
+		return false
+	default:
+		expires := lease.Expires()
+		return expires.IsZero() || time.Until(expires) > 0
+	}
+}
+
+// Pinner is an optional interface of a lease that can be kept from moving for a time.
+type Pinner interface {
+	// Pin keeps placement from moving the lease until Unpin; an operator still can. It reports
+	// false, and does nothing, if the holder has been asked to move already.
+	Pin() bool
+
+	// Unpin lets placement move the lease again.
+	Unpin()
+}
