@@ -9,6 +9,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
+	"highlander/internal/cronline"
 	"highlander/internal/safeerr"
 )
 
@@ -69,7 +70,7 @@ func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 		}
 		end(err, "")
 	}()
-	err = p.Run(child.WithBackground(ctx, func(err error) { end(err, BackgroundRunning) }))
+	err = p.Run(cronline.WithBackground(ctx, func(err error) { end(err, BackgroundRunning) }))
 }
 
 // judge returns the outcome of an attempt that returned err. If it was told to stop, nil does

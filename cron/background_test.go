@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // inBackground returns a Run that succeeds at once, and leaves work behind that takes d.
 func inBackground(d time.Duration) func(context.Context) error {
 	return func(ctx context.Context) error {
-		child.GoOnInBackground(ctx, nil)
+		cronline.GoOnInBackground(ctx, nil)
 		return taking(d)(ctx)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 const (
@@ -32,8 +33,8 @@ type holder struct {
 	cluster highlander.Cluster
 	lease   highlander.LeaseInfo
 	control child.Control
-	line    child.Line[Job]
-	planFor func(child.Terms[Job]) *plan
+	line    cronline.Line[Job]
+	planFor func(cronline.Terms[Job]) *plan
 	latest  *atomic.Pointer[plan] // the last result of planFor, for the goroutine of drain
 
 	runCtx        context.Context // ends when the runs have to stop
@@ -42,7 +43,7 @@ type holder struct {
 	takesTicks    bool            // as of the last step
 	attempted     bool            // during this lease
 	healthyFor    time.Duration   // from the start of the lease to the last run that has succeeded
-	joined        *child.Join     // the last one that was applied
+	joined        *cronline.Join  // the last one that was applied
 	savedEnds     endQueue
 	reportedAhead bool
 }

@@ -26,7 +26,7 @@ import (
 
 	"highlander"
 	"highlander/internal/async"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // Defaults for fields of Job that are zero.
@@ -248,7 +248,7 @@ func (p *plan) setSchedule() (err error) {
 }
 
 // runsAtTakeOver reports whether the job has a run at the start of each lease, instead of ticks.
-func (p *plan) runsAtTakeOver() bool { return child.IsReboot(p.Schedule) }
+func (p *plan) runsAtTakeOver() bool { return cronline.IsReboot(p.Schedule) }
 
 func (p *plan) logSchedule() {
 	next := "never"

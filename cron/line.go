@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
-// This file has what a job does as a line of a crontab: see [child.Line].
+// This file has what a job does as a line of a crontab: see [cronline.Line].
 
 // lineOf returns the line of the job that is served with ctx.
-func lineOf(ctx context.Context) child.Line[Job] {
-	if line, ok := child.LineOf[Job](ctx); ok {
+func lineOf(ctx context.Context) cronline.Line[Job] {
+	if line, ok := cronline.LineOf[Job](ctx); ok {
 		return line
 	}
 	return standalone{lifetime: ctx}
@@ -22,8 +22,8 @@ type standalone struct{ lifetime context.Context }
 
 func (standalone) Pin() bool                   { return true }
 func (standalone) Unpin()                      {}
-func (standalone) Terms() child.Terms[Job]     { return child.Terms[Job]{} }
-func (standalone) Joined(*child.Join)          {}
+func (standalone) Terms() cronline.Terms[Job]  { return cronline.Terms[Job]{} }
+func (standalone) Joined(*cronline.Join)       {}
 func (standalone) Enter() bool                 { return true }
 func (standalone) Leave(bool)                  {}
 func (standalone) Changed() <-chan struct{}    { return nil }
@@ -51,7 +51,7 @@ func (h *holder) followLine(now time.Time) {
 
 // join makes the job take only the ticks after j.After. If the job has been in its crontab before,
 // it catches up on neither the ticks nor the retries of that time.
-func (l *ledger) join(j *child.Join) {
+func (l *ledger) join(j *cronline.Join) {
 	l.endRetries()
 	if former, err := decodeState(j.Former); err == nil {
 		l.inherit(former)

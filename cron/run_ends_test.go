@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // lastFailure returns the last failure of the job, or the zero value.
@@ -108,7 +109,7 @@ func TestHolderThatStopsPassesOnItsGuess(t *testing.T) {
 func TestFailedRunWhoseBackgroundIsStoppedIsOneFailure(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.serve("a", Job{Timeout: time.Minute, Run: func(ctx context.Context) error {
-			child.GoOnInBackground(ctx, exitError(3))
+			cronline.GoOnInBackground(ctx, exitError(3))
 			return taking(time.Hour)(ctx)
 		}})
 		w.until("1h10m")

@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // service is a job as the child of its singleton. It outlives the job's leases on this node.
@@ -17,7 +18,7 @@ type service struct {
 	latest  atomic.Pointer[plan] // a crontab may replace it
 
 	// Owned by the holder.
-	latestJob   *Job      // the child.Terms.Job of latest
+	latestJob   *Job      // the cronline.Terms.Job of latest
 	unsaved     []report  // of the last holder on this node
 	attemptedIn time.Time // the start of the last lease during which an attempt has started
 }
@@ -62,7 +63,7 @@ func (s *service) newHolder(ctx context.Context) *holder {
 }
 
 // planFor returns the plan for the terms of a crontab, and makes it the latest.
-func (s *service) planFor(terms child.Terms[Job]) *plan {
+func (s *service) planFor(terms cronline.Terms[Job]) *plan {
 	if terms.Job == s.latestJob {
 		return s.latest.Load()
 	}

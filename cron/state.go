@@ -14,6 +14,7 @@ import (
 	"highlander"
 	"highlander/internal/child"
 	"highlander/internal/cliptext"
+	"highlander/internal/cronline"
 )
 
 // stateFormat is raised only for a change that older nodes must not work with. They keep fields
@@ -28,7 +29,7 @@ type state struct {
 	Digest   string `json:"digest"` // of the whole schedule and zone
 	Paused   bool   `json:"paused,omitempty"`
 
-	Origin child.Origin `json:"origin,omitzero"`
+	Origin cronline.Origin `json:"origin,omitzero"`
 
 	Since unixMilli `json:"since"`
 	Last  time.Time `json:"last"` // in full precision, or a tick could repeat

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 func newTestLedger(t *testing.T, job Job, now time.Time) *ledger {
@@ -131,7 +131,7 @@ func TestAllOverlappingRunsFit(t *testing.T) {
 	now := at("2027-01-01T00:00:00Z")
 	l := newTestLedger(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Overlap: true, Rerun: true}, now)
 	l.node = strings.Repeat("x", 255)
-	l.Origin = child.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43), NewID: "3fa81c07"}
+	l.Origin = cronline.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43), NewID: "3fa81c07"}
 	for _, name := range []Outcome{Succeeded, Failed, TimedOut, Interrupted, Missed, Skipped, countPaused, countTriggered} {
 		l.count(string(name), 9_999_999_999)
 	}

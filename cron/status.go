@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // MaxResults is the length of the longest Status.Results.
@@ -148,7 +148,7 @@ func (s Status) Due() time.Time {
 // LastRun returns the newest result that is a run, and false if there is none. With the schedule
 // @reboot there is none while a run is going, which may be for as long as its holder lives.
 func (s Status) LastRun() (Result, bool) {
-	if child.IsReboot(s.Schedule) && s.Running != nil && s.Running.Outcome == "" {
+	if cronline.IsReboot(s.Schedule) && s.Running != nil && s.Running.Outcome == "" {
 		return Result{}, false
 	}
 	for _, r := range s.Results {

@@ -11,7 +11,7 @@ import (
 
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // cronFlags is the command line of "highlander cron". It does not change after parse.
@@ -169,7 +169,7 @@ func hasEnded(job cronJob) bool {
 	return err == nil && !isReboot(job) && schedule.Next(time.Now()).IsZero()
 }
 
-func isReboot(job cronJob) bool { return child.IsReboot(job.Schedule) }
+func isReboot(job cronJob) bool { return cronline.IsReboot(job.Schedule) }
 
 func dependsOnZone(job cronJob) bool {
 	return !isReboot(job) && !strings.HasPrefix(strings.ToLower(strings.TrimSpace(job.Schedule)), "@every")

@@ -21,6 +21,7 @@ import (
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/internal/child"
+	"highlander/internal/cronline"
 	"highlander/internal/jobset"
 	"highlander/internal/retry"
 	"highlander/metrics"
@@ -202,7 +203,7 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 		},
 		Background: func(exit guard.Exit) {
 			inBackground = true
-			child.GoOnInBackground(ctx, withOutput(judge.errorOf(exit)))
+			cronline.GoOnInBackground(ctx, withOutput(judge.errorOf(exit)))
 		},
 	})
 

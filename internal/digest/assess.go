@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 	"highlander/internal/jobset"
 )
 
@@ -46,7 +46,7 @@ func Assess(ids []highlander.IDStatus, now time.Time) Assessment {
 	for i := range a.IDs {
 		id := &a.IDs[i]
 		if len(crontabs) > 0 {
-			name, isNamed := crontabs[child.OriginOf(id.Checkpoint).Crontab]
+			name, isNamed := crontabs[cronline.OriginOf(id.Checkpoint).Crontab]
 			if id.Holder.Node != "" && id.Holder.Next == "" {
 				id.Holder.Next = name.Holder.Next
 			}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // Job is one line of a crontab. Its Schedule must be set, not its Custom.
@@ -20,13 +20,13 @@ type Job struct {
 	Command string
 	Env     []string
 
-	origin child.Origin // set by Update
+	origin cronline.Origin // set by Update
 }
 
 // originIn returns what the state of the job says about it in the set with a name.
-func (j Job) originIn(name string) child.Origin {
+func (j Job) originIn(name string) cronline.Origin {
 	if name == "" {
-		return child.Origin{}
+		return cronline.Origin{}
 	}
 
 	var words [32]byte
@@ -34,14 +34,14 @@ func (j Job) originIn(name string) child.Origin {
 		bit := keyOf(word)[0]
 		words[bit/8] |= 1 << (bit % 8)
 	}
-	return child.Origin{Crontab: name, Command: digestOf(j.Command), Words: base64.RawStdEncoding.EncodeToString(words[:])}
+	return cronline.Origin{Crontab: name, Command: digestOf(j.Command), Words: base64.RawStdEncoding.EncodeToString(words[:])}
 }
 
 func digestOf(text string) string { return fmt.Sprintf("%x", keyOf(text)) }
 
 // distance estimates how much a line would have had to change to become another. Edits mostly add
 // words, such as a redirection, so one that is lost counts for more.
-func distance(before, after child.Origin) (n int) {
+func distance(before, after cronline.Origin) (n int) {
 	const lostWeight = 8
 	x, _ := base64.RawStdEncoding.DecodeString(before.Words) // an error only makes the estimate worse
 	y, _ := base64.RawStdEncoding.DecodeString(after.Words)

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // line is one job during a term, and the gate through which it takes its ticks. A closed line
@@ -18,7 +18,7 @@ type line struct {
 
 	mu      sync.Mutex
 	left    sync.Cond // entered has become false
-	terms   child.Terms[cron.Job]
+	terms   cronline.Terms[cron.Job]
 	closed  bool
 	entered bool
 	busy    bool // the job has a run
@@ -28,7 +28,7 @@ type line struct {
 	handedOver bool // the line has closed because its job is idle, and is to take a new id
 }
 
-var _ child.Line[cron.Job] = (*line)(nil)
+var _ cronline.Line[cron.Job] = (*line)(nil)
 
 func newLine(t *term, scheduler *cron.Scheduler, stop context.CancelCauseFunc) *line {
 	l := &line{term: t, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1)}
@@ -37,7 +37,7 @@ func newLine(t *term, scheduler *cron.Scheduler, stop context.CancelCauseFunc) *
 }
 
 // open replaces the job and lets it take ticks. It reports false if the line has stopped.
-func (l *line) open(job Job, join *child.Join) bool {
+func (l *line) open(job Job, join *cronline.Join) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped {
@@ -95,7 +95,7 @@ func (l *line) isOpen() bool {
 	return !l.closed
 }
 
-// hasJoined reports whether the line is open, and its job has saved the last child.Join.
+// hasJoined reports whether the line is open, and its job has saved the last cronline.Join.
 func (l *line) hasJoined() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,15 +114,15 @@ func (l *line) hasStopped() bool {
 	return l.stopped
 }
 
-// The remaining methods implement [child.Line].
+// The remaining methods implement [cronline.Line].
 
-func (l *line) Terms() child.Terms[cron.Job] {
+func (l *line) Terms() cronline.Terms[cron.Job] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.terms
 }
 
-func (l *line) Joined(join *child.Join) {
+func (l *line) Joined(join *cronline.Join) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if join != nil && join == l.terms.Join {
@@ -154,7 +154,7 @@ func (l *line) Leave(idle bool) {
 func (l *line) Pin() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pins := !child.IsReboot(l.terms.Job.Schedule) // a daemon would keep the set in place for ever
+	pins := !cronline.IsReboot(l.terms.Job.Schedule) // a daemon would keep the set in place for ever
 	if pins && !l.term.pin() {
 		return false
 	}

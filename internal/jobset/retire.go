@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // reviewInterval is how often a holder looks for removed jobs although it knows of none. In an
@@ -83,5 +83,5 @@ func unfinishedRun(s cron.Status) (cron.Result, bool) {
 	if s.Running != nil && s.Running.Attempts > 0 {
 		run, ok = *s.Running, true
 	}
-	return run, ok && !child.IsReboot(s.Schedule) && (run.Outcome == "" || run.Outcome == cron.Interrupted)
+	return run, ok && !cronline.IsReboot(s.Schedule) && (run.Outcome == "" || run.Outcome == cron.Interrupted)
 }

@@ -7,7 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 // An edited line is a job with a new id, which knows nothing of the old one's ticks. So a job that
@@ -18,7 +18,7 @@ import (
 type removedJob struct {
 	highlander.IDStatus
 	status cron.Status
-	origin child.Origin
+	origin cronline.Origin
 
 	recent     bool // the version before the active one had it
 	handedOver bool // this holder has served its line under this id until now
@@ -45,7 +45,7 @@ func removedJobs(report highlander.Report, name string, kept []Job, before roste
 			continue
 		}
 		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil && status.Crontab == name {
-			removed = append(removed, removedJob{IDStatus: id, status: status, origin: child.OriginOf(id.Checkpoint), recent: before.has(id.ID)})
+			removed = append(removed, removedJob{IDStatus: id, status: status, origin: cronline.OriginOf(id.Checkpoint), recent: before.has(id.ID)})
 		}
 	}
 	return removed
@@ -97,17 +97,17 @@ func (r removedJob) isSameLine(job Job) bool {
 
 // sharesNextRun reports whether a job with a schedule would run when r was to run next.
 func (r removedJob) sharesNextRun(job Job, schedule cron.Schedule) bool {
-	if child.IsReboot(job.Schedule) {
-		return child.IsReboot(r.status.Schedule)
+	if cronline.IsReboot(job.Schedule) {
+		return cronline.IsReboot(r.status.Schedule)
 	}
 	last, next := r.progress()
 	return r.recent && !next.IsZero() && schedule.Next(last).Equal(next)
 }
 
 // joinOf returns where a job goes on that joins at now. Without a predecessor it does not catch up.
-func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Time) *child.Join {
+func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Time) *cronline.Join {
 	if predecessor == nil {
-		return &child.Join{After: floorOf(job, now, removed, now)}
+		return &cronline.Join{After: floorOf(job, now, removed, now)}
 	}
 
 	last, next := predecessor.progress()
@@ -120,13 +120,13 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 			}
 			last = floorOf(job, last, removed, now)
 		}
-		return &child.Join{After: last, Former: predecessor.Checkpoint, Continues: predecessor.handedOver}
+		return &cronline.Join{After: last, Former: predecessor.Checkpoint, Continues: predecessor.handedOver}
 	}
 	if predecessor.status.IsAhead(now) {
 		last = now
 	}
 
-	join := &child.Join{After: floorOf(job, last, removed, now)}
+	join := &cronline.Join{After: floorOf(job, last, removed, now)}
 	if !next.After(join.After) {
 		join.Missed = next
 	}

@@ -7,7 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 	"highlander/internal/lease"
 )
 
@@ -51,7 +51,7 @@ func newTerm(ctx context.Context, s *Set, tenure tenure, options []highlander.Op
 
 // open lets a job take ticks, and returns its scheduler. If join is nil, the job goes on from
 // its own last tick.
-func (t *term) open(job Job, join *child.Join) *cron.Scheduler {
+func (t *term) open(job Job, join *cronline.Join) *cron.Scheduler {
 	if l := t.lines[job.ID]; l != nil && l.open(job, join) {
 		return l.scheduler
 	}
@@ -62,7 +62,7 @@ func (t *term) open(job Job, join *child.Join) *cron.Scheduler {
 	t.lines[job.ID] = l
 	t.set.serving.Go(func() {
 		defer stop(nil)
-		t.set.failUnlessShutDown(l.scheduler.Serve(child.WithLine[cron.Job](ctx, l)))
+		t.set.failUnlessShutDown(l.scheduler.Serve(cronline.WithLine[cron.Job](ctx, l)))
 	})
 	return l.scheduler
 }
@@ -91,7 +91,7 @@ func (t *term) closeAllBut(jobs []Job) (closed []string) {
 	}
 	for _, id := range closed {
 		l := t.lines[id]
-		if child.IsReboot(l.Terms().Job.Schedule) {
+		if cronline.IsReboot(l.Terms().Job.Schedule) {
 			l.shutDown(nil)
 		}
 		l.awaitLeave()

@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 	"highlander/internal/nodename"
 	"highlander/internal/retry"
 )
@@ -29,7 +29,7 @@ func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
 		return "", err
 	}
 	status, _ := FindID(report, id)
-	if crontab := child.OriginOf(status.Checkpoint).Crontab; crontab != "" {
+	if crontab := cronline.OriginOf(status.Checkpoint).Crontab; crontab != "" {
 		return "", fmt.Errorf("%q moves only with its crontab; move %q instead", id, crontab)
 	}
 	before := status.Holder
@@ -95,7 +95,7 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 	}
 
 	for _, job := range report.IDs { // no holder is left to retire the jobs of a crontab
-		if child.OriginOf(job.Checkpoint).Crontab == id {
+		if cronline.OriginOf(job.Checkpoint).Crontab == id {
 			if err := c.forget(ctx, job.ID); err != nil {
 				return fmt.Errorf("its job %q: %w", job.ID, err)
 			}

@@ -1,4 +1,6 @@
-package child
+// Package cronline connects a job of package cron to the crontab that it is a line of: the set of
+// jobs that serves it, and the command that it runs.
+package cronline
 
 import (
 	"context"
