@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"highlander/internal/child"
-	"highlander/internal/cliptext"
 	"highlander/internal/safeerr"
 )
 
@@ -112,9 +111,9 @@ func newFailure(at time.Time, node, text string, evidence child.Evidence) Failur
 	return Failure{
 		Time:     at.UTC().Truncate(time.Millisecond),
 		Node:     node,
-		Error:    cliptext.Line(safeerr.HidePasswords(text), maxFailureErrorLen),
+		Error:    safeerr.Line(safeerr.HidePasswords(text), maxFailureErrorLen),
 		ExitCode: evidence.ExitCode,
-		Output:   cliptext.Tail(safeerr.HidePasswords(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
+		Output:   safeerr.Tail(safeerr.HidePasswords(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander/internal/child"
-	"highlander/internal/cliptext"
 	"highlander/internal/nodename"
+	"highlander/internal/safeerr"
 )
 
 const (
@@ -25,7 +25,7 @@ type failureCount struct {
 	Ticks int    `json:"c"`
 }
 
-func hostDigest(node string) string { return digest(nodename.Host(cliptext.Line(node, maxNodeLen))) }
+func hostDigest(node string) string { return digest(nodename.Host(safeerr.Line(node, maxNodeLen))) }
 
 // countFailure updates the count after an attempt. A tick counts from its first failure on, since its
 // retries may last until the next tick, which is to run elsewhere.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cliptext"
+	"highlander/internal/safeerr"
 )
 
 // A holder that loses its lease may know more than the saved state shows: that it never started
@@ -35,7 +35,7 @@ type report struct {
 func (r report) String() string {
 	head := fmt.Sprintf("cron report %s %d %t %s %d %s %d ",
 		r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background, r.end.evidence.ExitCode)
-	return head + cliptext.Line(r.end.cause, highlander.MaxMessageLen-len(head))
+	return head + safeerr.Line(r.end.cause, highlander.MaxMessageLen-len(head))
 }
 
 func parseReport(message string) (r report, ok bool) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander/internal/child"
-	"highlander/internal/cliptext"
+	"highlander/internal/safeerr"
 )
 
 const (
@@ -47,8 +47,8 @@ func newState(p *plan, now time.Time) *state {
 }
 
 func (s *state) setSchedule(p *plan) {
-	s.Schedule = cliptext.Line(p.text, maxScheduleLen)
-	s.Zone = cliptext.Line(p.Zone.String(), maxZoneLen)
+	s.Schedule = safeerr.Line(p.text, maxScheduleLen)
+	s.Zone = safeerr.Line(p.Zone.String(), maxZoneLen)
 	s.Digest = p.digest
 	s.setLast(p, s.Last)
 }
@@ -232,7 +232,7 @@ func (l *ledger) beginAttempt(now time.Time) {
 
 	run.Attempts++
 	run.Key = rand.Text()[:keyLen]
-	run.Node = cliptext.Line(l.node, maxNodeLen)
+	run.Node = safeerr.Line(l.node, maxNodeLen)
 	run.Late = int64(milliOf(now) - run.Tick)
 	run.setEnd(attemptEnd{})
 	l.RetryAt = 0

@@ -13,8 +13,8 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
-	"highlander/internal/cliptext"
 	"highlander/internal/cronline"
+	"highlander/internal/safeerr"
 )
 
 // stateFormat is raised only for a change that older nodes must not work with. They keep fields
@@ -84,7 +84,7 @@ func (e *entry) setEnd(end attemptEnd) {
 	e.Background = end.background
 	e.evidence = end.evidence
 	e.Millis = end.took.Milliseconds()
-	e.Error = cliptext.Line(end.cause, maxErrorLen)
+	e.Error = safeerr.Line(end.cause, maxErrorLen)
 }
 
 // asMissed returns the result of a run that has not started.
@@ -195,8 +195,8 @@ func (s *state) shrink() bool {
 
 func (e *entry) shorten(errorLen, nodeLen int) bool {
 	before := len(e.Error) + len(e.Node)
-	e.Error = cliptext.Line(e.Error, errorLen)
-	e.Node = cliptext.Line(e.Node, nodeLen)
+	e.Error = safeerr.Line(e.Error, errorLen)
+	e.Node = safeerr.Line(e.Node, nodeLen)
 	return len(e.Error)+len(e.Node) < before
 }
 

@@ -1,4 +1,5 @@
-// Package safeerr makes the errors of users' code safe to inspect and to print.
+// Package safeerr makes users' errors and output safe to inspect, to show and to store. It hides
+// passwords, and shortens text for the records of a cluster, which are small and must be valid UTF-8.
 package safeerr
 
 import (

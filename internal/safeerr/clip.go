@@ -1,6 +1,4 @@
-// Package cliptext shortens users' text for the records of a cluster, which are small and must be
-// valid UTF-8.
-package cliptext
+package safeerr
 
 import (
 	"regexp"

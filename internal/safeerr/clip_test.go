@@ -1,4 +1,4 @@
-package cliptext
+package safeerr
 
 import (
 	"strings"
