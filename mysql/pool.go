@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"highlander/internal/retry"
-	"highlander/internal/sqlpool"
+	"highlander/internal/sqlstore"
 )
 
 const (
@@ -55,7 +55,7 @@ type pool struct {
 
 func newPool(db *sql.DB, ttl, refreshInterval time.Duration, log *slog.Logger) *pool {
 	p := &pool{db: db, ttl: ttl, refreshInterval: refreshInterval, log: log, main: make(chan *sql.Conn, 1), spare: make(chan struct{}, 1)}
-	p.logins = newLogins(func(ctx context.Context) (*sql.Conn, error) { return sqlpool.Borrow(ctx, db) }, ttl)
+	p.logins = newLogins(func(ctx context.Context) (*sql.Conn, error) { return sqlstore.Borrow(ctx, db) }, ttl)
 	p.main <- nil
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
@@ -127,7 +127,7 @@ func (p *pool) call(ctx context.Context, conn *sql.Conn, f func(*sql.Conn) error
 func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
 	for {
 		conn, err := p.logins.get(ctx)
-		if !isTimeout(err) || ctx.Err() != nil || isDialError(err) || sqlpool.IsFull(p.db) {
+		if !isTimeout(err) || ctx.Err() != nil || isDialError(err) || sqlstore.IsFull(p.db) {
 			return conn, p.explainWait(err)
 		}
 	}
@@ -154,7 +154,7 @@ func (p *pool) refresh() {
 	ctx, cancel := context.WithTimeout(p.ctx, stallTTLs*p.ttl)
 	defer cancel()
 	fresh, err := p.logins.get(ctx)
-	for isTimeout(err) && ctx.Err() == nil && sqlpool.IsFull(p.db) {
+	for isTimeout(err) && ctx.Err() == nil && sqlstore.IsFull(p.db) {
 		fresh, err = p.logins.get(ctx)
 	}
 
@@ -165,7 +165,7 @@ func (p *pool) refresh() {
 	case err == nil:
 		giveBack(current)
 		current = fresh
-	case current == old && isTimeout(ctx.Err()) && sqlpool.IsFull(p.db): // the server works, as old had no error
+	case current == old && isTimeout(ctx.Err()) && sqlstore.IsFull(p.db): // the server works, as old had no error
 		p.stalled.Store(true)
 		p.log.Warn("the pool has freed no connection; no longer reserving one for leases",
 			"for", stallTTLs*p.ttl, "remedy", "raise SetMaxOpenConns, or use mysql.Open")
@@ -175,7 +175,7 @@ func (p *pool) refresh() {
 
 // explainWait names a full pool as the cause of a timeout.
 func (p *pool) explainWait(err error) error {
-	if isTimeout(err) && sqlpool.IsFull(p.db) {
+	if isTimeout(err) && sqlstore.IsFull(p.db) {
 		return fmt.Errorf("%w: all %d connections of the pool are in use; raise SetMaxOpenConns, or give the cluster a pool of its own",
 			err, p.db.Stats().MaxOpenConnections)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/pollcache"
+	"highlander/internal/sqlstore"
 	"highlander/store"
 )
 
@@ -181,10 +181,10 @@ func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, scope sc
 	snapshot.Records = sessions
 	snapshot.Digest = marker + " " + checksum
 
-	var table *pollcache.Table
+	var table *sqlstore.Table
 	switch scope {
 	case allRecords:
-		table = pollcache.New(snapshot.Digest, header[0], others)
+		table = sqlstore.NewTable(snapshot.Digest, header[0], others)
 	case recentRecords:
 		table = cached.With(snapshot.Digest, header[0], others)
 		isSameServer := strings.HasSuffix(cached.Digest, "/"+snapshot.Server) // which is part of the revisions
@@ -202,7 +202,7 @@ func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, scope sc
 }
 
 // parseRecords parses the rows of selectStatement without the header. The marker is among the others.
-func parseRecords(rows [][]string, server string) (sessions []store.Record, others []pollcache.Row, markerRevision string) {
+func parseRecords(rows [][]string, server string) (sessions []store.Record, others []sqlstore.Row, markerRevision string) {
 	for _, row := range rows {
 		// A value that was emptied by hand must not look like a deleted record: the row is there.
 		r := store.Record{Key: row[0], Revision: server + "-" + row[1], Value: cmp.Or(row[2], " ")}
@@ -215,7 +215,7 @@ func parseRecords(rows [][]string, server string) (sessions []store.Record, othe
 			markerRevision = row[1]
 		}
 		checksum, _ := strconv.ParseInt(row[4], 10, 64) // it is a number
-		others = append(others, pollcache.Row{Record: r, Checksum: checksum})
+		others = append(others, sqlstore.Row{Record: r, Checksum: checksum})
 	}
 	return sessions, others, markerRevision
 }

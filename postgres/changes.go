@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"highlander/internal/pollcache"
+	"highlander/internal/sqlstore"
 )
 
 // read is table.read, but transfers only the rows that have changed if the cache has the others.
@@ -20,14 +20,14 @@ func (s *source) read(ctx context.Context, c conn, digest string) (snapshot, err
 
 	read, err := s.table.read(ctx, c, digest)
 	if err == nil && read.transactions != "" {
-		s.cache.Store(pollcache.New(read.Digest, read.transactions, read.others))
+		s.cache.Store(sqlstore.NewTable(read.Digest, read.transactions, read.others))
 	}
 	return read, err
 }
 
 // readChanges reads the rows that were written since a cached table. The result is not complete if
 // a row was deleted, or the server has restarted, which changes all revisions.
-func (s *source) readChanges(ctx context.Context, c conn, cached *pollcache.Table) (read snapshot, complete bool, err error) {
+func (s *source) readChanges(ctx context.Context, c conn, cached *sqlstore.Table) (read snapshot, complete bool, err error) {
 	seen, err := parseTransactions(cached.Cursor)
 	if err != nil {
 		return snapshot{}, false, err

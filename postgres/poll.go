@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/pollcache"
+	"highlander/internal/sqlstore"
 	"highlander/store"
 )
 
@@ -49,7 +49,7 @@ func (p *polling) TokenFloor() uint64 { return p.source.table.floor.Load() }
 type source struct {
 	table       *table
 	main, spare *slot
-	cache       atomic.Pointer[pollcache.Table]
+	cache       atomic.Pointer[sqlstore.Table]
 }
 
 // Read implements store.Source.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"highlander/internal/pollcache"
+	"highlander/internal/sqlstore"
 	"highlander/store"
 )
 
@@ -59,8 +59,8 @@ type snapshot struct {
 	store.Snapshot
 
 	// These are empty if the digest has not changed, or there is no table.
-	transactions string          // the pg_snapshot
-	others       []pollcache.Row // the rows outside store.SessionPrefix that were asked for
+	transactions string         // the pg_snapshot
+	others       []sqlstore.Row // the rows outside store.SessionPrefix that were asked for
 
 	// oid identifies the table of a first read, and is 0 if there is none.
 	oid int64
@@ -104,7 +104,7 @@ func (t *table) readRecords(ctx context.Context, c conn, digest, isWanted string
 		Server, Digest, Transactions string
 		Standby                      bool
 		Sessions                     []store.Record
-		Others                       []pollcache.Row
+		Others                       []sqlstore.Row
 	}
 	if err := queryRow(ctx, c, t.sql(readRecords, "$digest", quote(digest), "$isWanted", isWanted), &row); err != nil {
 		return snapshot{}, err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"highlander/internal/sqlpool"
+	"highlander/internal/sqlstore"
 )
 
 // closeTimeout is how long Close waits for a driver that is blocked on a silent server.
@@ -93,7 +93,7 @@ func (p *sqlPool) connect(ctx context.Context) (conn, error) {
 }
 
 func (p *sqlPool) open(ctx context.Context) (*sqlConn, error) {
-	raw, err := sqlpool.Borrow(ctx, p.db)
+	raw, err := sqlstore.Borrow(ctx, p.db)
 	if err != nil {
 		return nil, err
 	}

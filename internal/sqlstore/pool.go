@@ -1,5 +1,4 @@
-// Package sqlpool takes connections from a [sql.DB] that the application keeps busy.
-package sqlpool
+package sqlstore
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package sqlpool_test
+package sqlstore_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"highlander/internal/sqlpool"
+	"highlander/internal/sqlstore"
 )
 
 // server is a connector whose logins take a while.
@@ -37,7 +37,7 @@ func openPool(t *testing.T, s server, size int) *sql.DB {
 
 func borrow(t *testing.T, db *sql.DB) *sql.Conn {
 	t.Helper()
-	borrowed, err := sqlpool.Borrow(t.Context(), db)
+	borrowed, err := sqlstore.Borrow(t.Context(), db)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestBorrowEndsWithItsContext(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := sqlpool.Borrow(ctx, db); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := sqlstore.Borrow(ctx, db); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Borrow returns %v", err)
 		}
 	})

@@ -1,10 +1,6 @@
-// Package pollcache lets a [store.Source] read only the rows that have changed, and still return
-// all records after a change.
-//
-// The source guesses which rows have changed, by their time or transaction. The guess may miss a
-// row, and cannot show a deleted one. So the same statement also sums a checksum over all rows,
-// and the source reads them all if the cache does not add up to that.
-package pollcache
+// Package sqlstore has what packages postgres and mysql share: a cache of their table for polling,
+// and a way to get a connection from the application's busy pool.
+package sqlstore
 
 import (
 	"maps"
@@ -20,6 +16,11 @@ type Row struct {
 
 // Table has the rows outside [store.SessionPrefix] at one moment. It does not change, as two
 // watches may read at once.
+//
+// It lets a [store.Source] read only the rows that have changed, and still return all records. The
+// source guesses which rows have changed, by their time or transaction. The guess may miss a row,
+// and cannot show a deleted one. So the same statement also sums a checksum over all rows, and the
+// source reads them all if the table does not add up to that.
 type Table struct {
 	Digest string // store.Snapshot.Digest of that moment
 	Cursor string // from which the source finds the rows that were written later
@@ -28,8 +29,8 @@ type Table struct {
 	sum  int64
 }
 
-// New returns a table of all rows.
-func New(digest, cursor string, rows []Row) *Table {
+// NewTable returns a table of all rows.
+func NewTable(digest, cursor string, rows []Row) *Table {
 	return (&Table{rows: map[string]Row{}}).With(digest, cursor, rows)
 }
 
