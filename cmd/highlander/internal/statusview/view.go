@@ -1,4 +1,5 @@
-// Package statusview formats what "highlander status" prints, as tables and as JSON.
+// Package statusview formats what "highlander status" and "highlander cron list" print, as tables
+// and as JSON.
 package statusview
 
 import (
