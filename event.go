@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander/internal/async"
+	"highlander/internal/safeerr"
 )
 
 // EventKind says what happened to a singleton.
@@ -166,6 +167,7 @@ func (l *life) observe(event Event) {
 				l.logger().Error("observer panicked", "event", event.Kind.String(), "panic", value, "stack", string(debug.Stack()))
 			}
 		}()
+		event.Err = safeerr.WithoutPasswords(event.Err)
 		l.options.observer(event)
 	})
 }

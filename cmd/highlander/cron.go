@@ -64,7 +64,7 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 		n := &cronNode{flags: flags, cluster: cluster, log: log}
 		if flags.file != "" {
 			// Not through log, which drops lines when it falls behind.
-			n.output = slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo))
+			n.output = async.AtOnce(slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo)))
 		}
 		return n.run(cmd.Context())
 	}

@@ -24,6 +24,7 @@ import (
 	"highlander/internal/cronline"
 	"highlander/internal/jobset"
 	"highlander/internal/retry"
+	"highlander/internal/safeerr"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -186,7 +187,7 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 		if err == nil && ctx.Err() == nil { // a run that was told to stop has not succeeded
 			return nil
 		}
-		return child.OutputError{Err: err, Output: hidePasswords(tail.String(), []string{n.cluster.URL()})}
+		return child.OutputError{Err: err, Output: safeerr.HidePasswords(tail.String(), n.cluster.URL())}
 	}
 
 	judge, inBackground := newExitJudge(), false

@@ -3,12 +3,14 @@ package main
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
+	"highlander"
 	"highlander/internal/test/suite"
 )
 
@@ -247,4 +249,24 @@ func TestLongShutdownOnAServer(t *testing.T) {
 	next.stderr.next("lease lost")
 	next.stderr.has("command ended", "signal=killed")
 	must(t, server.Thaw())
+}
+
+func TestPasswordsOfACommandAndItsCheckAreShownNowhere(t *testing.T) {
+	t.Parallel()
+	d, events := deployEmbedded(t), filepath.Join(t.TempDir(), "events")
+	const leak = "echo 'app:s3cret@tcp(db)/x'; exit 1"
+	d.startCron("a", "--id", "job", "--schedule", "@every 1s", "--", "sh", "-c", leak)
+	id := d.awaitID("a", "a failure", func(id highlander.IDStatus) bool { return id.Failure != nil })
+	worker := startNode(t, patientAlone, "sleep 1000 # password=s3cret", "--events", events, "--health-cmd", leak, "--health-interval", "10ms")
+	worker.stderr.next("telling the child to stop", "unhealthy")
+	worker.signal(syscall.SIGTERM)
+	worker.await(worker.ended, "the worker to end")
+
+	written, err := os.ReadFile(events)
+	must(t, err)
+	for where, text := range map[string]string{"the cluster": id.Failure.Output, "the log": worker.stderr.all(), "the events": string(written)} {
+		if strings.Contains(text, "s3cret") || !strings.Contains(text, "app:xxxxx@tcp(db)/x") {
+			t.Errorf("%s has:\n%s", where, text)
+		}
+	}
 }

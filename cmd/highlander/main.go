@@ -22,6 +22,7 @@ import (
 	"highlander/internal/async"
 	"highlander/internal/fleet"
 	"highlander/internal/release"
+	"highlander/internal/safeerr"
 )
 
 // Exit codes, beyond those of the command that is run.
@@ -67,7 +68,7 @@ func printError(w io.Writer, err error, args []string) {
 	list := errorList{err}
 	errors.As(err, &list)
 	for _, err := range list {
-		_, _ = fmt.Fprintln(w, "highlander:", oneLine(hidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args)))
+		_, _ = fmt.Fprintln(w, "highlander:", oneLine(safeerr.HidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args...)))
 	}
 }
 

@@ -12,6 +12,10 @@ func TestMisplacedURLShowsNoPassword(t *testing.T) {
 		"redis://:s3cret@db.invalid",
 		"postgres://jobs:a@b/\"s3cret@db.invalid/jobs",
 		"redis://db.invalid?password=s3cret&prefix=jobs",
+		"host=db.invalid password=s3cret",
+		"host=db.invalid password = 'two s3cret'",
+		"app:two s3cret@tcp(db.invalid)/jobs",
+		"nats://s3cret@db.invalid",
 	} {
 		for _, args := range [][]string{
 			{url},

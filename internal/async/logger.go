@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Logger returns a logger that writes what log does and never blocks. Its lines
+// Logger returns a logger that writes what log does, without passwords, and never blocks. Its lines
 // wait in a Queue; those that find no room are counted, and the number is logged.
 // A logger that Logger has returned, or that was made from one, is returned as it
 // is. Values are formatted later: do not change what a pointer, a slice or a map
@@ -23,8 +23,8 @@ func Logger(log *slog.Logger) *slog.Logger {
 	return slog.New(&handler{Handler: log.Handler(), queue: queue})
 }
 
-// AtOnce returns a logger that writes at once, and may block. Logger leaves it as it is.
-// Tests use it to look for a line at once, or to stop a program at one.
+// AtOnce is like Logger, but the logger writes at once, so it may block and drops no line.
+// Logger leaves it as it is.
 func AtOnce(log *slog.Logger) *slog.Logger { return slog.New(&handler{Handler: log.Handler()}) }
 
 // Log writes a line at a level that is enabled. If Logger has returned log, the record is built in
@@ -43,7 +43,7 @@ func Log(log *slog.Logger, level slog.Level, message string, attrs []slog.Attr) 
 		defer reportPanic()
 		record := slog.NewRecord(now, level, message, caller[0])
 		record.AddAttrs(attrs...)
-		_ = h.Handler.Handle(context.Background(), record)
+		_ = h.write(context.Background(), record)
 	})
 }
 
@@ -63,14 +63,19 @@ type handler struct {
 
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	if h.queue == nil {
-		return h.Handler.Handle(ctx, r)
+		return h.write(ctx, r)
 	}
 	r = r.Clone()
 	h.queue.Call(func() {
 		defer reportPanic()
-		_ = h.Handler.Handle(ctx, r)
+		_ = h.write(ctx, r)
 	})
 	return nil
+}
+
+// write is where all lines of Highlander leave it, so passwords are hidden here.
+func (h *handler) write(ctx context.Context, r slog.Record) error {
+	return h.Handler.Handle(ctx, withoutPasswords(r))
 }
 
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {

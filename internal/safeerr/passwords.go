@@ -2,23 +2,98 @@ package safeerr
 
 import (
 	"regexp"
+	"slices"
+	"strconv"
+	"strings"
 	"sync"
 )
 
-// passwords capture the text before a password, and the text after it.
-var passwords = sync.OnceValue(func() []*regexp.Regexp {
-	return []*regexp.Regexp{
-		// JSON may escape the slashes. A password may have a slash, unless it then reads as a port and a path.
-		regexp.MustCompile(`(:(?:\\?/){2}[^\s:/@]*:)(?:[^\s/]+|\d*[^\s\d/\\][^\s@]*)(@)`),
-		regexp.MustCompile(`(?i)(password=)(?:'[^'\n]*'|"[^"\n]*"|[^\s&'"]+)()`),
-	}
-})
+const (
+	hidden      = "xxxxx"
+	placeholder = "PASSWORD" // in errors that show the form of a URL; it is not hidden
+)
 
-// HidePasswords returns text without the passwords in its URLs and in settings such as
-// PGPASSWORD=secret. Call it before the text is shortened, which may cut off what marks them.
-func HidePasswords(text string) string {
-	for _, pattern := range passwords() {
-		text = pattern.ReplaceAllString(text, "${1}xxxxx${2}")
+// mysqlAddress is what follows the password in a DSN of MySQL, such as "@tcp(db)/" or "@/".
+const mysqlAddress = `@(?:\w*\([^)]*\)|tcp|unix)?/`
+
+// Each pattern captures a password.
+var (
+	// patternsInText find passwords in any text, where white space ends them unless they are quoted.
+	patternsInText = compileOnce(
+		// scheme://user:password@. JSON may escape the slashes. A password may have a slash, unless
+		// it then reads as a port and a path.
+		`:(?:\\?/){2}[^\s:/@]*:([^\s/]+|\d*[^\s\d/\\][^\s@]*)@`,
+		// nats://token@
+		`(?i)\b(?:nats|tls):(?:\\?/){2}([^\s:/]+)@`,
+		// user:password@tcp(host)/
+		`[\w.-]:((?:[^\s/]|/[^\s/])\S*)`+mysqlAddress,
+		// ?password=secret&
+		`(?i)[?&]\w*password=((?:[^\s&"]|"\w)+)`,
+		// password=secret, password = 'two words', PGPASSWORD="secret"
+		`(?i)(?:^|[^\w?&])\w*password *= *('(?:\\+.|[^'\n])*'|"[^"\n]*"|(?:\\+.|[^\s"]|"\w)+)`,
+	)
+
+	// patternsInURL find the password in a text that is one URL or DSN, where it may have any character.
+	patternsInURL = compileOnce(
+		`://[^:/]*:(.+)@`,
+		`^[^:/]*:([^/].*)`+mysqlAddress,
+		`[?&]\w*password=([^&]+)`,
+	)
+)
+
+func compileOnce(patterns ...string) func() []*regexp.Regexp {
+	return sync.OnceValue(func() (compiled []*regexp.Regexp) {
+		for _, pattern := range patterns {
+			compiled = append(compiled, regexp.MustCompile(pattern))
+		}
+		return compiled
+	})
+}
+
+// HidePasswords returns text without the passwords of the URLs and connection strings in it, in each
+// form that a cluster URL may have, and without those of settings such as PGPASSWORD=secret. Call it
+// before the text is shortened, which may cut off what marks a password.
+//
+// A password with unquoted white space has no recognizable end. It is hidden whole only if its URL
+// is among urls, which may also have texts that are no URL, such as the arguments of a command.
+func HidePasswords(text string, urls ...string) string {
+	// Most lines of a log have neither, and the patterns are slow.
+	if !strings.Contains(text, "@") && !strings.Contains(strings.ToLower(text), "password") {
+		return text
+	}
+
+	for _, url := range urls {
+		for _, pattern := range patternsInURL() {
+			for _, match := range pattern.FindAllStringSubmatchIndex(url, -1) {
+				before, password := url[match[0]:match[2]], url[match[2]:match[3]]
+				quoted := strconv.Quote(password) // as %q shows it
+				text = strings.NewReplacer(before+password, before+hidden, before+quoted[1:len(quoted)-1], before+hidden).Replace(text)
+			}
+		}
+	}
+	for _, pattern := range patternsInText() {
+		text = hideMatches(text, pattern)
 	}
 	return text
+}
+
+func hideMatches(text string, pattern *regexp.Regexp) string {
+	for _, match := range slices.Backward(pattern.FindAllStringSubmatchIndex(text, -1)) {
+		if start, end := match[2], match[3]; text[start:end] != placeholder {
+			text = text[:start] + hidden + text[end:]
+		}
+	}
+	return text
+}
+
+// WithoutPasswords returns err or, if its text has a password, an error that hides it and wraps err.
+func WithoutPasswords(err error) error {
+	if err == nil {
+		return nil
+	}
+	text := err.Error()
+	if shown := HidePasswords(text); shown != text {
+		return &substitute{text: shown, wrapped: []error{err}}
+	}
+	return err
 }

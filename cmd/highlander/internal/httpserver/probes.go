@@ -1,13 +1,17 @@
 package httpserver
 
-import "net/http"
+import (
+	"net/http"
+
+	"highlander/internal/safeerr"
+)
 
 // Require returns probes in which the one at path also fails while check returns an error.
 func Require(probes http.Handler, path string, check func() error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == path {
 			if err := check(); err != nil {
-				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+				http.Error(w, safeerr.HidePasswords(err.Error()), http.StatusServiceUnavailable)
 				return
 			}
 		}

@@ -1,0 +1,25 @@
+package async
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestLogShowsNoPassword(t *testing.T) {
+	const url = "postgres://app:s3cret@db"
+	attrs := []slog.Attr{slog.String("line", url), slog.Any("error", errors.New(url)), slog.Any("command", []string{"psql", url}), slog.Int("n", 1)}
+	for name, wrap := range map[string]func(*slog.Logger) *slog.Logger{"Logger": Logger, "AtOnce": AtOnce} {
+		var text strings.Builder
+		log := wrap(slog.New(slog.NewTextHandler(&text, nil)))
+		log.LogAttrs(t.Context(), slog.LevelInfo, url, attrs...)
+		Log(log, slog.LevelInfo, url, attrs)
+		Flush(log, time.Hour)
+
+		if got := text.String(); strings.Count(got, "app:xxxxx@db") != 8 || strings.Count(got, "n=1") != 2 {
+			t.Errorf("%s has written:\n%s", name, got)
+		}
+	}
+}
