@@ -5,6 +5,8 @@ package guard
 import (
 	"context"
 	"errors"
+	"os"
+	"os/exec"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -84,4 +86,53 @@ func (c *Client) Close() {
 func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (Exit, error) {
 	// The deadline is read before a new guard is started, as highlander may be frozen then.
 	return c.run(ctx, Task{Command: cmd, Deadline: deadline}, guardproc.InstantOf(deadline()))
+}
+
+// run runs a task with the given first deadline.
+func (c *Client) run(ctx context.Context, task Task, deadline guardproc.Instant) (Exit, error) {
+	cmd := task.Command
+	if ctx.Err() != nil {
+		return Exit{}, context.Cause(ctx)
+	}
+	if cmd.User != nil && int(cmd.User.UID) != os.Geteuid() && !maySignalOthers() {
+		return Exit{}, &exec.Error{Name: cmd.Path, Err: errCannotStopUser}
+	}
+	paths, err := searchPaths(cmd.Path)
+	if err != nil {
+		return Exit{}, &exec.Error{Name: cmd.Path, Err: err}
+	}
+
+	p, err := c.readyGuard()
+	if err != nil {
+		return Exit{}, err
+	}
+	link, err := c.life.AddCommand()
+	if err != nil {
+		return Exit{}, err
+	}
+	defer func() { _ = os.Remove(link) }() // the guard has done that, unless it was killed
+	cgroup := newCgroup(c.opts.Logger)
+	defer cgroup.Remove()
+
+	r := &commandRun{task: task, guard: p, cgroup: cgroup, log: c.opts.Logger, deadline: deadline}
+	r.start(paths, link)
+	return r.wait(ctx, p.reports)
+}
+
+// readyGuard returns the guard once it takes orders. It replaces a guard that has died.
+func (c *Client) readyGuard() (*guardProcess, error) {
+	p := c.process.Load()
+	p.awaitReady()
+	select {
+	case <-p.reports: // closed: between commands a guard reports nothing
+	default:
+		return p, nil
+	}
+
+	p, err := c.startGuard()
+	if err != nil {
+		return nil, err
+	}
+	p.awaitReady()
+	return p, nil
 }

@@ -100,7 +100,8 @@ type Task struct {
 	Deadline            func() time.Time // as for [Client.Run]
 
 	// Background is called at most once, with the exit of the main process, if that has ended
-	// by itself and other processes keep running. It must not block.
+	// by itself and other processes keep running. It must not block. If Background is nil, those
+	// processes are stopped.
 	Background func(Exit)
 }
 

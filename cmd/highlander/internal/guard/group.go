@@ -43,7 +43,7 @@ func StartGroup(opts Options) (*Group, error) {
 // Run runs a task under a guard of its own, and may be called concurrently. It is like [Client.Run],
 // except that with Task.Background, what the main process leaves behind is not stopped until ctx ends.
 func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
-	until := guardproc.InstantOf(task.Deadline())
+	deadline := guardproc.InstantOf(task.Deadline())
 	var client *Client
 	started := make(chan error, 1)
 	go func() {
@@ -52,19 +52,18 @@ func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
 		started <- err
 	}()
 
-	// The deadline moves while the guard starts, but not once it has passed: if highlander was
-	// frozen meanwhile, another node may have taken over.
-	for look := time.Tick(guardproc.CheckInterval); ; {
+	// The start of a guard may take longer than the first deadline allows.
+	for check := time.Tick(guardproc.CheckInterval); ; {
 		select {
 		case err := <-started:
 			if err != nil {
 				return Exit{}, err
 			}
 			defer client.Close()
-			return client.run(ctx, task, until)
-		case <-look:
-			if next := guardproc.InstantOf(task.Deadline()); !until.Passed() {
-				until = next
+			return client.run(ctx, task, deadline)
+		case <-check:
+			if next, ok := nextDeadline(deadline, task.Deadline); ok {
+				deadline = next
 			}
 		}
 	}
