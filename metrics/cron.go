@@ -21,13 +21,13 @@ import (
 // with max, not with sum. Each scrape asks the cluster, which takes a second at most. Without an
 // answer the last values are reported, so that a job becomes overdue during an outage.
 func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector {
-	j := &jobStatuses{client: cron.NewClient(c), wanted: map[string]bool{}, last: map[string]cron.Status{}}
+	j := &jobStatuses{client: cron.NewClient(c), wanted: map[string]bool{}, last: map[string]jobStatus{}}
 	for _, job := range jobs {
 		j.wanted[job.ID()] = true
 	}
 	return collector(func(metrics chan<- prometheus.Metric) {
-		for id, status := range j.refresh() {
-			collectJob(id, status, metrics)
+		for _, job := range j.refresh() {
+			collectJob(job, metrics)
 		}
 	})
 }
@@ -64,10 +64,16 @@ type jobStatuses struct {
 	wanted map[string]bool // by id
 
 	mu   sync.Mutex
-	last map[string]cron.Status
+	last map[string]jobStatus
 }
 
-func (j *jobStatuses) refresh() map[string]cron.Status {
+// jobStatus is the status of a job's id, with its decoded checkpoint.
+type jobStatus struct {
+	id     highlander.IDStatus
+	status cron.Status
+}
+
+func (j *jobStatuses) refresh() map[string]jobStatus {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	report, _ := j.client.Inspect(ctx) // it is empty after an error
@@ -79,7 +85,7 @@ func (j *jobStatuses) refresh() map[string]cron.Status {
 			continue
 		}
 		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil {
-			j.last[id.ID] = status
+			j.last[id.ID] = jobStatus{id: id, status: status}
 		}
 	}
 	return maps.Clone(j.last)
@@ -88,7 +94,8 @@ func (j *jobStatuses) refresh() map[string]cron.Status {
 var ticksDesc = prometheus.NewDesc("highlander_cron_ticks_total",
 	"Ticks and triggers of the job in the whole cluster, by outcome.", []string{"id", "outcome"}, nil)
 
-func collectJob(id string, status cron.Status, metrics chan<- prometheus.Metric) {
+func collectJob(job jobStatus, metrics chan<- prometheus.Metric) {
+	id, status := job.id.ID, job.status
 	for outcome, count := range map[cron.Outcome]int64{
 		cron.Succeeded:   status.Counts.Succeeded,
 		cron.Failed:      status.Counts.Failed,
@@ -106,12 +113,24 @@ func collectJob(id string, status cron.Status, metrics chan<- prometheus.Metric)
 	}
 	gauge("paused", oneIf(status.Paused), "1 if the job is paused, else 0.")
 	gauge("running", oneIf(status.Running != nil), "1 if a run is going or waits for a retry, else 0.")
-	gauge("clock_ahead", oneIf(status.IsAhead(time.Now())), "1 if the job's last tick is in the future, else 0.")
-	if due := status.Due(); !due.IsZero() {
-		gauge("due_timestamp_seconds", float64(due.Unix()), "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused.")
+
+	has := map[digest.Kind]bool{}
+	for _, problem := range digest.JobProblems(job.id, status, time.Now()) {
+		has[problem.Kind] = true
 	}
+	gauge("clock_ahead", oneIf(has[digest.ClockAhead]), "1 if the job's last tick is more than a minute in the future, else 0.")
+
+	// Alerts take a time in the past for a problem, so skipped ticks count only once the run hangs.
+	due := status.Next
+	if has[digest.RunHangs] {
+		due = status.Due()
+	}
+	if !due.IsZero() {
+		gauge("due_timestamp_seconds", float64(due.Unix()), "The next tick, or the first one that was skipped for a run that hangs; absent while the job is paused.")
+	}
+
 	if run, ok := status.LastRun(); ok {
-		gauge("last_run_failed", oneIf(digest.HasFailed(run)), "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.")
+		gauge("last_run_failed", oneIf(has[digest.RunFailed]), "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.")
 		gauge("last_run_duration_seconds", run.Duration.Seconds(), "How long the last run took.")
 	}
 }

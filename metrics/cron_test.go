@@ -3,6 +3,7 @@ package metrics_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os/exec"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
 	"highlander/internal/test/servers"
@@ -52,6 +54,56 @@ func TestJobMetricsOutlastTheCluster(t *testing.T) {
 			_ = node.Close()
 		}
 	})
+}
+
+func TestJobMetricsAgreeWithStatus(t *testing.T) {
+	now := time.Now().Truncate(time.Second)
+	at := func(minutes int) time.Time { return now.Add(time.Duration(minutes) * time.Minute) }
+	entry := func(minutes int, fields string) string {
+		return fmt.Sprintf(`{"t":%d,%s}`, at(minutes).UnixMilli(), fields)
+	}
+	skipping := func(ticks int) string {
+		return `"run":` + entry(-40, `"a":1`) + `,"results":[` + entry(-30, fmt.Sprintf(`"o":"skipped","c":%d`, ticks)) + `]`
+	}
+
+	for name, c := range map[string]struct {
+		lastIn time.Duration
+		state  string
+		metric string
+		want   int64
+	}{
+		"a run outlasts two ticks":     {0, skipping(2), "due_timestamp_seconds", at(10).Unix()},
+		"a run hangs":                  {0, skipping(3), "due_timestamp_seconds", at(-30).Unix()},
+		"the clocks differ a little":   {30 * time.Second, `"results":[]`, "clock_ahead", 0},
+		"a clock was far ahead":        {time.Hour, `"results":[]`, "clock_ahead", 1},
+		"a failure beside a bad clock": {time.Hour, `"results":[` + entry(-1, `"o":"failed","a":1`) + `]`, "last_run_failed", 1},
+		"an earlier tick succeeds after a failure": {
+			0, `"results":[` + entry(-3, `"o":"succeeded","a":1,"d":170000`) + `,` + entry(-1, `"o":"failed","a":1`) + `]`, "last_run_failed", 1,
+		},
+		"a job was stopped and paused": {
+			0, `"paused":true,"results":[` + entry(-1, `"o":"interrupted","a":1,"e":"stopped by an operator"`) + `]`, "last_run_failed", 0,
+		},
+	} {
+		checkpoint := fmt.Appendf(nil, `{"cron":1,"last":%q,"next":%q,%s}`, now.Add(c.lastIn).Format(time.RFC3339), at(10).Format(time.RFC3339), c.state)
+		cluster := fixedReport{ids: []highlander.IDStatus{{ID: "report", Checkpoint: checkpoint}}}
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(metrics.OfJobs(cluster, cron.Wrap(cluster, cron.Job{ID: "report"})))
+
+		if got, ok := gatherJobs(t, registry)["highlander_cron_"+c.metric+" report"]; !ok || got != float64(c.want) {
+			t.Errorf("%s: %s is %v (present: %v), want %v", name, c.metric, got, ok, c.want)
+		}
+	}
+}
+
+// fixedReport is a cluster that can only be inspected.
+type fixedReport struct {
+	highlander.Cluster
+	highlander.Inspector
+	ids []highlander.IDStatus
+}
+
+func (c fixedReport) Inspect(context.Context) (highlander.Report, error) {
+	return highlander.Report{IDs: c.ids}, nil
 }
 
 // gatherJobs returns the values by their name and labels.

@@ -32,7 +32,8 @@ type Assessment struct {
 	byID map[string]Problem
 }
 
-// Assess decides what the problems are, for the page, "highlander status" and the metrics.
+// Assess decides what the problems are, for "highlander status", "highlander cron list", the page
+// and the metrics.
 func Assess(ids []highlander.IDStatus, now time.Time) Assessment {
 	crontabs := map[string]highlander.IDStatus{}
 	for _, id := range ids {

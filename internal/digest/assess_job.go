@@ -29,36 +29,55 @@ func jobProblem(id highlander.IDStatus, now time.Time) (_ Problem, isJob bool) {
 	case err != nil:
 		return Problem{Kind: Stuck, Detail: err.Error()}, true
 	}
-	return scheduleProblem(id, job, now), true
+	if problems := JobProblems(id, job, now); len(problems) > 0 {
+		return problems[0], true
+	}
+	return Problem{}, true
 }
 
-func scheduleProblem(id highlander.IDStatus, job cron.Status, now time.Time) Problem {
-	run := decisiveRun(job)
-	pile, pilesUp := pileUp(job, now)
+// JobProblems returns every problem that the saved status of a job shows, the most urgent first.
+// [Assess] reports only the first. The others are for gauges, which must not change when a more
+// urgent problem appears.
+func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Problem {
+	var problems []Problem
+	add := func(p Problem) { problems = append(problems, p) }
 
-	switch skipped := skippedTicks(job); {
-	case job.IsAhead(now.Add(overdueAfter)):
-		return Problem{Kind: ClockAhead, Detail: "its last tick is in the future; correct the clocks, then use highlander cron reset"}
-	case !job.Next.IsZero() && now.Sub(job.Next) > overdueAfter && job.Running == nil:
-		return Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"}
-	case pilesUp:
-		return pile
-	case isHang(skipped, now.Sub(job.Due())):
-		detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
-		return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}
-	case HasFailed(run) && (!job.Paused || run.Error != child.ErrStopped.Error()):
-		return failedRun(id, run, job.Paused)
-	case job.Running != nil && job.Running.Outcome.IsFailure() && job.Running.Attempts > 0:
-		attempt := job.Running
-		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
-		return Problem{Kind: Unsteady, Since: endOf(*attempt), isEvent: true, Detail: detail}
-	case job.Paused:
-		return Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"}
-	case job.Running == nil && len(job.Results) > 0 && job.Results[0].Outcome == cron.Missed && !job.Results[0].Manual:
-		missed := job.Results[0]
-		return Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: "no node could start it in time"}
+	if job.IsAhead(now.Add(overdueAfter)) {
+		add(Problem{Kind: ClockAhead, Detail: "its last tick is in the future; correct the clocks, then use highlander cron reset"})
 	}
-	return Problem{}
+	if job.Running == nil && !job.Next.IsZero() && now.Sub(job.Next) > overdueAfter {
+		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
+	}
+	if hang, found := hangingRun(job, now); found {
+		add(hang)
+	}
+	if run := decisiveRun(job); hasFailed(run) && !isSwitchedOff(job, run) {
+		add(failedRun(id, run, job.Paused))
+	}
+	if attempt := job.Running; attempt != nil && attempt.Outcome.IsFailure() && attempt.Attempts > 0 {
+		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
+		add(Problem{Kind: Unsteady, Since: endOf(*attempt), isEvent: true, Detail: detail})
+	}
+	if job.Paused {
+		add(Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"})
+	} else if missed, found := missedTicks(job); found {
+		add(Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: "no node could start it in time"})
+	}
+	return problems
+}
+
+// hangingRun returns the problem of a job whose runs do not end.
+func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
+	if pile, found := pileUp(job, now); found {
+		return pile, true
+	}
+
+	skipped := skippedTicks(job)
+	if !isHang(skipped, now.Sub(job.Due())) {
+		return Problem{}, false
+	}
+	detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
+	return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}, true
 }
 
 // isHang reports whether a run hangs that has outlasted so many ticks, the first one for so long.
@@ -84,8 +103,22 @@ func skippedTicks(job cron.Status) (skipped int64) {
 	return skipped
 }
 
-// HasFailed reports whether a run may have left work undone.
-func HasFailed(run cron.Result) bool {
+// missedTicks returns the latest ticks of a job, if they were missed and no run has begun since.
+func missedTicks(job cron.Status) (_ cron.Result, found bool) {
+	if job.Running != nil || len(job.Results) == 0 {
+		return cron.Result{}, false
+	}
+	latest := job.Results[0]
+	return latest, latest.Outcome == cron.Missed && !latest.Manual
+}
+
+// isSwitchedOff reports whether an operator has stopped a run and paused its job.
+func isSwitchedOff(job cron.Status, run cron.Result) bool {
+	return job.Paused && run.Error == child.ErrStopped.Error()
+}
+
+// hasFailed reports whether a run may have left work undone.
+func hasFailed(run cron.Result) bool {
 	return run.Outcome.IsFailure() || run.Background == cron.BackgroundStopped
 }
 

@@ -21,7 +21,7 @@ func decisiveRun(job cron.Status) cron.Result {
 		}
 	}
 
-	if HasFailed(latest) {
+	if hasFailed(latest) {
 		return latest
 	}
 	return last

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"highlander"
@@ -32,32 +31,33 @@ type Job struct {
 	Problem     digest.Kind         `json:"problem,omitempty"`
 	LastFailure *highlander.Failure `json:"last_failure,omitempty"`
 
-	removed bool // from its crontab, and not yet retired
+	problemSince time.Time
+	removed      bool // from its crontab, and not yet retired
 }
 
-// NewJobList returns the jobs with the given ids and those of the crontabs with such names, or all.
+// NewJobList returns the jobs with the given ids and the jobs of the crontabs with those names.
+// Without ids, it returns all jobs.
 func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
-	jobs := []Job{}
+	list := JobList{Jobs: []Job{}, now: now}
 	assessment := digest.Assess(report.IDs, now)
 	for _, id := range report.IDs {
 		status, err := cron.DecodeStatus(id.Checkpoint)
-		switch {
-		case errors.Is(err, cron.ErrNotJob), len(ids) > 0 && !slices.Contains(ids, id.ID) && !slices.Contains(ids, status.Crontab):
-		case err != nil:
-			jobs = append(jobs, Job{ID: id.ID, Holder: id.Holder.Node, Error: err.Error()})
-		default:
-			problem, _ := assessment.ProblemOf(id.ID)
-			jobs = append(jobs, Job{
-				ID:          id.ID,
-				Holder:      id.Holder.Node,
-				Status:      &status,
-				Problem:     problem.Kind,
-				LastFailure: id.Failure,
-				removed:     jobset.IsRemoved(checkpointOf(report, status.Crontab), id.ID),
-			})
+		isWanted := len(ids) == 0 || slices.Contains(ids, id.ID) || slices.Contains(ids, status.Crontab)
+		if errors.Is(err, cron.ErrNotJob) || !isWanted {
+			continue
 		}
+
+		problem, _ := assessment.ProblemOf(id.ID)
+		job := Job{ID: id.ID, Holder: id.Holder.Node, Problem: problem.Kind, problemSince: problem.Since}
+		if err != nil {
+			job.Error = err.Error()
+		} else {
+			job.Status, job.LastFailure = &status, id.Failure
+			job.removed = jobset.IsRemoved(checkpointOf(report, status.Crontab), id.ID)
+		}
+		list.Jobs = append(list.Jobs, job)
 	}
-	return JobList{Jobs: jobs, now: now}
+	return list
 }
 
 // IsJobOrCrontab reports whether an id is a job or the name of a crontab.
@@ -77,53 +77,63 @@ func checkpointOf(report highlander.Report, id string) []byte {
 	return nil
 }
 
-// Text returns a table of the jobs, and one of the results of each.
+// Text returns a table of the jobs, followed by a table of the results of each job.
 func (l JobList) Text() string {
-	rows := [][]string{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE"}}
-	var results string
+	rows := table{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE"}}
+	var results strings.Builder
 	for _, job := range l.Jobs {
 		if job.Status == nil {
-			rows = append(rows, []string{job.ID, "", "", "", job.Holder, job.Error})
+			rows = append(rows, []string{job.ID, "", "", "", job.Holder, joinNonEmpty(string(job.Problem), job.Error)})
 			continue
 		}
-		rows = append(rows, []string{job.ID, job.Schedule, job.Zone, job.format(job.Next), job.Holder, job.describe(l.now)})
-		results += job.formatResults()
+		rows = append(rows, []string{job.ID, job.Schedule, job.Zone, job.format(job.Next), job.Holder, job.state(l.now)})
+		results.WriteString(job.formatResults())
 	}
-	return formatRows(rows) + results
+	return rows.withDashes().String() + results.String()
 }
 
-// overdueAfter is longer than a take-over.
-const overdueAfter = time.Minute
-
-func (j Job) describe(now time.Time) string {
-	var state []string
-	switch run := j.Running; {
-	case j.Holder == "":
-		state = append(state, "no node serves it")
-	case run != nil && run.Outcome != "":
-		state = append(state, "retrying at "+j.format(j.RetryAt))
-	case run != nil:
-		oldest := slices.MinFunc(append(slices.Clip(j.Earlier), *run), func(a, b cron.Result) int { return a.Started.Compare(b.Started) })
-		state = append(state, "running for "+max(0, now.Sub(oldest.Started)).Round(time.Second).String())
-	}
+// state says what the job is doing, and names the problem that [digest.Assess] has found. It makes
+// no judgement of its own.
+func (j Job) state(now time.Time) string {
+	state := []string{j.activity(now)}
 	if len(j.Earlier) > 0 {
 		state = append(state, fmt.Sprintf("%d runs at once", len(j.Earlier)+1))
 	}
-	if j.Paused {
+	if j.Paused && j.Problem != digest.Paused {
 		state = append(state, "paused")
-	}
-	if j.Problem == digest.RunHangs || j.Problem == digest.RunFailed || j.Problem == digest.TickMissed {
-		state = append(state, string(j.Problem))
 	}
 	if j.removed {
 		state = append(state, "no longer in its crontab")
-	} else if due := j.Due(); !due.IsZero() && now.Sub(due) > overdueAfter {
-		state = append(state, "overdue by "+now.Sub(due).Round(time.Second).String())
 	}
-	if j.IsAhead(now) {
-		state = append(state, `its last tick is in the future; see "highlander cron reset"`)
+	return cmp.Or(joinNonEmpty(append(state, j.problemText(now))...), "waiting")
+}
+
+// activity describes the open runs of the job. It is empty between runs.
+func (j Job) activity(now time.Time) string {
+	switch {
+	case j.Holder == "" && j.Problem != digest.NoHolder: // as while it follows its crontab to another node
+		return "not held"
+	case j.Holder == "", j.Running == nil:
+		return ""
+	case j.Running.Outcome != "":
+		return "retrying at " + j.format(j.RetryAt)
 	}
-	return cmp.Or(strings.Join(state, ", "), "waiting")
+	oldest := slices.MinFunc(append(slices.Clip(j.Earlier), *j.Running), func(a, b cron.Result) int { return a.Started.Compare(b.Started) })
+	return "running for " + max(0, now.Sub(oldest.Started)).Round(time.Second).String()
+}
+
+func (j Job) problemText(now time.Time) string {
+	switch j.Problem {
+	case digest.Overdue:
+		return fmt.Sprintf("%s by %v", j.Problem, now.Sub(j.problemSince).Round(time.Second))
+	case digest.ClockAhead:
+		return fmt.Sprintf(`%s; see "highlander cron reset"`, j.Problem)
+	}
+	return string(j.Problem)
+}
+
+func joinNonEmpty(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
 }
 
 func (j Job) formatResults() string {
@@ -135,7 +145,7 @@ func (j Job) formatResults() string {
 		return ""
 	}
 
-	rows := [][]string{{"TICK", "OUTCOME", "NODE", "DURATION", "DETAILS"}}
+	rows := table{{"TICK", "OUTCOME", "NODE", "DURATION", "DETAILS"}}
 	for _, r := range results {
 		outcome, duration := string(r.Outcome), ""
 		switch {
@@ -154,7 +164,7 @@ func (j Job) formatResults() string {
 
 	c := j.Counts
 	return fmt.Sprintf("\n%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped\n%s",
-		oneline.Escape(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, formatRows(rows)+j.formatLastFailure())
+		oneline.Escape(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, rows.withDashes().String()+j.formatLastFailure())
 }
 
 func (j Job) formatLastFailure() string {
@@ -163,11 +173,8 @@ func (j Job) formatLastFailure() string {
 		return ""
 	}
 
-	text := oneline.Escape(fmt.Sprintf("last failure: %s on %s: %s", j.format(f.Time), f.Node, f.Error)) + "\n"
-	for line := range strings.Lines(f.Output) {
-		text += "  | " + oneline.Escape(strings.TrimSuffix(line, "\n")) + "\n"
-	}
-	return text
+	heading := table{{fmt.Sprintf("last failure: %s on %s: %s", j.format(f.Time), f.Node, f.Error)}}
+	return append(heading, quoteOutput(f.Output)...).String()
 }
 
 func resultDetails(r cron.Result) string {
@@ -201,18 +208,4 @@ func (j Job) format(t time.Time) string {
 		t = t.In(zone)
 	}
 	return t.Format(time.RFC3339)
-}
-
-// formatRows aligns cells, which may come from the network. An empty one is shown as "-".
-func formatRows(rows [][]string) string {
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		for i, cell := range row {
-			row[i] = oneline.Escape(cmp.Or(cell, "-"))
-		}
-		_, _ = fmt.Fprintln(table, strings.Join(row, "\t")) // a strings.Builder does not fail
-	}
-	_ = table.Flush()
-	return text.String()
 }

@@ -38,6 +38,16 @@ func (t table) String() string {
 	return text.String()
 }
 
+// withDashes replaces each empty cell with "-", and returns t.
+func (t table) withDashes() table {
+	for _, row := range t {
+		for i, cell := range row {
+			row[i] = cmp.Or(cell, "-")
+		}
+	}
+	return t
+}
+
 // dropIfEmpty removes the column with a heading if no row has a value in it.
 func (t table) dropIfEmpty(heading string) {
 	column := slices.Index(t[0], heading)

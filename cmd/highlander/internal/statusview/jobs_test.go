@@ -1,0 +1,89 @@
+package statusview
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/internal/digest"
+)
+
+var noon = time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
+
+// storedJob returns a job with a holder and a standby. Its last and next ticks are relative to noon.
+func storedJob(last, next time.Duration, fields ...string) highlander.IDStatus {
+	fields = append(fields, fmt.Sprintf(`"last":%q,"next":%q`, noon.Add(last).Format(time.RFC3339), noon.Add(next).Format(time.RFC3339)))
+	return highlander.IDStatus{
+		ID:         "report",
+		Holder:     highlander.Holder{Node: "a#1", Next: "b#1"},
+		Checkpoint: []byte(`{"cron":1,"schedule":"* * * * *","zone":"UTC",` + strings.Join(fields, ",") + "}"),
+	}
+}
+
+// storedResult returns a run or a series of ticks, at a tick that is relative to noon.
+func storedResult(tick time.Duration, fields string) string {
+	return fmt.Sprintf(`{"t":%d,%s}`, noon.Add(tick).UnixMilli(), fields)
+}
+
+func TestJobListShowsTheProblemsOfStatus(t *testing.T) {
+	const m = time.Minute
+	outlasting := func(ticks time.Duration) highlander.IDStatus {
+		skipped := storedResult(-ticks*m, fmt.Sprintf(`"o":"skipped","c":%d`, ticks))
+		return storedJob(-m, 0, `"run":`+storedResult(-(ticks+1)*m, `"a":1`), `"results":[`+skipped+`]`)
+	}
+	vacant, alone, stuck, damaged := storedJob(-9*m, -8*m), storedJob(0, m), storedJob(0, m), storedJob(0, m, `"earlier":[null]`)
+	vacant.Holder = highlander.Holder{}
+	alone.Holder.Next = ""
+	stuck.Failure = &highlander.Failure{Node: "a#1", Stuck: true}
+	failed := `"results":[` + storedResult(0, `"o":"failed","a":1`) + `]`
+
+	for name, c := range map[string]struct {
+		id      highlander.IDStatus
+		problem digest.Kind
+		state   string
+	}{
+		"on time":                    {storedJob(0, m), "", "waiting"},
+		"a run outlasts two ticks":   {outlasting(2), "", "running for 3m0s"},
+		"a run outlasts three ticks": {outlasting(3), digest.RunHangs, "running for 4m0s, run hangs"},
+		"a tick has not started":     {storedJob(-3*m, -2*m), digest.Overdue, "overdue by 2m0s"},
+		"no holder":                  {vacant, digest.NoHolder, "no holder"},
+		"no standby":                 {alone, digest.NoStandby, "no standby"},
+		"the clocks differ a little": {storedJob(m/2, m), "", "waiting"},
+		"a clock was far ahead":      {storedJob(9*m, 10*m), digest.ClockAhead, `clock ahead; see "highlander cron reset"`},
+		"paused":                     {storedJob(0, m, `"paused":true`), digest.Paused, "paused"},
+		"paused after a failure":     {storedJob(0, m, `"paused":true`, failed), digest.RunFailed, "paused, last run failed"},
+		"stuck":                      {stuck, digest.Stuck, "stuck"},
+		"damaged":                    {damaged, digest.Stuck, "stuck, the job's state is damaged: an open run is null"},
+	} {
+		report := highlander.Report{IDs: []highlander.IDStatus{c.id}}
+		list := NewJobList(report, nil, noon)
+		if inList, inStatus := list.Jobs[0].Problem, New(report, noon).IDs[0].Problem; inList != c.problem || inStatus != c.problem {
+			t.Errorf("%s: the list has the problem %q and status has %q, want %q", name, inList, inStatus, c.problem)
+		}
+		if row := strings.Split(list.Text(), "\n")[1]; !strings.HasSuffix(row, "  "+c.state) {
+			t.Errorf("%s: the row is %q, want the state %q", name, row, c.state)
+		}
+	}
+}
+
+func TestJobListTables(t *testing.T) {
+	job := storedJob(0, time.Minute, `"counts":{"failed":1}`, `"results":[`+storedResult(0, `"o":"failed","n":"a#1","a":2,"d":1500,"e":"no disk"`)+`]`)
+	job.Failure = &highlander.Failure{Time: noon, Tick: noon, Node: "a#1", Error: "no disk", Output: "df:\t100%\n\x1b[2J\n"}
+	report := highlander.Report{IDs: []highlander.IDStatus{{ID: "worker"}, job}}
+
+	const want = `JOB (1)  SCHEDULE   ZONE  NEXT                  HOLDER  STATE
+report   * * * * *  UTC   2027-03-01T12:01:00Z  a#1     last run failed
+
+report: 0 succeeded, 1 failed, 0 timed out, 0 interrupted, 0 missed, 0 skipped
+TICK                  OUTCOME  NODE  DURATION  DETAILS
+2027-03-01T12:00:00Z  failed   a#1   1.5s      attempt 2, no disk
+last failure: 2027-03-01T12:00:00Z on a#1: no disk
+  | df:\t100%
+  | \x1b[2J
+`
+	if got := NewJobList(report, nil, noon).Text(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
