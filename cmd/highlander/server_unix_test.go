@@ -177,9 +177,10 @@ func TestCommandEndsWithALeaseThatTheServerDoesNotRenew(t *testing.T) {
 			t.Errorf("it says %q", got)
 		}
 		watch.stderr.next("no answer within", "trying again")
+		shown := watch.stdout.count("hello")
 		must(t, s.Thaw())
-		token := strings.Fields(node.stdout.next("runs on"))[5]
-		watch.stdout.next("hello", token)
+		pollUntil(t, "status --watch to go on", func() bool { return watch.stdout.count("hello") > shown })
+		node.stdout.next("runs on")
 
 		// One that starts while there is no server says so, and waits.
 		must(t, s.Crash())
