@@ -167,13 +167,16 @@ func (l *Lab) wakeLocked() {
 // followEvery is how often the ledger is looked at.
 const followEvery = 2 * time.Millisecond
 
-// follow reads the ledger as it grows.
+// follow reads the ledger as it grows. It adds the death of a process only after it has read all
+// that the process has written.
 func (l *Lab) follow(ctx context.Context, ledger *os.File) {
 	defer ledger.Close()
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
 	var rest []byte
 	chunk := make([]byte, 1<<20)
+	deaths := make(chan Line)
+	var dead []Line
 	for {
 		n, err := ledger.Read(chunk)
 		if err != nil && err != io.EOF {
@@ -185,10 +188,15 @@ func (l *Lab) follow(ctx context.Context, ledger *os.File) {
 				panic("lab: " + err.Error())
 			}
 			rest = slices.Clone(after)
-			l.take(lines)
+			l.take(ctx, lines, deaths)
 			continue
 		}
+
+		l.take(ctx, dead, deaths)
+		dead = nil
 		select {
+		case line := <-deaths:
+			dead = append(dead, line)
 		case <-tick.C:
 		case <-ctx.Done():
 			return
@@ -196,16 +204,19 @@ func (l *Lab) follow(ctx context.Context, ledger *os.File) {
 	}
 }
 
-func (l *Lab) take(lines []Line) {
+// take adds lines, and sends the death of each process that they start to deaths.
+func (l *Lab) take(ctx context.Context, lines []Line, deaths chan<- Line) {
 	for _, line := range lines {
-		if line.Entry == Start || line.Entry == Fork {
-			l.append(line)
-			watchEnd(line.PID, func(at time.Duration) {
-				l.append(Line{At: at, Entry: Dead, Node: line.Node, PID: line.PID, Token: line.Token})
-			})
-		} else {
-			l.append(line)
+		l.append(line)
+		if line.Entry != Start && line.Entry != Fork {
+			continue
 		}
+		watchEnd(line.PID, func(at time.Duration) {
+			select {
+			case deaths <- Line{At: at, Entry: Dead, Node: line.Node, PID: line.PID, Token: line.Token}:
+			case <-ctx.Done():
+			}
+		})
 	}
 }
 

@@ -78,11 +78,11 @@ func (h handle) wait() {
 
 func (h handle) close() { h.f.Close() }
 
-// watchEnd calls ended when a process has ended, or at once.
+// watchEnd calls ended in another goroutine when a process has ended.
 func watchEnd(pid int, ended func(at time.Duration)) {
 	h, err := openHandle(pid)
 	if err != nil {
-		ended(now())
+		go ended(now())
 		return
 	}
 	go func() {

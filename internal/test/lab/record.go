@@ -146,7 +146,7 @@ func lives(ledger []Line) (children, grandchildren []*life) {
 		if l == nil {
 			continue // Check complains
 		}
-		l.note(line) // its last ones may come after Dead
+		l.note(line)
 	}
 	return children, grandchildren
 }
