@@ -3,6 +3,8 @@ package jobset
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,6 +73,41 @@ func TestRollbackWhileTheOldLineDrainsRepeatsNoTick(t *testing.T) {
 		w.serve("d", slow)
 		w.until("3h10m")
 		w.expectStarts("edited@02:00/b slow@01:00/a slow@03:00/d")
+	})
+}
+
+// heldUpStore delays the writes to one record while its gate is shut.
+type heldUpStore struct {
+	store.Store
+	key  string
+	shut atomic.Bool
+}
+
+func (s *heldUpStore) Swap(ctx context.Context, records ...store.Record) error {
+	if s.shut.Load() && slices.ContainsFunc(records, func(r store.Record) bool { return r.Key == s.key }) {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return s.Store.Swap(ctx, records...)
+}
+
+// If the holder died in between, a rollback would find the old line in the roster and repeat the tick.
+func TestEditedLineTakesNoTickUntilTheOldOneHasLeftTheRoster(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.ttl = store.DefaultTTL
+		roster := &heldUpStore{key: "checkpoint/shop"}
+		w.wrap = func(s store.Store) store.Store { roster.Store = s; return roster }
+		a := w.serve("a", old)
+
+		w.until("59m59s")
+		roster.shut.Store(true)
+		a.reload(edited)
+		w.until("1h0m1s")
+		w.expectStarts("")
+
+		roster.shut.Store(false)
+		w.until("1h1m")
+		w.expectStarts("edited@01:00/a")
 	})
 }
 

@@ -26,7 +26,8 @@ type world struct {
 	operator *store.Cluster
 	client   *cron.Client
 	begin    time.Time
-	ttl      time.Duration // of the next nodes; a long one makes idle hours cheap
+	ttl      time.Duration                 // of the next nodes; a long one makes idle hours cheap
+	wrap     func(store.Store) store.Store // for the next nodes; may be nil
 
 	mu     sync.Mutex
 	starts []string
@@ -44,7 +45,10 @@ func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
 
 var must = suite.Must
 
-func (w *world) openNode(name string, client *storetest.Client) *store.Cluster {
+func (w *world) openNode(name string, client store.Store) *store.Cluster {
+	if w.wrap != nil {
+		client = w.wrap(client)
+	}
 	clock := func() time.Duration { return time.Duration(time.Now().UnixNano()) }
 	node, err := store.New(client, store.Options{Name: name, TTL: w.ttl, Logger: quiet, Clock: clock})
 	must(w.t, err)

@@ -537,6 +537,10 @@ func TestNoSessionIsGivenUpForATTLAfterItsBeatsWereForgotten(t *testing.T) {
 	s.records["node/a-1"] = old
 	b.watch(true)
 	b.watchHangs = false
+	s.advance(ttl / 2)
+	if s.records["node/a-1"].session.Ended {
+		t.Error("the session was ended during the pause")
+	}
 	s.advance(2 * ttl)
 	s.expect("b")
 }
