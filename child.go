@@ -106,9 +106,28 @@ type ChildSpec struct {
 	Meta string
 }
 
-// withDefaults returns spec with its zero fields filled in, or an error if spec
-// is not valid.
-func (spec ChildSpec) withDefaults() (ChildSpec, error) {
+// childKind is what the type of a service says about how to run it. [Wrap] and [Supervise] find that
+// out once. The zero value is a plain service.
+type childKind struct {
+	supervisor *Supervisor   // the service, if it is a supervisor
+	job        child.Job     // nil unless the service is a job
+	killMargin time.Duration // zero unless the service is a [child.Killer]
+}
+
+func kindOf(service Service) childKind {
+	switch service := service.(type) {
+	case *Supervisor:
+		return childKind{supervisor: service}
+	case child.JobService:
+		return childKind{job: service.Job}
+	case child.Killer:
+		return childKind{killMargin: service.KillMargin()}
+	}
+	return childKind{}
+}
+
+// withDefaults returns spec with its zero fields filled in, or an error if spec is not valid.
+func (spec ChildSpec) withDefaults(kind childKind) (ChildSpec, error) {
 	if err := ValidateID(spec.ID); err != nil {
 		return spec, fmt.Errorf("highlander: ChildSpec.ID: %w", err)
 	}
@@ -122,8 +141,8 @@ func (spec ChildSpec) withDefaults() (ChildSpec, error) {
 		return spec, fmt.Errorf("highlander: child %q: ChildSpec.Meta: %w", spec.ID, err)
 	}
 
-	if tree, ok := spec.Service.(*Supervisor); ok {
-		spec.Shutdown = cmp.Or(spec.Shutdown, tree.shutdown())
+	if kind.supervisor != nil {
+		spec.Shutdown = cmp.Or(spec.Shutdown, kind.supervisor.shutdown())
 		if spec.Restart == Permanent { // a supervisor returns nil only when its children are done
 			spec.Restart = Transient
 		}
@@ -145,20 +164,11 @@ func (spec ChildSpec) withDefaults() (ChildSpec, error) {
 
 // shutdownAfterLoss returns how long the child needs to stop when its lease is lost. A supervisor
 // then stops its children together. spec is valid, and has no defaults yet.
-func (spec ChildSpec) shutdownAfterLoss() time.Duration {
-	if tree, ok := spec.Service.(*Supervisor); ok {
-		return cmp.Or(spec.Shutdown, tree.shutdownAfterLoss(), DefaultShutdown)
+func (spec ChildSpec) shutdownAfterLoss(kind childKind) time.Duration {
+	if kind.supervisor != nil {
+		return cmp.Or(spec.Shutdown, kind.supervisor.shutdownAfterLoss(), DefaultShutdown)
 	}
 	return cmp.Or(spec.Shutdown, DefaultShutdown)
-}
-
-// plannedShutdown returns how long the child may take to stop while it keeps its lease. A job
-// drains first.
-func (spec ChildSpec) plannedShutdown() time.Duration {
-	if job, ok := spec.Service.(child.Job); ok {
-		return spec.Shutdown + job.DrainTime()
-	}
-	return spec.Shutdown
 }
 
 // validateChild checks the fields that ChildSpec and Child share. typeName is one of these two.

@@ -91,15 +91,15 @@ func (r *childRun) noteTreeFailure(now time.Time, givenUp bool) {
 	r.healthySince, r.passedAfter, r.givenUp = now, 0, givenUp
 }
 
-// isDone reports whether a service that ended by itself with err is done.
-func (r Restart) isDone(service Service, err error) bool {
-	return r == Temporary || r == Transient && err == nil || isFinal(service, err)
+// isDone reports whether a child that has ended by itself with err is done.
+func (k childKind) isDone(restart Restart, err error) bool {
+	return restart == Temporary || (restart == Transient && err == nil) || k.isFinal(err)
 }
 
-// isFinal reports whether a service that has failed with err must not run again. A function that
+// isFinal reports whether a child that has failed with err must not run again. A function that
 // passes on the error of a supervisor has merely failed.
-func isFinal(service Service, err error) bool {
-	if _, ok := service.(*Supervisor); ok {
+func (k childKind) isFinal(err error) bool {
+	if k.supervisor != nil {
 		_, done := err.(doneError) //nolint:errorlint // an escalation may wrap one
 		return done
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"highlander/internal/child"
 	"highlander/internal/lease"
 )
 
@@ -16,7 +17,6 @@ type LeaseInfo struct {
 	Since time.Time // when this node got the lease
 
 	lease Lease
-	held  *held
 	ofJob bool // Save and Load use the second checkpoint
 }
 
@@ -116,12 +116,18 @@ func (i LeaseInfo) Messages() <-chan string {
 	return nil
 }
 
-type leaseInfoKey struct{}
+// childLease is the [child.Holder] in the context of a child.
+type childLease struct {
+	info LeaseInfo
+	held *held
+}
+
+func (c childLease) SetStuck(err error) { c.held.setStuck(c.info.Node, err) }
 
 // FromContext returns the lease that the child runs under, given the context
 // of its Serve or one derived from it. It reports false outside of a child. In
 // nested singletons it is the lease of the innermost.
 func FromContext(ctx context.Context) (LeaseInfo, bool) {
-	info, ok := ctx.Value(leaseInfoKey{}).(LeaseInfo)
-	return info, ok
+	c, ok := child.HolderOf(ctx).(childLease)
+	return c.info, ok
 }

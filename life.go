@@ -259,7 +259,7 @@ func (l *life) running() step {
 			l.showStable()
 		}
 		switch {
-		case l.child.hasReturned() && l.spec.Restart.isDone(l.spec.Service, l.child.err):
+		case l.child.hasReturned() && l.kind.isDone(l.spec.Restart, l.child.err):
 			l.noteDone(l.forgetChild())
 			l.emit(EventDone, l.finished.err)
 			return l.done
@@ -300,7 +300,7 @@ func (l *life) failing() step {
 	if err == nil {
 		err = errReturned
 	}
-	escalated := escalationOf(l.spec.Service, run)
+	escalated := escalationOf(l.kind, run)
 	if escalated == nil || l.tree.reports == nil { // otherwise the supervisor has reported the failure
 		l.add(&l.failures.Exits)
 	}
@@ -417,7 +417,7 @@ func (l *life) stopping() step {
 	run := l.child
 	return l.stopWithLease(ErrShutdown, func() step {
 		l.held.reason = l.inheritedReason()
-		if isFinal(l.spec.Service, run.err) {
+		if l.kind.isFinal(run.err) {
 			l.held.reason = ReasonFailed
 			l.failedInRow++
 			l.recordFailure(run.err, l.held.failuresInRow()+1)
@@ -443,7 +443,7 @@ func (l *life) stopWithLease(cause error, next step) step {
 	l.child.stop(cause)
 	l.show(Stopping, l.held)
 	l.emit(EventStopping, cause)
-	if !l.await(countdown(l.spec.plannedShutdown()), true, cause) {
+	if !l.await(countdown(l.plannedShutdown()), true, cause) {
 		return l.losing
 	}
 	l.stopped()
@@ -594,13 +594,16 @@ func (l *life) forgetChild() *childRun {
 	return run
 }
 
-// leaseContext returns the context of Serve, with the lease for FromContext.
+// leaseInfo describes the lease that this node holds.
+func (l *life) leaseInfo() LeaseInfo {
+	return LeaseInfo{ID: l.spec.ID, Node: l.node, Since: l.held.since, lease: l.held.lease}
+}
+
+// leaseContext returns the context of Serve, with the lease for [FromContext].
 func (l *life) leaseContext() context.Context {
-	info := LeaseInfo{ID: l.spec.ID, Node: l.node, Since: l.held.since, lease: l.held.lease, held: l.held}
-	if _, ok := l.spec.Service.(child.Job); ok {
-		return l.jobContext(info)
-	}
-	return context.WithValue(l.ctx, leaseInfoKey{}, info)
+	info := l.leaseInfo()
+	info.ofJob = l.kind.job != nil
+	return child.WithHolder(l.ctx, childLease{info, l.held})
 }
 
 // release tells the cluster that the lease is free, and waits for the answer, but at most for

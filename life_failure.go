@@ -2,12 +2,12 @@ package highlander
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"time"
 
 	"highlander/internal/child"
+	"highlander/internal/monitoring"
 	"highlander/internal/safeerr"
 )
 
@@ -20,14 +20,6 @@ const (
 	maxFailureOutputLen   = 1000
 	maxFailureOutputLines = 10
 )
-
-func init() {
-	child.SetStuck = func(ctx context.Context, err error) {
-		if lease, _ := FromContext(ctx); lease.held != nil {
-			lease.held.setStuck(lease.Node, err)
-		}
-	}
-}
 
 // inheritFailure begins the condition of a new lease with the last failure of the id.
 func (l *life) inheritFailure() {
@@ -44,7 +36,7 @@ func (l *life) noteFailure(err error, inRow int) {
 	before := l.held.failuresInRow()
 	failure := l.recordFailure(err, inRow)
 	if before < child.CrashLoopFailures && inRow >= child.CrashLoopFailures {
-		child.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
+		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
 	}
 }
 
@@ -53,7 +45,7 @@ func (l *life) noteNextFailure(err error) { l.noteFailure(err, l.held.failuresIn
 
 // noteFinalFailure records the failure of a child that will not run again.
 func (l *life) noteFinalFailure(err error) {
-	child.RaiseAlarm(l.ctx, l.spec.ID, l.recordFailure(err, l.held.failuresInRow()+1), true)
+	monitoring.RaiseAlarm(l.ctx, l.spec.ID, l.recordFailure(err, l.held.failuresInRow()+1), true)
 }
 
 func (l *life) recordFailure(err error, inRow int) Failure {
@@ -103,7 +95,7 @@ func (l *life) noteRunEnd(h *held, end child.RunEnd) {
 	})
 
 	if end.Error != "" && !end.Corrects {
-		child.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
+		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
 	}
 }
 

@@ -10,21 +10,24 @@ import (
 
 // This file has what a singleton does for a scheduled job of package cron: see [child.Job].
 
-// jobContext returns the context of a job. It keeps the checkpoint of the id for the job's state,
-// and gives the second one to all who call [FromContext].
-func (l *life) jobContext(info LeaseInfo) context.Context {
-	control := child.Control{
-		State:            info,
-		Pinner:           unpinnable{},
-		CheckEligibility: l.checkEligibilityForRun,
-		ReportRun:        func(end child.RunEnd) { l.noteRunEnd(info.held, end) },
-	}
-	if pinner, ok := info.lease.(lease.Pinner); ok {
-		control.Pinner = pinner
+// service returns what to call for one run of the child. A job gets its [child.Control], with the
+// checkpoint of the id for its state. All who call [FromContext] in a job get the second checkpoint.
+func (l *life) service() Service {
+	job, h := l.kind.job, l.held
+	if job == nil {
+		return l.spec.Service
 	}
 
-	info.ofJob = true
-	return context.WithValue(child.WithControl(l.ctx, control), leaseInfoKey{}, info)
+	control := child.Control{
+		State:            l.leaseInfo(),
+		Pinner:           unpinnable{},
+		CheckEligibility: l.checkEligibilityForRun,
+		ReportRun:        func(end child.RunEnd) { l.noteRunEnd(h, end) },
+	}
+	if pinner, ok := h.lease.(lease.Pinner); ok {
+		control.Pinner = pinner
+	}
+	return ServiceFunc(func(ctx context.Context) error { return job.Serve(ctx, control) })
 }
 
 // checkEligibilityForRun is called by the goroutine of the job. That of Serve makes no check while
@@ -67,10 +70,7 @@ func (l *life) handingOver(err child.HandOverError) step {
 // inheritedReason returns the reason for the release of a job that its crontab has stopped, if
 // that is not a shutdown.
 func (l *life) inheritedReason() Reason {
-	if _, isJob := l.spec.Service.(child.Job); !isJob {
-		return ""
-	}
-	if errors.Is(context.Cause(l.ctx), ErrMoved) {
+	if l.kind.job != nil && errors.Is(context.Cause(l.ctx), ErrMoved) {
 		return ReasonMoved
 	}
 	return ""

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"highlander/internal/boottime"
-	"highlander/internal/child"
 )
 
 const (
@@ -90,10 +89,8 @@ func (l *life) logStopLimit() {
 	if afterLoss >= shutdown {
 		return
 	}
-	if killer, ok := l.spec.Service.(child.Killer); ok {
-		shutdown -= killer.KillMargin()
-		afterLoss -= killer.KillMargin()
-	}
+	shutdown -= l.kind.killMargin
+	afterLoss -= l.kind.killMargin
 	l.logStep(slog.LevelInfo, "the shutdown time applies to planned stops; after a lost lease the child has only what is left of the lease",
 		[]slog.Attr{slog.Duration("shutdown", shutdown), slog.Duration("after_loss", max(0, afterLoss))})
 }

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"strings"
 	"time"
-
-	"highlander/internal/child"
 )
 
 // This file has what a singleton does for the supervisors within its child.
@@ -38,7 +36,7 @@ func (l *life) startChild() {
 	below.urgent, l.tree.hurry = context.WithCancelCause(scopeOf(l.ctx).urgent)
 	run := newChildRun(withScope(l.leaseContext(), below))
 
-	if _, isJob := l.spec.Service.(child.Job); !isJob { // a job counts the failures of its runs itself
+	if l.kind.job == nil { // a job counts the failures of its runs itself
 		reports := make(chan treeReport)
 		l.tree.reports = reports
 		below.report = func(r treeReport) {
@@ -50,7 +48,7 @@ func (l *life) startChild() {
 	}
 
 	l.child = run
-	go run.serve(l.spec.Service)
+	go run.serve(l.service())
 }
 
 // handleTreeReport shows what has happened to a supervised child. It reports whether the time for

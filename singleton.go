@@ -20,6 +20,7 @@ import (
 type Singleton struct {
 	cluster Cluster
 	spec    ChildSpec
+	kind    childKind // of spec.Service
 	options options
 	invalid error // what is wrong with the arguments of Wrap; Serve returns it
 	exit    func(code int)
@@ -54,7 +55,7 @@ type Singleton struct {
 // Wrap returns a Singleton that runs spec's child on one node of the cluster c.
 // It acquires nothing and never fails: if spec or an option is not valid, Serve returns the error.
 func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
-	s := &Singleton{cluster: c, exit: os.Exit}
+	s := &Singleton{cluster: c, kind: kindOf(spec.Service), exit: os.Exit}
 	for _, opt := range opts {
 		opt(&s.options)
 	}
@@ -65,9 +66,9 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 		s.events = async.NewQueue(s.eventsDropped)
 		s.queue = s.events.Call
 	}
-	s.spec, s.invalid = spec.withDefaults()
+	s.spec, s.invalid = spec.withDefaults(s.kind)
 	if s.invalid == nil {
-		s.afterLoss = spec.shutdownAfterLoss()
+		s.afterLoss = spec.shutdownAfterLoss(s.kind)
 	}
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster is nil; a singleton needs one", spec.ID)
@@ -129,10 +130,19 @@ func (s *Singleton) Serve(ctx context.Context) error {
 
 // validate returns what is wrong with the arguments of Wrap, or with a supervisor that is the child.
 func (s *Singleton) validate() error {
-	if tree, ok := s.spec.Service.(*Supervisor); ok && s.invalid == nil {
-		return tree.validate(s.spec.ID)
+	if s.invalid == nil && s.kind.supervisor != nil {
+		return s.kind.supervisor.validate(s.spec.ID)
 	}
 	return s.invalid
+}
+
+// plannedShutdown returns how long the child may take to stop while it keeps its lease. A job
+// drains first.
+func (s *Singleton) plannedShutdown() time.Duration {
+	if s.kind.job != nil {
+		return s.spec.Shutdown + s.kind.job.DrainTime()
+	}
+	return s.spec.Shutdown
 }
 
 // String returns the name of the singleton for logs, as supervisors show it.

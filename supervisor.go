@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/monitoring"
 )
 
 // Strategy says which children a [Supervisor] restarts when one of them fails.
@@ -54,14 +53,20 @@ type Supervisor struct {
 	strategy Strategy
 	children []member
 	overruns atomic.Pointer[overruns] // of the last call of Serve; nil before the first
+	monitoredTree
 }
+
+// monitoredTree is an alias, so that the embedded field is not exported.
+type monitoredTree = monitoring.Tree
 
 // Supervise returns a [Supervisor] of children, which are listed in the order in which they start.
 // Each is restarted whenever it returns, and has [DefaultShutdown] to stop; a [Child] changes that.
 //
 // Supervise starts nothing and never fails: if an argument is not valid, Serve returns the error.
 func Supervise(strategy Strategy, children ...Service) *Supervisor {
-	return &Supervisor{strategy: strategy, children: newMembers(children)}
+	s := &Supervisor{strategy: strategy, children: newMembers(children)}
+	s.monitoredTree = monitoring.NewTree(s.servicesBelow, s.stuckChild)
+	return s
 }
 
 // Serve starts the children in order, and restarts them as the strategy says. It does not wait
@@ -99,22 +104,19 @@ func (s *Supervisor) serve(ctx context.Context, started func()) error {
 	return newSupervision(ctx, s, above).run(started)
 }
 
-func init() {
-	child.ServicesBelow = func(s child.Service) iter.Seq[child.Service] {
-		return func(yield func(child.Service) bool) {
-			s.(*Supervisor).walk(func(service Service) bool { return yield(service) })
-		}
+// stuckChild implements [monitoring.StuckChild].
+func (s *Supervisor) stuckChild() error {
+	if overruns := s.overruns.Load(); overruns != nil {
+		return overruns.stuck()
 	}
-	child.StuckChild = func(s child.Service) error {
-		if overruns := s.(*Supervisor).overruns.Load(); overruns != nil {
-			return overruns.stuck()
-		}
-		return nil
-	}
+	return nil
 }
 
-// walk yields the services below s, as [child.ServicesBelow] describes, until yield returns false.
-func (s *Supervisor) walk(yield func(Service) bool) bool {
+// servicesBelow implements [monitoring.ServicesBelow].
+func (s *Supervisor) servicesBelow(yield func(monitoring.Service) bool) { s.walk(yield) }
+
+// walk yields the services below s. It returns false as soon as yield does.
+func (s *Supervisor) walk(yield func(monitoring.Service) bool) bool {
 	for _, m := range s.children {
 		if !walk(m.Service, yield) {
 			return false
@@ -123,7 +125,7 @@ func (s *Supervisor) walk(yield func(Service) bool) bool {
 	return true
 }
 
-func walk(service Service, yield func(Service) bool) bool {
+func walk(service Service, yield func(monitoring.Service) bool) bool {
 	if isNil(service) {
 		return true
 	}
@@ -163,7 +165,7 @@ func (s *Supervisor) validate(path string) error {
 // validateIDs refuses two singletons with one id: one of them would never run.
 func (s *Supervisor) validateIDs() error {
 	seen := map[string]bool{}
-	for service := range child.ServicesBelow(s) {
+	for service := range s.servicesBelow {
 		singleton, ok := service.(*Singleton)
 		if !ok {
 			continue
@@ -194,8 +196,8 @@ func (s *Supervisor) shutdown() time.Duration {
 func (s *Supervisor) shutdownAfterLoss() time.Duration {
 	var longest time.Duration
 	for _, m := range s.children {
-		if m.supervisor != nil {
-			longest = max(longest, min(m.Shutdown, m.supervisor.shutdownAfterLoss()))
+		if m.kind.supervisor != nil {
+			longest = max(longest, min(m.Shutdown, m.kind.supervisor.shutdownAfterLoss()))
 		} else {
 			longest = max(longest, m.Shutdown)
 		}

@@ -52,8 +52,8 @@ type singletonOwner interface {
 // member is a Child with its defaults filled in. It does not change.
 type member struct {
 	Child
-	supervisor *Supervisor // Service, if it is one
-	singleton  *Singleton  // Service or its singleton, if it has one
+	kind      childKind
+	singleton *Singleton // Service or its singleton, if it has one
 }
 
 // supervisorName is the name of a supervisor that was given none.
@@ -87,9 +87,8 @@ func newMember(service Service) member {
 		return m
 	}
 
+	m.kind = kindOf(m.Service)
 	switch service := m.Service.(type) {
-	case *Supervisor:
-		m.supervisor = service
 	case *Singleton:
 		m.singleton = service
 	case singletonOwner:
@@ -97,19 +96,19 @@ func newMember(service Service) member {
 	}
 
 	switch {
-	case m.supervisor != nil:
+	case m.kind.supervisor != nil:
 		m.Name = cmp.Or(m.Name, supervisorName)
-		m.Shutdown = cmp.Or(m.Shutdown, m.supervisor.shutdown())
+		m.Shutdown = cmp.Or(m.Shutdown, m.kind.supervisor.shutdown())
 	case m.singleton != nil:
 		m.Name = cmp.Or(m.Name, m.singleton.spec.ID)
-		m.Shutdown = cmp.Or(m.Shutdown, addDurations(max(0, m.singleton.spec.plannedShutdown()), releaseWithin))
+		m.Shutdown = cmp.Or(m.Shutdown, addDurations(max(0, m.singleton.plannedShutdown()), releaseWithin))
 	case m.Name == "":
 		m.Name = nameOf(m.Service)
 	}
 	m.Shutdown = cmp.Or(m.Shutdown, DefaultShutdown)
 
 	// These restart their own children, and return nil only when they are done.
-	if m.Restart == Permanent && (m.supervisor != nil || m.singleton != nil) {
+	if m.Restart == Permanent && (m.kind.supervisor != nil || m.singleton != nil) {
 		m.Restart = Transient
 	}
 	return m
@@ -143,10 +142,10 @@ func (m member) validate(path string) error {
 	}
 
 	switch {
-	case m.supervisor != nil:
-		return m.supervisor.validate(path)
+	case m.kind.supervisor != nil:
+		return m.kind.supervisor.validate(path)
 	case m.singleton != nil && m.singleton.validate() != nil:
-		// Serve returns at once. That of a job knows better than its singleton what is wrong.
+		// Serve returns at once. A job's own error has more detail than its singleton's.
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
 		return cmp.Or(failure(m.Service.Serve(ended)), m.singleton.validate())

@@ -108,7 +108,7 @@ func (s *supervision) firstReturned() (index int, ok bool) {
 func (s *supervision) handleReturn(i int) error {
 	c := s.slots[i]
 	drained := c.singleton != nil && c.draining.Err() != nil
-	escalated := escalationOf(c.Service, c.run)
+	escalated := escalationOf(c.kind, c.run)
 	err := s.forget(c)
 	if drained || c.retired {
 		return nil
@@ -121,7 +121,7 @@ func (s *supervision) handleReturn(i int) error {
 		return escalate(s.ctx, singletonEnded, failure(err))
 	case escalated != nil:
 		return escalate(s.ctx, escalated.reason, failure(err))
-	case c.Restart.isDone(c.Service, err):
+	case c.kind.isDone(c.Restart, err):
 		c.streak = streak{}
 		return nil
 	}
@@ -213,8 +213,8 @@ func (s *supervision) startChild(c *slot) {
 	go func() {
 		defer s.wakeUp()
 		run.serve(ServiceFunc(func(ctx context.Context) error {
-			if c.supervisor != nil {
-				return c.supervisor.serve(ctx, func() { close(started) })
+			if c.kind.supervisor != nil {
+				return c.kind.supervisor.serve(ctx, func() { close(started) })
 			}
 			close(started)
 			return c.Service.Serve(ctx)
@@ -315,7 +315,7 @@ func (s *supervision) forget(c *slot) error {
 	c.run = nil
 	c.drain(nil)
 	c.streak.noteRun(run)
-	c.retired = c.Restart == Temporary || c.singleton == nil && isFinal(c.Service, err)
+	c.retired = c.Restart == Temporary || (c.singleton == nil && c.kind.isFinal(err))
 
 	switch {
 	case err == nil:
@@ -325,12 +325,12 @@ func (s *supervision) forget(c *slot) error {
 		}
 	case c.retired:
 		c.failure = failure(err)
-		if c.supervisor != nil { // it has named and logged its own children
+		if c.kind.supervisor != nil { // it has named and logged its own children
 			break
 		}
 		c.failure = fmt.Errorf("%s: %w", c.path, c.failure)
 		s.logFailure(slog.LevelWarn, "supervised child failed and will not run again", c, err)
-		if escalationOf(c.Service, run) == nil { // otherwise its supervisor has reported the failure
+		if escalationOf(c.kind, run) == nil { // otherwise its supervisor has reported the failure
 			s.scope.report(treeReport{kind: childFails, err: c.failure})
 		}
 	}

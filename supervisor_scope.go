@@ -77,16 +77,16 @@ func escalate(ctx context.Context, reason escalationReason, err error) error {
 	return &escalation{err: err, reason: reason, to: to}
 }
 
-// escalationOf returns the escalation with which a run of service has ended, or nil.
+// escalationOf returns the escalation with which a run of a child has ended, or nil.
 //
 // An error may wrap escalations that were handled already, by a nested singleton or by the
 // supervisor of a [Temporary] subtree. Those were addressed to another run, and do not count.
-func escalationOf(service Service, run *childRun) *escalation {
+func escalationOf(kind childKind, run *childRun) *escalation {
 	e, ok := errors.AsType[*escalation](run.err)
 	if !ok || e.to != run.ctx.Value(scopeKey{}) {
 		return nil
 	}
-	if _, direct := service.(*Supervisor); !direct && e.reason == singletonEnded {
+	if kind.supervisor == nil && e.reason == singletonEnded {
 		return nil
 	}
 	return e

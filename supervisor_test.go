@@ -18,7 +18,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
-	"highlander/internal/child"
+	"highlander/internal/monitoring"
 )
 
 // stopsIn is a child that notes when and why it is told to stop, and returns cleanup later.
@@ -266,12 +266,12 @@ func TestServicesBelowListsEveryServiceBelow(t *testing.T) {
 	jobs := oneForOne(highlander.Child{Service: job})
 	app := oneForOne(nil, singleton, jobs)
 
-	want := []child.Service{singleton, tree, leaf, jobs, job, job.Singleton()}
-	if got := slices.Collect(child.ServicesBelow(app)); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+	want := []monitoring.Service{singleton, tree, leaf, jobs, job, job.Singleton()}
+	if got := slices.Collect(monitoring.ServicesBelow(app)); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
 		t.Errorf("it has %v, want %v", got, want)
 	}
-	for service := range child.ServicesBelow(app) { // the runtime panics if it goes on after the break
-		if service == child.Service(leaf) {
+	for service := range monitoring.ServicesBelow(app) { // the runtime panics if it goes on after the break
+		if service == monitoring.Service(leaf) {
 			break
 		}
 	}

@@ -26,6 +26,7 @@ import (
 
 	"highlander"
 	"highlander/internal/async"
+	"highlander/internal/child"
 	"highlander/internal/cronline"
 )
 
@@ -135,7 +136,7 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 		s.courier = newCourier(c, job.ID)
 		service := &service{cluster: c, courier: s.courier}
 		service.latest.Store(s.plan)
-		spec.Service, spec.Shutdown = service, s.plan.Shutdown
+		spec.Service, spec.Shutdown = child.JobService{Job: service}, s.plan.Shutdown
 		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(maxBackoff)}
 		opts = append(defaults, opts...)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
-	"highlander/internal/child"
+	"highlander/internal/monitoring"
 	"highlander/internal/retry"
 )
 
@@ -59,7 +59,7 @@ func (w *world) serve(name string, job Job, opts ...highlander.Option) (stop fun
 }
 
 func (w *world) start(name string, serve func(context.Context, highlander.Cluster)) (stop func()) {
-	ctx, stop := context.WithCancel(child.WithAlarm(w.t.Context(), w.noteAlarm))
+	ctx, stop := context.WithCancel(monitoring.WithAlarm(w.t.Context(), w.noteAlarm))
 	node := w.open(name)
 	var serving sync.WaitGroup
 	serving.Go(func() { serve(ctx, node) })

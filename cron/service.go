@@ -26,8 +26,8 @@ type service struct {
 var _ child.Job = (*service)(nil)
 
 // Serve serves the job during one lease. After an error it is called again, and loads what was saved.
-func (s *service) Serve(ctx context.Context) error {
-	h := s.newHolder(ctx)
+func (s *service) Serve(ctx context.Context, control child.Control) error {
+	h := s.newHolder(ctx, control)
 	s.courier.replace(parcel{}) // this holder applies the reports itself
 	err := h.hold(ctx)
 
@@ -40,7 +40,7 @@ func (s *service) Serve(ctx context.Context) error {
 }
 
 // newHolder returns a holder for the lease in ctx.
-func (s *service) newHolder(ctx context.Context) *holder {
+func (s *service) newHolder(ctx context.Context, control child.Control) *holder {
 	lease, _ := highlander.FromContext(ctx)
 	line := lineOf(ctx)
 	p := s.planFor(line.Terms())
@@ -54,7 +54,7 @@ func (s *service) newHolder(ctx context.Context) *holder {
 		},
 		cluster:      s.cluster,
 		lease:        lease,
-		control:      child.ControlOf(ctx),
+		control:      control,
 		line:         line,
 		planFor:      s.planFor,
 		latest:       &s.latest,

@@ -10,8 +10,8 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/child"
 	"highlander/internal/digest"
+	"highlander/internal/monitoring"
 )
 
 // OfJobs returns the metrics of scheduled jobs; cron_alerts.yaml has rules for them. Register
@@ -37,7 +37,7 @@ func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector 
 func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Collector {
 	var singletons []*highlander.Singleton
 	var jobs []*cron.Scheduler
-	for service := range child.ServicesBelow(s) {
+	for service := range monitoring.ServicesBelow(s) {
 		switch service := service.(type) {
 		case *highlander.Singleton:
 			singletons = append(singletons, service)

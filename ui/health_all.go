@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/monitoring"
 )
 
 // HealthOfSupervisor is [HealthOfAll] for all singletons and scheduled jobs below s, also in nested
@@ -15,12 +15,12 @@ import (
 // overrun its time to stop in a restart or an escalation.
 func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 	var singletons []*highlander.Singleton
-	for service := range child.ServicesBelow(s) {
+	for service := range monitoring.ServicesBelow(s) {
 		if singleton, ok := service.(*highlander.Singleton); ok {
 			singletons = append(singletons, singleton)
 		}
 	}
-	return healthOfAll(singletons, func() error { return child.StuckChild(s) })
+	return healthOfAll(singletons, func() error { return monitoring.StuckChild(s) })
 }
 
 // HealthOfAll is Health for several singletons, such as the jobs of a crontab. /healthz and

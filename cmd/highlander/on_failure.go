@@ -15,6 +15,7 @@ import (
 	"highlander/internal/async"
 	"highlander/internal/child"
 	"highlander/internal/digest"
+	"highlander/internal/monitoring"
 )
 
 // onFailureTimeout is how long the command of --on-failure may take.
@@ -49,7 +50,7 @@ func (a *alarm) watch(ctx context.Context) context.Context {
 	if a.args == nil {
 		return ctx
 	}
-	return child.WithAlarm(ctx, func(id string, failure highlander.Failure, final bool) {
+	return monitoring.WithAlarm(ctx, func(id string, failure highlander.Failure, final bool) {
 		kind := digest.CrashLoop
 		switch {
 		case final:

@@ -1,7 +1,11 @@
-// Package child has what the command's children tell a singleton beyond the public API.
+// Package child has what a child tells its singleton beyond the public API. The children that use it
+// are scheduled jobs, the names of crontabs, and commands.
 package child
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // FinalError is the error of a child that has failed and must not run again, whatever its
 // ChildSpec.Restart. Its lease ends as failed, even if the singleton is shutting down.
@@ -14,4 +18,31 @@ func (e FinalError) Unwrap() error { return e.Err }
 type Killer interface {
 	// KillMargin returns the part of ChildSpec.Shutdown that is reserved for the kill.
 	KillMargin() time.Duration
+}
+
+// Holder is the singleton above a child, during one lease.
+type Holder interface {
+	// SetStuck implements the function [SetStuck]. It may be called concurrently.
+	SetStuck(err error)
+}
+
+type holderKey struct{}
+
+// WithHolder returns the context for a child of h.
+func WithHolder(ctx context.Context, h Holder) context.Context {
+	return context.WithValue(ctx, holderKey{}, h)
+}
+
+// HolderOf returns the innermost Holder of ctx, or nil outside of a child.
+func HolderOf(ctx context.Context) Holder {
+	h, _ := ctx.Value(holderKey{}).(Holder)
+	return h
+}
+
+// SetStuck shows in the status of an id why its child cannot do its work. ctx is the child's context.
+// The error is shown until the child returns, or calls SetStuck with nil.
+func SetStuck(ctx context.Context, err error) {
+	if h := HolderOf(ctx); h != nil {
+		h.SetStuck(err)
+	}
 }

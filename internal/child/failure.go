@@ -1,7 +1,6 @@
 package child
 
 import (
-	"context"
 	"errors"
 	"time"
 )
@@ -55,24 +54,4 @@ type RunEnd struct {
 
 	// Corrects says that the run was reported before, when its result was not known.
 	Corrects bool
-}
-
-// SetStuck shows in the status of an id why its child, which has ctx, cannot do its work. That lasts
-// until the child returns, or calls SetStuck with nil. Package highlander sets this variable.
-var SetStuck func(ctx context.Context, err error)
-
-type alarmKey struct{}
-
-// WithAlarm returns a context in which a singleton calls alarm when a run of a job has failed for
-// good, a crash loop begins, or a child has failed and will not run again (final). That happens on one
-// node of the cluster. alarm must not block. F is highlander.Failure, which this package cannot import.
-func WithAlarm[F any](ctx context.Context, alarm func(id string, failure F, final bool)) context.Context {
-	return context.WithValue(ctx, alarmKey{}, alarm)
-}
-
-// RaiseAlarm calls the function of [WithAlarm], if ctx has one.
-func RaiseAlarm[F any](ctx context.Context, id string, failure F, final bool) {
-	if alarm, ok := ctx.Value(alarmKey{}).(func(string, F, bool)); ok {
-		alarm(id, failure, final)
-	}
 }

@@ -2,17 +2,29 @@ package child
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"highlander/internal/lease"
 )
 
-// Job is a Service that does its work in runs, and is idle between them. It keeps its state in the
+// Job is a child that does its work in runs, and is idle between them. It keeps its state in the
 // checkpoint of its id, so the LeaseInfo in its context has a second checkpoint for the runs.
 type Job interface {
+	// Serve serves the job during one lease, under the contract of highlander.Service.
+	Serve(ctx context.Context, control Control) error
+
 	// DrainTime returns how much longer than ChildSpec.Shutdown a planned stop may take. It may be
 	// called concurrently with Serve.
 	DrainTime() time.Duration
+}
+
+// JobService is a [Job] as a ChildSpec.Service. The singleton unwraps it, and calls Job.Serve.
+type JobService struct{ Job Job }
+
+// Serve always fails, since only a singleton can provide the job's [Control].
+func (JobService) Serve(context.Context) error {
+	return errors.New("a job must be the direct child of a singleton")
 }
 
 // Control is what a singleton gives a Job beyond the LeaseInfo.
@@ -32,19 +44,6 @@ type Control struct {
 type Checkpointer interface {
 	Save(ctx context.Context, data []byte) error
 	Load(ctx context.Context) ([]byte, error)
-}
-
-type controlKey struct{}
-
-// WithControl returns the context for a Job.
-func WithControl(ctx context.Context, c Control) context.Context {
-	return context.WithValue(ctx, controlKey{}, c)
-}
-
-// ControlOf returns the Control in the context of a Job.
-func ControlOf(ctx context.Context) Control {
-	c, _ := ctx.Value(controlKey{}).(Control)
-	return c
 }
 
 // IneligibleError is a failed eligibility check. When a Job returns it, the singleton releases the

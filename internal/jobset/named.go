@@ -24,7 +24,7 @@ const (
 )
 
 func (s *Set) wrapName() *highlander.Singleton {
-	spec := highlander.ChildSpec{ID: s.Name, Service: nameService{s}, Shutdown: closeTime}
+	spec := highlander.ChildSpec{ID: s.Name, Service: child.JobService{Job: nameService{s}}, Shutdown: closeTime}
 	options := []highlander.Option{highlander.WithLogger(s.Logger), highlander.WithBackoff(maxBackoff)}
 	return highlander.Wrap(s.cluster, spec, append(options, s.Options...)...)
 }
@@ -36,14 +36,13 @@ type nameService struct{ set *Set }
 func (nameService) DrainTime() time.Duration { return leaveTime }
 
 // Serve serves the jobs during one lease of the name.
-func (n nameService) Serve(ctx context.Context) error {
+func (n nameService) Serve(ctx context.Context, control child.Control) error {
 	inspector, ok := n.set.cluster.(highlander.Inspector)
 	if !ok {
 		return fmt.Errorf("%w: a named crontab needs a cluster that is a highlander.Inspector", errors.ErrUnsupported)
 	}
 
 	lease, _ := highlander.FromContext(ctx)
-	control := child.ControlOf(ctx)
 	h := &nameHolder{
 		term:      newTerm(ctx, n.set, nameLease{Pinner: control.Pinner, lease: lease}, nil),
 		inspector: inspector,

@@ -1,0 +1,46 @@
+package monitoring
+
+import (
+	"context"
+	"iter"
+)
+
+// Service is highlander.Service, which this package cannot import.
+type Service interface {
+	Serve(ctx context.Context) error
+}
+
+// Tree gives this package access to a supervisor. highlander.Supervisor embeds it under an
+// unexported name. Tree must not have exported fields or methods, since they would become part of
+// the public API. The zero value is a supervisor without children.
+type Tree struct {
+	walk  func(yield func(Service) bool)
+	stuck func() error
+}
+
+// NewTree returns a Tree for which walk implements [ServicesBelow], and stuck implements [StuckChild].
+func NewTree(walk iter.Seq[Service], stuck func() error) Tree { return Tree{walk, stuck} }
+
+func (t *Tree) tree() *Tree { return t }
+
+// Supervisor is a *highlander.Supervisor.
+type Supervisor interface{ tree() *Tree }
+
+// ServicesBelow returns every service below a supervisor, depth first: its children, the children
+// of nested supervisors, the singleton of each job, and the child of each singleton.
+func ServicesBelow(s Supervisor) iter.Seq[Service] {
+	if walk := s.tree().walk; walk != nil {
+		return walk
+	}
+	return func(func(Service) bool) {}
+}
+
+// StuckChild returns an error that names a child that has overrun its time to stop and holds up a
+// restart or an escalation, or nil. It covers the supervisors above and below s, as far as no
+// singleton lies between.
+func StuckChild(s Supervisor) error {
+	if stuck := s.tree().stuck; stuck != nil {
+		return stuck()
+	}
+	return nil
+}
