@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 )
 
 // checkFlags are the flags for health and eligibility checks.
@@ -49,12 +50,12 @@ func (f *checkFlags) parse(set *pflag.FlagSet) (err error) {
 
 	for _, name := range []string{"health-interval", "health-timeout", "health-retries", "health-start-period"} {
 		if set.Changed(name) && f.healthArgs == nil && f.healthURL == nil {
-			return usageErrorf("--%s has no effect without --health-cmd or --health-url", name)
+			return cli.UsageErrorf("--%s has no effect without --health-cmd or --health-url", name)
 		}
 	}
 	for _, name := range []string{"only-if-interval", "only-if-timeout"} {
 		if set.Changed(name) && f.onlyIfArgs == nil {
-			return usageErrorf("--%s has no effect without --only-if", name)
+			return cli.UsageErrorf("--%s has no effect without --only-if", name)
 		}
 	}
 	return nil
@@ -72,11 +73,11 @@ func parseCheckCommand(flag *pflag.Flag) ([]string, error) {
 		args = []string{"/bin/sh", "-c", text}
 	}
 	if text == "" || len(args) == 0 {
-		return nil, usageErrorf("--%s is empty; give a command, or leave the flag out", flag.Name)
+		return nil, cli.UsageErrorf("--%s is empty; give a command, or leave the flag out", flag.Name)
 	}
 	if args[0] == "/bin/sh" {
 		if _, err := exec.LookPath(args[0]); err != nil {
-			return nil, usageErrorf(`--%s needs /bin/sh, which is missing; write it as a JSON array, as in ["PROGRAM", "ARG"]`, flag.Name)
+			return nil, cli.UsageErrorf(`--%s needs /bin/sh, which is missing; write it as a JSON array, as in ["PROGRAM", "ARG"]`, flag.Name)
 		}
 	}
 	return args, nil
@@ -97,11 +98,11 @@ func parseCheckURL(flag *pflag.Flag) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return nil, usageErrorf("--%s cannot be parsed; %s", flag.Name, allowed)
+		return nil, cli.UsageErrorf("--%s cannot be parsed; %s", flag.Name, allowed)
 	case u.Scheme != "http" && u.Scheme != "https":
-		return nil, usageErrorf("--%s has the scheme %q; %s", flag.Name, u.Scheme, allowed)
+		return nil, cli.UsageErrorf("--%s has the scheme %q; %s", flag.Name, u.Scheme, allowed)
 	case u.Host == "":
-		return nil, usageErrorf("--%s has no host; %s", flag.Name, allowed)
+		return nil, cli.UsageErrorf("--%s has no host; %s", flag.Name, allowed)
 	}
 	return u, nil
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/clusterurl"
@@ -35,7 +37,7 @@ func clusterOf(cmd *cobra.Command, log *slog.Logger) (*target.Cluster, error) {
 	if !given {
 		warnOfCutVariable(log)
 	} else if clusterurl.Trim(url) == "" {
-		return nil, usageErrorf("%s is empty; give a URL such as gossip://IP:PORT, or leave it out for a cluster of this machine", source)
+		return nil, cli.UsageErrorf("%s is empty; give a URL such as gossip://IP:PORT, or leave it out for a cluster of this machine", source)
 	}
 	return newCluster(source, url, log)
 }
@@ -44,7 +46,7 @@ func clusterOf(cmd *cobra.Command, log *slog.Logger) (*target.Cluster, error) {
 func newCluster(source, url string, log *slog.Logger) (*target.Cluster, error) {
 	c, err := target.Parse(source, url, log)
 	if err != nil {
-		return nil, usageErrorf("%w", err)
+		return nil, cli.UsageErrorf("%w", err)
 	}
 	return c, nil
 }
@@ -74,7 +76,7 @@ func launchNode(ctx context.Context, cluster *target.Cluster, httpFlag string, l
 	if httpFlag == "" {
 		return node.Start(ctx, cluster, nil, log), nil
 	}
-	ln, err := listenHTTP(ctx, httpFlag)
+	ln, err := httpserver.Listen(ctx, httpFlag)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 // This file detects a URL that the shell has cut at an unquoted '&'. The shell runs what comes
@@ -19,7 +21,7 @@ func checkCutFlag(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 || cmd.ArgsLenAtDash() >= 0 || !strings.Contains(cmd.Flags().Lookup("cluster").Value.String(), "?") {
 		return nil
 	}
-	return usageErrorf("the command is missing; write it after --, and if the shell has cut --cluster at an '&', %s", quoteRemedy)
+	return cli.UsageErrorf("the command is missing; write it after --, and if the shell has cut --cluster at an '&', %s", quoteRemedy)
 }
 
 // leftOverParam matches a variable of the environment that looks like the last parameter of a URL.

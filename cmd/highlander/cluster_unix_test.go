@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/gossip"
 	"highlander/internal/test/suite"
 )
@@ -126,7 +127,7 @@ func TestURLThatTheShellHasCutIsRefused(t *testing.T) {
 	t.Parallel()
 	url := "postgres://" + busyAddr(t) + "/db?ttl=62s&schema=jobs"
 	p := startInShell(t, `"$0" run --id x --cluster `+url+` -- true; wait $!`)
-	p.exits(exitUsage)
+	p.exits(cli.ExitUsage)
 	p.stderr.next("'&'", "put the whole URL in quotes")
 }
 
@@ -172,7 +173,7 @@ func TestHugeAndEndlessFilesAreRefusedUnderAMemoryCap(t *testing.T) {
 			}
 			url := strings.NewReplacer("ADDR", addr, "FILE", file).Replace(form)
 			p := startInShell(t, script, url)
-			p.exits(exitUsage)
+			p.exits(cli.ExitUsage)
 			if got := p.stderr.all(); strings.Count(got, "\n") != 1 || !strings.Contains(got, file) || !strings.Contains(got, cause) {
 				t.Errorf("%s: %.300s", url, got)
 			}

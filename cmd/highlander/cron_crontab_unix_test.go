@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 )
 
@@ -90,7 +91,7 @@ func TestEachBadLineOfACrontabIsPrinted(t *testing.T) {
 		var said bytes.Buffer
 		code := execute(append(args, "--file", file), &said, &said)
 		lines := slices.Collect(strings.Lines(said.String()))
-		if code != exitUsage || len(lines) != len(bad) {
+		if code != cli.ExitUsage || len(lines) != len(bad) {
 			t.Fatalf("%s exits with %d and says\n%s", args, code, said.String())
 		}
 		for i, line := range lines {

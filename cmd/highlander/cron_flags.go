@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cron"
 	"highlander/internal/cronline"
@@ -102,7 +103,7 @@ func (f *cronFlags) checkMode(cmd *cobra.Command, args []string) error {
 	given := cmd.Flags().Changed
 	if given("file") {
 		if given("schedule") || len(args) > 0 {
-			return usageErrorf("--file takes the place of --schedule and the command; give one or the other")
+			return cli.UsageErrorf("--file takes the place of --schedule and the command; give one or the other")
 		}
 		return nil
 	}
@@ -112,15 +113,15 @@ func (f *cronFlags) checkMode(cmd *cobra.Command, args []string) error {
 
 	switch {
 	case !given("id") && !given("schedule") && len(args) > 0 && cmd.ArgsLenAtDash() < 0:
-		return usageErrorf("unknown command %.40q; next, list, trigger, stop, pause, resume and reset are allowed, and a crontab follows --file", args[0])
+		return cli.UsageErrorf("unknown command %.40q; next, list, trigger, stop, pause, resume and reset are allowed, and a crontab follows --file", args[0])
 	case !given("schedule"):
-		return usageErrorf("--schedule or --file is missing, %s", example)
+		return cli.UsageErrorf("--schedule or --file is missing, %s", example)
 	case !given("id"):
-		return usageErrorf("--id is missing, %s", example)
+		return cli.UsageErrorf("--id is missing, %s", example)
 	case len(args) == 0:
-		return usageErrorf("the command is missing; write it after --, %s", example)
+		return cli.UsageErrorf("the command is missing; write it after --, %s", example)
 	case given("system"):
-		return usageErrorf("--system has no effect without --file")
+		return cli.UsageErrorf("--system has no effect without --file")
 	}
 	return nil
 }
@@ -137,12 +138,12 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 
 	if _, err := cron.Parse(job.Schedule, job.Zone); err != nil {
 		if cmd.ArgsLenAtDash() < 0 && len(strings.Fields(f.schedule)) == 1 {
-			return usageErrorf("--%w; are the quotes around the schedule missing?", err)
+			return cli.UsageErrorf("--%w; are the quotes around the schedule missing?", err)
 		}
-		return usageErrorf("--%w", err)
+		return cli.UsageErrorf("--%w", err)
 	}
 	if _, err := exec.LookPath(args[0]); err != nil {
-		return usageErrorf("the command cannot be run: %w", err)
+		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
 
 	f.jobs = []cronJob{job}
@@ -188,11 +189,11 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 
 	data, err := f.readCrontab()
 	if err != nil {
-		return usageErrorf("--file: %w", err)
+		return cli.UsageErrorf("--file: %w", err)
 	}
 	f.crontab = data
 	if f.jobs, f.warnings, err = f.parseCrontab(data); err != nil {
-		return usageErrors(splitErrors(err))
+		return cli.UsageErrors(splitErrors(err))
 	}
 	return nil
 }
@@ -203,11 +204,11 @@ const maxCrontabName = 64
 func (f *cronFlags) checkName(cmd *cobra.Command) error {
 	switch {
 	case len(f.id) > maxCrontabName:
-		return usageErrorf("--id %.20q...: it has %d bytes; at most %d are allowed in the name of a crontab", f.id, len(f.id), maxCrontabName)
+		return cli.UsageErrorf("--id %.20q...: it has %d bytes; at most %d are allowed in the name of a crontab", f.id, len(f.id), maxCrontabName)
 	case strings.Contains(f.id, "/"): // the jobs of shop/eu would count as jobs of shop
-		return usageErrorf("--id %q: / is not allowed in the name of a crontab, as it separates the name from the ids of the jobs", f.id)
+		return cli.UsageErrorf("--id %q: / is not allowed in the name of a crontab, as it separates the name from the ids of the jobs", f.id)
 	case f.placement.spread:
-		return usageErrorf("--spread: the jobs of a crontab with --id stay on one node; leave out one of the two flags")
+		return cli.UsageErrorf("--spread: the jobs of a crontab with --id stay on one node; leave out one of the two flags")
 	}
 	return checkID(cmd, f.id)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cron"
 )
@@ -86,13 +87,13 @@ func (f *jobFlags) parse(set *pflag.FlagSet) (err error) {
 func (f *jobFlags) checkValues(set *pflag.FlagSet) error {
 	switch {
 	case f.shutdown <= 0:
-		return usageErrorf("--shutdown %v: it must be above zero", f.shutdown)
+		return cli.UsageErrorf("--shutdown %v: it must be above zero", f.shutdown)
 	case f.retryDelay <= 0:
-		return usageErrorf("--retry-delay %v: it must be above zero", f.retryDelay)
+		return cli.UsageErrorf("--retry-delay %v: it must be above zero", f.retryDelay)
 	case set.Changed("retry-delay") && !set.Changed("retries") && f.retries == 0:
-		return usageErrorf("--retry-delay has no effect without --retries")
+		return cli.UsageErrorf("--retry-delay has no effect without --retries")
 	case set.Changed("max-late") && f.maxLate == 0: // it could mean "never late" or "no limit"
-		return usageErrorf("--max-late 0s: every run starts a little late; give a limit such as 1m, or leave the flag out")
+		return cli.UsageErrorf("--max-late 0s: every run starts a little late; give a limit such as 1m, or leave the flag out")
 	}
 	return nil
 }
@@ -120,8 +121,8 @@ func (f *jobFlags) override(words []string) error {
 		return fmt.Errorf("%.40q is not a flag; %s are allowed, and a flag is turned off as in --overlap=false", set.Arg(0), flagNames(set))
 	}
 
-	if exit := new(exitError); errors.As(f.parse(set), &exit) {
-		return exit.err
+	if exit := new(cli.ExitError); errors.As(f.parse(set), &exit) {
+		return exit.Err
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
 	"highlander/internal/jobset"
 )
@@ -44,11 +45,11 @@ flags in a crontab's comments may depend on them.`,
 		after := time.Now()
 		if set.Changed("after") {
 			if after, err = time.Parse(time.RFC3339, strings.TrimSpace(*afterText)); err != nil {
-				return usageErrorf("--after %.60q: a time in RFC 3339, such as 2027-03-27T00:00:00Z, is required", *afterText)
+				return cli.UsageErrorf("--after %.60q: a time in RFC 3339, such as 2027-03-27T00:00:00Z, is required", *afterText)
 			}
 		}
 		if *count < 1 {
-			return usageErrorf("--count %d: it must be at least 1", *count)
+			return cli.UsageErrorf("--count %d: it must be at least 1", *count)
 		}
 		if err := flags.parseNext(cmd, args); err != nil {
 			return err
@@ -75,19 +76,19 @@ func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
 
 	switch {
 	case given("file") && len(args) > 0:
-		return usageErrorf("--file takes the place of the schedule; give one or the other")
+		return cli.UsageErrorf("--file takes the place of the schedule; give one or the other")
 	case given("file"):
 		return f.parseFile(cmd)
 	case len(args) != 1:
-		return usageErrorf("one schedule is required, in quotes, as in: highlander cron next '30 2 * * *'")
+		return cli.UsageErrorf("one schedule is required, in quotes, as in: highlander cron next '30 2 * * *'")
 	case given("id") || given("system"):
-		return usageErrorf("--id and --system have no effect without --file")
+		return cli.UsageErrorf("--id and --system have no effect without --file")
 	}
 
 	job := f.newJob()
 	job.Schedule = args[0]
 	if _, err := cron.Parse(job.Schedule, job.Zone); err != nil {
-		return usageErrorf("%w", err)
+		return cli.UsageErrorf("%w", err)
 	}
 	f.jobs, f.warnings = []cronJob{job}, f.scheduleWarnings(job)
 	return nil

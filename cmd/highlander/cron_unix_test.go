@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
 	"highlander/internal/test/suite"
 )
@@ -58,7 +59,7 @@ func TestCronRefusesBadInputInOneLine(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		code := execute(append([]string{"cron"}, args...), io.Discard, &log)
-		if said := log.String(); code != exitUsage || !strings.Contains(said, want) || strings.Count(said, "\n") != 1 {
+		if said := log.String(); code != cli.ExitUsage || !strings.Contains(said, want) || strings.Count(said, "\n") != 1 {
 			t.Errorf("%q exits with %d and says %q, want %q", args, code, said, want)
 		}
 	}
@@ -147,7 +148,7 @@ func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
 				t.Fatalf("%s exits with %d and says %q, want %q", verb, got, said.String(), want)
 			}
 		}
-		ask("trigger", exitFailure, `no job "report"`)
+		ask("trigger", cli.ExitFailure, `no job "report"`)
 		first, input := startRareJob(t, url, "--drain", "5m")
 		awaitJob(t, url)
 		second, _ := startRareJob(t, url)
@@ -157,7 +158,7 @@ func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
 		first.stdout.next("runs with token")
 		first.signal(syscall.SIGTERM)
 		first.stderr.next("stopping at a signal")
-		ask("trigger", exitFailure, "still going")
+		ask("trigger", cli.ExitFailure, "still going")
 		_, err := io.WriteString(input, "go on\n")
 		must(t, err)
 		first.exits(0)
@@ -170,7 +171,7 @@ func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
 		third.stderr.next("run did not succeed", "outcome=interrupted")
 		ask("list", 0, "paused")
 		ask("resume", 0, "report is resumed")
-		ask("reset", exitFailure, "not in the future")
+		ask("reset", cli.ExitFailure, "not in the future")
 
 		ask("trigger", 0, "report was triggered")
 		third.stdout.next("runs with token")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cron"
 )
@@ -17,7 +18,7 @@ func parseZone(name string) (zone *time.Location, err error) {
 		zone, err = cron.LoadZone(name)
 	}
 	if err != nil {
-		return nil, usageErrorf("--zone: %w", err)
+		return nil, cli.UsageErrorf("--zone: %w", err)
 	}
 	return zone, nil
 }

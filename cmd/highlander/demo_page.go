@@ -48,7 +48,7 @@ var errNoNodeAnswers = errors.New("wake or heal a node first")
 
 // playOnPage serves the page until ctx ends.
 func playOnPage(ctx context.Context, addr string, out io.Writer) error {
-	ln, err := listenHTTP(ctx, addr)
+	ln, err := httpserver.Listen(ctx, addr)
 	if err != nil {
 		return err
 	}

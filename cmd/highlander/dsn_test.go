@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/postgres"
 )
 
@@ -24,7 +25,7 @@ func TestTypoInAPostgresConnectionStringIsAUsageError(t *testing.T) {
 	for _, text := range []string{"host=db password=s3cret shema=mine", "postgres://app:s3cret@db/jobs?shema=mine"} {
 		var log bytes.Buffer
 		code := execute([]string{"schema", "--cluster", text}, io.Discard, &log)
-		if code != exitUsage || !strings.Contains(log.String(), `unknown parameter "shema"`) || strings.Contains(log.String(), "s3cret") {
+		if code != cli.ExitUsage || !strings.Contains(log.String(), `unknown parameter "shema"`) || strings.Contains(log.String(), "s3cret") {
 			t.Errorf("%s exits with %d and says %q", text, code, log.String())
 		}
 	}

@@ -113,7 +113,7 @@ func (s *sidecar) run(ctx context.Context) error {
 	s.node = node.Start(ctx, s.cluster, nil, s.log)
 	defer s.node.Close()
 	if s.flags.http != "" {
-		ln, err := listenHTTP(ctx, s.flags.http)
+		ln, err := httpserver.Listen(ctx, s.flags.http)
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 // standbyCheckInterval is how often a sidecar that does not lead checks the health of its program.
@@ -62,11 +64,11 @@ func (f *electFlags) checkPurpose(cmd *cobra.Command, args []string) error {
 	const example = "as in: highlander elect --id ID --http 4040"
 	switch {
 	case len(args) > 0:
-		return usageErrorf("elect takes no command, but got %q; to run one on the holder, use highlander run", args[0])
+		return cli.UsageErrorf("elect takes no command, but got %q; to run one on the holder, use highlander run", args[0])
 	case !cmd.Flags().Changed("id"):
-		return usageErrorf("--id is missing; write it %s", example)
+		return cli.UsageErrorf("--id is missing; write it %s", example)
 	case f.http == "" && !cmd.Flags().Changed("service"):
-		return usageErrorf("--http is missing, so no program could ask who leads; write it %s", example)
+		return cli.UsageErrorf("--http is missing, so no program could ask who leads; write it %s", example)
 	}
 	return nil
 }

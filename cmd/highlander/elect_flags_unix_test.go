@@ -5,6 +5,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 func TestMistakesInElectAndServiceAreUsageErrors(t *testing.T) {
@@ -28,7 +30,7 @@ func TestMistakesInElectAndServiceAreUsageErrors(t *testing.T) {
 		t.Setenv("POD_IP", test.podIP)
 		var stdout, stderr strings.Builder
 		code := execute(strings.Fields(test.args), &stdout, &stderr)
-		if said := stderr.String(); code != exitUsage || !strings.Contains(said, test.want) || strings.Count(said, "\n") != 1 {
+		if said := stderr.String(); code != cli.ExitUsage || !strings.Contains(said, test.want) || strings.Count(said, "\n") != 1 {
 			t.Errorf("%s: exit code %d, %q", test.args, code, said)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/target"
 )
 
@@ -25,7 +26,7 @@ its jobs.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id := args[0]
 		if err := highlander.ValidateID(id); err != nil {
-			return usageErrorf("%w", err)
+			return cli.UsageErrorf("%w", err)
 		}
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
 			if err := c.Forget(ctx, id); err != nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 // formerCommands returns the hidden subcommands of earlier builds.
@@ -29,7 +31,7 @@ func removedCommand(name, instead string) *cobra.Command {
 		Hidden:             true,
 		DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
-			return usageErrorf("the command %q was removed: %s", name, instead)
+			return cli.UsageErrorf("the command %q was removed: %s", name, instead)
 		},
 	}
 }

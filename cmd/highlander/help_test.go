@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/driver"
 	"highlander/mysql"
 	"highlander/postgres"
@@ -98,7 +99,7 @@ func TestSchemaPrintsTheSQL(t *testing.T) {
 func TestRemovedCommandsNameTheirReplacement(t *testing.T) {
 	for name, want := range map[string]string{"bench": "go run ./bench", "witness": "etcd"} {
 		var log bytes.Buffer
-		if code := execute([]string{name, "--json"}, io.Discard, &log); code != exitUsage || !strings.Contains(log.String(), want) {
+		if code := execute([]string{name, "--json"}, io.Discard, &log); code != cli.ExitUsage || !strings.Contains(log.String(), want) {
 			t.Errorf("%s exits with %d and says %q", name, code, log.String())
 		}
 	}
@@ -128,7 +129,7 @@ func TestVersion(t *testing.T) {
 
 func TestOutputThatCannotBeWrittenIsAnError(t *testing.T) {
 	var log bytes.Buffer
-	if code := execute([]string{"schema", "--cluster", "postgres://db/jobs"}, brokenWriter{}, &log); code != exitFailure || log.String() != "highlander: the disk is full\n" {
+	if code := execute([]string{"schema", "--cluster", "postgres://db/jobs"}, brokenWriter{}, &log); code != cli.ExitFailure || log.String() != "highlander: the disk is full\n" {
 		t.Errorf("it exits with %d and says %q", code, log.String())
 	}
 }
@@ -147,7 +148,7 @@ func TestSlipsInStatusAndForgetAreUsageErrors(t *testing.T) {
 	} {
 		var stdout, stderr strings.Builder
 		code := execute(append(strings.Fields(args), "--cluster", alone), &stdout, &stderr)
-		if code != exitUsage || !strings.Contains(stderr.String(), cause) {
+		if code != cli.ExitUsage || !strings.Contains(stderr.String(), cause) {
 			t.Errorf("%s: exit code %d, %q", args, code, stderr.String())
 		}
 	}

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 func TestBadHTTPAddressIsAUsageError(t *testing.T) {
@@ -19,7 +21,7 @@ func TestBadHTTPAddressIsAUsageError(t *testing.T) {
 	} {
 		var stdout, stderr strings.Builder
 		code := execute([]string{"demo", "--http=" + form}, &stdout, &stderr)
-		if line := stderr.String(); code != exitUsage || !strings.Contains(line, cause) || strings.Contains(line, "s3cret") {
+		if line := stderr.String(); code != cli.ExitUsage || !strings.Contains(line, cause) || strings.Contains(line, "s3cret") {
 			t.Errorf("%q: exit code %d, %q", form, code, line)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/async"
 )
 
@@ -25,7 +26,7 @@ func (f *logFlags) add(set *pflag.FlagSet) {
 
 func (f *logFlags) check() error {
 	if f.format != "text" && f.format != "json" {
-		return usageErrorf("--log-format %q: text and json are allowed", f.format)
+		return cli.UsageErrorf("--log-format %q: text and json are allowed", f.format)
 	}
 	return nil
 }

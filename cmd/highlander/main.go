@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/oneline"
 	"highlander/cmd/highlander/internal/target"
@@ -23,13 +24,6 @@ import (
 	"highlander/internal/fleet"
 	"highlander/internal/release"
 	"highlander/internal/safeerr"
-)
-
-// Exit codes, beyond those of the command that is run.
-const (
-	exitFailure     = 1
-	exitUsage       = 2
-	exitCannotStart = 126 // the command was found, but does not start
 )
 
 func main() {
@@ -51,11 +45,11 @@ func execute(args []string, stdout, stderr io.Writer) int {
 		return 0
 	}
 	if isUsage {
-		err = usageErrorf("%w; see %s --help", err, cmd.CommandPath())
+		err = cli.UsageErrorf("%w; see %s --help", err, cmd.CommandPath())
 	}
-	code := exitFailure
-	if exit := new(exitError); errors.As(err, &exit) {
-		code, err = exit.code, exit.err
+	code := cli.ExitFailure
+	if exit := new(cli.ExitError); errors.As(err, &exit) {
+		code, err = exit.Code, exit.Err
 	}
 	if err != nil {
 		async.Call(func() { printError(stderr, err, args) }, async.FlushTime)
@@ -63,9 +57,9 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	return code
 }
 
-// printError prints err in one line, or each error of an errorList in its own.
+// printError prints err in one line, or each error of a [cli.ErrorList] in its own.
 func printError(w io.Writer, err error, args []string) {
-	list := errorList{err}
+	list := cli.ErrorList{err}
 	errors.As(err, &list)
 	for _, err := range list {
 		_, _ = fmt.Fprintln(w, "highlander:", oneLine(safeerr.HidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args...)))
@@ -77,28 +71,6 @@ func oneLine(text string) string { return oneline.Escape(text) }
 
 // quietLog drops everything.
 var quietLog = slog.New(slog.DiscardHandler)
-
-// exitError ends the program with a code, and with a line if it has an error.
-type exitError struct {
-	code int
-	err  error
-}
-
-func (e *exitError) Error() string { return fmt.Sprintf("exit code %d: %v", e.code, e.err) }
-func (e *exitError) Unwrap() error { return e.err }
-
-// usageErrorf is an error in how the program was called.
-func usageErrorf(format string, args ...any) error {
-	return &exitError{code: exitUsage, err: fmt.Errorf(format, args...)}
-}
-
-// usageErrors is one usage error for several mistakes.
-func usageErrors(errs []error) error { return &exitError{code: exitUsage, err: errorList(errs)} }
-
-// errorList is printed with one line for each error.
-type errorList []error
-
-func (l errorList) Error() string { return errors.Join(l...).Error() }
 
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
@@ -115,7 +87,7 @@ the same way, one runs it, the others watch and take over when it goes.`,
 		Args:          cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cmd.SetOut(cmd.ErrOrStderr())
-			return &exitError{code: exitUsage, err: cmd.Help()}
+			return &cli.ExitError{Code: cli.ExitUsage, Err: cmd.Help()}
 		},
 	}
 	root.SetFlagErrorFunc(flagError)

@@ -5,6 +5,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 func TestMisplacedURLShowsNoPassword(t *testing.T) {
@@ -26,7 +28,7 @@ func TestMisplacedURLShowsNoPassword(t *testing.T) {
 		} {
 			var stdout, stderr strings.Builder
 			code := execute(args, &stdout, &stderr)
-			if line := stderr.String(); code != exitUsage || strings.Contains(line, "s3cret") || !strings.Contains(line, "db.invalid") {
+			if line := stderr.String(); code != cli.ExitUsage || strings.Contains(line, "s3cret") || !strings.Contains(line, "db.invalid") {
 				t.Errorf("%q: exit code %d and %q; want code 2 and the host, without the password", args, code, line)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 )
 
 // placementFlags say which node gets the id next.
@@ -37,7 +38,7 @@ func (f *placementFlags) parse(set *pflag.FlagSet) error {
 	}
 	if set.Changed("preempt-after") {
 		if f.preemptAfter == 0 { // it could mean "at once" or "never"
-			return usageErrorf("--preempt-after 0s: it must be above zero; leave the flag out to turn preemption off")
+			return cli.UsageErrorf("--preempt-after 0s: it must be above zero; leave the flag out to turn preemption off")
 		}
 		f.options = append(f.options, highlander.WithPreempt(min(f.preemptAfter, longestDuration)))
 	}
@@ -54,7 +55,7 @@ func parsePriority(value string) (highlander.Option, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil {
-		return nil, usageErrorf("--priority %q: newest and the integers from %d to %d are allowed", value, math.MinInt32, math.MaxInt32)
+		return nil, cli.UsageErrorf("--priority %q: newest and the integers from %d to %d are allowed", value, math.MinInt32, math.MaxInt32)
 	}
 	return highlander.WithPriority(int(n)), nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/test/servers"
 )
 
@@ -138,7 +139,7 @@ func TestBadPlacementFlagsAreRefused(t *testing.T) {
 		"--preempt-after -1s":   "it must not be negative",
 	} {
 		p := startNode(t, alone, "true", words(flags)...)
-		p.exits(exitUsage)
+		p.exits(cli.ExitUsage)
 		p.stderr.has(want)
 	}
 }

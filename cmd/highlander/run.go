@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/target"
@@ -83,7 +84,7 @@ type runner struct {
 	program *program
 	node    *node.Node
 
-	// stop stops the command and ends the run. A cause that is an *exitError is its result.
+	// stop stops the command and ends the run. A cause that is a *cli.ExitError is its result.
 	stop context.CancelCauseFunc
 
 	signalled atomic.Bool // a signal has stopped the run
@@ -111,11 +112,11 @@ func (r *runner) run(ctx context.Context) error {
 	r.node.Go(r.flags.service.run)
 
 	err = r.serve(serving, aborting)
-	if exit := new(exitError); errors.As(context.Cause(serving), &exit) {
+	if exit := new(cli.ExitError); errors.As(context.Cause(serving), &exit) {
 		return exit
 	}
 	if err == nil && r.signalled.Load() {
-		return &exitError{code: r.flags.stopExitCode}
+		return &cli.ExitError{Code: r.flags.stopExitCode}
 	}
 	return err
 }
@@ -173,7 +174,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {
 		// Logged, not printed: --log-level warn keeps a skipped cron job from sending mail.
 		r.log.Info("not waiting any longer", "id", r.flags.id, "cause", err)
-		return &exitError{code: r.flags.conflictExitCode}
+		return &cli.ExitError{Code: r.flags.conflictExitCode}
 	}
 	return service.withExitCode(err)
 }
@@ -196,7 +197,7 @@ func (r *runner) answerLimit() time.Duration { return r.flags.wait + answerTimeo
 
 // giveUpOnCluster ends a run with --wait as a failure, since nobody knows whether the command runs elsewhere.
 func (r *runner) giveUpOnCluster() {
-	r.stop(&exitError{code: exitFailure, err: fmt.Errorf("--wait %v: no answer from the cluster within %v", r.flags.wait, r.answerLimit())})
+	r.stop(&cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("--wait %v: no answer from the cluster within %v", r.flags.wait, r.answerLimit())})
 }
 
 func (r *runner) eventObserver() (func(highlander.Event), error) {

@@ -12,15 +12,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 )
 
-const (
-	exitHeld = 75 // EX_TEMPFAIL of sysexits.h, which few programs use themselves
-
-	// longestDuration stands in for longer ones, so that adding a margin cannot overflow.
-	longestDuration = 100 * 365 * 24 * time.Hour
-)
+// longestDuration stands in for longer ones, so that adding a margin cannot overflow.
+const longestDuration = 100 * 365 * 24 * time.Hour
 
 const eventsUsage = "append the events to this file, a JSON object a line"
 
@@ -77,7 +74,7 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 	set.StringVar(&f.whenDone, "when-done", "exit", "what to do when the command is done: exit, or hold the id so that no node runs it again")
 
 	set.DurationVar(&f.wait, "wait", 0, "give up after this long if another node holds the id; 0 does not wait (default: wait for ever)")
-	set.IntVar(&f.conflictExitCode, "conflict-exit-code", exitHeld, "exit code when --wait gives up")
+	set.IntVar(&f.conflictExitCode, "conflict-exit-code", cli.ExitHeld, "exit code when --wait gives up")
 
 	set.DurationVar(&f.shutdown, "shutdown", highlander.DefaultShutdown, "how long the command may take from the stop signal to SIGKILL")
 	set.StringVar(&f.stopSignal, "stop-signal", "TERM", "the `SIGNAL` that stops the command; it also stops highlander")
@@ -126,7 +123,7 @@ func checkNotNegative(set *pflag.FlagSet) (err error) {
 	set.Visit(func(flag *pflag.Flag) {
 		kind, value := flag.Value.Type(), flag.Value.String()
 		if err == nil && (kind == "int" || kind == "duration") && strings.HasPrefix(value, "-") {
-			err = usageErrorf("--%s %s: it must not be negative", flag.Name, value)
+			err = cli.UsageErrorf("--%s %s: it must not be negative", flag.Name, value)
 		}
 	})
 	return err
@@ -135,17 +132,17 @@ func checkNotNegative(set *pflag.FlagSet) (err error) {
 func (f *runFlags) checkValues(cmd *cobra.Command) error {
 	switch {
 	case f.restart != restartOnFailure && f.restart != restartAlways && f.restart != restartNo:
-		return usageErrorf("--restart %q: on-failure, always and no are allowed", f.restart)
+		return cli.UsageErrorf("--restart %q: on-failure, always and no are allowed", f.restart)
 	case f.whenDone != "exit" && f.whenDone != "hold":
-		return usageErrorf("--when-done %q: exit and hold are allowed", f.whenDone)
+		return cli.UsageErrorf("--when-done %q: exit and hold are allowed", f.whenDone)
 	case f.shutdown <= 0:
-		return usageErrorf("--shutdown %v: it must be above zero", f.shutdown)
+		return cli.UsageErrorf("--shutdown %v: it must be above zero", f.shutdown)
 	case f.conflictExitCode < 0 || f.conflictExitCode > 255:
-		return usageErrorf("--conflict-exit-code %d: 0 to 255 are allowed", f.conflictExitCode)
+		return cli.UsageErrorf("--conflict-exit-code %d: 0 to 255 are allowed", f.conflictExitCode)
 	case f.stopExitCode < 0 || f.stopExitCode > 255:
-		return usageErrorf("--stop-exit-code %d: 0 to 255 are allowed", f.stopExitCode)
+		return cli.UsageErrorf("--stop-exit-code %d: 0 to 255 are allowed", f.stopExitCode)
 	case cmd.Flags().Changed("conflict-exit-code") && !f.waitLimited:
-		return usageErrorf("--conflict-exit-code has no effect without --wait")
+		return cli.UsageErrorf("--conflict-exit-code has no effect without --wait")
 	}
 	return nil
 }
@@ -153,7 +150,7 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 func parseStopSignal(name string) (syscall.Signal, error) {
 	sig, ok := guard.ParseStopSignal(name)
 	if !ok {
-		return 0, usageErrorf("--stop-signal %q: TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed", name)
+		return 0, cli.UsageErrorf("--stop-signal %q: TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed", name)
 	}
 	return sig, nil
 }
@@ -164,11 +161,11 @@ func (f *runFlags) parseCommand(args []string) error {
 		return err
 	}
 	if len(args) == 0 {
-		return usageErrorf("the command is missing; write it after --, as in: highlander run --id ID -- COMMAND")
+		return cli.UsageErrorf("the command is missing; write it after --, as in: highlander run --id ID -- COMMAND")
 	}
 	// The program may be on the very volume for which --only-if waits.
 	if _, err := exec.LookPath(args[0]); err != nil && f.checks.onlyIfArgs == nil {
-		return usageErrorf("the command cannot be run: %w", err)
+		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
 
 	// Getwd prefers $PWD, which keeps a symbolic link such as /srv/app/current in the name.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 )
 
 // This file refuses command lines that are valid as such, but would put a node into another
@@ -19,7 +20,7 @@ func checkSwallowedFlags(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		next, _, _ := strings.Cut(flag.Value.String(), "=") // what follows may have a password
 		if err == nil && strings.HasPrefix(next, "--") {
-			err = usageErrorf("--%s has no value: %q follows it; is a shell variable empty?", flag.Name, next)
+			err = cli.UsageErrorf("--%s has no value: %q follows it; is a shell variable empty?", flag.Name, next)
 		}
 	})
 	return err
@@ -31,21 +32,21 @@ var variableInID = regexp.MustCompile(`\$[{(]|^\$\w|\W\$[A-Z]|\{\{.*}}`)
 // checkID refuses an invalid id, and one that only looks like the id of the other nodes.
 func checkID(cmd *cobra.Command, id string) error {
 	if !cmd.Flags().Changed("id") {
-		return usageErrorf("--id is missing; write it before the command, as in: highlander run --id ID -- COMMAND")
+		return cli.UsageErrorf("--id is missing; write it before the command, as in: highlander run --id ID -- COMMAND")
 	}
 	if err := highlander.ValidateID(id); err != nil {
-		return usageErrorf("--id: %w", err)
+		return cli.UsageErrorf("--id: %w", err)
 	}
 
 	invisible := func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
 	if trimmed := strings.TrimFunc(id, invisible); trimmed != id {
-		return usageErrorf("--id %+q: it begins or ends with white space, and would be another id than %q", id, trimmed)
+		return cli.UsageErrorf("--id %+q: it begins or ends with white space, and would be another id than %q", id, trimmed)
 	}
 	if len(id) > 2 && id[0] == id[len(id)-1] && (id[0] == '"' || id[0] == '\'') {
-		return usageErrorf("--id %q: it includes the quotes, and would be another id than %q", id, id[1:len(id)-1])
+		return cli.UsageErrorf("--id %q: it includes the quotes, and would be another id than %q", id, id[1:len(id)-1])
 	}
 	if variableInID.MatchString(id) {
-		return usageErrorf("--id %q: it has a variable that was not expanded", id)
+		return cli.UsageErrorf("--id %q: it has a variable that was not expanded", id)
 	}
 	return nil
 }
@@ -69,7 +70,7 @@ func checkLateCluster(cmd *cobra.Command, args []string) error {
 			value = args[i+1]
 		}
 		if value == "" || namesCluster.MatchString(value) {
-			return usageErrorf("--cluster comes after the command %q, which would get it; "+
+			return cli.UsageErrorf("--cluster comes after the command %q, which would get it; "+
 				"write highlander's flags first, then --, as in: highlander run --id ID --cluster URL -- COMMAND", args[0])
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 func newSchemaCommand() *cobra.Command {
@@ -26,7 +28,7 @@ docs/postgres.md or docs/mysql.md lists. Schema does not connect to the server.`
 		}
 		sql, err := c.Schema()
 		if err != nil {
-			return usageErrorf("%w", err)
+			return cli.UsageErrorf("%w", err)
 		}
 		_, err = fmt.Fprint(cmd.OutOrStdout(), sql)
 		return err

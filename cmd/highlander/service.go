@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/child"
 	"highlander/internal/retry"
@@ -25,7 +26,7 @@ type commandService struct {
 	run     func(context.Context) (guard.Exit, error) // runs the command once, as [program.run] does
 	input   *guard.Input
 	restart restartPolicy
-	stop    context.CancelCauseFunc // ends highlander, with an *exitError
+	stop    context.CancelCauseFunc // ends highlander, with a *cli.ExitError
 	log     *slog.Logger
 
 	exit guard.Exit // of a command that is done or was shut down; read it only after Serve has returned
@@ -82,9 +83,9 @@ func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause 
 	case pipe == "":
 	case endedByItself:
 		s.log.Warn("not restarting the command: it has read from a pipe, which cannot be read again", "input", pipe)
-		s.stop(&exitError{code: exit.Code})
+		s.stop(&cli.ExitError{Code: exit.Code})
 	default:
-		s.stop(&exitError{code: exitFailure, err: fmt.Errorf("the command was interrupted and cannot be run again: it has read from %s, which is a pipe", pipe)})
+		s.stop(&cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("the command was interrupted and cannot be run again: it has read from %s, which is a pipe", pipe)})
 	}
 	return pipe != ""
 }
@@ -119,11 +120,11 @@ func (s *commandService) withExitCode(err error) error {
 	var failed guard.Exit
 	switch {
 	case errors.As(err, &notStarted):
-		return &exitError{code: exitCannotStart, err: notStarted}
+		return &cli.ExitError{Code: cli.ExitCannotStart, Err: notStarted}
 	case errors.As(err, &failed): // too many restarts, or none allowed
-		return &exitError{code: failed.Code}
+		return &cli.ExitError{Code: failed.Code}
 	case s.exit.Code != 0:
-		return &exitError{code: s.exit.Code}
+		return &cli.ExitError{Code: s.exit.Code}
 	case errors.Is(err, highlander.ErrShutdown): // by a signal
 		return nil
 	}

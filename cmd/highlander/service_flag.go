@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/endpoint"
 	"highlander/cmd/highlander/internal/httpserver"
 )
@@ -27,7 +28,7 @@ func (f *serviceFlag) open(set *pflag.FlagSet, log *slog.Logger) (err error) {
 		return nil
 	}
 	if f.publisher, err = endpoint.New(f.name, log); err != nil {
-		return usageErrorf("--service %q: %w", f.name, err)
+		return cli.UsageErrorf("--service %q: %w", f.name, err)
 	}
 	return nil
 }

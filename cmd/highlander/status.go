@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/statusview"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/digest"
@@ -53,13 +54,13 @@ It exits with 0 whenever the cluster has answered, except with --strict or --che
 		}
 		checking := cmd.Flags().Changed("check")
 		if checking && *watch {
-			return usageErrorf("--check and --watch cannot be combined")
+			return cli.UsageErrorf("--check and --watch cannot be combined")
 		}
 		if *strict && *watch {
-			return usageErrorf("--strict and --watch cannot be combined")
+			return cli.UsageErrorf("--strict and --watch cannot be combined")
 		}
 		if err := highlander.ValidateID(*check); checking && err != nil {
-			return usageErrorf("--check: %w", err)
+			return cli.UsageErrorf("--check: %w", err)
 		}
 
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
@@ -85,7 +86,7 @@ func printStatus(ctx context.Context, c *target.Cluster, out io.Writer, asJSON, 
 		return err
 	}
 	if strict && severity == digest.Error {
-		return &exitError{code: exitFailure}
+		return &cli.ExitError{Code: cli.ExitFailure}
 	}
 	return nil
 }
@@ -162,7 +163,7 @@ func printCheck(ctx context.Context, c *target.Cluster, out io.Writer, id string
 		return err
 	}
 	if strict && status.Severity == digest.Error || !strict && status.Holder.Node == "" {
-		return &exitError{code: exitFailure}
+		return &cli.ExitError{Code: cli.ExitFailure}
 	}
 	return nil
 }

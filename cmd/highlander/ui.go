@@ -42,7 +42,7 @@ as JSON. It does not take part in the cluster.`,
 				return ui.ViewOf(report), err
 			}, options)
 			defer page.Close()
-			ln, err := listenHTTP(ctx, *addr)
+			ln, err := httpserver.Listen(ctx, *addr)
 			if err != nil {
 				return err
 			}

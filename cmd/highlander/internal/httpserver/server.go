@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"highlander/cmd/highlander/internal/cli"
 )
 
 const defaultPort = "7980"
@@ -26,6 +28,22 @@ const (
 	writeTimeout  = time.Minute // longer than the page takes for a move
 	idleTimeout   = 2 * time.Minute
 )
+
+// Listen opens the port of --http.
+func Listen(ctx context.Context, value string) (net.Listener, error) {
+	if strings.Contains(value, "@") { // the error does not show the value, which may have a password
+		return nil, cli.UsageErrorf("--http has a user name, but there is no login; an address such as 127.0.0.1:7980 is allowed")
+	}
+	addr, err := ParseAddress(value)
+	if err != nil {
+		return nil, cli.UsageErrorf("--http %q: %w; an address such as 7980, 127.0.0.1:7980 or :7980 is allowed", value, err)
+	}
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("--http: %w", err)
+	}
+	return ln, nil
+}
 
 // ParseAddress returns HOST:PORT for a port, a host, both, or an http:// URL. A port alone
 // means loopback, so that no page is public by accident.
