@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"os/exec"
 	"strings"
@@ -10,51 +11,44 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/node"
 )
 
 // checkFlags are the flags for health and eligibility checks.
-type checkFlags struct {
-	health highlander.HealthCheck // without Check
-	onlyIf highlander.Eligibility // without Check
-
-	// Set by parse; nil without the flag.
-	healthArgs []string
-	healthURL  *url.URL
-	onlyIfArgs []string
-}
+type checkFlags struct{ node.CheckConfig }
 
 // add adds the flags. Their help names what is checked, and the consequence of failed health checks.
 func (f *checkFlags) add(set *pflag.FlagSet, subject, consequence string) {
 	set.String("health-cmd", "", "shell `COMMAND` that exits with 0 while "+subject+" is healthy; "+consequence)
 	set.String("health-url", "", "`URL` that answers GET with a status below 400 while "+subject+" is healthy")
-	set.DurationVar(&f.health.Interval, "health-interval", highlander.DefaultHealthInterval, "time between health checks")
-	set.DurationVar(&f.health.Timeout, "health-timeout", highlander.DefaultHealthTimeout, "time after which a health check has failed")
-	set.IntVar(&f.health.Retries, "health-retries", highlander.DefaultHealthRetries, "consecutive failed checks that make "+subject+" unhealthy")
-	set.DurationVar(&f.health.StartPeriod, "health-start-period", 0, "time after the start in which failed checks do not count, until one has passed")
+	set.DurationVar(&f.Health.Interval, "health-interval", highlander.DefaultHealthInterval, "time between health checks")
+	set.DurationVar(&f.Health.Timeout, "health-timeout", highlander.DefaultHealthTimeout, "time after which a health check has failed")
+	set.IntVar(&f.Health.Retries, "health-retries", highlander.DefaultHealthRetries, "consecutive failed checks that make "+subject+" unhealthy")
+	set.DurationVar(&f.Health.StartPeriod, "health-start-period", 0, "time after the start in which failed checks do not count, until one has passed")
 
 	set.String("only-if", "", "wait for the id only while this shell `COMMAND` exits with 0")
-	set.DurationVar(&f.onlyIf.Interval, "only-if-interval", highlander.DefaultEligibilityInterval, "time between runs of --only-if")
-	set.DurationVar(&f.onlyIf.Timeout, "only-if-timeout", highlander.DefaultEligibilityTimeout, "time after which --only-if has failed")
+	set.DurationVar(&f.OnlyIf.Interval, "only-if-interval", highlander.DefaultEligibilityInterval, "time between runs of --only-if")
+	set.DurationVar(&f.OnlyIf.Timeout, "only-if-timeout", highlander.DefaultEligibilityTimeout, "time after which --only-if has failed")
 }
 
 func (f *checkFlags) parse(set *pflag.FlagSet) (err error) {
-	if f.healthArgs, err = parseCheckCommand(set.Lookup("health-cmd")); err != nil {
+	if f.HealthArgs, err = parseCheckCommand(set.Lookup("health-cmd")); err != nil {
 		return err
 	}
-	if f.healthURL, err = parseCheckURL(set.Lookup("health-url")); err != nil {
+	if f.HealthURL, err = parseCheckURL(set.Lookup("health-url")); err != nil {
 		return err
 	}
-	if f.onlyIfArgs, err = parseCheckCommand(set.Lookup("only-if")); err != nil {
+	if f.OnlyIfArgs, err = parseCheckCommand(set.Lookup("only-if")); err != nil {
 		return err
 	}
 
 	for _, name := range []string{"health-interval", "health-timeout", "health-retries", "health-start-period"} {
-		if set.Changed(name) && f.healthArgs == nil && f.healthURL == nil {
+		if set.Changed(name) && f.HealthArgs == nil && f.HealthURL == nil {
 			return cli.UsageErrorf("--%s has no effect without --health-cmd or --health-url", name)
 		}
 	}
 	for _, name := range []string{"only-if-interval", "only-if-timeout"} {
-		if set.Changed(name) && f.onlyIfArgs == nil {
+		if set.Changed(name) && f.OnlyIfArgs == nil {
 			return cli.UsageErrorf("--%s has no effect without --only-if", name)
 		}
 	}
@@ -105,4 +99,8 @@ func parseCheckURL(flag *pflag.Flag) (*url.URL, error) {
 		return nil, cli.UsageErrorf("--%s has no host; %s", flag.Name, allowed)
 	}
 	return u, nil
+}
+
+func addOnFailureFlag(set *pflag.FlagSet, when string) {
+	set.String("on-failure", "", fmt.Sprintf("shell `COMMAND` that runs on one node when %s, for up to %v; HIGHLANDER_MESSAGE says what has happened", when, node.AlarmTimeout))
 }

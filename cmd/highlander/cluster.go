@@ -67,7 +67,7 @@ func nodeClusterOf(cmd *cobra.Command, log *slog.Logger) (*target.Cluster, error
 	if err != nil {
 		return nil, err
 	}
-	c.SetDefaultPatience(defaultPatience)
+	c.SetDefaultPatience(node.DefaultPatience)
 	return c, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 )
 
@@ -143,7 +144,7 @@ func (f *jobFlags) newJob() cronJob {
 			MaxLate:    f.maxLate,
 			Timeout:    f.timeout,
 			Drain:      cmp.Or(f.drain, -1), // zero would be the default
-			Shutdown:   f.shutdown + killMargin,
+			Shutdown:   f.shutdown + node.KillMargin,
 			Retries:    f.retries,
 			RetryDelay: f.retryDelay,
 			Rerun:      f.rerun,

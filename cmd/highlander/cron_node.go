@@ -114,9 +114,9 @@ func (n *cronNode) serve(ctx context.Context) error {
 	}
 	defer n.guards.Close()
 
-	alarm := newAlarm(n.kill, n.flags.onFailure, n.log)
-	defer alarm.close()
-	ctx = alarm.watch(ctx)
+	alarm := node.NewAlarm(n.kill, n.flags.onFailure, n.log)
+	defer alarm.Close()
+	ctx = alarm.Watch(ctx)
 
 	reloader := newCrontabReloader(n.flags, n.log, func(jobs []cronJob) {
 		n.update(jobs)
@@ -161,7 +161,7 @@ func (n *cronNode) update(jobs []cronJob) {
 
 // reportReady tells systemd when the cluster has answered.
 func (n *cronNode) reportReady(ctx context.Context, cluster highlander.Cluster) {
-	for retry.Sleep(ctx, statusInterval) {
+	for retry.Sleep(ctx, node.StatusInterval) {
 		if _, err := cluster.Holders(ctx); err == nil {
 			n.report(true)
 			return
@@ -200,7 +200,7 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 			if n.kill.Err() != nil {
 				return time.Now()
 			}
-			return deadline(lease.Expires(), n.cluster.Patience())
+			return node.Deadline(lease.Expires(), n.cluster.Patience())
 		},
 		Background: func(exit guard.Exit) {
 			inBackground = true

@@ -10,6 +10,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/host"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 )
 
@@ -56,5 +57,5 @@ func (j *cronJob) environ(lease highlander.LeaseInfo, tick time.Time) []string {
 			return !slices.Contains([]string{"PATH", "TZ", "LANG", "LANGUAGE"}, name) && !strings.HasPrefix(name, "LC_")
 		})
 	}
-	return environFrom(inherited, lease, append(slices.Clip(j.env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
+	return node.EnvironFrom(inherited, lease, append(slices.Clip(j.env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
 }

@@ -93,8 +93,8 @@ type sidecar struct {
 
 func newSidecar(flags *electFlags, cluster *target.Cluster, log *slog.Logger) *sidecar {
 	elector := &leader.Elector{
-		Deadline:    func(lease highlander.LeaseInfo) time.Time { return deadline(lease.Expires(), cluster.Patience()) },
-		AfterFreeze: waitAfterFreeze,
+		Deadline:    func(lease highlander.LeaseInfo) time.Time { return node.Deadline(lease.Expires(), cluster.Patience()) },
+		AfterFreeze: node.WaitAfterFreeze,
 		Lead:        func(ctx context.Context) { flags.service.while(ctx, func(ctx context.Context) { <-ctx.Done() }) },
 		Log:         log.With("id", flags.id),
 	}
@@ -117,7 +117,7 @@ func (s *sidecar) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.node.ServePages(ln, &httpserver.Pages{Leader: s.elector.Handler(s.status)}, s.log)
+		s.node.ServePages(ln, &httpserver.Pages{Leader: s.elector.Handler(s.status)})
 	}
 	s.node.Go(s.flags.service.run)
 
@@ -135,11 +135,11 @@ func (s *sidecar) run(ctx context.Context) error {
 func (s *sidecar) serve(ctx context.Context) error {
 	opts := []highlander.Option{highlander.WithBackoff(electBackoff), highlander.WithLogger(s.log)}
 	if s.flags.events != "" {
-		file, err := openEventFile(s.flags.events, s.log)
+		file, err := node.OpenEventFile(s.flags.events, s.log)
 		if err != nil {
 			return err
 		}
-		opts = append(opts, highlander.WithObserver(file.write))
+		opts = append(opts, highlander.WithObserver(file.Write))
 	}
 
 	cluster, guarded, err := s.node.Join(ctx)
@@ -154,17 +154,17 @@ func (s *sidecar) serve(ctx context.Context) error {
 		return err
 	}
 	defer witness.Close()
-	checks, err := startChecks(&s.flags.checks, "", highlander.LeaseInfo{ID: s.flags.id, Node: cluster.Node()})
+	checks, err := node.StartChecks(s.flags.checks.CheckConfig, "", highlander.LeaseInfo{ID: s.flags.id, Node: cluster.Node()})
 	if err != nil {
 		return err
 	}
-	defer checks.close()
-	checks.requireHealth()
+	defer checks.Close()
+	checks.RequireHealth()
 
 	spec := highlander.ChildSpec{ID: s.flags.id, Service: s.elector, Shutdown: leader.StopTime}
-	singleton := highlander.Wrap(cluster, spec, slices.Concat(opts, s.flags.placement.options, checks.options)...)
+	singleton := highlander.Wrap(cluster, spec, slices.Concat(opts, s.flags.placement.options, checks.Options())...)
 	s.singleton.Store(singleton)
-	s.node.Go(func(ctx context.Context) { watchStatus(ctx, singleton, holderLogger(s.log), systemdReporter(s.node)) })
+	s.node.WatchStatus(singleton)
 	s.node.SetPages(s.probes(singleton), metrics.Of(singleton))
 	return singleton.Serve(ctx)
 }

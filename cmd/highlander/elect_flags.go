@@ -46,7 +46,7 @@ func addElectFlags(cmd *cobra.Command) *electFlags {
 func (f *electFlags) parse(cmd *cobra.Command, args []string) error {
 	set := cmd.Flags()
 	if (set.Changed("health-url") || set.Changed("health-cmd")) && !set.Changed("only-if-interval") {
-		f.checks.onlyIf.Interval = standbyCheckInterval // see [checks.requireHealth]
+		f.checks.OnlyIf.Interval = standbyCheckInterval // see [node.Checks.RequireHealth]
 	}
 
 	return cmp.Or(

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/leader"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/test/suite"
 )
 
@@ -243,7 +244,7 @@ func TestElectYesEndsBeforeTheLease(t *testing.T) {
 	r.awaitYes()
 
 	must(t, s.Freeze())
-	latest := time.Now().Add(ttl - killMargin)
+	latest := time.Now().Add(ttl - node.KillMargin)
 	pollUntil(t, "the answer is no", func() bool { return !r.ask().Leader })
 	if late := r.believes.Sub(latest); late > 0 {
 		t.Errorf("the last yes holds %v too long", late)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/fleet"
 	"highlander/internal/test/suite"
@@ -296,13 +297,13 @@ func freeAddrs(t *testing.T, n int) []string {
 
 // readEvents returns what --events has written to a file, each line of which
 // must be an event.
-func readEvents(t *testing.T, file string) []eventLine {
+func readEvents(t *testing.T, file string) []node.EventLine {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	must(t, err)
-	var events []eventLine
+	var events []node.EventLine
 	for line := range bytes.Lines(text) {
-		var e eventLine
+		var e node.EventLine
 		lines := json.NewDecoder(bytes.NewReader(line))
 		lines.DisallowUnknownFields()
 		if err := lines.Decode(&e); err != nil {
@@ -313,7 +314,7 @@ func readEvents(t *testing.T, file string) []eventLine {
 	return events
 }
 
-func kinds(events []eventLine) string {
+func kinds(events []node.EventLine) string {
 	var names []string
 	for _, e := range events {
 		names = append(names, e.Event)

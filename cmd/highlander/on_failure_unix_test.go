@@ -4,7 +4,6 @@ package main
 
 import (
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,12 +11,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
-	"time"
 
-	"highlander"
 	"highlander/cron"
 	"highlander/internal/digest"
 	"highlander/internal/test/suite"
@@ -126,15 +122,4 @@ func TestOnFailureIsKilledAtASecondSignal(t *testing.T) {
 	node.stderr.next("lease released")
 	pollUntil(t, "the node ends", func() bool { return node.cmd.Process.Signal(syscall.SIGTERM) != nil })
 	node.stderr.has("--on-failure has failed", "the second signal")
-}
-
-func TestOnFailureIsKilledAtItsTimeOut(t *testing.T) {
-	suite.NeedCI(t)
-	t.Parallel()
-	var log strings.Builder
-	a := newAlarm(t.Context(), []string{"/bin/sh", "-c", "trap '' TERM; sleep 1000"}, slog.New(slog.NewTextHandler(&log, nil)))
-	defer a.close()
-	a.timeout = 100 * time.Millisecond
-	a.raise("x", digest.Failed, highlander.Failure{})
-	mustContain(t, log.String(), "--on-failure has failed", "it was killed after 100ms")
 }

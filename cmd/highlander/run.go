@@ -40,8 +40,8 @@ the command. Other signals, such as SIGHUP and SIGUSR1, go to its main process.
 
 If highlander is killed, so is the command, with all that it forked. If highlander is
 suspended (Ctrl-Z) or frozen, the command is killed before another node takes over:
-within ` + frozenAfter(defaultPatience).String() + ` unless the URL has a patience=, or, where a server keeps the leases,
-` + killMargin.String() + ` before the lease expires.`,
+within ` + node.FrozenAfter(node.DefaultPatience).String() + ` unless the URL has a patience=, or, where a server keeps the leases,
+` + node.KillMargin.String() + ` before the lease expires.`,
 		Example: `  highlander run --id hello -- sh -c 'while :; do date; sleep 1; done'
   highlander run --id mailer --backoff 30s --cluster 'gossip://10.0.0.5:7946?join=mail.internal&key-file=/etc/highlander.key' -- /usr/bin/mailer
   highlander run --id mailer --backoff 30s --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
@@ -150,24 +150,24 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 	defer r.program.close()
-	checks, err := startChecks(&r.flags.checks, r.flags.command.Dir, highlander.LeaseInfo{ID: r.flags.id, Node: cluster.Node()})
+	checks, err := node.StartChecks(r.flags.checks.CheckConfig, r.flags.command.Dir, highlander.LeaseInfo{ID: r.flags.id, Node: cluster.Node()})
 	if err != nil {
 		return err
 	}
-	defer checks.close()
+	defer checks.Close()
 
-	alarm := newAlarm(aborting, r.flags.onFailure, r.log)
-	defer alarm.close()
-	ctx = alarm.watch(ctx)
+	alarm := node.NewAlarm(aborting, r.flags.onFailure, r.log)
+	defer alarm.Close()
+	ctx = alarm.Watch(ctx)
 
 	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(func(e highlander.Event) {
 		observe(e)
 		if e.Kind == highlander.EventAcquired {
-			alarm.checkDeaths(cluster, e.ID)
+			alarm.CheckDeaths(cluster, e.ID)
 		}
 	}))
-	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.options...)...)
-	r.node.Go(func(ctx context.Context) { watchStatus(ctx, singleton, r.statusObservers()...) })
+	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.Options()...)...)
+	r.node.WatchStatus(singleton, r.statusObservers()...)
 	r.node.SetPages(r.flags.service.probes(ui.Health(singleton)), metrics.Of(singleton))
 
 	err = singleton.Serve(ctx)
@@ -201,27 +201,40 @@ func (r *runner) giveUpOnCluster() {
 }
 
 func (r *runner) eventObserver() (func(highlander.Event), error) {
-	var file *eventFile
+	var file *node.EventFile
 	if r.flags.events != "" {
 		var err error
-		if file, err = openEventFile(r.flags.events, r.log); err != nil {
+		if file, err = node.OpenEventFile(r.flags.events, r.log); err != nil {
 			return nil, err
 		}
 	}
 	return func(e highlander.Event) {
 		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
-			r.node.Systemd.Report(true, describeRunning(e.ID))
+			r.node.Systemd.Report(true, node.DescribeRunning(e.ID))
 		}
 		if file != nil {
-			file.write(e)
+			file.Write(e)
 		}
 	}, nil
 }
 
 func (r *runner) statusObservers() []func(highlander.Status) {
-	observers := []func(highlander.Status){holderLogger(r.log), systemdReporter(r.node)}
-	if r.flags.waitLimited {
-		observers = append(observers, outageLimiter(r.answerLimit(), r.giveUpOnCluster))
+	if !r.flags.waitLimited {
+		return nil
 	}
-	return observers
+	return []func(highlander.Status){outageLimiter(r.answerLimit(), r.giveUpOnCluster)}
+}
+
+// outageLimiter returns an observer that calls giveUp when this node has been waiting for limit
+// without an answer from the cluster.
+func outageLimiter(limit time.Duration, giveUp func()) func(highlander.Status) {
+	since := time.Now()
+	return func(status highlander.Status) {
+		switch {
+		case status.Known || status.State == highlander.Stopping:
+			since = time.Now()
+		case time.Since(since) >= limit:
+			giveUp()
+		}
+	}
 }

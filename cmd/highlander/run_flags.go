@@ -14,6 +14,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
 )
 
 // longestDuration stands in for longer ones, so that adding a margin cannot overflow.
@@ -164,7 +165,7 @@ func (f *runFlags) parseCommand(args []string) error {
 		return cli.UsageErrorf("the command is missing; write it after --, as in: highlander run --id ID -- COMMAND")
 	}
 	// The program may be on the very volume for which --only-if waits.
-	if _, err := exec.LookPath(args[0]); err != nil && f.checks.onlyIfArgs == nil {
+	if _, err := exec.LookPath(args[0]); err != nil && f.checks.OnlyIfArgs == nil {
 		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
 
@@ -194,7 +195,7 @@ func (f *runFlags) childSpec(service highlander.Service) highlander.ChildSpec {
 		ID:          f.id,
 		Service:     service,
 		Restart:     restart,
-		Shutdown:    f.shutdown + killMargin,
+		Shutdown:    f.shutdown + node.KillMargin,
 		MaxRestarts: cmp.Or(f.maxRestarts, -1), // zero would be the default
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
@@ -209,22 +210,22 @@ func TestStoppedHighlanderThatIsAloneRunsItsCommandAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pulse := newPulse(t)
-			node := prepareNode(t, alone, `echo "up $$"; `+foreverWithPulse, strings.Fields(c.flags)...)
-			node.cmd.Env = append(node.cmd.Env, "PULSE="+pulse.path)
-			node.start()
-			command, err := strconv.Atoi(strings.Fields(node.stdout.next("up"))[1])
+			p := prepareNode(t, alone, `echo "up $$"; `+foreverWithPulse, strings.Fields(c.flags)...)
+			p.cmd.Env = append(p.cmd.Env, "PULSE="+pulse.path)
+			p.start()
+			command, err := strconv.Atoi(strings.Fields(p.stdout.next("up"))[1])
 			must(t, err)
 			pulse.next("up")
-			must(t, servers.Freeze(node.cmd.Process.Pid))
-			deadline := time.After(frozenAfter(defaultPatience))
+			must(t, servers.Freeze(p.cmd.Process.Pid))
+			deadline := time.After(node.FrozenAfter(node.DefaultPatience))
 			if c.fails {
 				must(t, syscall.Kill(command, syscall.SIGKILL))
 			}
 			pulse.stops()
 			<-deadline
-			node.signal(syscall.SIGCONT)
-			node.stderr.next("highlander was frozen") // and waits: another node might have taken over
-			node.stdout.next("up")
+			p.signal(syscall.SIGCONT)
+			p.stderr.next("highlander was frozen") // and waits: another node might have taken over
+			p.stdout.next("up")
 		})
 	}
 }

@@ -11,14 +11,10 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/child"
 	"highlander/internal/retry"
 )
-
-// After a freeze, highlander waits this long before it runs the command again: by then it
-// knows whether another node runs the command. The docs promise that one child is left
-// within 5 s, so the wait must be shorter.
-const waitAfterFreeze = 4 * time.Second
 
 // commandService is the child of "highlander run". It translates the end of the command
 // into what the singleton does next, and into highlander's exit code.
@@ -47,7 +43,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 	case errors.Is(err, guard.ErrDeadline) && ctx.Err() == nil:
 		lease, _ := highlander.FromContext(ctx)
 		s.log.Warn("highlander was frozen, and the command has ended", "id", lease.ID)
-		retry.Sleep(ctx, waitAfterFreeze)
+		retry.Sleep(ctx, node.WaitAfterFreeze)
 	case err == nil && (exit.Code != 0 || s.restart == restartAlways):
 		// If highlander gets a signal, too, the command was shut down and has not failed.
 		retry.Sleep(ctx, signalWithin)
@@ -63,7 +59,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 }
 
 // KillMargin implements child.Killer.
-func (s *commandService) KillMargin() time.Duration { return killMargin }
+func (s *commandService) KillMargin() time.Duration { return node.KillMargin }
 
 // isDone reports whether a command that ended by itself is not to run again.
 func (s *commandService) isDone(exit guard.Exit) bool {

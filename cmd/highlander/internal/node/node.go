@@ -16,16 +16,16 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/httpserver"
-	"highlander/cmd/highlander/internal/systemd"
 	"highlander/cmd/highlander/internal/target"
 )
 
 // Node is this process in a cluster. Call [Start], then [Node.Join], and [Node.Close] at the end.
 type Node struct {
 	// Systemd is the service manager's notifier. The command reports its state and its stop.
-	Systemd *systemd.Notifier
+	Systemd *Notifier
 
 	target *target.Cluster
+	log    *slog.Logger
 	joined highlander.Cluster // nil before Join
 	pages  *httpserver.Pages  // nil without a listener
 
@@ -37,24 +37,24 @@ type Node struct {
 // Start starts what a node needs even before it has joined the cluster. It serves the pages on ln,
 // which may be nil. All this has to go on while commands stop, so ctx must not end at a signal.
 func Start(ctx context.Context, cluster *target.Cluster, ln net.Listener, log *slog.Logger) *Node {
-	n := &Node{Systemd: systemd.NewNotifier(log), target: cluster}
+	n := &Node{Systemd: newNotifier(log), target: cluster, log: log}
 	n.helping, n.endHelpers = context.WithCancel(ctx)
 	n.Go(guard.ReapOrphans)
-	n.Go(n.Systemd.FeedWatchdog)
+	n.Go(n.Systemd.feedWatchdog)
 
 	if ln != nil {
-		n.ServePages(ln, new(httpserver.Pages), log)
+		n.ServePages(ln, new(httpserver.Pages))
 	}
 	return n
 }
 
 // ServePages serves pages on ln, for a node that was started without a listener.
-func (n *Node) ServePages(ln net.Listener, pages *httpserver.Pages, log *slog.Logger) {
+func (n *Node) ServePages(ln net.Listener, pages *httpserver.Pages) {
 	n.pages = pages
-	log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
+	n.log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
 		if err := httpserver.Serve(ctx, ln, pages); err != nil {
-			log.Error("the page of the cluster is not served any more", "error", err)
+			n.log.Error("the page of the cluster is not served any more", "error", err)
 		}
 	})
 }
@@ -95,5 +95,5 @@ func (n *Node) Close() {
 
 	n.endHelpers()
 	n.helpers.Wait()
-	n.Systemd.Flush()
+	n.Systemd.flush()
 }

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"cmp"
@@ -13,25 +13,36 @@ import (
 	"highlander"
 )
 
-// checks are the health and eligibility checks of a node.
-type checks struct {
+// CheckConfig says which health and eligibility checks a node runs.
+type CheckConfig struct {
+	Health highlander.HealthCheck // without Check
+	OnlyIf highlander.Eligibility // without Check
+
+	// Each is nil if there is no such check.
+	HealthArgs []string
+	HealthURL  *url.URL
+	OnlyIfArgs []string
+}
+
+// Checks are the health and eligibility checks of a node.
+type Checks struct {
 	options  []highlander.Option
 	health   highlander.HealthCheck // Check is nil without the flags
 	onlyIf   highlander.Eligibility // likewise
 	commands []*commandCheck
 }
 
-// startChecks prepares the checks that the flags ask for. dir is their working directory, and
-// standby describes this node to checks that run without a lease. If it succeeds, call close.
-func startChecks(flags *checkFlags, dir string, standby highlander.LeaseInfo) (*checks, error) {
-	c := &checks{health: flags.health, onlyIf: flags.onlyIf}
+// StartChecks prepares the checks that cfg asks for. dir is their working directory, and
+// standby describes this node to checks that run without a lease. If it succeeds, call [Checks.Close].
+func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Checks, error) {
+	c := &Checks{health: cfg.Health, onlyIf: cfg.OnlyIf}
 	var health []func(context.Context) error
 
-	if flags.healthURL != nil {
-		health = append(health, func(ctx context.Context) error { return checkURL(ctx, flags.healthURL) })
+	if cfg.HealthURL != nil {
+		health = append(health, func(ctx context.Context) error { return checkURL(ctx, cfg.HealthURL) })
 	}
-	if flags.healthArgs != nil {
-		check, err := startCommandCheck(flags.healthArgs, dir, standby)
+	if cfg.HealthArgs != nil {
+		check, err := startCommandCheck(cfg.HealthArgs, dir, standby)
 		if err != nil {
 			return nil, fmt.Errorf("--health-cmd: %w", err)
 		}
@@ -43,10 +54,10 @@ func startChecks(flags *checkFlags, dir string, standby highlander.LeaseInfo) (*
 		c.options = append(c.options, highlander.WithHealthCheck(c.health))
 	}
 
-	if flags.onlyIfArgs != nil {
-		check, err := startCommandCheck(flags.onlyIfArgs, dir, standby)
+	if cfg.OnlyIfArgs != nil {
+		check, err := startCommandCheck(cfg.OnlyIfArgs, dir, standby)
 		if err != nil {
-			c.close()
+			c.Close()
 			return nil, fmt.Errorf("--only-if: %w", err)
 		}
 		c.commands = append(c.commands, check)
@@ -56,9 +67,9 @@ func startChecks(flags *checkFlags, dir string, standby highlander.LeaseInfo) (*
 	return c, nil
 }
 
-// requireHealth makes the health checks part of the eligibility check, for a program that also runs
+// RequireHealth makes the health checks part of the eligibility check, for a program that also runs
 // on a standby. Each check keeps its own time-out.
-func (c *checks) requireHealth() {
+func (c *Checks) RequireHealth() {
 	if c.health.Check == nil {
 		return
 	}
@@ -71,10 +82,14 @@ func (c *checks) requireHealth() {
 	}
 
 	eligibility := highlander.Eligibility{Check: allOf(all), Interval: c.onlyIf.Interval, Timeout: healthTimeout + onlyIfTimeout}
-	c.options = append(c.options, highlander.WithEligibility(eligibility)) // it replaces that of --only-if
+	c.options = append(c.options, highlander.WithEligibility(eligibility)) // it replaces the option of --only-if
 }
 
-func (c *checks) close() {
+// Options returns the options that make a singleton run the checks.
+func (c *Checks) Options() []highlander.Option { return c.options }
+
+// Close ends the guards of the check commands.
+func (c *Checks) Close() {
 	for _, check := range c.commands {
 		check.close()
 	}

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"testing"
@@ -9,15 +9,15 @@ import (
 func TestCommandIsKilledBeforeAnotherNodeMayStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 3 * time.Second
-		if got := time.Until(deadline(time.Now().Add(ttl), defaultPatience)); got != ttl-killMargin {
+		if got := time.Until(Deadline(time.Now().Add(ttl), DefaultPatience)); got != ttl-KillMargin {
 			t.Errorf("with a lease that ends in %v, it may live for %v", ttl, got)
 		}
 		for patience, want := range map[time.Duration]time.Duration{
 			time.Second:      1800 * time.Millisecond,
-			defaultPatience:  1800 * time.Millisecond,
+			DefaultPatience:  1800 * time.Millisecond,
 			30 * time.Second: 28800 * time.Millisecond,
 		} {
-			if got := time.Until(deadline(time.Time{}, patience)); got != want {
+			if got := time.Until(Deadline(time.Time{}, patience)); got != want {
 				t.Errorf("with a patience of %v, it may live for %v, want %v", patience, got, want)
 			}
 		}

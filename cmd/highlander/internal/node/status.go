@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"context"
@@ -7,20 +7,26 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/retry"
 )
 
-const statusInterval = 250 * time.Millisecond
+// StatusInterval is how often a node updates its status in systemd.
+const StatusInterval = 250 * time.Millisecond
 
-// watchStatus passes the status of s to each of the observers at intervals, until ctx ends.
-func watchStatus(ctx context.Context, s *highlander.Singleton, observers ...func(highlander.Status)) {
-	for retry.Sleep(ctx, statusInterval) {
-		status := s.Status()
-		for _, observe := range observers {
-			observe(status)
+// WatchStatus logs the holder of s and reports its state to systemd, until the node is closed. It
+// passes each status to the observers, too.
+func (n *Node) WatchStatus(s *highlander.Singleton, observers ...func(highlander.Status)) {
+	logHolder := holderLogger(n.log)
+	n.Go(func(ctx context.Context) {
+		for retry.Sleep(ctx, StatusInterval) {
+			status := s.Status()
+			logHolder(status)
+			n.Systemd.Report(status.Known, describeStatus(status))
+			for _, observe := range observers {
+				observe(status)
+			}
 		}
-	}
+	})
 }
 
 // holderLogger returns an observer that logs who runs the command while this node waits.
@@ -37,30 +43,11 @@ func holderLogger(log *slog.Logger) func(highlander.Status) {
 	}
 }
 
-// systemdReporter returns an observer that keeps the status of the node's unit up to date.
-func systemdReporter(n *node.Node) func(highlander.Status) {
-	return func(status highlander.Status) { n.Systemd.Report(status.Known, describeStatus(status)) }
-}
-
-// outageLimiter returns an observer that calls giveUp when this node has been waiting for limit
-// without an answer from the cluster.
-func outageLimiter(limit time.Duration, giveUp func()) func(highlander.Status) {
-	since := time.Now()
-	return func(status highlander.Status) {
-		switch {
-		case status.Known || status.State == highlander.Stopping:
-			since = time.Now()
-		case time.Since(since) >= limit:
-			giveUp()
-		}
-	}
-}
-
 // describeStatus returns the line that "systemctl status" shows.
 func describeStatus(status highlander.Status) string {
 	switch {
 	case status.State == highlander.Running:
-		return describeRunning(status.ID)
+		return DescribeRunning(status.ID)
 	case status.State == highlander.Stopping, status.State == highlander.Idle:
 		return "stopping " + status.ID
 	case status.State == highlander.Done:
@@ -82,7 +69,8 @@ func describeStatus(status highlander.Status) string {
 	return fmt.Sprintf("%s; %s has no holder", state, status.ID)
 }
 
-func describeRunning(id string) string { return "running " + id }
+// DescribeRunning returns the status line of a node that runs id.
+func DescribeRunning(id string) string { return "running " + id }
 
 func heldElsewhere(status highlander.Status) bool {
 	return status.Holder.Node != "" && status.Holder.Node != status.Node

@@ -1,5 +1,4 @@
-// Package systemd reports the state of a node to its service manager.
-package systemd
+package node
 
 import (
 	"context"
@@ -31,8 +30,8 @@ type Notifier struct {
 	warned    bool
 }
 
-// NewNotifier returns a notifier for the service manager that the environment names.
-func NewNotifier(log *slog.Logger) *Notifier {
+// newNotifier returns a notifier for the service manager that the environment names.
+func newNotifier(log *slog.Logger) *Notifier {
 	n := &Notifier{log: log}
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		n.queue = async.NewQueue(func(int) {})
@@ -61,16 +60,16 @@ func (n *Notifier) Stopping(shutdown time.Duration) {
 	})
 }
 
-// FeedWatchdog keeps a unit with WatchdogSec alive until ctx ends. A standby has no command to do that.
-func (n *Notifier) FeedWatchdog(ctx context.Context) {
+// feedWatchdog keeps a unit with WatchdogSec alive until ctx ends. A standby has no command to do that.
+func (n *Notifier) feedWatchdog(ctx context.Context) {
 	timeout, _ := daemon.SdWatchdogEnabled(false) // zero after an error
 	for timeout > 0 && retry.Sleep(ctx, timeout/2) {
 		n.enqueue(func() { n.send(daemon.SdNotifyWatchdog) })
 	}
 }
 
-// Flush waits a moment for the last messages to be sent.
-func (n *Notifier) Flush() {
+// flush waits a moment for the last messages to be sent.
+func (n *Notifier) flush() {
 	if n.queue != nil {
 		n.queue.Flush(async.FlushTime)
 	}

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"encoding/json"
@@ -10,8 +10,8 @@ import (
 	"highlander"
 )
 
-// eventLine is a line of the file of --events.
-type eventLine struct {
+// EventLine is a line of the file of --events.
+type EventLine struct {
 	Time  time.Time `json:"time"`
 	Event string    `json:"event"`
 	ID    string    `json:"id"`
@@ -20,23 +20,25 @@ type eventLine struct {
 	Cause string    `json:"cause,omitempty"`
 }
 
-// eventFile is the file of --events. It stays open until the process ends.
-type eventFile struct {
+// EventFile is the file of --events. It stays open until the process ends.
+type EventFile struct {
 	file *os.File
 	log  *slog.Logger
 }
 
-func openEventFile(path string, log *slog.Logger) (*eventFile, error) {
+// OpenEventFile opens the file for appending, and creates it if necessary.
+func OpenEventFile(path string, log *slog.Logger) (*EventFile, error) {
 	// Opening a FIFO for writing only would block until it has a reader.
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("--events: %w", err)
 	}
-	return &eventFile{file: file, log: log}, nil
+	return &EventFile{file: file, log: log}, nil
 }
 
-func (f *eventFile) write(e highlander.Event) {
-	line := eventLine{Time: e.Time, Event: e.Kind.String(), ID: e.ID, Node: e.Node, Token: e.Token}
+// Write appends an event. It logs its errors.
+func (f *EventFile) Write(e highlander.Event) {
+	line := EventLine{Time: e.Time, Event: e.Kind.String(), ID: e.ID, Node: e.Node, Token: e.Token}
 	if e.Err != nil {
 		line.Cause = e.Err.Error()
 	}

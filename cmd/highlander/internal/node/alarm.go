@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"context"
@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"highlander"
 	"highlander/internal/async"
 	"highlander/internal/child"
@@ -18,15 +16,11 @@ import (
 	"highlander/internal/monitoring"
 )
 
-// onFailureTimeout is how long the command of --on-failure may take.
-const onFailureTimeout = 20 * time.Second
+// AlarmTimeout is how long the command of --on-failure may take.
+const AlarmTimeout = 20 * time.Second
 
-func addOnFailureFlag(set *pflag.FlagSet, when string) {
-	set.String("on-failure", "", fmt.Sprintf("shell `COMMAND` that runs on one node when %s, for up to %v; HIGHLANDER_MESSAGE says what has happened", when, onFailureTimeout))
-}
-
-// alarm runs the command of --on-failure, for one failure after the other. No lease waits for it.
-type alarm struct {
+// Alarm runs the command of --on-failure, for one failure after the other. No lease waits for it.
+type Alarm struct {
 	args    []string // nil without the flag
 	timeout time.Duration
 	log     *slog.Logger
@@ -36,17 +30,17 @@ type alarm struct {
 	stop context.CancelCauseFunc
 }
 
-// newAlarm returns an alarm that does nothing if args is nil. The end of ctx kills its commands. Call
-// close when no singleton is served any more.
-func newAlarm(ctx context.Context, args []string, log *slog.Logger) *alarm {
-	a := &alarm{args: args, timeout: onFailureTimeout, log: log}
+// NewAlarm returns an alarm that does nothing if args is nil. The end of ctx kills its commands. Call
+// [Alarm.Close] when no singleton is served any more.
+func NewAlarm(ctx context.Context, args []string, log *slog.Logger) *Alarm {
+	a := &Alarm{args: args, timeout: AlarmTimeout, log: log}
 	a.ctx, a.stop = context.WithCancelCause(ctx)
 	a.queue = async.NewQueue(func(n int) { log.Error("too many failures at once; --on-failure was not run for some", "failures", n) })
 	return a
 }
 
-// watch returns a context in which singletons raise the alarm.
-func (a *alarm) watch(ctx context.Context) context.Context {
+// Watch returns a context in which singletons raise the alarm.
+func (a *Alarm) Watch(ctx context.Context) context.Context {
 	if a.args == nil {
 		return ctx
 	}
@@ -62,9 +56,9 @@ func (a *alarm) watch(ctx context.Context) context.Context {
 	})
 }
 
-// checkDeaths raises the alarm if a crash loop has begun in which the child takes its node with it.
+// CheckDeaths raises the alarm if a crash loop has begun in which the child takes its node with it.
 // Only the next holder can tell that, so call it when this node has acquired the id.
-func (a *alarm) checkDeaths(cluster highlander.Cluster, id string) {
+func (a *Alarm) CheckDeaths(cluster highlander.Cluster, id string) {
 	inspector, ok := cluster.(highlander.Inspector)
 	if a.args == nil || !ok {
 		return
@@ -89,7 +83,7 @@ func (a *alarm) checkDeaths(cluster highlander.Cluster, id string) {
 	})
 }
 
-func (a *alarm) raise(id string, kind digest.Kind, failure highlander.Failure) {
+func (a *Alarm) raise(id string, kind digest.Kind, failure highlander.Failure) {
 	if err := a.run(alarmEnviron(id, kind, failure)); err != nil {
 		a.log.Error("--on-failure has failed", "id", id, "error", err)
 	} else {
@@ -98,7 +92,7 @@ func (a *alarm) raise(id string, kind digest.Kind, failure highlander.Failure) {
 }
 
 // run runs the command under a guard, so that nothing of it outlives its time-out or highlander.
-func (a *alarm) run(env []string) error {
+func (a *Alarm) run(env []string) error {
 	if a.ctx.Err() != nil {
 		return fmt.Errorf("highlander has ended before its turn: %w", context.Cause(a.ctx))
 	}
@@ -122,10 +116,10 @@ func (a *alarm) run(env []string) error {
 	return fmt.Errorf("%w: %s", exit, said)
 }
 
-func (a *alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a.timeout) }
+func (a *Alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a.timeout) }
 
-// close waits for the commands that are due, but for no longer than one may take.
-func (a *alarm) close() {
+// Close waits for the commands that are due, but for no longer than one may take.
+func (a *Alarm) Close() {
 	defer time.AfterFunc(a.timeout, func() { a.stop(a.timedOut()) }).Stop()
 	defer a.stop(nil)
 	a.queue.Flush(a.timeout + async.FlushTime)
@@ -144,7 +138,7 @@ func alarmEnviron(id string, kind digest.Kind, f highlander.Failure) []string {
 		exitCode = strconv.Itoa(f.ExitCode)
 	}
 
-	env := environ(highlander.LeaseInfo{ID: id, Node: f.Node},
+	env := Environ(highlander.LeaseInfo{ID: id, Node: f.Node},
 		"HIGHLANDER_PROBLEM="+string(kind),
 		"HIGHLANDER_ERROR="+f.Error,
 		"HIGHLANDER_EXIT_CODE="+exitCode,

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"bytes"
@@ -6,12 +6,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 	"time"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/oneline"
 )
 
 // commandCheck runs a check command under a guard of its own. So nothing that a check forks
@@ -29,7 +31,7 @@ func startCommandCheck(args []string, dir string, standby highlander.LeaseInfo) 
 	if err != nil {
 		return nil, err
 	}
-	client, err := guard.Start(guard.Options{Logger: quietLog, Output: output.w})
+	client, err := guard.Start(guard.Options{Logger: slog.New(slog.DiscardHandler), Output: output.w})
 	if err != nil {
 		output.close()
 		return nil, err
@@ -58,7 +60,7 @@ func (c *commandCheck) run(ctx context.Context) error {
 		lease = c.standby
 	}
 
-	exit, said, err := c.runWith(ctx, environ(lease))
+	exit, said, err := c.runWith(ctx, Environ(lease))
 	switch {
 	case err != nil:
 		return err
@@ -125,7 +127,7 @@ func (o *checkOutput) capture() (lastLine func() string) {
 	return func() string {
 		_, _ = o.w.Write(marker) // fails only after close, which ends the reading, too
 		text := strings.TrimSpace(strings.ToValidUTF8(string(<-captured), ""))
-		return oneLine(text[strings.LastIndexByte(text, '\n')+1:])
+		return oneline.Escape(text[strings.LastIndexByte(text, '\n')+1:])
 	}
 }
 

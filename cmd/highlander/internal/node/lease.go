@@ -1,0 +1,70 @@
+package node
+
+import (
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/gossip"
+)
+
+// This file has what a process gets from the lease under which it runs: its deadline and its environment.
+
+const (
+	// DefaultPatience is much shorter than the library's: the guard kills the command of a
+	// frozen highlander, so other nodes can take over early without an overlap.
+	DefaultPatience = 3 * time.Second
+
+	// In an embedded cluster, the guard kills the command this long before the patience of a
+	// frozen highlander is up. With the default patience that is after 1.8 s, and nodes of
+	// releases that know no patience take over after 2.2 s at the earliest.
+	patienceMargin = 1200 * time.Millisecond
+
+	// KillMargin is how long before its lease expires a command is killed:
+	// the guard has to be scheduled, and the kernel has to tear down processes that may be
+	// many and large. On two cores with a load of 25, the last of 32 processes was gone
+	// 153 ms after its deadline, and 380 ms without a cgroup (BenchmarkDeadlineToGone of
+	// the guard).
+	KillMargin = 400 * time.Millisecond
+)
+
+// WaitAfterFreeze is how long highlander waits after a freeze before it runs the command again. By
+// then it knows whether another node runs the command. The docs promise that one child is left
+// within 5 s, so the wait must be shorter.
+const WaitAfterFreeze = 4 * time.Second
+
+// Deadline returns when the guard has to kill the command, unless it gets a later deadline first.
+// leaseEnd is zero in an embedded cluster, whose leases do not expire.
+func Deadline(leaseEnd time.Time, patience time.Duration) time.Time {
+	if leaseEnd.IsZero() {
+		return time.Now().Add(FrozenAfter(patience))
+	}
+	return leaseEnd.Add(-KillMargin)
+}
+
+// FrozenAfter returns how long the guard lets the command of a silent highlander live in an
+// embedded cluster. A patience below the default makes no take-over faster.
+func FrozenAfter(patience time.Duration) time.Duration {
+	return max(patience, DefaultPatience) - patienceMargin
+}
+
+// Environ returns the environment of a command that runs under a lease, with more variables. It
+// lacks the key of the cluster.
+func Environ(lease highlander.LeaseInfo, more ...string) []string {
+	return EnvironFrom(os.Environ(), lease, more...)
+}
+
+// EnvironFrom is [Environ] for a command that inherits only the given variables. It modifies inherited.
+func EnvironFrom(inherited []string, lease highlander.LeaseInfo, more ...string) []string {
+	isKey := func(variable string) bool { return strings.HasPrefix(variable, gossip.KeyEnv+"=") }
+	env := append(append(slices.DeleteFunc(inherited, isKey), more...),
+		"HIGHLANDER_ID="+lease.ID,
+		"HIGHLANDER_NODE="+lease.Node,
+		"HIGHLANDER_TOKEN="+strconv.FormatUint(lease.Token(), 10),
+	)
+	return (&exec.Cmd{Env: env}).Environ() // drops the values of an outer highlander
+}
