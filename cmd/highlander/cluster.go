@@ -8,8 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/httpserver"
-	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/clusterurl"
 )
@@ -59,26 +57,4 @@ func withCluster(cmd *cobra.Command, use func(context.Context, *target.Cluster) 
 	}
 	defer c.Close()
 	return untilSignal(cmd.Context(), func(ctx context.Context) error { return use(ctx, c) })
-}
-
-// nodeClusterOf is clusterOf for a command that joins the cluster.
-func nodeClusterOf(cmd *cobra.Command, log *slog.Logger) (*target.Cluster, error) {
-	c, err := clusterOf(cmd, log)
-	if err != nil {
-		return nil, err
-	}
-	c.SetDefaultPatience(node.DefaultPatience)
-	return c, nil
-}
-
-// launchNode starts a node, which serves its pages at the value of --http unless that is empty.
-func launchNode(ctx context.Context, cluster *target.Cluster, httpFlag string, log *slog.Logger) (*node.Node, error) {
-	if httpFlag == "" {
-		return node.Start(ctx, cluster, nil, log), nil
-	}
-	ln, err := httpserver.Listen(ctx, httpFlag)
-	if err != nil {
-		return nil, err
-	}
-	return node.Start(ctx, cluster, ln, log), nil
 }

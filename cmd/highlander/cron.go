@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/host"
-	"highlander/internal/async"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/jobset"
 )
 
@@ -52,21 +52,16 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 		if err := flags.parse(cmd, args); err != nil {
 			return err
 		}
-		log := flags.log.newLogger(cmd.ErrOrStderr())
-		defer async.Flush(log, async.FlushTime)
+		return flags.withNode(cmd, func(cfg node.Config) error {
+			flags.logJobs(cfg.Log, flags.jobs, flags.warnings)
 
-		cluster, err := nodeClusterOf(cmd, log)
-		if err != nil {
-			return err
-		}
-		flags.logJobs(log, flags.jobs, flags.warnings)
-
-		n := &cronNode{flags: flags, cluster: cluster, log: log}
-		if flags.file != "" {
-			// Not through log, which drops lines when it falls behind.
-			n.output = async.AtOnce(slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo)))
-		}
-		return n.run(cmd.Context())
+			n := &cronNode{flags: flags, cluster: cfg.Cluster, log: cfg.Log}
+			if flags.file != "" {
+				// Not through cfg.Log, which drops lines when it falls behind.
+				n.output = slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo))
+			}
+			return n.run(cmd.Context(), cfg)
+		})
 	}
 	cmd.AddCommand(newCronNextCommand(), newCronListCommand())
 	cmd.AddCommand(newCronRequestCommands()...)

@@ -17,15 +17,12 @@ import (
 
 // cronFlags is the command line of "highlander cron". It does not change after parse.
 type cronFlags struct {
-	id       string // of the job, or the name of the crontab
+	nodeFlags // id is that of the job, or the name of the crontab
+
 	schedule string
 	file     string
 	system   *bool // whether the crontab has a user column; nil without --system
 	jobFlags
-
-	placement placementFlags
-	http      string
-	log       logFlags
 
 	// checkOnly is set by "cron next", which may run on another host than the jobs. What this host
 	// lacks is then a warning.

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/signal"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,7 +16,6 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/pool"
-	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/internal/child"
 	"highlander/internal/cronline"
@@ -32,14 +29,14 @@ import (
 // cronNode is one execution of "highlander cron".
 type cronNode struct {
 	flags   *cronFlags
-	cluster *target.Cluster
+	cluster node.Cluster
 	log     *slog.Logger
 	output  *slog.Logger // for what the commands print; nil: they have highlander's streams
 
 	// Set by run.
 	node    *node.Node
 	kill    context.Context // ends at the second signal
-	reloads chan os.Signal
+	reloads chan struct{}
 
 	// Set by serve.
 	guards *pool.Pool
@@ -51,50 +48,40 @@ type cronNode struct {
 }
 
 // run starts the node, and serves until a signal.
-func (n *cronNode) run(ctx context.Context) error {
+func (n *cronNode) run(ctx context.Context, cfg node.Config) error {
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
 	killing, kill := context.WithCancel(ctx)
 	defer kill()
 	n.kill = killing
-
-	signals := make(chan os.Signal, 8)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // as with nohup
-		signal.Notify(signals, syscall.SIGHUP)
-	}
-	defer signal.Stop(signals)
-	n.reloads = make(chan os.Signal, 1)
-	notifyOfReloads(n.reloads)
-	defer signal.Stop(n.reloads)
+	n.reloads = make(chan struct{}, 1)
 
 	var err error
-	if n.node, err = launchNode(ctx, n.cluster, n.flags.http, n.log); err != nil {
+	if n.node, err = node.Start(ctx, cfg, n.signalPolicy(stop, kill)); err != nil {
 		return err
 	}
 	defer n.node.Close()
-	n.node.Go(func(ctx context.Context) { n.handleSignals(ctx, signals, stop, kill) })
 	return n.serve(serving)
 }
 
-func (n *cronNode) handleSignals(ctx context.Context, signals <-chan os.Signal, stop, kill func()) {
-	var stoppedAt time.Time
-	for {
-		select {
-		case sig := <-signals:
-			switch {
-			case stoppedAt.IsZero():
-				stoppedAt = time.Now()
-				stop()
-				n.node.Systemd.Stopping(time.Duration(n.longestStop.Load()))
-				n.log.Info("stopping at a signal", "signal", sig.String())
-			case sig != syscall.SIGHUP && time.Since(stoppedAt) >= signalWithin:
-				n.log.Warn("killing the commands at the second signal", "signal", sig.String())
-				kill()
+// signalPolicy calls stop at the first signal and kill at the second, and reloads at SIGUSR2.
+func (n *cronNode) signalPolicy(stop, kill context.CancelFunc) node.SignalPolicy {
+	return node.SignalPolicy{
+		Stop: func(sig os.Signal) {
+			stop()
+			n.log.Info("stopping at a signal", "signal", sig.String())
+		},
+		StopTime: func() time.Duration { return time.Duration(n.longestStop.Load()) },
+		Kill: func(sig os.Signal) {
+			n.log.Warn("killing the commands at the second signal", "signal", sig.String())
+			kill()
+		},
+		Reload: func() {
+			select {
+			case n.reloads <- struct{}{}:
+			default: // a reload is pending
 			}
-		case <-ctx.Done():
-			return
-		}
+		},
 	}
 }
 

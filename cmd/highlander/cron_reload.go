@@ -54,8 +54,8 @@ func newCrontabReloader(flags *cronFlags, log *slog.Logger, update func([]cronJo
 	return &crontabReloader{flags: flags, log: log, update: update, report: report, failed: failed, active: first, handled: first}
 }
 
-// run reloads the file at each signal, and handles its changes, until ctx ends.
-func (r *crontabReloader) run(ctx context.Context, signals <-chan os.Signal) {
+// run reloads the file at each request, and handles its changes, until ctx ends.
+func (r *crontabReloader) run(ctx context.Context, requests <-chan struct{}) {
 	var check <-chan time.Time
 	if !errors.Is(r.read().err, errNotRegular) {
 		check = time.Tick(crontabInterval)
@@ -66,7 +66,7 @@ func (r *crontabReloader) run(ctx context.Context, signals <-chan os.Signal) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-signals:
+		case <-requests:
 			r.reload(r.read())
 		case <-check:
 			content := r.read()

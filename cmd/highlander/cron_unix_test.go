@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/internal/test/suite"
 )
@@ -177,7 +178,7 @@ func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
 		third.stdout.next("runs with token")
 		third.signal(syscall.SIGTERM)
 		third.stderr.next("stopping at a signal")
-		time.Sleep(signalWithin) // or it would count as the same signal
+		time.Sleep(node.SignalWithin) // or it would count as the same signal
 		third.signal(syscall.SIGTERM)
 		third.exits(0)
 		ask("list", 0, "report: 1 succeeded, 0 failed, 0 timed out, 2 interrupted, 0 missed, 1 skipped")

@@ -6,11 +6,9 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"os/signal"
 	"runtime"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,8 +19,6 @@ import (
 	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/leader"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/cmd/highlander/internal/target"
-	"highlander/internal/async"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -65,17 +61,7 @@ its EndpointSlice every ` + endpoint.RepairInterval.String() + `, and /readyz fa
 		if err := flags.parse(cmd, args); err != nil {
 			return err
 		}
-		log := flags.log.newLogger(cmd.ErrOrStderr())
-		defer async.Flush(log, async.FlushTime)
-
-		if err := flags.service.open(cmd.Flags(), log.With("id", flags.id)); err != nil {
-			return err
-		}
-		cluster, err := nodeClusterOf(cmd, log)
-		if err != nil {
-			return err
-		}
-		return newSidecar(flags, cluster, log).run(cmd.Context())
+		return flags.withNode(cmd, func(cfg node.Config) error { return newSidecar(flags, cfg.Cluster, cfg.Log).run(cmd.Context(), cfg) })
 	}
 	return cmd
 }
@@ -83,7 +69,6 @@ its EndpointSlice every ` + endpoint.RepairInterval.String() + `, and /readyz fa
 // sidecar is one execution of "highlander elect".
 type sidecar struct {
 	flags   *electFlags
-	cluster *target.Cluster
 	log     *slog.Logger
 	elector *leader.Elector
 
@@ -91,45 +76,52 @@ type sidecar struct {
 	singleton atomic.Pointer[highlander.Singleton] // nil until the cluster is joined
 }
 
-func newSidecar(flags *electFlags, cluster *target.Cluster, log *slog.Logger) *sidecar {
-	elector := &leader.Elector{
+func newSidecar(flags *electFlags, cluster node.Cluster, log *slog.Logger) *sidecar {
+	s := &sidecar{flags: flags, log: log}
+	s.elector = &leader.Elector{
 		Deadline:    func(lease highlander.LeaseInfo) time.Time { return node.Deadline(lease.Expires(), cluster.Patience()) },
 		AfterFreeze: node.WaitAfterFreeze,
-		Lead:        func(ctx context.Context) { flags.service.while(ctx, func(ctx context.Context) { <-ctx.Done() }) },
+		Lead:        func(ctx context.Context) { s.node.WhilePublished(ctx, func(ctx context.Context) { <-ctx.Done() }) },
 		Log:         log.With("id", flags.id),
 	}
-	return &sidecar{flags: flags, cluster: cluster, log: log, elector: elector}
+	return s
 }
 
 // run starts the node, and serves until a signal.
-func (s *sidecar) run(ctx context.Context) error {
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
-		signals = append(signals, syscall.SIGHUP)
-	}
-	serving, restoreSignals := signal.NotifyContext(ctx, signals...)
-	defer restoreSignals() // last, so that a second signal has no effect
+func (s *sidecar) run(ctx context.Context, cfg node.Config) (err error) {
+	serving, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 
-	s.node = node.Start(ctx, s.cluster, nil, s.log)
+	cfg.Leader = s.elector.Handler(s.status)
+	if s.node, err = node.Start(ctx, cfg, s.signalPolicy(stop)); err != nil {
+		return err
+	}
 	defer s.node.Close()
-	if s.flags.http != "" {
-		ln, err := httpserver.Listen(ctx, s.flags.http)
-		if err != nil {
-			return err
-		}
-		s.node.ServePages(ln, &httpserver.Pages{Leader: s.elector.Handler(s.status)})
-	}
-	s.node.Go(s.flags.service.run)
 
-	defer context.AfterFunc(serving, func() {
-		s.log.Info("stopping at a signal", "id", s.flags.id, "cause", context.Cause(serving))
-		s.node.Systemd.Stopping(leader.StopTime)
-	})()
 	if err := s.serve(serving); serving.Err() == nil {
 		return err
 	}
 	return nil
 }
+
+// signalPolicy calls stop at the first signal. A second one has no effect, since the last yes has to
+// run out before the id is released.
+func (s *sidecar) signalPolicy(stop context.CancelCauseFunc) node.SignalPolicy {
+	return node.SignalPolicy{
+		Stop: func(sig os.Signal) {
+			cause := signalError{sig}
+			stop(cause)
+			s.log.Info("stopping at a signal", "id", s.flags.id, "cause", cause)
+		},
+		StopTime: func() time.Duration { return leader.StopTime },
+	}
+}
+
+// signalError is the cause of a context that was canceled at a signal.
+type signalError struct{ signal os.Signal }
+
+func (e signalError) Error() string        { return e.signal.String() + " signal received" }
+func (e signalError) Is(target error) bool { return target == context.Canceled }
 
 // serve joins the cluster and leads whenever this node holds the id, until ctx ends.
 func (s *sidecar) serve(ctx context.Context) error {
@@ -178,7 +170,7 @@ func (s *sidecar) status() highlander.Status {
 
 // probes returns the probes of run, in which /holder passes only while the answer is yes.
 func (s *sidecar) probes(singleton *highlander.Singleton) http.Handler {
-	return httpserver.Require(s.flags.service.probes(ui.Health(singleton)), "/holder", func() error {
+	return httpserver.Require(ui.Health(singleton), "/holder", func() error {
 		if !s.elector.Leads() {
 			return errors.New("this replica does not lead")
 		}

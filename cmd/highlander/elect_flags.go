@@ -14,15 +14,11 @@ const standbyCheckInterval = time.Second
 
 // electFlags is the command line of "highlander elect".
 type electFlags struct {
-	id      string
-	http    string
-	service serviceFlag
+	nodeFlags
 
-	checks    checkFlags
-	placement placementFlags
+	checks checkFlags
 
 	events string
-	log    logFlags
 }
 
 func addElectFlags(cmd *cobra.Command) *electFlags {
@@ -32,7 +28,7 @@ func addElectFlags(cmd *cobra.Command) *electFlags {
 	set.StringVar(&f.id, "id", "", "one of the nodes with the same id leads (required)")
 	addClusterFlag(cmd)
 	set.StringVar(&f.http, "http", "", "serve /leader, a page of the cluster, /metrics, /healthz, /readyz and /holder at this address: 4040 for loopback, :4040 for all addresses")
-	f.service.add(set)
+	f.addService(set)
 
 	f.checks.add(set, "the program", "only a healthy program leads")
 	f.placement.add(set)

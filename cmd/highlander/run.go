@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"runtime"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,8 +17,6 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/cmd/highlander/internal/target"
-	"highlander/internal/async"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -57,19 +57,10 @@ within ` + node.FrozenAfter(node.DefaultPatience).String() + ` unless the URL ha
 		if err := flags.parse(cmd, args); err != nil {
 			return err
 		}
-		log := flags.log.newLogger(cmd.ErrOrStderr())
-		defer async.Flush(log, async.FlushTime)
-
-		if err := flags.service.open(cmd.Flags(), log.With("id", flags.id)); err != nil {
-			return err
-		}
-		cluster, err := nodeClusterOf(cmd, log)
-		if err != nil {
-			return err
-		}
-
-		r := &runner{flags: flags, cluster: cluster, log: log}
-		return r.run(cmd.Context())
+		return flags.withNode(cmd, func(cfg node.Config) error {
+			r := &runner{flags: flags, cluster: cfg.Cluster, log: cfg.Log}
+			return r.run(cmd.Context(), cfg)
+		})
 	}
 	return cmd
 }
@@ -77,7 +68,7 @@ within ` + node.FrozenAfter(node.DefaultPatience).String() + ` unless the URL ha
 // runner is one execution of "highlander run".
 type runner struct {
 	flags   *runFlags
-	cluster *target.Cluster
+	cluster node.Cluster
 	log     *slog.Logger
 
 	// Set by run.
@@ -91,7 +82,7 @@ type runner struct {
 }
 
 // run starts the node, and serves until a signal or the end of the command.
-func (r *runner) run(ctx context.Context) error {
+func (r *runner) run(ctx context.Context, cfg node.Config) error {
 	r.program = newProgram(r.flags.command, r.cluster.Patience(), r.log)
 
 	serving, stop := context.WithCancelCause(ctx)
@@ -100,16 +91,12 @@ func (r *runner) run(ctx context.Context) error {
 
 	aborting, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	signals := catchSignals(r.program, r.stopAtSignal, abort, r.log.With("id", r.flags.id))
-	defer signals.close()
 
 	var err error
-	if r.node, err = launchNode(ctx, r.cluster, r.flags.http, r.log); err != nil {
+	if r.node, err = node.Start(ctx, cfg, r.signalPolicy(abort)); err != nil {
 		return err
 	}
 	defer r.node.Close()
-	r.node.Go(signals.handle)
-	r.node.Go(r.flags.service.run)
 
 	err = r.serve(serving, aborting)
 	if exit := new(cli.ExitError); errors.As(context.Cause(serving), &exit) {
@@ -121,10 +108,27 @@ func (r *runner) run(ctx context.Context) error {
 	return err
 }
 
-func (r *runner) stopAtSignal() {
-	r.signalled.Store(true)
-	r.stop(nil)
-	r.node.Systemd.Stopping(r.flags.shutdown)
+// signalPolicy stops the command at the first signal, and forwards the signals that are the
+// command's own. A second signal kills the command, and calls abort.
+func (r *runner) signalPolicy(abort context.CancelCauseFunc) node.SignalPolicy {
+	log := r.log.With("id", r.flags.id)
+	return node.SignalPolicy{
+		Stop: func(sig os.Signal) {
+			r.signalled.Store(true)
+			r.stop(nil)
+			log.Info("stopping at a signal", "signal", sig.String())
+		},
+		StopTime: func() time.Duration { return r.flags.command.Shutdown },
+		Kill: func(sig os.Signal) {
+			abort(errors.New("stopped at the second signal"))
+			if r.program.running.Load() {
+				log.Warn("killing the command at the second signal", "signal", sig.String())
+				r.program.signal(syscall.SIGKILL)
+			}
+		},
+		Forward:    r.program.signal,
+		StopSignal: r.flags.command.StopSignal,
+	}
 }
 
 // serve joins the cluster and runs the command whenever this node holds the id, until ctx ends.
@@ -168,7 +172,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 	}))
 	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.Options()...)...)
 	r.node.WatchStatus(singleton, r.statusObservers()...)
-	r.node.SetPages(r.flags.service.probes(ui.Health(singleton)), metrics.Of(singleton))
+	r.node.SetPages(ui.Health(singleton), metrics.Of(singleton))
 
 	err = singleton.Serve(ctx)
 	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {
@@ -181,7 +185,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 
 // runCommand runs the command once. Meanwhile the Service of --service reaches this pod.
 func (r *runner) runCommand(ctx context.Context) (exit guard.Exit, err error) {
-	r.flags.service.while(ctx, func(ctx context.Context) { exit, err = r.program.run(ctx) })
+	r.node.WhilePublished(ctx, func(ctx context.Context) { exit, err = r.program.run(ctx) })
 	return exit, err
 }
 

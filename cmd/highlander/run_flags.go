@@ -33,7 +33,7 @@ const (
 
 // runFlags is the command line of "highlander run". It does not change once the node starts.
 type runFlags struct {
-	id          string
+	nodeFlags
 	restart     restartPolicy
 	maxRestarts int
 	backoff     time.Duration
@@ -48,13 +48,9 @@ type runFlags struct {
 	stopSignal   string
 	signalMain   bool
 
-	checks    checkFlags
-	placement placementFlags
+	checks checkFlags
 
-	service serviceFlag
-	events  string
-	http    string
-	log     logFlags
+	events string
 
 	// Set by parse.
 	command   guard.Command
@@ -88,7 +84,7 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 
 	set.StringVar(&f.events, "events", "", eventsUsage)
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
-	f.service.add(set)
+	f.addService(set)
 	f.log.add(set)
 	return f
 }

@@ -3,12 +3,9 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -16,10 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"highlander/cmd/highlander/internal/node"
@@ -330,59 +325,9 @@ func TestSecondInterruptKillsADeafCommand(t *testing.T) {
 	p.stderr.next("telling the child to stop")
 	for p.stderr.count("killing the command at the second signal") == 0 {
 		p.signal(os.Interrupt)
-		time.Sleep(signalWithin / 2)
+		time.Sleep(node.SignalWithin / 2)
 	}
 	p.exits(128 + 9)
-}
-
-func TestFirstSIGTERMIsNoSecondOne(t *testing.T) {
-	if hasTerminal() {
-		t.Skip("this test has a terminal, which has not ended")
-	}
-	for name, send := range map[string]func(signals chan<- os.Signal){
-		"after the end of the terminal": func(signals chan<- os.Signal) {
-			signals <- syscall.SIGHUP
-			time.Sleep(time.Second)
-			signals <- syscall.SIGTERM
-		},
-		"of a node that waits": func(signals chan<- os.Signal) {
-			signals <- syscall.SIGTERM
-			time.Sleep(signalWithin)
-			signals <- syscall.SIGTERM
-		},
-		"sent twice by timeout(1)": func(signals chan<- os.Signal) {
-			signals <- syscall.SIGTERM
-			signals <- syscall.SIGTERM
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if log, stopped := sendSignals(t, true, send); !stopped || strings.Contains(log, "second") {
-				t.Errorf("stopped: %v; the log is\n%s", stopped, log)
-			}
-		})
-	}
-}
-
-// sendSignals has a highlander without a command get signals, in virtual time. It returns
-// what highlander logged, and whether it began to stop.
-func sendSignals(t *testing.T, hadTerminal bool, send func(signals chan<- os.Signal)) (log string, stopped bool) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		var out bytes.Buffer
-		ctx, end := context.WithCancel(t.Context())
-		signals := make(chan os.Signal)
-		handler := &signalHandler{
-			signals: signals, program: new(program), stop: func() { stopped = true }, abort: func(error) {},
-			hadTerminal: hadTerminal, log: slog.New(slog.NewTextHandler(&out, nil)),
-		}
-		var passing sync.WaitGroup
-		passing.Go(func() { handler.handle(ctx) })
-		send(signals)
-		end()
-		passing.Wait()
-		log = out.String()
-	})
-	return log, stopped
 }
 
 func TestWaitingNodeStoppedBySIGTERMExitsWith0(t *testing.T) {

@@ -46,7 +46,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 		retry.Sleep(ctx, node.WaitAfterFreeze)
 	case err == nil && (exit.Code != 0 || s.restart == restartAlways):
 		// If highlander gets a signal, too, the command was shut down and has not failed.
-		retry.Sleep(ctx, signalWithin)
+		retry.Sleep(ctx, node.SignalWithin)
 	}
 
 	cause := context.Cause(ctx)

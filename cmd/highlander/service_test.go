@@ -3,6 +3,9 @@ package main
 import (
 	"cmp"
 	"errors"
+	"log/slog"
+	"strings"
+	"syscall"
 	"testing"
 
 	"highlander"
@@ -36,5 +39,17 @@ func TestResultOfACommand(t *testing.T) {
 		if s.exit.Code != test.code || (err == nil) != (test.want == "") || err != nil && err.Error() != test.want {
 			t.Errorf("%s: exit code %d, error %v", name, s.exit.Code, err)
 		}
+	}
+}
+
+func TestSecondSignalKillsNoCommandOnANodeThatWaits(t *testing.T) {
+	var log strings.Builder
+	stopped := false
+	r := &runner{flags: new(runFlags), program: new(program), stop: func(error) { stopped = true }, log: slog.New(slog.NewTextHandler(&log, nil))}
+	policy := r.signalPolicy(func(error) {})
+	policy.Stop(syscall.SIGTERM)
+	policy.Kill(syscall.SIGTERM)
+	if !stopped || strings.Contains(log.String(), "second") {
+		t.Errorf("stopped: %v; the log is\n%s", stopped, log.String())
 	}
 }

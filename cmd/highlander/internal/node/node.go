@@ -1,62 +1,112 @@
-// Package node is what "highlander run" and "highlander cron" have in common: a member of a
-// cluster that reports to systemd, reaps orphans and serves its pages. Signals are left to the
-// commands.
+// Package node is what "highlander run", "cron" and "elect" have in common: a member of a cluster
+// that handles signals, reports to systemd, reaps orphans, serves its pages and runs the user's
+// checks. Each subcommand passes its own [SignalPolicy].
 package node
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/httpserver"
-	"highlander/cmd/highlander/internal/target"
 )
+
+// Config is the part of a command line that every node has.
+type Config struct {
+	Cluster Cluster
+	Log     *slog.Logger // must not block
+
+	// HTTP is the value of --http. If it is empty, the node serves no pages.
+	HTTP string
+
+	// Leader, if set, answers GET /leader.
+	Leader http.Handler
+
+	// Service is nil without --service.
+	Service Service
+}
+
+// Cluster is the cluster that a command line names. Package target implements it, with the clients
+// of all servers.
+type Cluster interface {
+	Join(context.Context) (highlander.Cluster, guard.Options, error)
+	Source() string
+	URL() string
+	Patience() time.Duration
+}
+
+// Service is a Kubernetes Service that reaches only the holder. Package endpoint implements it.
+type Service interface {
+	// Run keeps the Service up to date until ctx ends.
+	Run(ctx context.Context)
+
+	// While calls work, during which the Service reaches this pod.
+	While(ctx context.Context, work func(context.Context))
+
+	// Err returns why the Service cannot work, or nil.
+	Err() error
+}
 
 // Node is this process in a cluster. Call [Start], then [Node.Join], and [Node.Close] at the end.
 type Node struct {
-	// Systemd is the service manager's notifier. The command reports its state and its stop.
+	// Systemd is the service manager's notifier. The subcommand reports its state.
 	Systemd *Notifier
 
-	target *target.Cluster
-	log    *slog.Logger
-	joined highlander.Cluster // nil before Join
-	pages  *httpserver.Pages  // nil without a listener
+	cfg     Config
+	signals *signalHandler
+	joined  highlander.Cluster // nil before Join
+	pages   *httpserver.Pages  // nil without a listener
 
 	helping    context.Context
 	endHelpers context.CancelFunc
 	helpers    sync.WaitGroup
 }
 
-// Start starts what a node needs even before it has joined the cluster. It serves the pages on ln,
-// which may be nil. All this has to go on while commands stop, so ctx must not end at a signal.
-func Start(ctx context.Context, cluster *target.Cluster, ln net.Listener, log *slog.Logger) *Node {
-	n := &Node{Systemd: newNotifier(log), target: cluster, log: log}
+// Start starts what a node needs even before it has joined the cluster. All this has to go on while
+// commands stop, so ctx must not end at a signal.
+func Start(ctx context.Context, cfg Config, policy SignalPolicy) (*Node, error) {
+	n := &Node{Systemd: newNotifier(cfg.Log), cfg: cfg}
+	n.signals = catchSignals(policy, n.Systemd)
 	n.helping, n.endHelpers = context.WithCancel(ctx)
+	if err := n.servePages(ctx); err != nil {
+		n.Close()
+		return nil, err
+	}
+
 	n.Go(guard.ReapOrphans)
 	n.Go(n.Systemd.feedWatchdog)
-
-	if ln != nil {
-		n.ServePages(ln, new(httpserver.Pages))
+	n.Go(n.signals.handle)
+	if cfg.Service != nil {
+		n.Go(cfg.Service.Run)
 	}
-	return n
+	return n, nil
 }
 
-// ServePages serves pages on ln, for a node that was started without a listener.
-func (n *Node) ServePages(ln net.Listener, pages *httpserver.Pages) {
-	n.pages = pages
-	n.log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
+// servePages opens the HTTP port, if the node has one.
+func (n *Node) servePages(ctx context.Context) error {
+	if n.cfg.HTTP == "" {
+		return nil
+	}
+	ln, err := httpserver.Listen(ctx, n.cfg.HTTP)
+	if err != nil {
+		return err
+	}
+
+	n.pages = &httpserver.Pages{Leader: n.cfg.Leader}
+	n.cfg.Log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
-		if err := httpserver.Serve(ctx, ln, pages); err != nil {
-			n.log.Error("the page of the cluster is not served any more", "error", err)
+		if err := httpserver.Serve(ctx, ln, n.pages); err != nil {
+			n.cfg.Log.Error("the page of the cluster is not served any more", "error", err)
 		}
 	})
+	return nil
 }
 
 // Go runs helper in a goroutine. Close cancels its context and waits for it.
@@ -68,9 +118,9 @@ func (n *Node) Go(helper func(context.Context)) {
 // closes, and the options for the guards of this node.
 func (n *Node) Join(ctx context.Context) (highlander.Cluster, guard.Options, error) {
 	n.Systemd.Report(false, "joining the cluster")
-	joined, guarded, err := n.target.Join(ctx)
+	joined, guarded, err := n.cfg.Cluster.Join(ctx)
 	if err != nil {
-		return nil, guarded, fmt.Errorf("%s: %w", n.target.Source(), err)
+		return nil, guarded, fmt.Errorf("%s: %w", n.cfg.Cluster.Source(), err)
 	}
 	n.joined = joined
 	return joined, guarded, nil
@@ -79,12 +129,26 @@ func (n *Node) Join(ctx context.Context) (highlander.Cluster, guard.Options, err
 // SetPages serves the page of the cluster, with health as the probes and own as the metrics of
 // this node. Call it after Join, and again to replace them. Without a listener it does nothing.
 func (n *Node) SetPages(health http.Handler, own ...prometheus.Collector) {
-	if n.pages != nil {
-		n.pages.Set(n.joined, health, own...)
+	if n.pages == nil {
+		return
 	}
+	if n.cfg.Service != nil {
+		health = httpserver.Require(health, "/readyz", n.cfg.Service.Err)
+	}
+	n.pages.Set(n.joined, health, own...)
 }
 
-// Close leaves the cluster, ends the helpers, and sends the last messages to systemd.
+// WhilePublished calls work, during which the node's Service, if it has one, reaches this pod.
+func (n *Node) WhilePublished(ctx context.Context, work func(context.Context)) {
+	if n.cfg.Service == nil {
+		work(ctx)
+		return
+	}
+	n.cfg.Service.While(ctx, work)
+}
+
+// Close leaves the cluster, ends the helpers, and sends the last messages to systemd. Signals are
+// caught until then, so that none cuts this short.
 func (n *Node) Close() {
 	if n.pages != nil {
 		n.pages.Close()
@@ -96,4 +160,5 @@ func (n *Node) Close() {
 	n.endHelpers()
 	n.helpers.Wait()
 	n.Systemd.flush()
+	n.signals.close()
 }

@@ -16,7 +16,7 @@ const StatusInterval = 250 * time.Millisecond
 // WatchStatus logs the holder of s and reports its state to systemd, until the node is closed. It
 // passes each status to the observers, too.
 func (n *Node) WatchStatus(s *highlander.Singleton, observers ...func(highlander.Status)) {
-	logHolder := holderLogger(n.log)
+	logHolder := holderLogger(n.cfg.Log)
 	n.Go(func(ctx context.Context) {
 		for retry.Sleep(ctx, StatusInterval) {
 			status := s.Status()

@@ -53,8 +53,8 @@ func (n *Notifier) Report(ready bool, status string) {
 	})
 }
 
-// Stopping announces the stop, and asks for the time that it may take, in case TimeoutStopSec is shorter.
-func (n *Notifier) Stopping(shutdown time.Duration) {
+// stopping announces the stop, and asks for the time that it may take, in case TimeoutStopSec is shorter.
+func (n *Notifier) stopping(shutdown time.Duration) {
 	n.enqueue(func() {
 		n.send(fmt.Sprintf("%s\nEXTEND_TIMEOUT_USEC=%d", daemon.SdNotifyStopping, (shutdown + stopAllowance).Microseconds()))
 	})

@@ -1,0 +1,6 @@
+package node
+
+import "os"
+
+// reloadSignal is nil: Windows has no SIGUSR2.
+var reloadSignal os.Signal
