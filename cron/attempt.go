@@ -18,6 +18,7 @@ type attemptEnd struct {
 	outcome    Outcome
 	took       time.Duration
 	cause      string
+	byOperator bool // the cause is [cronline.ErrStopped]
 	background Background
 	evidence   child.Evidence
 }
@@ -57,9 +58,16 @@ func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 	started := time.Now()
 	end := func(err error, background Background) {
 		err = safeerr.Of(err)
-		outcome, cause := p.judge(context.Cause(ctx), err)
-		cause = safeerr.HidePasswords(cause)
-		report(attemptEnd{outcome: outcome, took: time.Since(started), cause: cause, background: background, evidence: child.EvidenceOf(err)})
+		stopped := context.Cause(ctx)
+		outcome, cause := p.judge(stopped, err)
+		report(attemptEnd{
+			outcome:    outcome,
+			took:       time.Since(started),
+			cause:      safeerr.HidePasswords(cause),
+			byOperator: errors.Is(stopped, cronline.ErrStopped),
+			background: background,
+			evidence:   child.EvidenceOf(err),
+		})
 	}
 
 	err := errors.New("the run called runtime.Goexit, as t.FailNow does")

@@ -32,7 +32,7 @@ func (l *ledger) endBackground(run entry, end attemptEnd) {
 // or its processes were meant to stop: an operator has asked for that, or they are a daemon of @reboot
 // whose holder ends.
 func (l *ledger) noteStoppedBackground(run entry, end attemptEnd) {
-	if run.Outcome.IsFailure() || end.cause == child.ErrStopped.Error() || l.plan.runsAtTakeOver() && l.leaving {
+	if run.Outcome.IsFailure() || end.byOperator || l.plan.runsAtTakeOver() && l.leaving {
 		return
 	}
 

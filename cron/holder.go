@@ -229,7 +229,7 @@ func (h *holder) answer(ctx context.Context, r request) {
 
 	if applied := h.handleRequest(wallClock(), r); applied && r.action == actionStop {
 		for _, a := range h.attempts {
-			a.stop(child.ErrStopped)
+			a.stop(cronline.ErrStopped)
 		}
 	}
 }

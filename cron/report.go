@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/cronline"
 	"highlander/internal/safeerr"
 )
 
@@ -51,6 +52,7 @@ func parseReport(message string) (r report, ok bool) {
 	exitCode, exitCodeErr := strconv.Atoi(words[6])
 	end := attemptEnd{outcome: Outcome(words[3]), took: time.Duration(millis) * time.Millisecond, background: Background(words[5]), cause: words[7]}
 	end.evidence.ExitCode = exitCode
+	end.byOperator = end.outcome == Interrupted && cronline.MeansStopped(end.cause)
 	ok = cmp.Or(attemptErr, startedErr, millisErr, exitCodeErr) == nil && (end.outcome == Succeeded || end.outcome.IsFailure())
 	return report{key: words[0], attempt: attempt, started: started, end: end}, ok
 }

@@ -344,7 +344,7 @@ func (l *ledger) closeRun(run *entry) {
 // noteEnd keeps the final result of a run, for the status of the id. A run that an operator has
 // stopped has neither failed nor succeeded.
 func (l *ledger) noteEnd(run entry, corrects bool) {
-	if run.Outcome == Interrupted && run.Error == child.ErrStopped.Error() {
+	if run.byOperator {
 		return
 	}
 

@@ -70,12 +70,20 @@ type entry struct {
 	Background Background `json:"b,omitempty"`
 	Final      bool       `json:"x,omitempty"` // no attempt follows this one, while the run is open
 
-	evidence child.Evidence // of the last attempt; only the node that has made it knows this
-	unknown  unknownFields
+	evidence   child.Evidence // of the last attempt; only the node that has made it knows this
+	byOperator bool           // an operator has stopped the last attempt; stored only as the text of Error
+	unknown    unknownFields
 }
 
 func (e entry) end() attemptEnd {
-	return attemptEnd{outcome: e.Outcome, took: time.Duration(e.Millis) * time.Millisecond, cause: e.Error, background: e.Background, evidence: e.evidence}
+	return attemptEnd{
+		outcome:    e.Outcome,
+		took:       time.Duration(e.Millis) * time.Millisecond,
+		cause:      e.Error,
+		byOperator: e.byOperator,
+		background: e.Background,
+		evidence:   e.evidence,
+	}
 }
 
 func (e *entry) setEnd(end attemptEnd) {
@@ -83,6 +91,7 @@ func (e *entry) setEnd(end attemptEnd) {
 	e.Outcome = end.outcome
 	e.Background = end.background
 	e.evidence = end.evidence
+	e.byOperator = end.byOperator
 	e.Millis = end.took.Milliseconds()
 	e.Error = safeerr.Line(end.cause, maxErrorLen)
 }
@@ -207,6 +216,7 @@ func (e entry) MarshalJSON() ([]byte, error) { return marshalKeeping(plainEntry(
 
 func (e *entry) UnmarshalJSON(data []byte) (err error) {
 	e.unknown, err = unmarshalKeeping(data, (*plainEntry)(e))
+	e.byOperator = e.Outcome == Interrupted && cronline.MeansStopped(e.Error)
 	return err
 }
 

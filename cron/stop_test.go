@@ -45,3 +45,15 @@ func TestStopEndsARunThatIsDraining(t *testing.T) {
 		w.expect("a 01:00, b 02:00", "01:00 interrupted, 02:00 succeeded")
 	})
 }
+
+// Nodes of earlier releases store and report a stop only as this text.
+func TestStopIsDecodedFromItsText(t *testing.T) {
+	for cause, want := range map[string]bool{"stopped by an operator": true, "lease lost": false} {
+		s, err := decodeState([]byte(`{"cron":1,"last":"2027-03-01T00:00:00Z","run":{"t":1,"a":1,"o":"interrupted","e":"` + cause + `"}}`))
+		must(t, err)
+		r, _ := parseReport("cron report KEY 1 true interrupted 5  0 " + cause)
+		if stored := s.Run.end().byOperator; stored != want || r.end.byOperator != want {
+			t.Errorf("%q: stopped by an operator is %t in the state and %t in the report", cause, stored, r.end.byOperator)
+		}
+	}
+}

@@ -42,9 +42,6 @@ func EvidenceOf(err error) Evidence {
 	return e
 }
 
-// ErrStopped is the cause with which a run of a [Job] is told to stop at an operator's request.
-var ErrStopped = errors.New("stopped by an operator")
-
 // RunEnd is the final result of one run of a [Job].
 type RunEnd struct {
 	Tick, Time time.Time

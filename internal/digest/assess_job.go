@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/cronline"
 )
 
 const (
@@ -114,7 +114,7 @@ func missedTicks(job cron.Status) (_ cron.Result, found bool) {
 
 // isSwitchedOff reports whether an operator has stopped a run and paused its job.
 func isSwitchedOff(job cron.Status, run cron.Result) bool {
-	return job.Paused && run.Error == child.ErrStopped.Error()
+	return job.Paused && cronline.MeansStopped(run.Error)
 }
 
 // hasFailed reports whether a run may have left work undone.
