@@ -29,10 +29,9 @@ func (l *ledger) endBackground(run entry, end attemptEnd) {
 }
 
 // noteStoppedBackground makes a run the last failure of its job, unless its command has failed already,
-// or its processes were meant to stop: an operator has asked for that, or they are a daemon of @reboot
-// whose holder ends.
+// or its processes were meant to stop: at an operator's request, or together with the holder.
 func (l *ledger) noteStoppedBackground(run entry, end attemptEnd) {
-	if run.Outcome.IsFailure() || end.byOperator || l.plan.runsAtTakeOver() && l.leaving {
+	if run.Outcome.IsFailure() || end.byOperator || l.endsWithHolder() {
 		return
 	}
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/cronline"
 )
 
 // annotations are what comments say about the job below them.
@@ -84,7 +85,7 @@ var classicField = func() *regexp.Regexp {
 func startsWithClassicSchedule(text string) bool {
 	words, _ := cutWords(text, min(countFields(text), 5))
 	schedule, err := parseWords(words, time.UTC)
-	if err != nil || schedule == (never{}) {
+	if err != nil || cronline.KindOf(schedule).RunsAtTakeOver {
 		return false
 	}
 	return len(words) < 5 || !slices.ContainsFunc(words, func(word string) bool { return !classicField.MatchString(word) })

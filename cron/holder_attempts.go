@@ -32,10 +32,13 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	return nil
 }
 
-// pin keeps placement from moving the job or its crontab, and reports false if it is too late for that.
-// A run of @reboot may never end, and the next holder starts another.
+// pin keeps placement from moving the job or its crontab during a run, and reports false if it is
+// too late for that. A run that may never end is not pinned, or they could never move.
 func (h *holder) pin() bool {
-	if !h.plan.runsAtTakeOver() && !h.control.Pin() {
+	if h.plan.kind.OpenEnded {
+		return true
+	}
+	if !h.control.Pin() {
 		return false
 	}
 	if !h.line.Pin() {

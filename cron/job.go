@@ -185,8 +185,9 @@ func (s *Scheduler) String() string { return fmt.Sprintf("job %q", s.id) }
 type plan struct {
 	Job
 	schedule Schedule
-	text     string // of the schedule
-	digest   string // of text and Zone
+	kind     cronline.Kind // of the schedule
+	text     string        // of the schedule
+	digest   string        // of text and Zone
 }
 
 // longestStop stands in for a longer Drain or Shutdown, so that their sum cannot overflow.
@@ -244,18 +245,16 @@ func (p *plan) setSchedule() (err error) {
 		p.text = "custom"
 		p.schedule = inZone{p.Custom, p.Zone}
 	}
+	p.kind = cronline.KindOf(p.schedule)
 	p.digest = digest(p.text, p.Zone.String())
 	return err
 }
-
-// runsAtTakeOver reports whether the job has a run at the start of each lease, instead of ticks.
-func (p *plan) runsAtTakeOver() bool { return cronline.IsReboot(p.Schedule) }
 
 func (p *plan) logSchedule() {
 	next := "never"
 	if tick := nextTick(p.schedule, wallClock()); !tick.IsZero() {
 		next = tick.In(p.Zone).Format(time.RFC3339)
-	} else if p.runsAtTakeOver() {
+	} else if p.kind.RunsAtTakeOver {
 		next = "whenever this node takes the job over"
 	}
 	p.Logger.Info("job scheduled", "id", p.ID, "schedule", p.text, "zone", p.Zone.String(), "next", next)

@@ -45,7 +45,7 @@ func (h *holder) followLine(now time.Time) {
 	}
 	if h.plan != before {
 		h.adoptSchedule(now)
-		h.takeOverDue = h.takeOverDue && h.plan.runsAtTakeOver()
+		h.takeOverRunPending = h.takeOverRunPending && h.plan.kind.RunsAtTakeOver
 	}
 }
 
@@ -58,7 +58,7 @@ func (l *ledger) join(j *cronline.Join) {
 	}
 
 	if j.Continues && !l.Paused { // a paused job may still owe the run of this take-over
-		l.takeOverDue = false
+		l.takeOverRunPending = false
 	}
 	if !j.Missed.IsZero() {
 		l.pass(Missed, j.Missed, 1)

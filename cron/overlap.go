@@ -40,7 +40,7 @@ func (l *ledger) beginRun(now time.Time, run *entry) {
 		l.closeRun(l.Run)
 	}
 	l.Earlier = slices.DeleteFunc(l.openRuns(), func(open *entry) bool { return open == run })
-	l.Run, l.takeOverDue = run, false
+	l.Run, l.takeOverRunPending = run, false
 	l.beginAttempt(now)
 }
 

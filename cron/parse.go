@@ -65,7 +65,7 @@ func parseMacro(words []string, zone *time.Location) (Schedule, error) {
 	case name == "@every":
 		return parseInterval(strings.Join(words[1:], " "), zone)
 	case name == "@reboot" && len(words) == 1:
-		return never{}, nil
+		return reboot{}, nil
 	case name == "@reboot":
 		return nil, errors.New("nothing may follow @reboot")
 	case macros[name] == "":

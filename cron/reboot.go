@@ -1,18 +1,34 @@
 package cron
 
-import "time"
+import (
+	"time"
 
-// runAtTakeOver begins the one run of a job with the schedule @reboot. It replaces a retry or rerun.
+	"highlander/internal/cronline"
+)
+
+// reboot is the schedule @reboot. Its kind is all that other code knows of it.
+type reboot struct{}
+
+func (reboot) Next(time.Time) time.Time { return time.Time{} }
+
+func (reboot) Kind() cronline.Kind {
+	return cronline.Kind{IgnoresZone: true, RunsAtTakeOver: true, OpenEnded: true}
+}
+
+// runAtTakeOver begins the run that a new holder owes the job, if any. It replaces a retry or rerun.
 func (l *ledger) runAtTakeOver(now time.Time) {
-	if l.takeOverDue && !l.Paused {
+	if l.takeOverRunPending && !l.Paused {
 		l.log.Info("this node has taken the job over, and runs it once")
 		l.endRetries()
 		l.beginRun(now, &entry{Tick: milliOf(now)})
 	}
 }
 
-// isReplacedAtTakeOver reports whether a run of @reboot was interrupted by a change of holder. That
-// is how a daemon ends, and no work is lost, so it is not recorded.
+// endsWithHolder reports whether this holder is leaving, and that is the normal end of its runs.
+func (l *ledger) endsWithHolder() bool { return l.plan.kind.OpenEnded && l.leaving }
+
+// isReplacedAtTakeOver reports whether a change of holder has interrupted a run that the next holder
+// starts anew. That is how a daemon ends, and no work is lost, so the run is not recorded.
 func (l *ledger) isReplacedAtTakeOver(run *entry) bool {
-	return l.plan.runsAtTakeOver() && run.Outcome == Interrupted && !run.Final && (l.leaving || l.takeOverDue)
+	return run.Outcome == Interrupted && !run.Final && (l.endsWithHolder() || l.takeOverRunPending)
 }

@@ -26,11 +26,11 @@ type ledger struct {
 	node string
 	log  *slog.Logger
 
-	reportDue    time.Time // until then, the open runs of an earlier holder wait for their reports
-	dropped      bool      // a tick was dropped after its save, and no attempt has started since
-	takeOverDue  bool      // the run of a job with the schedule @reboot has not begun
-	leaving      bool      // the runs were told to stop because this holder ends
-	inBackground int       // attempts of this holder whose background processes are running
+	reportDue          time.Time // until then, the open runs of an earlier holder wait for their reports
+	dropped            bool      // a tick was dropped after its save, and no attempt has started since
+	takeOverRunPending bool      // the job runs at each take-over, and this holder has not begun that run
+	leaving            bool      // the runs were told to stop because this holder ends
+	inBackground       int       // attempts of this holder whose background processes are running
 
 	// Since the last save.
 	unsaved []report // what this node knows of its attempts beyond the saved state
@@ -111,7 +111,8 @@ func (l *ledger) hasBegun() bool {
 func (l *ledger) advance(now time.Time) {
 	if l.awaitsReport() {
 		// A rerun must wait for the report. A tick need not, as the result can be corrected.
-		if now.Before(l.reportDue) && (l.plan.Rerun || !l.takeOverDue && !isDue(l.Next, now)) {
+		runIsDue := l.takeOverRunPending || isDue(l.Next, now)
+		if now.Before(l.reportDue) && (l.plan.Rerun || !runIsDue) {
 			return
 		}
 		l.abandonRuns(now)
@@ -204,7 +205,7 @@ func (l *ledger) dropIfLate(now time.Time) bool {
 func (l *ledger) wakeAt(now time.Time) time.Time {
 	var runDue time.Time
 	switch {
-	case l.earlierRerun() != nil, l.takeOverDue && !l.Paused && !l.awaitsReport():
+	case l.earlierRerun() != nil, l.takeOverRunPending && !l.Paused && !l.awaitsReport():
 		return now
 	case l.awaitsReport() && l.plan.Rerun:
 		return l.reportDue

@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"highlander/internal/cronline"
 )
 
 // Schedule says when a job is due. Parse returns one; so do the parsers of most cron libraries.
@@ -34,10 +36,7 @@ func (i interval) Next(after time.Time) time.Time {
 	return time.Unix(floorTo(after.Unix(), i.seconds)+i.seconds, 0).In(i.zone)
 }
 
-// never is the schedule of @reboot.
-type never struct{}
-
-func (never) Next(time.Time) time.Time { return time.Time{} }
+func (interval) Kind() cronline.Kind { return cronline.Kind{IgnoresZone: true} }
 
 // floorTo rounds n down to a multiple of step.
 func floorTo(n, step int64) int64 { return n - (n%step+step)%step }

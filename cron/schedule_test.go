@@ -9,6 +9,7 @@ import (
 	"time"
 	_ "time/tzdata"
 
+	"highlander/internal/cronline"
 	"highlander/internal/test/suite"
 )
 
@@ -115,6 +116,20 @@ func TestSecondsYearsAndTheEndOfASchedule(t *testing.T) {
 			if tick = s.Next(tick); tick.Format(time.RFC3339) != want {
 				t.Errorf("%q in %s: got %v, want %s", c.schedule, c.zone, tick, want)
 			}
+		}
+	}
+}
+
+func TestParseDecidesTheKindOfASchedule(t *testing.T) {
+	for text, want := range map[string]cronline.Kind{
+		"30 2 * * *": {},
+		"@daily":     {},
+		"@every 90s": {IgnoresZone: true},
+		" @Reboot ":  {IgnoresZone: true, RunsAtTakeOver: true, OpenEnded: true},
+	} {
+		schedule, err := Parse(text, nil)
+		if got := cronline.KindOf(schedule); err != nil || got != want {
+			t.Errorf("%q: got %+v, %v; want %+v", text, got, err, want)
 		}
 	}
 }

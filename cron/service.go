@@ -46,11 +46,11 @@ func (s *service) newHolder(ctx context.Context, control child.Control) *holder 
 	p := s.planFor(line.Terms())
 	return &holder{
 		ledger: ledger{
-			plan:        p,
-			node:        lease.Node,
-			log:         p.Logger.With("id", lease.ID, "node", lease.Node),
-			takeOverDue: p.runsAtTakeOver() && !lease.Since.Equal(s.attemptedIn),
-			unsaved:     slices.Clone(s.unsaved),
+			plan:               p,
+			node:               lease.Node,
+			log:                p.Logger.With("id", lease.ID, "node", lease.Node),
+			takeOverRunPending: p.kind.RunsAtTakeOver && !lease.Since.Equal(s.attemptedIn),
+			unsaved:            slices.Clone(s.unsaved),
 		},
 		cluster:      s.cluster,
 		lease:        lease,

@@ -148,7 +148,7 @@ func (s Status) Due() time.Time {
 // LastRun returns the newest result that is a run, and false if there is none. With the schedule
 // @reboot there is none while a run is going, which may be for as long as its holder lives.
 func (s Status) LastRun() (Result, bool) {
-	if cronline.IsReboot(s.Schedule) && s.Running != nil && s.Running.Outcome == "" {
+	if s.Running != nil && s.Running.Outcome == "" && s.kind().OpenEnded {
 		return Result{}, false
 	}
 	for _, r := range s.Results {
@@ -157,6 +157,12 @@ func (s Status) LastRun() (Result, bool) {
 		}
 	}
 	return Result{}, false
+}
+
+// kind returns the kind of the stored schedule.
+func (s Status) kind() cronline.Kind {
+	schedule, _ := Parse(s.Schedule, nil) // a custom or shortened one does not parse, and has the zero kind
+	return cronline.KindOf(schedule)
 }
 
 func (s *state) status() Status {

@@ -164,14 +164,16 @@ const endedWarning = "the years of the schedule have passed, so the job will not
 // hasEnded reports whether the valid schedule of a job has had its last tick.
 func hasEnded(job cronJob) bool {
 	schedule, err := cron.Parse(job.Schedule, job.Zone)
-	return err == nil && !isReboot(job) && schedule.Next(time.Now()).IsZero()
+	return err == nil && !cronline.KindOf(schedule).RunsAtTakeOver && schedule.Next(time.Now()).IsZero()
 }
 
-func isReboot(job cronJob) bool { return cronline.IsReboot(job.Schedule) }
-
-func dependsOnZone(job cronJob) bool {
-	return !isReboot(job) && !strings.HasPrefix(strings.ToLower(strings.TrimSpace(job.Schedule)), "@every")
+// kindOf returns the kind of the valid schedule of a job.
+func kindOf(job cronJob) cronline.Kind {
+	schedule, _ := cron.Parse(job.Schedule, job.Zone) // the caller has checked it
+	return cronline.KindOf(schedule)
 }
+
+func dependsOnZone(job cronJob) bool { return !kindOf(job).IgnoresZone }
 
 // parseFile reads the crontab for the first time.
 func (f *cronFlags) parseFile(cmd *cobra.Command) error {

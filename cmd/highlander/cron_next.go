@@ -97,7 +97,7 @@ func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
 // printNotes prints the warnings, and explains @reboot.
 func (f *cronFlags) printNotes(w io.Writer) {
 	notes := slices.Clip(f.warnings)
-	if slices.ContainsFunc(f.jobs, isReboot) {
+	if slices.ContainsFunc(f.jobs, func(job cronJob) bool { return kindOf(job).RunsAtTakeOver }) {
 		notes = append(notes, "@reboot has no ticks: such a job runs on one node, whenever that node takes it over")
 	}
 	for _, note := range notes {
@@ -110,7 +110,7 @@ func (f *cronFlags) printNotes(w io.Writer) {
 
 // printTicks prints the next ticks of a job, each with the job's id if it has one.
 func printTicks(w io.Writer, job cronJob, after time.Time, count int) error {
-	if isReboot(job) {
+	if kindOf(job).RunsAtTakeOver {
 		_, err := fmt.Fprintln(w, strings.TrimSpace("@reboot "+job.ID))
 		return err
 	}

@@ -5,7 +5,6 @@ package cronline
 import (
 	"context"
 	"encoding/json"
-	"strings"
 	"time"
 
 	"highlander/internal/lease"
@@ -16,7 +15,8 @@ import (
 //
 // The job's holder calls the methods, from one goroutine at a time.
 type Line[J any] interface {
-	// Pinner is pinned while the job has a run, and keeps the whole set from moving.
+	// Pinner is pinned while the job has a run that is expected to end. Until then, placement does
+	// not move the set, and a job that is removed from the set is not stopped.
 	lease.Pinner
 
 	// Terms returns what the set asks of the job now. It may be called concurrently.
@@ -87,6 +87,3 @@ func LineOf[J any](ctx context.Context) (Line[J], bool) {
 	line, ok := ctx.Value(lineKey{}).(Line[J])
 	return line, ok
 }
-
-// IsReboot reports whether a job with a schedule runs at each take-over, instead of at ticks.
-func IsReboot(schedule string) bool { return strings.EqualFold(strings.TrimSpace(schedule), "@reboot") }

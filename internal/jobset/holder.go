@@ -40,7 +40,7 @@ type nameHolder struct {
 // another holder could do the same.
 type heir struct {
 	job  Job
-	join *cronline.Join // nil once it is open; with @reboot, it waits for the end of the old run
+	join *cronline.Join // not nil while the job waits for the run of the removed job to stop
 }
 
 // hold returns when ctx has ended or the roster cannot be saved, and no job can take another tick.
@@ -160,7 +160,7 @@ func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
 	if !former.recent || !former.isSameLine(job) || former.handedOver {
 		return Job{}, false
 	}
-	if cronline.IsReboot(job.Schedule) && !h.isOpen(former.ID) { // it runs at this take-over in any case
+	if job.schedule.RunsAtTakeOver && !h.isOpen(former.ID) { // it runs at this take-over in any case
 		return Job{}, false
 	}
 	if !h.isOpen(former.ID) || !former.wasToBecome(job) {
@@ -190,7 +190,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 		switch {
 		case former == nil:
 			h.open(job, join)
-		case cronline.IsReboot(job.Schedule) && !former.handedOver:
+		case job.schedule.OpenEnded && !former.handedOver: // two versions of a daemon must not overlap
 			h.heirs[former.ID] = heir{job, join}
 		default:
 			h.heirs[former.ID] = heir{job: job}

@@ -20,7 +20,17 @@ type Job struct {
 	Command string
 	Env     []string
 
-	origin cronline.Origin // set by Update
+	// Set by inSet.
+	origin   cronline.Origin
+	schedule schedule
+}
+
+// inSet returns the job as a member of the set with a name, which may be empty.
+func (j Job) inSet(name string) Job {
+	j.ID = JobID(name, j.ID)
+	j.origin = j.originIn(name)
+	j.schedule = parseSchedule(j.Schedule, j.Zone)
+	return j
 }
 
 // originIn returns what the state of the job says about it in the set with a name.
@@ -51,12 +61,19 @@ func distance(before, after cronline.Origin) (n int) {
 	return n
 }
 
-// schedule returns the schedule of the job. One that is not valid has no ticks; its Serve reports that.
-func (j Job) schedule() cron.Schedule {
-	if schedule, err := cron.Parse(j.Schedule, j.Zone); err == nil {
-		return schedule
+// schedule is a parsed schedule, with its kind.
+type schedule struct {
+	cron.Schedule
+	cronline.Kind
+}
+
+// parseSchedule returns a schedule without ticks if text is not valid. The job's Serve reports that.
+func parseSchedule(text string, zone *time.Location) schedule {
+	parsed, err := cron.Parse(text, zone)
+	if err != nil {
+		parsed = noTicks{}
 	}
-	return noTicks{}
+	return schedule{parsed, cronline.KindOf(parsed)}
 }
 
 type noTicks struct{}

@@ -9,7 +9,7 @@ import (
 )
 
 // line is one job during a term, and the gate through which it takes its ticks. A closed line
-// stops its scheduler when the job's last run has ended.
+// stops its scheduler as soon as it is not pinned: after the job's last run, if that is expected to end.
 type line struct {
 	term      *term
 	scheduler *cron.Scheduler
@@ -21,8 +21,7 @@ type line struct {
 	terms   cronline.Terms[cron.Job]
 	closed  bool
 	entered bool
-	busy    bool // the job has a run
-	pinned  bool // and so has pinned the term
+	pinned  bool // by a run
 	stopped bool
 
 	handedOver bool // the line has closed because its job is idle, and is to take a new id
@@ -65,7 +64,7 @@ func (l *line) close() bool {
 }
 
 func (l *line) stopIfIdle() {
-	if l.closed && !l.entered && !l.busy {
+	if l.closed && !l.entered && !l.pinned {
 		l.stopped = true
 		l.stop(nil)
 	}
@@ -154,12 +153,8 @@ func (l *line) Leave(idle bool) {
 func (l *line) Pin() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pins := !cronline.IsReboot(l.terms.Job.Schedule) // a daemon would keep the set in place for ever
-	if pins && !l.term.pin() {
-		return false
-	}
-	l.busy, l.pinned = true, pins
-	return true
+	l.pinned = l.term.pin()
+	return l.pinned
 }
 
 func (l *line) Unpin() {
@@ -168,7 +163,7 @@ func (l *line) Unpin() {
 	if l.pinned {
 		l.term.unpin()
 	}
-	l.busy, l.pinned = false, false
+	l.pinned = false
 	l.stopIfIdle()
 }
 

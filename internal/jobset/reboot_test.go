@@ -57,6 +57,20 @@ func TestEditedDaemonWaitsAcrossAChangeOfHolder(t *testing.T) {
 	})
 }
 
+func TestRemovedDaemonIsStoppedAlthoughItsLineHasGotTicks(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)("daemon")
+		a := w.serve("a", daemon)
+		w.until("10m")
+		daemon.Schedule = "@daily"
+		a.reload(daemon)
+		w.until("20m")
+		a.reload()
+		w.until("30m")
+		w.expectIDs("shop")
+	})
+}
+
 func TestRebootLineDoesNotRunAgainForANewID(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		once := hourly("once", 0)
@@ -89,13 +103,12 @@ func TestDaemonDoesNotKeepPlacementWaiting(t *testing.T) {
 }
 
 func TestDaemonWaitsForTheLatestOfItsPredecessors(t *testing.T) {
+	third := daemons(t)("third").inSet("shop")
 	removed := []removedJob{{recent: false}, {recent: true}}
 	for i, id := range []string{"first", "second"} {
-		removed[i].ID, removed[i].status.Schedule = id, "@reboot"
+		removed[i].ID, removed[i].kind = id, third.schedule.Kind
 	}
-	third := daemons(t)("third")
-	third.origin = third.originIn("shop")
-	if got := predecessors([]Job{third}, removed)["third"]; got.ID != "second" {
+	if got := predecessors([]Job{third}, removed)[third.ID]; got.ID != "second" {
 		t.Errorf("it replaces %q", got.ID)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/cronline"
 )
 
 // reviewInterval is how often a holder looks for removed jobs although it knows of none. In an
@@ -27,14 +26,14 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 
 	// A job that was removed before its first save has no state that names its crontab.
 	kept := idsOf(h.jobs)
-	left := map[string]cron.Status{}
+	left := map[string]removedJob{}
 	for _, id := range report.IDs {
 		if h.closed[id.ID] && !kept[id.ID] {
-			left[id.ID] = cron.Status{}
+			left[id.ID] = removedJob{}
 		}
 	}
 	for _, r := range removedJobs(report, h.set.Name, h.jobs, nil) {
-		left[r.ID] = r.status
+		left[r.ID] = r
 	}
 
 	held := map[string]bool{}
@@ -52,7 +51,7 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 		}
 	}
 
-	maps.DeleteFunc(left, func(id string, last cron.Status) bool {
+	maps.DeleteFunc(left, func(id string, last removedJob) bool {
 		_, awaitsHeir := h.heirs[id]
 		return !held[id] && !awaitsHeir && h.forget(ctx, id, last)
 	})
@@ -64,24 +63,25 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 }
 
 // forget retires one job, and reports whether it is gone.
-func (h *nameHolder) forget(ctx context.Context, id string, last cron.Status) bool {
+func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) bool {
 	if err := h.inspector.Forget(ctx, id); err != nil {
 		return errors.Is(err, highlander.ErrUnknownID)
 	}
 
 	// The job is no longer listed, so the log has to say this.
-	if run, ok := unfinishedRun(last); ok {
+	if run, ok := last.unfinishedRun(); ok {
 		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}
 	h.log.Info("a job that is no longer in the crontab is retired", "job", id)
 	return true
 }
 
-// unfinishedRun returns the last run of a job that nobody holds, if that has started and not finished.
-func unfinishedRun(s cron.Status) (cron.Result, bool) {
-	run, ok := s.LastRun()
-	if s.Running != nil && s.Running.Attempts > 0 {
-		run, ok = *s.Running, true
+// unfinishedRun returns the last run of a job that nobody holds, if that run has started, was
+// expected to finish, and has not.
+func (r removedJob) unfinishedRun() (cron.Result, bool) {
+	run, ok := r.status.LastRun()
+	if open := r.status.Running; open != nil && open.Attempts > 0 {
+		run, ok = *open, true
 	}
-	return run, ok && !cronline.IsReboot(s.Schedule) && (run.Outcome == "" || run.Outcome == cron.Interrupted)
+	return run, ok && !r.kind.OpenEnded && (run.Outcome == "" || run.Outcome == cron.Interrupted)
 }

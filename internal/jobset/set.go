@@ -81,9 +81,8 @@ func JobID(name, id string) string {
 func (s *Set) Update(jobs []Job) {
 	jobs = slices.Clone(jobs)
 	for i := range jobs {
-		jobs[i].ID = JobID(s.Name, jobs[i].ID)
+		jobs[i] = jobs[i].inSet(s.Name)
 		jobs[i].Logger = s.Logger
-		jobs[i].origin = jobs[i].originIn(s.Name)
 	}
 
 	s.mu.Lock()

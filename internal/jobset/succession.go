@@ -19,6 +19,7 @@ type removedJob struct {
 	highlander.IDStatus
 	status cron.Status
 	origin cronline.Origin
+	kind   cronline.Kind
 
 	recent     bool // the version before the active one had it
 	handedOver bool // this holder has served its line under this id until now
@@ -45,7 +46,13 @@ func removedJobs(report highlander.Report, name string, kept []Job, before roste
 			continue
 		}
 		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil && status.Crontab == name {
-			removed = append(removed, removedJob{IDStatus: id, status: status, origin: cronline.OriginOf(id.Checkpoint), recent: before.has(id.ID)})
+			removed = append(removed, removedJob{
+				IDStatus: id,
+				status:   status,
+				origin:   cronline.OriginOf(id.Checkpoint),
+				kind:     parseSchedule(status.Schedule, nil).Kind,
+				recent:   before.has(id.ID),
+			})
 		}
 	}
 	return removed
@@ -61,9 +68,8 @@ func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	}
 	var pairs []pair
 	for _, job := range joining {
-		schedule := job.schedule()
 		for i := range removed {
-			if r := &removed[i]; r.isSameLine(job) || r.sharesNextRun(job, schedule) {
+			if r := &removed[i]; r.isSameLine(job) || r.sharesNextRun(job.schedule) {
 				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.recent), distance(r.origin, job.origin)}
 				pairs = append(pairs, pair{job.ID, r, rank})
 			}
@@ -96,12 +102,12 @@ func (r removedJob) isSameLine(job Job) bool {
 }
 
 // sharesNextRun reports whether a job with a schedule would run when r was to run next.
-func (r removedJob) sharesNextRun(job Job, schedule cron.Schedule) bool {
-	if cronline.IsReboot(job.Schedule) {
-		return cronline.IsReboot(r.status.Schedule)
+func (r removedJob) sharesNextRun(s schedule) bool {
+	if s.RunsAtTakeOver {
+		return r.kind.RunsAtTakeOver
 	}
 	last, next := r.progress()
-	return r.recent && !next.IsZero() && schedule.Next(last).Equal(next)
+	return r.recent && !next.IsZero() && s.Next(last).Equal(next)
 }
 
 // joinOf returns where a job goes on that joins at now. Without a predecessor it does not catch up.
@@ -136,11 +142,10 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 // floorOf returns the time after which a job takes its ticks that would otherwise go on from floor.
 // Since its predecessor is only a guess, it takes no tick that any removed job has started.
 func floorOf(job Job, floor time.Time, removed []removedJob, now time.Time) time.Time {
-	schedule := job.schedule()
 	for _, r := range removed {
 		// This tick is later than now if the clock of this node is a little behind.
 		tick := r.lastStarted()
-		if tick.After(floor) && !r.status.IsAhead(now) && schedule.Next(tick.Add(-time.Nanosecond)).Equal(tick) {
+		if tick.After(floor) && !r.status.IsAhead(now) && job.schedule.Next(tick.Add(-time.Nanosecond)).Equal(tick) {
 			floor = tick
 		}
 	}

@@ -111,7 +111,7 @@ func TestEditedLineBeginsAfterTheLastTickThatWasStarted(t *testing.T) {
 		"the tick was skipped":    {minutely(noon, &cron.Result{Tick: noon.Add(-time.Minute), Attempts: 1}), behind},
 		"the tick was given back": {minutely(noon, &cron.Result{Tick: noon}), behind},
 	} {
-		if got := joinOf(edited, nil, test.removed, behind).After; !got.Equal(test.want) {
+		if got := joinOf(edited.inSet(""), nil, test.removed, behind).After; !got.Equal(test.want) {
 			t.Errorf("%s: it begins after %v, want %v", name, got, test.want)
 		}
 	}

@@ -81,7 +81,7 @@ func (t *term) isHandedOver(id string) bool {
 }
 
 // closeAllBut returns when only the given jobs can take another tick, with the ids that it has
-// closed. Runs go on to their ends, except those of @reboot, which may have none.
+// closed. A run that has pinned its line goes on to its end; any other is stopped.
 func (t *term) closeAllBut(jobs []Job) (closed []string) {
 	kept := idsOf(jobs)
 	for id, l := range t.lines {
@@ -90,11 +90,7 @@ func (t *term) closeAllBut(jobs []Job) (closed []string) {
 		}
 	}
 	for _, id := range closed {
-		l := t.lines[id]
-		if cronline.IsReboot(l.Terms().Job.Schedule) {
-			l.shutDown(nil)
-		}
-		l.awaitLeave()
+		t.lines[id].awaitLeave()
 	}
 
 	maps.DeleteFunc(t.lines, func(id string, l *line) bool { return !kept[id] && l.hasStopped() })
