@@ -41,10 +41,10 @@ func (l *ledger) countFailure(run *entry) {
 	}
 }
 
-// successor returns the node that is to take over a job that keeps failing on this host, or "".
+// heir returns the node that is to take over a job that keeps failing on this host, or "".
 // A holder that has made no attempt yet waits for a tick: an operator may have repaired the host,
 // and moved the job back to try it.
-func (h *holder) successor(ctx context.Context) string {
+func (h *holder) heir(ctx context.Context) string {
 	failsHere := h.Failing.Ticks >= maxFailedTicks && h.Failing.Host == hostDigest(h.node)
 	if ctx.Err() != nil || !failsHere || len(h.goingRuns()) > 0 || len(h.attempts) > 0 || !h.attempted && !isDue(h.Next, wallClock()) {
 		return ""
@@ -59,13 +59,13 @@ func (h *holder) successor(ctx context.Context) string {
 	return holder.Next
 }
 
-// handOver returns the error that has the singleton give the job to its successor.
+// handOver returns the error that has the singleton give the job to its heir.
 //
-// The count stays until a tick has run elsewhere, as a deploy may bring the job back before that. A
-// successor on this host may be another build, and gets one tick.
-func (h *holder) handOver(ctx context.Context, successor string) error {
+// The count stays until a tick has run elsewhere, as a deploy may bring the job back before that. An
+// heir on this host may be another build, and gets one tick.
+func (h *holder) handOver(ctx context.Context, heir string) error {
 	failed := h.Failing.Ticks
-	if hostDigest(successor) == h.Failing.Host {
+	if hostDigest(heir) == h.Failing.Host {
 		h.Failing.Ticks = maxFailedTicks - 1
 		h.changed = true
 	}

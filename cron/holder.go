@@ -34,7 +34,7 @@ type holder struct {
 	lease   highlander.LeaseInfo
 	control child.Control
 	line    cronline.Line[Job]
-	planFor func(cronline.Terms[Job]) *plan
+	planFor func(cronline.Spec[Job]) *plan
 	latest  *atomic.Pointer[plan] // the last result of planFor, for the goroutine of drain
 
 	runCtx        context.Context // ends when the runs have to stop
@@ -112,7 +112,7 @@ func (h *holder) load(ctx context.Context) error {
 	if len(data) == 0 {
 		h.state = newState(h.plan, wallClock())
 		h.changed = true
-		if join := h.line.Terms().Join; join != nil { // an edited line takes ticks from before its first deploy
+		if join := h.line.Spec().Join; join != nil { // an edited line takes ticks from before its first deploy
 			h.setLast(h.plan, join.After)
 		}
 		return nil
@@ -181,8 +181,8 @@ func (h *holder) step(ctx context.Context, message string) error {
 	if r, ok := parseReport(message); ok {
 		h.applyReport(wallClock(), r)
 	}
-	if successor := h.successor(ctx); successor != "" {
-		return h.handOver(ctx, successor)
+	if heir := h.heir(ctx); heir != "" {
+		return h.handOver(ctx, heir)
 	}
 
 	h.advanceNow(ctx)

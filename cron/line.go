@@ -7,7 +7,7 @@ import (
 	"highlander/internal/cronline"
 )
 
-// This file has what a job does as a line of a crontab: see [cronline.Line].
+// This file has the job's side of its connection to a crontab: see [cronline.Line].
 
 // lineOf returns the line of the job that is served with ctx.
 func lineOf(ctx context.Context) cronline.Line[Job] {
@@ -22,7 +22,7 @@ type standalone struct{ lifetime context.Context }
 
 func (standalone) Pin() bool                   { return true }
 func (standalone) Unpin()                      {}
-func (standalone) Terms() cronline.Terms[Job]  { return cronline.Terms[Job]{} }
+func (standalone) Spec() cronline.Spec[Job]    { return cronline.Spec[Job]{} }
 func (standalone) Joined(*cronline.Join)       {}
 func (standalone) Enter() bool                 { return true }
 func (standalone) Leave(bool)                  {}
@@ -31,17 +31,17 @@ func (s standalone) Lifetime() context.Context { return s.lifetime }
 
 // followLine applies what the crontab asks of the job.
 func (h *holder) followLine(now time.Time) {
-	terms := h.line.Terms()
+	spec := h.line.Spec()
 	before := h.plan
-	h.plan = h.planFor(terms)
+	h.plan = h.planFor(spec)
 
-	if h.Origin != terms.Origin {
-		h.Origin = terms.Origin
+	if h.Origin != spec.Origin {
+		h.Origin = spec.Origin
 		h.changed = true
 	}
-	if terms.Join != nil && terms.Join != h.joined {
-		h.join(terms.Join)
-		h.joined = terms.Join
+	if spec.Join != nil && spec.Join != h.joined {
+		h.join(spec.Join)
+		h.joined = spec.Join
 	}
 	if h.plan != before {
 		h.adoptSchedule(now)

@@ -18,7 +18,7 @@ type service struct {
 	latest  atomic.Pointer[plan] // a crontab may replace it
 
 	// Owned by the holder.
-	latestJob   *Job      // the cronline.Terms.Job of latest
+	latestJob   *Job      // the cronline.Spec.Job of latest
 	unsaved     []report  // of the last holder on this node
 	attemptedIn time.Time // the start of the last lease during which an attempt has started
 }
@@ -43,7 +43,7 @@ func (s *service) Serve(ctx context.Context, control child.Control) error {
 func (s *service) newHolder(ctx context.Context, control child.Control) *holder {
 	lease, _ := highlander.FromContext(ctx)
 	line := lineOf(ctx)
-	p := s.planFor(line.Terms())
+	p := s.planFor(line.Spec())
 	return &holder{
 		ledger: ledger{
 			plan:               p,
@@ -62,14 +62,14 @@ func (s *service) newHolder(ctx context.Context, control child.Control) *holder 
 	}
 }
 
-// planFor returns the plan for the terms of a crontab, and makes it the latest.
-func (s *service) planFor(terms cronline.Terms[Job]) *plan {
-	if terms.Job == s.latestJob {
+// planFor returns the plan for the spec of a crontab, and makes it the latest.
+func (s *service) planFor(spec cronline.Spec[Job]) *plan {
+	if spec.Job == s.latestJob {
 		return s.latest.Load()
 	}
 
-	s.latestJob = terms.Job
-	p, err := newPlan(*terms.Job)
+	s.latestJob = spec.Job
+	p, err := newPlan(*spec.Job)
 	if err != nil {
 		s.latest.Load().Logger.Error("job goes on unchanged", "error", err)
 		return s.latest.Load()

@@ -19,27 +19,28 @@ type Line[J any] interface {
 	// not move the set, and a job that is removed from the set is not stopped.
 	lease.Pinner
 
-	// Terms returns what the set asks of the job now. It may be called concurrently.
-	Terms() Terms[J]
+	// Spec returns what the set asks of the job now. It may be called concurrently.
+	Spec() Spec[J]
 
-	// Joined says that the job has saved the effect of a [Terms.Join], which is then no longer asked for.
+	// Joined reports that the job has saved the effect of a [Spec.Join]. The set then removes that
+	// Join from the Spec.
 	Joined(*Join)
 
-	// Enter reports whether the job may take ticks. If so, it calls Leave once it has saved and
-	// started what was due. The set waits for that before it lets another job take those ticks.
-	// idle says that it has no run that is going or is to be tried again, and nothing to save.
+	// Enter reports whether the job may take ticks. If so, the job calls Leave once it has saved and
+	// started what was due. The set waits for Leave before it lets another job take those ticks.
+	// idle is true if the job has no open run and nothing to save.
 	Enter() bool
 	Leave(idle bool)
 
-	// Changed gets an element when the result of Terms or Enter may have changed.
+	// Changed receives a value when the result of Spec or Enter may have changed.
 	Changed() <-chan struct{}
 
 	// Lifetime ends when the node stops serving the set. A job may be stopped long before that.
 	Lifetime() context.Context
 }
 
-// Terms are what a set asks of one of its jobs.
-type Terms[J any] struct {
+// Spec is what a set asks of one of its jobs.
+type Spec[J any] struct {
 	Job    *J // replaces the job that was wrapped, unless it is nil; what it points to never changes
 	Origin Origin
 	Join   *Join // nil unless the job is new to a named set, or has returned to it
@@ -63,15 +64,15 @@ func OriginOf(checkpoint []byte) Origin {
 	return state.Origin
 }
 
-// Join says where a job goes on that joins a set.
+// Join is the starting point of a job that is added to a set.
 type Join struct {
-	After  time.Time // the ticks up to this time are not its own
-	Missed time.Time // one of them that the job which it replaces has not started, if any
+	After  time.Time // the job takes only later ticks
+	Missed time.Time // a tick up to After that the job's predecessor has not started, if any
 
 	// Former is the checkpoint that a line with the same command had under another id, if any.
 	Former []byte
 
-	// Continues says that this node has served the line until now, so that this is no take-over.
+	// Continues is true if this node has served the line until now, so that this is not a take-over.
 	Continues bool
 }
 

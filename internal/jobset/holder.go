@@ -23,22 +23,22 @@ const (
 
 // nameHolder serves the jobs during one lease of the name. The goroutine of hold owns its fields.
 type nameHolder struct {
-	*term
+	*group
 	inspector highlander.Inspector
 	state     child.Checkpointer
 	log       *slog.Logger
 
-	saved   roster          // as in the checkpoint
-	version []Job           // the active one
-	jobs    []Job           // version, with the ids under which its lines are served now
-	heirs   map[string]heir // by the id of the removed job
-	closed  map[string]bool // the ids that this holder has removed, until they are retired
-	pauses  retry.Backoff   // between attempts to retire jobs
+	saved      roster               // as in the checkpoint
+	version    []Job                // the active one
+	jobs       []Job                // version, with the ids under which its lines are served now
+	successors map[string]successor // by the id of the removed job
+	closed     map[string]bool      // the ids that this holder has removed, until they are retired
+	pauses     retry.Backoff        // between attempts to retire jobs
 }
 
-// heir is a job that replaces a removed one. That is not retired until its heir has joined, so that
-// another holder could do the same.
-type heir struct {
+// successor is a job that replaces a removed job. The removed job is not retired until its successor
+// has joined, so that another holder could still derive the successor's starting point from it.
+type successor struct {
 	job  Job
 	join *cronline.Join // not nil while the job waits for the run of the removed job to stop
 }
@@ -78,14 +78,14 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	return err
 }
 
-// end ends the term, and saves the jobs that have joined at the last moment. If that fails, they
+// end stops all lines, and saves the jobs that have joined at the last moment. If that fails, they
 // join again under the next holder, which repeats no tick.
 func (h *nameHolder) end(cause error) {
 	r := h.roster()
 	maps.Copy(r, h.saved) // only an activation that goes on removes jobs
-	h.term.end(cause)
+	h.group.end(cause)
 	h.set.monitor(h.set.version())
-	if h.tenure.lasts() {
+	if h.lease.isHeld() {
 		ctx, cancel := context.WithTimeout(h.values, requestTimeout)
 		defer cancel()
 		_ = h.save(ctx, r)
@@ -183,7 +183,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 	}
 
 	removed := removedJobs(report, h.set.Name, h.jobs, before)
-	maps.DeleteFunc(h.heirs, func(_ string, heir heir) bool { return !h.isOpen(heir.job.ID) })
+	maps.DeleteFunc(h.successors, func(_ string, s successor) bool { return !h.isOpen(s.job.ID) })
 	for _, job := range joining {
 		former := formers[job.ID].latestIn(removed)
 		join := joinOf(job, former, removed, now)
@@ -191,9 +191,9 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 		case former == nil:
 			h.open(job, join)
 		case job.schedule.OpenEnded && !former.handedOver: // two versions of a daemon must not overlap
-			h.heirs[former.ID] = heir{job, join}
+			h.successors[former.ID] = successor{job, join}
 		default:
-			h.heirs[former.ID] = heir{job: job}
+			h.successors[former.ID] = successor{job: job}
 			h.open(job, join)
 		}
 	}

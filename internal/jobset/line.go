@@ -8,17 +8,17 @@ import (
 	"highlander/internal/cronline"
 )
 
-// line is one job during a term, and the gate through which it takes its ticks. A closed line
-// stops its scheduler as soon as it is not pinned: after the job's last run, if that is expected to end.
+// line is one job of a group, and the gate through which the job takes its ticks. A closed line
+// stops its scheduler as soon as no run pins it.
 type line struct {
-	term      *term
+	group     *group
 	scheduler *cron.Scheduler
 	stop      context.CancelCauseFunc // of the scheduler
 	changed   chan struct{}
 
 	mu      sync.Mutex
 	left    sync.Cond // entered has become false
-	terms   cronline.Terms[cron.Job]
+	spec    cronline.Spec[cron.Job]
 	closed  bool
 	entered bool
 	pinned  bool // by a run
@@ -29,8 +29,8 @@ type line struct {
 
 var _ cronline.Line[cron.Job] = (*line)(nil)
 
-func newLine(t *term, scheduler *cron.Scheduler, stop context.CancelCauseFunc) *line {
-	l := &line{term: t, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1)}
+func newLine(g *group, scheduler *cron.Scheduler, stop context.CancelCauseFunc) *line {
+	l := &line{group: g, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1)}
 	l.left.L = &l.mu
 	return l
 }
@@ -44,10 +44,10 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 	}
 
 	l.closed, l.handedOver = false, false
-	l.terms.Job = &job.Job
-	l.terms.Origin = job.origin
+	l.spec.Job = &job.Job
+	l.spec.Origin = job.origin
 	if join != nil {
-		l.terms.Join = join
+		l.spec.Join = join
 	}
 	notify(l.changed)
 	return true
@@ -98,7 +98,7 @@ func (l *line) isOpen() bool {
 func (l *line) hasJoined() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return (!l.closed || l.handedOver) && l.terms.Join == nil
+	return (!l.closed || l.handedOver) && l.spec.Join == nil
 }
 
 func (l *line) isHandedOver() bool {
@@ -115,26 +115,26 @@ func (l *line) hasStopped() bool {
 
 // The remaining methods implement [cronline.Line].
 
-func (l *line) Terms() cronline.Terms[cron.Job] {
+func (l *line) Spec() cronline.Spec[cron.Job] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.terms
+	return l.spec
 }
 
 func (l *line) Joined(join *cronline.Join) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if join != nil && join == l.terms.Join {
-		l.terms.Join = nil
-		notify(l.term.changed)
+	if join != nil && join == l.spec.Join {
+		l.spec.Join = nil
+		notify(l.group.changed)
 	}
 }
 
 func (l *line) Enter() bool {
-	lasts := l.term.tenure.lasts()
+	isHeld := l.group.lease.isHeld()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.entered = lasts && !l.closed
+	l.entered = isHeld && !l.closed
 	return l.entered
 }
 
@@ -143,9 +143,9 @@ func (l *line) Leave(idle bool) {
 	defer l.mu.Unlock()
 	l.entered = false
 	l.left.Broadcast()
-	if idle && l.terms.Origin.NewID != "" && !l.closed {
+	if idle && l.spec.Origin.NewID != "" && !l.closed {
 		l.closed, l.handedOver = true, true
-		notify(l.term.changed)
+		notify(l.group.changed)
 	}
 	l.stopIfIdle()
 }
@@ -153,7 +153,7 @@ func (l *line) Leave(idle bool) {
 func (l *line) Pin() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pinned = l.term.pin()
+	l.pinned = l.group.pin()
 	return l.pinned
 }
 
@@ -161,11 +161,11 @@ func (l *line) Unpin() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.pinned {
-		l.term.unpin()
+		l.group.unpin()
 	}
 	l.pinned = false
 	l.stopIfIdle()
 }
 
 func (l *line) Changed() <-chan struct{}  { return l.changed }
-func (l *line) Lifetime() context.Context { return l.term.set.lifetime }
+func (l *line) Lifetime() context.Context { return l.group.set.lifetime }

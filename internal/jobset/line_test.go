@@ -6,18 +6,18 @@ import (
 	"testing/synctest"
 )
 
-// lapsed is a tenure whose lease has ended.
-type lapsed struct{ alone }
+// lapsed is a setLease that has ended.
+type lapsed struct{ noLease }
 
-func (lapsed) lasts() bool { return false }
+func (lapsed) isHeld() bool { return false }
 
-// openLine returns a term with one open line, which no scheduler serves.
-func openLine(t *testing.T, tenure tenure) (*term, *line) {
-	term := newTerm(t.Context(), &Set{}, tenure, nil)
-	l := newLine(term, nil, func(error) {})
+// openLine returns a group with one open line, which no scheduler serves.
+func openLine(t *testing.T, lease setLease) (*group, *line) {
+	g := newGroup(t.Context(), &Set{}, lease, nil)
+	l := newLine(g, nil, func(error) {})
 	l.open(same, nil)
-	term.lines[same.ID] = l
-	return term, l
+	g.lines[same.ID] = l
+	return g, l
 }
 
 func TestLineTakesNoTickAfterTheLeaseOfItsName(t *testing.T) {
@@ -27,19 +27,19 @@ func TestLineTakesNoTickAfterTheLeaseOfItsName(t *testing.T) {
 }
 
 func TestClosingWaitsForTheTickThatIsBeingTaken(t *testing.T) {
-	for name, closeLine := range map[string]func(*term){
-		"reload":    func(t *term) { t.closeAllBut(nil) },
-		"hand-over": func(t *term) { t.end(nil) },
+	for name, closeLine := range map[string]func(*group){
+		"reload":    func(g *group) { g.closeAllBut(nil) },
+		"hand-over": func(g *group) { g.end(nil) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			term, l := openLine(t, alone{})
+			g, l := openLine(t, noLease{})
 			if !l.Enter() {
 				t.Fatalf("%s: an open line takes no ticks", name)
 			}
 
 			var closed atomic.Bool
 			go func() {
-				closeLine(term)
+				closeLine(g)
 				closed.Store(true)
 			}()
 			synctest.Wait()

@@ -44,12 +44,12 @@ func (n nameService) Serve(ctx context.Context, control child.Control) error {
 
 	lease, _ := highlander.FromContext(ctx)
 	h := &nameHolder{
-		term:      newTerm(ctx, n.set, nameLease{Pinner: control.Pinner, lease: lease}, nil),
-		inspector: inspector,
-		state:     control.State,
-		log:       n.set.Logger.With("id", lease.ID, "node", lease.Node),
-		heirs:     map[string]heir{},
-		closed:    map[string]bool{},
+		group:      newGroup(ctx, n.set, nameLease{Pinner: control.Pinner, lease: lease}, nil),
+		inspector:  inspector,
+		state:      control.State,
+		log:        n.set.Logger.With("id", lease.ID, "node", lease.Node),
+		successors: map[string]successor{},
+		closed:     map[string]bool{},
 	}
 	if err := h.hold(ctx); ctx.Err() == nil {
 		return err
@@ -57,10 +57,10 @@ func (n nameService) Serve(ctx context.Context, control child.Control) error {
 	return nil
 }
 
-// nameLease is the tenure of a named set.
+// nameLease is the setLease of a named set.
 type nameLease struct {
 	lease.Pinner
 	lease highlander.LeaseInfo
 }
 
-func (n nameLease) lasts() bool { return lease.IsHeld(n.lease) }
+func (n nameLease) isHeld() bool { return lease.IsHeld(n.lease) }

@@ -40,20 +40,20 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	for _, id := range report.IDs {
 		held[id.ID] = id.Holder.Node != ""
 	}
-	for id, heir := range h.heirs {
-		if heir.join != nil && !held[id] {
-			h.open(heir.job, heir.join)
-			heir.join = nil
-			h.heirs[id] = heir
+	for id, s := range h.successors {
+		if s.join != nil && !held[id] {
+			h.open(s.job, s.join)
+			s.join = nil
+			h.successors[id] = s
 		}
-		if heir.join == nil && h.lines[heir.job.ID].hasJoined() {
-			delete(h.heirs, id)
+		if s.join == nil && h.lines[s.job.ID].hasJoined() {
+			delete(h.successors, id)
 		}
 	}
 
 	maps.DeleteFunc(left, func(id string, last removedJob) bool {
-		_, awaitsHeir := h.heirs[id]
-		return !held[id] && !awaitsHeir && h.forget(ctx, id, last)
+		_, awaitsSuccessor := h.successors[id]
+		return !held[id] && !awaitsSuccessor && h.forget(ctx, id, last)
 	})
 	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := left[id]; return !ok })
 	if len(left) > 0 {

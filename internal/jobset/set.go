@@ -43,7 +43,7 @@ type Set struct {
 	// Set by Serve.
 	lifetime context.Context
 	fail     context.CancelCauseFunc // ends Serve with the error of a job
-	serving  sync.WaitGroup          // the schedulers of all terms
+	serving  sync.WaitGroup          // the schedulers of all groups
 
 	updated chan struct{} // has an element when jobs has changed
 	mu      sync.Mutex
@@ -165,17 +165,17 @@ func (s *Set) failUnlessShutDown(err error) {
 
 // serveUnnamed serves the jobs of each version until ctx ends.
 func (s *Set) serveUnnamed(ctx context.Context) {
-	t := newTerm(ctx, s, alone{}, s.Options)
-	defer t.end(nil)
+	g := newGroup(ctx, s, noLease{}, s.Options)
+	defer g.end(nil)
 
 	for {
 		drain(s.updated)
 		jobs := s.version()
-		t.closeAllBut(jobs)
+		g.closeAllBut(jobs)
 		var singletons []*highlander.Singleton
 		var schedulers []*cron.Scheduler
 		for _, job := range jobs {
-			scheduler := t.open(job, nil)
+			scheduler := g.open(job, nil)
 			singletons = append(singletons, scheduler.Singleton())
 			schedulers = append(schedulers, scheduler)
 		}
