@@ -123,10 +123,6 @@ type Scheduler struct {
 	invalid   error // what is wrong with the arguments of Wrap
 }
 
-// maxBackoff is the longest pause of a node that cannot serve a job, as when its state is of a
-// newer format.
-const maxBackoff = 30 * time.Second
-
 // Wrap returns a Scheduler that runs job on one node of the cluster c. The options are those of
 // the job's singleton. Wrap never fails: if job is not valid, Serve returns the error.
 func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
@@ -137,7 +133,7 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 		service := &service{cluster: c, courier: s.courier}
 		service.latest.Store(s.plan)
 		spec.Service, spec.Shutdown = child.JobService{Job: service}, s.plan.Shutdown
-		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(maxBackoff)}
+		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(cronline.MaxBackoff)}
 		opts = append(defaults, opts...)
 	}
 	s.singleton = highlander.Wrap(c, spec, opts...)

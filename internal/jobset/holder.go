@@ -25,12 +25,16 @@ const (
 	// and then the name its roster.
 	leaveTime = 10 * time.Second
 
-	maxBackoff = 30 * time.Second
+	// requestTimeout limits a round of retirements, and the last save.
+	requestTimeout = 5 * time.Second
+
+	firstRetry    = 50 * time.Millisecond
+	retryInterval = time.Second
 )
 
 func (s *Set) wrapName() *highlander.Singleton {
 	spec := highlander.ChildSpec{ID: s.Name, Service: child.JobService{Job: nameService{s}}, Shutdown: closeTime}
-	options := []highlander.Option{highlander.WithLogger(s.Logger), highlander.WithBackoff(maxBackoff)}
+	options := []highlander.Option{highlander.WithLogger(s.Logger), highlander.WithBackoff(cronline.MaxBackoff)}
 	return highlander.Wrap(s.cluster, spec, append(options, s.Options...)...)
 }
 
@@ -69,14 +73,6 @@ type nameLease struct {
 }
 
 func (n nameLease) isHeld() bool { return lease.IsHeld(n.lease) }
-
-const (
-	// requestTimeout limits a round of retirements, and the last save.
-	requestTimeout = 5 * time.Second
-
-	firstRetry    = 50 * time.Millisecond
-	retryInterval = time.Second
-)
 
 // nameHolder serves the jobs during one lease of the name. The goroutine of hold owns its fields.
 type nameHolder struct {
