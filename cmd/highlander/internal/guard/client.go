@@ -75,8 +75,8 @@ func (c *Client) Close() {
 // not. When ctx ends, or when the main process has ended and left others behind, the
 // command gets cmd.StopSignal, and SIGKILL after cmd.Shutdown.
 //
-// Run calls deadline every 100 ms and sends the result to the guard. The guard kills the command at
-// that time, even if highlander is frozen, and does not start a command later.
+// Run calls deadline every 100 ms, and sends the result to the guard if it has changed. The guard
+// kills the command at that time, even if highlander is frozen, and does not start a command later.
 //
 // The error is nil if the command was started and ended, in whatever way: Exit says how,
 // and ctx whether it was told to. Otherwise it is ErrDeadline, ErrGuardDied, the cause of

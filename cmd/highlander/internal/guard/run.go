@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/boottime"
 )
 
 const (
@@ -19,6 +20,10 @@ const (
 	// stragglerTime is how long processes may outlast the main process without counting as
 	// background processes. The reader of a process substitution is one that does.
 	stragglerTime = 100 * time.Millisecond
+
+	// deadlineTolerance is how far a deadline may move without counting as changed. Two readings of
+	// the same deadline differ slightly, as each is converted between clocks.
+	deadlineTolerance = time.Millisecond
 )
 
 // commandRun follows one command, from the order to start it until nothing of it is left. The
@@ -101,7 +106,8 @@ func (r *commandRun) keepsBackground() bool { return r.task.Background != nil }
 
 // wait handles events until nothing of the command is left. Its results are those of [Client.Run].
 func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message) (Exit, error) {
-	check := time.Tick(guardproc.CheckInterval)
+	check := time.NewTimer(untilNextCheck())
+	defer check.Stop()
 	stop := ctx.Done()
 	for {
 		select {
@@ -116,7 +122,8 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 			case m.Kind == guardproc.MsgGone:
 				return r.onGone(m)
 			}
-		case <-check:
+		case <-check.C:
+			check.Reset(untilNextCheck())
 			r.onCheck()
 		case <-stop:
 			stop = nil
@@ -172,15 +179,22 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 	return r.exit, ErrGuardDied
 }
 
-// onCheck passes the task's deadline on to the guard, unless the previous deadline has passed.
+// onCheck follows the task's deadline, unless the previous deadline has passed.
 func (r *commandRun) onCheck() {
-	next, ok := nextDeadline(r.deadline, r.task.Deadline)
-	if !ok {
+	if next, ok := nextDeadline(r.deadline, r.task.Deadline); ok {
+		r.moveDeadline(next)
+	} else {
 		r.advance(expired)
-		return
 	}
-	r.deadline = next
-	r.guard.send(guardproc.Message{Kind: guardproc.MsgDeadline, Deadline: next})
+}
+
+// moveDeadline sends a deadline to the guard only if it has changed: each message wakes the guard,
+// which otherwise sleeps until its deadline.
+func (r *commandRun) moveDeadline(next guardproc.Instant) {
+	if time.Duration(next-r.deadline).Abs() > deadlineTolerance {
+		r.deadline = next
+		r.guard.send(guardproc.Message{Kind: guardproc.MsgDeadline, Deadline: next})
+	}
 }
 
 // onStop tells the guard to stop the command.
@@ -208,6 +222,12 @@ func (r *commandRun) onReportOverdue() {
 func nextDeadline(current guardproc.Instant, read func() time.Time) (next guardproc.Instant, ok bool) {
 	next = guardproc.InstantOf(read()) // before the check, as highlander may be frozen between the two
 	return next, !current.Passed()
+}
+
+// untilNextCheck returns the time until the clock reaches a multiple of CheckInterval. All runs
+// check at those moments, so that highlander wakes once for all of them.
+func untilNextCheck() time.Duration {
+	return guardproc.CheckInterval - boottime.Now()%guardproc.CheckInterval
 }
 
 func signalName(s syscall.Signal) string {

@@ -5,6 +5,7 @@ package guard
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,6 +84,35 @@ func TestGuardOwesNoReportWhileTheCommandRuns(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestDeadlineIsSentOnlyWhenItHasChanged(t *testing.T) {
+	r, g := startFakeRun()
+	for _, tc := range []struct {
+		move time.Duration
+		sent bool
+	}{
+		{0, false},
+		{deadlineTolerance / 2, false},
+		{-deadlineTolerance / 2, false},
+		{2 * deadlineTolerance, true},
+		{-2 * deadlineTolerance, true},
+		{time.Second, true},
+		{-2 * time.Hour, true},
+	} {
+		before := r.deadline
+		next := before + guardproc.Instant(tc.move)
+		g.deadlines = nil
+		r.moveDeadline(next)
+
+		want, wantSent := before, []guardproc.Instant(nil)
+		if tc.sent {
+			want, wantSent = next, []guardproc.Instant{next}
+		}
+		if r.deadline != want || !slices.Equal(g.deadlines, wantSent) {
+			t.Errorf("after a move by %v the deadline is %v and %v was sent, want %v and %v", tc.move, r.deadline, g.deadlines, want, wantSent)
+		}
+	}
 }
 
 func TestPassedDeadlineIsNotExtended(t *testing.T) {

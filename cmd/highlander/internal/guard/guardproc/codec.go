@@ -16,8 +16,8 @@ func Send(w io.Writer, m Message) error {
 	return err
 }
 
-// Receiver reads messages. Short ones allocate nothing: deadlines come ten times a second, and
-// their garbage would grow each guard by 4 MB.
+// Receiver reads messages. Short ones allocate nothing: deadlines come up to ten times a second,
+// and their garbage would grow each guard by 4 MB.
 type Receiver struct {
 	buffer []byte // the start of a message that is not complete yet
 }

@@ -21,7 +21,8 @@ type guard struct {
 	mainThread func(func()) // calls a function on the main thread
 	session    Session
 	inherited  []int       // the numbers that commands expect for the inherited descriptors
-	timer      *time.Timer // when to check again
+	bootTimer  bootTimer   // when to check again
+	pollTimer  *time.Timer // takes the place of a bootTimer that cannot be set
 
 	tree     *tree // the command and all it forked; nil if nothing is left
 	cgroup   Cgroup
@@ -40,7 +41,8 @@ func (g *guard) serve(readable <-chan struct{}, children <-chan os.Signal) {
 		select {
 		case <-readable:
 		case <-children:
-		case <-g.timer.C:
+		case <-g.bootTimer.fired:
+		case <-g.pollTimer.C:
 		}
 		g.step()
 	}
@@ -176,14 +178,22 @@ func (g *guard) check() {
 	if g.deadline.Passed() { // highlander is frozen: it has neither renewed the lease nor ended the command
 		g.expired, g.killAt = true, g.deadline
 	}
-	again := time.Duration(min(g.killAt, g.deadline) - now())
-	if again <= 0 {
+	next := min(g.killAt, g.deadline)
+	if next.Passed() {
 		g.tree.kill()
-		again = CheckInterval
+		next = now() + Instant(CheckInterval)
 	} else if died && g.killAt != never && !g.waitsForMain() {
 		g.tree.stopOrphans(g.stopSignal())
 	}
-	g.timer.Reset(min(again, CheckInterval))
+	g.wakeAt(next)
+}
+
+// wakeAt makes the guard take a step at the given instant at the latest. Without a boot timer the
+// guard has to poll its clock, since Go's timers stand still while the machine is suspended.
+func (g *guard) wakeAt(at Instant) {
+	if !g.bootTimer.set(at) {
+		g.pollTimer.Reset(min(time.Duration(at-now()), CheckInterval))
+	}
 }
 
 // signalMain sends sig to the main process, unless that was reaped.

@@ -4,14 +4,18 @@ package guardproc
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"math/rand"
+	"os"
 	"reflect"
 	"runtime"
 	"syscall"
 	"testing"
 	"testing/quick"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 // Most tests of the guard are in package guard, with real processes.
@@ -23,7 +27,8 @@ func guardWithCommand(t *testing.T, deadline, next Instant) *guard {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &guard{reports: io.Discard, timer: time.NewTimer(CheckInterval), tree: tree, deadline: deadline, killAt: never}
+	g := &guard{reports: io.Discard, bootTimer: newBootTimer(), pollTimer: time.NewTimer(time.Hour), tree: tree, deadline: deadline, killAt: never}
+	g.pollTimer.Stop()
 	t.Cleanup(func() {
 		for g.killAt = now(); g.tree != nil; runtime.Gosched() {
 			g.check()
@@ -54,6 +59,34 @@ func TestWatchingACommandMakesNoGarbage(t *testing.T) {
 	g := guardWithCommand(t, never-1, never)
 	if allocations := testing.AllocsPerRun(100, g.step); allocations > 0 || g.deadline != never {
 		t.Errorf("%v allocations for each deadline, which is now %v", allocations, g.deadline)
+	}
+}
+
+func TestGuardSleepsUntilItsDeadline(t *testing.T) {
+	g := guardWithCommand(t, never, now()+Instant(time.Hour))
+	g.step()
+	if g.pollTimer.Stop() {
+		t.Error("the guard polls")
+	}
+
+	// A test cannot suspend the machine, so it checks that the timer is absolute and on the boot clock.
+	info, err := os.ReadFile(fmt.Sprint("/proc/self/fdinfo/", g.bootTimer.fd))
+	suite.Must(t, err)
+	for _, want := range []string{"clockid: 7\n", "settime flags: 01\n", "it_value: (3"} {
+		if !bytes.Contains(info, []byte(want)) {
+			t.Errorf("the timer lacks %q:\n%s", want, info)
+		}
+	}
+}
+
+func TestGuardWithoutABootTimerPolls(t *testing.T) {
+	g := guardWithCommand(t, never, never)
+	g.bootTimer = bootTimer{}
+	g.step()
+	select {
+	case <-g.pollTimer.C:
+	case <-time.After(suite.Timeout):
+		t.Error("the guard would sleep beyond its deadline after a suspension")
 	}
 }
 

@@ -33,8 +33,8 @@ const (
 	fdInherited = 6 // the first descriptor that commands inherit; the others follow
 )
 
-// CheckInterval is how often highlander sends the deadline, and how often the guard reads its
-// clock at least: timers stand still while the machine sleeps, the deadline does not.
+// CheckInterval is how often highlander checks whether a deadline has moved, and how often the
+// guard checks what no event tells it, such as whether it has to repeat a kill.
 const CheckInterval = 100 * time.Millisecond
 
 func init() {
@@ -85,7 +85,8 @@ func Serve() Session {
 		read:       func(b []byte) (int, error) { return syscall.Read(fdOrders, b) },
 		reports:    os.NewFile(fdReports, "reports"),
 		mainThread: func(f func()) { calls <- f; <-returned },
-		timer:      time.NewTimer(CheckInterval),
+		bootTimer:  newBootTimer(),
+		pollTimer:  time.NewTimer(CheckInterval),
 	}
 	g.report(Message{Kind: MsgReady})
 	go func() {
@@ -112,11 +113,11 @@ func Serve() Session {
 	return g.session
 }
 
-// watchReadable makes a pipe non-blocking. For the rest of the process's life, the channel receives
-// a value when new data or the end has arrived.
+// watchReadable makes a descriptor non-blocking. For the rest of the process's life, the channel
+// receives a value when new data or the end has arrived.
 func watchReadable(fd int) <-chan struct{} {
 	_ = syscall.SetNonblock(fd, true)
-	pipe, _ := os.NewFile(uintptr(fd), "orders").SyscallConn() // it fails only for a nil file
+	file, _ := os.NewFile(uintptr(fd), "watched").SyscallConn() // it fails only for a nil file
 	readable := make(chan struct{}, 1)
 	notify := func(uintptr) (done bool) {
 		select {
@@ -126,7 +127,7 @@ func watchReadable(fd int) <-chan struct{} {
 		return false
 	}
 	go func() {
-		for pipe.Read(notify) != nil { // it returns only if the runtime cannot wait for the pipe
+		for file.Read(notify) != nil { // it returns only if the runtime cannot wait for the descriptor
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()

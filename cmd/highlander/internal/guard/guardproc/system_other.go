@@ -16,3 +16,9 @@ func now() Instant {
 func BecomeSubreaper() error { return nil }
 
 func unblockSignals() {}
+
+// bootTimer cannot be set, and never fires: only Linux has timers on the boot clock.
+type bootTimer struct{ fired <-chan struct{} }
+
+func newBootTimer() bootTimer      { return bootTimer{} }
+func (bootTimer) set(Instant) bool { return false }
