@@ -117,8 +117,7 @@ func unregister(pid int) {
 
 // send sends a message to the guard. A guard that does not read is frozen: send kills it.
 func (p *guardProcess) send(m guardproc.Message) {
-	_ = p.pipe.SetWriteDeadline(time.Now().Add(time.Second))
-	if guardproc.Send(p.pipe, m) != nil {
+	if guardproc.Send(orderWriter{p.pipe}, m) != nil {
 		p.kill()
 	}
 }
