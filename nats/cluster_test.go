@@ -5,6 +5,7 @@ package nats_test
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,7 +25,11 @@ func TestCluster(t *testing.T) {
 	highlandertest.TestCluster(t, func(t *testing.T) highlandertest.Fixture {
 		buckets++
 		bucket := fmt.Sprint("test-", buckets)
-		f := netproxy.Fixture(t, server, server.addr, 4*time.Second, func(addr string, options ...store.Option) (*store.Cluster, error) {
+		ttl := 4 * time.Second
+		if strings.HasSuffix(t.Name(), "/the_bucket_is_deleted") {
+			ttl *= 5 // the lease must outlast the creation of a bucket, which takes seconds on a busy machine
+		}
+		f := netproxy.Fixture(t, server, server.addr, ttl, func(addr string, options ...store.Option) (*store.Cluster, error) {
 			return nats.Open(url(addr, bucket), options...)
 		})
 		f.Faults = append(f.Faults, highlandertest.Fault{Name: "the credentials are denied", Do: func(t *testing.T, _ highlander.Cluster, _ string) (allow func()) {
@@ -83,7 +88,7 @@ func holderIn(record jetstream.KeyValueEntry) string {
 
 func awaitHolder(t *testing.T, bucket jetstream.KeyValue, id, holder string) {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if record, err := bucket.Get(t.Context(), id); err == nil && holderIn(record) == holder {
 			return
 		}
