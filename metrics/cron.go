@@ -119,16 +119,9 @@ func collectJob(job jobStatus, metrics chan<- prometheus.Metric) {
 		has[problem.Kind] = true
 	}
 	gauge("clock_ahead", oneIf(has[digest.ClockAhead]), "1 if the job's last tick is more than a minute in the future, else 0.")
-
-	// Alerts take a time in the past for a problem, so skipped ticks count only once the run hangs.
-	due := status.Next
-	if has[digest.RunHangs] {
-		due = status.Due()
+	if due := status.Due(); !due.IsZero() {
+		gauge("due_timestamp_seconds", float64(due.Unix()), "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused.")
 	}
-	if !due.IsZero() {
-		gauge("due_timestamp_seconds", float64(due.Unix()), "The next tick, or the first one that was skipped for a run that hangs; absent while the job is paused.")
-	}
-
 	if run, ok := status.LastRun(); ok {
 		gauge("last_run_failed", oneIf(has[digest.RunFailed]), "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.")
 		gauge("last_run_duration_seconds", run.Duration.Seconds(), "How long the last run took.")

@@ -17,7 +17,7 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.id }} should have started more than five minutes ago"
-          description: "No node can serve it, or its run hangs. See `highlander cron list`."
+          description: "No node can serve it, or its last run is still going. See `highlander cron list`."
 
       - alert: HighlanderJobClockAhead
         expr: min by (id) (highlander_cron_clock_ahead) == 1

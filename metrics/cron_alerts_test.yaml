@@ -44,7 +44,7 @@ tests:
           - exp_labels: {id: stuck}
             exp_annotations:
               summary: "stuck should have started more than five minutes ago"
-              description: "No node can serve it, or its run hangs. See `highlander cron list`."
+              description: "No node can serve it, or its last run is still going. See `highlander cron list`."
 
   - name: the last tick is in the future
     interval: 1m

@@ -72,8 +72,7 @@ func TestJobMetricsAgreeWithStatus(t *testing.T) {
 		metric string
 		want   int64
 	}{
-		"a run outlasts two ticks":     {0, skipping(2), "due_timestamp_seconds", at(10).Unix()},
-		"a run hangs":                  {0, skipping(3), "due_timestamp_seconds", at(-30).Unix()},
+		"a skipped tick is still due":  {0, skipping(2), "due_timestamp_seconds", at(-30).Unix()},
 		"the clocks differ a little":   {30 * time.Second, `"results":[]`, "clock_ahead", 0},
 		"a clock was far ahead":        {time.Hour, `"results":[]`, "clock_ahead", 1},
 		"a failure beside a bad clock": {time.Hour, `"results":[` + entry(-1, `"o":"failed","a":1`) + `]`, "last_run_failed", 1},
