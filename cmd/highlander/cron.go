@@ -4,14 +4,11 @@ import (
 	"errors"
 	"log/slog"
 	"runtime"
-	"slices"
 	_ "time/tzdata" // many container images have no zone data
 
 	"github.com/spf13/cobra"
 
-	"highlander/cmd/highlander/internal/host"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/internal/jobset"
 )
 
 func newCronCommand() *cobra.Command {
@@ -53,7 +50,7 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 			return err
 		}
 		return flags.withNode(cmd, func(cfg node.Config) error {
-			flags.logJobs(cfg.Log, flags.jobs, flags.warnings)
+			flags.logJobs(cfg.Log)
 
 			n := &cronNode{flags: flags, cluster: cfg.Cluster, log: cfg.Log}
 			if flags.file != "" {
@@ -68,34 +65,13 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 	return cmd
 }
 
-// crontabName returns the name of the crontab, or "" if it has none or there is no crontab.
-func (f *cronFlags) crontabName() string {
-	if f.file == "" {
-		return ""
+// logJobs logs the warnings about the crontab or the schedule.
+func (f *cronFlags) logJobs(log *slog.Logger) {
+	if f.tab != nil {
+		f.tab.LogJobs(log, f.jobs, f.warnings)
+		return
 	}
-	return f.id
-}
-
-// logJobs logs the ids that were derived, and what may not work as the author of the jobs expects.
-func (f *cronFlags) logJobs(log *slog.Logger, jobs []cronJob, warnings []string) {
-	for _, warning := range warnings {
-		if f.file == "" {
-			log.Warn("check the schedule", "warning", warning)
-		} else {
-			log.Warn("check the crontab", "file", f.file, "warning", warning)
-		}
-	}
-
-	if host.CronReads(f.file) {
-		log.Warn("this host's cron daemon runs the crontab, too; move the file elsewhere, or its jobs run more than once", "file", f.file)
-	}
-	if f.file != "" && f.id == "" && slices.ContainsFunc(jobs, func(job cronJob) bool { return !job.namedID }) {
-		log.Warn("the crontab has no name, and ids are derived from its commands: an edited line runs twice during a rollout; name the crontab with --id", "file", f.file)
-	}
-
-	for _, job := range jobs {
-		if job.line > 0 && !job.namedID {
-			log.Info("the crontab has a job", "id", jobset.JobID(f.id, job.ID), "file", f.file, "line", job.line)
-		}
+	for _, warning := range f.warnings {
+		log.Warn("check the schedule", "warning", warning)
 	}
 }

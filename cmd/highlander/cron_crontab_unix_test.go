@@ -18,6 +18,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/guard"
 )
 
@@ -103,21 +104,21 @@ func TestEachBadLineOfACrontabIsPrinted(t *testing.T) {
 }
 
 func TestFlagsInACommentApplyToOneJob(t *testing.T) {
-	const crontab = `# highlander: --overlap=false --timeout 10m --max-late=1m --retry-delay 3s --rerun
+	const text = `# highlander: --overlap=false --timeout 10m --max-late=1m --retry-delay 3s --rerun
 # highlander: --drain 0 --shutdown 7s --stop-signal INT --raw-output
 # id: a
 @daily true
 @daily false
 `
-	flags, err := parseCronFlags(t, crontab, "--overlap", "--timeout", "1h", "--retries", "2")
+	flags, err := parseCronFlags(t, text, "--overlap", "--timeout", "1h", "--retries", "2")
 	must(t, err)
-	again, _, err := flags.parseCrontab([]byte(crontab))
+	again, _, err := flags.tab.Parse([]byte(text))
 	must(t, err)
 
-	for _, jobs := range [][]cronJob{flags.jobs, again} {
+	for _, jobs := range [][]crontab.Job{flags.jobs, again} {
 		for i, want := range []string{"false 10m0s 1m0s 2 3s true -1ns 7s interrupt true true", "true 1h0m0s 0s 2 10s false 20s 5s terminated false false"} {
 			j := jobs[i]
-			got := fmt.Sprintln(j.Overlap, j.Timeout, j.MaxLate, j.Retries, j.RetryDelay, j.Rerun, j.Drain, j.command.Shutdown, j.command.StopSignal, j.rawOutput, j.namedID)
+			got := fmt.Sprintln(j.Overlap, j.Timeout, j.MaxLate, j.Retries, j.RetryDelay, j.Rerun, j.Drain, j.Command.Shutdown, j.Command.StopSignal, j.RawOutput, j.NamedID)
 			if got != want+"\n" {
 				t.Errorf("job %d has %swant %s", i, got, want)
 			}
@@ -176,8 +177,8 @@ func TestJobOfAnotherUserInheritsNoSecrets(t *testing.T) {
 		t.Setenv(name, "x")
 	}
 	for uid, want := range map[int]string{os.Geteuid(): "HIGHLANDER_CLUSTER PGPASSWORD LC_TIME OWN", os.Geteuid() + 1: "LC_TIME OWN"} {
-		job := cronJob{env: []string{"OWN=x"}, command: guard.Command{User: &guard.User{UID: uint32(uid)}}}
-		env := job.environ(highlander.LeaseInfo{}, time.Now())
+		job := crontab.Job{Env: []string{"OWN=x"}, Command: guard.Command{User: &guard.User{UID: uint32(uid)}}}
+		env := jobEnviron(job, highlander.LeaseInfo{}, time.Now())
 		got := slices.DeleteFunc([]string{"HIGHLANDER_CLUSTER", "PGPASSWORD", "LC_TIME", "OWN"}, func(name string) bool { return !slices.Contains(env, name+"=x") })
 		if strings.Join(got, " ") != want {
 			t.Errorf("a job of uid %d has %q, want %s", uid, got, want)

@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"os/exec"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cron"
-	"highlander/internal/cronline"
 )
 
 // cronFlags is the command line of "highlander cron". It does not change after parse.
@@ -21,7 +19,6 @@ type cronFlags struct {
 
 	schedule string
 	file     string
-	system   *bool // whether the crontab has a user column; nil without --system
 	jobFlags
 
 	// checkOnly is set by "cron next", which may run on another host than the jobs. What this host
@@ -29,24 +26,11 @@ type cronFlags struct {
 	checkOnly bool
 
 	// Set by parse.
-	onFailure []string // nil without the flag
-	crontab   []byte   // the content of file
-	jobs      []cronJob
+	onFailure []string      // nil without the flag
+	tab       *crontab.File // nil without --file
+	content   []byte        // of tab
+	jobs      []crontab.Job
 	warnings  []string // about the crontab or the schedule
-}
-
-// cronJob is a job that runs a command. It lacks Run and Logger.
-type cronJob struct {
-	cron.Job
-	command       guard.Command
-	env           []string // beyond what it inherits
-	rawOutput     bool
-	privateOutput bool
-
-	// Of a line of a crontab.
-	line    int
-	text    string // what follows the schedule
-	namedID bool   // its id comes from an id comment
 }
 
 func addCronFlags(cmd *cobra.Command) *cronFlags {
@@ -130,8 +114,8 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 	job := f.newJob()
 	job.ID = f.id
 	job.Schedule = f.schedule
-	job.command.Path = args[0]
-	job.command.Args = args
+	job.Command.Path = args[0]
+	job.Command.Args = args
 
 	if _, err := cron.Parse(job.Schedule, job.Zone); err != nil {
 		if cmd.ArgsLenAtDash() < 0 && len(strings.Fields(f.schedule)) == 1 {
@@ -143,37 +127,10 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
 
-	f.jobs = []cronJob{job}
-	f.warnings = f.scheduleWarnings(job)
+	f.jobs = []crontab.Job{job}
+	f.warnings = crontab.ScheduleWarnings(job)
 	return nil
 }
-
-// scheduleWarnings returns the warnings about a job that is not in a crontab.
-func (f *cronFlags) scheduleWarnings(job cronJob) (warnings []string) {
-	if hasEnded(job) {
-		warnings = append(warnings, endedWarning)
-	}
-	if !f.zoneGiven && dependsOnZone(job) {
-		warnings = append(warnings, defaultZoneWarnings()...)
-	}
-	return warnings
-}
-
-const endedWarning = "the years of the schedule have passed, so the job will not run again"
-
-// hasEnded reports whether the valid schedule of a job has had its last tick.
-func hasEnded(job cronJob) bool {
-	schedule, err := cron.Parse(job.Schedule, job.Zone)
-	return err == nil && !cronline.KindOf(schedule).RunsAtTakeOver && schedule.Next(time.Now()).IsZero()
-}
-
-// kindOf returns the kind of the valid schedule of a job.
-func kindOf(job cronJob) cronline.Kind {
-	schedule, _ := cron.Parse(job.Schedule, job.Zone) // the caller has checked it
-	return cronline.KindOf(schedule)
-}
-
-func dependsOnZone(job cronJob) bool { return !kindOf(job).IgnoresZone }
 
 // parseFile reads the crontab for the first time.
 func (f *cronFlags) parseFile(cmd *cobra.Command) error {
@@ -182,17 +139,18 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 			return err
 		}
 	}
+	f.tab = &crontab.File{Path: f.file, Name: f.id, Zone: f.zone, CheckOnly: f.checkOnly, NewJob: f.newLineJob}
 	if system, err := cmd.Flags().GetBool("system"); err == nil && cmd.Flags().Changed("system") {
-		f.system = &system
+		f.tab.System = &system
 	}
 
-	data, err := f.readCrontab()
+	data, err := f.tab.Read()
 	if err != nil {
 		return cli.UsageErrorf("--file: %w", err)
 	}
-	f.crontab = data
-	if f.jobs, f.warnings, err = f.parseCrontab(data); err != nil {
-		return cli.UsageErrors(splitErrors(err))
+	f.content = data
+	if f.jobs, f.warnings, err = f.tab.Parse(data); err != nil {
+		return cli.UsageErrors(crontab.SplitErrors(err))
 	}
 	return nil
 }

@@ -14,7 +14,9 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/host"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 )
@@ -99,6 +101,16 @@ func (f *jobFlags) checkValues(set *pflag.FlagSet) error {
 	return nil
 }
 
+// newLineJob returns the job for a line of a crontab. It is a [crontab.File.NewJob].
+func (f *jobFlags) newLineJob(zone *time.Location, words []string) (crontab.Job, error) {
+	line := *f
+	line.zone = zone
+	if err := line.override(words); err != nil {
+		return crontab.Job{}, err
+	}
+	return line.newJob(), nil
+}
+
 // override sets the flags that the comments above a job have.
 func (f *jobFlags) override(words []string) error {
 	set := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -135,9 +147,9 @@ func flagNames(set *pflag.FlagSet) string {
 }
 
 // newJob returns a job that lacks its id, its schedule and its program.
-func (f *jobFlags) newJob() cronJob {
+func (f *jobFlags) newJob() crontab.Job {
 	dir, _ := os.Getwd() // after an error, the command inherits the directory
-	return cronJob{
+	return crontab.Job{
 		Job: cron.Job{
 			Zone:       f.zone,
 			Overlap:    f.overlap,
@@ -149,8 +161,22 @@ func (f *jobFlags) newJob() cronJob {
 			RetryDelay: f.retryDelay,
 			Rerun:      f.rerun,
 		},
-		command:       guard.Command{Dir: dir, StopSignal: f.stopSignal, Shutdown: f.shutdown},
-		rawOutput:     f.rawOutput,
-		privateOutput: f.private,
+		ZoneGiven:     f.zoneGiven,
+		Command:       guard.Command{Dir: dir, StopSignal: f.stopSignal, Shutdown: f.shutdown},
+		RawOutput:     f.rawOutput,
+		PrivateOutput: f.private,
 	}
+}
+
+// parseZone reads the value of --zone. Its errors are usage errors.
+func parseZone(name string) (zone *time.Location, err error) {
+	if name = strings.TrimSpace(name); strings.EqualFold(name, "local") {
+		zone, err = host.Zone()
+	} else {
+		zone, err = cron.LoadZone(name)
+	}
+	if err != nil {
+		return nil, cli.UsageErrorf("--zone: %w", err)
+	}
+	return zone, nil
 }

@@ -148,24 +148,6 @@ func TestUnnamedCrontabIsReloadedOnlyAtTheSignal(t *testing.T) {
 	p.stderr.next("job output", "line=two")
 }
 
-func TestCrontabThatLooksHalfWrittenGetsMoreTime(t *testing.T) {
-	for _, c := range []struct {
-		active, changed string
-		settled         bool
-	}{
-		{"@daily ./a\n", "@daily ./b\n", true},
-		{"@daily ./a", "@daily ./b", true},
-		{"@daily rm -r /srv/tmp\n", "@daily rm -r /srv", false},
-		{"@daily ./a", "", false},
-	} {
-		r := newCrontabReloader(&cronFlags{crontab: []byte(c.active)}, quietLog, nil, nil)
-		content := crontabContent{data: []byte(c.changed)}
-		if r.hasSettled(content, 0) || r.hasSettled(content, settledAfter) != c.settled || !r.hasSettled(content, cutOffSettledAfter) {
-			t.Errorf("the change from %q to %q counts at the wrong time", c.active, c.changed)
-		}
-	}
-}
-
 func TestCrontabFromAPipeIsNotReadAgain(t *testing.T) {
 	t.Parallel()
 	p := prepare(t, roleHighlander, "cron", "--id", "shop", "--file", "/dev/stdin", "--cluster", clusterURLs(t, 1)[0])

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cron"
 	"highlander/internal/jobset"
 )
@@ -58,7 +58,7 @@ flags in a crontab's comments may depend on them.`,
 		flags.printNotes(cmd.ErrOrStderr())
 		for _, job := range flags.jobs {
 			job.ID = jobset.JobID(flags.id, job.ID)
-			if err := printTicks(cmd.OutOrStdout(), job, after, *count); err != nil {
+			if err := crontab.PrintTicks(cmd.OutOrStdout(), job, after, *count); err != nil {
 				return err
 			}
 		}
@@ -90,14 +90,14 @@ func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
 	if _, err := cron.Parse(job.Schedule, job.Zone); err != nil {
 		return cli.UsageErrorf("%w", err)
 	}
-	f.jobs, f.warnings = []cronJob{job}, f.scheduleWarnings(job)
+	f.jobs, f.warnings = []crontab.Job{job}, crontab.ScheduleWarnings(job)
 	return nil
 }
 
 // printNotes prints the warnings, and explains @reboot.
 func (f *cronFlags) printNotes(w io.Writer) {
 	notes := slices.Clip(f.warnings)
-	if slices.ContainsFunc(f.jobs, func(job cronJob) bool { return kindOf(job).RunsAtTakeOver }) {
+	if slices.ContainsFunc(f.jobs, func(job crontab.Job) bool { return crontab.KindOf(job).RunsAtTakeOver }) {
 		notes = append(notes, "@reboot has no ticks: such a job runs on one node, whenever that node takes it over")
 	}
 	for _, note := range notes {
@@ -106,28 +106,4 @@ func (f *cronFlags) printNotes(w io.Writer) {
 		}
 		_, _ = fmt.Fprintln(w, "highlander:", oneLine(note))
 	}
-}
-
-// printTicks prints the next ticks of a job, each with the job's id if it has one.
-func printTicks(w io.Writer, job cronJob, after time.Time, count int) error {
-	if kindOf(job).RunsAtTakeOver {
-		_, err := fmt.Fprintln(w, strings.TrimSpace("@reboot "+job.ID))
-		return err
-	}
-	schedule, err := cron.Parse(job.Schedule, job.Zone)
-	if err != nil {
-		return err
-	}
-
-	const lastYear = 9999 // of RFC 3339
-	out := bufio.NewWriter(w)
-	for range count {
-		if after = schedule.Next(after); after.IsZero() || after.Year() > lastYear {
-			break
-		}
-		if _, err := fmt.Fprintln(out, strings.TrimSpace(after.Format(time.RFC3339)+" "+job.ID)); err != nil {
-			return err
-		}
-	}
-	return out.Flush()
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/pool"
@@ -105,18 +108,20 @@ func (n *cronNode) serve(ctx context.Context) error {
 	defer alarm.Close()
 	ctx = alarm.Watch(ctx)
 
-	reloader := newCrontabReloader(n.flags, n.log, func(jobs []cronJob) {
-		n.update(jobs)
-		n.report(false)
-	}, func(err error) { n.set.SetReloadError(err) })
+	var name string
+	var reloader *crontab.Reloader
+	if tab := n.flags.tab; tab != nil {
+		name = tab.Name
+		reloader = crontab.NewReloader(tab, n.flags.content, n.log, n.reload, func(err error) { n.set.SetReloadError(err) })
+	}
 	n.set = jobset.New(cluster, jobset.Config{
-		Name:    n.flags.crontabName(),
+		Name:    name,
 		Logger:  n.log,
 		Options: n.flags.placement.options,
 		OnChange: func(singletons []*highlander.Singleton, jobs []*cron.Scheduler) {
 			own := []prometheus.Collector{metrics.Of(singletons...), metrics.OfJobs(cluster, jobs...)}
-			if n.flags.file != "" {
-				own = append(own, reloader.failed)
+			if reloader != nil {
+				own = append(own, reloader.Metric())
 			}
 			n.node.SetPages(ui.HealthOfAll(singletons...), own...)
 		},
@@ -128,19 +133,25 @@ func (n *cronNode) serve(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	helpers.Go(func() { n.reportReady(ctx, cluster) })
-	if n.flags.file != "" {
-		helpers.Go(func() { reloader.run(ctx, n.reloads) })
+	if reloader != nil {
+		helpers.Go(func() { reloader.Run(ctx, n.reloads) })
 	}
 	return n.set.Serve(ctx)
 }
 
+// reload replaces the jobs, and tells systemd their number.
+func (n *cronNode) reload(jobs []crontab.Job) {
+	n.update(jobs)
+	n.report(false)
+}
+
 // update replaces the jobs. Calls must not overlap.
-func (n *cronNode) update(jobs []cronJob) {
+func (n *cronNode) update(jobs []crontab.Job) {
 	lines := make([]jobset.Job, len(jobs))
 	for i, job := range jobs {
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
-		lines[i] = jobset.Job{Job: job.Job, Command: job.text, Env: job.env}
-		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.command.Shutdown)))
+		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env}
+		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.Command.Shutdown)))
 	}
 	n.jobCount.Store(int64(len(jobs)))
 	n.set.Update(lines)
@@ -161,13 +172,13 @@ func (n *cronNode) report(ready bool) {
 }
 
 // runCommand runs the command of a job once. It is a cron.Job.Run.
-func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
+func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 	lease, _ := highlander.FromContext(ctx)
-	command := job.command
-	command.Env = job.environ(lease, cron.TickOf(ctx))
+	command := job.Command
+	command.Env = jobEnviron(job, lease, cron.TickOf(ctx))
 
 	var tail *pool.Tail
-	if !job.privateOutput {
+	if !job.PrivateOutput {
 		tail = new(pool.Tail)
 	}
 	withOutput := func(err error) error {
@@ -181,7 +192,7 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 	exit, err := n.guards.Run(ctx, pool.Request{
 		ID:        lease.ID,
 		Command:   command,
-		RawOutput: job.rawOutput,
+		RawOutput: job.RawOutput,
 		Tail:      tail,
 		Deadline: func() time.Time {
 			if n.kill.Err() != nil {
@@ -207,4 +218,19 @@ func (n *cronNode) runCommand(ctx context.Context, job cronJob) error {
 		err = fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
 	}
 	return withOutput(err)
+}
+
+// jobEnviron returns the environment of one run of a job.
+//
+// A job of another user inherits only variables that are known to be harmless: the credentials of
+// the cluster can be in many, such as HIGHLANDER_CLUSTER and PGPASSWORD.
+func jobEnviron(j crontab.Job, lease highlander.LeaseInfo, tick time.Time) []string {
+	inherited := os.Environ()
+	if user := j.Command.User; user != nil && int(user.UID) != os.Geteuid() {
+		inherited = slices.DeleteFunc(inherited, func(variable string) bool {
+			name, _, _ := strings.Cut(variable, "=")
+			return !slices.Contains([]string{"PATH", "TZ", "LANG", "LANGUAGE"}, name) && !strings.HasPrefix(name, "LC_")
+		})
+	}
+	return node.EnvironFrom(inherited, lease, append(slices.Clip(j.Env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
 }

@@ -1,0 +1,207 @@
+// Package crontab loads a crontab file for "highlander cron", checks its jobs against this host, and
+// reloads it. Package cron parses the syntax.
+package crontab
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/host"
+	"highlander/cron"
+	"highlander/internal/jobset"
+)
+
+const (
+	defaultShell = "/bin/sh"
+
+	// maxSize keeps a wrong file, such as /dev/zero, from being read for ever.
+	maxSize = 1 << 20
+)
+
+// File is a crontab file, and how to make jobs of its lines.
+type File struct {
+	Path   string
+	Name   string         // of the crontab; empty if it has none
+	Zone   *time.Location // until a CRON_TZ line
+	System *bool          // whether it has a user column; if nil, its path and text decide
+
+	// CheckOnly makes what this host lacks a warning, as the jobs may run on another host.
+	CheckOnly bool
+
+	// NewJob returns a job that lacks its id, its schedule and its program. The flags are those of
+	// the comments above its line, and may override zone.
+	NewJob func(zone *time.Location, flags []string) (Job, error)
+}
+
+// Read returns the content of the file.
+func (f *File) Read() ([]byte, error) {
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+
+	data, err := io.ReadAll(io.LimitReader(file, maxSize+1))
+	if len(data) > maxSize {
+		return nil, fmt.Errorf("%s is too large; at most %d bytes are allowed", f.Path, maxSize)
+	}
+	return data, err
+}
+
+// Parse returns the jobs of a crontab, whose ids lack its name. The error joins one error
+// for each bad line, which begins with the name of the file.
+func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
+	path, _ := filepath.Abs(f.Path) // without a path, the text decides
+	tab, err := cron.CrontabFile{Zone: f.Zone, System: f.System, Path: filepath.ToSlash(path)}.Parse(data)
+	b := &jobBuilder{file: f, warnings: tab.Warnings, errs: SplitErrors(err)}
+	for _, entry := range tab.Entries {
+		job, err := b.build(entry)
+		if err != nil {
+			b.errs = append(b.errs, fmt.Errorf("line %d: %w", entry.Line, err))
+		}
+		jobs = append(jobs, job)
+	}
+
+	if len(b.errs) > 0 {
+		slices.SortStableFunc(b.errs, func(a, b error) int { return lineOf(a.Error()) - lineOf(b.Error()) })
+		for i, err := range b.errs {
+			b.errs[i] = fmt.Errorf("%s: %w", f.Path, err)
+		}
+		return nil, nil, errors.Join(b.errs...)
+	}
+
+	if f.Name != "" && len(jobs) > jobset.MaxNamedJobs {
+		return nil, nil, fmt.Errorf("%s: it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", f.Path, len(jobs), jobset.MaxNamedJobs)
+	}
+
+	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
+	if b.usesDefaultZone {
+		b.warnings = append(b.warnings, defaultZoneWarnings()...)
+	}
+	if len(jobs) == 0 {
+		b.warnings = append(b.warnings, "it has no job; highlander cron waits for a reload")
+	}
+	return jobs, b.warnings, nil
+}
+
+// LogJobs logs the ids that were derived, and what may not work as the author of the jobs expects.
+func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
+	for _, warning := range warnings {
+		log.Warn("check the crontab", "file", f.Path, "warning", warning)
+	}
+
+	if host.CronReads(f.Path) {
+		log.Warn("this host's cron daemon runs the crontab, too; move the file elsewhere, or its jobs run more than once", "file", f.Path)
+	}
+	if f.Name == "" && slices.ContainsFunc(jobs, func(job Job) bool { return !job.NamedID }) {
+		log.Warn("the crontab has no name, and ids are derived from its commands: an edited line runs twice during a rollout; name the crontab with --id", "file", f.Path)
+	}
+
+	for _, job := range jobs {
+		if !job.NamedID {
+			log.Info("the crontab has a job", "id", jobset.JobID(f.Name, job.ID), "file", f.Path, "line", job.Line)
+		}
+	}
+}
+
+// SplitErrors is the inverse of [errors.Join].
+func SplitErrors(err error) []error {
+	var joined interface{ Unwrap() []error }
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &joined):
+		return slices.Clone(joined.Unwrap())
+	}
+	return []error{err}
+}
+
+// firstError returns the first of joined errors, with the number of the others.
+func firstError(err error) error {
+	if all := SplitErrors(err); len(all) > 1 {
+		return fmt.Errorf("%w (and %d more)", all[0], len(all)-1)
+	}
+	return err
+}
+
+// lineOf returns the N of a message that begins with "line N: ".
+func lineOf(message string) (line int) {
+	_, _ = fmt.Sscanf(message, "line %d:", &line)
+	return line
+}
+
+// jobBuilder turns the entries of one crontab into jobs for this host.
+type jobBuilder struct {
+	file *File
+
+	errs            []error
+	warnings        []string
+	usesDefaultZone bool
+}
+
+func (b *jobBuilder) warn(entry cron.Entry, warning string) {
+	b.warnings = append(b.warnings, fmt.Sprintf("line %d: %s", entry.Line, warning))
+}
+
+func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
+	job, err := b.file.NewJob(entry.Zone, entry.Flags)
+	if err != nil {
+		return Job{}, fmt.Errorf("the flags above it: %w", err)
+	}
+	if name := b.file.Name; name != "" {
+		if err := highlander.ValidateID(jobset.JobID(name, entry.ID)); err != nil {
+			return Job{}, fmt.Errorf("id comment, with the name of the crontab: %w", err)
+		}
+	}
+
+	job.ID, job.NamedID, job.Schedule = entry.ID, entry.NamedID, entry.Schedule
+	job.Line, job.Text = entry.Line, strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
+	if !job.ZoneGiven && entry.Getenv("CRON_TZ") == "" && dependsOnZone(job) {
+		b.usesDefaultZone = true
+	}
+	if hasEnded(job) {
+		b.warn(entry, endedWarning)
+	}
+
+	if err := cmp.Or(job.setCommand(entry), job.setUser(entry), b.checkProgram(entry)); err != nil {
+		if !b.file.CheckOnly {
+			return Job{}, err
+		}
+		b.warn(entry, "highlander cron would not start here: "+err.Error())
+	}
+	return job, nil
+}
+
+// checkProgram warns of a program that is not installed. It refuses one that is evidently a user
+// column which the text of the file did not reveal, as no run could succeed.
+func (b *jobBuilder) checkProgram(entry cron.Entry) error {
+	program, missing := host.MissingProgram(entry.Command, cmp.Or(entry.Getenv("PATH"), os.Getenv("PATH")))
+	if !missing {
+		return nil
+	}
+
+	warning := fmt.Sprintf("%.80q is not installed here, or is not executable", program)
+	if b.file.System == nil && entry.User == "" && mayBeUserColumn(entry.Command, program) {
+		if _, err := host.LookupUser(program); err == nil {
+			return fmt.Errorf("%.40q is a user here, and not a program; say whether the file has a user column with --system or --system=false", program)
+		}
+		warning += "; if it is a user column, give --system"
+	}
+	b.warn(entry, warning)
+	return nil
+}
+
+// mayBeUserColumn reports whether word is the first of several in command, and is no path.
+func mayBeUserColumn(command, word string) bool {
+	words := strings.Fields(command)
+	return len(words) > 1 && words[0] == word && !strings.Contains(word, "/") && !strings.ContainsAny(words[1][:1], "-<>|&;")
+}

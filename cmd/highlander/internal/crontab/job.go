@@ -1,0 +1,139 @@
+package crontab
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/host"
+	"highlander/cron"
+	"highlander/internal/cronline"
+)
+
+// Job is a job that runs a command. It lacks Run and Logger.
+type Job struct {
+	cron.Job
+	ZoneGiven bool // a flag has set Zone
+
+	Command       guard.Command
+	Env           []string // beyond what it inherits
+	RawOutput     bool
+	PrivateOutput bool
+
+	// These are set for a line of a crontab.
+	Line    int
+	Text    string // what follows the schedule
+	NamedID bool   // its id comes from an id comment
+}
+
+// setCommand has the job run the command of an entry in its shell.
+func (j *Job) setCommand(entry cron.Entry) error {
+	shell := cmp.Or(entry.Getenv("SHELL"), defaultShell)
+	j.Env = append(slices.Clip(entry.Env), "SHELL="+shell)
+	j.Command.Dir = cmp.Or(entry.Getenv("HOME"), j.Command.Dir)
+	j.Command.Args = []string{shell, "-c", entry.Command}
+	if entry.Input != "" {
+		j.Command.Args = []string{defaultShell, "-c", `printf %s "$3" | "$1" -c "$2"`, "sh", shell, entry.Command, entry.Input}
+	}
+	j.Command.Path = j.Command.Args[0]
+
+	if _, err := exec.LookPath(shell); err != nil {
+		return fmt.Errorf("its SHELL cannot be run: %w", err)
+	}
+	return nil
+}
+
+// setUser has the job run as the user of an entry, if it has one. Call it after setCommand.
+func (j *Job) setUser(entry cron.Entry) error {
+	if entry.User == "" {
+		return nil
+	}
+	user, err := host.LookupUser(entry.User)
+	if err != nil {
+		return fmt.Errorf("user %.40q: %w; create the user, or give --system=false if the file has no user column", entry.User, err)
+	}
+	if own := os.Geteuid(); own != 0 && own != int(user.UID) {
+		return fmt.Errorf("user %.40q: highlander runs with uid %d, and is neither root nor that user; start it as one of them, or change the user column", entry.User, own)
+	}
+	j.Command.User = &guard.User{UID: user.UID, GID: user.GID, Groups: user.Groups}
+
+	// As in cron, the file may set HOME, but not the name of the user. The last value counts.
+	j.Env = slices.Concat([]string{"HOME=" + user.Home}, j.Env, []string{"USER=" + entry.User, "LOGNAME=" + entry.User})
+	if entry.Getenv("HOME") == "" {
+		j.Command.Dir = user.Home
+	}
+	if info, err := os.Stat(j.Command.Dir); err != nil || !info.IsDir() { // such as /nonexistent
+		j.Command.Dir = "/"
+	}
+	return nil
+}
+
+// ScheduleWarnings returns the warnings about a job that is not in a crontab.
+func ScheduleWarnings(job Job) (warnings []string) {
+	if hasEnded(job) {
+		warnings = append(warnings, endedWarning)
+	}
+	if !job.ZoneGiven && dependsOnZone(job) {
+		warnings = append(warnings, defaultZoneWarnings()...)
+	}
+	return warnings
+}
+
+const endedWarning = "the years of the schedule have passed, so the job will not run again"
+
+// hasEnded reports whether the valid schedule of a job has had its last tick.
+func hasEnded(job Job) bool {
+	schedule, err := cron.Parse(job.Schedule, job.Zone)
+	return err == nil && !cronline.KindOf(schedule).RunsAtTakeOver && schedule.Next(time.Now()).IsZero()
+}
+
+// KindOf returns the kind of the valid schedule of a job.
+func KindOf(job Job) cronline.Kind {
+	schedule, _ := cron.Parse(job.Schedule, job.Zone) // the caller has checked it
+	return cronline.KindOf(schedule)
+}
+
+func dependsOnZone(job Job) bool { return !KindOf(job).IgnoresZone }
+
+// defaultZoneWarnings returns a warning if cron would not use UTC on this host.
+func defaultZoneWarnings() []string {
+	zone, err := host.Zone()
+	switch {
+	case err != nil:
+		return []string{fmt.Sprintf("schedules are in UTC, which may not be the time zone of this host (%v); choose a zone with --zone", err)}
+	case host.IsUTC(zone):
+		return nil
+	}
+	return []string{fmt.Sprintf("schedules are in UTC, but the time zone of this host is %s; give --zone local to follow it as cron does, or --zone UTC", zone)}
+}
+
+// PrintTicks prints the next ticks of a job, each with the job's id if it has one.
+func PrintTicks(w io.Writer, job Job, after time.Time, count int) error {
+	if KindOf(job).RunsAtTakeOver {
+		_, err := fmt.Fprintln(w, strings.TrimSpace("@reboot "+job.ID))
+		return err
+	}
+	schedule, err := cron.Parse(job.Schedule, job.Zone)
+	if err != nil {
+		return err
+	}
+
+	const lastYear = 9999 // of RFC 3339
+	out := bufio.NewWriter(w)
+	for range count {
+		if after = schedule.Next(after); after.IsZero() || after.Year() > lastYear {
+			break
+		}
+		if _, err := fmt.Fprintln(out, strings.TrimSpace(after.Format(time.RFC3339)+" "+job.ID)); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}

@@ -1,0 +1,144 @@
+package crontab
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+const (
+	// readInterval is how often the file is read. Unlike a notification, reading works for any
+	// file system, and for a file that is replaced by a rename or through a link.
+	readInterval = 500 * time.Millisecond
+
+	// A change counts once it has lasted for so many intervals, as the file may be half written. One
+	// that looks so, as during "generate > FILE", gets more time.
+	settledAfter       = 1
+	cutOffSettledAfter = 20
+)
+
+// Reloader follows the crontab file of a node.
+type Reloader struct {
+	file   *File
+	log    *slog.Logger
+	update func([]Job)
+	report func(error) // gets the result of each reload
+	failed prometheus.Gauge
+
+	active  snapshot // what the jobs were made of
+	handled snapshot // the last change that was applied or reported
+}
+
+// snapshot is the result of reading the file once.
+type snapshot struct {
+	data []byte
+	err  error
+}
+
+func (c snapshot) equal(other snapshot) bool {
+	return bytes.Equal(c.data, other.data) && fmt.Sprint(c.err) == fmt.Sprint(other.err)
+}
+
+// NewReloader returns a reloader for a file whose content was data when the running jobs were made.
+// It calls report with the result of each reload, and then update if that has succeeded.
+func NewReloader(file *File, data []byte, log *slog.Logger, update func([]Job), report func(error)) *Reloader {
+	first := snapshot{data: data}
+	failed := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "highlander_cron_reload_failed",
+		Help: "1 if the crontab file of this process was bad or missing at its last reload, else 0.",
+	})
+	return &Reloader{file: file, log: log, update: update, report: report, failed: failed, active: first, handled: first}
+}
+
+// Metric returns the gauge that is 1 while the last reload has failed.
+func (r *Reloader) Metric() prometheus.Collector { return r.failed }
+
+// Run reloads the file at each request, and handles its changes, until ctx ends.
+func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
+	var check <-chan time.Time
+	if !errors.Is(r.read().err, errNotRegular) {
+		check = time.Tick(readInterval)
+	}
+
+	last, unchanged := r.active, 0
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-requests:
+			r.reload(r.read())
+		case <-check:
+			content := r.read()
+			if unchanged++; !content.equal(last) {
+				last, unchanged = content, 0
+			}
+			if r.hasSettled(content, unchanged) && !content.equal(r.handled) {
+				r.handleChange(content)
+			}
+		}
+	}
+}
+
+func (r *Reloader) hasSettled(content snapshot, unchanged int) bool {
+	newline := []byte("\n")
+	lostNewline := bytes.HasSuffix(r.active.data, newline) && !bytes.HasSuffix(content.data, newline)
+	if content.err == nil && (len(content.data) == 0 || lostNewline) {
+		return unchanged >= cutOffSettledAfter
+	}
+	return unchanged >= settledAfter
+}
+
+var errNotRegular = errors.New("it is not a regular file, and cannot be read again")
+
+func (r *Reloader) read() snapshot {
+	if info, err := os.Stat(r.file.Path); err == nil && !info.Mode().IsRegular() { // such as a pipe
+		return snapshot{err: errNotRegular}
+	}
+	data, err := r.file.Read()
+	return snapshot{data: data, err: err}
+}
+
+// handleChange reloads a named crontab. Without a name, replicas that reload at different times
+// would run an edited line twice.
+func (r *Reloader) handleChange(content snapshot) {
+	if r.file.Name != "" {
+		r.reload(content)
+		return
+	}
+
+	r.handled = content
+	if !content.equal(r.active) {
+		r.log.Warn("the crontab has changed, and the old one is still running; send SIGUSR2 to reload it, or name it with --id", "file", r.file.Path)
+	}
+}
+
+// reload replaces the jobs, unless the content is bad.
+func (r *Reloader) reload(content snapshot) {
+	r.handled = content
+	var jobs []Job
+	var warnings []string
+	err := content.err
+	if err == nil {
+		jobs, warnings, err = r.file.Parse(content.data)
+	}
+	r.report(firstError(err))
+	if err != nil {
+		r.failed.Set(1)
+		for _, err := range SplitErrors(err) {
+			r.log.Error("the crontab was not reloaded, and the old one is still running", "file", r.file.Path, "error", err)
+		}
+		return
+	}
+
+	r.active = content
+	r.failed.Set(0)
+	r.update(jobs)
+	r.log.Info("the crontab was reloaded", "file", r.file.Path, "jobs", len(jobs))
+	r.file.LogJobs(r.log, jobs, warnings)
+}
