@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"runtime"
 	_ "time/tzdata" // many container images have no zone data
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/runner"
 )
 
 func newCronCommand() *cobra.Command {
@@ -52,12 +54,7 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 		return flags.withNode(cmd, func(cfg node.Config) error {
 			flags.logJobs(cfg.Log)
 
-			n := &cronNode{flags: flags, cluster: cfg.Cluster, log: cfg.Log}
-			if flags.file != "" {
-				// Not through cfg.Log, which drops lines when it falls behind.
-				n.output = slog.New(flags.log.newHandler(cmd.ErrOrStderr(), slog.LevelInfo))
-			}
-			return n.run(cmd.Context(), cfg)
+			return runner.Cron(cmd.Context(), cfg, flags.config(cmd.ErrOrStderr()))
 		})
 	}
 	cmd.AddCommand(newCronNextCommand(), newCronListCommand())
@@ -74,4 +71,14 @@ func (f *cronFlags) logJobs(log *slog.Logger) {
 	for _, warning := range f.warnings {
 		log.Warn("check the schedule", "warning", warning)
 	}
+}
+
+// config returns what the node runs. The jobs of a crontab log their output to stderr.
+func (f *cronFlags) config(stderr io.Writer) runner.CronConfig {
+	cfg := runner.CronConfig{Jobs: f.jobs, Crontab: f.tab, Content: f.content, Placement: f.placement.options, OnFailure: f.onFailure}
+	if f.tab != nil {
+		// The log of the node would drop lines when it falls behind.
+		cfg.Output = slog.New(f.log.newHandler(stderr, slog.LevelInfo))
+	}
+	return cfg
 }

@@ -12,14 +12,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/crontab"
-	"highlander/cmd/highlander/internal/guard"
 )
 
 // cronNext runs "cron next" for one tick of each job.
@@ -168,20 +165,6 @@ func TestUserThatCannotRunAJobIsRefusedAtTheStart(t *testing.T) {
 	for crontab, want := range cases {
 		if _, err := parseCronFlags(t, crontab); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: error %v, want %q", crontab, err, want)
-		}
-	}
-}
-
-func TestJobOfAnotherUserInheritsNoSecrets(t *testing.T) {
-	for _, name := range []string{"HIGHLANDER_CLUSTER", "PGPASSWORD", "LC_TIME"} {
-		t.Setenv(name, "x")
-	}
-	for uid, want := range map[int]string{os.Geteuid(): "HIGHLANDER_CLUSTER PGPASSWORD LC_TIME OWN", os.Geteuid() + 1: "LC_TIME OWN"} {
-		job := crontab.Job{Env: []string{"OWN=x"}, Command: guard.Command{User: &guard.User{UID: uint32(uid)}}}
-		env := jobEnviron(job, highlander.LeaseInfo{}, time.Now())
-		got := slices.DeleteFunc([]string{"HIGHLANDER_CLUSTER", "PGPASSWORD", "LC_TIME", "OWN"}, func(name string) bool { return !slices.Contains(env, name+"=x") })
-		if strings.Join(got, " ") != want {
-			t.Errorf("a job of uid %d has %q, want %s", uid, got, want)
 		}
 	}
 }

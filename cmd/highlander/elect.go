@@ -1,30 +1,21 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
-	"log/slog"
-	"net/http"
-	"os"
 	"runtime"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/endpoint"
-	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/leader"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/metrics"
-	"highlander/ui"
 )
 
-// electBackoff is the longest pause of a sidecar whose program keeps failing its health checks.
-const electBackoff = 30 * time.Second
+// standbyCheckInterval is how often a sidecar that does not lead checks the health of its program.
+const standbyCheckInterval = time.Second
 
 func newElectCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -61,119 +52,68 @@ its EndpointSlice every ` + endpoint.RepairInterval.String() + `, and /readyz fa
 		if err := flags.parse(cmd, args); err != nil {
 			return err
 		}
-		return flags.withNode(cmd, func(cfg node.Config) error { return newSidecar(flags, cfg.Cluster, cfg.Log).run(cmd.Context(), cfg) })
+		return flags.withNode(cmd, func(cfg node.Config) error { return leader.Run(cmd.Context(), cfg, flags.config()) })
 	}
 	return cmd
 }
 
-// sidecar is one execution of "highlander elect".
-type sidecar struct {
-	flags   *electFlags
-	log     *slog.Logger
-	elector *leader.Elector
+// electFlags is the command line of "highlander elect".
+type electFlags struct {
+	nodeFlags
 
-	node      *node.Node                           // set by run
-	singleton atomic.Pointer[highlander.Singleton] // nil until the cluster is joined
+	checks checkFlags
+
+	events string
 }
 
-func newSidecar(flags *electFlags, cluster node.Cluster, log *slog.Logger) *sidecar {
-	s := &sidecar{flags: flags, log: log}
-	s.elector = &leader.Elector{
-		Deadline:    func(lease highlander.LeaseInfo) time.Time { return node.Deadline(lease.Expires(), cluster.Patience()) },
-		AfterFreeze: node.WaitAfterFreeze,
-		Lead:        func(ctx context.Context) { s.node.WhilePublished(ctx, func(ctx context.Context) { <-ctx.Done() }) },
-		Log:         log.With("id", flags.id),
-	}
-	return s
+func addElectFlags(cmd *cobra.Command) *electFlags {
+	f := new(electFlags)
+	set := cmd.Flags()
+
+	set.StringVar(&f.id, "id", "", "one of the nodes with the same id leads (required)")
+	addClusterFlag(cmd)
+	set.StringVar(&f.http, "http", "", "serve /leader, a page of the cluster, /metrics, /healthz, /readyz and /holder at this address: 4040 for loopback, :4040 for all addresses")
+	f.addService(set)
+
+	f.checks.add(set, "the program", "only a healthy program leads")
+	f.placement.add(set)
+
+	set.StringVar(&f.events, "events", "", eventsUsage)
+	f.log.add(set)
+	return f
 }
 
-// run starts the node, and serves until a signal.
-func (s *sidecar) run(ctx context.Context, cfg node.Config) (err error) {
-	serving, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-
-	cfg.Leader = s.elector.Handler(s.status)
-	if s.node, err = node.Start(ctx, cfg, s.signalPolicy(stop)); err != nil {
-		return err
+// parse validates the flags. Its errors are usage errors.
+func (f *electFlags) parse(cmd *cobra.Command, args []string) error {
+	set := cmd.Flags()
+	if (set.Changed("health-url") || set.Changed("health-cmd")) && !set.Changed("only-if-interval") {
+		f.checks.OnlyIf.Interval = standbyCheckInterval // see [node.Checks.RequireHealth]
 	}
-	defer s.node.Close()
 
-	if err := s.serve(serving); serving.Err() == nil {
-		return err
+	return cmp.Or(
+		checkSwallowedFlags(cmd),
+		f.checkPurpose(cmd, args),
+		checkID(cmd, f.id),
+		f.log.check(),
+		checkNotNegative(set),
+		f.checks.parse(set),
+		f.placement.parse(set),
+	)
+}
+
+func (f *electFlags) checkPurpose(cmd *cobra.Command, args []string) error {
+	const example = "as in: highlander elect --id ID --http 4040"
+	switch {
+	case len(args) > 0:
+		return cli.UsageErrorf("elect takes no command, but got %q; to run one on the holder, use highlander run", args[0])
+	case !cmd.Flags().Changed("id"):
+		return cli.UsageErrorf("--id is missing; write it %s", example)
+	case f.http == "" && !cmd.Flags().Changed("service"):
+		return cli.UsageErrorf("--http is missing, so no program could ask who leads; write it %s", example)
 	}
 	return nil
 }
 
-// signalPolicy calls stop at the first signal. A second one has no effect, since the last yes has to
-// run out before the id is released.
-func (s *sidecar) signalPolicy(stop context.CancelCauseFunc) node.SignalPolicy {
-	return node.SignalPolicy{
-		Stop: func(sig os.Signal) {
-			cause := signalError{sig}
-			stop(cause)
-			s.log.Info("stopping at a signal", "id", s.flags.id, "cause", cause)
-		},
-		StopTime: func() time.Duration { return leader.StopTime },
-	}
-}
-
-// signalError is the cause of a context that was canceled at a signal.
-type signalError struct{ signal os.Signal }
-
-func (e signalError) Error() string        { return e.signal.String() + " signal received" }
-func (e signalError) Is(target error) bool { return target == context.Canceled }
-
-// serve joins the cluster and leads whenever this node holds the id, until ctx ends.
-func (s *sidecar) serve(ctx context.Context) error {
-	opts := []highlander.Option{highlander.WithBackoff(electBackoff), highlander.WithLogger(s.log)}
-	if s.flags.events != "" {
-		file, err := node.OpenEventFile(s.flags.events, s.log)
-		if err != nil {
-			return err
-		}
-		opts = append(opts, highlander.WithObserver(file.Write))
-	}
-
-	cluster, guarded, err := s.node.Join(ctx)
-	if err != nil {
-		return err
-	}
-
-	// This guard runs no command. It reports the death of this process to the cluster.
-	guarded.Logger = s.log
-	witness, err := guard.Start(guarded)
-	if err != nil {
-		return err
-	}
-	defer witness.Close()
-	checks, err := node.StartChecks(s.flags.checks.CheckConfig, "", highlander.LeaseInfo{ID: s.flags.id, Node: cluster.Node()})
-	if err != nil {
-		return err
-	}
-	defer checks.Close()
-	checks.RequireHealth()
-
-	spec := highlander.ChildSpec{ID: s.flags.id, Service: s.elector, Shutdown: leader.StopTime}
-	singleton := highlander.Wrap(cluster, spec, slices.Concat(opts, s.flags.placement.options, checks.Options())...)
-	s.singleton.Store(singleton)
-	s.node.WatchStatus(singleton)
-	s.node.SetPages(s.probes(singleton), metrics.Of(singleton))
-	return singleton.Serve(ctx)
-}
-
-func (s *sidecar) status() highlander.Status {
-	if singleton := s.singleton.Load(); singleton != nil {
-		return singleton.Status()
-	}
-	return highlander.Status{ID: s.flags.id}
-}
-
-// probes returns the probes of run, in which /holder passes only while the answer is yes.
-func (s *sidecar) probes(singleton *highlander.Singleton) http.Handler {
-	return httpserver.Require(ui.Health(singleton), "/holder", func() error {
-		if !s.elector.Leads() {
-			return errors.New("this replica does not lead")
-		}
-		return nil
-	})
+func (f *electFlags) config() leader.Config {
+	return leader.Config{ID: f.id, Checks: f.checks.CheckConfig, Placement: f.placement.options, Events: f.events}
 }

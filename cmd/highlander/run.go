@@ -1,29 +1,29 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
-	"fmt"
-	"log/slog"
 	"os"
+	"os/exec"
 	"runtime"
-	"sync/atomic"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/metrics"
-	"highlander/ui"
+	"highlander/cmd/highlander/internal/runner"
 )
 
-// answerTimeout is how much longer than --wait the cluster may take to answer. An embedded
-// node needs 4 s to find out that it is alone.
-const answerTimeout = 10 * time.Second
+// longestDuration stands in for longer ones, so that adding a margin cannot overflow.
+const longestDuration = 100 * 365 * 24 * time.Hour
+
+const eventsUsage = "append the events to this file, a JSON object a line"
 
 func newRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -57,188 +57,146 @@ within ` + node.FrozenAfter(node.DefaultPatience).String() + ` unless the URL ha
 		if err := flags.parse(cmd, args); err != nil {
 			return err
 		}
-		return flags.withNode(cmd, func(cfg node.Config) error {
-			r := &runner{flags: flags, cluster: cfg.Cluster, log: cfg.Log}
-			return r.run(cmd.Context(), cfg)
-		})
+		return flags.withNode(cmd, func(cfg node.Config) error { return runner.Run(cmd.Context(), cfg, flags.Config) })
 	}
 	return cmd
 }
 
-// runner is one execution of "highlander run".
-type runner struct {
-	flags   *runFlags
-	cluster node.Cluster
-	log     *slog.Logger
+// runFlags is the command line of "highlander run".
+type runFlags struct {
+	nodeFlags
+	runner.Config // completed by parse
 
-	// Set by run.
-	program *program
-	node    *node.Node
-
-	// stop stops the command and ends the run. A cause that is a *cli.ExitError is its result.
-	stop context.CancelCauseFunc
-
-	signalled atomic.Bool // a signal has stopped the run
+	whenDone   string
+	shutdown   time.Duration
+	stopSignal string
+	signalMain bool
+	checks     checkFlags
 }
 
-// run starts the node, and serves until a signal or the end of the command.
-func (r *runner) run(ctx context.Context, cfg node.Config) error {
-	r.program = newProgram(r.flags.command, r.cluster.Patience(), r.log)
+func addRunFlags(cmd *cobra.Command) *runFlags {
+	f := new(runFlags)
+	set := cmd.Flags()
+	set.SetInterspersed(false) // the flags of COMMAND are its own
 
-	serving, stop := context.WithCancelCause(ctx)
-	r.stop = stop
-	defer stop(nil)
+	set.StringVar(&f.id, "id", "", "one of the nodes with the same id runs the command (required)")
+	addClusterFlag(cmd)
 
-	aborting, abort := context.WithCancelCause(ctx)
-	defer abort(nil)
+	set.StringVar((*string)(&f.Restart), "restart", string(runner.RestartOnFailure), "when a command that ended is run again: on-failure, always or no")
+	set.IntVar(&f.MaxRestarts, "max-restarts", highlander.DefaultMaxRestarts, "how many restarts in a row, or within 5 s; one more failure gives the id to another node")
+	set.DurationVar(&f.Backoff, "backoff", 0, "after too many restarts, pause for up to this long and try again instead of exiting")
+	set.StringVar(&f.whenDone, "when-done", "exit", "what to do when the command is done: exit, or hold the id so that no node runs it again")
 
-	var err error
-	if r.node, err = node.Start(ctx, cfg, r.signalPolicy(abort)); err != nil {
+	set.DurationVar(&f.Wait, "wait", 0, "give up after this long if another node holds the id; 0 does not wait (default: wait for ever)")
+	set.IntVar(&f.ConflictExitCode, "conflict-exit-code", cli.ExitHeld, "exit code when --wait gives up")
+
+	set.DurationVar(&f.shutdown, "shutdown", highlander.DefaultShutdown, "how long the command may take from the stop signal to SIGKILL")
+	set.StringVar(&f.stopSignal, "stop-signal", "TERM", "the `SIGNAL` that stops the command; it also stops highlander")
+	set.BoolVar(&f.signalMain, "signal-main", false, "send the stop signal to the main process first, and to the others when that has ended")
+	set.IntVar(&f.StopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander, so that a job that was cut short or never ran does not count as done")
+
+	f.checks.add(set, "the command", "an unhealthy command is stopped and moves")
+	addOnFailureFlag(set, "a crash loop begins, or the command fails with --restart no")
+	f.placement.add(set)
+
+	set.StringVar(&f.Events, "events", "", eventsUsage)
+	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
+	f.addService(set)
+	f.log.add(set)
+	return f
+}
+
+// parse validates the flags and the command. Its errors are usage errors.
+func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
+	f.WaitLimited = cmd.Flags().Changed("wait")
+	f.Wait = min(f.Wait, longestDuration)
+	f.shutdown = min(f.shutdown, longestDuration)
+
+	err := cmp.Or(
+		checkSwallowedFlags(cmd),
+		checkCutFlag(cmd, args),
+		checkID(cmd, f.id),
+		checkLateCluster(cmd, args),
+		f.checkValues(cmd),
+		f.log.check(),
+		checkNotNegative(cmd.Flags()),
+		f.checks.parse(cmd.Flags()),
+		f.placement.parse(cmd.Flags()),
+	)
+	if err != nil {
 		return err
 	}
-	defer r.node.Close()
+	if f.OnFailure, err = parseCheckCommand(cmd.Flags().Lookup("on-failure")); err != nil {
+		return err
+	}
 
-	err = r.serve(serving, aborting)
-	if exit := new(cli.ExitError); errors.As(context.Cause(serving), &exit) {
-		return exit
-	}
-	if err == nil && r.signalled.Load() {
-		return &cli.ExitError{Code: r.flags.stopExitCode}
-	}
+	f.ID = f.id
+	f.HoldWhenDone = f.whenDone == "hold"
+	f.Checks = f.checks.CheckConfig
+	f.Placement = f.placement.options
+	return f.parseCommand(args)
+}
+
+// checkNotNegative refuses a negative value for any number or duration.
+func checkNotNegative(set *pflag.FlagSet) (err error) {
+	set.Visit(func(flag *pflag.Flag) {
+		kind, value := flag.Value.Type(), flag.Value.String()
+		if err == nil && (kind == "int" || kind == "duration") && strings.HasPrefix(value, "-") {
+			err = cli.UsageErrorf("--%s %s: it must not be negative", flag.Name, value)
+		}
+	})
 	return err
 }
 
-// signalPolicy stops the command at the first signal, and forwards the signals that are the
-// command's own. A second signal kills the command, and calls abort.
-func (r *runner) signalPolicy(abort context.CancelCauseFunc) node.SignalPolicy {
-	log := r.log.With("id", r.flags.id)
-	return node.SignalPolicy{
-		Stop: func(sig os.Signal) {
-			r.signalled.Store(true)
-			r.stop(nil)
-			log.Info("stopping at a signal", "signal", sig.String())
-		},
-		StopTime: func() time.Duration { return r.flags.command.Shutdown },
-		Kill: func(sig os.Signal) {
-			abort(errors.New("stopped at the second signal"))
-			if r.program.running.Load() {
-				log.Warn("killing the command at the second signal", "signal", sig.String())
-				r.program.signal(syscall.SIGKILL)
-			}
-		},
-		Forward:    r.program.signal,
-		StopSignal: r.flags.command.StopSignal,
-	}
-}
-
-// serve joins the cluster and runs the command whenever this node holds the id, until ctx ends.
-// The command of --on-failure goes on until aborting ends.
-func (r *runner) serve(ctx, aborting context.Context) error {
-	input := guard.NewInput(r.program.inherited)
-	defer input.Close()
-	service := &commandService{run: r.runCommand, input: input, restart: r.flags.restart, stop: r.stop, log: r.log}
-	observe, err := r.eventObserver()
-	if err != nil {
-		return err
-	}
-
-	cluster, guarded, err := r.join(ctx)
+func (f *runFlags) checkValues(cmd *cobra.Command) error {
 	switch {
-	case errors.Is(err, context.Canceled): // by a signal
-		return nil
-	case err != nil:
-		return err
+	case f.Restart != runner.RestartOnFailure && f.Restart != runner.RestartAlways && f.Restart != runner.RestartNo:
+		return cli.UsageErrorf("--restart %q: on-failure, always and no are allowed", f.Restart)
+	case f.whenDone != "exit" && f.whenDone != "hold":
+		return cli.UsageErrorf("--when-done %q: exit and hold are allowed", f.whenDone)
+	case f.shutdown <= 0:
+		return cli.UsageErrorf("--shutdown %v: it must be above zero", f.shutdown)
+	case f.ConflictExitCode < 0 || f.ConflictExitCode > 255:
+		return cli.UsageErrorf("--conflict-exit-code %d: 0 to 255 are allowed", f.ConflictExitCode)
+	case f.StopExitCode < 0 || f.StopExitCode > 255:
+		return cli.UsageErrorf("--stop-exit-code %d: 0 to 255 are allowed", f.StopExitCode)
+	case cmd.Flags().Changed("conflict-exit-code") && !f.WaitLimited:
+		return cli.UsageErrorf("--conflict-exit-code has no effect without --wait")
 	}
+	return nil
+}
 
-	if err := r.program.startGuard(guarded); err != nil {
-		return err
+func parseStopSignal(name string) (syscall.Signal, error) {
+	sig, ok := guard.ParseStopSignal(name)
+	if !ok {
+		return 0, cli.UsageErrorf("--stop-signal %q: TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed", name)
 	}
-	defer r.program.close()
-	checks, err := node.StartChecks(r.flags.checks.CheckConfig, r.flags.command.Dir, highlander.LeaseInfo{ID: r.flags.id, Node: cluster.Node()})
+	return sig, nil
+}
+
+func (f *runFlags) parseCommand(args []string) error {
+	stopSignal, err := parseStopSignal(f.stopSignal)
 	if err != nil {
 		return err
 	}
-	defer checks.Close()
-
-	alarm := node.NewAlarm(aborting, r.flags.onFailure, r.log)
-	defer alarm.Close()
-	ctx = alarm.Watch(ctx)
-
-	opts := append(r.flags.options(), highlander.WithLogger(r.log), highlander.WithObserver(func(e highlander.Event) {
-		observe(e)
-		if e.Kind == highlander.EventAcquired {
-			alarm.CheckDeaths(cluster, e.ID)
-		}
-	}))
-	singleton := highlander.Wrap(cluster, r.flags.childSpec(service), append(opts, checks.Options()...)...)
-	r.node.WatchStatus(singleton, r.statusObservers()...)
-	r.node.SetPages(ui.Health(singleton), metrics.Of(singleton))
-
-	err = singleton.Serve(ctx)
-	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {
-		// Logged, not printed: --log-level warn keeps a skipped cron job from sending mail.
-		r.log.Info("not waiting any longer", "id", r.flags.id, "cause", err)
-		return &cli.ExitError{Code: r.flags.conflictExitCode}
+	if len(args) == 0 {
+		return cli.UsageErrorf("the command is missing; write it after --, as in: highlander run --id ID -- COMMAND")
 	}
-	return service.withExitCode(err)
-}
-
-// runCommand runs the command once. Meanwhile the Service of --service reaches this pod.
-func (r *runner) runCommand(ctx context.Context) (exit guard.Exit, err error) {
-	r.node.WhilePublished(ctx, func(ctx context.Context) { exit, err = r.program.run(ctx) })
-	return exit, err
-}
-
-// join joins the cluster, which may take for ever unless --wait is given.
-func (r *runner) join(ctx context.Context) (highlander.Cluster, guard.Options, error) {
-	if r.flags.waitLimited {
-		defer time.AfterFunc(r.answerLimit(), r.giveUpOnCluster).Stop()
+	// The program may be on the very volume for which --only-if waits.
+	if _, err := exec.LookPath(args[0]); err != nil && f.checks.OnlyIfArgs == nil {
+		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
-	return r.node.Join(ctx)
-}
 
-func (r *runner) answerLimit() time.Duration { return r.flags.wait + answerTimeout }
-
-// giveUpOnCluster ends a run with --wait as a failure, since nobody knows whether the command runs elsewhere.
-func (r *runner) giveUpOnCluster() {
-	r.stop(&cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("--wait %v: no answer from the cluster within %v", r.flags.wait, r.answerLimit())})
-}
-
-func (r *runner) eventObserver() (func(highlander.Event), error) {
-	var file *node.EventFile
-	if r.flags.events != "" {
-		var err error
-		if file, err = node.OpenEventFile(r.flags.events, r.log); err != nil {
-			return nil, err
-		}
+	// Getwd prefers $PWD, which keeps a symbolic link such as /srv/app/current in the name.
+	// After an error, the command inherits the directory.
+	dir, _ := os.Getwd()
+	f.Command = guard.Command{
+		Path:       args[0],
+		Args:       args,
+		Dir:        dir,
+		StopSignal: stopSignal,
+		SignalMain: f.signalMain,
+		Shutdown:   f.shutdown,
 	}
-	return func(e highlander.Event) {
-		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
-			r.node.Systemd.Report(true, node.DescribeRunning(e.ID))
-		}
-		if file != nil {
-			file.Write(e)
-		}
-	}, nil
-}
-
-func (r *runner) statusObservers() []func(highlander.Status) {
-	if !r.flags.waitLimited {
-		return nil
-	}
-	return []func(highlander.Status){outageLimiter(r.answerLimit(), r.giveUpOnCluster)}
-}
-
-// outageLimiter returns an observer that calls giveUp when this node has been waiting for limit
-// without an answer from the cluster.
-func outageLimiter(limit time.Duration, giveUp func()) func(highlander.Status) {
-	since := time.Now()
-	return func(status highlander.Status) {
-		switch {
-		case status.Known || status.State == highlander.Stopping:
-			since = time.Now()
-		case time.Since(since) >= limit:
-			giveUp()
-		}
-	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package runner
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 func TestResultOfACommand(t *testing.T) {
 	failed, other := guard.Exit{Code: 3}, errors.New("other")
 	for name, test := range map[string]struct {
-		restart    restartPolicy
+		restart    RestartPolicy
 		exit       guard.Exit
 		err, cause error
 
@@ -34,7 +34,7 @@ func TestResultOfACommand(t *testing.T) {
 		"guard died in the shutdown": {exit: failed, err: guard.ErrGuardDied, cause: highlander.ErrShutdown, code: 3, want: "the command exited with code 3"},
 		"not started":                {err: other, cause: highlander.ErrShutdown, want: "other"},
 	} {
-		s := &commandService{restart: cmp.Or(test.restart, restartOnFailure)}
+		s := &commandService{restart: cmp.Or(test.restart, RestartOnFailure)}
 		err := s.result(test.exit, test.exit, test.err, test.cause)
 		if s.exit.Code != test.code || (err == nil) != (test.want == "") || err != nil && err.Error() != test.want {
 			t.Errorf("%s: exit code %d, error %v", name, s.exit.Code, err)
@@ -45,7 +45,7 @@ func TestResultOfACommand(t *testing.T) {
 func TestSecondSignalKillsNoCommandOnANodeThatWaits(t *testing.T) {
 	var log strings.Builder
 	stopped := false
-	r := &runner{flags: new(runFlags), program: new(program), stop: func(error) { stopped = true }, log: slog.New(slog.NewTextHandler(&log, nil))}
+	r := &runner{program: new(program), stop: func(error) { stopped = true }, log: slog.New(slog.NewTextHandler(&log, nil))}
 	policy := r.signalPolicy(func(error) {})
 	policy.Stop(syscall.SIGTERM)
 	policy.Kill(syscall.SIGTERM)

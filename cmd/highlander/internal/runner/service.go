@@ -1,4 +1,4 @@
-package main
+package runner
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 type commandService struct {
 	run     func(context.Context) (guard.Exit, error) // runs the command once, as [program.run] does
 	input   *guard.Input
-	restart restartPolicy
+	restart RestartPolicy
 	stop    context.CancelCauseFunc // ends highlander, with a *cli.ExitError
 	log     *slog.Logger
 
@@ -44,7 +44,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 		lease, _ := highlander.FromContext(ctx)
 		s.log.Warn("highlander was frozen, and the command has ended", "id", lease.ID)
 		retry.Sleep(ctx, node.WaitAfterFreeze)
-	case err == nil && (exit.Code != 0 || s.restart == restartAlways):
+	case err == nil && (exit.Code != 0 || s.restart == RestartAlways):
 		// If highlander gets a signal, too, the command was shut down and has not failed.
 		retry.Sleep(ctx, node.SignalWithin)
 	}
@@ -63,7 +63,7 @@ func (s *commandService) KillMargin() time.Duration { return node.KillMargin }
 
 // isDone reports whether a command that ended by itself is not to run again.
 func (s *commandService) isDone(exit guard.Exit) bool {
-	return s.restart == restartNo || s.restart == restartOnFailure && exit.Code == 0
+	return s.restart == RestartNo || s.restart == RestartOnFailure && exit.Code == 0
 }
 
 // refuseRerunOnConsumedInput ends highlander if the command is to run again, but has read from a
@@ -71,7 +71,7 @@ func (s *commandService) isDone(exit guard.Exit) bool {
 // success. With --restart always the command is run again all the same.
 func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause error) (refused bool) {
 	endedByItself := err == nil && cause == nil
-	if s.restart == restartAlways || cause == highlander.ErrShutdown || endedByItself && s.isDone(exit) {
+	if s.restart == RestartAlways || cause == highlander.ErrShutdown || endedByItself && s.isDone(exit) {
 		return false
 	}
 	pipe := s.input.Consumed()
@@ -101,9 +101,9 @@ func (s *commandService) result(exit guard.Exit, failure, err, cause error) erro
 	}
 
 	switch {
-	case exit.Code == 0 || s.restart == restartNo && shutDown:
+	case exit.Code == 0 || s.restart == RestartNo && shutDown:
 		return nil
-	case s.restart == restartNo:
+	case s.restart == RestartNo:
 		return child.FinalError{Err: failure}
 	}
 	return failure

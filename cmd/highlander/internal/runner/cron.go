@@ -1,4 +1,4 @@
-package main
+package runner
 
 import (
 	"context"
@@ -29,17 +29,37 @@ import (
 	"highlander/ui"
 )
 
+// CronConfig says what [Cron] runs.
+type CronConfig struct {
+	Jobs []crontab.Job
+
+	// Crontab is the file that the jobs come from, or nil. Content is what it had at that time.
+	Crontab *crontab.File
+	Content []byte
+
+	Placement []highlander.Option
+	OnFailure []string // the arguments of a command, or nil
+
+	// Output logs what the commands print. If it is nil, they have highlander's streams.
+	Output *slog.Logger
+}
+
+// Cron starts a node, and serves the jobs until a signal.
+func Cron(ctx context.Context, nodeCfg node.Config, cfg CronConfig) error {
+	n := &cronNode{cfg: cfg, cluster: nodeCfg.Cluster, log: nodeCfg.Log, reloads: make(chan struct{}, 1)}
+	return n.run(ctx, nodeCfg)
+}
+
 // cronNode is one execution of "highlander cron".
 type cronNode struct {
-	flags   *cronFlags
+	cfg     CronConfig
 	cluster node.Cluster
 	log     *slog.Logger
-	output  *slog.Logger // for what the commands print; nil: they have highlander's streams
+	reloads chan struct{} // has an element while a reload is pending
 
 	// Set by run.
-	node    *node.Node
-	kill    context.Context // ends at the second signal
-	reloads chan struct{}
+	node *node.Node
+	kill context.Context // ends at the second signal
 
 	// Set by serve.
 	guards *pool.Pool
@@ -51,16 +71,15 @@ type cronNode struct {
 }
 
 // run starts the node, and serves until a signal.
-func (n *cronNode) run(ctx context.Context, cfg node.Config) error {
+func (n *cronNode) run(ctx context.Context, nodeCfg node.Config) error {
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
 	killing, kill := context.WithCancel(ctx)
 	defer kill()
 	n.kill = killing
-	n.reloads = make(chan struct{}, 1)
 
 	var err error
-	if n.node, err = node.Start(ctx, cfg, n.signalPolicy(stop, kill)); err != nil {
+	if n.node, err = node.Start(ctx, nodeCfg, n.signalPolicy(stop, kill)); err != nil {
 		return err
 	}
 	defer n.node.Close()
@@ -98,26 +117,26 @@ func (n *cronNode) serve(ctx context.Context) error {
 		return err
 	}
 
-	n.guards, err = pool.Start(pool.Options{Guard: guarded, Logger: n.log, Output: n.output, Stdout: os.Stdout, Stderr: os.Stderr})
+	n.guards, err = pool.Start(pool.Options{Guard: guarded, Logger: n.log, Output: n.cfg.Output, Stdout: os.Stdout, Stderr: os.Stderr})
 	if err != nil {
 		return err
 	}
 	defer n.guards.Close()
 
-	alarm := node.NewAlarm(n.kill, n.flags.onFailure, n.log)
+	alarm := node.NewAlarm(n.kill, n.cfg.OnFailure, n.log)
 	defer alarm.Close()
 	ctx = alarm.Watch(ctx)
 
 	var name string
 	var reloader *crontab.Reloader
-	if tab := n.flags.tab; tab != nil {
+	if tab := n.cfg.Crontab; tab != nil {
 		name = tab.Name
-		reloader = crontab.NewReloader(tab, n.flags.content, n.log, n.reload, func(err error) { n.set.SetReloadError(err) })
+		reloader = crontab.NewReloader(tab, n.cfg.Content, n.log, n.reload, func(err error) { n.set.SetReloadError(err) })
 	}
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    name,
 		Logger:  n.log,
-		Options: n.flags.placement.options,
+		Options: n.cfg.Placement,
 		OnChange: func(singletons []*highlander.Singleton, jobs []*cron.Scheduler) {
 			own := []prometheus.Collector{metrics.Of(singletons...), metrics.OfJobs(cluster, jobs...)}
 			if reloader != nil {
@@ -126,7 +145,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 			n.node.SetPages(ui.HealthOfAll(singletons...), own...)
 		},
 	})
-	n.update(n.flags.jobs)
+	n.update(n.cfg.Jobs)
 
 	var helpers sync.WaitGroup
 	defer helpers.Wait()

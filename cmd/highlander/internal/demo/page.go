@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"context"
@@ -46,8 +46,8 @@ var actions = map[string][]string{
 
 var errNoNodeAnswers = errors.New("wake or heal a node first")
 
-// playOnPage serves the page until ctx ends.
-func playOnPage(ctx context.Context, addr string, out io.Writer) error {
+// PlayOnPage serves the page until ctx ends.
+func PlayOnPage(ctx context.Context, addr string, out io.Writer) error {
 	ln, err := httpserver.Listen(ctx, addr)
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (s *pageDemo) act(ctx context.Context, node, action string) error {
 		}
 		s.fleet.Kill(n)
 		// A browser that leaves does not interrupt that.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), demoLimit)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepLimit)
 		defer cancel()
 		return s.fleet.Fill(ctx, len(s.ids), s.ids...)
 	case actFreeze:

@@ -1,0 +1,266 @@
+// Package runner runs the user's commands on a node: the one command of "highlander run", and the
+// jobs of "highlander cron". It turns their exits into failures and exit codes.
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/node"
+	"highlander/metrics"
+	"highlander/ui"
+)
+
+// answerTimeout is how much longer than --wait the cluster may take to answer. An embedded
+// node needs 4 s to find out that it is alone.
+const answerTimeout = 10 * time.Second
+
+// RestartPolicy is a value of --restart.
+type RestartPolicy string
+
+// The values of --restart.
+const (
+	RestartOnFailure RestartPolicy = "on-failure"
+	RestartAlways    RestartPolicy = "always"
+	RestartNo        RestartPolicy = "no"
+)
+
+// Config says what [Run] runs, and when. The help of "highlander run" describes the fields.
+type Config struct {
+	ID      string
+	Command guard.Command
+
+	Restart      RestartPolicy
+	MaxRestarts  int
+	Backoff      time.Duration
+	HoldWhenDone bool
+
+	Wait             time.Duration
+	WaitLimited      bool // whether Wait applies
+	ConflictExitCode int
+	StopExitCode     int
+
+	Checks    node.CheckConfig
+	Placement []highlander.Option
+	OnFailure []string // the arguments of a command, or nil
+	Events    string   // the path of a file, or empty
+}
+
+// childSpec returns the specification of the child that runs the command.
+func (c *Config) childSpec(service highlander.Service) highlander.ChildSpec {
+	// Transient also serves --restart no: a command that was killed with its guard did not
+	// end by itself and is run again, which Temporary would not do.
+	restart := highlander.Transient
+	if c.Restart == RestartAlways {
+		restart = highlander.Permanent
+	}
+	return highlander.ChildSpec{
+		ID:          c.ID,
+		Service:     service,
+		Restart:     restart,
+		Shutdown:    c.Command.Shutdown + node.KillMargin,
+		MaxRestarts: cmp.Or(c.MaxRestarts, -1), // zero would be the default
+	}
+}
+
+// options returns the options that follow from c alone.
+func (c *Config) options() []highlander.Option {
+	opts := append([]highlander.Option{highlander.WithBackoff(c.Backoff)}, c.Placement...)
+	if c.WaitLimited {
+		opts = append(opts, highlander.WithMaxWait(c.Wait))
+	}
+	if !c.HoldWhenDone {
+		opts = append(opts, highlander.WithReleaseWhenDone())
+	}
+	return opts
+}
+
+// Run starts a node, and runs the command whenever the node holds the id. It returns after a signal,
+// or when the command has ended for good. It may be called once in a process.
+func Run(ctx context.Context, nodeCfg node.Config, cfg Config) error {
+	r := &runner{cfg: cfg, log: nodeCfg.Log, program: newProgram(cfg.Command, nodeCfg.Cluster.Patience(), nodeCfg.Log)}
+	return r.run(ctx, nodeCfg)
+}
+
+// runner is one execution of "highlander run".
+type runner struct {
+	cfg     Config
+	log     *slog.Logger
+	program *program
+
+	// Set by run.
+	node *node.Node
+	stop context.CancelCauseFunc // stops the command and ends the run; a *cli.ExitError as the cause is its result
+
+	signalled atomic.Bool // a signal has stopped the run
+}
+
+// run starts the node, and serves until a signal or the end of the command.
+func (r *runner) run(ctx context.Context, nodeCfg node.Config) error {
+	serving, stop := context.WithCancelCause(ctx)
+	r.stop = stop
+	defer stop(nil)
+
+	aborting, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+
+	var err error
+	if r.node, err = node.Start(ctx, nodeCfg, r.signalPolicy(abort)); err != nil {
+		return err
+	}
+	defer r.node.Close()
+
+	err = r.serve(serving, aborting)
+	if exit := new(cli.ExitError); errors.As(context.Cause(serving), &exit) {
+		return exit
+	}
+	if err == nil && r.signalled.Load() {
+		return &cli.ExitError{Code: r.cfg.StopExitCode}
+	}
+	return err
+}
+
+// signalPolicy stops the command at the first signal, and forwards the signals that are the
+// command's own. A second signal kills the command, and calls abort.
+func (r *runner) signalPolicy(abort context.CancelCauseFunc) node.SignalPolicy {
+	log := r.log.With("id", r.cfg.ID)
+	return node.SignalPolicy{
+		Stop: func(sig os.Signal) {
+			r.signalled.Store(true)
+			r.stop(nil)
+			log.Info("stopping at a signal", "signal", sig.String())
+		},
+		StopTime: func() time.Duration { return r.cfg.Command.Shutdown },
+		Kill: func(sig os.Signal) {
+			abort(errors.New("stopped at the second signal"))
+			if r.program.running.Load() {
+				log.Warn("killing the command at the second signal", "signal", sig.String())
+				r.program.signal(syscall.SIGKILL)
+			}
+		},
+		Forward:    r.program.signal,
+		StopSignal: r.cfg.Command.StopSignal,
+	}
+}
+
+// serve joins the cluster and runs the command whenever this node holds the id, until ctx ends.
+// The command of --on-failure goes on until aborting ends.
+func (r *runner) serve(ctx, aborting context.Context) error {
+	input := guard.NewInput(r.program.inherited)
+	defer input.Close()
+	service := &commandService{run: r.runCommand, input: input, restart: r.cfg.Restart, stop: r.stop, log: r.log}
+	observe, err := r.eventObserver()
+	if err != nil {
+		return err
+	}
+
+	cluster, guarded, err := r.join(ctx)
+	switch {
+	case errors.Is(err, context.Canceled): // by a signal
+		return nil
+	case err != nil:
+		return err
+	}
+
+	if err := r.program.startGuard(guarded); err != nil {
+		return err
+	}
+	defer r.program.close()
+	checks, err := node.StartChecks(r.cfg.Checks, r.cfg.Command.Dir, highlander.LeaseInfo{ID: r.cfg.ID, Node: cluster.Node()})
+	if err != nil {
+		return err
+	}
+	defer checks.Close()
+
+	alarm := node.NewAlarm(aborting, r.cfg.OnFailure, r.log)
+	defer alarm.Close()
+	ctx = alarm.Watch(ctx)
+
+	opts := append(r.cfg.options(), highlander.WithLogger(r.log), highlander.WithObserver(func(e highlander.Event) {
+		observe(e)
+		if e.Kind == highlander.EventAcquired {
+			alarm.CheckDeaths(cluster, e.ID)
+		}
+	}))
+	singleton := highlander.Wrap(cluster, r.cfg.childSpec(service), append(opts, checks.Options()...)...)
+	r.node.WatchStatus(singleton, r.statusObservers()...)
+	r.node.SetPages(ui.Health(singleton), metrics.Of(singleton))
+
+	err = singleton.Serve(ctx)
+	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {
+		// Logged, not printed: --log-level warn keeps a skipped cron job from sending mail.
+		r.log.Info("not waiting any longer", "id", r.cfg.ID, "cause", err)
+		return &cli.ExitError{Code: r.cfg.ConflictExitCode}
+	}
+	return service.withExitCode(err)
+}
+
+// runCommand runs the command once. Meanwhile the Service of --service reaches this pod.
+func (r *runner) runCommand(ctx context.Context) (exit guard.Exit, err error) {
+	r.node.WhilePublished(ctx, func(ctx context.Context) { exit, err = r.program.run(ctx) })
+	return exit, err
+}
+
+// join joins the cluster, which may take for ever unless --wait is given.
+func (r *runner) join(ctx context.Context) (highlander.Cluster, guard.Options, error) {
+	if r.cfg.WaitLimited {
+		defer time.AfterFunc(r.answerLimit(), r.giveUpOnCluster).Stop()
+	}
+	return r.node.Join(ctx)
+}
+
+func (r *runner) answerLimit() time.Duration { return r.cfg.Wait + answerTimeout }
+
+// giveUpOnCluster ends a run with --wait as a failure, since nobody knows whether the command runs elsewhere.
+func (r *runner) giveUpOnCluster() {
+	r.stop(&cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("--wait %v: no answer from the cluster within %v", r.cfg.Wait, r.answerLimit())})
+}
+
+func (r *runner) eventObserver() (func(highlander.Event), error) {
+	var file *node.EventFile
+	if r.cfg.Events != "" {
+		var err error
+		if file, err = node.OpenEventFile(r.cfg.Events, r.log); err != nil {
+			return nil, err
+		}
+	}
+	return func(e highlander.Event) {
+		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
+			r.node.Systemd.Report(true, node.DescribeRunning(e.ID))
+		}
+		if file != nil {
+			file.Write(e)
+		}
+	}, nil
+}
+
+func (r *runner) statusObservers() []func(highlander.Status) {
+	if !r.cfg.WaitLimited {
+		return nil
+	}
+	return []func(highlander.Status){outageLimiter(r.answerLimit(), r.giveUpOnCluster)}
+}
+
+// outageLimiter returns an observer that calls giveUp when this node has been waiting for limit
+// without an answer from the cluster.
+func outageLimiter(limit time.Duration, giveUp func()) func(highlander.Status) {
+	since := time.Now()
+	return func(status highlander.Status) {
+		switch {
+		case status.Known || status.State == highlander.Stopping:
+			since = time.Now()
+		case time.Since(since) >= limit:
+			giveUp()
+		}
+	}
+}
