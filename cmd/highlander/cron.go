@@ -1,16 +1,23 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"log/slog"
+	"os/exec"
 	"runtime"
+	"strings"
 	_ "time/tzdata" // many container images have no zone data
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
+	"highlander/cron"
 )
 
 func newCronCommand() *cobra.Command {
@@ -60,6 +67,163 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 	cmd.AddCommand(newCronNextCommand(), newCronListCommand())
 	cmd.AddCommand(newCronRequestCommands()...)
 	return cmd
+}
+
+// cronFlags is the command line of "highlander cron". It does not change after parse.
+type cronFlags struct {
+	nodeFlags // id is that of the job, or the name of the crontab
+
+	schedule string
+	file     string
+	jobFlags
+
+	// checkOnly is set by "cron next", which may run on another host than the jobs. What this host
+	// lacks is then a warning.
+	checkOnly bool
+
+	// Set by parse.
+	onFailure []string      // nil without the flag
+	tab       *crontab.File // nil without --file
+	content   []byte        // of tab
+	jobs      []crontab.Job
+	warnings  []string // about the crontab or the schedule
+}
+
+func addCronFlags(cmd *cobra.Command) *cronFlags {
+	f := &cronFlags{jobFlags: defaultJobFlags()}
+	set := cmd.Flags()
+	set.SetInterspersed(false) // the flags of COMMAND are its own
+
+	set.StringVar(&f.id, "id", "", "one of the nodes with the same id runs the command; with --file, the name of the crontab")
+	set.StringVar(&f.schedule, "schedule", "", "when the command runs: five fields as in a crontab, @daily and the like, or @every 90s")
+	set.StringVar(&f.file, "file", "", "run the jobs of this `CRONTAB`, instead of --schedule and a command")
+	addSystemFlag(set)
+	addClusterFlag(cmd)
+	f.add(set)
+
+	addOnFailureFlag(set, "a run has failed, timed out or was interrupted, after its retries")
+	f.placement.add(set)
+	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
+	f.log.add(set)
+	return f
+}
+
+func addSystemFlag(set *pflag.FlagSet) {
+	set.Bool("system", false, "the crontab has a user column, as in /etc/crontab; --system=false says that it has none (default: its path and text decide)")
+}
+
+// parse validates the flags, and the command or the crontab. Its errors are usage errors.
+func (f *cronFlags) parse(cmd *cobra.Command, args []string) error {
+	err := cmp.Or(
+		checkSwallowedFlags(cmd),
+		checkLateCluster(cmd, args),
+		checkNotNegative(cmd.Flags()),
+		f.checkMode(cmd, args),
+		f.jobFlags.parse(cmd.Flags()),
+		f.log.check(),
+		f.placement.parse(cmd.Flags()),
+	)
+	if err == nil {
+		f.onFailure, err = parseCheckCommand(cmd.Flags().Lookup("on-failure"))
+	}
+	switch {
+	case err != nil:
+		return err
+	case cmd.Flags().Changed("file"):
+		return f.parseFile(cmd)
+	}
+	return f.parseCommand(cmd, args)
+}
+
+func (f *cronFlags) checkMode(cmd *cobra.Command, args []string) error {
+	const example = "as in: highlander cron --id ID --schedule '30 2 * * *' -- COMMAND"
+	given := cmd.Flags().Changed
+	if given("file") {
+		if given("schedule") || len(args) > 0 {
+			return cli.UsageErrorf("--file takes the place of --schedule and the command; give one or the other")
+		}
+		return nil
+	}
+	if err := checkCutFlag(cmd, args); err != nil {
+		return err
+	}
+
+	switch {
+	case !given("id") && !given("schedule") && len(args) > 0 && cmd.ArgsLenAtDash() < 0:
+		return cli.UsageErrorf("unknown command %.40q; next, list, trigger, stop, pause, resume and reset are allowed, and a crontab follows --file", args[0])
+	case !given("schedule"):
+		return cli.UsageErrorf("--schedule or --file is missing, %s", example)
+	case !given("id"):
+		return cli.UsageErrorf("--id is missing, %s", example)
+	case len(args) == 0:
+		return cli.UsageErrorf("the command is missing; write it after --, %s", example)
+	case given("system"):
+		return cli.UsageErrorf("--system has no effect without --file")
+	}
+	return nil
+}
+
+func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
+	if err := checkID(cmd, f.id); err != nil {
+		return err
+	}
+	job := f.newJob()
+	job.ID = f.id
+	job.Schedule = f.schedule
+	job.Command.Path = args[0]
+	job.Command.Args = args
+
+	if _, err := cron.Parse(job.Schedule, job.Zone); err != nil {
+		if cmd.ArgsLenAtDash() < 0 && len(strings.Fields(f.schedule)) == 1 {
+			return cli.UsageErrorf("--%w; are the quotes around the schedule missing?", err)
+		}
+		return cli.UsageErrorf("--%w", err)
+	}
+	if _, err := exec.LookPath(args[0]); err != nil {
+		return cli.UsageErrorf("the command cannot be run: %w", err)
+	}
+
+	f.jobs = []crontab.Job{job}
+	f.warnings = crontab.ScheduleWarnings(job)
+	return nil
+}
+
+// parseFile reads the crontab for the first time.
+func (f *cronFlags) parseFile(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("id") {
+		if err := f.checkName(cmd); err != nil {
+			return err
+		}
+	}
+	f.tab = &crontab.File{Path: f.file, Name: f.id, Zone: f.zone, CheckOnly: f.checkOnly, NewJob: f.newLineJob}
+	if system, err := cmd.Flags().GetBool("system"); err == nil && cmd.Flags().Changed("system") {
+		f.tab.System = &system
+	}
+
+	data, err := f.tab.Read()
+	if err != nil {
+		return cli.UsageErrorf("--file: %w", err)
+	}
+	f.content = data
+	if f.jobs, f.warnings, err = f.tab.Parse(data); err != nil {
+		return cli.UsageErrors(crontab.SplitErrors(err))
+	}
+	return nil
+}
+
+// maxCrontabName leaves room for the ids of the jobs, which begin with the name.
+const maxCrontabName = 64
+
+func (f *cronFlags) checkName(cmd *cobra.Command) error {
+	switch {
+	case len(f.id) > maxCrontabName:
+		return cli.UsageErrorf("--id %.20q...: it has %d bytes; at most %d are allowed in the name of a crontab", f.id, len(f.id), maxCrontabName)
+	case strings.Contains(f.id, "/"): // the jobs of shop/eu would count as jobs of shop
+		return cli.UsageErrorf("--id %q: / is not allowed in the name of a crontab, as it separates the name from the ids of the jobs", f.id)
+	case f.placement.spread:
+		return cli.UsageErrorf("--spread: the jobs of a crontab with --id stay on one node; leave out one of the two flags")
+	}
+	return checkID(cmd, f.id)
 }
 
 // logJobs logs the warnings about the crontab or the schedule.

@@ -2,7 +2,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,10 +13,10 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/manpage"
 	"highlander/cmd/highlander/internal/oneline"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/async"
@@ -97,20 +96,6 @@ the same way, one runs it, the others watch and take over when it goes.`,
 	return root
 }
 
-// flagError says what is allowed for a flag. Other errors are clear as they are.
-func flagError(_ *cobra.Command, err error) error {
-	var value *pflag.InvalidValueError
-	if !errors.As(err, &value) {
-		return err
-	}
-	allowed := map[string]string{
-		"bool":     "true and false are allowed",
-		"duration": "a duration such as 5s, 500ms or 1m30s is allowed",
-		"int":      "a whole number is allowed",
-	}[value.GetFlag().Value.Type()]
-	return fmt.Errorf("--%s %q: %s", value.GetFlag().Name, value.GetValue(), cmp.Or(allowed, "debug, info, warn and error are allowed"))
-}
-
 // untilSignal calls f with a context that ends at SIGINT or SIGTERM. A second signal ends the
 // program at once.
 func untilSignal(ctx context.Context, f func(context.Context) error) error {
@@ -122,4 +107,46 @@ func untilSignal(ctx context.Context, f func(context.Context) error) error {
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// newManCommand returns the hidden command with which packages get their man pages.
+func newManCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "man DIRECTORY",
+		Short:   "Write the help of each command as a man page",
+		Example: "  highlander man /usr/local/share/man/man1",
+		Hidden:  true,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return manpage.Write(cmd.Root(), args[0])
+		},
+	}
+}
+
+// formerCommands returns the hidden subcommands of earlier builds.
+func formerCommands() []*cobra.Command {
+	return []*cobra.Command{
+		removedCommand("bench", `run "go run ./bench" in a checkout`),
+		removedCommand("witness", "there is no quorum mode; for never two holders, name a server in --cluster, such as an etcd on the same hosts"),
+		{
+			Use:    "version",
+			Hidden: true,
+			Args:   cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				_, err := fmt.Fprintln(cmd.OutOrStdout(), "highlander version", cmd.Root().Version)
+				return err
+			},
+		},
+	}
+}
+
+func removedCommand(name, instead string) *cobra.Command {
+	return &cobra.Command{
+		Use:                name,
+		Hidden:             true,
+		DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error {
+			return cli.UsageErrorf("the command %q was removed: %s", name, instead)
+		},
+	}
 }

@@ -1,15 +1,24 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
+	"math"
+	"net/url"
 	"os"
+	"os/exec"
 	"os/signal"
+	"strconv"
+	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/endpoint"
 	"highlander/cmd/highlander/internal/node"
@@ -86,4 +95,143 @@ func (f *logFlags) newHandler(w io.Writer, level slog.Level) slog.Handler {
 		return slog.NewJSONHandler(w, opts)
 	}
 	return slog.NewTextHandler(w, opts)
+}
+
+// placementFlags say which node gets the id next.
+type placementFlags struct {
+	priority     string
+	preemptAfter time.Duration
+	spread       bool
+
+	options []highlander.Option // set by parse
+}
+
+func (f *placementFlags) add(set *pflag.FlagSet) {
+	set.StringVar(&f.priority, "priority", "", "the waiting node with the highest `N` gets the id next (default 0); newest prefers the node that started last")
+	set.DurationVar(&f.preemptAfter, "preempt-after", 0, "have a holder with a lower priority hand the id over once this node has waited this long")
+	set.BoolVar(&f.spread, "spread", false, "among nodes of equal priority, prefer the one that holds the fewest ids with this flag")
+}
+
+// parse validates the flags. Its errors are usage errors.
+func (f *placementFlags) parse(set *pflag.FlagSet) error {
+	if set.Changed("priority") {
+		option, err := parsePriority(f.priority)
+		if err != nil {
+			return err
+		}
+		f.options = append(f.options, option)
+	}
+	if set.Changed("preempt-after") {
+		if f.preemptAfter == 0 { // it could mean "at once" or "never"
+			return cli.UsageErrorf("--preempt-after 0s: it must be above zero; leave the flag out to turn preemption off")
+		}
+		f.options = append(f.options, highlander.WithPreempt(min(f.preemptAfter, longestDuration)))
+	}
+	if f.spread {
+		f.options = append(f.options, highlander.WithSpread())
+	}
+	return nil
+}
+
+func parsePriority(value string) (highlander.Option, error) {
+	text := strings.TrimSpace(value)
+	if strings.EqualFold(text, "newest") {
+		return highlander.WithPriorityNewest(), nil
+	}
+	n, err := strconv.ParseInt(text, 10, 32)
+	if err != nil {
+		return nil, cli.UsageErrorf("--priority %q: newest and the integers from %d to %d are allowed", value, math.MinInt32, math.MaxInt32)
+	}
+	return highlander.WithPriority(int(n)), nil
+}
+
+// checkFlags are the flags for health and eligibility checks.
+type checkFlags struct{ node.CheckConfig }
+
+// add adds the flags. Their help names what is checked, and the consequence of failed health checks.
+func (f *checkFlags) add(set *pflag.FlagSet, subject, consequence string) {
+	set.String("health-cmd", "", "shell `COMMAND` that exits with 0 while "+subject+" is healthy; "+consequence)
+	set.String("health-url", "", "`URL` that answers GET with a status below 400 while "+subject+" is healthy")
+	set.DurationVar(&f.Health.Interval, "health-interval", highlander.DefaultHealthInterval, "time between health checks")
+	set.DurationVar(&f.Health.Timeout, "health-timeout", highlander.DefaultHealthTimeout, "time after which a health check has failed")
+	set.IntVar(&f.Health.Retries, "health-retries", highlander.DefaultHealthRetries, "consecutive failed checks that make "+subject+" unhealthy")
+	set.DurationVar(&f.Health.StartPeriod, "health-start-period", 0, "time after the start in which failed checks do not count, until one has passed")
+
+	set.String("only-if", "", "wait for the id only while this shell `COMMAND` exits with 0")
+	set.DurationVar(&f.OnlyIf.Interval, "only-if-interval", highlander.DefaultEligibilityInterval, "time between runs of --only-if")
+	set.DurationVar(&f.OnlyIf.Timeout, "only-if-timeout", highlander.DefaultEligibilityTimeout, "time after which --only-if has failed")
+}
+
+func (f *checkFlags) parse(set *pflag.FlagSet) (err error) {
+	if f.HealthArgs, err = parseCheckCommand(set.Lookup("health-cmd")); err != nil {
+		return err
+	}
+	if f.HealthURL, err = parseCheckURL(set.Lookup("health-url")); err != nil {
+		return err
+	}
+	if f.OnlyIfArgs, err = parseCheckCommand(set.Lookup("only-if")); err != nil {
+		return err
+	}
+
+	for _, name := range []string{"health-interval", "health-timeout", "health-retries", "health-start-period"} {
+		if set.Changed(name) && f.HealthArgs == nil && f.HealthURL == nil {
+			return cli.UsageErrorf("--%s has no effect without --health-cmd or --health-url", name)
+		}
+	}
+	for _, name := range []string{"only-if-interval", "only-if-timeout"} {
+		if set.Changed(name) && f.OnlyIfArgs == nil {
+			return cli.UsageErrorf("--%s has no effect without --only-if", name)
+		}
+	}
+	return nil
+}
+
+// parseCheckCommand returns the arguments of a check. As in a Dockerfile, text is run by the
+// shell, and a JSON array directly, for images that have no shell.
+func parseCheckCommand(flag *pflag.Flag) ([]string, error) {
+	if !flag.Changed {
+		return nil, nil
+	}
+	text := strings.TrimSpace(flag.Value.String())
+	var args []string
+	if json.Unmarshal([]byte(text), &args) != nil {
+		args = []string{"/bin/sh", "-c", text}
+	}
+	if text == "" || len(args) == 0 {
+		return nil, cli.UsageErrorf("--%s is empty; give a command, or leave the flag out", flag.Name)
+	}
+	if args[0] == "/bin/sh" {
+		if _, err := exec.LookPath(args[0]); err != nil {
+			return nil, cli.UsageErrorf(`--%s needs /bin/sh, which is missing; write it as a JSON array, as in ["PROGRAM", "ARG"]`, flag.Name)
+		}
+	}
+	return args, nil
+}
+
+// parseCheckURL parses an HTTP URL, whose scheme may be left out, as with curl.
+func parseCheckURL(flag *pflag.Flag) (*url.URL, error) {
+	if !flag.Changed {
+		return nil, nil
+	}
+	const allowed = "a URL such as http://localhost:8080/healthz is allowed"
+	text := strings.TrimSpace(flag.Value.String())
+	if !strings.Contains(text, "://") {
+		text = "http://" + text
+	}
+
+	// The errors do not show the URL, which may have a password in it.
+	u, err := url.Parse(text)
+	switch {
+	case err != nil:
+		return nil, cli.UsageErrorf("--%s cannot be parsed; %s", flag.Name, allowed)
+	case u.Scheme != "http" && u.Scheme != "https":
+		return nil, cli.UsageErrorf("--%s has the scheme %q; %s", flag.Name, u.Scheme, allowed)
+	case u.Host == "":
+		return nil, cli.UsageErrorf("--%s has no host; %s", flag.Name, allowed)
+	}
+	return u, nil
+}
+
+func addOnFailureFlag(set *pflag.FlagSet, when string) {
+	set.String("on-failure", "", fmt.Sprintf("shell `COMMAND` that runs on one node when %s, for up to %v; HIGHLANDER_MESSAGE says what has happened", when, node.AlarmTimeout))
 }

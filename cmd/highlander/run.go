@@ -6,12 +6,9 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
@@ -19,11 +16,6 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
 )
-
-// longestDuration stands in for longer ones, so that adding a margin cannot overflow.
-const longestDuration = 100 * 365 * 24 * time.Hour
-
-const eventsUsage = "append the events to this file, a JSON object a line"
 
 func newRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -137,17 +129,6 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 	return f.parseCommand(args)
 }
 
-// checkNotNegative refuses a negative value for any number or duration.
-func checkNotNegative(set *pflag.FlagSet) (err error) {
-	set.Visit(func(flag *pflag.Flag) {
-		kind, value := flag.Value.Type(), flag.Value.String()
-		if err == nil && (kind == "int" || kind == "duration") && strings.HasPrefix(value, "-") {
-			err = cli.UsageErrorf("--%s %s: it must not be negative", flag.Name, value)
-		}
-	})
-	return err
-}
-
 func (f *runFlags) checkValues(cmd *cobra.Command) error {
 	switch {
 	case f.Restart != runner.RestartOnFailure && f.Restart != runner.RestartAlways && f.Restart != runner.RestartNo:
@@ -164,14 +145,6 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 		return cli.UsageErrorf("--conflict-exit-code has no effect without --wait")
 	}
 	return nil
-}
-
-func parseStopSignal(name string) (syscall.Signal, error) {
-	sig, ok := guard.ParseStopSignal(name)
-	if !ok {
-		return 0, cli.UsageErrorf("--stop-signal %q: TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed", name)
-	}
-	return sig, nil
 }
 
 func (f *runFlags) parseCommand(args []string) error {
