@@ -4,21 +4,169 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
+	"fmt"
 	"io"
-	"net/http"
 	"os"
-	"path/filepath"
+	"os/user"
+	"slices"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
+
+	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/node"
-	"highlander/cron"
-	"highlander/internal/test/suite"
+	"highlander/cmd/highlander/internal/crontab"
 )
+
+// cronNext runs "cron next" for one tick of each job.
+func cronNext(args ...string) (code int, stdout, stderr string) {
+	var out, said bytes.Buffer
+	code = execute(append([]string{"cron", "next", "--after", "2027-01-01T00:00:00Z", "-n", "1"}, args...), &out, &said)
+	return code, out.String(), said.String()
+}
+
+// parseCronFlags parses a command line of "highlander cron" for a crontab.
+func parseCronFlags(t *testing.T, crontab string, args ...string) (*cronFlags, error) {
+	t.Helper()
+	cmd := new(cobra.Command)
+	flags := addCronFlags(cmd)
+	must(t, cmd.ParseFlags(append(args, "--file", writeFile(t, "crontab", crontab, 0o600))))
+	return flags, flags.parse(cmd, nil)
+}
+
+func TestCronNextChecksACrontab(t *testing.T) {
+	t.Setenv("TZ", "UTC")
+	const midnight = "2027-01-02T00:00:00Z "
+	for _, c := range []struct{ crontab, flags, prints, warning string }{
+		{"# id: a\n@daily true", "--id shop", midnight + "shop/a\n", ""},
+		{"# id: warm\n@reboot ./warm-cache", "", "@reboot warm\n", "whenever that node takes it over"},
+		{"# @daily true", "", "", "waits for a reload"},
+		{"0 0 0 * * * 2020 true", "", "", "line 1: the years of the schedule have passed"},
+		{"@daily bundle-9 exec rake sweep", "", midnight + "bundle-9-", `line 1: "bundle-9" is not installed`},
+		{"@daily no-such-user cd /srv && ./clean", "", midnight, `user "no-such-user": this host has no such user`},
+		{"@daily deploy ./clean", "--system", midnight + "deploy-", `user "deploy"`},
+		{"@daily root ./clean", "--system=false", midnight + "root-", `"root" is not installed`},
+		{"SHELL=/absent\n@daily true", "", midnight, "line 2: highlander cron would not start here: its SHELL"},
+		{"CRON_TZ=UTC\n# highlander: --zone 'Asia/Tokyo'\n@daily true", "", "2027-01-02T00:00:00+09:00 true-", ""},
+		{"# highlander: --retry-delay 1m\n@daily true", "--retries 2", midnight, ""},
+	} {
+		code, printed, said := cronNext(append(strings.Fields(c.flags), "--file", writeFile(t, "crontab", c.crontab, 0o600))...)
+		if code != 0 || !beginsWith(printed, c.prints) || !strings.Contains(said, c.warning) || c.warning == "" && said != "" {
+			t.Errorf("%q %s: exit code %d, it prints %q and says %q", c.crontab, c.flags, code, printed, said)
+		}
+	}
+}
+
+// beginsWith is like strings.HasPrefix, but only an empty text begins with nothing.
+func beginsWith(text, prefix string) bool {
+	return strings.HasPrefix(text, prefix) && (prefix != "" || text == "")
+}
+
+func TestEachBadLineOfACrontabIsPrinted(t *testing.T) {
+	bad := []struct{ line, want string }{
+		{"# highlander: --timeout 10\n@daily a", `--timeout "10": a duration such as`},
+		{"61 * * * * b", `minute "61"`},
+		{"# highlander: --spread\n@daily c", "unknown flag: --spread; --drain, --max-late, --overlap,"},
+		{"# highlander: --overlap false\n@daily d", `"false" is not a flag`},
+		{"# highlander: \u2013overlap\n@daily e", "is not a flag"},
+		{"# highlander: --timeout\n@daily f", "needs an argument: --timeout"},
+		{"# highlander: --drain -1s\n@daily g", "the flags above it: --drain -1s: it must not be negative"},
+		{"# highlander: --retry-delay 1s\n@daily h", "without --retries"},
+		{"# highlander: --zone Mars\n@daily i", `unknown time zone "Mars"`},
+		{"# highlander: --stop-signal KILL\n@daily j", `--stop-signal "KILL"`},
+		{"TZ=Asia/Tokyo 0 5 * * * k", "write CRON_TZ=ZONE"},
+	}
+	var text string
+	var numbers []int
+	for _, b := range bad {
+		text += b.line + "\n"
+		numbers = append(numbers, strings.Count(text, "\n"))
+	}
+	file := writeFile(t, "crontab", text, 0o600)
+
+	for _, args := range [][]string{{"cron"}, {"cron", "next"}} {
+		var said bytes.Buffer
+		code := execute(append(args, "--file", file), &said, &said)
+		lines := slices.Collect(strings.Lines(said.String()))
+		if code != cli.ExitUsage || len(lines) != len(bad) {
+			t.Fatalf("%s exits with %d and says\n%s", args, code, said.String())
+		}
+		for i, line := range lines {
+			if !strings.HasPrefix(line, fmt.Sprintf("highlander: %s: line %d: ", file, numbers[i])) || !strings.Contains(line, bad[i].want) {
+				t.Errorf("%s says %q, want %q in line %d", args, line, bad[i].want, numbers[i])
+			}
+		}
+	}
+}
+
+func TestFlagsInACommentApplyToOneJob(t *testing.T) {
+	const text = `# highlander: --overlap=false --timeout 10m --max-late=1m --retry-delay 3s --rerun
+# highlander: --drain 0 --shutdown 7s --stop-signal INT --raw-output
+# id: a
+@daily true
+@daily false
+`
+	flags, err := parseCronFlags(t, text, "--overlap", "--timeout", "1h", "--retries", "2")
+	must(t, err)
+	again, _, err := flags.tab.Parse([]byte(text))
+	must(t, err)
+
+	for _, jobs := range [][]crontab.Job{flags.jobs, again} {
+		for i, want := range []string{"false 10m0s 1m0s 2 3s true -1ns 7s interrupt true true", "true 1h0m0s 0s 2 10s false 20s 5s terminated false false"} {
+			j := jobs[i]
+			got := fmt.Sprintln(j.Overlap, j.Timeout, j.MaxLate, j.Retries, j.RetryDelay, j.Rerun, j.Drain, j.Command.Shutdown, j.Command.StopSignal, j.RawOutput, j.NamedID)
+			if got != want+"\n" {
+				t.Errorf("job %d has %swant %s", i, got, want)
+			}
+		}
+	}
+}
+
+func TestHostThatIsNotInUTC(t *testing.T) {
+	t.Setenv("TZ", "Europe/Stockholm")
+	file := func(text string) string { return "--file=" + writeFile(t, "crontab", text, 0o600) }
+	const utc, local = "2027-01-01T07:00:00Z", "2027-01-01T07:00:00+01:00"
+	for _, c := range []struct {
+		args   []string
+		prints string
+		warns  bool
+	}{
+		{[]string{"0 7 * * *"}, utc, true},
+		{[]string{file("0 7 * * * true")}, utc, true},
+		{[]string{file("0 7 * * * true\nCRON_TZ=UTC\n@daily false")}, utc, true},
+		{[]string{"0 7 * * *", "--zone", "UTC"}, utc, false},
+		{[]string{file("0 7 * * * true"), "--zone", "local"}, local, false},
+		{[]string{file("CRON_TZ=UTC\n0 7 * * * true")}, utc, false},
+		{[]string{file("# highlander: --zone local\n0 7 * * * true")}, local, false},
+		{[]string{"@every 1h"}, "2027-01-01T01:00:00Z", false},
+	} {
+		_, printed, said := cronNext(c.args...)
+		if warns := strings.Contains(said, "Europe/Stockholm; give --zone"); !strings.HasPrefix(printed, c.prints) || warns != c.warns {
+			t.Errorf("%q prints %q and says %q", c.args, printed, said)
+		}
+	}
+
+	flags, err := parseCronFlags(t, "@daily true", "--zone", "local")
+	must(t, err)
+	if got := flags.jobs[0].Zone.String(); got != "Europe/Stockholm" {
+		t.Errorf("the zone is stored as %q", got)
+	}
+}
+
+func TestUserThatCannotRunAJobIsRefusedAtTheStart(t *testing.T) {
+	cases := map[string]string{"@daily no-such-user cd / && true": `line 1: user "no-such-user": this host has no such user`}
+	if _, err := user.Lookup("bin"); err == nil {
+		cases["PATH=/absent\n@daily bin ./a"] = `"bin" is a user here, and not a program`
+	}
+	if os.Geteuid() != 0 {
+		cases["@daily root true"] = "is neither root nor that user"
+	}
+	for crontab, want := range cases {
+		if _, err := parseCronFlags(t, crontab); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: error %v, want %q", crontab, err, want)
+		}
+	}
+}
 
 func TestCronNext(t *testing.T) {
 	got := command(t, "cron", "next", "30 2 * * *", "--zone", "Europe/Berlin", "--after", "2027-03-27T00:00:00Z", "-n", "3")
@@ -64,123 +212,4 @@ func TestCronRefusesBadInputInOneLine(t *testing.T) {
 			t.Errorf("%q exits with %d and says %q, want %q", args, code, said, want)
 		}
 	}
-}
-
-func TestCrontabRunsWithItsVariablesInputAndLog(t *testing.T) {
-	t.Parallel()
-	home := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(home, "here"), []byte("at home"), 0o600))
-	file := writeFile(t, "crontab", `MAILTO=ops
-HOME=`+home+`
-GREETING = "hello world"
-CRON_TZ=Asia/Tokyo
-# id: variables
-@every 1s echo "$GREETING, 100\% $HIGHLANDER_ID $HIGHLANDER_TICK"; cat here >&2
-# id: input
-@every 1s tr a-z A-Z%one%two
-# id: broken
-@every 1s exit 3
-`, 0o600)
-	p := start(t, "cron", "--file", file, "--cluster", clusterURLs(t, 1)[0], "--http", "127.0.0.1:0")
-	_, url, _ := strings.Cut(p.stderr.next("serving the page"), "url=")
-	p.stderr.has("check the crontab", "line 1: MAILTO")
-	p.stderr.has("job scheduled", "id=variables", "zone=Asia/Tokyo")
-	p.stderr.has("job output", "id=variables", "hello world, 100% variables 20", "+09:00")
-	p.stderr.has("job output", "id=variables", `line="at home"`)
-	p.stderr.has("job output", "id=input", "line=TWO")
-	p.stderr.has("run did not succeed", "id=broken", "exited with code 3")
-
-	for path, want := range map[string]string{"metrics": `highlander_cron_paused{id="input"} 0`, "holder": "broken is running here"} {
-		expectPage(t, url+path, want)
-	}
-	p.signal(syscall.SIGTERM)
-	p.exits(0)
-}
-
-// expectPage requires that a URL answers with 200 and some text.
-func expectPage(t *testing.T, url, want string) {
-	t.Helper()
-	response, err := http.Get(url)
-	must(t, err)
-	body, err := io.ReadAll(response.Body)
-	_ = response.Body.Close()
-	if err != nil || response.StatusCode != http.StatusOK || !strings.Contains(string(body), want) {
-		t.Errorf("%s: %s, error %v, want %q in:\n%s", url, response.Status, err, want, body)
-	}
-}
-
-// startRareJob starts a node whose job runs only when it is triggered, until its input has a line.
-func startRareJob(t *testing.T, url string, flags ...string) (*process, io.Writer) {
-	t.Helper()
-	args := append([]string{"cron", "--id", "report", "--schedule", "0 0 29 2 */7", "--cluster", url}, flags...)
-	p := prepare(t, roleHighlander, append(args, "--", "sh", "-c", `echo "runs with token $HIGHLANDER_TOKEN"; read line`)...)
-	input, err := p.cmd.StdinPipe()
-	must(t, err)
-	p.start()
-	p.stderr.next("waiting for the lease")
-	return p, input
-}
-
-// awaitJob waits until the job has saved its first state.
-func awaitJob(t *testing.T, url string) {
-	t.Helper()
-	var said bytes.Buffer
-	for limit := time.Now().Add(suite.Timeout); time.Now().Before(limit); time.Sleep(50 * time.Millisecond) {
-		var list struct{ Jobs []cron.Status }
-		said.Reset()
-		if execute([]string{"cron", "list", "report", "--json", "--cluster", url}, &said, &said) == 0 {
-			if must(t, json.Unmarshal(said.Bytes(), &list)); list.Jobs[0].Next.Day() != 29 {
-				t.Errorf("it lists %s", said.String())
-			}
-			return
-		}
-	}
-	t.Fatalf("gave up waiting for the job: %s", said.String())
-}
-
-func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
-	suite.Quick(t)
-	onSharedServers(t, func(t *testing.T, s *testServer) {
-		url := s.with("ttl=30s")
-		ask := func(verb string, code int, want string) {
-			t.Helper()
-			var said bytes.Buffer
-			if got := execute([]string{"cron", verb, "report", "--cluster", url}, &said, &said); got != code || !strings.Contains(said.String(), want) {
-				t.Fatalf("%s exits with %d and says %q, want %q", verb, got, said.String(), want)
-			}
-		}
-		ask("trigger", cli.ExitFailure, `no job "report"`)
-		first, input := startRareJob(t, url, "--drain", "5m")
-		awaitJob(t, url)
-		second, _ := startRareJob(t, url)
-
-		ask("pause", 0, "report is paused")
-		ask("trigger", 0, "report was triggered")
-		first.stdout.next("runs with token")
-		first.signal(syscall.SIGTERM)
-		first.stderr.next("stopping at a signal")
-		ask("trigger", cli.ExitFailure, "still going")
-		_, err := io.WriteString(input, "go on\n")
-		must(t, err)
-		first.exits(0)
-
-		ask("trigger", 0, "report was triggered")
-		second.stdout.next("runs with token")
-		third, _ := startRareJob(t, url, "--drain", "5m")
-		second.signal(os.Kill)
-		second.exits(-1) // the command and all guards are gone
-		third.stderr.next("run did not succeed", "outcome=interrupted")
-		ask("list", 0, "paused")
-		ask("resume", 0, "report is resumed")
-		ask("reset", cli.ExitFailure, "not in the future")
-
-		ask("trigger", 0, "report was triggered")
-		third.stdout.next("runs with token")
-		third.signal(syscall.SIGTERM)
-		third.stderr.next("stopping at a signal")
-		time.Sleep(node.SignalWithin) // or it would count as the same signal
-		third.signal(syscall.SIGTERM)
-		third.exits(0)
-		ask("list", 0, "report: 1 succeeded, 0 failed, 0 timed out, 2 interrupted, 0 missed, 1 skipped")
-	})
 }

@@ -4,25 +4,18 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"highlander/cmd/highlander/internal/cli"
-	"highlander/internal/driver"
-	"highlander/mysql"
-	"highlander/postgres"
-)
+	"github.com/spf13/pflag"
 
-// command runs a command line in this process.
-func command(t *testing.T, args ...string) (stdout string) {
-	t.Helper()
-	var out, log bytes.Buffer
-	if code := execute(args, &out, &log); code != 0 || log.Len() > 0 {
-		t.Errorf("%q exits with %d and says %q", args, code, log.String())
-	}
-	return out.String()
-}
+	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/manpage"
+	"highlander/internal/driver"
+)
 
 func TestEachCommandHasHelpWithAnExample(t *testing.T) {
 	root := newRootCommand()
@@ -82,20 +75,6 @@ func TestHelpListsTheParametersOfTheURL(t *testing.T) {
 	}
 }
 
-func TestSchemaPrintsTheSQL(t *testing.T) {
-	if got := command(t, "schema", "--cluster", "postgres://db/jobs?schema=mine"); got != postgres.Schema("mine") {
-		t.Errorf("it prints\n%s", got)
-	}
-	if got := command(t, "schema", "--cluster", "postgres://db/jobs"); got != postgres.Schema(postgres.DefaultSchema) {
-		t.Errorf("it prints\n%s", got)
-	}
-	for _, url := range []string{"mysql://db/jobs?table=mine", "app@tcp(db)/jobs?table=mine"} {
-		if got := command(t, "schema", "--cluster", url); got != mysql.Schema("mine") {
-			t.Errorf("for %s it prints\n%s", url, got)
-		}
-	}
-}
-
 func TestRemovedCommandsNameTheirReplacement(t *testing.T) {
 	for name, want := range map[string]string{"bench": "go run ./bench", "witness": "etcd"} {
 		var log bytes.Buffer
@@ -151,5 +130,26 @@ func TestSlipsInStatusAndForgetAreUsageErrors(t *testing.T) {
 		if code != cli.ExitUsage || !strings.Contains(stderr.String(), cause) {
 			t.Errorf("%s: exit code %d, %q", args, code, stderr.String())
 		}
+	}
+}
+
+func TestManPagesListEveryFlag(t *testing.T) {
+	dir, root := t.TempDir(), newRootCommand()
+	must(t, manpage.Write(root, dir))
+
+	for _, name := range []string{"run", "elect", "status", "move", "ui", "clusters"} {
+		page, err := os.ReadFile(filepath.Join(dir, "highlander-"+name+".1"))
+		must(t, err)
+		cmd, _, err := root.Find([]string{name})
+		must(t, err)
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+			want := ".B " + strings.ReplaceAll("--"+flag.Name, "-", `\-`)
+			if !flag.Hidden && !strings.Contains(string(page), want) {
+				t.Errorf("the page of %s lacks --%s", name, flag.Name)
+			}
+		})
+	}
+	if _, err := os.Stat(filepath.Join(dir, "highlander-man.1")); err == nil {
+		t.Error("a hidden command has a page")
 	}
 }

@@ -1,0 +1,178 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"highlander/cmd/highlander/internal/statusview"
+	"highlander/internal/lifefile"
+	"highlander/internal/proc"
+	"highlander/internal/test/servers"
+)
+
+// operator runs commands against a cluster, as the person on call does.
+type operator struct {
+	t   *testing.T
+	url string
+}
+
+// expect runs a command, and checks its exit code and that its output has each pattern.
+func (o operator) expect(command string, code int, patterns ...string) string {
+	o.t.Helper()
+	p := start(o.t, append(strings.Fields(command), "--cluster", o.url)...)
+	p.exits(code)
+	output := p.stdout.all() + p.stderr.all()
+	for _, pattern := range patterns {
+		if !regexp.MustCompile("(?m)" + pattern).MatchString(output) {
+			o.t.Errorf("%s does not print %q:\n%s", command, pattern, output)
+		}
+	}
+	return output
+}
+
+// await waits until status prints a line with all of the words.
+func (o operator) await(words ...string) {
+	o.t.Helper()
+	watch := start(o.t, "status", "--watch", "--cluster", o.url)
+	watch.stdout.next(words...)
+	watch.signal(os.Interrupt)
+	watch.exits(0)
+}
+
+func startRedisURL(t *testing.T) string {
+	t.Helper()
+	servers.Need(t, "redis-server")
+	server, err := servers.StartRedis()
+	must(t, err)
+	t.Cleanup(func() { must(t, server.Close()) })
+	return server.URL()
+}
+
+// startReplica runs an id on a node with a name, as a shell script that first prints its token.
+func startReplica(t *testing.T, url, name, id, script string, flags ...string) *process {
+	t.Helper()
+	args := append([]string{"run", "--id", id, "--shutdown", "500ms", "--cluster", url + "?ttl=" + steadyTTL.String() + "&name=" + name}, flags...)
+	return start(t, append(args, "--", "sh", "-c", `echo "$HIGHLANDER_TOKEN"; `+script)...)
+}
+
+func nextToken(t *testing.T, replica *process) uint64 {
+	t.Helper()
+	token, err := strconv.ParseUint(replica.stdout.next(), 10, 64)
+	must(t, err)
+	return token
+}
+
+// cutPower ends a node so that neither highlander nor its guard gets to tell the server, and its
+// life file is lost.
+func cutPower(t *testing.T, node *process) {
+	t.Helper()
+	descriptors, _ := filepath.Glob("/proc/" + strconv.Itoa(node.cmd.Process.Pid) + "/fd/*")
+	for _, fd := range descriptors {
+		if path, _ := os.Readlink(fd); strings.HasPrefix(path, lifefile.Base+"/highlander-") {
+			_ = os.Remove(path) // that of a neighbour may be gone
+		}
+	}
+
+	pids := []int{node.cmd.Process.Pid, guardOf(t, node)}
+	for _, parent := range pids {
+		for _, child := range proc.Children(parent) {
+			pids = append(pids, child.PID)
+		}
+	}
+	for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
+		for _, pid := range pids {
+			_ = syscall.Kill(pid, sig) // it may have died with its parent
+		}
+	}
+	node.exits(-1)
+}
+
+const (
+	sleepForever = "exec sleep 1000"
+	timePattern  = `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`
+)
+
+// All nodes are gone, so nobody expires the dead holder, and each command that looks is a new
+// process that has seen nothing.
+func TestOutageThatNobodyWatched(t *testing.T) {
+	t.Parallel()
+	url := startRedisURL(t)
+	onCall := operator{t, url}
+	onCall.expect("status", 0, "^Nothing runs")
+
+	startReplica(t, url, "r1", "report", "true").exits(0)
+	first := startReplica(t, url, "m0", "mailer", sleepForever)
+	nextToken(t, first)
+	onCall.expect("status", 0, "^mailer: no standby", `^m0#\S+ .* 1$`)
+	second := startReplica(t, url, "m1", "mailer", sleepForever)
+	second.stderr.next("another node holds the id")
+	onCall.expect("status --check mailer", 0, "^mailer: held by m0#")
+	onCall.expect("forget mailer", 1, "held by m0#")
+	first.signal(syscall.SIGTERM)
+	lastToken := nextToken(t, second)
+
+	cutPower(t, second)
+	onCall.await("mailer: no holder")
+
+	const outage = "^mailer: no holder since " + timePattern + ", last on m1, which stopped renewing$"
+	onCall.expect("status", 0, outage, `^MEMBERS \(0\)`, `^report .* finished`,
+		timePattern+` +mailer moved from m0#\S+ to m1#\S+: m0#\S+ was stopped$`)
+	onCall.expect("status --check mailer", 1, outage)
+	onCall.expect("status --check maler", 1, "does not know")
+	var v statusview.View
+	must(t, json.Unmarshal([]byte(onCall.expect("status --json", 0, `"holders":\[\]`, `"members":\[\]`)), &v))
+	if len(v.IDs) != 2 || v.IDs[0].State != "vacant" || len(v.IDs[0].History) != 2 || v.IDs[0].History[0].Reason != "died" {
+		t.Errorf("the JSON has the ids %+v", v.IDs)
+	}
+
+	t.Run("page", func(t *testing.T) {
+		page := browser(t)
+		must(t, chromedp.Do(page, chromedp.Navigate(start(t, "ui", "--http", "0", "--cluster", url).stdout.next("http://"))))
+		expectText(t, page, "#verdict.bad", `^Work is not being done \(mailer: no holder\)`)
+		expectText(t, page, ".id.bad .problem", `^Since .*\d\d:\d\d:\d\d \(.*\), last on m1, which stopped renewing$`)
+		expectText(t, page, "#news", "mailer moved from m0 to m1: m0 was stopped")
+		saveScreenshot(t, page, "outage")
+	})
+
+	onCall.expect("forget mailer", 0, "^mailer is forgotten$")
+	if output := onCall.expect("status", 0); strings.Contains(output, "mailer") {
+		t.Errorf("status shows a forgotten id:\n%s", output)
+	}
+	if token := nextToken(t, startReplica(t, url, "m2", "mailer", sleepForever)); token <= lastToken {
+		t.Errorf("token %d follows %d", token, lastToken)
+	}
+	onCall.expect("status --check mailer --json", 0, `"token_string":"\d+"`)
+}
+
+func TestOutageInAnEmbeddedCluster(t *testing.T) {
+	t.Parallel()
+	urls := clusterURLs(t, 2)
+	cleanup := startNode(t, urls[1]+"&expect=2", forever, "--id", "cleanup")
+	cleanup.stderr.next("waiting for other nodes") // it is the coordinator, so what --check shows survives the kill
+	mailer := startNode(t, urls[0]+"&expect=2", forever, "--id", "mailer")
+	mailer.stdout.next("runs on")
+	cleanup.stdout.next("runs on")
+	onCall := operator{t, urls[1]}
+	onCall.expect("status --check mailer", 0, "^mailer: held by node-1#")
+
+	mailer.signal(os.Kill)
+	onCall.await("mailer: no holder")
+	onCall.expect("status --check mailer", 1, "^mailer: no holder since "+timePattern+", last on node-1, which stopped renewing$")
+	onCall.expect("forget mailer", 0)
+	onCall.expect("status", 0, `^ID \(1\)`, "^cleanup: no standby")
+}
+
+func TestStatusShowsACrashLoop(t *testing.T) {
+	t.Parallel()
+	url := startRedisURL(t)
+	startReplica(t, url, "m1", "mailer", "sleep 0.2; exit 1", "--max-restarts", "1000")
+	operator{t, url}.await("mailer: crash loop since", "times in a row", "on m1: the command exited with code 1")
+}

@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// startPage starts highlander ui, and returns the URL of its page.
+func startPage(t *testing.T, cluster string, flags ...string) string {
+	t.Helper()
+	return start(t, append([]string{"ui", "--http", "0", "--cluster", cluster}, flags...)...).stdout.next("http://")
+}
+
+func TestPageControlsAJob(t *testing.T) {
+	t.Parallel()
+	page := browser(t)
+	d, finish, nodeAddr := deployEmbedded(t), newMarker(t), freeAddrs(t, 1)[0]
+	node := d.startCron("web-1", "--id", "backup", "--schedule", "0 0 29 2 *", "--http", nodeAddr, "--",
+		"sh", "-c", "echo dumping; "+finish.await()+"; echo 'disk <b>full</b>' >&2; exit 37")
+	d.awaitJobs("web-1", 1, "the job to be scheduled", anyJob)
+	cluster := "gossip://?label=" + label(t) + "&join=" + d.addrs["web-1"]
+	controls, moves := startPage(t, cluster, "--allow-job-control"), startPage(t, cluster, "--allow-move")
+
+	for name, test := range map[string]struct{ page, host, origin string }{
+		"--allow-move":       {page: moves},
+		"the port of a node": {page: "http://" + nodeAddr + "/"},
+		"another origin":     {page: controls, origin: "https://other.example"},
+		"another host name":  {page: controls, host: "other.example"},
+	} {
+		form := url.Values{"id": {"backup"}, "action": {"pause"}}
+		request, err := http.NewRequest(http.MethodPost, test.page+"api/job", strings.NewReader(form.Encode()))
+		must(t, err)
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		request.Header.Set("Origin", test.origin)
+		request.Host = test.host
+		answer, err := http.DefaultClient.Do(request)
+		must(t, err)
+		body, _ := io.ReadAll(answer.Body) // only for the message
+		must(t, answer.Body.Close())
+		if answer.StatusCode < http.StatusBadRequest || d.awaitJobs("web-1", 1, "the job", anyJob)[0].Paused {
+			t.Fatalf("%s has paused the job: %s: %s", name, answer.Status, body)
+		}
+	}
+	must(t, chromedp.Do(page, chromedp.Navigate(moves)))
+	expectText(t, page, ".id .actions", "^details$")
+
+	must(t, chromedp.Do(page, chromedp.Navigate(controls)))
+	click(t, page, "run now backup")
+	node.stdout.next("dumping")
+	click(t, page, "run now backup")
+	expectText(t, page, "#notice.bad", "the last run is still going")
+	saveScreenshot(t, page, "refusal")
+	click(t, page, "stop backup")
+	expectText(t, page, ".result.interrupted", "✕")
+
+	finish.set()
+	click(t, page, "run now backup")
+	expectText(t, page, ".id.bad .failure b", "37")
+	expectText(t, page, ".id.bad .failure pre", "disk <b>full</b>")
+	expectText(t, page, "#verdict.bad", "backup: last run failed")
+	saveScreenshot(t, page, "job")
+}
+
+func TestPageNamesTheServerAsTheCauseOfAnOutage(t *testing.T) {
+	t.Parallel()
+	page := browser(t)
+	d := deployOnRedis(t, "")
+	node := start(t, "run", "--id", "mailer", "--cluster", d.url("web-1"), "--", "sh", "-c", "echo started; "+sleepForever)
+	node.stdout.next("started")
+	must(t, chromedp.Do(page, chromedp.Navigate(startPage(t, d.url("page")))))
+	expectText(t, page, ".holder", "^web-1$")
+
+	must(t, d.server.Crash())
+	node.stderr.next("command ended")
+	stopped := time.Now()
+	expectText(t, page, "#verdict.bad", "^The cluster does not answer.$")
+	expectText(t, page, "#cause", "^redis://")
+	must(t, d.server.Start())
+	node.stdout.next("started")
+	down := time.Since(stopped)
+
+	expectText(t, page, "#news", `^[^:]*\d\d:\d\d:\d\dmailer returned to web-1[^:]*: web-1 could not reach the server$`)
+	expectText(t, page, ".last-gap", "web-1 could not reach the server$")
+	saveScreenshot(t, page, "server-outage")
+	shown := time.Duration(ask(t, page, chromedp.Evaluate[int](`parseInt(document.querySelector(".last-gap").textContent.match(/\d+/))`))) * time.Second
+	t.Logf("the work was down for %v, and the page says %v", down, shown)
+	if (shown - down).Abs() > 5*time.Second { // a busy machine delays the test's readings
+		t.Error("the gap does not have its true length")
+	}
+}

@@ -1,0 +1,220 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"highlander"
+	"highlander/ui"
+)
+
+// expectText waits until the text of an element matches a pattern.
+func expectText(t *testing.T, page context.Context, selector, pattern string) {
+	t.Helper()
+	wanted := regexp.MustCompile(pattern)
+	for text := ""; !wanted.MatchString(text); time.Sleep(20 * time.Millisecond) {
+		next, err := chromedp.Run(page, chromedp.Evaluate[string](`document.querySelector(`+strconv.Quote(selector)+`)?.textContent ?? ""`))
+		if err != nil {
+			t.Fatalf("%s says %q, want %q: %v", selector, text, pattern, err)
+		}
+		text = next
+	}
+}
+
+// expectTrue waits until an expression in the page is true.
+func expectTrue(t *testing.T, page context.Context, what, expression string) {
+	t.Helper()
+	if _, err := chromedp.Run(page, poll[bool]("() => "+expression)); err != nil {
+		t.Errorf("gave up waiting until %s: %v", what, err)
+	}
+}
+
+func asPhone(t *testing.T, page context.Context) {
+	t.Helper()
+	must(t, chromedp.Do(page, chromedp.EmulateViewport(390, 844)))
+}
+
+// saveScreenshot writes the page to files beside that of -screenshot, if that is given: as on a dark
+// desktop and on a light phone.
+func saveScreenshot(t *testing.T, page context.Context, name string) {
+	t.Helper()
+	if *screenshot == "" {
+		return
+	}
+	save := func(suffix, scheme string, width, height int64) {
+		must(t, chromedp.Do(page, chromedp.EmulateViewport(width, height)))
+		ask(t, page, chromedp.Evaluate[string](`document.documentElement.style.colorScheme = "`+scheme+`"`))
+		must(t, os.WriteFile(filepath.Join(filepath.Dir(*screenshot), name+suffix), ask(t, page, chromedp.CaptureScreenshot()), 0o644))
+	}
+	save("-phone.png", "light", 390, 1400)
+	save(".png", "dark", 1280, 860)
+}
+
+// reportPage is a browser that shows reports which a test makes up. Its cluster has three hosts with
+// three nodes each.
+type reportPage struct {
+	browser context.Context
+	server  *httptest.Server
+	source  atomic.Pointer[ui.Source]
+}
+
+func openReportPage(t *testing.T) *reportPage {
+	t.Helper()
+	p := &reportPage{browser: browser(t)}
+	p.show()
+	handler := ui.New(func(ctx context.Context) (ui.View, error) { return (*p.source.Load())(ctx) }, ui.Options{})
+	t.Cleanup(handler.Close)
+	p.server = httptest.NewServer(handler)
+	t.Cleanup(p.server.Close)
+	must(t, chromedp.Do(p.browser, chromedp.Navigate(p.server.URL)))
+	return p
+}
+
+func (p *reportPage) answer(source ui.Source) { p.source.Store(&source) }
+
+func (p *reportPage) show(ids ...highlander.IDStatus) {
+	report := highlander.Report{IDs: ids}
+	for i := range 9 {
+		report.Members = append(report.Members, highlander.Member{Node: nodeOn(1+i/3, i%3)})
+	}
+	p.answer(func(context.Context) (ui.View, error) { return ui.ViewOf(report), nil })
+}
+
+func nodeOn(host, process int) string { return fmt.Sprintf("web-%d#%x%015x", host, process, host) }
+
+// takenOver returns an id that web-2 has held since a time, 41 s after web-1 lost the server.
+func takenOver(id string, since time.Time) highlander.IDStatus {
+	return highlander.IDStatus{
+		ID: id, State: highlander.IDRunning,
+		Holder:  highlander.Holder{ID: id, Node: nodeOn(2, 0), Next: nodeOn(3, 0), Token: 1<<53 + 1, Since: since},
+		History: []highlander.LeaseEnd{{Time: since.Add(-41 * time.Second), Node: nodeOn(1, 0), Reason: highlander.ReasonDisconnected}},
+	}
+}
+
+// The steps share a browser, which takes seconds to start.
+func TestPageShowsReports(t *testing.T) {
+	t.Parallel()
+	p := openReportPage(t)
+	expectText(t, p.browser, "#verdict.bad", "^Nothing runs")
+
+	t.Run("healthy", p.testHealthy)
+	t.Run("problems", p.testProblems)
+	t.Run("text stays text", p.testText)
+	t.Run("many ids", p.testManyIDs)
+	t.Run("no answer", p.testNoAnswer)
+}
+
+func (p *reportPage) testHealthy(t *testing.T) {
+	page, at := p.browser, time.Now().Add(-time.Minute)
+	mailer, ranked := takenOver("mailer", at), takenOver("ranked", at)
+	mailer.Failure = &highlander.Failure{Time: at, Node: nodeOn(1, 0), Error: "no route", ExitCode: 3, Output: "dialing smtp"}
+	ranked.Priority, ranked.NextPriority = at.UnixMilli(), 5
+	p.show(mailer, ranked, highlander.IDStatus{ID: "report", State: highlander.IDFinished})
+
+	expectText(t, page, "#verdict.good", "^All work is being done.$")
+	expectText(t, page, "#ids", `^mailer running.*priority newest, next web-3 \(priority 5\).*report finished`)
+	expectText(t, page, `.holder[title$="token 9007199254740993"]`, "^web-2$")
+	expectText(t, page, "#hosts", "^web-1 3 nodesstands byweb-2 3 nodesruns mailer, rankedweb-3 3 nodesstands by$")
+	expectText(t, page, ".last-gap", `^Had no holder for 41 s from .*: web-1 could not reach the server$`)
+	expectTrue(t, page, "the gap is drawn 41 s long, in proportion to the lease after it", `(() => {
+		const width = (selector) => document.querySelector(selector).width.baseVal.value;
+		const heldFor = (Date.now() - `+strconv.FormatInt(at.UnixMilli(), 10)+`) / 1000;
+		return Math.abs(heldFor * width(".gap") / width(".span") - 41) < 3;
+	})()`)
+	saveScreenshot(t, page, "healthy")
+
+	expectText(t, page, ".last-failure", `^Last error at .* on web-1: no route \(exit code 3\)$`)
+	click(t, page, "details of mailer")
+	expectText(t, page, ".failure pre", "^dialing smtp$")
+	expectText(t, page, "#ids table", "web-1disconnected$")
+	click(t, page, "details of mailer")
+}
+
+func (p *reportPage) testProblems(t *testing.T) {
+	page, at := p.browser, time.Now().Add(-time.Minute)
+	alone, looping := takenOver("alone", at), takenOver("relay", at)
+	alone.Holder.Next = ""
+	p.show(alone, looping)
+	expectText(t, page, "#verdict.warn", "alone: no standby")
+
+	looping.Failure = &highlander.Failure{Time: time.Now(), Node: nodeOn(2, 0), Error: "exit status 37", ExitCode: 37, InRow: 12, Since: at}
+	p.show(alone, takenOver("mailer", at), looping)
+	expectText(t, page, "#verdict.bad", `^Work is not being done \(relay: crash loop\).$`)
+	expectText(t, page, "#ids", `^relay crash loop.*Since .*, failed 12 times in a row.* on web-2exit status 37web-2.*alone no standby.*mailer running`)
+	saveScreenshot(t, page, "problems")
+
+	asPhone(t, page)
+	expectTrue(t, page, "the error is in the upper half of a phone", `document.querySelector(".failure").getBoundingClientRect().bottom < innerHeight / 2`)
+}
+
+func (p *reportPage) testText(t *testing.T) {
+	text := "<img src=x>\u202e" + strings.Repeat("W", 200)
+	page, id := p.browser, takenOver(text, time.Now())
+	id.Holder.Meta = text
+	id.Holder.Node = "<img>" + strings.Repeat("W", 120) + "#0000000000000000"
+	id.Failure = &highlander.Failure{Time: time.Now(), Node: id.Holder.Node, Error: text, Output: text + "\n" + text, InRow: 3, Since: time.Now()}
+	p.show(id)
+
+	for _, selector := range []string{"#verdict", ".id b", ".id small", ".failure b", ".failure pre", "#news"} {
+		expectText(t, page, selector, `<img src=x>\\u202eWWW`)
+	}
+	saveScreenshot(t, page, "text")
+	asPhone(t, page)
+	expectTrue(t, page, "no text has become markup", `document.querySelector("img") === null`)
+	expectTrue(t, page, "no text is reordered", `!(document.title + document.body.textContent).includes("\u202e")`)
+	expectTrue(t, page, "the page is no wider than a phone", `document.documentElement.scrollWidth <= innerWidth`)
+}
+
+func (p *reportPage) testManyIDs(t *testing.T) {
+	page, at := p.browser, time.Now()
+	var tenants []highlander.IDStatus
+	for i := range 10_000 {
+		tenants = append(tenants, takenOver(fmt.Sprint("tenant-", i), at))
+	}
+	for i := 9990; i < len(tenants); i++ {
+		tenants[i].State, tenants[i].Holder = highlander.IDVacant, highlander.Holder{}
+	}
+	p.show(tenants...)
+
+	expectText(t, page, "#problems", `^10 ids \(tenant-9990, .*: no holder since`)
+	expectText(t, page, "#ids", "^tenant-9990 no holder")
+	expectText(t, page, "#more", "^and 9,800 more")
+	expectText(t, page, "#news", "9,990 ids moved from web-1 to web-2 after 41s: web-1 could not reach the server")
+	expectText(t, page, "#hosts", "runs 9,990 ids")
+	saveScreenshot(t, page, "tenants")
+}
+
+func (p *reportPage) testNoAnswer(t *testing.T) {
+	page, mailer := p.browser, takenOver("mailer", time.Now())
+	p.show(mailer)
+	expectText(t, page, "#verdict.good", "^All work")
+
+	gaveUp, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	p.answer(func(context.Context) (ui.View, error) {
+		<-gaveUp.Done()
+		return ui.View{}, errors.New("redis://cache: no answer within 5s")
+	})
+	expectText(t, page, ".stale #verdict.warn", "^Waiting for an answer")
+	giveUp()
+	expectText(t, page, ".stale #verdict.bad", "^The cluster does not answer.$")
+	expectText(t, page, "#cause", "^redis://cache: no answer within 5sBelow is what was known at")
+	saveScreenshot(t, page, "no-answer")
+
+	p.show(mailer)
+	expectText(t, page, "body:not(.stale) #verdict.good", "^All work")
+	p.server.Close()
+	expectText(t, page, ".stale #verdict.bad", "^The server of this page does not answer.$")
+}
