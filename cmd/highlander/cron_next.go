@@ -104,6 +104,6 @@ func (f *cronFlags) printNotes(w io.Writer) {
 		if f.file != "" {
 			note = f.file + ": " + note
 		}
-		_, _ = fmt.Fprintln(w, "highlander:", oneLine(note))
+		_, _ = fmt.Fprintln(w, "highlander:", cli.OneLine(note))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 )
@@ -87,7 +88,7 @@ func (r cronRequest) command() *cobra.Command {
 			case err != nil:
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), oneLine(id), r.done)
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), cli.OneLine(id), r.done)
 			return err
 		})
 	}

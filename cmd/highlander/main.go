@@ -17,7 +17,6 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/manpage"
-	"highlander/cmd/highlander/internal/oneline"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/async"
 	"highlander/internal/fleet"
@@ -61,12 +60,9 @@ func printError(w io.Writer, err error, args []string) {
 	list := cli.ErrorList{err}
 	errors.As(err, &list)
 	for _, err := range list {
-		_, _ = fmt.Fprintln(w, "highlander:", oneLine(safeerr.HidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args...)))
+		_, _ = fmt.Fprintln(w, "highlander:", cli.OneLine(safeerr.HidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args...)))
 	}
 }
-
-// oneLine escapes control characters in text from the user or from the network.
-func oneLine(text string) string { return oneline.Escape(text) }
 
 // quietLog drops everything.
 var quietLog = slog.New(slog.DiscardHandler)

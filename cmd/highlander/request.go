@@ -36,7 +36,7 @@ and the move still happens. The node that ran it waits for its turn again.`,
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s runs on %s\n", oneLine(args[0]), oneLine(holder))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s runs on %s\n", cli.OneLine(args[0]), cli.OneLine(holder))
 			return err
 		})
 	}
@@ -64,7 +64,7 @@ its jobs.`,
 			if err := c.Forget(ctx, id); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is forgotten\n", oneLine(id))
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is forgotten\n", cli.OneLine(id))
 			return err
 		})
 	}

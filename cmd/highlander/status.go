@@ -124,7 +124,7 @@ func watchCluster(ctx context.Context, c *target.Cluster, stdout, stderr io.Writ
 
 		// The text is empty during an outage, so that is reported once.
 		if err != nil {
-			_, _ = fmt.Fprintf(stderr, "highlander: %s; trying again\n", oneLine(err.Error()))
+			_, _ = fmt.Fprintf(stderr, "highlander: %s; trying again\n", cli.OneLine(err.Error()))
 			continue
 		}
 		if term.IsTerminal(int(os.Stdout.Fd())) {
@@ -153,7 +153,7 @@ func printCheck(ctx context.Context, c *target.Cluster, out io.Writer, id string
 	if strict {
 		status = v.WithJobs(status)
 	}
-	line := oneLine(status.Line()) + "\n"
+	line := cli.OneLine(status.Line()) + "\n"
 	if asJSON {
 		if line, err = jsonLine(status); err != nil {
 			return err

@@ -1,4 +1,5 @@
-// Package cli has what all subcommands share in how they answer the user: exit codes and usage errors.
+// Package cli has what all subcommands share in how they answer the user: exit codes, usage errors,
+// and messages of one line.
 package cli
 
 import (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"highlander/cmd/highlander/internal/oneline"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/async"
 	"highlander/internal/retry"
 )
@@ -45,9 +45,9 @@ func (n *Notifier) Report(ready bool, status string) {
 	n.enqueue(func() {
 		switch {
 		case ready && !n.readySent:
-			n.readySent = n.send(daemon.SdNotifyReady + "\nSTATUS=" + oneline.Escape(status))
+			n.readySent = n.send(daemon.SdNotifyReady + "\nSTATUS=" + cli.OneLine(status))
 		case status != n.status:
-			n.send("STATUS=" + oneline.Escape(status))
+			n.send("STATUS=" + cli.OneLine(status))
 		}
 		n.status = status
 	})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/oneline"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
 	"highlander/internal/digest"
 	"highlander/internal/jobset"
@@ -164,7 +164,7 @@ func (j Job) formatResults() string {
 
 	c := j.Counts
 	return fmt.Sprintf("\n%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped\n%s",
-		oneline.Escape(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, rows.withDashes().String()+j.formatLastFailure())
+		cli.OneLine(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, rows.withDashes().String()+j.formatLastFailure())
 }
 
 func (j Job) formatLastFailure() string {

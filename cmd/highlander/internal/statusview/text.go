@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/oneline"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/digest"
 )
 
@@ -30,7 +30,7 @@ func (t table) String() string {
 	for _, row := range t {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = oneline.Escape(cell)
+			cells[i] = cli.OneLine(cell)
 		}
 		_, _ = fmt.Fprintln(w, strings.Join(cells, "\t")) // a strings.Builder does not fail
 	}
@@ -61,7 +61,7 @@ func (t table) dropIfEmpty(heading string) {
 
 // Text returns the view as tables, the most urgent first.
 func (v View) Text() string {
-	sections := []string{oneline.Escape(cmp.Or(v.Server, "coordinator: "+v.Coordinator)) + "\n", oneline.Escape(v.Headline) + "\n"}
+	sections := []string{cli.OneLine(cmp.Or(v.Server, "coordinator: "+v.Coordinator)) + "\n", cli.OneLine(v.Headline) + "\n"}
 	if len(v.Problems) > 0 {
 		sections = append(sections, v.problemTable().String())
 	}

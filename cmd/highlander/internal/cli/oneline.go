@@ -1,5 +1,4 @@
-// Package oneline makes text safe to print as one line.
-package oneline
+package cli
 
 import (
 	"strconv"
@@ -7,9 +6,9 @@ import (
 	"unicode"
 )
 
-// Escape escapes line breaks and other control characters, as text may come from
+// OneLine escapes line breaks and other control characters, as text may come from
 // the user or from the network.
-func Escape(text string) string {
+func OneLine(text string) string {
 	if !strings.ContainsFunc(text, unicode.IsControl) {
 		return text
 	}
