@@ -3,9 +3,7 @@ package highlander
 import (
 	"context"
 	"errors"
-	"fmt"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"highlander/internal/child"
@@ -64,6 +62,9 @@ func (r *childRun) stop(cause error) (first bool) {
 
 func (r *childRun) hasReturned() bool { return isClosed(r.returned) }
 
+// endedCleanly reports whether a child that has returned did so by itself, and without an error.
+func (r *childRun) endedCleanly() bool { return r.err == nil && !r.told }
+
 // healthyFor returns for how long a child that has returned did its work. Health checks take
 // time to give up on a child, and that time does not count.
 func (r *childRun) healthyFor() time.Duration {
@@ -110,24 +111,3 @@ var (
 	errReturned = errors.New("the child returned without an error, but is to run all the time")
 	errGoexit   = errors.New("the child called runtime.Goexit, as t.FailNow does")
 )
-
-// intensity counts restarts as OTP's supervisors do: at most max of them
-// within a window. A restart that is exactly one window old still counts.
-type intensity struct {
-	max      int
-	window   time.Duration
-	restarts []time.Time // within the window, oldest first
-}
-
-// allow reports whether the child may be restarted now, and counts it.
-func (i *intensity) allow(now time.Time) bool {
-	i.restarts = slices.DeleteFunc(i.restarts, func(t time.Time) bool { return now.Sub(t) > i.window })
-	i.restarts = append(i.restarts, now)
-	return len(i.restarts) <= i.max
-}
-
-// exceeded returns the error for a child that allow has refused after it ended with last.
-func (i *intensity) exceeded(name string, last error) error {
-	return fmt.Errorf("%w of child %q: more than %d within %v; the last failure: %w",
-		ErrTooManyRestarts, name, i.max, i.window, failure(last))
-}

@@ -44,8 +44,7 @@ type life struct {
 	monitor      healthMonitor   // of child
 	tree         treeLink        // of child
 	finished     *childRun       // the last run of a child that is done
-	intensity    intensity
-	streak       streak
+	policy       restartPolicy
 	pauses       retry.Backoff // of WithBackoff; Max is zero without back-off
 	restarting   bool          // the next start follows a failure
 	isRecorded   bool          // the id has had a holder since Serve was called
@@ -68,12 +67,10 @@ type held struct {
 
 	mu        sync.Mutex // guards what follows, as a job reports its runs from its own goroutine
 	condition Condition  // as the cluster knows it
-	failure   *Failure   // the last one; replaced, never modified
-	displaced Failure    // the one before the last failed run, in case that run's result is corrected
+	series    failureSeries
 }
 
-// askToMove has the state running stop the child, so that another node gets the lease. A child that
-// is done does not move.
+// askToMove requests a hand-over. A child that is done does not move.
 func (h *held) askToMove() {
 	select {
 	case h.moving <- struct{}{}:
@@ -99,7 +96,7 @@ func newLife(ctx context.Context, s *Singleton) *life {
 	return &life{
 		Singleton: s,
 		ctx:       ctx,
-		intensity: intensity{max: s.spec.MaxRestarts, window: s.spec.Window},
+		policy:    restartPolicy{limit: &restartLimit{max: s.spec.MaxRestarts, window: s.spec.Window}},
 		pauses:    retry.Backoff{First: firstBackoff, Max: maxBackoff},
 	}
 }
@@ -225,7 +222,7 @@ func (l *life) starting() step {
 	l.startChild()
 	l.startChecks()
 	l.held.reason = ""
-	l.setCondition("")
+	l.held.setCondition("")
 	return l.running
 }
 
@@ -282,11 +279,11 @@ func (l *life) running() step {
 
 // stableTimer fires when the child has run for long enough for its failures not to be shown any more.
 func (l *life) stableTimer() <-chan time.Time {
-	hasFailed := l.failedInRow > 0 || l.held.failuresInRow() > 0
+	hasFailed := l.held.snapshot().isFailing()
 	if !hasFailed || l.options.health != nil { // with a health check, it takes one that passes
 		return nil
 	}
-	return time.After(stableAfter)
+	return time.After(child.StableAfter)
 }
 
 // failing decides where and when a child that has ended by itself runs again.
@@ -309,45 +306,38 @@ func (l *life) failing() step {
 		return l.handingOver(handOver)
 	}
 
-	tooFast := !l.intensity.allow(time.Now())
-	tooOften := l.streak.noteExit(run.err, tooFast, l.spec.MaxRestarts)
 	l.restarting = true
-	if l.streak.failures == 0 {
-		l.failedInRow = 0
-		l.noteCleanExit()
+	v := l.policy.noteExit(time.Now(), run.err)
+	if v == cleanExit {
+		l.held.update((*failureSeries).noteCleanExit)
 		return l.starting
 	}
 
 	l.held.reason = ReasonFailed
-	l.failedInRow++
-	l.noteNextFailure(err)
-	var giveUp error
-	if tooFast {
-		giveUp = l.intensity.exceeded(l.spec.ID, err)
-	}
+	l.reportFailure(err, (*failureSeries).noteFailure)
 
 	// A supervisor within the child has made the restarts already: more would multiply the counts.
+	var refusal error // of that supervisor, which names its child
 	if escalated != nil {
-		l.streak.failures = max(l.streak.failures, l.failedInRow)
+		l.policy.noteEscalation(l.held.snapshot().onNode)
 		switch escalated.reason {
 		case invalidTree:
 			l.err = escalated.err
 			return l.releasing
 		case failedTooFast:
-			giveUp = escalated.err
-		case failedInRow:
-			tooOften = true
+			v, refusal = tooFast, escalated.err
+		case failedTooOften:
+			v = max(v, tooOften)
 		case singletonEnded:
 		}
 	}
 
-	if giveUp != nil && l.pauses.Max == 0 {
-		l.err = gaveUpError{giveUp, l.Singleton}
+	if v.isTooFast() && l.pauses.Max == 0 {
+		l.err = gaveUpError{cmp.Or(refusal, l.policy.refusal(v, l.spec.ID, err)), l.Singleton}
 		l.emit(EventGaveUp, l.err)
 		return l.releasing
 	}
-	tooOften = tooOften || giveUp != nil
-	return l.afterFailure(err, tooOften, tooOften)
+	return l.afterFailure(err, v, false)
 }
 
 // gaveUpError is the error of a singleton whose child has failed too often. ErrTooManyRestarts does
@@ -369,26 +359,28 @@ func (s *Singleton) gaveUp(err error) bool {
 // runs again. This node still has the lease.
 func (l *life) unhealthy() step {
 	err := l.child.unhealthy
-	l.noteNextFailure(fmt.Errorf("unhealthy: %w", err))
+	l.reportFailure(fmt.Errorf("unhealthy: %w", err), (*failureSeries).noteUnhealthy)
 	return l.stopWithLease(ErrUnhealthy, func() step {
 		l.held.reason = ReasonUnhealthy
-		l.failedInRow++
+		l.held.update((*failureSeries).noteUnhealthyStopped)
 		l.restarting = true
-		return l.afterFailure(err, l.streak.noteFailure(l.spec.MaxRestarts), true)
+		return l.afterFailure(err, l.policy.noteFailure(), true)
 	})
 }
 
-// afterFailure returns the state that follows a failure with err: a back-off if the child has
-// failed too often, else a hand-over if that is preferred and possible, else a restart.
-func (l *life) afterFailure(err error, tooOften, preferMove bool) step {
-	inRow := slog.Int("failures", l.streak.failures)
+// afterFailure returns the state that follows a failure with err. If v allows no restart, that is a
+// back-off, or else a hand-over. An unhealthy child is handed over whatever the verdict. If neither
+// is possible, the child is restarted all the same.
+func (l *life) afterFailure(err error, v verdict, unhealthy bool) step {
+	inRow := slog.Int("failures", l.policy.inRow)
+	refused := !v.allowsRestart()
 	switch {
 	case l.leaseEnded() || l.ctx.Err() != nil: // starting deals with both
-	case tooOften && l.pauses.Max > 0:
+	case refused && l.pauses.Max > 0:
 		pause := l.pauses.Next()
 		l.emit(EventBackoff, err, inRow, slog.Duration("pause", pause.Round(time.Millisecond)))
 		return l.yielding(pause)
-	case preferMove && l.anotherNodeWaits():
+	case (refused || unhealthy) && l.anotherNodeWaits():
 		l.emit(EventHandOver, err, inRow)
 		return l.yielding(0)
 	}
@@ -419,8 +411,7 @@ func (l *life) stopping() step {
 		l.held.reason = l.inheritedReason()
 		if l.kind.isFinal(run.err) {
 			l.held.reason = ReasonFailed
-			l.failedInRow++
-			l.recordFailure(run.err, l.held.failuresInRow()+1)
+			l.recordFailure(run.err, (*failureSeries).noteFailure)
 		}
 		return l.releasing
 	})
@@ -491,7 +482,7 @@ func (l *life) done() step {
 		}
 		return l.releasing
 	}
-	l.setCondition(ReasonFinished) // also after an error, which shows in Failures: the child does not run
+	l.held.setCondition(ReasonFinished) // also after an error, which shows in Failures: the child does not run
 	l.show(Done, l.held)
 	select {
 	case <-l.held.lease.Done():
@@ -514,7 +505,7 @@ func (l *life) releasing() step {
 // releaseLease releases the lease for the next node.
 func (l *life) releaseLease() {
 	l.show(Stopping, l.held)
-	l.setCondition(l.held.reason)
+	l.held.setCondition(l.held.reason)
 	l.demote()
 	if l.leaseEnded() {
 		l.emit(EventLost, l.lossCause())
@@ -616,7 +607,7 @@ func (l *life) release(timeout time.Duration) error {
 
 // letGo forgets a lease that was released.
 func (l *life) letGo() {
-	l.lastFailure = l.held.failure // no child runs that could change it
+	l.lastSeries = *l.held.snapshot()
 	l.held = nil
 	l.show(Stopping, nil)
 }
@@ -632,7 +623,7 @@ func (l *life) cleanUp() {
 		l.forgetChild()
 	}
 	if l.held != nil {
-		l.setCondition(ReasonFailed)
+		l.held.setCondition(ReasonFailed)
 		_ = l.release(releaseWithin)
 		l.letGo()
 	}

@@ -3,13 +3,11 @@ package highlander
 import (
 	"time"
 
+	"highlander/internal/child"
 	"highlander/internal/retry"
 )
 
 const (
-	// stableAfter is how long a child has to be healthy for its earlier failures to be forgotten.
-	stableAfter = time.Minute
-
 	// firstBackoff is the first pause of WithBackoff, before the jitter.
 	firstBackoff = time.Second
 
@@ -34,53 +32,13 @@ func WithBackoff(maxPause time.Duration) Option {
 	return func(o *options) { o.maxBackoff = &maxPause }
 }
 
-// streak counts the consecutive failures of a child. A singleton keeps it across leases.
-type streak struct {
-	failures int
-	cleanFor time.Duration // the sum of the last runs, if they have ended without an error
-}
-
-// noteRun forgets earlier failures if a child that has returned was healthy for long enough, and
-// returns for how long it was. Runs that end without an error add up.
-func (s *streak) noteRun(run *childRun) (healthyFor time.Duration) {
-	healthyFor = s.cleanFor + run.healthyFor()
-	s.cleanFor = 0
-	if run.err == nil && !run.told {
-		s.cleanFor = healthyFor
-	}
-
-	if healthyFor >= stableAfter {
-		s.failures = 0
-	}
-	return healthyFor
-}
-
-// noteExit counts that the child has ended by itself with err, and reports whether it has now failed
-// more than limit times in a row. A clean exit ends the streak, unless it exceeds the intensity:
-// many programs work in rounds, and expect a restart.
-func (s *streak) noteExit(err error, tooFast bool, limit int) (tooOften bool) {
-	if err == nil && !tooFast {
-		s.failures = 0
-		return false
-	}
-	return s.noteFailure(limit)
-}
-
-// noteFailure reports whether the child has now failed more than limit times in a row.
-func (s *streak) noteFailure(limit int) (tooOften bool) {
-	s.cleanFor = 0
-	s.failures++
-	return s.failures > limit
-}
-
 // noteRun forgets earlier failures and pauses if a child that has returned was healthy for long enough.
 func (l *life) noteRun(run *childRun) {
-	healthyFor := l.streak.noteRun(run)
-	if healthyFor >= stableAfter {
+	healthyFor := l.policy.noteRun(run.healthyFor(), run.endedCleanly())
+	if healthyFor >= child.StableAfter {
 		l.pauses.Reset()
 		if run.healthySince.Equal(run.startedAt) { // otherwise a supervised child has failed since
-			l.failedInRow = 0
-			l.held.lowerFailuresInRow(0)
+			l.held.update((*failureSeries).noteRecovery)
 		}
 	}
 	l.demotion.NoteRun(healthyFor)
@@ -88,10 +46,8 @@ func (l *life) noteRun(run *childRun) {
 
 // showStable stops reporting earlier failures of a child that has proved stable.
 func (l *life) showStable() {
-	l.failedInRow, l.tree.failuresBefore, l.tree.failuresOf = 0, 0, nil
-	l.tree.inRowBefore = 0
-	l.held.lowerFailuresInRow(0)
-	l.setCondition("")
+	l.held.update((*failureSeries).noteRecovery)
+	l.held.setCondition("")
 }
 
 // anotherNodeWaits reports whether the cluster knows of a node that would take the lease.

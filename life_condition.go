@@ -1,17 +1,21 @@
 package highlander
 
-import "errors"
+import (
+	"errors"
+
+	"highlander/internal/monitoring"
+)
 
 // setCondition tells the cluster how the child is doing, if that has changed.
-func (l *life) setCondition(reason Reason) {
-	l.held.mu.Lock()
-	defer l.held.mu.Unlock()
-	l.held.publish(Condition{Reason: reason, Failures: l.failedInRow})
+func (h *held) setCondition(reason Reason) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.publish(Condition{Reason: reason, Failures: h.series.onNode})
 }
 
 // publish sends a condition with the last failure, unless the cluster has that. The caller holds h.mu.
 func (h *held) publish(condition Condition) {
-	condition.Failure = h.failure
+	condition.Failure = h.series.failure()
 	if setter, ok := h.lease.(ConditionSetter); ok && condition != h.condition {
 		setter.SetCondition(condition)
 	}
@@ -23,11 +27,10 @@ func (l *life) noteDone(run *childRun) {
 	l.finished = run
 	switch l.doneReason() {
 	case ReasonFinished:
-		l.failedInRow = 0
-		l.held.lowerFailuresInRow(0)
+		l.held.update((*failureSeries).noteRecovery)
 	case ReasonFailed:
-		l.failedInRow++
-		l.noteFinalFailure(run.err)
+		failure, _ := l.recordFailure(run.err, (*failureSeries).noteFailure)
+		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, true)
 	}
 }
 

@@ -1,186 +1,81 @@
 package highlander
 
 import (
-	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"highlander/internal/child"
 	"highlander/internal/monitoring"
-	"highlander/internal/safeerr"
 )
 
-// This file keeps the [Failure] of an id. Each holder continues that of the last one, so a crash
-// loop is one series, however often the id moves or its processes restart.
-
-// The longest texts of a Failure. It has to fit into the record of an id, beside the history.
-const (
-	maxFailureErrorLen    = 240
-	maxFailureOutputLen   = 1000
-	maxFailureOutputLines = 10
-)
-
-// inheritFailure begins the condition of a new lease with the last failure of the id.
+// inheritFailure begins the series of a new lease with the last failure of the id.
 func (l *life) inheritFailure() {
+	var stored *Failure
 	if inheritor, ok := l.held.lease.(failureInheritor); ok {
-		l.held.failure = inheritor.InheritedFailure()
+		stored = inheritor.InheritedFailure()
 	}
-	if l.held.failure = cmp.Or(l.held.failure, l.lastFailure); l.held.failure != nil { // the cluster may have lost it
-		l.held.setStuck(l.node, nil)
-	}
+	l.held.series = l.lastSeries.nextLease(stored) // no other goroutine uses it yet
+	l.held.update((*failureSeries).noteUnstuck)
 }
 
-// noteFailure records a failure of the child, which makes inRow consecutive ones.
-func (l *life) noteFailure(err error, inRow int) {
-	before := l.held.failuresInRow()
-	failure := l.recordFailure(err, inRow)
-	if before < child.CrashLoopFailures && inRow >= child.CrashLoopFailures {
+// recordFailure passes a failure of the child to note, which is a method of the series. It returns
+// the failure as it is shown, and whether it begins a crash loop.
+func (l *life) recordFailure(err error, note func(*failureSeries, incident)) (_ Failure, beginsLoop bool) {
+	i := newIncident(time.Now(), l.node, err)
+	l.held.update(func(s *failureSeries) {
+		wasLoop := s.isCrashLoop()
+		note(s, i)
+		i, beginsLoop = valueOf(s.last), s.isCrashLoop() && !wasLoop
+	})
+	return i.Failure, beginsLoop
+}
+
+// reportFailure is recordFailure, and raises the alarm when a crash loop begins.
+func (l *life) reportFailure(err error, note func(*failureSeries, incident)) {
+	if failure, beginsLoop := l.recordFailure(err, note); beginsLoop {
 		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
 	}
 }
 
-// noteNextFailure records one more failure in a row.
-func (l *life) noteNextFailure(err error) { l.noteFailure(err, l.held.failuresInRow()+1) }
-
-// noteFinalFailure records the failure of a child that will not run again.
-func (l *life) noteFinalFailure(err error) {
-	monitoring.RaiseAlarm(l.ctx, l.spec.ID, l.recordFailure(err, l.held.failuresInRow()+1), true)
-}
-
-func (l *life) recordFailure(err error, inRow int) Failure {
-	failure := newFailure(time.Now(), l.node, fmt.Sprint(err), child.EvidenceOf(err))
-	l.held.changeFailure(func(last Failure) Failure {
-		failure.continueSeries(last, inRow)
-		return failure
+// reportRunEnd records the result of a run of a job, and raises the alarm if it is a new failure.
+// The goroutine of the job calls it.
+func (l *life) reportRunEnd(h *held, end child.RunEnd) {
+	var last incident
+	h.update(func(s *failureSeries) {
+		s.noteRunEnd(end)
+		last = valueOf(s.last)
 	})
-	return failure
-}
-
-// noteCleanExit ends the series of failures, unless those are clean exits that come too fast.
-func (l *life) noteCleanExit() {
-	if !strings.HasSuffix(l.held.currentFailure().Error, errReturned.Error()) {
-		l.held.lowerFailuresInRow(0)
-	}
-}
-
-// noteRunEnd records the result of a run of a job. The goroutine of the job calls it.
-func (l *life) noteRunEnd(h *held, end child.RunEnd) {
-	failure := newFailure(end.Time, end.Node, end.Error, end.Evidence)
-	failure.Tick = end.Tick.UTC()
-
-	h.changeFailure(func(last Failure) Failure {
-		isSameRun := last.Tick.Equal(end.Tick)
-		switch {
-		case end.Corrects && !isSameRun:
-			return last
-		case end.Corrects && end.Error == "":
-			h.displaced.continueSeries(last, 0)
-			return h.displaced
-		case end.Error == "" && last.Tick.After(end.Tick) && last.Tick.Before(end.Time):
-			return last // a later tick has failed while this run was going
-		case end.Error == "":
-			last.continueSeries(last, 0)
-			return last
-		case end.Corrects:
-			failure.continueSeries(last, last.InRow)
-			return failure
-		case last.Tick.IsZero():
-			failure.continueSeries(last, 1)
-		default:
-			failure.continueSeries(last, last.InRow+1)
-		}
-		h.displaced = last
-		return failure
-	})
-
 	if end.Error != "" && !end.Corrects {
-		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
+		monitoring.RaiseAlarm(l.ctx, l.spec.ID, last.Failure, false)
 	}
 }
 
-func newFailure(at time.Time, node, text string, evidence child.Evidence) Failure {
-	return Failure{
-		Time:     at.UTC().Truncate(time.Millisecond),
-		Node:     node,
-		Error:    safeerr.Line(safeerr.HidePasswords(text), maxFailureErrorLen),
-		ExitCode: evidence.ExitCode,
-		Output:   safeerr.Tail(safeerr.HidePasswords(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
-	}
-}
-
-// continueSeries makes f the failure number inRow of a series, after last.
-func (f *Failure) continueSeries(last Failure, inRow int) {
-	f.InRow = inRow
-	switch {
-	case inRow == 0:
-		f.Since = time.Time{}
-	case last.InRow > 0 && last.Tick.IsZero() == f.Tick.IsZero():
-		f.Since = last.Since
-	default:
-		f.Since = f.Time
-	}
-}
-
-// currentFailure returns the last failure, or the zero value.
-func (h *held) currentFailure() Failure {
+// update changes the series, and tells the cluster if the last failure has changed. The cluster
+// learns the count of this node with the next setCondition.
+func (h *held) update(change func(*failureSeries)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.failure == nil {
-		return Failure{}
+
+	before := h.series.failure()
+	change(&h.series)
+	if h.series.failure() != before {
+		h.publish(h.condition)
 	}
-	return *h.failure
 }
 
-// failuresInRow counts the consecutive failures of the child itself, not those of a job's runs.
-func (h *held) failuresInRow() int {
-	if last := h.currentFailure(); last.Tick.IsZero() {
-		return last.InRow
-	}
-	return 0
-}
-
-// lowerFailuresInRow records that the child has recovered from all but inRow of its failures.
-func (h *held) lowerFailuresInRow(inRow int) {
-	h.changeFailure(func(last Failure) Failure {
-		if last.Tick.IsZero() && inRow < last.InRow {
-			last.continueSeries(last, inRow)
-		}
-		return last
-	})
+// snapshot returns a copy of the series, for reading.
+func (h *held) snapshot() *failureSeries {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return new(h.series)
 }
 
 // setStuck records why the child, which runs on node, cannot do its work. nil says that it can.
 func (h *held) setStuck(node string, err error) {
-	h.changeFailure(func(last Failure) Failure {
-		if err == nil {
-			last.Stuck = false
-			return last
-		}
-
-		failure := newFailure(time.Now(), node, fmt.Sprint(err), child.Evidence{})
-		if last.Stuck {
-			failure.Time = last.Time
-		}
-		if last.Tick.IsZero() {
-			failure.continueSeries(last, last.InRow)
-		}
-		failure.Stuck = true
-		return failure
-	})
-}
-
-// changeFailure replaces the last failure, and tells the cluster if it has changed.
-func (h *held) changeFailure(change func(last Failure) Failure) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-
-	var last Failure
-	if h.failure != nil {
-		last = *h.failure
+	if err == nil {
+		h.update((*failureSeries).noteUnstuck)
+		return
 	}
-	if next := change(last); next != last {
-		h.failure = new(next)
-		h.publish(h.condition)
-	}
+	failure := newFailure(time.Now(), node, fmt.Sprint(err), child.Evidence{})
+	h.update(func(s *failureSeries) { s.noteStuck(failure) })
 }

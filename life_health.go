@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"highlander/internal/child"
 	"highlander/internal/retry"
 )
 
@@ -138,7 +139,7 @@ func monitorHealth(ctx context.Context, c *checker, interval time.Duration, coun
 func (l *life) handlePassedCheck() {
 	l.child.passedAfter = time.Since(l.child.healthySince)
 	l.child.checkFailing = false
-	if l.child.passedAfter >= stableAfter {
+	if l.child.passedAfter >= child.StableAfter {
 		l.showStable()
 	}
 }

@@ -22,7 +22,7 @@ func (l *life) service() Service {
 		State:            l.leaseInfo(),
 		Pinner:           unpinnable{},
 		CheckEligibility: l.checkEligibilityForRun,
-		ReportRun:        func(end child.RunEnd) { l.noteRunEnd(h, end) },
+		ReportRun:        func(end child.RunEnd) { l.reportRunEnd(h, end) },
 	}
 	if pinner, ok := h.lease.(lease.Pinner); ok {
 		control.Pinner = pinner

@@ -2,8 +2,6 @@ package highlander
 
 import (
 	"context"
-	"maps"
-	"strings"
 	"time"
 )
 
@@ -11,13 +9,10 @@ import (
 
 // treeLink connects one run of the child to the supervisors within it.
 type treeLink struct {
-	reports        chan treeReport
-	overruns       *overruns
-	hurry          context.CancelCauseFunc // ends scope.urgent
-	failuresBefore int                     // Singleton.failedInRow without the failures of this run
-	inRowBefore    int                     // Failure.InRow without them
-	failuresOf     map[string]int          // the most failures in a row of each supervised child, by path
-	escalated      string                  // the path of the child that has escalated last
+	reports   chan treeReport
+	overruns  *overruns
+	hurry     context.CancelCauseFunc // ends scope.urgent
+	escalated string                  // the path of the child that has escalated last
 }
 
 // startChild runs the child, with a scope for supervisors.
@@ -32,7 +27,8 @@ func (l *life) startChild() {
 		report:      func(treeReport) {},
 		draining:    context.Background(),
 	}
-	l.tree = treeLink{overruns: below.overruns, failuresBefore: l.failedInRow, inRowBefore: l.held.failuresInRow()}
+	l.tree = treeLink{overruns: below.overruns}
+	l.held.update((*failureSeries).noteStart)
 	below.urgent, l.tree.hurry = context.WithCancelCause(scopeOf(l.ctx).urgent)
 	run := newChildRun(withScope(l.leaseContext(), below))
 
@@ -65,17 +61,14 @@ func (l *life) handleTreeReport(r treeReport) (failed bool) {
 		if r.inRow == 0 {
 			return false
 		}
-		if l.tree.failuresOf == nil {
-			l.tree.failuresOf = map[string]int{}
-		}
-		l.tree.failuresOf[r.path] = max(l.tree.failuresOf[r.path], r.inRow)
-		l.noteFailure(r.err, l.tree.inRowBefore+l.showTreeFailures())
+		l.reportFailure(r.err, func(s *failureSeries, i incident) { s.noteFailureBelow(i, r.path, r.inRow) })
+		l.held.setCondition("")
 	case childEscalates:
 		l.add(&l.failures.Exits)
 		l.tree.escalated = r.path
 	case childFails:
 		l.add(&l.failures.Exits)
-		l.noteFailure(r.err, l.held.failuresInRow())
+		l.reportFailure(r.err, (*failureSeries).noteUncounted)
 		return false
 	case childRetires:
 		l.forgetSubtree(r.path)
@@ -99,21 +92,10 @@ func (l *life) hangIfTreeIsStuck() {
 
 // forgetSubtree stops showing the failures of children that never run again: they are no crash loop.
 func (l *life) forgetSubtree(root string) {
-	isBelow := func(path string) bool { return strings.HasPrefix(path, root+"/") }
-	maps.DeleteFunc(l.tree.failuresOf, func(path string, _ int) bool { return isBelow(path) })
-	l.held.lowerFailuresInRow(l.tree.inRowBefore + l.showTreeFailures())
+	l.held.update(func(s *failureSeries) { s.noteRetired(root) })
+	l.held.setCondition("")
 
-	if isBelow(l.tree.escalated) { // the escalation ends here, and the rest of the tree goes on
+	if isBelow(l.tree.escalated, root) { // the escalation ends here, and the rest of the tree goes on
 		l.tree.escalated, l.child.givenUp = "", false
 	}
-}
-
-// showTreeFailures tells the cluster the failures in a row of the child that has most, and returns them.
-func (l *life) showTreeFailures() (most int) {
-	for _, failures := range l.tree.failuresOf {
-		most = max(most, failures)
-	}
-	l.failedInRow = l.tree.failuresBefore + most
-	l.setCondition("")
-	return most
 }

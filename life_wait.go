@@ -93,10 +93,10 @@ func (l *life) recordIneligibility(cause error) {
 	l.isRecorded = true
 	l.held = &held{lease: lease}
 	l.inheritFailure()
-	if l.held.currentFailure().InRow == 0 { // otherwise an eligible node may only be backing off
-		l.recordFailure(cause, 0)
+	if valueOf(l.held.snapshot().last).InRow == 0 { // otherwise an eligible node may only be backing off
+		l.recordFailure(cause, (*failureSeries).noteUncounted)
 	}
-	l.setCondition(ReasonIneligible)
+	l.held.setCondition(ReasonIneligible)
 	_ = l.release(releaseWithin) // the cluster goes on trying
 	l.held = nil
 }

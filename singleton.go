@@ -36,9 +36,8 @@ type Singleton struct {
 	eligibilityChecker *checker
 
 	// They outlive a call of Serve, as a supervisor calls it again after ErrTooManyRestarts.
-	failedInRow int      // for Condition.Failures
-	lastFailure *Failure // as of the end of the last lease
-	demotion    demotion.Demotion
+	lastSeries failureSeries // as of the end of the last lease
+	demotion   demotion.Demotion
 
 	mu        sync.Mutex // guards what follows
 	state     State

@@ -153,6 +153,9 @@ func (m member) validate(path string) error {
 	return nil
 }
 
+// isBelow reports whether path names a descendant of the child at root.
+func isBelow(path, root string) bool { return strings.HasPrefix(path, root+"/") }
+
 // joinPath returns the path of a child, such as "pipeline/ingest/reader".
 func joinPath(parent, name string) string {
 	if parent == "" {

@@ -14,24 +14,22 @@ import (
 
 // supervision is one call of Supervisor.Serve. The goroutine of that call owns all fields.
 type supervision struct {
-	ctx       context.Context // of Serve
-	strategy  Strategy
-	scope     scope // that from above, with this supervisor's settings
-	isTop     bool  // no singleton or supervisor is above
-	log       *slog.Logger
-	intensity intensity
-	slots     []*slot
-	wake      chan struct{} // has an element when a child may have returned
+	ctx      context.Context // of Serve
+	strategy Strategy
+	scope    scope // that from above, with this supervisor's settings
+	isTop    bool  // no singleton or supervisor is above
+	log      *slog.Logger
+	slots    []*slot
+	wake     chan struct{} // has an element when a child may have returned
 }
 
 // slot is the state of one child.
 type slot struct {
 	member
 	path    string
-	streak  streak
-	own     intensity // its share of the restarts
-	retired bool      // it never runs again
-	failure error     // with which it retired
+	policy  restartPolicy
+	retired bool  // it never runs again
+	failure error // with which it retired
 
 	// These belong to the current run.
 	run      *childRun // nil unless it runs
@@ -58,10 +56,10 @@ func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervis
 	s.scope.logger = func() *slog.Logger { return s.log }
 	s.scope.maxRestarts = max(0, cmp.Or(sup.MaxRestarts, above.maxRestarts))
 	s.scope.window = cmp.Or(sup.Window, above.window)
-	s.intensity = intensity{max: s.scope.maxRestarts, window: s.scope.window}
 
+	limit := &restartLimit{max: s.scope.maxRestarts, window: s.scope.window}
 	for _, m := range sup.children {
-		s.slots = append(s.slots, &slot{member: m, own: s.intensity, path: joinPath(above.path, m.Name)})
+		s.slots = append(s.slots, &slot{member: m, policy: restartPolicy{limit: limit}, path: joinPath(above.path, m.Name)})
 	}
 	return s
 }
@@ -122,7 +120,7 @@ func (s *supervision) handleReturn(i int) error {
 	case escalated != nil:
 		return escalate(s.ctx, escalated.reason, failure(err))
 	case c.kind.isDone(c.Restart, err):
-		c.streak = streak{}
+		c.policy.noteDone()
 		return nil
 	}
 	if err := s.countFailure(c, err); err != nil {
@@ -144,31 +142,23 @@ func (s *supervision) handleReturn(i int) error {
 // countFailure counts and reports that c has ended with err, which may be nil. It returns an
 // escalation if c may not be restarted.
 func (s *supervision) countFailure(c *slot, err error) error {
-	tooFast := !s.intensity.allow(time.Now())
-	bySiblings := c.own.allow(time.Now()) && tooFast
-	tooOften := c.streak.noteExit(err, tooFast, s.intensity.max)
+	v := c.policy.noteExit(time.Now(), err)
 	err = failure(cmp.Or(err, errReturned))
-	report := treeReport{kind: childRestarts, path: c.path, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.streak.failures}
-
-	var escalated error
-	switch {
-	case c.singleton != nil && tooFast: // its error says already which child has failed too often
-		escalated = escalate(s.ctx, failedTooFast, err)
-	case c.singleton != nil && tooOften:
-		escalated = escalate(s.ctx, failedInRow, err)
-	case bySiblings:
-		escalated = escalate(s.ctx, failedTooFast, fmt.Errorf("%w of child %q and its siblings: more than %d within %v; the last failure: %w",
-			ErrTooManyRestarts, c.path, s.intensity.max, s.intensity.window, err))
-	case tooFast:
-		escalated = escalate(s.ctx, failedTooFast, s.intensity.exceeded(c.path, err))
-	case tooOften:
-		escalated = escalate(s.ctx, failedInRow, fmt.Errorf("%w of child %q: more than %d failures in a row; the last failure: %w",
-			ErrTooManyRestarts, c.path, s.intensity.max, err))
-	default:
+	report := treeReport{kind: childRestarts, path: c.path, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.policy.inRow}
+	if v.allowsRestart() {
 		s.logFailure(slog.LevelWarn, "supervised child failed, restarting it", c, err)
 		s.scope.report(report)
 		return nil
 	}
+
+	reason, refusal := failedTooOften, err
+	if v.isTooFast() {
+		reason = failedTooFast
+	}
+	if c.singleton == nil { // the error of a singleton already says which child has failed too often
+		refusal = c.policy.refusal(v, c.path, err)
+	}
+	escalated := escalate(s.ctx, reason, refusal)
 
 	s.logFailure(slog.LevelError, "supervised child failed too often, stopping its supervisor", c, err)
 	report.kind = childEscalates
@@ -314,7 +304,7 @@ func (s *supervision) forget(c *slot) error {
 	stopped := run.told || c.singleton != nil && errors.Is(err, ErrShutdown)
 	c.run = nil
 	c.drain(nil)
-	c.streak.noteRun(run)
+	c.policy.noteRun(run.healthyFor(), run.endedCleanly())
 	c.retired = c.Restart == Temporary || (c.singleton == nil && c.kind.isFinal(err))
 
 	switch {

@@ -99,7 +99,7 @@ type escalationReason int
 
 const (
 	failedTooFast  escalationReason = iota // more than MaxRestarts restarts within Window
-	failedInRow                            // more than MaxRestarts failures of one child in a row
+	failedTooOften                         // more than MaxRestarts failures of one child in a row
 	singletonEnded                         // a singleton or job has returned an error that a restart does not cure
 	invalidTree
 )

@@ -1,0 +1,276 @@
+package highlander
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"highlander/internal/child"
+	"highlander/internal/safeerr"
+)
+
+// Failure is the last failure of a child, or of the runs of a scheduled job. It stays with the id
+// when the holder changes, and after the child has recovered. A Failure is shared, and must not be
+// modified.
+type Failure struct {
+	Time time.Time `json:"time"`
+	Node string    `json:"node"`
+	Tick time.Time `json:"tick,omitzero"` // the planned time, if a run of a job has failed
+
+	// Error is one line, shortened if it is long. ExitCode is zero unless the error has a method
+	// ExitCode, as that of a command does.
+	Error    string `json:"error"`
+	ExitCode int    `json:"exit_code,omitempty"`
+
+	// Output has the last lines that a command of "highlander cron" has printed.
+	Output string `json:"output,omitempty"`
+
+	// InRow counts the consecutive failures on all nodes, and Since is the first of them. Both are
+	// zero once the child has been healthy for a minute, or a run has succeeded.
+	InRow int       `json:"in_row,omitempty"`
+	Since time.Time `json:"since,omitzero"`
+
+	// Stuck says that the child still runs on Node, and cannot do its work.
+	Stuck bool `json:"stuck,omitempty"`
+}
+
+// failureInheritor is an optional interface of a Lease whose cluster keeps [Condition.Failure].
+type failureInheritor interface {
+	// InheritedFailure returns the [IDStatus.Failure] with which the lease has begun, or nil.
+	InheritedFailure() *Failure
+}
+
+// The longest texts of a Failure. It has to fit into the record of an id, beside the history.
+const (
+	maxFailureErrorLen    = 240
+	maxFailureOutputLen   = 1000
+	maxFailureOutputLines = 10
+)
+
+func newFailure(at time.Time, node, text string, evidence child.Evidence) Failure {
+	return Failure{
+		Time:     at.UTC().Truncate(time.Millisecond),
+		Node:     node,
+		Error:    safeerr.Line(safeerr.HidePasswords(text), maxFailureErrorLen),
+		ExitCode: evidence.ExitCode,
+		Output:   safeerr.Tail(safeerr.HidePasswords(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
+	}
+}
+
+// incident is a [Failure] with what its text does not reliably say.
+type incident struct {
+	Failure
+	isCleanExit bool // the child has returned nil, which counts as a failure when it happens too fast
+}
+
+// newIncident describes a failure of the child with err.
+func newIncident(at time.Time, node string, err error) incident {
+	return incident{newFailure(at, node, fmt.Sprint(err), child.EvidenceOf(err)), errors.Is(err, errReturned)}
+}
+
+// decodeIncident describes a Failure that the cluster has stored. Only its text is left of the error.
+func decodeIncident(stored Failure) incident {
+	return incident{stored, strings.HasSuffix(stored.Error, errReturned.Error())}
+}
+
+// failureSeries has the failure counts that users see, during one lease. Each holder continues the
+// series of the last one, so a crash loop is one series, however often the id moves or its processes
+// restart. It does no I/O and reads no clock. It does not decide on restarts: see [restartPolicy].
+//
+// There are two counts of consecutive failures. last.InRow counts on all nodes, and onNode on this
+// node alone. They are [Failure.InRow] and [Condition.Failures].
+//
+// Invariants:
+//
+//   - last and displaced are replaced, never modified, and last only if its value changes. So a copy
+//     of the pointer may be published, and a new pointer means that there is news.
+//   - last.Since is zero if last.InRow is, and otherwise the time of the first failure of the series.
+//   - A series has either failures of the child or failed runs of a job, which have a Tick. A failure
+//     of the other kind begins a new series. Runs never count in onNode.
+//   - Of the supervised children, only the one with most failures in a row counts. Both counts
+//     include that number for the current run of the child.
+//   - A recovery lowers the counts, and keeps the last failure.
+type failureSeries struct {
+	last      *incident // nil if the id has never failed
+	displaced *incident // the one before the last failed run, in case that run's result is corrected
+	onNode    int
+	below     map[string]int // the most failures in a row of each supervised child in this run, by path
+}
+
+// nextLease returns the series with which this node's next lease begins. stored is the failure that
+// the cluster has kept. If that is nil, the cluster may have lost it, and this node's copy is used.
+func (s *failureSeries) nextLease(stored *Failure) failureSeries {
+	next := failureSeries{last: s.last, onNode: s.onNode}
+	if stored != nil {
+		next.last = new(decodeIncident(*stored))
+	}
+	return next
+}
+
+// failure returns the last failure, or nil. The caller must not modify it.
+func (s *failureSeries) failure() *Failure {
+	if s.last == nil {
+		return nil
+	}
+	return &s.last.Failure
+}
+
+// inRow returns the consecutive failures of the child on all nodes. A job's runs do not count.
+func (s *failureSeries) inRow() int {
+	if last := valueOf(s.last); last.Tick.IsZero() {
+		return last.InRow
+	}
+	return 0
+}
+
+// isFailing reports whether either count has failures of the child.
+func (s *failureSeries) isFailing() bool { return s.onNode > 0 || s.inRow() > 0 }
+
+// isCrashLoop reports whether the child is in a crash loop.
+func (s *failureSeries) isCrashLoop() bool { return s.inRow() >= child.CrashLoopFailures }
+
+// noteStart begins a run of the child. The failures of supervised children so far stay in the counts.
+func (s *failureSeries) noteStart() { s.below = nil }
+
+// noteFailure counts a run of the child that has failed.
+func (s *failureSeries) noteFailure(i incident) {
+	s.onNode++
+	s.record(i, s.inRow()+1)
+}
+
+// noteUnhealthy shows at once that the child is unhealthy, since it may never stop. The failure
+// counts on this node only with noteUnhealthyStopped.
+func (s *failureSeries) noteUnhealthy(i incident) { s.record(i, s.inRow()+1) }
+
+// noteUnhealthyStopped completes noteUnhealthy, when the child has stopped while the lease lasts.
+func (s *failureSeries) noteUnhealthyStopped() { s.onNode++ }
+
+// noteUncounted shows a failure that leads to no restart, and leaves the counts as they are.
+func (s *failureSeries) noteUncounted(i incident) { s.record(i, s.inRow()) }
+
+// noteFailureBelow counts a failure of the supervised child at path. inRow is the number of that
+// child's consecutive failures, including this one.
+func (s *failureSeries) noteFailureBelow(i incident, path string, inRow int) {
+	if s.below == nil {
+		s.below = map[string]int{}
+	}
+	added := max(0, inRow-s.mostBelow())
+	s.below[path] = max(s.below[path], inRow)
+
+	s.onNode += added
+	s.record(i, s.inRow()+added)
+}
+
+// noteRetired takes back the failures of the children below root. They never run again, so they are
+// no crash loop.
+func (s *failureSeries) noteRetired(root string) {
+	before := s.mostBelow()
+	maps.DeleteFunc(s.below, func(path string, _ int) bool { return isBelow(path, root) })
+	removed := before - s.mostBelow()
+
+	s.onNode -= removed
+	s.lowerTo(s.inRow() - removed)
+}
+
+// noteCleanExit ends the series, unless its last failure was a clean exit too. Otherwise a child
+// that exits too fast would end its series with the first exit on each node.
+func (s *failureSeries) noteCleanExit() {
+	s.onNode = 0
+	if !valueOf(s.last).isCleanExit {
+		s.lowerTo(0)
+	}
+}
+
+// noteRecovery ends the series, because the child has proved stable or has finished.
+func (s *failureSeries) noteRecovery() {
+	s.onNode, s.below = 0, nil
+	s.lowerTo(0)
+}
+
+// noteStuck shows why the child, which still runs, cannot do its work. It does not count as a
+// failure, and its time is that of the first call.
+func (s *failureSeries) noteStuck(f Failure) {
+	if last := valueOf(s.last); last.Stuck {
+		f.Time = last.Time
+	}
+	f.Stuck = true
+	s.noteUncounted(incident{Failure: f})
+}
+
+// noteUnstuck undoes [Failure.Stuck].
+func (s *failureSeries) noteUnstuck() {
+	last := valueOf(s.last)
+	last.Stuck = false
+	s.replace(last)
+}
+
+// noteRunEnd takes in the result of a run of a job.
+func (s *failureSeries) noteRunEnd(end child.RunEnd) {
+	last, failed := valueOf(s.last), end.Error != ""
+	run := incident{Failure: newFailure(end.Time, end.Node, end.Error, end.Evidence)}
+	run.Tick = end.Tick.UTC()
+
+	switch {
+	case end.Corrects && !last.Tick.Equal(end.Tick): // a later failure has replaced the wrong result
+	case end.Corrects && failed:
+		s.record(run, last.InRow)
+	case end.Corrects:
+		s.record(valueOf(s.displaced), 0)
+	case failed && last.Tick.IsZero():
+		s.displaced = s.last
+		s.record(run, 1)
+	case failed:
+		s.displaced = s.last
+		s.record(run, last.InRow+1)
+	case last.Tick.After(end.Tick) && last.Tick.Before(end.Time): // a later tick has failed during this run
+	default:
+		s.record(last, 0)
+	}
+}
+
+func (s *failureSeries) mostBelow() (most int) {
+	for _, inRow := range s.below {
+		most = max(most, inRow)
+	}
+	return most
+}
+
+// lowerTo records that the child has recovered from all but inRow of its failures.
+func (s *failureSeries) lowerTo(inRow int) {
+	if inRow < s.inRow() {
+		s.record(valueOf(s.last), inRow)
+	}
+}
+
+// record makes i the last failure, and number inRow of the series. Nothing else sets InRow or Since.
+func (s *failureSeries) record(i incident, inRow int) {
+	last := valueOf(s.last)
+	sameKind := last.Tick.IsZero() == i.Tick.IsZero()
+
+	i.InRow = inRow
+	switch {
+	case inRow == 0:
+		i.Since = time.Time{}
+	case last.InRow > 0 && sameKind:
+		i.Since = last.Since
+	default:
+		i.Since = i.Time
+	}
+	s.replace(i)
+}
+
+func (s *failureSeries) replace(i incident) {
+	if i != valueOf(s.last) {
+		s.last = &i
+	}
+}
+
+// valueOf returns *i, or the zero value if i is nil.
+func valueOf(i *incident) incident {
+	if i == nil {
+		return incident{}
+	}
+	return *i
+}
