@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime/debug"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"highlander/internal/child"
+	"highlander/internal/safeerr"
 )
 
 // Service is something that runs until its context ends. It has the shape of suture.Service.
@@ -33,29 +33,6 @@ type ServiceFunc func(ctx context.Context) error
 
 // Serve calls f.
 func (f ServiceFunc) Serve(ctx context.Context) error { return f(ctx) }
-
-// Restart says when a child that ended by itself is run again, as in OTP's
-// child specifications.
-type Restart int
-
-const (
-	// Permanent children are always restarted.
-	Permanent Restart = iota
-	// Transient children are restarted if they failed: returned an error or
-	// panicked. A child that returned nil is done.
-	Transient
-	// Temporary children are never restarted: however they end, they are done.
-	Temporary
-)
-
-// String returns the name of r in lower case.
-func (r Restart) String() string {
-	names := [...]string{Permanent: "permanent", Transient: "transient", Temporary: "temporary"}
-	if r < 0 || int(r) >= len(names) {
-		return fmt.Sprintf("Restart(%d)", int(r))
-	}
-	return names[r]
-}
 
 // Defaults for fields of ChildSpec that are zero.
 const (
@@ -208,49 +185,89 @@ func isSutureSupervisor(service Service) bool {
 		strings.HasPrefix(t.Elem().PkgPath(), "github.com/thejerf/suture/")
 }
 
-// MaxIDLen is the length of the longest id, in bytes.
-const MaxIDLen = 255
+// childRun is one run of the child of a singleton or supervisor, in a goroutine of its own.
+type childRun struct {
+	ctx        context.Context         // of the child
+	cancel     context.CancelCauseFunc // of ctx
+	returned   chan struct{}           // closed when the child has returned
+	returnedAt time.Time               // valid once returned is closed
+	err        error                   // the child's error; valid once returned is closed
 
-// ValidateID returns an error, in one line, if an id is not valid. The error matches
-// [ErrInvalidID]. Clusters call ValidateID first in Acquire and Lookup.
-func ValidateID(id string) error {
-	switch {
-	case id == "":
-		return fmt.Errorf("%w: it is empty; 1 to %d bytes of UTF-8 are allowed", ErrInvalidID, MaxIDLen)
-	case len(id) > MaxIDLen:
-		return fmt.Errorf("%w %.20q...: it has %d bytes; at most %d are allowed", ErrInvalidID, id, len(id), MaxIDLen)
-	}
-	if err := checkText(id); err != nil {
-		return fmt.Errorf("%w %q: %w", ErrInvalidID, id, err)
-	}
-	return nil
+	// For the goroutine of Serve.
+	told         bool // the child was told to stop
+	startedAt    time.Time
+	healthySince time.Time     // the start, or the last failure of a supervised child within it
+	bestBefore   time.Duration // the longest healthy time before healthySince
+	givenUp      bool          // a supervisor within it has given up, so it is healthy no more
+	passedAfter  time.Duration // from healthySince to the last health check that passed
+	checkFailing bool          // a health check has failed since then
+	unhealthy    error         // why the child is unhealthy; nil if it is not
 }
 
-// MaxMetaLen is the length of the longest ChildSpec.Meta, in bytes of UTF-8
-// without control characters.
-const MaxMetaLen = 512
-
-// validateMeta returns an error, in one line, if a Meta is not valid.
-func validateMeta(meta string) error {
-	if len(meta) > MaxMetaLen {
-		return fmt.Errorf("it has %d bytes; at most %d are allowed", len(meta), MaxMetaLen)
-	}
-	if err := checkText(meta); err != nil {
-		return fmt.Errorf("%.60q: %w", meta, err)
-	}
-	return nil
+// newChildRun prepares a run. Its context has the values of ctx, but does not end with it: it
+// ends when the child is told to stop, with a cause.
+func newChildRun(ctx context.Context) *childRun {
+	now := time.Now()
+	r := &childRun{returned: make(chan struct{}), startedAt: now, healthySince: now}
+	r.ctx, r.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	return r
 }
 
-// checkText returns an error for text that servers refuse to store or that
-// would break a line of a log or a table.
-func checkText(s string) error {
-	if !utf8.ValidString(s) {
-		return errors.New("it is not UTF-8")
-	}
-	for _, r := range s {
-		if unicode.IsControl(r) {
-			return fmt.Errorf("control character %U is not allowed", r)
+// serve calls the child and notes what it returned or panicked with.
+func (r *childRun) serve(service Service) {
+	defer close(r.returned)
+	defer r.cancel(nil) // ends goroutines that the child left running
+	r.err = errGoexit
+	defer func() {
+		if value := recover(); value != nil {
+			r.err = &PanicError{Value: value, Stack: debug.Stack()}
 		}
-	}
-	return nil
+		r.returnedAt = time.Now()
+	}()
+	r.err = safeerr.Of(service.Serve(r.ctx))
 }
+
+// stop tells the child to stop and reports whether this was the first time. The
+// child sees the first cause only.
+func (r *childRun) stop(cause error) (first bool) {
+	r.cancel(cause)
+	first, r.told = !r.told, true
+	return first
+}
+
+func (r *childRun) hasReturned() bool { return isClosed(r.returned) }
+
+// endedCleanly reports whether a child that has returned did so by itself, and without an error.
+func (r *childRun) endedCleanly() bool { return r.err == nil && !r.told }
+
+// healthyFor returns for how long a child that has returned did its work. Health checks take
+// time to give up on a child, and that time does not count.
+func (r *childRun) healthyFor() time.Duration {
+	if handOver, ok := errors.AsType[child.HandOverError](r.err); ok {
+		return handOver.HealthyFor
+	}
+	return r.healthyUntil(r.returnedAt)
+}
+
+// healthyUntil returns the longest time before end in which the child was healthy.
+func (r *childRun) healthyUntil(end time.Time) time.Duration {
+	switch {
+	case r.givenUp:
+		return r.bestBefore
+	case r.checkFailing:
+		return max(r.bestBefore, r.passedAfter)
+	}
+	return max(r.bestBefore, end.Sub(r.healthySince))
+}
+
+// noteTreeFailure ends a healthy time, because a supervised child has failed. Otherwise a tree that
+// restarts a child for a minute would count as healthy.
+func (r *childRun) noteTreeFailure(now time.Time, givenUp bool) {
+	r.bestBefore = r.healthyUntil(now)
+	r.healthySince, r.passedAfter, r.givenUp = now, 0, givenUp
+}
+
+var (
+	errReturned = errors.New("the child returned without an error, but is to run all the time")
+	errGoexit   = errors.New("the child called runtime.Goexit, as t.FailNow does")
+)

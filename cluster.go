@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"highlander/internal/safeerr"
 )
@@ -78,42 +80,6 @@ type Holder struct {
 	Token uint64    `json:"token"`          // fencing token
 	Since time.Time `json:"since"`          // when the lease was won, by the clock of a node or the server
 	Next  string    `json:"next,omitempty"` // Cluster.Node of the node that has the lease next; "" if nobody waits or the cluster does not know
-}
-
-// MemberLister is an optional interface of a [Cluster] that knows its nodes. All clusters of this
-// project implement it.
-type MemberLister interface {
-	// Members returns the nodes that this node knows to be in the cluster, sorted by name. A
-	// cluster on a server lists a node from its first call of Acquire on.
-	Members(ctx context.Context) ([]Member, error)
-}
-
-// Member is a node of a cluster, as a [MemberLister] lists it.
-type Member struct {
-	Node  string    `json:"node"`           // Cluster.Node of that node
-	Addr  string    `json:"addr,omitempty"` // host:port at which others reach it; "" where they need not
-	Since time.Time `json:"since,omitzero"` // when it joined, by its own clock
-
-	// Release is the release of Highlander that the node runs, such as "v1.2.3", or "devel"
-	// for a build from a checkout. It is empty for a node that does not announce one.
-	Release string `json:"release,omitempty"`
-}
-
-// Mover is an optional interface of a [Cluster] by which any node can have an id move to another
-// one, as for maintenance. All clusters of this project implement it.
-type Mover interface {
-	// Move asks the holder of id to hand it over to the node named to, with or without the part
-	// after "#", or to the next in line if to is empty. It returns when the cluster has accepted
-	// the request, without waiting for the hand-over. It fails if the id has no holder, or if no
-	// other node waits for it.
-	Move(ctx context.Context, id, to string) error
-}
-
-// StopLimiter is an optional interface of a Cluster whose leases run out, and which therefore
-// limits AcquireOptions.StopWithin.
-type StopLimiter interface {
-	// MaxStopWithin returns the longest AcquireOptions.StopWithin that Acquire accepts.
-	MaxStopWithin() time.Duration
 }
 
 // Lease is the exclusive right to run an id, until it is released or lost. All
@@ -214,4 +180,51 @@ func (e *PanicError) Error() string { return fmt.Sprintf("panic: %v", e.Value) }
 func (e *PanicError) Unwrap() error {
 	err, _ := e.Value.(error)
 	return safeerr.Of(err)
+}
+
+// MaxIDLen is the length of the longest id, in bytes.
+const MaxIDLen = 255
+
+// ValidateID returns an error, in one line, if an id is not valid. The error matches
+// [ErrInvalidID]. Clusters call ValidateID first in Acquire and Lookup.
+func ValidateID(id string) error {
+	switch {
+	case id == "":
+		return fmt.Errorf("%w: it is empty; 1 to %d bytes of UTF-8 are allowed", ErrInvalidID, MaxIDLen)
+	case len(id) > MaxIDLen:
+		return fmt.Errorf("%w %.20q...: it has %d bytes; at most %d are allowed", ErrInvalidID, id, len(id), MaxIDLen)
+	}
+	if err := checkText(id); err != nil {
+		return fmt.Errorf("%w %q: %w", ErrInvalidID, id, err)
+	}
+	return nil
+}
+
+// MaxMetaLen is the length of the longest ChildSpec.Meta, in bytes of UTF-8
+// without control characters.
+const MaxMetaLen = 512
+
+// validateMeta returns an error, in one line, if a Meta is not valid.
+func validateMeta(meta string) error {
+	if len(meta) > MaxMetaLen {
+		return fmt.Errorf("it has %d bytes; at most %d are allowed", len(meta), MaxMetaLen)
+	}
+	if err := checkText(meta); err != nil {
+		return fmt.Errorf("%.60q: %w", meta, err)
+	}
+	return nil
+}
+
+// checkText returns an error for text that servers refuse to store or that
+// would break a line of a log or a table.
+func checkText(s string) error {
+	if !utf8.ValidString(s) {
+		return errors.New("it is not UTF-8")
+	}
+	for _, r := range s {
+		if unicode.IsControl(r) {
+			return fmt.Errorf("control character %U is not allowed", r)
+		}
+	}
+	return nil
 }

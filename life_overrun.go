@@ -1,6 +1,7 @@
 package highlander
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -22,6 +23,47 @@ const (
 	// still while the machine is suspended, but leases run out all the same.
 	lookEvery = 100 * time.Millisecond
 )
+
+// await waits until the child has returned, and returns true. If holding is
+// true, this node has the lease, and await returns false when the lease ends. When no time is left, it
+// reports an overrun, and repeats that at growing intervals.
+func (l *life) await(left func() time.Duration, holding bool, cause error) bool {
+	var lost <-chan struct{}
+	if holding {
+		lost = l.held.lease.Done()
+	}
+	first, pause := true, max(l.spec.Shutdown, time.Second)
+	for {
+		var check checkResult
+		look := min(left(), lookEvery)
+		if holding {
+			look = min(look, l.untilLook())
+		}
+		select {
+		case <-l.child.returned:
+		case <-lost:
+		case check = <-l.monitor.results:
+		case <-time.After(look):
+		}
+		switch {
+		case l.child.hasReturned():
+			return true
+		case holding && l.leaseEnded():
+			return false
+		case check.err != nil: // overrun has resumed the checks
+			if l.handleFailedCheck(check); l.child.unhealthy != nil {
+				l.hang()
+			}
+		case left() == 0:
+			l.tree.hurry(cause)
+			l.overrun(cause, holding, first)
+			first, left, pause = false, countdown(pause), 2*pause
+		}
+		if !first && errors.Is(cause, ErrMoved) {
+			l.hangIfTreeIsStuck()
+		}
+	}
+}
 
 // overrun reports a child that is still running when its time to stop is up. holding says
 // whether this node still has the lease. If the lease is lost or the child is unhealthy,
@@ -62,6 +104,17 @@ func (l *life) hang() {
 	}
 	l.logger().Error("unhealthy child does not return; ending the process", "token", l.held.lease.Token())
 	l.exitUnlessReturned()
+}
+
+// hangIfTreeIsStuck is called during a move whose time is up. A tree whose other children have
+// stopped does its work nowhere, so it is unhealthy, as it is when a child holds up a restart.
+func (l *life) hangIfTreeIsStuck() {
+	if err := l.tree.overruns.stuck(); err != nil && l.child.unhealthy == nil {
+		l.stopChecks()
+		l.child.unhealthy = err
+		l.emit(EventUnhealthy, err)
+		l.hang()
+	}
 }
 
 // exitUnlessReturned ends the process, unless the child returns while the log is flushed.

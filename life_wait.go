@@ -12,60 +12,103 @@ import (
 	"highlander/internal/retry"
 )
 
-// Defaults for fields of Eligibility that are zero.
-const (
-	DefaultEligibilityInterval = 5 * time.Second
-	DefaultEligibilityTimeout  = 5 * time.Second
-)
-
 // holderPollInterval is how often a node looks up the holder while its next step depends on it.
 const holderPollInterval = 50 * time.Millisecond
 
-// Eligibility describes how to tell whether this node is able to run the child.
-type Eligibility struct {
-	// Check returns nil if this node can run the child. Required.
-	//
-	// A call that panics or outlasts Timeout has failed. If it ignores its context, it is
-	// left running, and may overlap with later calls.
-	Check func(ctx context.Context) error
-
-	// Interval is the time from the end of one check to the next;
-	// DefaultEligibilityInterval if zero.
-	Interval time.Duration
-
-	// Timeout is how long one check may take; DefaultEligibilityTimeout if zero.
-	Timeout time.Duration
-}
-
-// WithEligibility makes this node wait for the lease only while a check passes. The check
-// also runs before every start and restart of the child, so a slow one delays the hand-over.
-// If it fails then, the node releases the lease. For a job of package cron it runs before each
-// attempt, which another node then makes.
-//
-// The check does not run while the child works, and never stops it. To stop a running child on
-// the same condition, use it in [WithHealthCheck] too.
-func WithEligibility(e Eligibility) Option {
-	e.Interval = cmp.Or(e.Interval, DefaultEligibilityInterval)
-	e.Timeout = cmp.Or(e.Timeout, DefaultEligibilityTimeout)
-	return func(o *options) { o.eligibility = &e }
-}
-
-func (e *Eligibility) validate() error {
-	if e.Check == nil {
-		return errors.New("Eligibility.Check is nil; a function is required")
+// joining decides whether this node joins the queue for the lease.
+func (l *life) joining() step {
+	if l.ctx.Err() != nil {
+		return l.end(l.interrupted())
 	}
-	return cmp.Or(notNegative("Eligibility.Interval", e.Interval), notNegative("Eligibility.Timeout", e.Timeout))
+	l.show(Waiting, nil)
+	l.waitingSince = time.Now()
+	if err := l.checkEligibility(l.ctx); err != nil && l.ctx.Err() == nil {
+		l.emit(EventIneligible, err)
+		return l.ineligible(err)
+	}
+	return l.waiting
 }
 
-// WithMaxWait makes Serve give up when it has waited d for the lease and another node holds it.
-// The error matches [ErrHeld], or [ErrIneligible] if this node fails its eligibility check at that
-// time. With zero it gives up as soon as it sees another holder: "skip it if it already runs".
-// The time starts anew after each run of the child.
-//
-// Serve goes on waiting while the id is free, the cluster does not answer, or another
-// Singleton on the same Cluster value holds the id. Use the context to limit that.
-func WithMaxWait(d time.Duration) Option {
-	return func(o *options) { o.maxWait = &d }
+// ineligible returns the state that stays out of the queue until the eligibility check passes.
+// err is the last result of the check.
+func (l *life) ineligible(err error) step {
+	return func() step {
+		l.show(Ineligible, nil)
+		for err != nil {
+			pause := l.options.eligibility.Interval
+			if left, limited := l.waitLeft(); limited {
+				if left == 0 {
+					return l.end(fmt.Errorf("%w for child %q: %w", ErrIneligible, l.spec.ID, failure(err)))
+				}
+				pause = min(pause, left)
+			}
+			if !retry.Sleep(l.ctx, pause) {
+				return l.end(l.interrupted())
+			}
+			_, lookupErr := l.lookup()
+			if errors.Is(lookupErr, ErrClosed) { // no Acquire is there to notice
+				return l.end(fmt.Errorf("highlander: child %q: %w", l.spec.ID, ErrClosed))
+			}
+			if err = l.checkEligibility(l.ctx); l.ctx.Err() != nil {
+				return l.end(l.interrupted())
+			}
+			if l.isRecorded = l.isRecorded || lookupErr == nil; err != nil && errors.Is(lookupErr, ErrNotHeld) {
+				l.recordIneligibility(err)
+			}
+		}
+		l.emit(EventEligible, nil)
+		return l.waiting
+	}
+}
+
+// withdraw releases the lease because the eligibility check has failed with err.
+func (l *life) withdraw(err error) step {
+	l.emit(EventIneligible, err)
+	l.held.reason = cmp.Or(l.held.reason, ReasonIneligible)
+	l.releaseLease()
+	return l.ineligible(err)
+}
+
+// waiting asks for the lease until it has it.
+func (l *life) waiting() step {
+	if l.ctx.Err() != nil {
+		return l.end(l.interrupted())
+	}
+	l.show(Waiting, nil)
+	l.emit(EventWaiting, nil)
+	h := &held{moving: make(chan struct{}, 1)}
+	lease, err := l.acquire(h.askToMove)
+	var check child.IneligibleError
+	switch {
+	case err == nil:
+	case l.ctx.Err() != nil:
+		return l.end(l.interrupted())
+	case errors.As(err, &check):
+		l.emit(EventIneligible, check.Err)
+		return l.ineligible(check.Err)
+	case errors.Is(err, ErrHeld):
+		return l.end(err)
+	default:
+		return l.end(fmt.Errorf("highlander: child %q: acquire the lease: %w", l.spec.ID, err))
+	}
+	h.lease, h.since = lease, time.Now()
+	l.held, l.isRecorded = h, true
+	l.inheritFailure()
+	l.emit(EventAcquired, nil)
+	if l.finished != nil {
+		return l.done
+	}
+	return l.starting
+}
+
+// inheritFailure begins the series of a new lease with the last failure of the id.
+func (l *life) inheritFailure() {
+	var stored *Failure
+	if inheritor, ok := l.held.lease.(failureInheritor); ok {
+		stored = inheritor.InheritedFailure()
+	}
+	l.held.series = l.lastSeries.nextLease(stored) // no other goroutine uses it yet
+	l.held.update((*failureSeries).noteUnstuck)
 }
 
 // checkEligibility runs the eligibility check, if there is one. A child that is done needs none.
@@ -167,9 +210,14 @@ func (l *life) watchHolder(ctx context.Context, delay time.Duration) error {
 	return nil
 }
 
-// lookup asks the cluster who holds the id, and does not wait long for the answer.
-func (l *life) lookup() (Holder, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, lookupWithin)
-	defer cancel()
-	return l.cluster.Lookup(ctx, l.spec.ID)
+// checkEligibilityForRun is called by the goroutine of the job. That of Serve makes no check while
+// the child runs.
+func (s *Singleton) checkEligibilityForRun(ctx context.Context) error {
+	if s.eligibilityChecker == nil {
+		return nil
+	}
+	if err := s.eligibilityChecker.call(ctx); err != nil {
+		return child.IneligibleError{Err: err}
+	}
+	return nil
 }

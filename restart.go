@@ -1,12 +1,51 @@
 package highlander
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"highlander/internal/child"
 )
+
+// Restart says when a child that ended by itself is run again, as in OTP's
+// child specifications.
+type Restart int
+
+const (
+	// Permanent children are always restarted.
+	Permanent Restart = iota
+	// Transient children are restarted if they failed: returned an error or
+	// panicked. A child that returned nil is done.
+	Transient
+	// Temporary children are never restarted: however they end, they are done.
+	Temporary
+)
+
+// String returns the name of r in lower case.
+func (r Restart) String() string {
+	names := [...]string{Permanent: "permanent", Transient: "transient", Temporary: "temporary"}
+	if r < 0 || int(r) >= len(names) {
+		return fmt.Sprintf("Restart(%d)", int(r))
+	}
+	return names[r]
+}
+
+// isDone reports whether a child that has ended by itself with err is done.
+func (k childKind) isDone(restart Restart, err error) bool {
+	return restart == Temporary || (restart == Transient && err == nil) || k.isFinal(err)
+}
+
+// isFinal reports whether a child that has failed with err must not run again. A function that
+// passes on the error of a supervisor has merely failed.
+func (k childKind) isFinal(err error) bool {
+	if k.supervisor != nil {
+		_, done := err.(doneError) //nolint:errorlint // an escalation may wrap one
+		return done
+	}
+	return errors.As(err, new(child.FinalError))
+}
 
 // restartPolicy decides whether a child that has ended may be restarted in place. A singleton has
 // one for its child, and a supervisor has one for each of its children. It does no I/O and reads no
@@ -141,4 +180,19 @@ func (l *restartLimit) countOf(p *restartPolicy) (n int) {
 		}
 	}
 	return n
+}
+
+// gaveUpError is the error of a singleton whose child has failed too often. ErrTooManyRestarts does
+// not identify it, as the error of a child that is done may match that too.
+type gaveUpError struct {
+	error
+	singleton *Singleton
+}
+
+func (e gaveUpError) Unwrap() error { return e.error }
+
+// gaveUp reports whether Serve has returned err because the child has failed too often.
+func (s *Singleton) gaveUp(err error) bool {
+	e, ok := errors.AsType[gaveUpError](err)
+	return ok && e.singleton == s
 }

@@ -1,7 +1,6 @@
 package highlander
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -190,94 +189,6 @@ func (s *Singleton) Move(ctx context.Context) error {
 		return notHere
 	}
 	return nil
-}
-
-// Option changes how a Singleton behaves; see Wrap.
-type Option func(*options)
-
-type options struct {
-	logger          *slog.Logger // nil: chosen when Serve starts
-	observer        func(Event)  // nil: none
-	releaseWhenDone bool
-	exitOnOverrun   bool
-	maxBackoff      *time.Duration    // nil: the default; zero: no back-off
-	maxWait         *time.Duration    // nil: no limit
-	health          *HealthCheck      // nil: none
-	eligibility     *Eligibility      // nil: always eligible
-	placement       *placementOptions // nil: none
-}
-
-func (o *options) validate(c Cluster) error {
-	var err error
-	if o.maxBackoff != nil {
-		err = notNegative("the argument of WithBackoff", *o.maxBackoff)
-	}
-	if o.maxWait != nil {
-		err = cmp.Or(err, notNegative("the argument of WithMaxWait", *o.maxWait))
-	}
-	if o.health != nil {
-		err = cmp.Or(err, o.health.validate())
-	}
-	if o.eligibility != nil {
-		err = cmp.Or(err, o.eligibility.validate())
-	}
-	if o.placement != nil {
-		err = cmp.Or(err, o.placement.validate(c))
-	}
-	return err
-}
-
-func notNegative[T int | time.Duration](name string, value T) error {
-	if value < 0 {
-		return fmt.Errorf("%s is %v; it must not be negative", name, value)
-	}
-	return nil
-}
-
-// WithLogger logs to logger instead of slog.Default or, for the child of a supervisor,
-// [Supervisor.Logger]. The steps of a take-over
-// are logged at level info, failures of the child at warn, giving up at error,
-// and the id in use at debug. A log that is slow or hangs delays nothing: up to
-// a thousand lines wait for it, further ones are dropped and counted. Only the method
-// Enabled of its handler must not block.
-func WithLogger(logger *slog.Logger) Option {
-	return func(o *options) { o.logger = logger }
-}
-
-// WithObserver calls observe for every Event, in the order in which they
-// happen; of several observers, the last one given counts. There is one call at
-// a time, and the singleton does not wait for it, so an event may be out of date
-// when observe is called. When a thousand events wait for observe to return,
-// further ones are dropped, and their number is logged. Before Serve returns,
-// observe has been called for every event, unless that takes more than a second. A
-// panic in observe is logged and has no other effect.
-func WithObserver(observe func(Event)) Option {
-	return func(o *options) { o.observer = observe }
-}
-
-// WithReleaseWhenDone makes Serve release the lease and return as soon as the child is
-// done. Without it this node keeps the lease as long as it can, so that no other node runs
-// the child a second time. Do not use it under a supervisor that restarts services that
-// have returned, as suture does.
-func WithReleaseWhenDone() Option {
-	return func(o *options) { o.releaseWhenDone = true }
-}
-
-// WithExitOnOverrun ends the process, with exit code 1, when the lease is lost
-// and the child is still running shortly before another node may start: 200 ms
-// before [Lease.Expires], of which the observer and the logger get one half at most.
-// With this option the child is told to stop 200 ms earlier, so that it still has all
-// of [ChildSpec.Shutdown]. If the cluster does not know when the lease expires, the
-// process ends ChildSpec.Shutdown after the loss. If the lease expires while the machine
-// is suspended, the process ends as soon as the machine runs again, unless the child returns at
-// once. A goroutine cannot be killed, a process can.
-//
-// The process also ends if the child is unhealthy (see [WithHealthCheck]) and has not returned
-// within ChildSpec.Shutdown. That includes a [Supervisor] with a child that overruns its
-// [Child.Shutdown] in a restart, an escalation or a move. Otherwise a child may take as long as it
-// likes to stop while the lease is kept: a mere shutdown never exits.
-func WithExitOnOverrun() Option {
-	return func(o *options) { o.exitOnOverrun = true }
 }
 
 // Serve keeps fn running on one node of the cluster c, until ctx ends. Every replica calls it with

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"highlander/internal/child"
@@ -130,4 +131,88 @@ func (c childLease) SetStuck(err error) { c.held.setStuck(c.info.Node, err) }
 func FromContext(ctx context.Context) (LeaseInfo, bool) {
 	c, ok := child.HolderOf(ctx).(childLease)
 	return c.info, ok
+}
+
+// jobCheckpoint is the second checkpoint of a lease.
+type jobCheckpoint struct{ lease lease.JobCheckpointer }
+
+func (c jobCheckpoint) Save(ctx context.Context, data []byte) error {
+	return c.lease.SaveForJob(ctx, data)
+}
+
+func (c jobCheckpoint) Load(ctx context.Context) ([]byte, error) { return c.lease.LoadForJob(ctx) }
+
+// unpinnable stands in for a lease that is no [lease.Pinner].
+type unpinnable struct{}
+
+func (unpinnable) Pin() bool { return true }
+func (unpinnable) Unpin()    {}
+
+// held is a lease and when we got it.
+type held struct {
+	lease Lease
+	since time.Time
+
+	moving chan struct{} // has an element when another node is to have the lease
+
+	reason    Reason        // why the child does not run, for the release; empty if it runs or was shut down
+	goLastFor time.Duration // after a failure, if the usual time is too short
+
+	mu        sync.Mutex // guards what follows, as a job reports its runs from its own goroutine
+	condition Condition  // as the cluster knows it
+	series    failureSeries
+}
+
+// askToMove requests a hand-over. A child that is done does not move.
+func (h *held) askToMove() {
+	select {
+	case h.moving <- struct{}{}:
+	default: // asked already
+	}
+}
+
+// update changes the series, and tells the cluster if the last failure has changed. The cluster
+// learns the count of this node with the next setCondition.
+func (h *held) update(change func(*failureSeries)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	before := h.series.failure()
+	change(&h.series)
+	if h.series.failure() != before {
+		h.publish(h.condition)
+	}
+}
+
+// snapshot returns a copy of the series, for reading.
+func (h *held) snapshot() *failureSeries {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return new(h.series)
+}
+
+// setStuck records why the child, which runs on node, cannot do its work. nil says that it can.
+func (h *held) setStuck(node string, err error) {
+	if err == nil {
+		h.update((*failureSeries).noteUnstuck)
+		return
+	}
+	failure := newFailure(time.Now(), node, fmt.Sprint(err), child.Evidence{})
+	h.update(func(s *failureSeries) { s.noteStuck(failure) })
+}
+
+// setCondition tells the cluster how the child is doing, if that has changed.
+func (h *held) setCondition(reason Reason) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.publish(Condition{Reason: reason, Failures: h.series.onNode})
+}
+
+// publish sends a condition with the last failure, unless the cluster has that. The caller holds h.mu.
+func (h *held) publish(condition Condition) {
+	condition.Failure = h.series.failure()
+	if setter, ok := h.lease.(ConditionSetter); ok && condition != h.condition {
+		setter.SetCondition(condition)
+	}
+	h.condition = condition
 }

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
+	"runtime/debug"
+	"slices"
 	"time"
 
-	"highlander/internal/child"
 	"highlander/internal/retry"
+	"highlander/internal/safeerr"
 )
 
 // Defaults for fields of HealthCheck that are zero. They are those of Docker's HEALTHCHECK.
@@ -72,6 +74,109 @@ func (h *HealthCheck) validate() error {
 	)
 }
 
+// Defaults for fields of Eligibility that are zero.
+const (
+	DefaultEligibilityInterval = 5 * time.Second
+	DefaultEligibilityTimeout  = 5 * time.Second
+)
+
+// Eligibility describes how to tell whether this node is able to run the child.
+type Eligibility struct {
+	// Check returns nil if this node can run the child. Required.
+	//
+	// A call that panics or outlasts Timeout has failed. If it ignores its context, it is
+	// left running, and may overlap with later calls.
+	Check func(ctx context.Context) error
+
+	// Interval is the time from the end of one check to the next;
+	// DefaultEligibilityInterval if zero.
+	Interval time.Duration
+
+	// Timeout is how long one check may take; DefaultEligibilityTimeout if zero.
+	Timeout time.Duration
+}
+
+// WithEligibility makes this node wait for the lease only while a check passes. The check
+// also runs before every start and restart of the child, so a slow one delays the hand-over.
+// If it fails then, the node releases the lease. For a job of package cron it runs before each
+// attempt, which another node then makes.
+//
+// The check does not run while the child works, and never stops it. To stop a running child on
+// the same condition, use it in [WithHealthCheck] too.
+func WithEligibility(e Eligibility) Option {
+	e.Interval = cmp.Or(e.Interval, DefaultEligibilityInterval)
+	e.Timeout = cmp.Or(e.Timeout, DefaultEligibilityTimeout)
+	return func(o *options) { o.eligibility = &e }
+}
+
+func (e *Eligibility) validate() error {
+	if e.Check == nil {
+		return errors.New("Eligibility.Check is nil; a function is required")
+	}
+	return cmp.Or(notNegative("Eligibility.Interval", e.Interval), notNegative("Eligibility.Timeout", e.Timeout))
+}
+
+// maxHungCalls is how many calls of one check may be running after their time-out. A call
+// that is stuck on a dead mount occupies a thread, so they must not pile up without limit.
+const maxHungCalls = 100
+
+var errCheckGoexit = errors.New("the check called runtime.Goexit, as t.FailNow does")
+
+// checker calls a health or eligibility check. Only one goroutine at a time may use it.
+type checker struct {
+	check   func(context.Context) error
+	timeout time.Duration
+	calls   []chan struct{} // each is closed when its call has returned
+}
+
+// call runs the check once. It returns when the check does, the time-out expires or ctx ends.
+func (c *checker) call(ctx context.Context) error {
+	c.calls = slices.DeleteFunc(c.calls, func(returned chan struct{}) bool { return isClosed(returned) })
+	if len(c.calls) >= maxHungCalls {
+		return fmt.Errorf("%d earlier calls of the check have not returned", len(c.calls))
+	}
+
+	timedOut := fmt.Errorf("the check timed out after %v: %w", c.timeout, context.DeadlineExceeded)
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, timedOut)
+	defer cancel()
+
+	returned := make(chan struct{})
+	c.calls = append(c.calls, returned)
+	err := errCheckGoexit
+	go func() {
+		defer close(returned)
+		defer func() {
+			if value := recover(); value != nil {
+				err = &PanicError{Value: value, Stack: debug.Stack()}
+			}
+		}()
+		err = safeerr.Of(c.check(ctx))
+	}()
+
+	select {
+	case <-returned:
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil { // also if the check returned nil because its context ended
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// wait waits until all calls have returned, but not beyond deadline. c may be nil.
+func (c *checker) wait(deadline time.Time) {
+	if c == nil {
+		return
+	}
+	for _, returned := range c.calls {
+		select {
+		case <-returned:
+		case <-time.After(time.Until(deadline)):
+			return
+		}
+	}
+}
+
 // healthMonitor checks one run of the child, in a goroutine of its own. The zero value
 // checks nothing.
 type healthMonitor struct {
@@ -83,33 +188,6 @@ type healthMonitor struct {
 type checkResult struct {
 	err   error
 	inRow int // of failures
-}
-
-// startChecks starts checking the child, if there is a health check.
-func (l *life) startChecks() {
-	health := l.options.health
-	if health == nil {
-		return
-	}
-	countFrom := l.child.startedAt.Add(health.StartPeriod)
-	ctx, cancel := context.WithCancel(context.WithoutCancel(l.leaseContext()))
-	results, ended := make(chan checkResult), make(chan struct{})
-	go func() {
-		defer close(ended)
-		monitorHealth(ctx, l.healthChecker, health.Interval, countFrom, results)
-	}()
-	l.monitor = healthMonitor{results: results, stop: func() {
-		cancel()
-		<-ended
-	}}
-}
-
-// stopChecks stops checking the child, and cancels a check in progress.
-func (l *life) stopChecks() {
-	if l.monitor.stop != nil {
-		l.monitor.stop()
-		l.monitor = healthMonitor{}
-	}
 }
 
 // monitorHealth sends the checks that count to results, until ctx ends. countFrom is the end of
@@ -132,27 +210,5 @@ func monitorHealth(ctx context.Context, c *checker, interval time.Duration, coun
 		case results <- checkResult{err: err, inRow: inRow}:
 		case <-ctx.Done():
 		}
-	}
-}
-
-// handlePassedCheck notes for how long the child has now been healthy.
-func (l *life) handlePassedCheck() {
-	l.child.passedAfter = time.Since(l.child.healthySince)
-	l.child.checkFailing = false
-	if l.child.passedAfter >= child.StableAfter {
-		l.showStable()
-	}
-}
-
-// handleFailedCheck reports a failed check, and marks the child as unhealthy if it was the
-// last one allowed.
-func (l *life) handleFailedCheck(failed checkResult) {
-	l.child.checkFailing = true
-	retries := l.options.health.Retries
-	l.emit(EventCheckFailed, failed.err, slog.Int("failures", failed.inRow), slog.Int("retries", retries))
-	if failed.inRow >= retries {
-		l.stopChecks()
-		l.child.unhealthy = failed.err
-		l.emit(EventUnhealthy, failed.err)
 	}
 }

@@ -3,6 +3,7 @@ package highlander_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,154 @@ import (
 	"github.com/thejerf/suture/v4"
 
 	"highlander"
+	"highlander/highlandertest"
 )
+
+func TestServeOutlastsAnOutageAndReturnsNilAfterACleanStop(t *testing.T) {
+	for _, result := range []error{errBoom, nil} {
+		synctest.Test(t, func(t *testing.T) {
+			node := highlandertest.New().Node("a")
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+
+			start, calls := time.Now(), 0
+			var recovered time.Duration
+			err := highlander.Serve(ctx, node, "mailer", func(ctx context.Context) error {
+				if calls++; time.Since(start) < 10*time.Minute {
+					return result
+				}
+				recovered = time.Since(start)
+				return untilStopped(ctx)
+			})
+
+			if err != nil || calls > 200 || recovered == 0 || recovered > 10*time.Minute+30*time.Second {
+				t.Errorf("Serve returned %v after %d calls; the last one began after %v", err, calls, recovered)
+			}
+			if _, err := node.Lookup(t.Context(), "mailer"); !errors.Is(err, highlander.ErrNotHeld) {
+				t.Errorf("the lease was not released: %v", err)
+			}
+		})
+	}
+}
+
+func TestServeReturnsWhatRetriesCannotCure(t *testing.T) {
+	node := highlandertest.New().Node("a")
+	mustMatch(t, highlander.Serve(t.Context(), node, "", untilStopped), highlander.ErrInvalidID)
+	mustSay(t, highlander.Serve(t.Context(), node, "x", nil), `highlander: child "x": ChildSpec.Service is nil; a child needs one`)
+	mustMatch(t, highlander.Serve(t.Context(), node, "x", failAtOnce, highlander.WithBackoff(0)), highlander.ErrTooManyRestarts)
+
+	_ = node.Close()
+	mustMatch(t, highlander.Serve(t.Context(), node, "x", untilStopped), highlander.ErrClosed)
+}
+
+func TestRunRunsOnceReleasesAndReturnsTheErrorItself(t *testing.T) {
+	for _, want := range []error{nil, errBoom} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := highlandertest.New()
+			runs := 0
+			fn := func(context.Context) error { runs++; return want }
+			if err := highlander.Run(t.Context(), cluster.Node("a"), "migrate", fn); err != want {
+				t.Errorf("Run returned %v, want %v", err, want)
+			}
+			if runs != 1 {
+				t.Errorf("fn ran %d times, want once", runs)
+			}
+			if _, err := cluster.Node("b").Lookup(t.Context(), "migrate"); !errors.Is(err, highlander.ErrNotHeld) {
+				t.Errorf("after Run, Lookup returned %v, want ErrNotHeld", err)
+			}
+		})
+	}
+}
+
+func TestRunWithTheSameIDRunsOneAfterTheOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		running, runs := 0, 0
+		results := make(chan error)
+		for _, name := range []string{"a", "b", "c", "c"} {
+			fn := func(context.Context) error {
+				if running++; running > 1 {
+					t.Error("two at once")
+				}
+				synctest.Wait()
+				running--
+				runs++
+				return nil
+			}
+			go func() { results <- highlander.Run(t.Context(), cluster.Node(name), "migrate", fn) }()
+		}
+		for range 4 {
+			if err := <-results; err != nil {
+				t.Error(err)
+			}
+		}
+		if runs != 4 {
+			t.Errorf("%d runs, want 4", runs)
+		}
+	})
+}
+
+func TestRunThatWasInterruptedByALossRunsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		node := cluster.Node("a")
+		var causes []error
+		fn := func(ctx context.Context) error {
+			if len(causes) == 2 {
+				return nil
+			}
+			cluster.Expire("migrate")
+			<-ctx.Done()
+			causes = append(causes, context.Cause(ctx))
+			if len(causes) == 1 {
+				return nil // as if it had completed: nobody can tell
+			}
+			return ctx.Err()
+		}
+		if err := highlander.Run(t.Context(), node, "migrate", fn); err != nil {
+			t.Errorf("Run returned %v", err)
+		}
+		if want := []error{highlander.ErrLeaseLost, highlander.ErrLeaseLost}; !slices.Equal(causes, want) {
+			t.Errorf("causes are %v, want %v", causes, want)
+		}
+	})
+}
+
+func TestRunEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		fn := func(childCtx context.Context) error {
+			cancel()
+			<-childCtx.Done()
+			return errBoom
+		}
+		err := highlander.Run(ctx, highlandertest.New().Node("a"), "migrate", fn)
+		mustMatch(t, err, context.Canceled)
+	})
+}
+
+func TestRunReportsAPanic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var panicked *highlander.PanicError
+		err := highlander.Run(t.Context(), highlandertest.New().Node("a"), "migrate", panics)
+		if !errors.As(err, &panicked) || panicked.Value != "boom" {
+			t.Errorf("Run returned %v, want a PanicError with boom", err)
+		}
+	})
+}
+
+func TestRunLeavesTheOptionsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opts := make([]highlander.Option, 0, 1)
+		fn := func(context.Context) error { return nil }
+		if err := highlander.Run(t.Context(), highlandertest.New().Node("a"), "migrate", fn, opts...); err != nil {
+			t.Error(err)
+		}
+		if opts[:1][0] != nil {
+			t.Error("Run wrote into the slice of its caller")
+		}
+	})
+}
 
 // For bad input, Serve returns at once, with one line that names the field, the
 // value and what is allowed. Nothing is acquired.

@@ -1,0 +1,291 @@
+package highlander
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"highlander/internal/child"
+	"highlander/internal/lease"
+)
+
+// starting starts the child, unless the lease or ctx has ended, or this node is not eligible.
+func (l *life) starting() step {
+	ineligible := l.checkEligibility(l.ctx) // first: the lease may end while it runs
+	switch {
+	case l.leaseEnded():
+		l.emit(EventLost, l.lossCause())
+		return l.lost
+	case l.ctx.Err() != nil:
+		l.err = l.interrupted()
+		return l.releasing
+	case ineligible != nil:
+		return l.withdraw(ineligible)
+	}
+
+	if l.restarting {
+		l.restarting = false
+		l.add(&l.restarts)
+	}
+	l.show(Running, l.held)
+	l.emit(EventStarted, nil)
+	l.startChild()
+	l.startChecks()
+	l.held.reason = ""
+	l.held.setCondition("")
+	return l.running
+}
+
+// treeLink connects one run of the child to the supervisors within it.
+type treeLink struct {
+	reports   chan treeReport
+	overruns  *overruns
+	hurry     context.CancelCauseFunc // ends scope.urgent
+	escalated string                  // the path of the child that has escalated last
+}
+
+// startChild runs the child, with a scope for supervisors.
+func (l *life) startChild() {
+	below := &scope{
+		path:        l.spec.ID,
+		maxRestarts: l.spec.MaxRestarts,
+		window:      l.spec.Window,
+		logger:      l.logger,
+		plainLog:    l.log,
+		overruns:    &overruns{},
+		report:      func(treeReport) {},
+		draining:    context.Background(),
+	}
+	l.tree = treeLink{overruns: below.overruns}
+	l.held.update((*failureSeries).noteStart)
+	below.urgent, l.tree.hurry = context.WithCancelCause(scopeOf(l.ctx).urgent)
+	run := newChildRun(withScope(l.leaseContext(), below))
+
+	if l.kind.job == nil { // a job counts the failures of its runs itself
+		reports := make(chan treeReport)
+		l.tree.reports = reports
+		below.report = func(r treeReport) {
+			select {
+			case reports <- r:
+			case <-run.ctx.Done(): // the state running has ended
+			}
+		}
+	}
+
+	l.child = run
+	go run.serve(l.service())
+}
+
+// service returns what to call for one run of the child. A job gets its [child.Control], with the
+// checkpoint of the id for its state. All who call [FromContext] in a job get the second checkpoint.
+func (l *life) service() Service {
+	job, h := l.kind.job, l.held
+	if job == nil {
+		return l.spec.Service
+	}
+
+	control := child.Control{
+		State:            l.leaseInfo(),
+		Pinner:           unpinnable{},
+		CheckEligibility: l.checkEligibilityForRun,
+		ReportRun:        func(end child.RunEnd) { l.reportRunEnd(h, end) },
+	}
+	if pinner, ok := h.lease.(lease.Pinner); ok {
+		control.Pinner = pinner
+	}
+	return ServiceFunc(func(ctx context.Context) error { return job.Serve(ctx, control) })
+}
+
+// leaseInfo describes the lease that this node holds.
+func (l *life) leaseInfo() LeaseInfo {
+	return LeaseInfo{ID: l.spec.ID, Node: l.node, Since: l.held.since, lease: l.held.lease}
+}
+
+// leaseContext returns the context of Serve, with the lease for [FromContext].
+func (l *life) leaseContext() context.Context {
+	info := l.leaseInfo()
+	info.ofJob = l.kind.job != nil
+	return child.WithHolder(l.ctx, childLease{info, l.held})
+}
+
+// running waits until the child has returned or has to stop. If several things happen at once, the
+// first in this order counts: the child is done, the lease is lost, ctx ended, a move, the child
+// failed, a health check failed. After a loss, ErrShutdown would tell the child that it still has the lease.
+func (l *life) running() step {
+	stable := l.stableTimer()
+	for moves := false; ; {
+		var check checkResult
+		var look <-chan time.Time
+		if l.options.exitOnOverrun && !l.held.lease.Expires().IsZero() { // the cluster may report the end of the lease too late
+			look = time.After(l.untilLook())
+		}
+		select {
+		case <-l.child.returned:
+		case <-l.held.lease.Done():
+		case <-l.ctx.Done():
+		case <-l.held.moving:
+			moves = true
+		case check = <-l.monitor.results:
+			if check.err == nil {
+				l.handlePassedCheck()
+			}
+		case report := <-l.tree.reports:
+			if l.handleTreeReport(report) {
+				stable = l.stableTimer()
+			}
+		case <-look:
+		case <-stable:
+			l.showStable()
+		}
+		switch {
+		case l.child.hasReturned() && l.kind.isDone(l.spec.Restart, l.child.err):
+			l.noteDone(l.forgetChild())
+			l.emit(EventDone, l.finished.err)
+			return l.done
+		case l.leaseEnded():
+			return l.losing
+		case l.ctx.Err() != nil:
+			return l.stopping
+		case moves:
+			return l.moving
+		case l.child.hasReturned():
+			return l.failing
+		case check.err != nil:
+			l.handleFailedCheck(check)
+		}
+		if l.child.unhealthy != nil {
+			return l.unhealthy
+		}
+	}
+}
+
+// stableTimer fires when the child has run for long enough for its failures not to be shown any more.
+func (l *life) stableTimer() <-chan time.Time {
+	hasFailed := l.held.snapshot().isFailing()
+	if !hasFailed || l.options.health != nil { // with a health check, it takes one that passes
+		return nil
+	}
+	return time.After(child.StableAfter)
+}
+
+// showStable stops reporting earlier failures of a child that has proved stable.
+func (l *life) showStable() {
+	l.held.update((*failureSeries).noteRecovery)
+	l.held.setCondition("")
+}
+
+// startChecks starts checking the child, if there is a health check.
+func (l *life) startChecks() {
+	health := l.options.health
+	if health == nil {
+		return
+	}
+	countFrom := l.child.startedAt.Add(health.StartPeriod)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(l.leaseContext()))
+	results, ended := make(chan checkResult), make(chan struct{})
+	go func() {
+		defer close(ended)
+		monitorHealth(ctx, l.healthChecker, health.Interval, countFrom, results)
+	}()
+	l.monitor = healthMonitor{results: results, stop: func() {
+		cancel()
+		<-ended
+	}}
+}
+
+// stopChecks stops checking the child, and cancels a check in progress.
+func (l *life) stopChecks() {
+	if l.monitor.stop != nil {
+		l.monitor.stop()
+		l.monitor = healthMonitor{}
+	}
+}
+
+// handlePassedCheck notes for how long the child has now been healthy.
+func (l *life) handlePassedCheck() {
+	l.child.passedAfter = time.Since(l.child.healthySince)
+	l.child.checkFailing = false
+	if l.child.passedAfter >= child.StableAfter {
+		l.showStable()
+	}
+}
+
+// handleFailedCheck reports a failed check, and marks the child as unhealthy if it was the
+// last one allowed.
+func (l *life) handleFailedCheck(failed checkResult) {
+	l.child.checkFailing = true
+	retries := l.options.health.Retries
+	l.emit(EventCheckFailed, failed.err, slog.Int("failures", failed.inRow), slog.Int("retries", retries))
+	if failed.inRow >= retries {
+		l.stopChecks()
+		l.child.unhealthy = failed.err
+		l.emit(EventUnhealthy, failed.err)
+	}
+}
+
+// handleTreeReport shows what has happened to a supervised child. It reports whether the time for
+// which the tree has been healthy begins anew.
+func (l *life) handleTreeReport(r treeReport) (failed bool) {
+	switch r.kind {
+	case childIsStuck:
+		l.child.unhealthy = r.err
+		l.emit(EventUnhealthy, r.err)
+	case childRestarts:
+		l.add(&l.restarts)
+		l.add(&l.failures.Exits)
+		l.emit(EventRestarted, r.err)
+		if r.inRow == 0 {
+			return false
+		}
+		l.reportFailure(r.err, func(s *failureSeries, i incident) { s.noteFailureBelow(i, r.path, r.inRow) })
+		l.held.setCondition("")
+	case childEscalates:
+		l.add(&l.failures.Exits)
+		l.tree.escalated = r.path
+	case childFails:
+		l.add(&l.failures.Exits)
+		l.reportFailure(r.err, (*failureSeries).noteUncounted)
+		return false
+	case childRetires:
+		l.forgetSubtree(r.path)
+		return false
+	}
+
+	l.child.noteTreeFailure(time.Now(), r.kind != childRestarts)
+	return true
+}
+
+// forgetSubtree stops showing the failures of children that never run again: they are no crash loop.
+func (l *life) forgetSubtree(root string) {
+	l.held.update(func(s *failureSeries) { s.noteRetired(root) })
+	l.held.setCondition("")
+
+	if isBelow(l.tree.escalated, root) { // the escalation ends here, and the rest of the tree goes on
+		l.tree.escalated, l.child.givenUp = "", false
+	}
+}
+
+// forgetChild forgets a child that has returned, and returns its run.
+func (l *life) forgetChild() *childRun {
+	run := l.child
+	l.child = nil
+	l.tree.hurry(nil) // frees the context
+	l.stopChecks()
+	l.showHung(false)
+	l.held.setStuck(l.node, nil)
+	l.noteRun(run)
+	l.waitingSince = time.Now()
+	return run
+}
+
+// noteRun forgets earlier failures and pauses if a child that has returned was healthy for long enough.
+func (l *life) noteRun(run *childRun) {
+	healthyFor := l.policy.noteRun(run.healthyFor(), run.endedCleanly())
+	if healthyFor >= child.StableAfter {
+		l.pauses.Reset()
+		if run.healthySince.Equal(run.startedAt) { // otherwise a supervised child has failed since
+			l.held.update((*failureSeries).noteRecovery)
+		}
+	}
+	l.demotion.NoteRun(healthyFor)
+}

@@ -1,0 +1,190 @@
+package highlander
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"highlander/internal/monitoring"
+)
+
+// stopping stops the child because ctx ended. This node still has the lease.
+func (l *life) stopping() step {
+	l.err = l.interrupted()
+	run := l.child
+	return l.stopWithLease(ErrShutdown, func() step {
+		l.held.reason = l.inheritedReason()
+		if l.kind.isFinal(run.err) {
+			l.held.reason = ReasonFailed
+			l.recordFailure(run.err, (*failureSeries).noteFailure)
+		}
+		return l.releasing
+	})
+}
+
+// inheritedReason returns the reason for the release of a job that its crontab has stopped, if
+// that is not a shutdown.
+func (l *life) inheritedReason() Reason {
+	if l.kind.job != nil && errors.Is(context.Cause(l.ctx), ErrMoved) {
+		return ReasonMoved
+	}
+	return ""
+}
+
+// moving stops the child because another node is to run it, then waits for the
+// lease again. This node still has the lease.
+func (l *life) moving() step {
+	return l.stopWithLease(ErrMoved, func() step {
+		l.held.reason = ReasonMoved
+		l.releaseLease()
+		return l.joining
+	})
+}
+
+// stopWithLease stops the child while this node has the lease. It returns next, or losing if
+// the lease is lost meanwhile.
+func (l *life) stopWithLease(cause error, next step) step {
+	l.stopChecks()
+	l.child.stop(cause)
+	l.show(Stopping, l.held)
+	l.emit(EventStopping, cause)
+	if !l.await(countdown(l.plannedShutdown()), true, cause) {
+		return l.losing
+	}
+	l.stopped()
+	return next
+}
+
+// losing stops the child because the lease is lost, then reports the loss.
+func (l *life) losing() step {
+	cause := l.lossCause()
+	l.stopChecks()
+	l.tree.hurry(cause)
+	told := l.child.stop(cause)
+	left := l.timeToStop()
+	l.show(Stopping, l.held)
+	l.emit(EventLost, cause)
+	if told {
+		l.emit(EventStopping, cause)
+	}
+	l.await(left, false, cause)
+	l.stopped()
+	return l.lost
+}
+
+// stopped forgets a child that has returned after it was told to stop.
+func (l *life) stopped() {
+	l.emit(EventStopped, l.forgetChild().err)
+}
+
+// lost forgets the lost lease and waits for the lease again. No child runs.
+func (l *life) lost() step {
+	closed := errors.Is(l.held.lease.Err(), ErrClosed)
+	_ = l.release(0) // the lease is gone already; the cluster can now forget it
+	l.letGo()
+	switch {
+	case l.ctx.Err() != nil:
+		return l.end(l.interrupted())
+	case closed:
+		return l.end(fmt.Errorf("highlander: child %q: the lease ended: %w", l.spec.ID, ErrClosed))
+	}
+	return l.joining
+}
+
+// done keeps the lease of a child that has run, so that it runs nowhere else.
+func (l *life) done() step {
+	l.held.reason = l.doneReason()
+	if l.options.releaseWhenDone {
+		l.err = failure(l.finished.err)
+		if l.held.reason == ReasonStopped {
+			l.err = l.interrupted()
+		}
+		return l.releasing
+	}
+	l.held.setCondition(ReasonFinished) // also after an error, which shows in Failures: the child does not run
+	l.show(Done, l.held)
+	select {
+	case <-l.held.lease.Done():
+	case <-l.ctx.Done():
+	}
+	if l.leaseEnded() {
+		l.emit(EventLost, l.lossCause())
+		return l.lost
+	}
+	l.err = l.interrupted()
+	return l.releasing
+}
+
+// noteDone records how a child that is done has ended.
+func (l *life) noteDone(run *childRun) {
+	l.finished = run
+	switch l.doneReason() {
+	case ReasonFinished:
+		l.held.update((*failureSeries).noteRecovery)
+	case ReasonFailed:
+		failure, _ := l.recordFailure(run.err, (*failureSeries).noteFailure)
+		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, true)
+	}
+}
+
+// doneReason returns the reason for releasing the lease of a child that is done.
+func (l *life) doneReason() Reason {
+	err := l.finished.err
+	if err == nil {
+		return ReasonFinished
+	}
+	if l.ctx.Err() != nil && errors.Is(err, l.ctx.Err()) { // the child looked at Serve's ctx, too
+		return ReasonStopped
+	}
+	return ReasonFailed
+}
+
+// releasing releases the lease, and Serve returns.
+func (l *life) releasing() step {
+	l.releaseLease()
+	return nil
+}
+
+// releaseLease releases the lease for the next node.
+func (l *life) releaseLease() {
+	l.show(Stopping, l.held)
+	l.held.setCondition(l.held.reason)
+	l.demote()
+	if l.leaseEnded() {
+		l.emit(EventLost, l.lossCause())
+		_ = l.release(0) // nothing is left to release
+	} else {
+		err := l.release(releaseWithin)
+		if err != nil {
+			l.logger().Warn("the cluster did not confirm the release; others may have to wait for the lease to run out", "error", err)
+		}
+		l.emit(EventReleased, err)
+	}
+	l.letGo()
+}
+
+// demote has this node go last, if it gives the id up because of a move or failures.
+func (l *life) demote() {
+	switch l.held.reason {
+	case ReasonMoved:
+		l.demotion.NoteMove(time.Now())
+	case ReasonFailed, ReasonUnhealthy:
+		l.demotion.NoteFailure(time.Now(), l.held.goLastFor)
+	}
+}
+
+// release tells the cluster that the lease is free, and waits for the answer, but at most for
+// timeout. It does so even if ctx has ended. The child has returned.
+func (l *life) release(timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.ctx), timeout)
+	defer cancel()
+	return l.held.lease.Release(ctx)
+}
+
+// letGo forgets a lease that was released.
+func (l *life) letGo() {
+	l.lastSeries = *l.held.snapshot()
+	l.held = nil
+	l.show(Stopping, nil)
+}

@@ -1,0 +1,213 @@
+package highlander
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"time"
+)
+
+// Option changes how a Singleton behaves; see Wrap.
+type Option func(*options)
+
+type options struct {
+	logger          *slog.Logger // nil: chosen when Serve starts
+	observer        func(Event)  // nil: none
+	releaseWhenDone bool
+	exitOnOverrun   bool
+	maxBackoff      *time.Duration    // nil: the default; zero: no back-off
+	maxWait         *time.Duration    // nil: no limit
+	health          *HealthCheck      // nil: none
+	eligibility     *Eligibility      // nil: always eligible
+	placement       *placementOptions // nil: none
+}
+
+func (o *options) validate(c Cluster) error {
+	var err error
+	if o.maxBackoff != nil {
+		err = notNegative("the argument of WithBackoff", *o.maxBackoff)
+	}
+	if o.maxWait != nil {
+		err = cmp.Or(err, notNegative("the argument of WithMaxWait", *o.maxWait))
+	}
+	if o.health != nil {
+		err = cmp.Or(err, o.health.validate())
+	}
+	if o.eligibility != nil {
+		err = cmp.Or(err, o.eligibility.validate())
+	}
+	if o.placement != nil {
+		err = cmp.Or(err, o.placement.validate(c))
+	}
+	return err
+}
+
+func notNegative[T int | time.Duration](name string, value T) error {
+	if value < 0 {
+		return fmt.Errorf("%s is %v; it must not be negative", name, value)
+	}
+	return nil
+}
+
+// WithLogger logs to logger instead of slog.Default or, for the child of a supervisor,
+// [Supervisor.Logger]. The steps of a take-over
+// are logged at level info, failures of the child at warn, giving up at error,
+// and the id in use at debug. A log that is slow or hangs delays nothing: up to
+// a thousand lines wait for it, further ones are dropped and counted. Only the method
+// Enabled of its handler must not block.
+func WithLogger(logger *slog.Logger) Option {
+	return func(o *options) { o.logger = logger }
+}
+
+// WithObserver calls observe for every Event, in the order in which they
+// happen; of several observers, the last one given counts. There is one call at
+// a time, and the singleton does not wait for it, so an event may be out of date
+// when observe is called. When a thousand events wait for observe to return,
+// further ones are dropped, and their number is logged. Before Serve returns,
+// observe has been called for every event, unless that takes more than a second. A
+// panic in observe is logged and has no other effect.
+func WithObserver(observe func(Event)) Option {
+	return func(o *options) { o.observer = observe }
+}
+
+// WithReleaseWhenDone makes Serve release the lease and return as soon as the child is
+// done. Without it this node keeps the lease as long as it can, so that no other node runs
+// the child a second time. Do not use it under a supervisor that restarts services that
+// have returned, as suture does.
+func WithReleaseWhenDone() Option {
+	return func(o *options) { o.releaseWhenDone = true }
+}
+
+// WithExitOnOverrun ends the process, with exit code 1, when the lease is lost
+// and the child is still running shortly before another node may start: 200 ms
+// before [Lease.Expires], of which the observer and the logger get one half at most.
+// With this option the child is told to stop 200 ms earlier, so that it still has all
+// of [ChildSpec.Shutdown]. If the cluster does not know when the lease expires, the
+// process ends ChildSpec.Shutdown after the loss. If the lease expires while the machine
+// is suspended, the process ends as soon as the machine runs again, unless the child returns at
+// once. A goroutine cannot be killed, a process can.
+//
+// The process also ends if the child is unhealthy (see [WithHealthCheck]) and has not returned
+// within ChildSpec.Shutdown. That includes a [Supervisor] with a child that overruns its
+// [Child.Shutdown] in a restart, an escalation or a move. Otherwise a child may take as long as it
+// likes to stop while the lease is kept: a mere shutdown never exits.
+func WithExitOnOverrun() Option {
+	return func(o *options) { o.exitOnOverrun = true }
+}
+
+// WithBackoff keeps Serve from returning [ErrTooManyRestarts]. When the child has failed more than
+// [ChildSpec.MaxRestarts] times in a row or within [ChildSpec.Window], this node releases the lease,
+// pauses while other nodes have their turn, and waits for the lease again. Each further
+// failure leads to another pause, until the child has been healthy for a minute.
+//
+// The pauses double from one second up to maxPause, and each is shortened at random by up to
+// one half. A maxPause of zero turns back-off off. A child that is done is not run again: see Restart.
+//
+// Without this option, maxPause is 30 seconds for [Serve] and for a singleton that is the child of a
+// [Supervisor], and zero otherwise.
+func WithBackoff(maxPause time.Duration) Option {
+	return func(o *options) { o.maxBackoff = &maxPause }
+}
+
+// WithMaxWait makes Serve give up when it has waited d for the lease and another node holds it.
+// The error matches [ErrHeld], or [ErrIneligible] if this node fails its eligibility check at that
+// time. With zero it gives up as soon as it sees another holder: "skip it if it already runs".
+// The time starts anew after each run of the child.
+//
+// Serve goes on waiting while the id is free, the cluster does not answer, or another
+// Singleton on the same Cluster value holds the id. Use the context to limit that.
+func WithMaxWait(d time.Duration) Option {
+	return func(o *options) { o.maxWait = &d }
+}
+
+// WithPriority ranks this node among those that wait for the id: the highest priority gets it
+// next. The default is zero, and n must fit into an int32. A running child does not move for a
+// higher priority, unless that node has [WithPreempt].
+//
+// With any of the placement options, a node comes after all others for a minute when its child
+// was moved away, has failed too often or was unhealthy. That time doubles, up to a day, whenever
+// the node gets its turn again and the child fails again. A healthy run of an hour resets it.
+//
+// The placement options need a cluster that is a Placer, as all of this module are. On another
+// one, the error of Serve matches errors.ErrUnsupported.
+func WithPriority(n int) Option {
+	return placementOption(func(p *placementOptions) {
+		p.Priority = int64(n)
+		p.newest = false
+	})
+}
+
+// WithPriorityNewest prefers the replica that started last, so that a rolling deploy moves the
+// child once. The priority is the start of the process in Unix milliseconds, by this machine's
+// clock, and so above any of [WithPriority]. In package highlandertest it is the start of the node.
+func WithPriorityNewest() Option {
+	return placementOption(func(p *placementOptions) {
+		p.Priority = 0
+		p.newest = true
+	})
+}
+
+// WithPreempt moves the child to this node when it has waited for after, is next in line, and
+// has a higher priority than the holder. The holder's child is told to stop with the cause
+// [ErrMoved], and the next one starts when it has returned. Zero turns preemption off.
+func WithPreempt(after time.Duration) Option {
+	return placementOption(func(p *placementOptions) { p.PreemptAfter = after })
+}
+
+// WithSpread evens out the ids that have this option over the nodes that wait for them. Among
+// nodes of equal priority, the one that holds the fewest such ids is next. When the set of nodes
+// has been stable for Placer.SpreadQuietTime, children move, with the cause [ErrMoved], until the
+// counts are even. An id that has just left a node because it failed there is left out for some
+// minutes. Give the option to an id on all of its nodes.
+func WithSpread() Option {
+	return placementOption(func(p *placementOptions) { p.Spread = true })
+}
+
+type placementOptions struct {
+	Placement
+	newest bool
+}
+
+func placementOption(set func(*placementOptions)) Option {
+	return func(o *options) {
+		if o.placement == nil {
+			o.placement = new(placementOptions)
+		}
+		set(o.placement)
+	}
+}
+
+func (p *placementOptions) validate(c Cluster) error {
+	if p.Priority < math.MinInt32 || p.Priority > math.MaxInt32 {
+		return fmt.Errorf("the argument of WithPriority is %d; %d to %d are allowed", p.Priority, math.MinInt32, math.MaxInt32)
+	}
+	if _, ok := c.(Placer); !ok {
+		return fmt.Errorf("this cluster has no placement (%T is no Placer), which WithPriority, WithPriorityNewest, WithPreempt and WithSpread need: %w", c, errors.ErrUnsupported)
+	}
+	return notNegative("the argument of WithPreempt", p.PreemptAfter)
+}
+
+var processStart = time.Now()
+
+// simulatedNode is a Cluster that stands for a process of its own, as in package highlandertest.
+type simulatedNode interface{ ProcessStart() time.Time }
+
+// placement returns the Placement for the next Acquire.
+func (s *Singleton) placement() Placement {
+	options := s.options.placement
+	if options == nil {
+		return Placement{}
+	}
+
+	placement := options.Placement
+	placement.GoLastFor = max(0, time.Until(s.demotion.Until()))
+	if options.newest {
+		placement.Priority = processStart.UnixMilli()
+		if node, ok := s.cluster.(simulatedNode); ok {
+			placement.Priority = node.ProcessStart().UnixMilli()
+		}
+	}
+	return placement
+}
