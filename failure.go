@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander/internal/child"
+	"highlander/internal/monitoring"
 	"highlander/internal/safeerr"
 )
 
@@ -129,7 +130,7 @@ func (s *failureSeries) inRow() int {
 func (s *failureSeries) isFailing() bool { return s.onNode > 0 || s.inRow() > 0 }
 
 // isCrashLoop reports whether the child is in a crash loop.
-func (s *failureSeries) isCrashLoop() bool { return s.inRow() >= child.CrashLoopFailures }
+func (s *failureSeries) isCrashLoop() bool { return s.inRow() >= monitoring.CrashLoopFailures }
 
 // noteStart begins a run of the child. The failures of supervised children so far stay in the counts.
 func (s *failureSeries) noteStart() { s.below = nil }

@@ -33,6 +33,9 @@ import (
 // If the lease is lost or ctx ends before the child is started, lost or releasing follows. If the
 // lease is lost while stopping, moving or unhealthy, losing follows. Only starting starts the
 // child. The lease is released only when no child runs. After a panic, cleanUp releases it.
+//
+// A [restartPolicy] decides whether the child may be restarted, and a [failureSeries] keeps the
+// failure counts that users see.
 type life struct {
 	*Singleton
 	ctx          context.Context // of Serve
@@ -58,7 +61,7 @@ const releaseWithin = 5 * time.Second
 func newLife(ctx context.Context, s *Singleton) *life {
 	log, maxBackoff := slog.Default(), time.Duration(0)
 	if above := scopeOf(ctx); above.singleton == s {
-		log, maxBackoff = above.plainLog, defaultMaxBackoff
+		log, maxBackoff = above.plainLog, retry.MaxChildBackoff
 	}
 	if s.log == nil {
 		s.log = async.Logger(log)

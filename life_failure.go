@@ -16,9 +16,6 @@ const (
 	// firstBackoff is the first pause of WithBackoff, before the jitter.
 	firstBackoff = time.Second
 
-	// defaultMaxBackoff is the longest pause of [Serve], and of a singleton in a [Supervisor].
-	defaultMaxBackoff = 30 * time.Second
-
 	// yieldTime is how long a node whose child has failed lets other nodes queue up first.
 	yieldTime = time.Second
 )

@@ -7,6 +7,7 @@ import (
 
 	"highlander/internal/child"
 	"highlander/internal/lease"
+	"highlander/internal/monitoring"
 )
 
 // starting starts the child, unless the lease or ctx has ended, or this node is not eligible.
@@ -165,7 +166,7 @@ func (l *life) stableTimer() <-chan time.Time {
 	if !hasFailed || l.options.health != nil { // with a health check, it takes one that passes
 		return nil
 	}
-	return time.After(child.StableAfter)
+	return time.After(monitoring.StableAfter)
 }
 
 // showStable stops reporting earlier failures of a child that has proved stable.
@@ -205,7 +206,7 @@ func (l *life) stopChecks() {
 func (l *life) handlePassedCheck() {
 	l.child.passedAfter = time.Since(l.child.healthySince)
 	l.child.checkFailing = false
-	if l.child.passedAfter >= child.StableAfter {
+	if l.child.passedAfter >= monitoring.StableAfter {
 		l.showStable()
 	}
 }
@@ -281,7 +282,7 @@ func (l *life) forgetChild() *childRun {
 // noteRun forgets earlier failures and pauses if a child that has returned was healthy for long enough.
 func (l *life) noteRun(run *childRun) {
 	healthyFor := l.policy.noteRun(run.healthyFor(), run.endedCleanly())
-	if healthyFor >= child.StableAfter {
+	if healthyFor >= monitoring.StableAfter {
 		l.pauses.Reset()
 		if run.healthySince.Equal(run.startedAt) { // otherwise a supervised child has failed since
 			l.held.update((*failureSeries).noteRecovery)

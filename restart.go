@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander/internal/child"
+	"highlander/internal/monitoring"
 )
 
 // Restart says when a child that ended by itself is run again, as in OTP's
@@ -60,7 +61,7 @@ func (k childKind) isFinal(err error) bool {
 // Invariants:
 //
 //   - inRow grows only with a failure. A clean exit is a failure only if it comes too fast.
-//   - inRow returns to zero after any other clean exit, after [child.StableAfter] of healthy time,
+//   - inRow returns to zero after any other clean exit, after [monitoring.StableAfter] of healthy time,
 //     and when the child is done.
 //   - cleanFor is zero after a failure.
 type restartPolicy struct {
@@ -108,7 +109,7 @@ func (p *restartPolicy) noteRun(healthyFor time.Duration, clean bool) (total tim
 		p.cleanFor = total
 	}
 
-	if total >= child.StableAfter {
+	if total >= monitoring.StableAfter {
 		p.inRow = 0
 	}
 	return total

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/monitoring"
 )
 
 var errPaper = errors.New("no paper")
@@ -67,8 +67,8 @@ func TestUnhealthyChildIsNeverTooFast(t *testing.T) {
 
 func TestCleanRunsAddUpUntilAFailure(t *testing.T) {
 	p := twoRestartsIn5s()
-	p.noteRun(child.StableAfter/2, true)
-	if got := p.noteRun(child.StableAfter/2, true); got != child.StableAfter {
+	p.noteRun(monitoring.StableAfter/2, true)
+	if got := p.noteRun(monitoring.StableAfter/2, true); got != monitoring.StableAfter {
 		t.Errorf("two clean runs were healthy for %v", got)
 	}
 	p.noteFailure()

@@ -11,6 +11,7 @@ import (
 
 	"highlander/internal/async"
 	"highlander/internal/demotion"
+	"highlander/internal/retry"
 )
 
 // Singleton is the wrapper around a child on one node: it waits for the lease,
@@ -206,7 +207,7 @@ func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) e
 	if fn != nil {
 		spec.Service = ServiceFunc(fn)
 	}
-	opts = append([]Option{WithBackoff(defaultMaxBackoff)}, opts...)
+	opts = append([]Option{WithBackoff(retry.MaxChildBackoff)}, opts...)
 
 	if err := Wrap(c, spec, opts...).Serve(ctx); !errors.Is(err, ErrShutdown) {
 		return err

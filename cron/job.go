@@ -28,6 +28,7 @@ import (
 	"highlander/internal/async"
 	"highlander/internal/child"
 	"highlander/internal/cronline"
+	"highlander/internal/retry"
 )
 
 // Defaults for fields of Job that are zero.
@@ -133,7 +134,7 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 		service := &service{cluster: c, courier: s.courier}
 		service.latest.Store(s.plan)
 		spec.Service, spec.Shutdown = child.JobService{Job: service}, s.plan.Shutdown
-		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(cronline.MaxBackoff)}
+		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(retry.MaxChildBackoff)}
 		opts = append(defaults, opts...)
 	}
 	s.singleton = highlander.Wrap(c, spec, opts...)

@@ -5,14 +5,6 @@ import (
 	"time"
 )
 
-const (
-	// CrashLoopFailures is how many consecutive failures of a child are a crash loop.
-	CrashLoopFailures = 3
-
-	// StableAfter is how long a child has to be healthy for its earlier failures to be forgotten.
-	StableAfter = time.Minute
-)
-
 // OutputError is the error of a run, with the end of what its command has printed.
 type OutputError struct {
 	Err    error // nil if the command has succeeded, as it may after it was told to stop

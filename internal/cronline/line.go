@@ -10,10 +10,6 @@ import (
 	"highlander/internal/lease"
 )
 
-// MaxBackoff is the longest pause of a node that cannot serve a job or a named crontab, as when the
-// stored state is of a newer format.
-const MaxBackoff = 30 * time.Second
-
 // Line ties a scheduled job to the set of jobs that serves it, such as a crontab. The set puts it
 // into the context of the job's Serve. J is cron.Job, which this package cannot import.
 //

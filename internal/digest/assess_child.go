@@ -5,13 +5,10 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
+	"highlander/internal/monitoring"
 )
 
 const (
-	// stableAfter is how long a child has to run for its crash loop to be over.
-	stableAfter = time.Minute
-
 	// unreportedAfter is how long a holder may take to report that. One of release 0.2 never does.
 	unreportedAfter = 10 * time.Minute
 
@@ -41,7 +38,7 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	switch deaths, f := DeathsInRow(id), ownFailure(id); {
 	case job.Kind != "":
 		return job
-	case !isJob && deaths >= child.CrashLoopFailures && now.Sub(id.Holder.Since) < stableAfter: // a job records what deaths interrupt
+	case !isJob && deaths >= monitoring.CrashLoopFailures && now.Sub(id.Holder.Since) < monitoring.StableAfter: // a job records what deaths interrupt
 		return deathLoop(id.History[:deaths])
 	case f != nil && now.Sub(f.Time) < unreportedAfter:
 		return withError(Problem{Kind: Unsteady, Since: f.Time, isEvent: true, Detail: "on " + Host(f.Node)}, f)
@@ -79,7 +76,7 @@ func vacancy(id highlander.IDStatus) Problem {
 	if last.Node != "" {
 		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), predicate(last.Reason))
 	}
-	if deaths := DeathsInRow(id); deaths >= child.CrashLoopFailures {
+	if deaths := DeathsInRow(id); deaths >= monitoring.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
 	}
 	if f := id.Failure; f != nil && last.Reason == highlander.ReasonIneligible && f.Node == last.Node && f.Time.Sub(last.Time).Abs() < time.Second {
@@ -96,11 +93,11 @@ func vacancy(id highlander.IDStatus) Problem {
 func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 	if id.Failure != nil {
 		f := ownFailure(id)
-		return f != nil && f.InRow >= child.CrashLoopFailures && !hasOutlived(id.Holder, f, now)
+		return f != nil && f.InRow >= monitoring.CrashLoopFailures && !hasOutlived(id.Holder, f, now)
 	}
 
 	// The nodes are of release 0.2, and count only their own failures.
-	if id.Failures >= child.CrashLoopFailures {
+	if id.Failures >= monitoring.CrashLoopFailures {
 		return true
 	}
 	return id.Failures > 0 && len(id.History) >= 2 && isFailure(id.History[0]) && isFailure(id.History[1])
@@ -124,7 +121,7 @@ func crashLoop(id highlander.IDStatus) Problem {
 	case f != nil:
 		p.Since = f.Since
 		p.Detail = fmt.Sprintf("failed %d times in a row, last on %s", f.InRow, Host(f.Node))
-	case id.Failures < child.CrashLoopFailures:
+	case id.Failures < monitoring.CrashLoopFailures:
 		p.Detail = fmt.Sprintf("failed on %s as on its last two holders", Host(node))
 	default:
 		p.Detail = fmt.Sprintf("failed %d times in a row on %s", id.Failures, Host(node))

@@ -34,7 +34,7 @@ const (
 
 func (s *Set) wrapName() *highlander.Singleton {
 	spec := highlander.ChildSpec{ID: s.Name, Service: child.JobService{Job: nameService{s}}, Shutdown: closeTime}
-	options := []highlander.Option{highlander.WithLogger(s.Logger), highlander.WithBackoff(cronline.MaxBackoff)}
+	options := []highlander.Option{highlander.WithLogger(s.Logger), highlander.WithBackoff(retry.MaxChildBackoff)}
 	return highlander.Wrap(s.cluster, spec, append(options, s.Options...)...)
 }
 

@@ -2,7 +2,19 @@
 // metrics, beyond the public API.
 package monitoring
 
-import "context"
+import (
+	"context"
+	"time"
+)
+
+// A singleton and package digest have to agree on when a crash loop begins and ends.
+const (
+	// CrashLoopFailures is how many consecutive failures of a child are a crash loop.
+	CrashLoopFailures = 3
+
+	// StableAfter is how long a child has to be healthy for its earlier failures to be forgotten.
+	StableAfter = time.Minute
+)
 
 type alarmKey struct{}
 

@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// MaxChildBackoff is the default for the longest pause of a node whose child keeps failing. It applies
+// to highlander.Serve, supervised singletons, jobs, named crontabs and "highlander elect".
+const MaxChildBackoff = 30 * time.Second
+
 // Backoff returns the pauses between retries: each is twice as long as the one before,
 // from First up to Max. Each is shortened at random, by up to one half, so that nodes that have
 // failed at once do not all try again at once. Only one goroutine may use a Backoff.

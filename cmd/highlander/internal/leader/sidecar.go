@@ -14,12 +14,10 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/internal/retry"
 	"highlander/metrics"
 	"highlander/ui"
 )
-
-// maxBackoff is the longest pause of a sidecar whose program keeps failing its health checks.
-const maxBackoff = 30 * time.Second
 
 // Config says what [Run] competes for.
 type Config struct {
@@ -93,7 +91,7 @@ func (e signalError) Is(target error) bool { return target == context.Canceled }
 
 // serve joins the cluster and leads whenever this node holds the id, until ctx ends.
 func (s *sidecar) serve(ctx context.Context) error {
-	opts := []highlander.Option{highlander.WithBackoff(maxBackoff), highlander.WithLogger(s.log)}
+	opts := []highlander.Option{highlander.WithBackoff(retry.MaxChildBackoff), highlander.WithLogger(s.log)}
 	if s.cfg.Events != "" {
 		file, err := node.OpenEventFile(s.cfg.Events, s.log)
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"highlander"
 	"highlander/internal/async"
-	"highlander/internal/child"
 	"highlander/internal/digest"
 	"highlander/internal/monitoring"
 )
@@ -69,11 +68,11 @@ func (a *Alarm) CheckDeaths(cluster highlander.Cluster, id string) {
 		defer cancel()
 		report, _ := inspector.Inspect(ctx) // it is empty after an error
 		i := slices.IndexFunc(report.IDs, func(status highlander.IDStatus) bool { return status.ID == id })
-		if i < 0 || digest.DeathsInRow(report.IDs[i]) != child.CrashLoopFailures {
+		if i < 0 || digest.DeathsInRow(report.IDs[i]) != monitoring.CrashLoopFailures {
 			return
 		}
 
-		deaths := report.IDs[i].History[:child.CrashLoopFailures]
+		deaths := report.IDs[i].History[:monitoring.CrashLoopFailures]
 		a.raise(id, digest.CrashLoop, highlander.Failure{
 			Node:  deaths[0].Node,
 			Error: "its holders die or freeze, one after the other",
