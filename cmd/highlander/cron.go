@@ -60,7 +60,6 @@ to stop; a second SIGINT or SIGTERM kills them.`,
 		}
 		return flags.withNode(cmd, func(cfg node.Config) error {
 			flags.logJobs(cfg.Log)
-
 			return runner.Cron(cmd.Context(), cfg, flags.config(cmd.ErrOrStderr()))
 		})
 	}

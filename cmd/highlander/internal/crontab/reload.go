@@ -17,8 +17,8 @@ const (
 	// file system, and for a file that is replaced by a rename or through a link.
 	readInterval = 500 * time.Millisecond
 
-	// A change counts once it has lasted for so many intervals, as the file may be half written. One
-	// that looks so, as during "generate > FILE", gets more time.
+	// A change counts once it has lasted for this many intervals, as the file may be half written. A
+	// file that looks cut off, as during "generate > FILE", gets more time.
 	settledAfter       = 1
 	cutOffSettledAfter = 20
 )

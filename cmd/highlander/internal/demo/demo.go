@@ -38,14 +38,15 @@ var demoSteps = []struct {
 		"healed -> one left", (*fleet.Fleet).Heal},
 }
 
-// Play tells what happens, and ends with a table of the times.
+// Play prints what happens, and ends with a table of the times. Only a failure to write that table
+// is reported.
 func Play(ctx context.Context, out io.Writer) error {
 	f := fleet.New(fleet.Setup{})
 	defer f.Close()
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	holder := ""
 	for _, step := range demoSteps {
-		fmt.Fprintln(out, strings.ReplaceAll(step.before, "FROM", holder))
+		_, _ = fmt.Fprintln(out, strings.ReplaceAll(step.before, "FROM", holder))
 		ctx, cancel := context.WithTimeoutCause(ctx, stepLimit, fmt.Errorf("it took more than %v", stepLimit))
 		defer cancel()
 		t, err := step.take(f, ctx, demoID)
@@ -62,10 +63,10 @@ func Play(ctx context.Context, out io.Writer) error {
 			return fmt.Errorf("the demo failed: %s: %w", step.name, err)
 		}
 		holder = t.To.Name
-		fmt.Fprintln(out, " ", strings.NewReplacer("FROM", t.From.Name, "TOOK", fleet.Format(t.Took), "TO", holder).Replace(step.after))
-		fmt.Fprintf(table, "%s\t%s\t\n", step.row, fleet.Format(t.Took))
+		_, _ = fmt.Fprintln(out, " ", strings.NewReplacer("FROM", t.From.Name, "TOOK", fleet.Format(t.Took), "TO", holder).Replace(step.after))
+		_, _ = fmt.Fprintf(table, "%s\t%s\t\n", step.row, fleet.Format(t.Took))
 	}
-	fmt.Fprintln(out)
+	_, _ = fmt.Fprintln(out)
 	return table.Flush()
 }
 

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	if role := roles[os.Getenv(roleEnv)]; role != nil {
 		role()
 	}
-	os.Unsetenv(clusterEnv)
+	_ = os.Unsetenv(clusterEnv)         // the name is valid
 	if signal.Ignored(syscall.SIGHUP) { // with nohup, what tests start would ignore it, too
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
@@ -126,12 +126,12 @@ func (p *process) start() {
 		var reading sync.WaitGroup
 		reading.Go(func() { p.stdout.read(out) })
 		reading.Go(func() { p.stderr.read(log) })
-		reading.Wait() // until the last process that has the pipes is gone
-		p.cmd.Wait()
+		reading.Wait()   // until the last process that has the pipes is gone
+		_ = p.cmd.Wait() // exits checks the code
 		close(p.ended)
 	}()
 	p.t.Cleanup(func() {
-		p.cmd.Process.Kill()
+		_ = p.cmd.Process.Kill() // it may have ended
 		p.await(p.ended, "the process and all it started to end")
 		if p.stderr.count("WARNING: DATA RACE") > 0 { // the exit code shows that only in place of 0
 			p.t.Errorf("%q has a data race", p.cmd.Args[1:])
@@ -312,12 +312,12 @@ func freeAddrs(t *testing.T, n int) []string {
 	for len(addrs) < n {
 		tcp, err := net.Listen("tcp", ip+":0")
 		must(t, err)
-		defer tcp.Close()
+		defer func() { _ = tcp.Close() }()
 		udp, err := net.ListenPacket("udp", tcp.Addr().String())
 		if err != nil {
 			continue
 		}
-		defer udp.Close()
+		defer func() { _ = udp.Close() }()
 		addrs = append(addrs, tcp.Addr().String())
 	}
 	return addrs

@@ -24,11 +24,10 @@ const (
 	// releases that know no patience take over after 2.2 s at the earliest.
 	patienceMargin = 1200 * time.Millisecond
 
-	// KillMargin is how long before its lease expires a command is killed:
-	// the guard has to be scheduled, and the kernel has to tear down processes that may be
-	// many and large. On two cores with a load of 25, the last of 32 processes was gone
-	// 153 ms after its deadline, and 380 ms without a cgroup (BenchmarkDeadlineToGone of
-	// the guard).
+	// KillMargin is how long before its lease expires a command is killed: the guard has to be
+	// scheduled, and the kernel has to tear down processes that may be many and large. On two cores
+	// with a load of 25, the last of 32 processes was gone 153 ms after its deadline, and 380 ms
+	// without a cgroup (BenchmarkDeadlineToGone of the guard).
 	KillMargin = 400 * time.Millisecond
 )
 

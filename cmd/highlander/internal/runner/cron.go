@@ -33,7 +33,7 @@ import (
 type CronConfig struct {
 	Jobs []crontab.Job
 
-	// Crontab is the file that the jobs come from, or nil. Content is what it had at that time.
+	// Crontab is the file that the jobs come from, or nil. Content is the text that they were made of.
 	Crontab *crontab.File
 	Content []byte
 
