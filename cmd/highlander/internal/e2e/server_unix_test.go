@@ -32,11 +32,6 @@ type serverProcess interface {
 	Close() error
 }
 
-// serverKinds start servers, or skip the test where that cannot be done.
-var serverKinds = map[string]func(t *testing.T) *testServer{
-	"etcd": startEtcd,
-}
-
 // onEachServer runs a test on a server of its own of each kind.
 func onEachServer(t *testing.T, test func(t *testing.T, s *testServer)) {
 	t.Parallel()
