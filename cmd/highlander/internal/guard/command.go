@@ -22,6 +22,10 @@
 //	                           user by itself, and nobody ends the rest
 //	both are frozen            the command goes on
 //
+// Highlander sends the deadline whenever it has changed: on a server at each renewal, and in an
+// embedded cluster ten times a second. In between, a guard on Linux sleeps on a timer that also
+// counts the time for which the machine is suspended. Elsewhere it polls its clock.
+//
 // When the main process of a command ends, a Client stops the others. In a Group they may keep
 // running, and all of the above still applies to them.
 //
