@@ -20,6 +20,7 @@ func TestRawOutputIsUnchanged(t *testing.T) {
 	t.Parallel()
 	p := startPool(t)
 	p.start(t, script(`cat; printf '{"a":1}\r\n\n \000\377\nlast'; echo warning >/dev/stderr`)).mustEnd(t, 0, nil)
+	p.copying.Wait() // on a busy machine, the copy may outlast the run
 	if got := p.stdout.rest(); got != "{\"a\":1}\r\n\n \x00\xff\nlast" {
 		t.Errorf("stdout has %q", got)
 	}
@@ -33,6 +34,7 @@ func TestLastLineWithoutNewlineIsNotJoinedToTheNext(t *testing.T) {
 	p := startPool(t)
 	for range 2 {
 		p.start(t, script(`printf out; printf err >&2`)).mustEnd(t, 0, nil)
+		p.copying.Wait() // on a busy machine, the copy may outlast the run
 	}
 	if stdout, stderr := p.stdout.rest(), p.stderr.rest(); stdout != "out\nout" || stderr != "err\nerr\n" {
 		t.Errorf("stdout has %q, and stderr %q", stdout, stderr)
@@ -63,7 +65,7 @@ func TestLongRawLinesAreNotInterleaved(t *testing.T) {
 
 	for range lines * len(runs) {
 		if line := both.line(t); len(line) != length || strings.Trim(line, line[:1]) != "" {
-			t.Fatalf("a line has %d bytes and begins with %.20q", len(line), line)
+			t.Fatalf("a line has %d bytes, begins with %.20q and goes on with %.200q", len(line), line, strings.TrimLeft(line, line[:min(1, len(line))]))
 		}
 	}
 	for _, r := range runs {
