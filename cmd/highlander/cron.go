@@ -18,6 +18,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
 	"highlander/cron"
+	"highlander/internal/async"
 )
 
 func newCronCommand() *cobra.Command {
@@ -241,7 +242,7 @@ func (f *cronFlags) config(stderr io.Writer) runner.CronConfig {
 	cfg := runner.CronConfig{Jobs: f.jobs, Crontab: f.tab, Content: f.content, Placement: f.placement.options, OnFailure: f.onFailure}
 	if f.tab != nil {
 		// The log of the node would drop lines when it falls behind.
-		cfg.Output = slog.New(f.log.newHandler(stderr, slog.LevelInfo))
+		cfg.Output = async.AtOnce(slog.New(f.log.newHandler(stderr, slog.LevelInfo)))
 	}
 	return cfg
 }

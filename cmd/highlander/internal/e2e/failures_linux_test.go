@@ -255,7 +255,8 @@ func TestPasswordsOfACommandAndItsCheckAreShownNowhere(t *testing.T) {
 	t.Parallel()
 	d, events := deployEmbedded(t), filepath.Join(t.TempDir(), "events")
 	const leak = "echo 'app:s3cret@tcp(db)/x'; exit 1"
-	d.startCron("a", "--id", "job", "--schedule", "@every 1s", "--", "sh", "-c", leak)
+	jobs := d.startCron("a", "--file", writeFile(t, "crontab", "@every 1s "+leak+"\n", 0o600))
+	jobs.stderr.has("job output")
 	id := d.awaitID("a", "a failure", func(id highlander.IDStatus) bool { return id.Failure != nil })
 	worker := startNode(t, patientAlone, "sleep 1000 # password=s3cret", "--events", events, "--health-cmd", leak, "--health-interval", "10ms")
 	worker.stderr.next("telling the child to stop", "unhealthy")
@@ -264,7 +265,12 @@ func TestPasswordsOfACommandAndItsCheckAreShownNowhere(t *testing.T) {
 
 	written, err := os.ReadFile(events)
 	must(t, err)
-	for where, text := range map[string]string{"the cluster": id.Failure.Output, "the log": worker.stderr.all(), "the events": string(written)} {
+	for where, text := range map[string]string{
+		"the cluster":     id.Failure.Output,
+		"the log of cron": jobs.stderr.all(),
+		"the log of run":  worker.stderr.all(),
+		"the events":      string(written),
+	} {
 		if strings.Contains(text, "s3cret") || !strings.Contains(text, "app:xxxxx@tcp(db)/x") {
 			t.Errorf("%s has:\n%s", where, text)
 		}
