@@ -5,9 +5,11 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+
+	"highlander/internal/child"
 )
 
-const ExitMargin = exitMargin
+const ExitMargin = child.ExitMargin
 
 // SetExit replaces os.Exit in s.
 func (s *Singleton) SetExit(exit func(code int)) { s.exit = exit }

@@ -7,17 +7,13 @@ import (
 	"time"
 
 	"highlander/internal/boottime"
+	"highlander/internal/child"
 )
 
 const (
-	// exitGrace is how long the observer and the log can delay the exit of the
-	// process, once the child's time to stop is up.
-	exitGrace = 100 * time.Millisecond
-
-	// exitMargin is how long before the end of the lease the process exits if the
-	// child still runs: exitGrace for the report, and as much for the exit itself
-	// on a busy machine.
-	exitMargin = 2 * exitGrace
+	// exitGrace is how long the observer and the log can delay the exit of the process, once the
+	// child's time to stop is up. The rest of the margin is for the exit itself, on a busy machine.
+	exitGrace = child.ExitMargin / 2
 
 	// lookEvery is how often the clock is read while a lease may run out. Go's timers stand
 	// still while the machine is suspended, but leases run out all the same.
@@ -183,7 +179,7 @@ func (l *life) untilLook() time.Duration {
 // margin is how long before the end of the lease the process has to exit.
 func (l *life) margin() time.Duration {
 	if l.options.exitOnOverrun {
-		return exitMargin
+		return child.ExitMargin
 	}
 	return 0
 }

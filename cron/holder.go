@@ -24,7 +24,7 @@ const (
 
 	// returnMargin is how long before its lease expires a holder has to return, so that
 	// highlander.WithExitOnOverrun does not end the process.
-	returnMargin = 300 * time.Millisecond
+	returnMargin = child.ExitMargin + 100*time.Millisecond
 )
 
 // holder serves a job during one lease. The goroutine of hold owns all fields.

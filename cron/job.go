@@ -187,9 +187,6 @@ type plan struct {
 	digest   string        // of text and Zone
 }
 
-// longestStop stands in for a longer Drain or Shutdown, so that their sum cannot overflow.
-const longestStop = 100 * 365 * 24 * time.Hour
-
 func newPlan(job Job) (*plan, error) {
 	if err := highlander.ValidateID(job.ID); err != nil {
 		return nil, fmt.Errorf("cron: Job.ID: %w", err)
@@ -200,8 +197,8 @@ func newPlan(job Job) (*plan, error) {
 		return nil, fmt.Errorf("cron: job %q: %w", job.ID, err)
 	}
 
-	p.Drain = min(max(cmp.Or(job.Drain, DefaultDrain), 0), longestStop)
-	p.Shutdown = min(cmp.Or(job.Shutdown, highlander.DefaultShutdown), longestStop)
+	p.Drain = min(max(cmp.Or(job.Drain, DefaultDrain), 0), child.LongestDuration)
+	p.Shutdown = min(cmp.Or(job.Shutdown, highlander.DefaultShutdown), child.LongestDuration)
 	p.RetryDelay = cmp.Or(job.RetryDelay, DefaultRetryDelay)
 	p.Logger = async.Logger(cmp.Or(job.Logger, slog.Default()))
 	return p, nil

@@ -19,6 +19,7 @@ import (
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
+	"highlander/internal/child"
 )
 
 // jobFlags are the flags that a comment in a crontab can also set for one job.
@@ -74,8 +75,8 @@ func (f *jobFlags) parse(set *pflag.FlagSet) (err error) {
 	if err := cmp.Or(checkNotNegative(set), f.checkValues(set)); err != nil {
 		return err
 	}
-	f.drain = min(f.drain, longestDuration)
-	f.shutdown = min(f.shutdown, longestDuration)
+	f.drain = min(f.drain, child.LongestDuration)
+	f.shutdown = min(f.shutdown, child.LongestDuration)
 
 	if set.Changed("zone") {
 		f.zoneGiven = true

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -16,9 +15,6 @@ import (
 )
 
 // This file has the rules for flag values that several subcommands share.
-
-// longestDuration stands in for longer ones, so that adding a margin cannot overflow.
-const longestDuration = 100 * 365 * 24 * time.Hour
 
 const eventsUsage = "append the events to this file, a JSON object a line"
 

@@ -15,6 +15,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
+	"highlander/internal/child"
 )
 
 func newRunCommand() *cobra.Command {
@@ -101,8 +102,8 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 // parse validates the flags and the command. Its errors are usage errors.
 func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 	f.WaitLimited = cmd.Flags().Changed("wait")
-	f.Wait = min(f.Wait, longestDuration)
-	f.shutdown = min(f.shutdown, longestDuration)
+	f.Wait = min(f.Wait, child.LongestDuration)
+	f.shutdown = min(f.shutdown, child.LongestDuration)
 
 	err := cmp.Or(
 		checkSwallowedFlags(cmd),

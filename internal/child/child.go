@@ -7,6 +7,15 @@ import (
 	"time"
 )
 
+const (
+	// ExitMargin is how long before the end of its lease a child must have returned, or else
+	// highlander.WithExitOnOverrun ends the process.
+	ExitMargin = 200 * time.Millisecond
+
+	// LongestDuration stands in for longer settings, so that adding them up cannot overflow.
+	LongestDuration = 100 * 365 * 24 * time.Hour
+)
+
 // FinalError is the error of a child that has failed and must not run again, whatever its
 // ChildSpec.Restart. Its lease ends as failed, even if the singleton is shutting down.
 type FinalError struct{ Err error }
