@@ -140,7 +140,7 @@ func TestLogAndObserverThatHangDelayNothing(t *testing.T) {
 					})
 					ctx, cancel := context.WithCancel(t.Context())
 					go func() {
-						highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "x", Service: child}, opts...).Serve(ctx)
+						_ = highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "x", Service: child}, opts...).Serve(ctx)
 						tl.add("Serve of %s returns", node)
 					}()
 					synctest.Wait()

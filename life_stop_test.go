@@ -39,7 +39,7 @@ func TestOnlyAShutdownMatchesErrShutdown(t *testing.T) {
 		{"too many restarts", endsAtOnce(errBoom), func(t *testing.T, r *rig) { r.cluster.grant(t) }, false},
 		{"too many restarts, of a child that was shut down by itself", endsAtOnce(highlander.ErrShutdown),
 			func(t *testing.T, r *rig) { r.cluster.grant(t) }, false},
-		{"the cluster is closed", spec, func(t *testing.T, r *rig) { r.cluster.Close() }, false},
+		{"the cluster is closed", spec, func(t *testing.T, r *rig) { _ = r.cluster.Close() }, false},
 		{"the lease ends as the cluster is closed", spec, func(t *testing.T, r *rig) { r.cluster.grant(t).lose(highlander.ErrClosed, 0) }, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -67,11 +67,9 @@ func (c *Client) startGuard() (*guardProcess, error) {
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err := startRegistered(cmd)
-	ordersR.Close()
-	reportsW.Close() // else reportsR never ends
+	_, _ = ordersR.Close(), reportsW.Close() // else reportsR never ends
 	if err != nil {
-		ordersW.Close()
-		reportsR.Close()
+		_, _ = ordersW.Close(), reportsR.Close()
 		return nil, fmt.Errorf("start the guard: %w", err)
 	}
 	p := &guardProcess{process: cmd.Process, pipe: ordersW, reports: make(chan guardproc.Message)}
@@ -83,7 +81,7 @@ func (c *Client) startGuard() (*guardProcess, error) {
 		_ = reportsR.Close()
 		_ = cmd.Wait() // ReapOrphans may have been first
 		unregister(cmd.Process.Pid)
-		ordersW.Close()
+		_ = ordersW.Close()
 	}()
 	p.send(guardproc.Message{Kind: guardproc.MsgSetup, Session: c.opts.Session, Inherited: inherited})
 	c.process.Store(p)
