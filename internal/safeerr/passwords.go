@@ -13,31 +13,40 @@ const (
 	placeholder = "PASSWORD" // in errors that show the form of a URL; it is not hidden
 )
 
-// mysqlAddress is what follows the password in a DSN of MySQL, such as "@tcp(db)/" or "@/".
-const mysqlAddress = `@(?:\w*\([^)]*\)|tcp|unix)?/`
+// mysqlNetwork is what may follow the password's '@' in a DSN of MySQL, such as "tcp(db)".
+const mysqlNetwork = `(?:\w*\([^)]*\)|tcp|unix)`
+
+// keywordValue captures a value in a connection string of PostgreSQL, or in a shell.
+const keywordValue = `('(?:\\+.|[^'\n])*'?|"[^"\n]*"|(?:\\+.|[^\s"]|"\w)+)`
 
 // Each pattern captures a password.
 var (
-	// patternsInText find passwords in any text, where white space ends them unless they are quoted.
+	// patternsInText find passwords in any text. White space ends one unless it is quoted, and so
+	// does a double quote that ends a string.
 	patternsInText = compileOnce(
 		// scheme://user:password@. JSON may escape the slashes. A password may have a slash, unless
 		// it then reads as a port and a path.
-		`:(?:\\?/){2}[^\s:/@]*:([^\s/]+|\d*[^\s\d/\\][^\s@]*)@`,
+		`:(?:\\?/){2}[^\s:/"]*:((?:[^\s/"]|"\w)+|\d*[^\s\d/\\"][^\s@"]*)@`,
 		// nats://token@
 		`(?i)\b(?:nats|tls):(?:\\?/){2}([^\s:/]+)@`,
 		// user:password@tcp(host)/
-		`[\w.-]:((?:[^\s/]|/[^\s/])\S*)`+mysqlAddress,
+		`:((?:[^\s/]|/[^\s/])\S*)@`+mysqlNetwork+`/`,
+		// user:password@/database, only as a whole word, since paths may look alike
+		`(?:^|[\s"'=])[\w.@-]*:([^\s/]\S*)@/`,
 		// ?password=secret&
 		`(?i)[?&]\w*password=((?:[^\s&"]|"\w)+)`,
-		// password=secret, password = 'two words', PGPASSWORD="secret"
-		`(?i)(?:^|[^\w?&])\w*password *= *('(?:\\+.|[^'\n])*'|"[^"\n]*"|(?:\\+.|[^\s"]|"\w)+)`,
+		// password=secret, PGPASSWORD="secret", password='two words'
+		`(?i)(?:^|[^\w?&])\w*password=`+keywordValue,
+		// host=db password = secret. Without an earlier keyword, it is more likely prose.
+		`(?i)= *\S+ +\w*password(?: += *|= +)`+keywordValue,
 	)
 
 	// patternsInURL find the password in a text that is one URL or DSN, where it may have any character.
 	patternsInURL = compileOnce(
 		`://[^:/]*:(.+)@`,
-		`^[^:/]*:([^/].*)`+mysqlAddress,
+		`^[^:/]*:((?:[^/]|/[^/]).*)@`+mysqlNetwork+`?/`,
 		`[?&]\w*password=([^&]+)`,
+		`(?:^|\s)\w*password *= *`+keywordValue,
 	)
 )
 

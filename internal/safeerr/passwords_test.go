@@ -17,22 +17,28 @@ func TestHidePasswords(t *testing.T) {
 		`Get "https://api/?password=s3cret&page=2": EOF`:       `Get "https://api/?password=xxxxx&page=2": EOF`,
 		"+ PGPASSWORD='two words' pg_dump --password=s3cret":   "+ PGPASSWORD=xxxxx pg_dump --password=xxxxx",
 
-		`unknown command "host=db password=hunter2" for status`: `unknown command "host=db password=xxxxx" for status`,
-		`password = 'it\'s two' sslpassword=a&b\ c dbname=x`:    `password = xxxxx sslpassword=xxxxx dbname=x`,
-		`redis://db?sentinel_password=a"b'c&db=1`:               `redis://db?sentinel_password=xxxxx&db=1`,
-		"cannot open app:hunter2@tcp(db)/x":                     "cannot open app:xxxxx@tcp(db)/x",
-		"DSN=app:a:b@c/d@unix(/run/db.sock)/x?tls=true":         "DSN=app:xxxxx@unix(/run/db.sock)/x?tls=true",
-		"app:s3cret@/x app:s3cret@tcp/x app:s3cret@(db:3306)/x": "app:xxxxx@/x app:xxxxx@tcp/x app:xxxxx@(db:3306)/x",
-		"mysql://app:s3cret@tcp(db)/x":                          "mysql://app:xxxxx@tcp(db)/x",
-		"nats://t0ken@mq and TLS://app:s3cret@mq":               "nats://xxxxx@mq and TLS://app:xxxxx@mq",
+		`unknown command "host=db password=hunter2" for status`:     `unknown command "host=db password=xxxxx" for status`,
+		`user=a password = 'it\'s two' sslpassword=a&b\ c dbname=x`: `user=a password = xxxxx sslpassword=xxxxx dbname=x`,
+		`redis://db?sentinel_password=a"b'c&db=1`:                   `redis://db?sentinel_password=xxxxx&db=1`,
+		"cannot open app:hunter2@tcp(db)/x":                         "cannot open app:xxxxx@tcp(db)/x",
+		"DSN=app:a:b@c/d@unix(/run/db.sock)/x?tls=true":             "DSN=app:xxxxx@unix(/run/db.sock)/x?tls=true",
+		"app:s3cret@/x app:s3cret@tcp/x app:s3cret@(db:3306)/x":     "app:xxxxx@/x app:xxxxx@tcp/x app:xxxxx@(db:3306)/x",
+		"postgres://me@srv:s3cret@db/x":                             "postgres://me@srv:xxxxx@db/x",
+		"open :/s3cret@tcp(db)/x":                                   "open :xxxxx@tcp(db)/x",
+		"address password='two s3cret":                              "address password=xxxxx",
+		"mysql://app:s3cret@tcp(db)/x":                              "mysql://app:xxxxx@tcp(db)/x",
+		"nats://t0ken@mq and TLS://app:s3cret@mq":                   "nats://xxxxx@mq and TLS://app:xxxxx@mq",
 
-		"mysql://app@tcp(db)/x?password-file=/run/pw":                 "",
-		"mysql://USER:PASSWORD@HOST/DB or USER:PASSWORD@tcp(HOST)/DB": "",
-		"postgres://app@db/x":                                         "",
-		"nginx:1.27@sha256:4f1c":                                      "",
-		"http://db:5432/mail/to@example.com":                          "",
-		"http://db:80 failed; ask ops@example.com":                    "",
-		"password authentication failed":                              "",
+		"mysql://app@tcp(db)/x?password-file=/run/pw":                  "",
+		"mysql://USER:PASSWORD@HOST/DB or USER:PASSWORD@tcp(HOST)/DB":  "",
+		"password = NULL violates a constraint; db_password= is empty": "",
+		`{"url":"http://api:8080","user":"bob@example.com"}`:           "",
+		"src/a.ts:3:import'@/lib' and backup:/srv/@/data":              "",
+		"postgres://app@db:5432/x":                                     "",
+		"nginx:1.27@sha256:4f1c":                                       "",
+		"http://db:5432/mail/to@example.com":                           "",
+		"http://db:80 failed; ask ops@example.com":                     "",
+		"password authentication failed":                               "",
 	} {
 		if got, want := HidePasswords(text), cmp.Or(want, text); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -45,6 +51,7 @@ func TestPasswordWithSpacesIsHiddenIfItsURLIsKnown(t *testing.T) {
 		`app:two "s3cret words@tcp(db)/x`,
 		"redis://db?password=two s3cret&db=1",
 		"postgres://app:a@b/ s3cret@db/x",
+		"password = 'two s3cret' host=db",
 	} {
 		text := fmt.Sprintf("%s or %[1]q", url)
 		if got := HidePasswords(text, "other", url); strings.Contains(got, "s3cret") || !strings.Contains(got, "db") {
