@@ -31,6 +31,20 @@ type report struct {
 
 	// end is that of the attempt. If it was not started, end is that of the attempt before, if any.
 	end attemptEnd
+
+	// Where and when the attempt before was started. A message has no room for these, so a holder on
+	// another node keeps the node and the time of the attempt that was not started.
+	nodeBefore string
+	lateBefore int64
+}
+
+// undo takes back from e an attempt that was not started.
+func (r report) undo(e *entry) {
+	e.Attempts--
+	e.setEnd(r.end)
+	if r.nodeBefore != "" {
+		e.Node, e.Late = r.nodeBefore, r.lateBefore
+	}
 }
 
 // String returns the report as a message, which has no room for the output:
@@ -129,8 +143,7 @@ func (l *ledger) applyReport(now time.Time, r report) {
 // which takes a run without attempts for one to rerun.
 func (l *ledger) giveBack(now time.Time, r report) {
 	l.log.Warn("run could not start, and is due again", "tick", l.format(l.Run.Tick.time()), "due_on", l.Run.Node)
-	l.Run.Attempts--
-	l.Run.setEnd(r.end)
+	r.undo(l.Run)
 	l.RetryAt = milliOf(now)
 	l.changed = true
 }
@@ -145,8 +158,7 @@ func (l *ledger) correctResult(now time.Time, i int, r report) {
 	case r.started:
 		e.setEnd(r.end)
 	case e.Attempts > 1:
-		e.Attempts--
-		e.setEnd(r.end)
+		r.undo(&e)
 	case !e.Manual && l.Run == nil && e.Tick == milliOf(l.Last): // still the latest tick
 		l.Results = slices.Delete(l.Results, i, i+1)
 		l.Run = &e

@@ -94,6 +94,22 @@ func TestTickThatWasNeverStartedRunsLate(t *testing.T) {
 	}
 }
 
+func TestRetryThatWasNeverStartedKeepsTheTimeOfTheFailure(t *testing.T) {
+	onServer(t, func(w *serverWorld) {
+		w.until("9m")
+		w.serve("a", Job{Schedule: "*/10 * * * *", Retries: 1, RetryDelay: time.Minute, Run: func(context.Context) error { return errors.New("boom") }})
+		w.until("10m59.9s")
+		resume := w.server.Hang()
+		w.until("20m30s") // the next tick replaces the retry
+		resume()
+		w.until("21m")
+
+		if got := w.status().Results[0]; got.Attempts != 1 || got.Started.Sub(got.Tick) > time.Second {
+			w.t.Errorf("the result is %+v, want one attempt that started at its tick", got)
+		}
+	})
+}
+
 // The tick is stored, but its holder hears nothing, until long after another node has taken over.
 func TestTickIsGivenBackAfterItWasRecordedAsInterrupted(t *testing.T) {
 	for name, test := range map[string]struct {

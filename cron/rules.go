@@ -226,9 +226,9 @@ func (l *ledger) wakeAt(now time.Time) time.Time {
 // beginAttempt begins the next attempt of the run. Until markStarted, this node can give it back.
 func (l *ledger) beginAttempt(now time.Time) {
 	run := l.Run
-	before := attemptEnd{outcome: Interrupted, cause: "it has not started yet"}
+	unstarted := report{end: attemptEnd{outcome: Interrupted, cause: "it has not started yet"}}
 	if run.Attempts > 0 {
-		before = run.end()
+		unstarted = report{end: run.end(), nodeBefore: run.Node, lateBefore: run.Late}
 	}
 
 	run.Attempts++
@@ -238,7 +238,8 @@ func (l *ledger) beginAttempt(now time.Time) {
 	run.setEnd(attemptEnd{})
 	l.RetryAt = 0
 	l.changed = true
-	l.unsaved = append(l.unsaved, report{key: run.Key, attempt: run.Attempts, end: before})
+	unstarted.key, unstarted.attempt = run.Key, run.Attempts
+	l.unsaved = append(l.unsaved, unstarted)
 }
 
 // markStarted notes that the saved attempt is about to start, and can no longer be given back.
