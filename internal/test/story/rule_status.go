@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/digest"
 )
 
@@ -130,12 +131,16 @@ func (c *checker) checkLastFailure(child Child, s status) {
 			return (r.isFailure() || r.Ending == Returned && !r.isJob()) && around.contains(t.Sub(epoch)) && (node == "" || node == r.Process.Node)
 		})
 	}
+	// On a healthy host, a run may time out while it waits for its checkpoint in an outage.
+	timedOut := slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
+		return r.Cause == cron.ErrTimeout && r.Tick == f.Tick.Sub(epoch)
+	})
 	switch {
 	case !failedAt(f.Time, f.Node):
 		c.failf(child.ID, s.at, "status shows a failure that did not happen: %+v", *f)
 	case f.InRow > 0 && !failedAt(f.Since, "") && f.Tick.IsZero():
 		c.failf(child.ID, s.at, "nothing has failed when the series of %+v began", *f)
-	case child.Fault.Symptom == Fails && !strings.Contains(f.Error, errFault.Error()):
+	case child.Fault.Symptom == Fails && !timedOut && !strings.Contains(f.Error, errFault.Error()):
 		c.failf(child.ID, s.at, "status shows %q, not the error of the child", f.Error)
 	}
 }

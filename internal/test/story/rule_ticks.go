@@ -73,7 +73,8 @@ func (c *checker) mayBeLost(job Job, tick time.Duration) bool {
 		if !p.overlaps(saved) {
 			continue
 		}
-		if p.Killed && saved.contains(p.To) && (p.To <= tick+noticeTime || c.outageOf(p, Span{tick, p.To}) != nil) {
+		mayBeSaving := p.To <= tick+noticeTime || c.outageOf(p, Span{tick, p.To}) != nil || c.endsAtTakeOver(p, tick)
+		if p.Killed && saved.contains(p.To) && mayBeSaving {
 			return true
 		}
 
@@ -87,6 +88,18 @@ func (c *checker) mayBeLost(job Job, tick time.Duration) bool {
 		}
 	}
 	return false
+}
+
+// endsAtTakeOver reports whether p has ended just as it could take a late tick over from a process
+// that was killed before that tick.
+func (c *checker) endsAtTakeOver(p *Process, tick time.Duration) bool {
+	return slices.ContainsFunc(c.Processes, func(dead *Process) bool {
+		if dead == p || !dead.Killed || dead.To > tick {
+			return false
+		}
+		expiry := max(p.From, dead.To) + c.cluster.ttl()
+		return Span{expiry - c.cluster.ttl()/4, expiry + noticeTime}.contains(p.To) // the last renewal may be TTL/4 old
+	})
 }
 
 // checkNextAttempts requires the first rerun of a tick, and its retries. It leaves later reruns
