@@ -2,7 +2,7 @@ package main
 
 import (
 	"cmp"
-	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
@@ -21,41 +21,34 @@ import (
 func newRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run --id ID [flags] -- COMMAND [ARG...]",
-		Short: "Run a command on one node of the cluster",
-		Long: `Run waits until this node holds the id and then runs the command. The command is
-executed directly, without a shell, in a process group of its own. It inherits
-highlander's open files, except a terminal as standard input, and finds
-HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN in its environment.
+		Short: "Run a command to its end on one node of the cluster",
+		Long: `Run waits until this node holds the id and then runs the command, such as a
+migration or a backup. It exits with the command's code when the command has
+succeeded, or has failed too often. For a worker, use "highlander serve".
+
+` + commandHelp,
+		Example: `  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup
+  highlander run --id migrate --restart no --stop-exit-code 143 -- ./migrate`,
+	}
+	addRunFlags(cmd, runner.Config{Restart: runner.RestartOnFailure})
+	return cmd
+}
+
+// commandHelp is the part of the help that run and serve share.
+var commandHelp = `The command is executed directly, without a shell, in a process group of its own.
+It inherits highlander's open files, except a terminal as standard input, and
+finds HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN in its environment.
 
 SIGINT, SIGTERM, the --stop-signal or the end of its terminal stop the command,
 release the id and exit with the command's code; a second SIGINT or SIGTERM kills
 the command. Other signals, such as SIGHUP and SIGUSR1, go to its main process.
 
-If highlander is killed, so is the command, with all that it forked. If highlander is
-suspended (Ctrl-Z) or frozen, the command is killed before another node takes over:
-within ` + node.FrozenAfter(node.DefaultPatience).String() + ` unless the URL has a patience=, or, where a server keeps the leases,
-` + node.KillMargin.String() + ` before the lease expires.`,
-		Example: `  highlander run --id hello -- sh -c 'while :; do date; sleep 1; done'
-  highlander run --id mailer --backoff 30s --cluster 'gossip://10.0.0.5:7946?join=mail.internal&key-file=/etc/highlander.key' -- /usr/bin/mailer
-  highlander run --id mailer --backoff 30s --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
-  highlander run --id web --backoff 30s --stop-signal QUIT --health-url http://localhost/ -- nginx -g 'daemon off;'
-  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup
-  highlander run --id migrate --restart no --stop-exit-code 143 -- ./migrate`,
-	}
-	flags := addRunFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if runtime.GOOS == "windows" {
-			return errors.New("run does not work on Windows yet; a Go program can use the library there")
-		}
-		if err := flags.parse(cmd, args); err != nil {
-			return err
-		}
-		return flags.withNode(cmd, func(cfg node.Config) error { return runner.Run(cmd.Context(), cfg, flags.Config) })
-	}
-	return cmd
-}
+If highlander is killed, so is the command, with all that it forked. If highlander
+is suspended (Ctrl-Z) or frozen, the command is killed before another node takes
+over: within ` + node.FrozenAfter(node.DefaultPatience).String() + ` unless the URL has a patience=, or, where a server keeps the
+leases, ` + node.KillMargin.String() + ` before the lease expires.`
 
-// runFlags is the command line of "highlander run".
+// runFlags is the command line of "highlander run" and "highlander serve".
 type runFlags struct {
 	nodeFlags
 	runner.Config // completed by parse
@@ -67,17 +60,19 @@ type runFlags struct {
 	checks     checkFlags
 }
 
-func addRunFlags(cmd *cobra.Command) *runFlags {
-	f := new(runFlags)
+// addRunFlags makes cmd run a command. The subcommands run and serve differ only in their defaults.
+func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
+	f := &runFlags{Config: defaults}
+	cmd.RunE = f.run
 	set := cmd.Flags()
 	set.SetInterspersed(false) // the flags of COMMAND are its own
 
 	set.StringVar(&f.id, "id", "", "one of the nodes with the same id runs the command (required)")
 	addClusterFlag(cmd)
 
-	set.StringVar((*string)(&f.Restart), "restart", string(runner.RestartOnFailure), "when a command that ended is run again: on-failure, always or no")
+	set.StringVar((*string)(&f.Restart), "restart", string(defaults.Restart), "when a command that ended is run again: on-failure, always or no")
 	set.IntVar(&f.MaxRestarts, "max-restarts", highlander.DefaultMaxRestarts, "how many restarts in a row, or within 5 s; one more failure gives the id to another node")
-	set.DurationVar(&f.Backoff, "backoff", 0, "after too many restarts, pause for up to this long and try again instead of exiting")
+	set.DurationVar(&f.Backoff, "backoff", defaults.Backoff, "after too many restarts, pause for up to this long and try again instead of exiting")
 	set.StringVar(&f.whenDone, "when-done", "exit", "what to do when the command is done: exit, or hold the id so that no node runs it again")
 
 	set.DurationVar(&f.Wait, "wait", 0, "give up after this long if another node holds the id; 0 does not wait (default: wait for ever)")
@@ -96,7 +91,16 @@ func addRunFlags(cmd *cobra.Command) *runFlags {
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
 	f.addService(set)
 	f.log.add(set)
-	return f
+}
+
+func (f *runFlags) run(cmd *cobra.Command, args []string) error {
+	if runtime.GOOS == "windows" {
+		return fmt.Errorf("%s does not work on Windows yet; a Go program can use the library there", cmd.Name())
+	}
+	if err := f.parse(cmd, args); err != nil {
+		return err
+	}
+	return f.withNode(cmd, func(cfg node.Config) error { return runner.Run(cmd.Context(), cfg, f.Config) })
 }
 
 // parse validates the flags and the command. Its errors are usage errors.

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"highlander/cmd/highlander/internal/runner"
+)
+
+// serveBackoff is the default of --backoff for a worker.
+const serveBackoff = 30 * time.Second
+
+func newServeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "serve --id ID [flags] -- COMMAND [ARG...]",
+		Short: "Keep a worker running on one node of the cluster",
+		Long: `Serve waits until this node holds the id and then keeps the command running. It
+restarts the command whenever it exits. If the command keeps failing, another node
+gets the id, and this node tries again after a pause. For a command that is meant
+to end, use "highlander run".
+
+` + commandHelp,
+		Example: `  highlander serve --id hello -- sh -c 'while :; do date; sleep 1; done'
+  highlander serve --id mailer --cluster 'gossip://10.0.0.5:7946?join=mail.internal&key-file=/etc/highlander.key' -- /usr/bin/mailer
+  highlander serve --id mailer --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
+  highlander serve --id web --stop-signal QUIT --health-url http://localhost/ -- nginx -g 'daemon off;'`,
+	}
+	addRunFlags(cmd, runner.Config{Restart: runner.RestartAlways, Backoff: serveBackoff})
+	return cmd
+}
