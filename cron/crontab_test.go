@@ -257,3 +257,13 @@ func FuzzParseCrontab(f *testing.F) {
 		}
 	})
 }
+
+func TestEmptyMAILTOIsNoWarning(t *testing.T) {
+	for text, want := range map[string]int{`MAILTO=""`: 0, "MAILTO=": 0, "MAILTO = ''": 0, "MAILTO=\"\"\nMAILTO=ops": 1} {
+		tab, err := ParseCrontab([]byte(text+"\n@daily ./report\n"), nil)
+		must(t, err)
+		if len(tab.Warnings) != want {
+			t.Errorf("%q: warnings %q, want %d", text, tab.Warnings, want)
+		}
+	}
+}
