@@ -73,6 +73,7 @@ func (l *ledger) join(j *cronline.Join) {
 // inherit takes over the history and the pause that the job's line had under another id.
 func (s *state) inherit(former *state) {
 	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
+	s.PausedAt, s.ResumedAt = former.PausedAt, former.ResumedAt
 	for i := range s.Results {
 		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here
 			e.Background = ""

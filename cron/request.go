@@ -103,8 +103,19 @@ func (l *ledger) setPaused(now time.Time, paused bool) {
 			last = latest
 		}
 	}
+	l.notePause(now, paused)
 	l.Paused = paused
 	l.setLast(l.plan, last)
+}
+
+// notePause records the time if Paused is about to change.
+func (s *state) notePause(now time.Time, paused bool) {
+	switch {
+	case paused && !s.Paused:
+		s.PausedAt = milliOf(now)
+	case !paused && s.Paused:
+		s.ResumedAt = milliOf(now)
+	}
 }
 
 // reset forgets a last tick that is in the future. It leaves any other alone, as that could

@@ -31,6 +31,9 @@ type state struct {
 
 	Origin cronline.Origin `json:"origin,omitzero"`
 
+	PausedAt  unixMilli `json:"paused_at,omitempty"`
+	ResumedAt unixMilli `json:"resumed_at,omitempty"`
+
 	Since unixMilli `json:"since"`
 	Last  time.Time `json:"last"` // in full precision, or a tick could repeat
 	Next  time.Time `json:"next,omitzero"`
@@ -202,10 +205,14 @@ func (s *state) shrink() bool {
 		}
 	}
 
-	if len(s.Results) == 0 {
+	switch {
+	case len(s.Results) > 0:
+		s.Results = s.Results[:len(s.Results)-1]
+	case s.Origin.Source.Command != "": // the holder sets it again at its next step
+		s.Origin.Source.Command = ""
+	default:
 		return false
 	}
-	s.Results = s.Results[:len(s.Results)-1]
 	return true
 }
 

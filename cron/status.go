@@ -84,6 +84,16 @@ type Status struct {
 	Paused   bool   `json:"paused"`
 	Crontab  string `json:"crontab,omitempty"` // the name of the crontab that serves the job, if it has one
 
+	// Line and Command say which line of a crontab "highlander cron" runs as this job. Command is
+	// shortened and without passwords, and empty with --private-output.
+	Line    int    `json:"line,omitempty"`
+	Command string `json:"command,omitempty"`
+
+	// PausedAt and ResumedAt are when the job was last paused and resumed. Holders of releases up to
+	// 0.3 do not update them.
+	PausedAt  time.Time `json:"paused_at,omitzero"`
+	ResumedAt time.Time `json:"resumed_at,omitzero"`
+
 	// Since is the first deploy. Last is the time up to which all ticks are dealt with: the last
 	// tick, or else the time of the first deploy or of a change of schedule.
 	Since time.Time `json:"since"`
@@ -186,6 +196,11 @@ func (s *state) status() Status {
 			Paused:      s.Counts[countPaused],
 			Triggered:   s.Counts[countTriggered],
 		},
+
+		Line:      s.Origin.Source.Line,
+		Command:   s.Origin.Source.Command,
+		PausedAt:  s.PausedAt.time(),
+		ResumedAt: s.ResumedAt.time(),
 	}
 	for i, run := range s.openRuns() {
 		if i == 0 {

@@ -46,9 +46,12 @@ type Spec[J any] struct {
 	Join   *Join // nil unless the job is new to a named set, or has returned to it
 }
 
-// Origin is the part of a job's state that says which line of which crontab it is. It is zero
-// unless the crontab has a name.
+// Origin is the part of a job's state that says which line of which crontab it is.
 type Origin struct {
+	// Source is dropped by a holder of release 0.3, which could not keep it up to date.
+	Source Source `json:"source,omitzero"`
+
+	// The rest is zero unless the crontab has a name.
 	Crontab string `json:"crontab,omitempty"`
 	Command string `json:"command,omitempty"` // a digest
 	Words   string `json:"words,omitempty"`   // one bit for each word of the line and of its variables

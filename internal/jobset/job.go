@@ -20,6 +20,9 @@ type Job struct {
 	Command string
 	Env     []string
 
+	// Source is stored in the job's state, for people.
+	Source cronline.Source
+
 	// Set by inSet.
 	origin   cronline.Origin
 	schedule schedule
@@ -29,6 +32,7 @@ type Job struct {
 func (j Job) inSet(name string) Job {
 	j.ID = JobID(name, j.ID)
 	j.origin = j.originIn(name)
+	j.origin.Source = j.Source
 	j.schedule = parseSchedule(j.Schedule, j.Zone)
 	return j
 }
