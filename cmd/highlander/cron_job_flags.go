@@ -67,7 +67,7 @@ func (f *jobFlags) add(set *pflag.FlagSet) {
 	set.DurationVar(&f.retryDelay, "retry-delay", f.retryDelay, "the pause before the first retry; each further one is twice as long")
 	set.BoolVar(&f.rerun, "rerun", f.rerun, "start an interrupted run again; only for idempotent jobs")
 	set.BoolVar(&f.rawOutput, "raw-output", f.rawOutput, "pass the output of a crontab's jobs through unchanged")
-	set.BoolVar(&f.private, "private-output", f.private, "do not store the last lines of a failed run in the cluster, where status and the page show them")
+	set.BoolVar(&f.private, "private-output", f.private, "store neither the last lines of a failed run nor the command of a crontab's line in the cluster, where status and the page show them")
 }
 
 // parse validates the flags. Its errors are usage errors.

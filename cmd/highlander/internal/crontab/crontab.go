@@ -18,6 +18,7 @@ import (
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cron"
 	"highlander/internal/jobset"
+	"highlander/internal/safeerr"
 )
 
 const (
@@ -83,6 +84,7 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 		return nil, nil, fmt.Errorf("%s: it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", f.Path, len(jobs), jobset.MaxNamedJobs)
 	}
 
+	shortenCommands(jobs)
 	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
 	if b.usesDefaultZone {
 		b.warnings = append(b.warnings, defaultZoneWarnings()...)
@@ -108,7 +110,7 @@ func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
 
 	for _, job := range jobs {
 		if !job.NamedID {
-			log.Info("the crontab has a job", "id", jobset.JobID(f.Name, job.ID), "file", f.Path, "line", job.Line)
+			log.Info("the crontab has a job", "id", jobset.JobID(f.Name, job.ID), "file", f.Path, "line", job.Source.Line)
 		}
 	}
 }
@@ -164,7 +166,11 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 	}
 
 	job.ID, job.NamedID, job.Schedule = entry.ID, entry.NamedID, entry.Schedule
-	job.Line, job.Text = entry.Line, strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
+	job.Source.Line = entry.Line
+	if !job.PrivateOutput {
+		job.Source.Command = safeerr.HideSecrets(entry.Command)
+	}
+	job.Text = strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
 	if !job.ZoneGiven && entry.Getenv("CRON_TZ") == "" && dependsOnZone(job) {
 		b.usesDefaultZone = true
 	}

@@ -28,7 +28,7 @@ type Job struct {
 	PrivateOutput bool
 
 	// These are set for a line of a crontab.
-	Line    int
+	Source  cronline.Source
 	Text    string // what follows the schedule
 	NamedID bool   // its id comes from an id comment
 }

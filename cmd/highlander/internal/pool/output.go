@@ -12,7 +12,7 @@ import (
 
 // output has the pipes of one run. A command that fills one waits until the sink takes more.
 type output struct {
-	id             string
+	run            runName
 	tail           *Tail
 	stdout, stderr *os.File // for the command; stderr is nil if one pipe takes both
 
@@ -21,15 +21,18 @@ type output struct {
 	drop    context.CancelFunc
 }
 
+// runName identifies a run in the log.
+type runName struct{ id, tick string }
+
 // sink is where the output of runs goes.
 type sink interface {
 	// copy copies from the pipe of a run until that ends, or until ctx does.
-	copy(ctx context.Context, id string, pipe io.Reader)
+	copy(ctx context.Context, run runName, pipe io.Reader)
 }
 
 // openOutput starts to copy the output of a run. If it succeeds, call finishOutput after the run.
 func (p *Pool) openOutput(req Request) (out *output, err error) {
-	out = &output{id: req.ID, tail: req.Tail}
+	out = &output{run: runName{req.ID, req.Tick.Format(time.RFC3339)}, tail: req.Tail}
 	out.ctx, out.drop = context.WithCancel(context.Background())
 
 	switch {
@@ -65,7 +68,7 @@ func (o *output) pipeTo(s sink) (*os.File, error) {
 		closePipe := func() { _ = r.Close() }
 		defer closePipe()
 		defer context.AfterFunc(o.ctx, closePipe)()
-		s.copy(o.ctx, o.id, io.TeeReader(r, o.tail))
+		s.copy(o.ctx, o.run, io.TeeReader(r, o.tail))
 	})
 	return w, nil
 }
@@ -95,6 +98,6 @@ func (p *Pool) finishOutput(out *output) {
 		})
 	default:
 		out.drop()
-		p.log.Warn("dropping the output of a run: the output of highlander is not being read", "id", out.id)
+		p.log.Warn("dropping the output of a run: the output of highlander is not being read", "id", out.run.id, "tick", out.run.tick)
 	}
 }

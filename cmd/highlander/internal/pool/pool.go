@@ -40,7 +40,8 @@ type Options struct {
 
 // Request is one run of a command.
 type Request struct {
-	ID      string // of the job, for the log
+	ID      string    // of the job, for the log
+	Tick    time.Time // of the run, for the log
 	Command guard.Command
 
 	// RawOutput passes the output through instead of logging it. Lines of different runs are

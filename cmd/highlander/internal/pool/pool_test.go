@@ -58,14 +58,14 @@ func TestBackgroundProcessFinishesAndIsLogged(t *testing.T) {
 	eachBackground(t, func(t *testing.T, p *testPool, starter string) {
 		gate, open := newGate(t)
 		req := script(starter, "read line <"+gate+"; echo finished")
-		req.RawOutput = false
+		req.RawOutput, req.Tick = false, time.Date(2027, 3, 1, 2, 30, 0, 0, time.UTC)
 		r := p.start(t, req)
 		if exit := await(t, r.background); exit != (guard.Exit{Code: 3, BeforeDeadline: true}) {
 			t.Errorf("Background got %#v", exit)
 		}
 
 		open()
-		if line := p.stderr.line(t); !strings.HasSuffix(line, `msg="job output" id=job line=finished`) {
+		if line := p.stderr.line(t); !strings.HasSuffix(line, `msg="job output" id=job tick=2027-03-01T02:30:00Z line=finished`) {
 			t.Errorf("the log has %q", line)
 		}
 		r.mustEnd(t, 3, nil)

@@ -36,7 +36,7 @@ type logSink struct {
 	log  *slog.Logger
 }
 
-func (s *logSink) copy(ctx context.Context, id string, pipe io.Reader) {
+func (s *logSink) copy(ctx context.Context, run runName, pipe io.Reader) {
 	lines := bufio.NewReaderSize(pipe, maxLogLine)
 	for {
 		line, _, err := lines.ReadLine()
@@ -46,7 +46,7 @@ func (s *logSink) copy(ctx context.Context, id string, pipe io.Reader) {
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
-		if !s.turn.do(ctx, func() { s.log.Info("job output", "id", id, "line", string(line)) }) {
+		if !s.turn.do(ctx, func() { s.log.Info("job output", "id", run.id, "tick", run.tick, "line", string(line)) }) {
 			return
 		}
 	}
@@ -55,7 +55,7 @@ func (s *logSink) copy(ctx context.Context, id string, pipe io.Reader) {
 // directSink passes output on as it comes, as if the command wrote to w itself.
 type directSink struct{ w io.Writer }
 
-func (s directSink) copy(_ context.Context, _ string, pipe io.Reader) {
+func (s directSink) copy(_ context.Context, _ runName, pipe io.Reader) {
 	if _, err := io.Copy(s.w, pipe); err != nil {
 		_, _ = io.Copy(io.Discard, pipe) // a job must not fail because the reader of its output is gone
 	}
@@ -70,7 +70,7 @@ type rawSink struct {
 	open   io.Reader // the pipe whose line is not terminated yet, if any; guarded by turn
 }
 
-func (s *rawSink) copy(ctx context.Context, _ string, pipe io.Reader) {
+func (s *rawSink) copy(ctx context.Context, _ runName, pipe io.Reader) {
 	chunks := bufio.NewScanner(pipe)
 	chunks.Buffer(nil, maxRawLine)
 	chunks.Split(func(data []byte, atEOF bool) (int, []byte, error) {

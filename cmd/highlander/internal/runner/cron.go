@@ -169,7 +169,7 @@ func (n *cronNode) update(jobs []crontab.Job) {
 	lines := make([]jobset.Job, len(jobs))
 	for i, job := range jobs {
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
-		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env}
+		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env, Source: job.Source}
 		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.Command.Shutdown)))
 	}
 	n.jobCount.Store(int64(len(jobs)))
@@ -210,6 +210,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 	judge, inBackground := newExitJudge(), false
 	exit, err := n.guards.Run(ctx, pool.Request{
 		ID:        lease.ID,
+		Tick:      cron.TickOf(ctx),
 		Command:   command,
 		RawOutput: job.RawOutput,
 		Tail:      tail,
