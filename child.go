@@ -251,13 +251,18 @@ func (r *childRun) healthyFor() time.Duration {
 
 // healthyUntil returns the longest time before end in which the child was healthy.
 func (r *childRun) healthyUntil(end time.Time) time.Duration {
+	return max(r.bestBefore, r.healthyAt(end))
+}
+
+// healthyAt returns for how long the child has been healthy at a time, without a failure in its tree.
+func (r *childRun) healthyAt(t time.Time) time.Duration {
 	switch {
 	case r.givenUp:
-		return r.bestBefore
+		return 0
 	case r.checkFailing:
-		return max(r.bestBefore, r.passedAfter)
+		return r.passedAfter
 	}
-	return max(r.bestBefore, end.Sub(r.healthySince))
+	return max(0, t.Sub(r.healthySince))
 }
 
 // noteTreeFailure ends a healthy time, because a supervised child has failed. Otherwise a tree that

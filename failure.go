@@ -29,9 +29,15 @@ type Failure struct {
 	Output string `json:"output,omitempty"`
 
 	// InRow counts the consecutive failures on all nodes, and Since is the first of them. Both are
-	// zero once the child has been healthy for a minute, or a run has succeeded.
+	// zero once the child has recovered, or a run of a job has succeeded.
 	InRow int       `json:"in_row,omitempty"`
 	Since time.Time `json:"since,omitzero"`
+
+	// LongestRun is the longest time for which the child was healthy between two of those failures,
+	// or before the only one. The child has recovered when it has been healthy for twice as long, but
+	// for at least ten seconds and at most ten minutes. LongestRun is zero if InRow is, for the runs of
+	// a job, and after a failure on a node of release 0.3.
+	LongestRun time.Duration `json:"longest_run_ns,omitempty"`
 
 	// Stuck says that the child still runs on Node, and cannot do its work.
 	Stuck bool `json:"stuck,omitempty"`
@@ -93,11 +99,14 @@ func decodeIncident(stored Failure) incident {
 //   - Of the supervised children, only the one with most failures in a row counts. Both counts
 //     include that number for the current run of the child.
 //   - A recovery lowers the counts, and keeps the last failure.
+//
+// Failures are consecutive until a run has clearly outlasted them: see [monitoring.RecoveryTime].
 type failureSeries struct {
 	last      *incident // nil if the id has never failed
 	displaced *incident // the one before the last failed run, in case that run's result is corrected
 	onNode    int
-	below     map[string]int // the most failures in a row of each supervised child in this run, by path
+	below     map[string]int // the consecutive failures of each supervised child in this run, by path
+	healthy   time.Duration  // as last noted, since the start of this run or its last failure
 }
 
 // nextLease returns the series with which this node's next lease begins. stored is the failure that
@@ -132,43 +141,84 @@ func (s *failureSeries) isFailing() bool { return s.onNode > 0 || s.inRow() > 0 
 // isCrashLoop reports whether the child is in a crash loop.
 func (s *failureSeries) isCrashLoop() bool { return s.inRow() >= monitoring.CrashLoopFailures }
 
+// recoveryTime returns how long the child has to be healthy for the series to end.
+func (s *failureSeries) recoveryTime() time.Duration {
+	longest := valueOf(s.last).LongestRun
+	if longest == 0 && s.inRow() > 0 { // of release 0.3, whose series end after this time
+		return time.Minute
+	}
+	return monitoring.RecoveryTime(longest)
+}
+
 // noteStart begins a run of the child. The failures of supervised children so far stay in the counts.
-func (s *failureSeries) noteStart() { s.below = nil }
+func (s *failureSeries) noteStart() { s.below, s.healthy = nil, 0 }
+
+// noteHealthy takes in for how long the child has been healthy, and ends the series if that is long
+// enough. The next failure takes the length of its run from the last call.
+func (s *failureSeries) noteHealthy(d time.Duration) {
+	s.healthy = d
+	if d >= s.recoveryTime() {
+		s.noteRecovery()
+	}
+}
 
 // noteFailure counts a run of the child that has failed.
 func (s *failureSeries) noteFailure(i incident) {
 	s.onNode++
-	s.record(i, s.inRow()+1)
+	s.count(i)
 }
 
 // noteUnhealthy shows at once that the child is unhealthy, since it may never stop. The failure
 // counts on this node only with noteUnhealthyStopped.
-func (s *failureSeries) noteUnhealthy(i incident) { s.record(i, s.inRow()+1) }
+func (s *failureSeries) noteUnhealthy(i incident) { s.count(i) }
 
 // noteUnhealthyStopped completes noteUnhealthy, when the child has stopped while the lease lasts.
 func (s *failureSeries) noteUnhealthyStopped() { s.onNode++ }
 
 // noteUncounted shows a failure that leads to no restart, and leaves the counts as they are.
-func (s *failureSeries) noteUncounted(i incident) { s.record(i, s.inRow()) }
+func (s *failureSeries) noteUncounted(i incident) {
+	i.LongestRun = valueOf(s.last).LongestRun
+	s.record(i, s.inRow())
+}
 
-// noteFailureBelow counts a failure of the supervised child at path. inRow is the number of that
-// child's consecutive failures, including this one.
-func (s *failureSeries) noteFailureBelow(i incident, path string, inRow int) {
+// noteFailureBelow counts a failure of the supervised child at path, which was healthy for lasted.
+func (s *failureSeries) noteFailureBelow(i incident, path string, lasted time.Duration) {
+	// Failures of its siblings may have kept the whole tree from recovering.
+	if lasted >= s.recoveryTime() {
+		s.takeBack(func(p string) bool { return p == path })
+	}
+
 	if s.below == nil {
 		s.below = map[string]int{}
 	}
-	added := max(0, inRow-s.mostBelow())
-	s.below[path] = max(s.below[path], inRow)
+	isWorst := s.below[path] == s.mostBelow()
+	s.below[path]++
+	if isWorst {
+		s.healthy = max(s.healthy, lasted)
+		s.noteFailure(i)
+	} else {
+		s.noteUncounted(i)
+	}
+	s.healthy = 0
+}
 
-	s.onNode += added
-	s.record(i, s.inRow()+added)
+// noteCleanExitBelow is noteCleanExit for the supervised child at path.
+func (s *failureSeries) noteCleanExitBelow(path string) {
+	if !valueOf(s.last).isCleanExit {
+		s.takeBack(func(p string) bool { return p == path })
+	}
 }
 
 // noteRetired takes back the failures of the children below root. They never run again, so they are
 // no crash loop.
 func (s *failureSeries) noteRetired(root string) {
+	s.takeBack(func(path string) bool { return isBelow(path, root) })
+}
+
+// takeBack removes the failures of some supervised children from the counts.
+func (s *failureSeries) takeBack(matches func(path string) bool) {
 	before := s.mostBelow()
-	maps.DeleteFunc(s.below, func(path string, _ int) bool { return isBelow(path, root) })
+	maps.DeleteFunc(s.below, func(path string, _ int) bool { return matches(path) })
 	removed := before - s.mostBelow()
 
 	s.onNode -= removed
@@ -184,7 +234,7 @@ func (s *failureSeries) noteCleanExit() {
 	}
 }
 
-// noteRecovery ends the series, because the child has proved stable or has finished.
+// noteRecovery ends the series, because the child has outlasted it or has finished.
 func (s *failureSeries) noteRecovery() {
 	s.onNode, s.below = 0, nil
 	s.lowerTo(0)
@@ -238,6 +288,18 @@ func (s *failureSeries) mostBelow() (most int) {
 	return most
 }
 
+// count adds a failure of the child to the series.
+func (s *failureSeries) count(i incident) {
+	i.LongestRun = max(s.healthy.Truncate(time.Millisecond), time.Millisecond) // zero would mean release 0.3
+
+	// The run before the first failure may have been sound for weeks. It only stands in until there
+	// is a run between two failures.
+	if s.inRow() > 1 {
+		i.LongestRun = max(i.LongestRun, s.last.LongestRun)
+	}
+	s.record(i, s.inRow()+1)
+}
+
 // lowerTo records that the child has recovered from all but inRow of its failures.
 func (s *failureSeries) lowerTo(inRow int) {
 	if inRow < s.inRow() {
@@ -253,7 +315,7 @@ func (s *failureSeries) record(i incident, inRow int) {
 	i.InRow = inRow
 	switch {
 	case inRow == 0:
-		i.Since = time.Time{}
+		i.Since, i.LongestRun = time.Time{}, 0
 	case last.InRow > 0 && sameKind:
 		i.Since = last.Since
 	default:

@@ -3,6 +3,7 @@ package highlander
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"highlander/internal/child"
 )
@@ -88,21 +89,68 @@ func TestOnlyTheWorstSupervisedChildCounts(t *testing.T) {
 	var s failureSeries
 	s.noteFailure(paperAt(1))
 	s.noteStart()
-	s.noteFailureBelow(paperAt(2), "w/sub/reader", 1)
-	s.noteFailureBelow(paperAt(3), "w/sub/reader", 2)
-	s.noteFailureBelow(paperAt(4), "w/subway", 1)
+	s.noteFailureBelow(paperAt(2), "w/sub/reader", 0)
+	s.noteFailureBelow(paperAt(3), "w/sub/reader", 0)
+	s.noteFailureBelow(paperAt(4), "w/subway", 0)
 	mustCount(t, &s, 3, 3, 1)
 
 	s.noteRetired("w/sub")
 	mustCount(t, &s, 2, 2, 1)
 
 	s.noteStart()
-	s.noteFailureBelow(paperAt(5), "w/subway", 1)
+	s.noteFailureBelow(paperAt(5), "w/subway", 0)
 	mustCount(t, &s, 3, 3, 1)
 
 	s.noteRecovery()
 	s.noteRetired("w")
 	mustCount(t, &s, 0, 0, 0)
+}
+
+func TestRecoveryTimeFollowsTheFailedRuns(t *testing.T) {
+	const s, day = time.Second, 24 * time.Hour
+	for name, test := range map[string]struct {
+		runs []time.Duration
+		want time.Duration
+	}{
+		"a burst":                   {[]time.Duration{0, 0, 0}, 10 * s},
+		"a burst after a sound day": {[]time.Duration{day, 0, 0}, 10 * s},
+		"the first time-out":        {[]time.Duration{127 * s}, 254 * s},
+		"runs of different lengths": {[]time.Duration{20 * s, 30 * s, s, s}, 60 * s},
+		"one failure after a day":   {[]time.Duration{day}, 10 * time.Minute},
+	} {
+		var series failureSeries
+		for n, run := range test.runs {
+			series.noteStart()
+			series.noteHealthy(run)
+			series.noteFailure(paperAt(n))
+		}
+		series.noteUncounted(paperAt(9))
+		next := new(failureSeries).nextLease(series.failure())
+		if got := next.recoveryTime(); got != test.want || next.inRow() != len(test.runs) {
+			t.Errorf("%s: %d failures are over after %v, want %d after %v", name, next.inRow(), got, len(test.runs), test.want)
+		}
+	}
+}
+
+func TestSeriesOfRelease03EndsAfterAMinute(t *testing.T) {
+	s := new(failureSeries).nextLease(&Failure{Time: second(40), InRow: 3, Since: second(1)})
+	s.noteHealthy(59 * time.Second)
+	mustCount(t, &s, 0, 3, 1)
+	s.noteHealthy(time.Minute)
+	mustCount(t, &s, 0, 0, 0)
+}
+
+func TestSupervisedChildRecoversWhileItsSiblingsFail(t *testing.T) {
+	var s failureSeries
+	for n := range 10 {
+		s.noteFailureBelow(paperAt(1+n), fmt.Sprint("w/", n%2), 24*time.Hour)
+	}
+	mustCount(t, &s, 1, 1, 1)
+
+	s.noteFailureBelow(paperAt(11), "w/0", time.Second)
+	mustCount(t, &s, 2, 2, 1)
+	s.noteCleanExitBelow("w/0")
+	mustCount(t, &s, 1, 1, 1)
 }
 
 func TestBeingStuckIsNotCountedAndKeepsItsFirstTime(t *testing.T) {

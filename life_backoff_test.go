@@ -369,7 +369,11 @@ func TestOnlyHealthyTimeEndsAStreak(t *testing.T) {
 				time.Sleep(time.Hour)
 				failures := failuresOf(t, node)
 				unhealthy, backoffs := events[highlander.EventUnhealthy].Load(), events[highlander.EventBackoff].Load()
-				if test.backsOff && (backoffs != unhealthy-highlander.DefaultMaxRestarts || int64(failures) != unhealthy) || !test.backsOff && (backoffs > 0 || failures > 1) {
+				wantBackoffs := int64(0)
+				if test.backsOff {
+					wantBackoffs = unhealthy - highlander.DefaultMaxRestarts
+				}
+				if backoffs != wantBackoffs || int64(failures) != unhealthy {
 					t.Errorf("it was unhealthy %d times, has backed off %d times, and shows %d failures in a row", unhealthy, backoffs, failures)
 				}
 			})

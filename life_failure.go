@@ -48,7 +48,7 @@ func (l *life) failing() step {
 	// A supervisor within the child has made the restarts already: more would multiply the counts.
 	var refusal error // of that supervisor, which names its child
 	if escalated != nil {
-		l.policy.noteEscalation(l.held.snapshot().onNode)
+		l.policy.noteEscalation(l.tree.escalatedInRow)
 		switch escalated.reason {
 		case invalidTree:
 			l.err = escalated.err

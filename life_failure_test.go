@@ -259,15 +259,17 @@ func TestLeaseEndsWithTheTrueReason(t *testing.T) {
 	}
 }
 
-func TestFailuresAreResetAfterAMinuteOfRunning(t *testing.T) {
+func TestFailuresAreResetWhenARunHasOutlastedThem(t *testing.T) {
 	onBothClusters(t, func(t *testing.T, open nodeOpener) {
 		c := open("a")
 		replica(t, c, failsAfter(0, 0, 2*time.Minute, time.Hour))
-		time.Sleep(59 * time.Second)
+		time.Sleep(9 * time.Second)
 		mustReport(t, c, "running 2")
 		time.Sleep(3 * time.Second)
 		mustReport(t, c, "running 0")
-		time.Sleep(time.Minute)
+		time.Sleep(5 * time.Minute)
 		mustReport(t, c, "running 1")
+		time.Sleep(time.Minute)
+		mustReport(t, c, "running 0")
 	})
 }

@@ -8,7 +8,6 @@ import (
 
 	"highlander/internal/child"
 	"highlander/internal/lease"
-	"highlander/internal/monitoring"
 )
 
 // starting starts the child, unless the lease or ctx has ended, or this node is not eligible.
@@ -54,6 +53,8 @@ type treeLink struct {
 	overruns  *overruns
 	hurry     context.CancelCauseFunc // ends scope.urgent
 	escalated string                  // the path of the child that has escalated last
+
+	escalatedInRow int // the consecutive failures of that child, for the restart policy
 }
 
 // startChild runs the child, with a scope for supervisors.
@@ -128,7 +129,6 @@ func (l *life) leaseContext() context.Context {
 // first in this order counts: the child is done, the lease is lost, ctx ended, a move, the child
 // failed, a health check failed. After a loss, ErrShutdown would tell the child that it still has the lease.
 func (l *life) running() step {
-	stable := l.stableTimer()
 	for moves := false; ; {
 		var check checkResult
 		var look <-chan time.Time
@@ -146,12 +146,10 @@ func (l *life) running() step {
 				l.handlePassedCheck()
 			}
 		case report := <-l.tree.reports:
-			if l.handleTreeReport(report) {
-				stable = l.stableTimer()
-			}
+			l.handleTreeReport(report)
 		case <-look:
-		case <-stable:
-			l.showStable()
+		case <-l.recoveryTimer():
+			l.showHealthy()
 		}
 		switch {
 		case l.child.hasReturned() && l.kind.isDone(l.spec.Restart, l.child.err):
@@ -175,18 +173,21 @@ func (l *life) running() step {
 	}
 }
 
-// stableTimer fires when the child has run for long enough for its failures not to be shown any more.
-func (l *life) stableTimer() <-chan time.Time {
-	hasFailed := l.held.snapshot().isFailing()
-	if !hasFailed || l.options.health != nil { // with a health check, it takes one that passes
+// recoveryTimer fires when the child has outlasted its failures. It is nil if there are none.
+func (l *life) recoveryTimer() <-chan time.Time {
+	series := l.held.snapshot()
+	if !series.isFailing() || l.child.givenUp || l.options.health != nil { // with a health check, it takes one that passes
 		return nil
 	}
-	return time.After(time.Until(l.child.healthySince.Add(monitoring.StableAfter)))
+	return time.After(time.Until(l.child.healthySince.Add(series.recoveryTime())))
 }
 
-// showStable stops reporting earlier failures of a child that has proved stable.
-func (l *life) showStable() {
-	l.held.update((*failureSeries).noteRecovery)
+// showHealthy tells the series for how long the child has been healthy, which may end the series.
+func (l *life) showHealthy() {
+	if l.child.givenUp {
+		return
+	}
+	l.held.update(func(s *failureSeries) { s.noteHealthy(l.child.healthyAt(time.Now())) })
 	l.held.setCondition("")
 }
 
@@ -221,9 +222,7 @@ func (l *life) stopChecks() {
 func (l *life) handlePassedCheck() {
 	l.child.passedAfter = time.Since(l.child.healthySince)
 	l.child.checkFailing = false
-	if l.child.passedAfter >= monitoring.StableAfter {
-		l.showStable()
-	}
+	l.showHealthy()
 }
 
 // handleFailedCheck reports a failed check, and marks the child as unhealthy if it was the
@@ -239,11 +238,11 @@ func (l *life) handleFailedCheck(failed checkResult) {
 	}
 }
 
-// handleTreeReport shows what has happened to a supervised child. It reports whether the time for
-// which the tree has been healthy begins anew.
-func (l *life) handleTreeReport(r treeReport) (failed bool) {
+// handleTreeReport shows what has happened to a supervised child.
+func (l *life) handleTreeReport(r treeReport) {
 	switch r.kind {
 	case childIsStuck:
+		l.showHealthy()
 		l.child.unhealthy = r.err
 		l.emit(EventUnhealthy, r.err)
 	case childRestarts, escalationEnds:
@@ -253,24 +252,27 @@ func (l *life) handleTreeReport(r treeReport) (failed bool) {
 		}
 		l.emit(EventRestarted, r.err)
 		if r.inRow == 0 {
-			return false
+			l.held.update(func(s *failureSeries) { s.noteCleanExitBelow(r.path) })
+			l.held.setCondition("")
+			return
 		}
-		l.reportFailure(r.err, func(s *failureSeries, i incident) { s.noteFailureBelow(i, r.path, r.inRow) })
+		l.showHealthy()
+		l.reportFailure(r.err, func(s *failureSeries, i incident) { s.noteFailureBelow(i, r.path, r.lasted) })
 		l.held.setCondition("")
 	case childEscalates:
 		l.add(&l.failures.Exits)
-		l.tree.escalated = r.path
+		l.showHealthy()
+		l.tree.escalated, l.tree.escalatedInRow = r.path, r.inRow
 	case childFails:
 		l.add(&l.failures.Exits)
 		l.reportFailure(r.err, (*failureSeries).noteUncounted)
-		return false
+		return
 	case childRetires:
 		l.forgetSubtree(r.path)
-		return false
+		return
 	}
 
 	l.child.noteTreeFailure(time.Now(), r.pause, r.kind == childEscalates || r.kind == childIsStuck)
-	return true
 }
 
 // forgetSubtree stops showing the failures of children that never run again: they are no crash loop.
@@ -300,8 +302,10 @@ func (l *life) forgetChild() *childRun {
 func (l *life) noteRun(run *childRun) {
 	healthyFor := l.policy.noteRun(run.healthyFor(), run.endedCleanly())
 	failedBelow := !run.healthySince.Equal(run.startedAt) // a supervised child has failed during the run
-	if healthyFor >= monitoring.StableAfter && !failedBelow {
-		l.held.update((*failureSeries).noteRecovery)
+
+	// Otherwise the series has a failure already that came after the healthy time.
+	if !failedBelow && run.unhealthy == nil {
+		l.held.update(func(s *failureSeries) { s.noteHealthy(healthyFor) })
 	}
 	l.demotion.NoteRun(healthyFor)
 }

@@ -7,12 +7,16 @@ import (
 	"time"
 
 	"highlander/internal/child"
-	"highlander/internal/monitoring"
 	"highlander/internal/retry"
 )
 
-// firstBackoff is the first pause of a back-off, before the jitter.
-const firstBackoff = time.Second
+const (
+	// firstBackoff is the first pause of a back-off, before the jitter.
+	firstBackoff = time.Second
+
+	// stableAfter is how long a child has to be healthy for a restartPolicy to forget its failures.
+	stableAfter = time.Minute
+)
 
 // Restart says when a child that ended by itself is run again, as in OTP's
 // child specifications.
@@ -67,10 +71,10 @@ func (k childKind) isFinal(err error) bool {
 // Invariants:
 //
 //   - inRow grows only with a failure. A clean exit is a failure only if it comes too fast.
-//   - inRow returns to zero after any other clean exit, after [monitoring.StableAfter] of healthy time,
+//   - inRow returns to zero after any other clean exit, after [stableAfter] of healthy time,
 //     and when the child is done.
 //   - cleanFor is zero after a failure.
-//   - The pauses grow until the child has had [monitoring.StableAfter] of healthy time, or is done.
+//   - The pauses grow until the child has had [stableAfter] of healthy time, or is done.
 type restartPolicy struct {
 	limit    *restartLimit // shared with the siblings, unless the child backs off
 	inRow    int           // consecutive failures
@@ -131,7 +135,7 @@ func (p *restartPolicy) noteRun(healthyFor time.Duration, clean bool) (total tim
 		p.cleanFor = total
 	}
 
-	if total >= monitoring.StableAfter {
+	if total >= stableAfter {
 		p.inRow = 0
 		p.pauses.Reset()
 	}
@@ -168,9 +172,10 @@ func (p *restartPolicy) noteFailure() verdict {
 	return withinLimit
 }
 
-// noteEscalation takes over the count of a supervisor within the child, whose restarts this policy
-// has not seen. inRow is the number of consecutive failures, including the one that has escalated.
-func (p *restartPolicy) noteEscalation(inRow int) { p.inRow = max(p.inRow, inRow) }
+// noteEscalation adds the count of a supervisor within the child, whose restarts this policy
+// has not seen. inRow is the number of consecutive failures, including the one that has escalated,
+// which noteExit has counted already.
+func (p *restartPolicy) noteEscalation(inRow int) { p.inRow += max(0, inRow-1) }
 
 // noteDone forgets the failures of a child that is done. A strategy may start it again.
 func (p *restartPolicy) noteDone() {

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"highlander/internal/monitoring"
 )
 
 var errPaper = errors.New("no paper")
@@ -67,8 +65,8 @@ func TestUnhealthyChildIsNeverTooFast(t *testing.T) {
 
 func TestCleanRunsAddUpUntilAFailure(t *testing.T) {
 	p := twoRestartsIn5s()
-	p.noteRun(monitoring.StableAfter/2, true)
-	if got := p.noteRun(monitoring.StableAfter/2, true); got != monitoring.StableAfter {
+	p.noteRun(stableAfter/2, true)
+	if got := p.noteRun(stableAfter/2, true); got != stableAfter {
 		t.Errorf("two clean runs were healthy for %v", got)
 	}
 	p.noteFailure()
@@ -79,8 +77,9 @@ func TestCleanRunsAddUpUntilAFailure(t *testing.T) {
 
 func TestEscalationNeverLowersTheFailuresInARow(t *testing.T) {
 	p := twoRestartsIn5s()
+	p.noteFailure()
 	p.noteEscalation(2)
-	p.noteEscalation(1)
+	p.noteEscalation(0)
 	if got := p.noteFailure(); got != tooOften {
 		t.Errorf("the verdict is %d", got)
 	}

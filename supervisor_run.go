@@ -32,6 +32,8 @@ type slot struct {
 	failure  error     // with which it retired
 	resumeAt time.Time // the end of its pause; zero unless it pauses
 
+	lasted time.Duration // for how long its last run was healthy
+
 	// These belong to the current run.
 	run      *childRun // nil unless it runs
 	draining context.Context
@@ -195,7 +197,7 @@ func (s *supervision) restart(i int, pause time.Duration) {
 func (s *supervision) countFailure(c *slot, err error) (pause time.Duration, _ error) {
 	v := c.policy.noteExit(time.Now(), err)
 	err = failure(cmp.Or(err, errReturned))
-	report := treeReport{kind: childRestarts, path: c.path, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.policy.inRow}
+	report := treeReport{kind: childRestarts, path: c.path, err: fmt.Errorf("%s: %w", c.path, err), inRow: c.policy.inRow, lasted: c.lasted}
 	if v.allowsRestart() {
 		s.logFailure(slog.LevelWarn, "supervised child failed, restarting it", c, err)
 		s.scope.report(report)
@@ -367,7 +369,7 @@ func (s *supervision) forget(c *slot) error {
 	stopped := run.told || c.singleton != nil && errors.Is(err, ErrShutdown)
 	c.run = nil
 	c.drain(nil)
-	c.policy.noteRun(run.healthyFor(), run.endedCleanly())
+	c.lasted = c.policy.noteRun(run.healthyFor(), run.endedCleanly())
 	c.retired = c.Restart == Temporary || (c.singleton == nil && c.kind.isFinal(err))
 
 	switch {

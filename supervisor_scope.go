@@ -59,6 +59,8 @@ type treeReport struct {
 	err   error         // names the child
 	inRow int           // failures of that child; zero after a clean exit
 	pause time.Duration // before its restart
+
+	lasted time.Duration // for how long that child was healthy; zero for a supervisor
 }
 
 type treeReportKind int

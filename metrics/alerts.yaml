@@ -37,9 +37,12 @@ groups:
         annotations:
           summary: "{{ $labels.id }} has moved {{ $value }} times in 15 minutes"
 
-      # The sum, because a child that fails everywhere moves from node to node.
+      # The counters are for programs without highlander_problem, and miss slow failures. They are
+      # summed because a child that fails everywhere moves from node to node.
       - alert: HighlanderCrashLoop
-        expr: sum by (id) (increase(highlander_failures_total[10m])) >= 5 and sum by (id) (increase(highlander_failures_total[3m])) > 0
+        expr: >
+          max by (id) (highlander_problem{kind="crash loop"}) == 1
+          or (sum by (id) (increase(highlander_failures_total[10m])) >= 5 and sum by (id) (increase(highlander_failures_total[3m])) > 0)
         for: 4m # longer than the short range, so that one burst of failures does not fire
         annotations:
           summary: "{{ $labels.id }} keeps failing"

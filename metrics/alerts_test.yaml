@@ -107,6 +107,21 @@ tests:
               description: "Look for `child failed` in the logs of its replicas."
       - {eval_time: 18m, alertname: HighlanderCrashLoop}
 
+  - name: it fails every four minutes
+    interval: 1m
+    input_series:
+      - {series: 'highlander_failures_total{id="a", instance="x"}', values: "0x3 1x3 2x3 3x3 4x3"}
+      - {series: 'highlander_problem{id="a", kind="crash loop", severity="error"}', values: "_x12 1x7"}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: HighlanderCrashLoop}
+      - eval_time: 17m
+        alertname: HighlanderCrashLoop
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations:
+              summary: "a keeps failing"
+              description: "Look for `child failed` in the logs of its replicas."
+
   - name: one burst of failures is no crash loop
     interval: 15s
     input_series:

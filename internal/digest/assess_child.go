@@ -11,14 +11,8 @@ import (
 )
 
 const (
-	// unreportedAfter is how long a holder may take to report that. One of release 0.2 never does.
-	unreportedAfter = 10 * time.Minute
-
 	// overlapShownFor is how long it is a warning that two nodes ran an id. The news keep it.
 	overlapShownFor = 10 * time.Minute
-
-	// minProof is how long a child has to run on another node at least to show that it does better there.
-	minProof = 10 * time.Second
 
 	// maxRestartPause is longer than the kubelet waits before it restarts a container.
 	maxRestartPause = 6 * time.Minute
@@ -44,9 +38,9 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	switch deaths, f := DeathsInRow(id), ownFailure(id); {
 	case job.Kind != "":
 		return job
-	case !isJob && deaths >= monitoring.CrashLoopFailures && now.Sub(id.Holder.Since) < monitoring.StableAfter: // a job records what deaths interrupt
+	case !isJob && deaths >= monitoring.CrashLoopFailures && !hasOutlastedDeaths(id.Holder, id.History[:deaths], now): // a job records what deaths interrupt
 		return deathLoop(id.History[:deaths])
-	case f != nil && now.Sub(f.Time) < unreportedAfter:
+	case f != nil && !isStale(f, id.Holder, now):
 		return withError(Problem{Kind: Unsteady, Since: f.Time, isEvent: true, Detail: "on " + Host(f.Node)}, f)
 	case overlap.Kind != "":
 		return overlap
@@ -123,7 +117,7 @@ func vacancy(id highlander.IDStatus) Problem {
 func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 	if id.Failure != nil {
 		f := ownFailure(id)
-		return f != nil && f.InRow >= monitoring.CrashLoopFailures && !hasOutlived(id.Holder, f, now)
+		return f != nil && f.InRow >= monitoring.CrashLoopFailures && !isStale(f, id.Holder, now)
 	}
 
 	// The nodes are of release 0.2, and count only their own failures.
@@ -133,11 +127,10 @@ func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 	return id.Failures > 0 && len(id.History) >= 2 && isFailure(id.History[0]) && isFailure(id.History[1])
 }
 
-// hasOutlived reports whether a new holder has run the child for much longer than it has lasted on
-// average during a crash loop, as when it has left a bad host.
-func hasOutlived(holder highlander.Holder, loop *highlander.Failure, now time.Time) bool {
-	interval := loop.Time.Sub(loop.Since) / time.Duration(loop.InRow-1)
-	return holder.Node != "" && holder.Node != loop.Node && now.Sub(holder.Since) > min(minProof+2*interval, unreportedAfter)
+// isStale reports whether a later holder should long have ended a series of failures. A holder of
+// release 0.2 never does.
+func isStale(f *highlander.Failure, holder highlander.Holder, now time.Time) bool {
+	return holder.Node != "" && holder.Node != f.Node && now.Sub(holder.Since) > monitoring.MaxRecoveryTime
 }
 
 func crashLoop(id highlander.IDStatus) Problem {
@@ -171,6 +164,17 @@ func DeathsInRow(id highlander.IDStatus) int {
 		}
 	}
 	return len(id.History)
+}
+
+// hasOutlastedDeaths reports whether a holder has lived for long enough for the deaths before it to
+// be over. The history does not say when a lease began. The time between two deaths includes the wait
+// for a restart, so the shortest one is the best estimate of a run.
+func hasOutlastedDeaths(holder highlander.Holder, deaths []highlander.LeaseEnd, now time.Time) bool {
+	run := maxRestartPause
+	for i, earlier := range deaths[1:] {
+		run = min(run, deaths[i].Time.Sub(earlier.Time))
+	}
+	return now.Sub(holder.Since) >= monitoring.RecoveryTime(run)
 }
 
 func deathLoop(deaths []highlander.LeaseEnd) Problem {

@@ -41,6 +41,11 @@ func TestProblemOfAnID(t *testing.T) {
 	deaths := []highlander.LeaseEnd{ended(0, "a#3", "died"), ended(-5, "a#2", "died"), ended(-8, "a#1", "died"), ended(-20, "a#0", "died")}
 	survivor := running("x", "a#4", "b#1", deaths...)
 	survivor.Holder.Since = minute(-1)
+	heldAfter := func(held time.Duration, deaths ...highlander.LeaseEnd) highlander.IDStatus {
+		id := running("x", "a#4", "b#1", deaths...)
+		id.Holder.Since = night.Add(-held)
+		return id
+	}
 	idleJob := job(`"next":"@0"`)
 	idleJob.History = deaths
 	afterOutage := func(results string) highlander.IDStatus {
@@ -71,9 +76,13 @@ func TestProblemOfAnID(t *testing.T) {
 			with(loop, vacant("x", ended(0, "b#1", "stopped"))),
 			"no holder since 2027-03-01 03:12:00, last on b, which was stopped",
 		},
-		"a child that has left a bad host": {
-			with(highlander.Failure{Time: minute(-1), Node: "b#1", Error: "no disk", InRow: 4, Since: minute(-1).Add(-9 * time.Second)}, survivor),
+		"a failure that the holder has yet to outlast": {
+			with(highlander.Failure{Time: minute(-1), Node: "b#1", Error: "no disk", InRow: 1, Since: minute(-1)}, heldAfter(time.Minute)),
 			"failed recently at 2027-03-01 03:11:00, on b: no disk",
+		},
+		"a child that kills its process after minutes": {
+			survivor,
+			"crash loop since 2027-03-01 03:04:00, its last 3 holders have died or frozen, the last on a",
 		},
 		"a run that waits for a retry": {
 			job(`"run":{"t":@-1,"o":"failed","n":"a#1","a":1,"e":"no disk"}`),
@@ -86,19 +95,20 @@ func TestProblemOfAnID(t *testing.T) {
 			running("x", "a#4", "b#1", deaths...),
 			"crash loop since 2027-03-01 03:04:00, its last 3 holders have died or frozen, the last on a",
 		},
-		"a holder that survives":    {survivor, ""},
-		"two deaths":                {running("x", "a#4", "b#1", deaths[1:]...), ""},
-		"an outage":                 {vacant("x", ended(0, "a#1", "disconnected")), "no holder since 2027-03-01 03:12:00, last on a, which could not reach the server"},
-		"no node is eligible":       {vacant("x", ended(0, "a#1", "ineligible")), "no holder since 2027-03-01 03:12:00, last on a, which failed its eligibility check"},
-		"a child that is stuck":     {with(highlander.Failure{Time: night, Node: "a#1", Error: "why", Stuck: true}, running("x", "a#1", "")), "stuck since 2027-03-01 03:12:00, on a: why"},
-		"it was stuck elsewhere":    {with(highlander.Failure{Time: night, Node: "c#1", Stuck: true}, running("x", "a#1", "b#1")), ""},
-		"a job that is on time":     {job(`"next":"@0"`), ""},
-		"a job that is overdue":     {job(`"next":"@-2"`), "overdue since 2027-03-01 03:10:00, a holds it, and has not started that tick"},
-		"a job that is paused":      {job(`"paused":true`), "paused, no tick runs until highlander cron resume"},
-		"a job from the future":     {job(`"last":"@9"`), "clock ahead, its last tick is in the future; correct the clocks, then use highlander cron reset"},
-		"a damaged job":             {job(`"last":null`), "stuck, the job's state is damaged: it has no last tick"},
-		"a missed tick":             {job(`"results":[{"t":@-1,"c":1,"o":"missed"}]`), "last tick missed at 2027-03-01 03:11:00, no node could start it in time"},
-		"a run that takes its time": {job(`"run":{"t":@-3,"n":"a#1","a":1},"results":[{"t":@-2,"c":2,"o":"skipped"}]`), ""},
+		"a holder that survives":      {heldAfter(6*time.Minute, deaths...), ""},
+		"one after a burst of deaths": {heldAfter(10*time.Second, deaths[0], deaths[0], deaths[0]), ""},
+		"two deaths":                  {running("x", "a#4", "b#1", deaths[1:]...), ""},
+		"an outage":                   {vacant("x", ended(0, "a#1", "disconnected")), "no holder since 2027-03-01 03:12:00, last on a, which could not reach the server"},
+		"no node is eligible":         {vacant("x", ended(0, "a#1", "ineligible")), "no holder since 2027-03-01 03:12:00, last on a, which failed its eligibility check"},
+		"a child that is stuck":       {with(highlander.Failure{Time: night, Node: "a#1", Error: "why", Stuck: true}, running("x", "a#1", "")), "stuck since 2027-03-01 03:12:00, on a: why"},
+		"it was stuck elsewhere":      {with(highlander.Failure{Time: night, Node: "c#1", Stuck: true}, running("x", "a#1", "b#1")), ""},
+		"a job that is on time":       {job(`"next":"@0"`), ""},
+		"a job that is overdue":       {job(`"next":"@-2"`), "overdue since 2027-03-01 03:10:00, a holds it, and has not started that tick"},
+		"a job that is paused":        {job(`"paused":true`), "paused, no tick runs until highlander cron resume"},
+		"a job from the future":       {job(`"last":"@9"`), "clock ahead, its last tick is in the future; correct the clocks, then use highlander cron reset"},
+		"a damaged job":               {job(`"last":null`), "stuck, the job's state is damaged: it has no last tick"},
+		"a missed tick":               {job(`"results":[{"t":@-1,"c":1,"o":"missed"}]`), "last tick missed at 2027-03-01 03:11:00, no node could start it in time"},
+		"a run that takes its time":   {job(`"run":{"t":@-3,"n":"a#1","a":1},"results":[{"t":@-2,"c":2,"o":"skipped"}]`), ""},
 		"a run that hangs": {
 			job(`"run":{"t":@-4,"n":"a#1","a":1},"results":[{"t":@-3,"c":3,"o":"skipped"}]`),
 			"run hangs since 2027-03-01 03:08:00, on a; ticks skipped for it: 3",

@@ -2,19 +2,10 @@
 // metrics, beyond the public API.
 package monitoring
 
-import (
-	"context"
-	"time"
-)
+import "context"
 
-// A singleton and package digest have to agree on when a crash loop begins and ends.
-const (
-	// CrashLoopFailures is how many consecutive failures of a child are a crash loop.
-	CrashLoopFailures = 3
-
-	// StableAfter is how long a child has to be healthy for its earlier failures to be forgotten.
-	StableAfter = time.Minute
-)
+// CrashLoopFailures is how many consecutive failures of a child are a crash loop.
+const CrashLoopFailures = 3
 
 type alarmKey struct{}
 
