@@ -33,6 +33,10 @@ type Member struct {
 	// RidesOutUntil is set for a silent node that rides out outages of its server. If the node is
 	// alive, its children go on until then, even where other nodes have taken their ids.
 	RidesOutUntil time.Time `json:"rides_out_until,omitzero"`
+
+	// Hint is what the node tells "highlander status" about itself, such as which copy of a crontab it
+	// has. Its format is internal. Only a [Report] has it, and not for nodes of releases up to 0.3.
+	Hint string `json:"-"`
 }
 
 // Mover is an optional interface of a [Cluster] by which any node can have an id move to another

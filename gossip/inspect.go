@@ -11,11 +11,13 @@ import (
 	"slices"
 
 	"highlander"
+	"highlander/internal/lease"
 )
 
 var (
 	_ highlander.Inspector     = (*Cluster)(nil)
 	_ highlander.MessageSender = (*Cluster)(nil)
+	_ lease.Hinter             = (*Cluster)(nil)
 )
 
 // asker sends a question to the coordinator.
@@ -25,6 +27,11 @@ type asker func(question) (answer, error)
 // that keeps no history reports only the ids that have a holder.
 func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	return inspect(c.asker(ctx))
+}
+
+// SetHint replaces the highlander.Member.Hint of this node. It is for the command highlander.
+func (c *Cluster) SetHint(hint lease.Hint) {
+	c.agent.post(func() { c.agent.node.SetHint(hint.Text()) })
 }
 
 // Forget implements highlander.Inspector. The error matches errors.ErrUnsupported if the
@@ -60,6 +67,9 @@ func inspect(ask asker) (highlander.Report, error) {
 
 	report := highlander.Report{IDs: a.IDs, Pause: a.Pause}
 	report.Members, report.Missing = markSilent(a.Members, a.Silent)
+	for i, m := range report.Members {
+		report.Members[i].Hint = a.Hints[m.Node]
+	}
 	for i := range report.IDs { // the agent of this process may still use them
 		report.IDs[i].Checkpoint = bytes.Clone(report.IDs[i].Checkpoint)
 	}

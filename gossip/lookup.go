@@ -58,6 +58,7 @@ type answer struct {
 	// With Inspect. A node of release 0.3 or earlier neither sends these nor passes them on.
 	Silent []coordinator.SilentPeer
 	Pause  highlander.Pause
+	Hints  map[string]string // by the name of the node
 
 	from string // the address of the node that was asked
 }
@@ -234,7 +235,7 @@ func (a *agent) answer(q question) (found answer) {
 		found.IDs, found.Next, found.Known = a.node.Inspect(q.After)
 		found.Pager = a.c.name
 		if found.Known && found.Next == 0 {
-			found.Silent, found.Pause = a.node.SilentPeers(), a.pause()
+			found.Silent, found.Pause, found.Hints = a.node.SilentPeers(), a.pause(), a.node.Hints()
 		}
 	} else {
 		found.Holders, found.Known = a.node.Holders(q.ID)

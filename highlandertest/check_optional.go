@@ -17,6 +17,7 @@ var optionalChecks = []check{
 	{"a report tells how leases ended", inspect},
 	{"the last failure stays with the id", keepFailure},
 	{"the members are the running nodes", listMembers},
+	{"a report has the hint of each node", showHints},
 	{"placement chooses who is next", place},
 	{"only the next node preempts", preemptOnlyAsNext},
 	{"a pinned lease moves only for an operator", pinLease},

@@ -24,6 +24,7 @@ type node struct {
 
 	since        time.Time
 	processStart time.Time
+	hint         string
 
 	frozen  bool
 	crashed bool
@@ -40,6 +41,7 @@ var (
 	_ highlander.Placer        = (*node)(nil)
 	_ highlander.Mover         = (*node)(nil)
 	_ highlander.MemberLister  = (*node)(nil)
+	_ lease.Hinter             = (*node)(nil)
 )
 
 // runs says whether the node was neither crashed nor closed.
@@ -152,14 +154,25 @@ func (n *node) Members(ctx context.Context) ([]highlander.Member, error) {
 	if err := n.usable(ctx); err != nil {
 		return nil, err
 	}
-	return n.members(), nil
+	members := n.members()
+	for i := range members {
+		members[i].Hint = "" // only a report has it
+	}
+	return members, nil
+}
+
+// SetHint implements [lease.Hinter].
+func (n *node) SetHint(hint lease.Hint) {
+	n.cluster.mu.Lock()
+	defer n.cluster.mu.Unlock()
+	n.hint = hint.Text()
 }
 
 // members returns this node and those that it reaches, sorted by name.
 func (n *node) members() (members []highlander.Member) {
 	for _, other := range n.cluster.nodes {
 		if other == n || n.side() != alone && other.side() == n.side() {
-			members = append(members, highlander.Member{Node: other.name, Since: other.since})
+			members = append(members, highlander.Member{Node: other.name, Since: other.since, Hint: other.hint})
 		}
 	}
 	slices.SortFunc(members, func(a, b highlander.Member) int { return cmp.Compare(a.Node, b.Node) })

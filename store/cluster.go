@@ -14,6 +14,7 @@ import (
 	"highlander"
 	"highlander/internal/async"
 	"highlander/internal/boottime"
+	"highlander/internal/lease"
 	"highlander/internal/nodename"
 	"highlander/internal/placement"
 	"highlander/store/internal/leasing"
@@ -76,6 +77,7 @@ var (
 	_ highlander.Mover         = (*Cluster)(nil)
 	_ highlander.MemberLister  = (*Cluster)(nil)
 	_ highlander.MessageSender = (*Cluster)(nil)
+	_ lease.Hinter             = (*Cluster)(nil)
 )
 
 // New returns a node that keeps its leases in a store, which Close closes. An error

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/lease"
 	"highlander/internal/retry"
 	"highlander/internal/safeerr"
 	"highlander/store/internal/leasing"
@@ -40,6 +41,11 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 		return highlander.Report{}, err
 	}
 	return inspection.Report(), nil
+}
+
+// SetHint replaces the highlander.Member.Hint of this node. It is for the command highlander.
+func (c *Cluster) SetHint(hint lease.Hint) {
+	c.post(c.ctx, func() { c.node.SetHint(hint.Text()) })
 }
 
 // probeSessions waits until the node can tell which sessions are being renewed.

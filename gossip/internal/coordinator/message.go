@@ -85,6 +85,7 @@ type Message struct {
 	Awaited       []FolderRef // with Uploaded: the folders that the sender waits for
 	StoppedLastAt int64       // with Uploaded: peer.stoppedLastAt of the sender
 	Resumed       bool        // the cluster uses its checkpoints, so no folder is waited for
+	Hint          *Hint       // to the coordinator: with a Hello, then each change
 }
 
 // Hello introduces a node to its coordinator.

@@ -248,6 +248,7 @@ func (n *Node) Receive(s Stream, m Message) {
 	case p != nil:
 		n.receiveFromFollower(p, m)
 	}
+	n.receiveHint(s, m)
 }
 
 // receiveFromFollower handles a message, other than a Hello, on the stream of p.
@@ -422,7 +423,7 @@ func (n *Node) stopCoordinating() {
 }
 
 func (n *Node) sayHello() {
-	n.send(n.upstream, Message{Hello: &Hello{n.self.Peer, n.self.group}, Claims: n.allClaims(), Peers: n.possibleHolders()})
+	n.send(n.upstream, Message{Hello: &Hello{n.self.Peer, n.self.group}, Claims: n.allClaims(), Peers: n.possibleHolders(), Hint: &Hint{n.self.hint}})
 }
 
 // allClaims returns the claims of this node that the coordinator has to know.

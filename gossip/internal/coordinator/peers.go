@@ -42,6 +42,7 @@ type peer struct {
 	// For the coordinator.
 	stream      Stream
 	claimsKnown bool          // the peer has sent its claims
+	hint        string        // highlander.Member.Hint; valid while claimsKnown
 	requests    int           // to send its claims again, which the peer has not answered yet
 	dueSince    time.Duration // since when the coordinator has waited for the claims
 	group       string        // the coordinator whose list it was on last

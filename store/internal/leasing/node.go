@@ -49,6 +49,8 @@ type Node struct {
 	latency        latency            // of the last renewals
 	leasesEnd      Instant            // the last Ready.LeasesEnd
 	ride           ride
+	hint           string // highlander.Member.Hint
+	sentHint       string // in the last renewal sent
 
 	// The watch.
 	synced         bool // it has reported all records

@@ -55,6 +55,10 @@ func (n *Node) statedInterval() time.Duration {
 
 // renewalDueAt returns when to send the next renewal.
 func (n *Node) renewalDueAt() Instant {
+	if n.hint != n.sentHint { // with a long TTL, status would be out of date for minutes
+		return n.now
+	}
+
 	interval := n.renewInterval()
 	if n.self.holdsAny() && n.self.Interval > 0 { // status relies on what the last renewal has stated
 		interval = min(interval, n.config.RenewInterval)

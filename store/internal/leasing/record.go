@@ -55,6 +55,7 @@ type sessionValue struct {
 	RideOut  int64         `json:"ride_out_ms,omitempty"` // Config.RideOut; in an ended session, only if its children may go on
 	RollCall rollCallValue `json:"roll_call,omitzero"`
 	Answer   uint64        `json:"answer,omitempty"` // to a roll call: see Node.answer
+	Hint     string        `json:"hint,omitempty"`   // highlander.Member.Hint
 
 	unknown unknownFields
 }

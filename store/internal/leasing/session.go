@@ -167,7 +167,7 @@ func (n *Node) renew() Instant {
 	if len(n.sentAt) == 0 {
 		n.awaitingSince = n.now
 	}
-	n.beat = value.Beat
+	n.beat, n.sentHint = value.Beat, value.Hint
 	n.sentAt[n.beat] = n.now
 	next, _ := n.write(&n.self.stored, n.now, Record{session: value})
 	return next
@@ -197,8 +197,12 @@ func (n *Node) nextRenewal() sessionValue {
 		Delay:    n.watchDelay.Milliseconds(),
 		Interval: n.statedInterval().Milliseconds(),
 		RideOut:  n.config.RideOut.Milliseconds(),
+		Hint:     n.hint,
 	}
 }
+
+// SetHint replaces the hint that the renewals carry.
+func (n *Node) SetHint(hint string) { n.hint = hint }
 
 // confirmRenewal extends all leases, as the watch has reported a renewal.
 func (n *Node) confirmRenewal(beat uint64) {

@@ -115,6 +115,7 @@ func (n *Node) reportedMembers() (members, missing []highlander.Member) {
 			continue
 		}
 		member := s.member()
+		member.Hint = s.Hint
 		if !n.isRenewing(s) {
 			member.SilentSince = s.lastRenewal()
 		}
