@@ -29,8 +29,9 @@ type Assessment struct {
 	// Problems has the most urgent and the latest first. It is not nil.
 	Problems []Problem
 
-	byID  map[string]Problem
-	pause highlander.Pause
+	byID   map[string]Problem
+	pause  highlander.Pause
+	copies crontabCopies
 }
 
 // Assess decides what the problems are, for "highlander status", "highlander cron list", the page
@@ -45,7 +46,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 
 	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause}
 	cluster := clusterStateOf(report)
-	all := cluster.problems()
+	a.copies = copiesIn(report)
+	all := append(cluster.problems(), a.copies.problemsOfUnnamed()...)
 	for i := range a.IDs {
 		id := &a.IDs[i]
 		if len(crontabs) > 0 {
@@ -58,7 +60,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			}
 		}
 
-		if p := cluster.explain(*id, problemOf(*id, now)); p.Kind != "" {
+		if p := cluster.explain(*id, moreUrgent(problemOf(*id, now), a.copies.problemOf(*id))); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
 			a.byID[id.ID] = p
 			all = append(all, p)

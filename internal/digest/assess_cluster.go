@@ -91,23 +91,33 @@ func describePause(pause highlander.Pause) string {
 
 // problemOfNodes returns one problem for silent nodes. It has a time only if they went silent together.
 func problemOfNodes(kind Kind, nodes []highlander.Member, detail string) Problem {
-	const maxHosts, together = 10, 10 * time.Second
-	var hosts []string
+	const together = 10 * time.Second
+	var names []string
 	for _, m := range nodes {
-		hosts = append(hosts, Host(m.Node))
-	}
-	slices.Sort(hosts)
-	hosts = slices.Compact(hosts) // a host may have several nodes
-	subject := strings.Join(hosts[:min(len(hosts), maxHosts)], ", ")
-	if len(hosts) > maxHosts {
-		subject += fmt.Sprintf(" and %d more hosts", len(hosts)-maxHosts)
+		names = append(names, m.Node)
 	}
 
-	p := Problem{Kind: kind, Subject: subject, Detail: detail}
+	p := Problem{Kind: kind, Subject: listHosts(names), Detail: detail}
 	bySilence := func(a, b highlander.Member) int { return a.SilentSince.Compare(b.SilentSince) }
 	first, last := slices.MinFunc(nodes, bySilence), slices.MaxFunc(nodes, bySilence)
 	if last.SilentSince.Sub(first.SilentSince) < together {
 		p.Since = last.SilentSince
 	}
 	return p
+}
+
+// listHosts returns the hosts of some nodes, such as "m1, m2".
+func listHosts(nodes []string) string {
+	const maxHosts = 10
+	var hosts []string
+	for _, node := range nodes {
+		hosts = append(hosts, Host(node))
+	}
+	slices.Sort(hosts)
+	hosts = slices.Compact(hosts) // a host may have several nodes
+	list := strings.Join(hosts[:min(len(hosts), maxHosts)], ", ")
+	if len(hosts) > maxHosts {
+		list += fmt.Sprintf(" and %d more hosts", len(hosts)-maxHosts)
+	}
+	return list
 }

@@ -28,6 +28,11 @@ const (
 	Paused     Kind = "paused"
 	HeldTwice  Kind = "held twice"
 
+	// Of a crontab.
+	BadCrontab   Kind = "bad crontab"
+	EmptyCrontab Kind = "empty crontab"
+	CopiesDiffer Kind = "copies differ"
+
 	// Of the cluster.
 	WorkPaused  Kind = "new work paused"
 	RidingOut   Kind = "riding out"
@@ -37,7 +42,7 @@ const (
 // The kinds by severity, the most urgent first.
 var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
-	warningKinds = []Kind{WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, Unsteady, Paused, NoStandby}
+	warningKinds = []Kind{WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby}
 	byUrgency    = slices.Concat(errorKinds, warningKinds)
 )
 

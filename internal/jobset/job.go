@@ -23,6 +23,9 @@ type Job struct {
 	// Source is stored in the job's state, for people.
 	Source cronline.Source
 
+	// Definition is all that the file says about the job. Only [Copy.Digest] is published.
+	Definition string
+
 	// Set by inSet.
 	origin   cronline.Origin
 	schedule schedule

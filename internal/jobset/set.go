@@ -90,6 +90,7 @@ func (s *Set) Update(jobs []Job) {
 
 	s.mu.Lock()
 	s.jobs = jobs
+	s.publishCopy()
 	s.mu.Unlock()
 
 	if s.Name != "" {
@@ -98,8 +99,8 @@ func (s *Set) Update(jobs []Job) {
 	notify(s.updated)
 }
 
-// SetReloadError says why the jobs of this node are out of date, or with nil that they are not. While
-// this node holds the name of the set, that is a problem in the status of the name.
+// SetReloadError says why the jobs of this node are out of date, or with nil that they are not. Status
+// shows the error while this node holds the name of the set, and otherwise a warning.
 func (s *Set) SetReloadError(err error) {
 	if err != nil {
 		err = fmt.Errorf("the crontab was not reloaded, and the old one is still running: %w", err)
@@ -108,6 +109,7 @@ func (s *Set) SetReloadError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reloadErr = err
+	s.publishCopy()
 	notify(s.reloaded)
 }
 

@@ -171,6 +171,7 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 		job.Source.Command = safeerr.HideSecrets(entry.Command)
 	}
 	job.Text = strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
+	job.Definition = definitionOf(entry)
 	if !job.ZoneGiven && entry.Getenv("CRON_TZ") == "" && dependsOnZone(job) {
 		b.usesDefaultZone = true
 	}

@@ -28,9 +28,19 @@ type Job struct {
 	PrivateOutput bool
 
 	// These are set for a line of a crontab.
-	Source  cronline.Source
-	Text    string // what follows the schedule
-	NamedID bool   // its id comes from an id comment
+	Source     cronline.Source
+	Text       string // what follows the schedule
+	Definition string // see definitionOf
+	NamedID    bool   // its id comes from an id comment
+}
+
+// definitionOf returns all that a file says about a job, apart from its id. It lacks the line number, and
+// whatever comes from the host or the command line, so it is the same for all copies of the file.
+// Changing it would make the copies of different releases differ.
+func definitionOf(entry cron.Entry) string {
+	command := strings.TrimSpace(entry.User + " " + entry.Command)
+	env := slices.Sorted(slices.Values(entry.Env))
+	return strings.Join(slices.Concat([]string{entry.Schedule, command, entry.Input, strings.Join(entry.Flags, " ")}, env), "\x00")
 }
 
 // setCommand has the job run the command of an entry in its shell.

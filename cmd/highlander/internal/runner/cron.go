@@ -169,7 +169,7 @@ func (n *cronNode) update(jobs []crontab.Job) {
 	lines := make([]jobset.Job, len(jobs))
 	for i, job := range jobs {
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
-		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env, Source: job.Source}
+		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env, Source: job.Source, Definition: job.Definition}
 		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.Command.Shutdown)))
 	}
 	n.jobCount.Store(int64(len(jobs)))

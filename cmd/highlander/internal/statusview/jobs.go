@@ -19,6 +19,9 @@ import (
 type JobList struct {
 	Jobs []Job `json:"jobs"`
 
+	// CrontabProblems are those of the files that the jobs come from.
+	CrontabProblems []digest.Problem `json:"crontab_problems,omitempty"`
+
 	now time.Time
 }
 
@@ -40,6 +43,7 @@ type Job struct {
 func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 	list := JobList{Jobs: []Job{}, now: now}
 	assessment := digest.Assess(report, now)
+	list.CrontabProblems = assessment.CrontabProblems(ids)
 	for _, id := range report.IDs {
 		status, err := cron.DecodeStatus(id.Checkpoint)
 		isWanted := len(ids) == 0 || slices.Contains(ids, id.ID) || slices.Contains(ids, status.Crontab)
@@ -64,7 +68,11 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 func IsJobOrCrontab(report highlander.Report, id string) bool {
 	checkpoint := checkpointOf(report, id)
 	_, err := cron.DecodeStatus(checkpoint)
-	return !errors.Is(err, cron.ErrNotJob) || jobset.IsCrontab(checkpoint)
+	hasCopy := func(m highlander.Member) bool { // a crontab that has always been empty has no checkpoint
+		c, _ := jobset.CopyOn(m)
+		return id != "" && c.Name == id
+	}
+	return !errors.Is(err, cron.ErrNotJob) || jobset.IsCrontab(checkpoint) || slices.ContainsFunc(report.Members, hasCopy)
 }
 
 // checkpointOf returns the checkpoint of an id, or nil if the report does not list the id.
@@ -89,7 +97,18 @@ func (l JobList) Text() string {
 		rows = append(rows, []string{job.ID, job.Schedule, job.Zone, job.format(job.Next), job.Holder, job.state(l.now)})
 		results.WriteString(job.formatResults())
 	}
-	return rows.withDashes().String() + results.String()
+	return l.formatCrontabProblems() + rows.withDashes().String() + results.String()
+}
+
+func (l JobList) formatCrontabProblems() string {
+	if len(l.CrontabProblems) == 0 {
+		return ""
+	}
+	text := "PROBLEMS\n"
+	for _, p := range l.CrontabProblems {
+		text += cli.OneLine(p.String()) + "\n"
+	}
+	return text + "\n"
 }
 
 // state says what the job is doing, and names the problem that [digest.Assess] has found. It makes
