@@ -47,12 +47,17 @@ func query[T any](ctx context.Context, c *Cluster, ask func(context.Context) (T,
 	switch {
 	case err == nil:
 		return answer, nil
-	case c.server == nil && errors.As(err, new(interface{ Answered() })):
-		return answer, fmt.Errorf("%s: %w", c.places(), plainError{err})
-	case c.server == nil:
-		return answer, fmt.Errorf("no node of the cluster answers at %s: %w", c.places(), plainError{err})
+	case c.server != nil:
+		return answer, fmt.Errorf("%s: %w", withoutSecrets(c.url), plainError{err})
+	case errors.As(err, new(interface{ Answered() })):
+		err = fmt.Errorf("%s: %w", c.places(), plainError{err})
+	default:
+		err = fmt.Errorf("no node of the cluster answers at %s: %w", c.places(), plainError{err})
 	}
-	return answer, fmt.Errorf("%s: %w", withoutSecrets(c.url), plainError{err})
+	if c.url == "" {
+		err = fmt.Errorf("%w; %s", err, namingHint(unitSettingsDir))
+	}
+	return answer, err
 }
 
 // places returns the addresses at which an embedded cluster is looked for, for an error.

@@ -1,0 +1,31 @@
+package target
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+)
+
+// unitSettingsDir has the environment files of the packaged systemd units.
+const unitSettingsDir = "/etc/highlander"
+
+var (
+	unitSettings    = regexp.MustCompile(`^[\w:.-]+\.env$`) // such a name needs no quotes in a shell
+	exampleSettings = regexp.MustCompile(`^example(-cron)?\.env$`)
+)
+
+// namingHint says how to name a cluster, to a user who has named none. If dir has the settings of
+// a unit, it shows a command that uses them. The command has systemd read the file, whose syntax
+// is not that of a shell.
+func namingHint(dir string) string {
+	const hint = "name a cluster with --cluster or HIGHLANDER_CLUSTER"
+	files, _ := os.ReadDir(dir) // most hosts have none
+	for _, file := range files {
+		if name := file.Name(); unitSettings.MatchString(name) && !exampleSettings.MatchString(name) {
+			return fmt.Sprintf("%s, or use the settings of a systemd unit, as in: sudo systemd-run -qGP -p EnvironmentFile=%s highlander status",
+				hint, filepath.Join(dir, name))
+		}
+	}
+	return hint
+}
