@@ -18,6 +18,7 @@ import (
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/async"
 	"highlander/internal/nodename"
+	"highlander/internal/smallfile"
 )
 
 const (
@@ -232,7 +233,7 @@ func (cfg Config) checkKeys() error {
 		if isKeyItself(cfg.KeyFile) {
 			return errors.New("key-file is a key, not the path of a file; put the key into a file, or into " + KeyEnv)
 		}
-		return fmt.Errorf("key-file %s: %w", cfg.KeyFile, err)
+		return smallfile.Error{Err: fmt.Errorf("key-file %s: %w", cfg.KeyFile, err)}
 	}
 	return nil
 }

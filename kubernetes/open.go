@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"highlander/internal/clusterurl"
+	"highlander/internal/smallfile"
 	"highlander/store"
 )
 
@@ -122,11 +123,13 @@ func checkNamespace(namespace string) error {
 
 // kubeconfigError says in one line what is wrong with the kubeconfig.
 func kubeconfigError(err error) error {
-	if clientcmd.IsEmptyConfig(err) && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
-		return errors.New("this pod has no service account token: set automountServiceAccountToken: true in its spec, or give kubeconfig=FILE")
+	switch empty := clientcmd.IsEmptyConfig(err); {
+	case empty && os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+		err = errors.New("this pod has no service account token: set automountServiceAccountToken: true in its spec, or give kubeconfig=FILE")
+	case empty:
+		err = errors.New("this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG")
+	default:
+		err = fmt.Errorf("kubeconfig: %s", strings.Join(strings.Fields(err.Error()), " "))
 	}
-	if clientcmd.IsEmptyConfig(err) {
-		return errors.New("this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG")
-	}
-	return fmt.Errorf("kubeconfig: %s", strings.Join(strings.Fields(err.Error()), " "))
+	return smallfile.Error{Err: err}
 }

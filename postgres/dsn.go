@@ -315,6 +315,8 @@ func (d *dsn) explainParseError(err error) error {
 		return errors.New("invalid port: 1 to 65535 are allowed")
 	case reason == "invalid port":
 		return errors.New("invalid port: 1 to 65535 are allowed; in a password '/' is written %2F")
+	case smallfile.IsCause(err):
+		return smallfile.Error{Err: errors.New(reason)}
 	}
 	return errors.New(reason)
 }

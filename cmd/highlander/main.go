@@ -32,6 +32,12 @@ func main() {
 
 // execute runs one command line and returns the exit code.
 func execute(args []string, stdout, stderr io.Writer) int {
+	configCode, err := cli.TakeConfigExitCode()
+	if err != nil {
+		printError(stderr, err, args)
+		return cli.ExitUsage
+	}
+
 	root := newRootCommand()
 	root.SetArgs(args)
 	root.SetOut(stdout)
@@ -48,6 +54,9 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	code := cli.ExitFailure
 	if exit := new(cli.ExitError); errors.As(err, &exit) {
 		code, err = exit.Code, exit.Err
+		if exit.IsBadSetting() {
+			code = configCode
+		}
 	}
 	if err != nil {
 		async.Call(func() { printError(stderr, err, args) }, async.FlushTime)
