@@ -69,7 +69,7 @@ func printError(w io.Writer, err error, args []string) {
 	list := cli.ErrorList{err}
 	errors.As(err, &list)
 	for _, err := range list {
-		_, _ = fmt.Fprintln(w, "highlander:", cli.OneLine(safeerr.HidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args...)))
+		_, _ = fmt.Fprintln(w, cli.LinePrefix(w, slog.LevelError)+"highlander:", cli.OneLine(safeerr.HidePasswords(strings.TrimPrefix(err.Error(), "highlander: "), args...)))
 	}
 }
 

@@ -98,10 +98,12 @@ func (f *logFlags) newLogger(w io.Writer) *slog.Logger {
 
 func (f *logFlags) newHandler(w io.Writer, level slog.Level) slog.Handler {
 	opts := &slog.HandlerOptions{Level: level}
-	if f.format == "json" {
-		return slog.NewJSONHandler(w, opts)
-	}
-	return slog.NewTextHandler(w, opts)
+	return cli.LogHandler(w, func(w io.Writer) slog.Handler {
+		if f.format == "json" {
+			return slog.NewJSONHandler(w, opts)
+		}
+		return slog.NewTextHandler(w, opts)
+	})
 }
 
 // placementFlags say which node gets the id next.
