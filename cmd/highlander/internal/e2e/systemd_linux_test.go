@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"net"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -69,21 +70,74 @@ func TestShortCommandIsReadyBeforeItExits(t *testing.T) {
 	systemd.next("READY=1")
 }
 
-func TestNodeIsNotReadyBeforeItHasReachedTheCluster(t *testing.T) {
+func TestNodeWithoutItsClusterIsReadyAndSaysWhatItWaitsFor(t *testing.T) {
 	t.Parallel()
+	server := freeAddrs(t, 1)[0]
+	waiting := map[*process]string{}
 	for url, status := range map[string]string{
-		alone + "?expect=2":             "joining the cluster",
-		"redis://" + freeAddrs(t, 1)[0]: "waiting for the cluster to answer",
+		alone + "?expect=2":           "waiting until 2 nodes are up (expect=2)",
+		alone + "?quorum=2":           "waits for its quorum: it reaches 1 of the 2 nodes",
+		"redis://me:s3cret@" + server: "waiting for the server redis://" + server,
 	} {
-		p := prepareNode(t, url, forever)
-		systemd := listenAsSystemd(t, p)
+		waiting[prepareNode(t, url, forever)] = status
+		waiting[prepare(t, "cron", "--id", "job", "--cluster", url, "--schedule", "@daily", "true")] = status
+	}
+	messages := map[*process]*output{}
+	for p := range waiting {
+		messages[p] = listenAsSystemd(t, p)
 		p.start()
-		systemd.next("STATUS=" + status)
+	}
+
+	for p, status := range waiting {
+		messages[p].has("READY=1")
+		messages[p].has("STATUS=", status)
 		p.signal(syscall.SIGTERM)
-		systemd.next("STOPPING=1")
+		messages[p].next("STOPPING=1")
 		p.exits(0)
-		if systemd.count("READY") > 0 {
-			t.Errorf("%s: it was ready:\n%s", url, systemd.all())
+	}
+}
+
+func TestUnitStatusShowsABadCrontabUntilItIsFixed(t *testing.T) {
+	t.Parallel()
+	file := writeFile(t, "crontab", "@daily true\n", 0o600)
+	p := prepare(t, "cron", "--file", file, "--cluster", patientAlone)
+	systemd := listenAsSystemd(t, p)
+	p.start()
+	systemd.next("STATUS=scheduled jobs: 1")
+
+	must(t, os.WriteFile(file, []byte("@daily true\n61 * * * * true\n"), 0o600))
+	p.signal(syscall.SIGUSR2)
+	systemd.next("STATUS=scheduled jobs: 1; the crontab was not reloaded", "line 2")
+
+	must(t, os.WriteFile(file, []byte("@daily true\n@hourly false\n"), 0o600))
+	p.signal(syscall.SIGUSR2)
+	if line := systemd.next("STATUS=scheduled jobs: 2"); strings.Contains(line, "reloaded") {
+		t.Errorf("the problem is still shown: %s", line)
+	}
+}
+
+func TestLinesHavePrioritiesOnlyInTheJournal(t *testing.T) {
+	t.Parallel()
+	for stream, prefixes := range map[string][3]string{
+		"/proc/$$/fd/2": {"<6>", "<4>", "<3>"},
+		"/proc/$$/fd/1": {}, // the journal has only standard output
+	} {
+		script := `JOURNAL_STREAM=$(stat -Lc %d:%i ` + stream + `) exec "$@"`
+		node := prepareNode(t, patientAlone, "exit 3", "--max-restarts", "1", "--log-format", "json").inShell(script)
+		node.start()
+		node.exits(3)
+		refused := prepare(t, "run").inShell(script)
+		refused.start()
+		refused.exits(2)
+
+		for line, start := range map[string]string{
+			node.stderr.next("child started"): prefixes[0] + `{"time"`,
+			node.stderr.next("child failed"):  prefixes[1] + `{"time"`,
+			refused.stderr.next("--id"):       prefixes[2] + "highlander: ",
+		} {
+			if !strings.HasPrefix(line, start) {
+				t.Errorf("with the journal at %s, a line does not begin with %s: %s", stream, start, line)
+			}
 		}
 	}
 }

@@ -39,6 +39,8 @@ type Cluster interface {
 	Join(context.Context) (highlander.Cluster, guard.Options, error)
 	Source() string
 	URL() string
+	Server() string
+	Expect() int
 	Patience() time.Duration
 	InMemory() bool
 }
@@ -82,6 +84,7 @@ func Start(ctx context.Context, cfg Config, policy SignalPolicy) (*Node, error) 
 	}
 
 	n.Go(guard.ReapOrphans)
+	n.Go(n.Systemd.limitStart)
 	n.Go(n.Systemd.feedWatchdog)
 	n.Go(n.signals.handle)
 	if cfg.Service != nil {
@@ -118,7 +121,7 @@ func (n *Node) Go(helper func(context.Context)) {
 // Join joins the cluster, which may take until ctx ends. It returns the cluster, which Close
 // closes, and the options for the guards of this node.
 func (n *Node) Join(ctx context.Context) (highlander.Cluster, guard.Options, error) {
-	n.Systemd.Report(false, "joining the cluster")
+	n.Systemd.Report(false, describeJoining(n.cfg.Cluster))
 	joined, guarded, err := n.cfg.Cluster.Join(ctx)
 	if err != nil {
 		return nil, guarded, fmt.Errorf("%s: %w", n.cfg.Cluster.Source(), err)

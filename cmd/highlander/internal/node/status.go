@@ -10,23 +10,69 @@ import (
 	"highlander/internal/retry"
 )
 
-// StatusInterval is how often a node updates its status in systemd.
-const StatusInterval = 250 * time.Millisecond
+const (
+	statusInterval = 250 * time.Millisecond // how often a node updates its status in systemd
+	statusTimeout  = time.Second            // how long it waits for the cluster each time
+)
 
 // WatchStatus logs the holder of s and reports its state to systemd, until the node is closed. It
 // passes each status to the observers, too.
 func (n *Node) WatchStatus(s *highlander.Singleton, observers ...func(highlander.Status)) {
 	logHolder := holderLogger(n.cfg.Log)
 	n.Go(func(ctx context.Context) {
-		for retry.Sleep(ctx, StatusInterval) {
+		for retry.Sleep(ctx, statusInterval) {
 			status := s.Status()
 			logHolder(status)
-			n.Systemd.Report(status.Known, describeStatus(status))
+			line := describeStatus(status, n.cfg.Cluster)
+			if status.Known && status.Holder.Node == "" {
+				line += n.describePause(ctx)
+			}
+			n.Systemd.Report(status.Known, line)
 			for _, observe := range observers {
 				observe(status)
 			}
 		}
 	})
+}
+
+// WatchCluster is [Node.WatchStatus] for a node without a single singleton. While the cluster
+// answers, the status line is the result of describe. Call it after Join.
+func (n *Node) WatchCluster(describe func() string) {
+	if !n.Systemd.enabled() {
+		return
+	}
+	n.Go(func(ctx context.Context) {
+		for retry.Sleep(ctx, statusInterval) {
+			asking, cancel := context.WithTimeout(ctx, statusTimeout)
+			holders, err := n.joined.Holders(asking)
+			cancel()
+			switch {
+			case ctx.Err() != nil:
+			case err != nil:
+				n.Systemd.Report(false, describeSilence(n.cfg.Cluster))
+			case len(holders) == 0:
+				n.Systemd.Report(true, describe()+n.describePause(ctx))
+			default:
+				n.Systemd.Report(true, describe())
+			}
+		}
+	})
+}
+
+// describePause returns an addition to the status line if an embedded cluster grants no lease, as
+// without its quorum. A server is not asked: its report can take seconds.
+func (n *Node) describePause(ctx context.Context) string {
+	inspector, ok := n.joined.(highlander.Inspector)
+	if !ok || n.cfg.Cluster.Server() != "" || !n.Systemd.enabled() {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	report, err := inspector.Inspect(ctx)
+	if err != nil || report.Pause.Cause == "" {
+		return ""
+	}
+	return "; " + report.Pause.Cause
 }
 
 // holderLogger returns an observer that logs who runs the command while this node waits.
@@ -44,7 +90,7 @@ func holderLogger(log *slog.Logger) func(highlander.Status) {
 }
 
 // describeStatus returns the line that "systemctl status" shows.
-func describeStatus(status highlander.Status) string {
+func describeStatus(status highlander.Status, cluster Cluster) string {
 	switch {
 	case status.State == highlander.Running:
 		return DescribeRunning(status.ID)
@@ -53,7 +99,7 @@ func describeStatus(status highlander.Status) string {
 	case status.State == highlander.Done:
 		return status.ID + " is done; holding the id"
 	case !status.Known:
-		return "waiting for the cluster to answer"
+		return describeSilence(cluster)
 	}
 
 	state := "standby"
@@ -67,6 +113,22 @@ func describeStatus(status highlander.Status) string {
 		return fmt.Sprintf("%s; %s runs on %s", state, status.ID, status.Holder.Node)
 	}
 	return fmt.Sprintf("%s; %s has no holder", state, status.ID)
+}
+
+// describeJoining returns the status line of a node that has not joined the cluster yet.
+func describeJoining(cluster Cluster) string {
+	if expect := cluster.Expect(); expect > 1 {
+		return fmt.Sprintf("waiting until %d nodes are up (expect=%[1]d)", expect)
+	}
+	return "joining the cluster"
+}
+
+// describeSilence returns the status line of a node whose cluster does not answer.
+func describeSilence(cluster Cluster) string {
+	if server := cluster.Server(); server != "" {
+		return "waiting for the server " + server
+	}
+	return "waiting for the cluster to answer"
 }
 
 // DescribeRunning returns the status line of a node that runs id.

@@ -23,7 +23,6 @@ import (
 	"highlander/internal/child"
 	"highlander/internal/cronline"
 	"highlander/internal/jobset"
-	"highlander/internal/retry"
 	"highlander/internal/safeerr"
 	"highlander/metrics"
 	"highlander/ui"
@@ -131,7 +130,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	var reloader *crontab.Reloader
 	if tab := n.cfg.Crontab; tab != nil {
 		name = tab.Name
-		reloader = crontab.NewReloader(tab, n.cfg.Content, n.log, n.reload, func(err error) { n.set.SetReloadError(err) })
+		reloader = crontab.NewReloader(tab, n.cfg.Content, n.log, n.update, n.reportReload)
 	}
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    name,
@@ -146,22 +145,26 @@ func (n *cronNode) serve(ctx context.Context) error {
 		},
 	})
 	n.update(n.cfg.Jobs)
+	n.node.WatchCluster(func() string { return fmt.Sprintf("scheduled jobs: %d", n.jobCount.Load()) })
 
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	helpers.Go(func() { n.reportReady(ctx, cluster) })
 	if reloader != nil {
 		helpers.Go(func() { reloader.Run(ctx, n.reloads) })
 	}
 	return n.set.Serve(ctx)
 }
 
-// reload replaces the jobs, and tells systemd their number.
-func (n *cronNode) reload(jobs []crontab.Job) {
-	n.update(jobs)
-	n.report(false)
+// reportReload shows the result of a reload in the cluster and in the status of the unit.
+func (n *cronNode) reportReload(err error) {
+	n.set.SetReloadError(err)
+	var problem string
+	if err != nil {
+		problem = "the crontab was not reloaded: " + safeerr.HidePasswords(err.Error(), n.cluster.URL())
+	}
+	n.node.Systemd.SetProblem(problem)
 }
 
 // update replaces the jobs. Calls must not overlap.
@@ -174,20 +177,6 @@ func (n *cronNode) update(jobs []crontab.Job) {
 	}
 	n.jobCount.Store(int64(len(jobs)))
 	n.set.Update(lines)
-}
-
-// reportReady tells systemd when the cluster has answered.
-func (n *cronNode) reportReady(ctx context.Context, cluster highlander.Cluster) {
-	for retry.Sleep(ctx, node.StatusInterval) {
-		if _, err := cluster.Holders(ctx); err == nil {
-			n.report(true)
-			return
-		}
-	}
-}
-
-func (n *cronNode) report(ready bool) {
-	n.node.Systemd.Report(ready, fmt.Sprintf("scheduled jobs: %d", n.jobCount.Load()))
 }
 
 // runCommand runs the command of a job once. It is a cron.Job.Run.
