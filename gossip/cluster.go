@@ -314,7 +314,7 @@ func (c *Cluster) Holders(ctx context.Context) ([]highlander.Holder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list holders: %w", err)
 	}
-	return a.holders(), nil
+	return a.listedHolders(), nil
 }
 
 // Move asks the holder of an id to release it to another node. to is the name of that node,

@@ -78,6 +78,7 @@ func inspect(ask asker) (highlander.Report, error) {
 			report.IDs = append(report.IDs, highlander.IDStatus{ID: h.ID, State: highlander.IDRunning, Holder: h})
 		}
 	}
+	report.IDs = slices.DeleteFunc(report.IDs, func(id highlander.IDStatus) bool { return lease.IsHidden(id.ID) })
 	slices.SortFunc(report.IDs, func(a, b highlander.IDStatus) int { return cmp.Compare(a.ID, b.ID) })
 	return report, nil
 }

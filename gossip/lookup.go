@@ -14,6 +14,7 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
+	"highlander/internal/lease"
 	"highlander/internal/release"
 	"highlander/internal/retry"
 )
@@ -78,7 +79,7 @@ type View struct {
 // in cfg.Join and the node at cfg.Bind; if both are empty, the nodes on this machine.
 func Look(ctx context.Context, cfg Config) (View, error) {
 	a, err := askCluster(ctx, cfg, question{Members: true})
-	return View{Coordinator: a.Coordinator, Members: membersOf(a.Members), Holders: a.holders(), Durable: a.Durable}, err
+	return View{Coordinator: a.Coordinator, Members: membersOf(a.Members), Holders: a.listedHolders(), Durable: a.Durable}, err
 }
 
 // Move is Cluster.Move without joining the cluster. It asks the same nodes as Look.
@@ -262,6 +263,11 @@ func (a *agent) answer(q question) (found answer) {
 		found.Durable = a.node.IsDurable()
 	}
 	return found
+}
+
+// listedHolders returns the holders of the ids that are not hidden.
+func (a answer) listedHolders() []highlander.Holder {
+	return slices.DeleteFunc(a.holders(), func(h highlander.Holder) bool { return lease.IsHidden(h.ID) })
 }
 
 func (a answer) holders() (all []highlander.Holder) {

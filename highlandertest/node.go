@@ -140,7 +140,7 @@ func (n *node) Holders(ctx context.Context) (holders []highlander.Holder, err er
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.cluster.claims)) {
-		if holder, err := n.lookup(id); err == nil {
+		if holder, err := n.lookup(id); err == nil && !lease.IsHidden(id) {
 			holders = append(holders, holder)
 		}
 	}

@@ -153,7 +153,7 @@ func (n *node) Inspect(ctx context.Context) (highlander.Report, error) {
 
 	report.Members = n.members()
 	for _, id := range slices.Sorted(maps.Keys(c.records)) {
-		if status, listed := n.statusOf(id); listed {
+		if status, listed := n.statusOf(id); listed && !lease.IsHidden(id) {
 			report.IDs = append(report.IDs, status)
 		}
 	}

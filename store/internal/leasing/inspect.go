@@ -49,7 +49,7 @@ func (n *Node) Inspect(last LastWrite) Inspection {
 		inspection.pause, isRefused = highlander.Pause{Cause: "the server refuses writes: " + last.Refusal}, true
 	}
 	for _, id := range n.ids {
-		if n.isListed(id) {
+		if n.isListed(id) && !lease.IsHidden(id.name) {
 			inspection.ids = append(inspection.ids, n.inspectID(id, isRefused))
 		}
 	}
