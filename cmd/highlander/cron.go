@@ -87,11 +87,10 @@ type cronFlags struct {
 	checkOnly bool
 
 	// Set by parse.
-	onFailure []string      // nil without the flag
-	tab       *crontab.File // nil without --file
-	content   []byte        // of tab
-	jobs      []crontab.Job
-	warnings  []string // about the crontab or the schedule
+	tab      *crontab.File // nil without --file
+	content  []byte        // of tab
+	jobs     []crontab.Job
+	warnings []string // about the crontab or the schedule
 }
 
 func addCronFlags(cmd *cobra.Command) *cronFlags {
@@ -106,7 +105,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	addClusterFlag(cmd)
 	f.add(set)
 
-	addOnFailureFlag(set, "a run has failed, timed out or was interrupted, after its retries")
+	f.alarm.add(set, "a run has failed after its retries, timed out or was interrupted")
 	f.placement.add(set)
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
 	f.log.add(set)
@@ -127,10 +126,8 @@ func (f *cronFlags) parse(cmd *cobra.Command, args []string) error {
 		f.jobFlags.parse(cmd.Flags()),
 		f.log.check(),
 		f.placement.parse(cmd.Flags()),
+		f.alarm.parse(cmd.Flags()),
 	)
-	if err == nil {
-		f.onFailure, err = parseCheckCommand(cmd.Flags().Lookup("on-failure"))
-	}
 	switch {
 	case err != nil:
 		return err
@@ -245,7 +242,7 @@ func (f *cronFlags) logJobs(log *slog.Logger) {
 
 // config returns what the node runs. The jobs of a crontab log their output to stderr.
 func (f *cronFlags) config(stderr io.Writer) runner.CronConfig {
-	cfg := runner.CronConfig{Jobs: f.jobs, Crontab: f.tab, Content: f.content, Placement: f.placement.options, OnFailure: f.onFailure}
+	cfg := runner.CronConfig{Jobs: f.jobs, Crontab: f.tab, Content: f.content, Placement: f.placement.options}
 	if f.tab != nil {
 		// The log of the node would drop lines when it falls behind.
 		cfg.Output = async.AtOnce(slog.New(f.log.newHandler(stderr, slog.LevelInfo)))

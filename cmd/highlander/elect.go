@@ -78,6 +78,7 @@ func addElectFlags(cmd *cobra.Command) *electFlags {
 	f.addService(set)
 
 	f.checks.add(set, "the program", "only a healthy program leads")
+	f.alarm.add(set, "the leader's program has become unhealthy three times in a row")
 	f.placement.add(set)
 
 	set.StringVar(&f.events, "events", "", eventsUsage)
@@ -100,6 +101,7 @@ func (f *electFlags) parse(cmd *cobra.Command, args []string) error {
 		checkNotNegative(set),
 		f.checks.parse(set),
 		f.placement.parse(set),
+		f.alarm.parse(set),
 	)
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"io"
 	"log/slog"
 	"math"
@@ -35,6 +34,7 @@ type nodeFlags struct {
 	http      string
 	service   string // cron does not have the flag
 	placement placementFlags
+	alarm     alarmFlags
 	log       logFlags
 
 	storeOptions []store.Option // override the URL of a server
@@ -49,7 +49,7 @@ func (f *nodeFlags) addService(set *pflag.FlagSet) {
 func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) error {
 	log := f.log.newLogger(cmd.ErrOrStderr())
 	defer async.Flush(log, async.FlushTime)
-	cfg := node.Config{Log: log, HTTP: f.http}
+	cfg := node.Config{Log: log, HTTP: f.http, Alarm: f.alarm.AlarmConfig}
 
 	if cmd.Flags().Changed("service") {
 		publisher, err := endpoint.New(f.service, log.With("id", f.id))
@@ -239,8 +239,4 @@ func parseCheckURL(flag *pflag.Flag) (*url.URL, error) {
 		return nil, cli.UsageErrorf("--%s has no host; %s", flag.Name, allowed)
 	}
 	return u, nil
-}
-
-func addOnFailureFlag(set *pflag.FlagSet, when string) {
-	set.String("on-failure", "", fmt.Sprintf("shell `COMMAND` that runs on one node when %s, for up to %v; HIGHLANDER_MESSAGE says what has happened", when, node.AlarmTimeout))
 }

@@ -84,7 +84,7 @@ func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
 	set.IntVar(&f.StopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander, so that a job that was cut short or never ran does not count as done")
 
 	f.checks.add(set, "the command", "an unhealthy command is stopped and moves")
-	addOnFailureFlag(set, "a crash loop begins, or the command fails with --restart no")
+	f.alarm.add(set, "a crash loop begins, the command fails with --restart no")
 	f.placement.add(set)
 
 	set.StringVar(&f.Events, "events", "", eventsUsage)
@@ -119,11 +119,9 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 		checkNotNegative(cmd.Flags()),
 		f.checks.parse(cmd.Flags()),
 		f.placement.parse(cmd.Flags()),
+		f.alarm.parse(cmd.Flags()),
 	)
 	if err != nil {
-		return err
-	}
-	if f.OnFailure, err = parseCheckCommand(cmd.Flags().Lookup("on-failure")); err != nil {
 		return err
 	}
 

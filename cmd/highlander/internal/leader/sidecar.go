@@ -14,6 +14,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/internal/alarm"
 	"highlander/internal/retry"
 	"highlander/metrics"
 	"highlander/ui"
@@ -118,6 +119,11 @@ func (s *sidecar) serve(ctx context.Context) error {
 	}
 	defer checks.Close()
 	checks.RequireHealth()
+
+	alarms := s.node.NewAlarm(context.WithoutCancel(ctx))
+	defer alarms.Close()
+	alarms.Watch(alarm.Program{IDs: []string{s.cfg.ID}})
+	ctx = alarms.Context(ctx)
 
 	spec := highlander.ChildSpec{ID: s.cfg.ID, Service: s.elector, Shutdown: StopTime}
 	singleton := highlander.Wrap(cluster, spec, slices.Concat(opts, s.cfg.Placement, checks.Options())...)

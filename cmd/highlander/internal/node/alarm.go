@@ -7,95 +7,117 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander"
+	"highlander/internal/alarm"
 	"highlander/internal/async"
-	"highlander/internal/digest"
 	"highlander/internal/monitoring"
 )
 
-// AlarmTimeout is how long the command of --on-failure may take.
+// AlarmTimeout is how long the command of --on-failure or --on-recovery may take.
 const AlarmTimeout = 20 * time.Second
 
-// Alarm runs the command of --on-failure, for one failure after the other. No lease waits for it.
+// AlarmConfig has the arguments of two commands. Each is nil without its flag.
+type AlarmConfig struct{ OnFailure, OnRecovery []string }
+
+// Alarm runs the commands of --on-failure and --on-recovery, one after the other. No lease waits for
+// them. Package alarm decides when they run. Without --on-failure, an Alarm does nothing.
 type Alarm struct {
-	args    []string // nil without the flag
+	cfg     AlarmConfig
+	cluster highlander.Cluster
 	timeout time.Duration
 	log     *slog.Logger
 	queue   *async.Queue
 
 	ctx  context.Context // ends the commands
 	stop context.CancelCauseFunc
+
+	// Set by Watch.
+	watched      []string
+	watcher      atomic.Pointer[alarm.Watcher]
+	stopWatching func() // returns when the watcher has ended
 }
 
-// NewAlarm returns an alarm that does nothing if args is nil. The end of ctx kills its commands. Call
-// [Alarm.Close] when no singleton is served any more.
-func NewAlarm(ctx context.Context, args []string, log *slog.Logger) *Alarm {
-	a := &Alarm{args: args, timeout: AlarmTimeout, log: log}
+// NewAlarm returns the alarm of a node that has joined its cluster. The end of ctx kills its commands.
+// Call [Alarm.Close] when no singleton is served any more.
+func (n *Node) NewAlarm(ctx context.Context) *Alarm {
+	log := n.cfg.Log
+	a := &Alarm{cfg: n.cfg.Alarm, cluster: n.joined, timeout: AlarmTimeout, log: log, stopWatching: func() {}}
 	a.ctx, a.stop = context.WithCancelCause(ctx)
 	a.queue = async.NewQueue(func(n int) { log.Error("too many failures at once; --on-failure was not run for some", "failures", n) })
 	return a
 }
 
-// Watch returns a context in which singletons raise the alarm.
-func (a *Alarm) Watch(ctx context.Context) context.Context {
-	if a.args == nil {
+// Context returns a context in which singletons report their failures.
+func (a *Alarm) Context(ctx context.Context) context.Context {
+	if a.cfg.OnFailure == nil {
 		return ctx
 	}
 	return monitoring.WithAlarm(ctx, func(id string, failure highlander.Failure, final bool) {
-		kind := digest.CrashLoop
-		switch {
-		case final:
-			kind = digest.Failed
-		case !failure.Tick.IsZero():
-			kind = digest.RunFailed
-		}
-		a.queue.Call(func() { a.raise(id, kind, failure) })
+		a.send(alarm.OfFailure(id, failure, final))
 	})
 }
 
-// CheckDeaths raises the alarm if a crash loop has begun in which the child takes its node with it.
-// Only the next holder can tell that, so call it when this node has acquired the id.
-func (a *Alarm) CheckDeaths(cluster highlander.Cluster, id string) {
-	inspector, ok := cluster.(highlander.Inspector)
-	if a.args == nil || !ok {
+// Watch reports the standstills of a program from now on, instead of those of an earlier one. Calls
+// must not overlap with each other, or with Close.
+func (a *Alarm) Watch(program alarm.Program) {
+	cluster, ok := a.cluster.(alarm.Cluster)
+	if a.cfg.OnFailure == nil || !ok || slices.Equal(program.IDs, a.watched) {
 		return
 	}
 
-	a.queue.Call(func() {
-		ctx, cancel := context.WithTimeout(a.ctx, a.timeout)
-		defer cancel()
-		report, _ := inspector.Inspect(ctx) // it is empty after an error
-		i := slices.IndexFunc(report.IDs, func(status highlander.IDStatus) bool { return status.ID == id })
-		if i < 0 || digest.DeathsInRow(report.IDs[i]) != monitoring.CrashLoopFailures {
-			return
-		}
+	a.stopWatching()
+	if a.watched = program.IDs; len(a.watched) == 0 {
+		return
+	}
 
-		deaths := report.IDs[i].History[:monitoring.CrashLoopFailures]
-		a.raise(id, digest.CrashLoop, highlander.Failure{
-			Node:  deaths[0].Node,
-			Error: "its holders die or freeze, one after the other",
-			InRow: len(deaths),
-			Since: deaths[len(deaths)-1].Time,
-		})
-	})
-}
-
-func (a *Alarm) raise(id string, kind digest.Kind, failure highlander.Failure) {
-	if err := a.run(alarmEnviron(id, kind, failure)); err != nil {
-		a.log.Error("--on-failure has failed", "id", id, "error", err)
-	} else {
-		a.log.Info("--on-failure has run", "id", id, "problem", kind)
+	watcher := alarm.NewWatcher(cluster, program, a.send)
+	a.watcher.Store(watcher)
+	var running sync.WaitGroup
+	ctx, cancel := context.WithCancel(a.ctx)
+	running.Go(func() { watcher.Run(ctx) })
+	a.stopWatching = func() {
+		cancel()
+		running.Wait()
 	}
 }
 
-// run runs the command under a guard, so that nothing of it outlives its time-out or highlander.
-func (a *Alarm) run(env []string) error {
+// Observe is an observer for the singleton of the program. A new holder checks at once whether the
+// child has killed its predecessors, since it may be the next.
+func (a *Alarm) Observe(e highlander.Event) {
+	if watcher := a.watcher.Load(); watcher != nil && e.Kind == highlander.EventAcquired {
+		watcher.Wake()
+	}
+}
+
+// send queues the command for a message.
+func (a *Alarm) send(m alarm.Message) { a.queue.Call(func() { a.deliver(m) }) }
+
+func (a *Alarm) deliver(m alarm.Message) {
+	flag, args := "--on-failure", a.cfg.OnFailure
+	if m.IsRecovery {
+		flag, args = "--on-recovery", a.cfg.OnRecovery
+	}
+	if args == nil {
+		return
+	}
+
+	if err := a.run(args, alarmEnviron(m)); err != nil {
+		a.log.Error(flag+" has failed", "id", m.ID, "error", err)
+	} else {
+		a.log.Info(flag+" has run", "id", m.ID, "problem", m.Kind)
+	}
+}
+
+// run runs a command under a guard, so that nothing of it outlives its time-out or highlander.
+func (a *Alarm) run(args, env []string) error {
 	if a.ctx.Err() != nil {
 		return fmt.Errorf("highlander has ended before its turn: %w", context.Cause(a.ctx))
 	}
-	check, err := startCommandCheck(a.args, "", highlander.LeaseInfo{})
+	check, err := startCommandCheck(args, "", highlander.LeaseInfo{})
 	if err != nil {
 		return err
 	}
@@ -117,35 +139,39 @@ func (a *Alarm) run(env []string) error {
 
 func (a *Alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a.timeout) }
 
-// Close waits for the commands that are due, but for no longer than one may take.
+// Close ends the watch, and waits for the commands that are due, but for no longer than one may take.
 func (a *Alarm) Close() {
+	a.stopWatching()
 	defer time.AfterFunc(a.timeout, func() { a.stop(a.timedOut()) }).Stop()
 	defer a.stop(nil)
 	a.queue.Flush(a.timeout + async.FlushTime)
 }
 
 // alarmEnviron returns the environment of the command. A variable that does not apply is empty.
-func alarmEnviron(id string, kind digest.Kind, f highlander.Failure) []string {
+func alarmEnviron(m alarm.Message) []string {
 	formatTime := func(t time.Time) string {
 		if t.IsZero() {
 			return ""
 		}
 		return t.UTC().Format(time.RFC3339)
 	}
-	exitCode := ""
-	if f.ExitCode != 0 {
-		exitCode = strconv.Itoa(f.ExitCode)
+	formatNumber := func(n int) string {
+		if n == 0 {
+			return ""
+		}
+		return strconv.Itoa(n)
 	}
 
-	env := Environ(highlander.LeaseInfo{ID: id, Node: f.Node},
-		"HIGHLANDER_PROBLEM="+string(kind),
+	f := m.Failure
+	env := Environ(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
+		"HIGHLANDER_PROBLEM="+string(m.Kind),
 		"HIGHLANDER_ERROR="+f.Error,
-		"HIGHLANDER_EXIT_CODE="+exitCode,
+		"HIGHLANDER_EXIT_CODE="+formatNumber(f.ExitCode),
 		"HIGHLANDER_OUTPUT="+f.Output,
-		"HIGHLANDER_FAILURES="+strconv.Itoa(f.InRow),
+		"HIGHLANDER_FAILURES="+formatNumber(f.InRow),
 		"HIGHLANDER_SINCE="+formatTime(f.Since),
 		"HIGHLANDER_TICK="+formatTime(f.Tick),
-		"HIGHLANDER_MESSAGE="+strings.TrimSpace(fmt.Sprintf("%s: %s on %s: %s\n%s", id, kind, digest.Host(f.Node), f.Error, f.Output)),
+		"HIGHLANDER_MESSAGE="+m.Text,
 	)
 	return slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "HIGHLANDER_TOKEN=") })
 }

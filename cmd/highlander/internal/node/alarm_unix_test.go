@@ -8,8 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/alarm"
 	"highlander/internal/test/suite"
 )
 
@@ -17,10 +16,12 @@ func TestOnFailureIsKilledAtItsTimeOut(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
 	var log strings.Builder
-	a := NewAlarm(t.Context(), []string{"/bin/sh", "-c", "trap '' TERM; sleep 1000"}, slog.New(slog.NewTextHandler(&log, nil)))
+	hangs := AlarmConfig{OnFailure: []string{"/bin/sh", "-c", "trap '' TERM; sleep 1000"}}
+	n := &Node{cfg: Config{Alarm: hangs, Log: slog.New(slog.NewTextHandler(&log, nil))}}
+	a := n.NewAlarm(t.Context())
 	defer a.Close()
 	a.timeout = 100 * time.Millisecond
-	a.raise("x", digest.Failed, highlander.Failure{})
+	a.deliver(alarm.Message{ID: "x"})
 	for _, want := range []string{"--on-failure has failed", "it was killed after 100ms"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, log.String())

@@ -29,6 +29,9 @@ type Config struct {
 	// Leader, if set, answers GET /leader.
 	Leader http.Handler
 
+	// Alarm has the commands of --on-failure and --on-recovery.
+	Alarm AlarmConfig
+
 	// Service is nil without --service.
 	Service Service
 }

@@ -20,6 +20,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/pool"
 	"highlander/cron"
+	"highlander/internal/alarm"
 	"highlander/internal/child"
 	"highlander/internal/cronline"
 	"highlander/internal/jobset"
@@ -37,7 +38,6 @@ type CronConfig struct {
 	Content []byte
 
 	Placement []highlander.Option
-	OnFailure []string // the arguments of a command, or nil
 
 	// Output logs what the commands print. If it is nil, they have highlander's streams.
 	Output *slog.Logger
@@ -62,6 +62,7 @@ type cronNode struct {
 
 	// Set by serve.
 	guards *pool.Pool
+	alarms *node.Alarm
 	set    *jobset.Set
 
 	// Set by update.
@@ -122,9 +123,9 @@ func (n *cronNode) serve(ctx context.Context) error {
 	}
 	defer n.guards.Close()
 
-	alarm := node.NewAlarm(n.kill, n.cfg.OnFailure, n.log)
-	defer alarm.Close()
-	ctx = alarm.Watch(ctx)
+	n.alarms = n.node.NewAlarm(n.kill)
+	defer n.alarms.Close()
+	ctx = n.alarms.Context(ctx)
 
 	var name string
 	var reloader *crontab.Reloader
@@ -177,6 +178,7 @@ func (n *cronNode) update(jobs []crontab.Job) {
 	}
 	n.jobCount.Store(int64(len(jobs)))
 	n.set.Update(lines)
+	n.alarms.Watch(alarm.OfCrontab(n.set.Name, lines))
 }
 
 // runCommand runs the command of a job once. It is a cron.Job.Run.

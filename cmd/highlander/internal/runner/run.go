@@ -17,6 +17,7 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/internal/alarm"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -52,8 +53,7 @@ type Config struct {
 
 	Checks    node.CheckConfig
 	Placement []highlander.Option
-	OnFailure []string // the arguments of a command, or nil
-	Events    string   // the path of a file, or empty
+	Events    string // the path of a file, or empty
 }
 
 // childSpec returns the specification of the child that runs the command.
@@ -182,15 +182,14 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 	}
 	defer checks.Close()
 
-	alarm := node.NewAlarm(aborting, r.cfg.OnFailure, r.log)
-	defer alarm.Close()
-	ctx = alarm.Watch(ctx)
+	alarms := r.node.NewAlarm(aborting)
+	defer alarms.Close()
+	alarms.Watch(alarm.Program{IDs: []string{r.cfg.ID}, NoRestart: r.cfg.Restart == RestartNo})
+	ctx = alarms.Context(ctx)
 
 	opts := append(r.cfg.options(), highlander.WithLogger(r.log), highlander.WithObserver(func(e highlander.Event) {
 		observe(e)
-		if e.Kind == highlander.EventAcquired {
-			alarm.CheckDeaths(cluster, e.ID)
-		}
+		alarms.Observe(e)
 	}))
 	singleton := highlander.Wrap(cluster, r.cfg.childSpec(service), append(opts, checks.Options()...)...)
 	r.node.WatchStatus(singleton, r.statusObservers()...)

@@ -1,0 +1,100 @@
+package alarm
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/internal/digest"
+	"highlander/internal/monitoring"
+	"highlander/internal/safeerr"
+)
+
+const (
+	// maxListed is how many problems a shared message spells out.
+	maxListed = 3
+
+	// maxErrorLen limits the error of a cluster that does not answer.
+	maxErrorLen = 300
+)
+
+// Message is one call of --on-failure or --on-recovery.
+type Message struct {
+	ID         string // the first one, if ids share the message
+	Kind       digest.Kind
+	IsRecovery bool   // it has the ID and Kind of the message that it ends
+	Text       string // for people
+
+	// Failure has the details. The fields that do not apply are zero.
+	Failure highlander.Failure
+}
+
+// OfFailure returns the message for a call of the function of [monitoring.WithAlarm].
+func OfFailure(id string, f highlander.Failure, isFinal bool) Message {
+	kind := kindOf(f, isFinal)
+	text := fmt.Sprintf("%s: %s on %s: %s\n%s", id, kind, digest.Host(f.Node), f.Error, f.Output)
+	return Message{ID: id, Kind: kind, Text: strings.TrimSpace(text), Failure: f}
+}
+
+// ofDeaths returns the message for a crash loop in which the child takes its node with it.
+func ofDeaths(id highlander.IDStatus) Message {
+	deaths := id.History[:monitoring.CrashLoopFailures]
+	return OfFailure(id.ID, highlander.Failure{
+		Node:  deaths[0].Node,
+		Error: "its holders die or freeze, one after the other",
+		InRow: len(deaths),
+		Since: deaths[len(deaths)-1].Time,
+	}, false)
+}
+
+// ofStandstills returns one message for ids with the same kind of problem.
+func ofStandstills(ids []standstill) Message {
+	first := ids[0]
+	var lines []string
+	for _, s := range ids[:min(len(ids), maxListed)] {
+		lines = append(lines, s.problem.String())
+	}
+	if others := len(ids) - maxListed; others > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", others))
+	}
+
+	p := first.problem
+	return Message{
+		ID:      first.id,
+		Kind:    p.Kind,
+		Text:    strings.TrimSpace(strings.Join(append(lines, p.Output), "\n")),
+		Failure: highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, Since: first.since},
+	}
+}
+
+// noAnswer returns the problem of a program whose cluster has returned an error.
+func noAnswer(id string, since time.Time, err error) digest.Problem {
+	detail := safeerr.Line(safeerr.HidePasswords(err.Error()), maxErrorLen)
+	return digest.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
+}
+
+// ofRecovery returns the message for the end of an incident. holder may be empty.
+func ofRecovery(i *incident, holder string) Message {
+	subject := i.ID
+	if i.Count > 1 {
+		subject += fmt.Sprintf(" and %d more", i.Count-1)
+	}
+	since := time.Unix(i.Since, 0)
+	return Message{
+		ID:         i.ID,
+		Kind:       i.Kind,
+		IsRecovery: true,
+		Text:       fmt.Sprintf("%s: recovered (%s)", subject, digest.Problem{Kind: i.Kind, Since: since}.Text()),
+		Failure:    highlander.Failure{Node: holder, Since: since},
+	}
+}
+
+// lastNode returns the holder of an id, or its last holder, or "".
+func lastNode(id highlander.IDStatus) string {
+	if len(id.History) == 0 {
+		return id.Holder.Node
+	}
+	return cmp.Or(id.Holder.Node, id.History[0].Node)
+}

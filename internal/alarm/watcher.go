@@ -1,0 +1,214 @@
+package alarm
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"highlander"
+	"highlander/internal/lease"
+)
+
+const (
+	// interval is the pause between two rounds. In a round, the replica in charge inspects the cluster,
+	// and each other replica looks up one id. A node on a server answers both from its memory.
+	interval = 2 * time.Second
+
+	// inspectTimeout is that of "highlander status".
+	inspectTimeout = 5 * time.Second
+
+	// requestTimeout limits any other request, and the whole last round.
+	requestTimeout = time.Second
+)
+
+// Cluster is what a [Watcher] needs. Its leases must be a highlander.Checkpointer.
+type Cluster interface {
+	highlander.Cluster
+	highlander.Inspector
+	highlander.Mover
+}
+
+// Watcher reports the standstills of a program, and their ends. Each replica runs one.
+type Watcher struct {
+	cluster Cluster
+	program Program
+	leaseID string
+	send    func(Message)
+	woken   chan struct{} // has an element when a round is due early
+
+	// The goroutine of Run owns these.
+	ledger   *ledger
+	lease    highlander.Lease // nil while this node waits for it
+	isLoaded bool             // the ledger has the checkpoint of this lease
+	saved    []byte           // that checkpoint
+}
+
+// NewWatcher returns a watcher that passes its messages to send, which must not block.
+func NewWatcher(c Cluster, p Program, send func(Message)) *Watcher {
+	return &Watcher{cluster: c, program: p, leaseID: p.leaseID(), send: send, woken: make(chan struct{}, 1), ledger: newLedger(p)}
+}
+
+// Wake starts a round now. It may be called concurrently.
+func (w *Watcher) Wake() { notify(w.woken) }
+
+// Run watches until ctx ends or the cluster is closed. End ctx only when the program is no longer
+// served: a last round then sees how it has ended.
+func (w *Watcher) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		moved := make(chan struct{}, 1)
+		if !w.await(ctx, moved) {
+			return
+		}
+		w.hold(ctx, moved)
+	}
+}
+
+// await runs rounds until this node has the lease, and reports false if it will not get it.
+func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
+	acquired := make(chan highlander.Lease)
+	go func() {
+		l, err := w.cluster.Acquire(ctx, w.leaseID, highlander.AcquireOptions{OnMove: func() { notify(moved) }})
+		if err != nil { // ctx has ended, or the cluster is closed
+			l = nil
+		}
+		acquired <- l
+	}()
+
+	for {
+		select {
+		case w.lease = <-acquired:
+			return w.lease != nil
+		case <-w.woken:
+		case <-time.After(interval):
+		}
+		w.followHolder(ctx)
+		if !w.ledger.isIdle() {
+			w.round(ctx)
+		}
+	}
+}
+
+// followHolder asks for the lease if this node holds the program's id, and resigns if another node has
+// the lease.
+func (w *Watcher) followHolder(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	self := w.cluster.Node()
+	if w.ledger.inCharge {
+		if holder, err := w.cluster.Lookup(ctx, w.leaseID); err == nil && holder.Node != self {
+			w.ledger.resign()
+		}
+	}
+	if holder, err := w.cluster.Lookup(ctx, w.program.IDs[0]); err == nil && holder.Node == self {
+		_ = w.cluster.Move(ctx, w.leaseID, self) // the next round tries again
+	}
+}
+
+// hold runs rounds until the lease is lost or has to move, or ctx ends. After a loss this node stays
+// in charge, as it may be the only one that can tell of an outage.
+func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
+	if setter, ok := w.lease.(highlander.ConditionSetter); ok {
+		// Releases that list the id do not take it for work that should run.
+		setter.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
+	}
+	w.ledger.inCharge, w.isLoaded = true, false
+
+	for isOver := false; !isOver; {
+		w.round(ctx)
+		select {
+		case <-w.woken:
+		case <-time.After(interval):
+		case <-moved:
+			w.ledger.resign()
+			isOver = true
+		case <-w.lease.Done():
+			isOver = true
+		case <-ctx.Done():
+			isOver = true
+		}
+	}
+
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	defer cancel()
+	if ctx.Err() != nil && w.ledger.inCharge {
+		w.round(ending)
+	}
+	_ = w.lease.Release(ending) // the cluster goes on trying
+	w.lease = nil
+}
+
+// round inspects the cluster, and sends what is due. It saves first, so that a node which dies at
+// once does not have its successor repeat the message.
+func (w *Watcher) round(ctx context.Context) {
+	w.load(ctx)
+	report, err := w.inspect(ctx)
+
+	var messages []Message
+	switch {
+	case ctx.Err() != nil:
+		return
+	case err != nil:
+		messages = w.ledger.observeError(time.Now(), err)
+	default:
+		messages = w.ledger.observe(time.Now(), report)
+	}
+
+	w.save(ctx)
+	for _, m := range messages {
+		w.send(m)
+	}
+}
+
+func (w *Watcher) inspect(ctx context.Context) (highlander.Report, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, inspectTimeout, fmt.Errorf("no answer within %v", inspectTimeout))
+	defer cancel()
+	return w.cluster.Inspect(ctx)
+}
+
+// checkpointer returns the checkpoint of the lease, if this node has that.
+func (w *Watcher) checkpointer() (highlander.Checkpointer, bool) {
+	c, ok := w.lease.(highlander.Checkpointer)
+	return c, ok && lease.IsHeld(w.lease)
+}
+
+// load reads the checkpoint once for each lease. After an error, the next round tries again.
+func (w *Watcher) load(ctx context.Context) {
+	c, ok := w.checkpointer()
+	if !ok || w.isLoaded {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	if data, err := c.Load(ctx); err == nil {
+		w.ledger.load(data)
+		w.isLoaded, w.saved = true, data
+	}
+}
+
+// save writes the checkpoint if it has changed. After an error, the next round tries again.
+func (w *Watcher) save(ctx context.Context) {
+	c, ok := w.checkpointer()
+	data, included := w.ledger.encode()
+	isUnused := w.saved == nil && len(included) == 0
+	if !ok || !w.isLoaded || isUnused || bytes.Equal(data, w.saved) {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := c.Save(ctx, data); err != nil {
+		w.saved = []byte{} // it may have been saved or not
+		return
+	}
+	w.ledger.markStored(included)
+	w.saved = data
+}
+
+func notify(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
