@@ -11,7 +11,7 @@ trap 'rm -rf "$root"' EXIT
 deb=$(echo highlander_*_"$(dpkg --print-architecture)".deb)
 dpkg-deb --extract "$deb" "$root"
 
-for file in man/man1/highlander{,-run,-cron,-clusters}.1.gz bash-completion/completions/highlander \
+for file in man/man1/highlander{,-serve,-run,-cron,-clusters}.1.gz bash-completion/completions/highlander \
 	zsh/vendor-completions/_highlander fish/vendor_completions.d/highlander.fish; do
 	[ -s "$root/usr/share/$file" ] || fail "$deb lacks /usr/share/$file"
 done

@@ -13,6 +13,7 @@ description: |-
 scripts:
   postinstall: packaging/postinstall.sh
   preremove: packaging/preremove.sh
+  postremove: packaging/postremove.sh
 
 # For useradd.
 overrides:
