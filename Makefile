@@ -4,7 +4,7 @@
 # make test-plain  without it, where it would see nothing or cost too much
 # make simulate    the simulations, with more seeds than in the quick check
 # make test-pods   the manifests in real pods
-# make soak        the long check: older releases, many seeds, and labs of 1,000 faults
+# make soak        the long check: older releases, the .deb under systemd, many seeds, and labs of 1,000 faults
 # make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
 # make tidy        go mod tidy in every module, and complete go.work.sum
@@ -41,9 +41,11 @@ PROTOCOLS := gossip/internal/coordinator store/internal/leasing
 CLIENT_GO := kubernetes kubernetes/clientgo
 # This one runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
+# So does this one, and only in the soak check.
+SYSTEMD := internal/test/systemd
 
 TESTED = $(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' work)
-RACED = $(filter-out $(shell go list $(addprefix ./,$(BLACK_BOX) $(PROTOCOLS) $(CLIENT_GO) $(PODS))),$(TESTED))
+RACED = $(filter-out $(shell go list $(addprefix ./,$(BLACK_BOX) $(PROTOCOLS) $(CLIENT_GO) $(PODS) $(SYSTEMD))),$(TESTED))
 
 # CHECK is the build tag that selects the tests: see internal/test/suite. Go's test cache does not
 # notice changes in a program that a test builds, hence -count=1. The quick check has run go vet.
@@ -81,6 +83,7 @@ soak: TIMEOUT := 0
 soak: vet test-ci
 	$(RACE) $(TEST) -race $(addprefix ./,$(CLIENT_GO))
 	$(TEST) . ./cron
+	$(TEST) ./$(SYSTEMD)
 	for lab in TestFaults/{embedded,postgres,mysql,etcd} TestCronFaults/{embedded,postgres,etcd} \
 			Test{Routine,RideOut}Faults/{postgres,mysql,etcd} TestQuorumFaults; do \
 		$(TEST) ./internal/test/lab -v -run $$lab -labs 8 -faults $(FAULTS); \
