@@ -28,7 +28,7 @@ type Reloader struct {
 	file   *File
 	log    *slog.Logger
 	update func([]Job)
-	report func(error) // gets the result of each reload
+	report func(error) // gets the result of each check of the file
 	failed prometheus.Gauge
 
 	active  snapshot // what the jobs were made of
@@ -46,17 +46,17 @@ func (c snapshot) equal(other snapshot) bool {
 }
 
 // NewReloader returns a reloader for a file whose content was data when the running jobs were made.
-// It calls report with the result of each reload, and then update if that has succeeded.
+// It calls report with the result of each check of the file, and then update if it reloads the jobs.
 func NewReloader(file *File, data []byte, log *slog.Logger, update func([]Job), report func(error)) *Reloader {
 	first := snapshot{data: data}
 	failed := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "highlander_cron_reload_failed",
-		Help: "1 if the crontab file of this process was bad or missing at its last reload, else 0.",
+		Help: "1 if the crontab file of this process is bad or missing, else 0.",
 	})
 	return &Reloader{file: file, log: log, update: update, report: report, failed: failed, active: first, handled: first}
 }
 
-// Metric returns the gauge that is 1 while the last reload has failed.
+// Metric returns the gauge that is 1 while the file is bad or missing.
 func (r *Reloader) Metric() prometheus.Collector { return r.failed }
 
 // Run reloads the file at each request, and handles its changes, until ctx ends.
@@ -104,25 +104,35 @@ func (r *Reloader) read() snapshot {
 	return snapshot{data: data, err: err}
 }
 
-// handleChange reloads a named crontab. Without a name, replicas that reload at different times
-// would run an edited line twice.
+// handleChange reloads a named crontab, and only checks one without a name: replicas that reload that
+// at different times would run an edited line twice.
 func (r *Reloader) handleChange(content snapshot) {
 	if r.file.Name != "" {
 		r.reload(content)
 		return
 	}
 
-	r.handled = content
-	if !content.equal(r.active) {
+	if _, _, ok := r.check(content); ok && !content.equal(r.active) {
 		r.log.Warn("the crontab has changed, and the old one is still running; send SIGUSR2 to reload it, or name it with --id", "file", r.file.Path)
 	}
 }
 
 // reload replaces the jobs, unless the content is bad.
 func (r *Reloader) reload(content snapshot) {
+	jobs, warnings, ok := r.check(content)
+	if !ok {
+		return
+	}
+
+	r.active = content
+	r.update(jobs)
+	r.log.Info("the crontab was reloaded", "file", r.file.Path, "jobs", len(jobs))
+	r.file.LogJobs(r.log, jobs, warnings)
+}
+
+// check parses the content, and reports whether it is good.
+func (r *Reloader) check(content snapshot) (jobs []Job, warnings []string, ok bool) {
 	r.handled = content
-	var jobs []Job
-	var warnings []string
 	err := content.err
 	if err == nil {
 		jobs, warnings, err = r.file.Parse(content.data)
@@ -133,12 +143,9 @@ func (r *Reloader) reload(content snapshot) {
 		for _, err := range SplitErrors(err) {
 			r.log.Error("the crontab was not reloaded, and the old one is still running", "file", r.file.Path, "error", err)
 		}
-		return
+		return nil, nil, false
 	}
 
-	r.active = content
 	r.failed.Set(0)
-	r.update(jobs)
-	r.log.Info("the crontab was reloaded", "file", r.file.Path, "jobs", len(jobs))
-	r.file.LogJobs(r.log, jobs, warnings)
+	return jobs, warnings, true
 }
