@@ -131,6 +131,9 @@ var plantedFaults = []struct {
 		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return slices.Contains(job[4:], r) })
 		job[3].To = Never
 	}},
+	{"a stale copy of the crontab that is no problem", 7, "copies differ", func(j *Journal, _, _ []*Run) {
+		last(j.Processes).Copies = last(j.Processes).Copies[:1]
+	}},
 	{"a failure that did not happen", 7, "did not happen", func(j *Journal, worker, _ []*Run) {
 		last(j.Snapshots).IDs[0].Failure = &highlander.Failure{Time: epoch.Add(worker[0].To), Node: worker[0].Process.Node}
 	}},

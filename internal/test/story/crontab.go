@@ -69,7 +69,7 @@ func (p *process) wrapCrontab(c Crontab) *jobset.Set {
 }
 
 func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
-	p.record(func(*Journal) { p.CrontabVersion = v })
+	p.record(func(*Journal) { p.CrontabVersion, p.Copies = v, append(p.Copies, Copy{From: now(), Version: v}) })
 
 	var jobs []jobset.Job
 	for _, line := range c.Lines {
@@ -77,7 +77,7 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 		if id == "" {
 			continue
 		}
-		jobs = append(jobs, jobset.Job{Command: line.commandIn(v), Job: cron.Job{
+		jobs = append(jobs, jobset.Job{Command: line.commandIn(v), Definition: line.commandIn(v), Job: cron.Job{
 			ID:       id,
 			Schedule: fmt.Sprintf("@every %ds", line.Every/time.Second),
 			Drain:    line.Drain,
@@ -102,6 +102,7 @@ type Reload struct {
 func (a Reload) do(w *world) {
 	for _, replica := range w.replicas {
 		if p := replica.current.Load(); p != nil {
+			p.crontab.SetReloadError(nil)
 			p.crontab.Update(p.jobsOf(*w.program.Crontab, a.Version))
 		}
 		time.Sleep(a.Apart)

@@ -21,6 +21,9 @@ func (d dice) addCrontab(s *Story) {
 		}
 		s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), Event{After: d.between(2*second, 40*second), Action: action})
 	}
+	if d.chance(30) {
+		s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), Event{After: d.between(2*second, 40*second), Action: Spoil{d.IntN(maxReplicas)}})
+	}
 	for i := range s.Events {
 		if d.chance(30) {
 			s.Events[i].Aim = Aim{Every: oneOf(d, c.Lines...).Every, Offset: oneOf(d, -1*ms, 0, 1*ms, 7*ms)}

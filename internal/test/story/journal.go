@@ -58,6 +58,7 @@ type Process struct {
 	Killed   bool
 
 	CrontabVersion Version // the last one that it has loaded
+	Copies         []Copy  // each state of its crontab file
 
 	// The first Serve that returned by itself, which ends the process.
 	GaveUpOn string

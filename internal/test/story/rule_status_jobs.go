@@ -50,7 +50,7 @@ func (c *checker) checkCrontabStatus(s status) {
 	run, _ := job.LastRun()
 	isCutShort := s.problem.Kind == digest.RunFailed && run.Outcome == cron.Interrupted
 	isSlow := s.problem.Kind == digest.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)
-	if !isCutShort && !isSlow {
+	if !isCutShort && !isSlow && !c.isStuckOnBadCopy(s) {
 		c.failf(s.ID, s.at, "the crontab is served, but status shows %q", s.problem.Text())
 	}
 }

@@ -1,0 +1,60 @@
+package story
+
+import (
+	"slices"
+	"strings"
+
+	"highlander/internal/digest"
+)
+
+// checkCopies requires that the status of the crontab's name is true to the files of the running
+// processes, and names the hosts.
+func (c *checker) checkCopies(s status) {
+	running, isSteady := c.steadyProcesses(s)
+	i := slices.IndexFunc(running, func(p *Process) bool { return p.Node == s.Holder.Node })
+	if !isSteady || i < 0 {
+		return
+	}
+
+	holder := running[i]
+	bad := filter(running, func(p *Process) bool { return p.copyAt(s.at).Bad })
+	active := c.program.Crontab.idsIn(holder.copyAt(s.at).Version) // an edited line has another id
+	differs := func(p *Process) bool { return !slices.Equal(c.program.Crontab.idsIn(p.copyAt(s.at).Version), active) }
+
+	want, named := []digest.Kind{"", digest.NoStandby}, []*Process(nil)
+	switch {
+	case slices.Contains(bad, holder):
+		want, named = []digest.Kind{digest.Stuck}, []*Process{holder}
+	case len(bad) > 0:
+		want, named = []digest.Kind{digest.BadCrontab}, bad
+	case len(active) == 0:
+		want, named = []digest.Kind{digest.EmptyCrontab}, []*Process{holder}
+	case slices.ContainsFunc(running, differs):
+		want, named = []digest.Kind{digest.CopiesDiffer}, running
+	}
+
+	words := strings.FieldsFunc(s.problem.Detail, func(r rune) bool { return strings.ContainsRune(" ,;:", r) })
+	isOmitted := func(p *Process) bool { return !slices.Contains(words, digest.Host(p.Node)) }
+	moreUrgent := []digest.Kind{digest.CrashLoop, digest.HeldTwice, digest.Unsteady, digest.Paused}
+	if !slices.Contains(moreUrgent, s.problem.Kind) && (!slices.Contains(want, s.problem.Kind) || slices.ContainsFunc(named, isOmitted)) {
+		c.failf(crontabName, s.at, "the copies of the crontab call for %q on %v, but status shows %q", want[0], named, s.problem.Text())
+	}
+}
+
+// steadyProcesses returns the processes that run at a snapshot, and whether the cluster has had the
+// time to learn of their last change.
+func (c *checker) steadyProcesses(s status) (running []*Process, isSteady bool) {
+	recently := Span{s.at - handOverTime, s.at}
+	running = filter(c.Processes, func(p *Process) bool { return p.overlaps(recently) })
+	hasChanged := func(p *Process) bool {
+		return !p.serving().covers(recently) || p.copyAt(s.at).From > recently.From
+	}
+	isSteady = c.program.Crontab != nil && c.isCalm(crontabName, recently) && !slices.ContainsFunc(running, hasChanged)
+	return running, isSteady && s.Holder.Since.Sub(epoch) < recently.From
+}
+
+// isStuckOnBadCopy reports whether the status of the crontab's name shows that the file of its holder is bad.
+func (c *checker) isStuckOnBadCopy(s status) bool {
+	hasBadCopy := func(p *Process) bool { return p.Node == s.Holder.Node && p.copyAt(s.at).Bad }
+	return s.ID == crontabName && s.problem.Kind == digest.Stuck && slices.ContainsFunc(c.Processes, hasBadCopy)
+}
