@@ -32,3 +32,17 @@ groups:
         annotations:
           summary: "the crontab of {{ $labels.instance }} is bad or missing"
           description: "The old one is still running, but this replica would not start again. See its log."
+
+      - alert: HighlanderCrontabCopiesDiffer
+        expr: max by (id) (highlander_problem{kind="copies differ"}) == 1
+        for: 15m # longer than a rollout
+        annotations:
+          summary: "the copies of the crontab {{ $labels.id }} have differed for 15 minutes"
+          description: "A take-over would change its jobs. `highlander status` names the hosts."
+
+      - alert: HighlanderCrontabEmpty
+        expr: max by (id) (highlander_problem{kind="empty crontab"}) == 1
+        for: 15m
+        annotations:
+          summary: "a crontab has had no job for 15 minutes"
+          description: "`highlander status` names it and its host."

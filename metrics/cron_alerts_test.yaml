@@ -73,3 +73,26 @@ tests:
               summary: "the crontab of x is bad or missing"
               description: "The old one is still running, but this replica would not start again. See its log."
       - {eval_time: 13m, alertname: HighlanderCrontabNotReloaded}
+
+  - name: copies may differ during a rollout, and a crontab may be empty for a moment
+    interval: 1m
+    input_series:
+      - {series: 'highlander_problem{id="shop",kind="copies differ",severity="warning"}', values: "1x20"}
+      - {series: 'highlander_problem{id="mail",kind="empty crontab",severity="warning"}', values: "1x20"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: HighlanderCrontabCopiesDiffer}
+      - {eval_time: 10m, alertname: HighlanderCrontabEmpty}
+      - eval_time: 16m
+        alertname: HighlanderCrontabCopiesDiffer
+        exp_alerts:
+          - exp_labels: {id: shop}
+            exp_annotations:
+              summary: "the copies of the crontab shop have differed for 15 minutes"
+              description: "A take-over would change its jobs. `highlander status` names the hosts."
+      - eval_time: 16m
+        alertname: HighlanderCrontabEmpty
+        exp_alerts:
+          - exp_labels: {id: mail}
+            exp_annotations:
+              summary: "a crontab has had no job for 15 minutes"
+              description: "`highlander status` names it and its host."

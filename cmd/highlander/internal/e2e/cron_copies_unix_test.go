@@ -1,0 +1,66 @@
+//go:build unix
+
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander/internal/digest"
+)
+
+// awaitProblemLine waits until the most urgent problem of the cluster has a text, and returns its line.
+func (d *deployment) awaitProblemLine(host, text string) (line string) {
+	d.t.Helper()
+	pollUntil(d.t, "the problem "+text, func() bool {
+		report, err := d.inspect(host)
+		problems := digest.Assess(report, time.Now()).Problems
+		if err != nil || len(problems) == 0 {
+			return false
+		}
+		line = problems[0].String()
+		return strings.Contains(line, text)
+	})
+	return line
+}
+
+func TestCopiesOfACrontabShowEverywhere(t *testing.T) {
+	onEachDeployment(t, func(t *testing.T, d *deployment) {
+		fileA, fileB := writeFile(t, "crontab", "PASSWORD=one\n@yearly true\n", 0o600), writeFile(t, "crontab", "PASSWORD=two\n@yearly true\n", 0o600)
+		a := d.startCron("a", "--id", "shop", "--file", fileA, "--http", "127.0.0.1:0")
+		_, page, _ := strings.Cut(a.stderr.next("serving the page"), "url=")
+		a.stderr.has("the crontab is active")
+		d.startCron("b", "--id", "shop", "--file", fileB)
+
+		line := d.awaitProblemLine("a", "shop: copies differ, active copy ")
+		mustContain(t, line, "(1 job) on a; copy ", "(1 job) on b")
+		mustContain(t, d.strictStatus("b", 0), line)
+		mustContain(t, command(t, "cron", "list", "shop", "--cluster", d.url("b")), line)
+		expectPage(t, page+"metrics", `highlander_problem{id="shop",kind="copies differ",severity="warning"} 1`)
+		expectPage(t, page+"api/state", `"problem":"copies differ"`)
+
+		must(t, os.WriteFile(fileB, []byte("61 * * * * true\n"), 0o600))
+		d.awaitProblemLine("a", "shop: bad crontab, on b: ")
+
+		must(t, os.WriteFile(fileA, []byte("# nothing\n"), 0o600))
+		must(t, os.WriteFile(fileB, []byte("\n# no job\n"), 0o600))
+		pollUntil(t, "all copies are empty", func() bool {
+			return d.awaitProblemLine("a", "empty") == "shop: empty crontab, on a: no job runs"
+		})
+	})
+}
+
+func TestBadFileOfAnUnnamedCrontabIsAWarning(t *testing.T) {
+	t.Parallel()
+	d := deployEmbedded(t)
+	file := writeFile(t, "crontab", "@yearly true\n", 0o600)
+	d.startCron("a", "--file", file)
+	d.awaitProblemLine("a", "no standby")
+
+	must(t, os.Remove(file))
+	d.awaitProblemLine("a", "a: bad crontab")
+	must(t, os.WriteFile(file, []byte("@yearly true\n"), 0o600))
+	d.awaitProblemLine("a", "no standby")
+}
