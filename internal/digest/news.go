@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
 )
 
 const (
@@ -14,7 +15,7 @@ const (
 	groupWindow = 30 * time.Second // like changes that are further apart are separate events
 )
 
-// Change is a change of the holder of one id.
+// Change is a change of the holder of one id, or an event of a job: see [JobChanges].
 type Change struct {
 	ID   string
 	Time time.Time
@@ -32,6 +33,8 @@ type Story struct {
 	Cause    string // why From lost it
 	Finished bool   // the child was done on From
 	Twice    Kind   // RanTwice or HeldTwice if To had it, too, until From lost it
+
+	job jobEvent // if it is set, From and Cause are those of a failed run
 }
 
 // Changes returns the changes in the history of an id, the oldest first, except for the known
@@ -71,7 +74,7 @@ func overlapOf(end highlander.LeaseEnd) time.Duration {
 type Item struct {
 	Time  time.Time `json:"time"`
 	Text  string    `json:"text"`
-	Bad   bool      `json:"bad,omitempty"` // the ids ran nowhere or twice afterwards
+	Bad   bool      `json:"bad,omitempty"` // the ids ran nowhere or twice afterwards, or their runs failed
 	Count int       `json:"count"`         // of ids
 }
 
@@ -88,6 +91,9 @@ func (c Change) item(count int) Item {
 
 	item := Item{Time: c.Time, Count: count}
 	switch {
+	case c.job != 0:
+		item.Text = c.describeJobEvent(subject)
+		item.Bad = c.job == jobFailed || c.job == jobFailedAgain
 	case c.Finished:
 		item.Text = fmt.Sprintf("%s finished on %s", subject, c.From)
 	case c.Twice == HeldTwice:
@@ -180,17 +186,19 @@ func (n *News) Items() []Item {
 			items = append(items, Change{ID: id, Time: t.time, Gap: t.gap, Overlap: t.overlap, Story: e.first.Story}.item(1))
 		}
 	}
-	slices.SortStableFunc(items, func(a, b Item) int { return b.Time.Compare(a.Time) })
-	return items[:min(len(items), maxNews)]
+	return latestItems(items)
 }
 
-// NewsOf returns the news in the histories of ids.
+// NewsOf returns the news in the histories of ids, and in the results of jobs.
 func NewsOf(ids []highlander.IDStatus) []Item {
-	var changes []Change
+	var changes, ofJobs []Change
 	for _, id := range ids {
 		changes = append(changes, Changes(id, nil)...)
+		if job, err := cron.DecodeStatus(id.Checkpoint); err == nil {
+			ofJobs = append(ofJobs, JobChanges(id.ID, job, id.Failure)...)
+		}
 	}
 	var news News
 	news.Add(changes)
-	return news.Items()
+	return WithJobChanges(news.Items(), ofJobs)
 }

@@ -1,0 +1,46 @@
+package digest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+func TestNewsTellsOfFailedRunsAndPauses(t *testing.T) {
+	at := func(minute int) time.Time { return night.Add(time.Duration(minute) * time.Minute) }
+	run := func(minute int, outcome, cause string) string {
+		return fmt.Sprintf(`{"t":%d,"a":1,"n":"a#1","o":%q,"e":%q}`, at(minute).UnixMilli(), outcome, cause)
+	}
+	job := func(id, fields string, results ...string) highlander.IDStatus {
+		status := running(id, "a#1", "b#1")
+		status.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2027-03-01T00:00:00Z",%s"results":[%s]}`, fields, strings.Join(results, ","))
+		return status
+	}
+
+	report := job("report", `"origin":{"source":{"line":12}},`,
+		run(-1, "failed", "no disk"),
+		fmt.Sprintf(`{"t":%d,"o":"skipped","c":1}`, at(-2).UnixMilli()),
+		run(-3, "failed", "no route"),
+		run(-4, "succeeded", ""),
+		run(-5, "interrupted", "stopped by an operator"),
+		run(-7, "timed-out", "stopped after 1m0s"))
+	report.History = []highlander.LeaseEnd{ended(-6, "b#1", "stopped")}
+	report.Failure = &highlander.Failure{Time: at(-1), Tick: at(-1), Node: "a#1", Error: "no disk"}
+	recovered := job("recovered", "", run(0, "succeeded", ""))
+	recovered.Failure = &highlander.Failure{Time: at(-60), Tick: at(-60), Node: "b#1", Error: "no memory"}
+
+	ids := []highlander.IDStatus{report, recovered}
+	for i := range 30 {
+		ids = append(ids, job(fmt.Sprint("shop/", i), fmt.Sprintf(`"paused_at":%d,"resumed_at":%d,`, at(-30).UnixMilli(), at(-20).UnixMilli())))
+	}
+	expectLines(t, NewsOf(ids), func(item Item) string { return fmt.Sprint(item.Time.Sub(night), " ", item.Bad, " ", item.Text) },
+		"-1m0s true report (line 12) failed repeatedly, last on a#1: no disk",
+		"-6m0s false report moved from b#1 to a#1 after 6m0s: b#1 was stopped",
+		"-7m0s true report (line 12) failed on a#1: stopped after 1m0s",
+		"-20m0s false an operator resumed 30 ids",
+		"-30m0s false an operator paused 30 ids",
+		"-1h0m0s true recovered failed on b#1: no memory")
+}
