@@ -62,6 +62,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 
 		if p := cluster.explain(*id, moreUrgent(problemOf(*id, now), a.copies.problemOf(*id))); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
+			p.Source = cronline.OriginOf(id.Checkpoint).Source
 			a.byID[id.ID] = p
 			all = append(all, p)
 		}
@@ -164,6 +165,7 @@ func summarize(all []Problem) []Problem {
 func merge(group []Problem, detail string) Problem {
 	merged := slices.MaxFunc(group, func(a, b Problem) int { return a.Since.Compare(b.Since) })
 	merged.Detail, merged.Output, merged.Count = detail, "", 0
+	merged.Source = cronline.Source{}
 	for _, p := range group {
 		merged.Count += p.Count
 	}

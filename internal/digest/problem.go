@@ -3,6 +3,8 @@ package digest
 import (
 	"slices"
 	"time"
+
+	"highlander/internal/cronline"
 )
 
 // Kind says what is wrong with an id, or with the cluster.
@@ -72,6 +74,8 @@ type Problem struct {
 	Since    time.Time `json:"since,omitzero"`
 	Detail   string    `json:"detail,omitempty"`
 	Output   string    `json:"output,omitempty"` // the last lines of the run that has failed
+
+	cronline.Source // if the subject is one line of a crontab
 
 	isEvent bool   // Since is when it happened, once
 	cause   string // the part of Detail that problems have in common if they share a line; all of it if empty

@@ -11,6 +11,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 	"highlander/internal/jobset"
 )
@@ -34,6 +35,7 @@ type Job struct {
 	Problem     digest.Kind         `json:"problem,omitempty"`
 	LastFailure *highlander.Failure `json:"last_failure,omitempty"`
 
+	source       cronline.Source
 	problemSince time.Time
 	removed      bool // from its crontab, and not yet retired
 }
@@ -53,6 +55,7 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 
 		problem, _ := assessment.ProblemOf(id.ID)
 		job := Job{ID: id.ID, Holder: id.Holder.Node, Problem: problem.Kind, problemSince: problem.Since}
+		job.source = cronline.OriginOf(id.Checkpoint).Source
 		if err != nil {
 			job.Error = err.Error()
 		} else {
@@ -88,8 +91,10 @@ func checkpointOf(report highlander.Report, id string) []byte {
 // Text returns a table of the jobs, followed by a table of the results of each job.
 func (l JobList) Text() string {
 	rows := table{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE"}}
+	var sources []cronline.Source
 	var results strings.Builder
 	for _, job := range l.Jobs {
+		sources = append(sources, job.source)
 		if job.Status == nil {
 			rows = append(rows, []string{job.ID, "", "", "", job.Holder, joinNonEmpty(string(job.Problem), job.Error)})
 			continue
@@ -97,7 +102,7 @@ func (l JobList) Text() string {
 		rows = append(rows, []string{job.ID, job.Schedule, job.Zone, job.format(job.Next), job.Holder, job.state(l.now)})
 		results.WriteString(job.formatResults())
 	}
-	return l.formatCrontabProblems() + rows.withDashes().String() + results.String()
+	return l.formatCrontabProblems() + rows.withSources(sources).withDashes().String() + results.String()
 }
 
 func (l JobList) formatCrontabProblems() string {
@@ -182,8 +187,9 @@ func (j Job) formatResults() string {
 	}
 
 	c := j.Counts
-	return fmt.Sprintf("\n%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped\n%s",
-		cli.OneLine(j.ID), c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped, rows.withDashes().String()+j.formatLastFailure())
+	heading := fmt.Sprintf("%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped",
+		j.ID, c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped)
+	return "\n" + cli.OneLine(withSource(heading, j.source)) + "\n" + rows.withDashes().String() + j.formatLastFailure()
 }
 
 func (j Job) formatLastFailure() string {

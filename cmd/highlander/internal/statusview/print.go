@@ -111,7 +111,7 @@ func PrintCheck(ctx context.Context, c Cluster, out io.Writer, id string, asJSON
 	if strict {
 		status = v.WithJobs(status)
 	}
-	line := cli.OneLine(status.Line()) + "\n"
+	line := cli.OneLine(withSource(status.checkLine(), status.problem.Source)) + "\n"
 	if asJSON {
 		if line, err = jsonLine(status); err != nil {
 			return err

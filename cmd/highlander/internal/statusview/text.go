@@ -11,6 +11,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 )
 
@@ -79,6 +80,7 @@ func (v View) problemTable() table {
 	t := table{{"PROBLEMS"}}
 	for _, p := range v.Problems {
 		t = append(t, []string{p.String()})
+		t = append(t, sourceRow(p.Source)...)
 		t = append(t, quoteOutput(p.Output)...)
 	}
 	return t
@@ -95,12 +97,45 @@ func (v View) failureTable() table {
 	for _, id := range ids[:min(len(ids), maxFailures)] {
 		f := id.Failure
 		t = append(t, []string{fmt.Sprintf("%s  %s on %s: %s", localTime(f.Time), id.ID, digest.Host(f.Node), f.Error)})
+		t = append(t, sourceRow(id.Source)...)
 		t = append(t, quoteOutput(f.Output)...)
 	}
 	if len(ids) > maxFailures {
 		t = append(t, []string{fmt.Sprintf("and %d earlier ones: see --json", len(ids)-maxFailures)})
 	}
 	return t
+}
+
+// sourceRow returns the row that says which line of a crontab the row above it is about, if any.
+func sourceRow(source cronline.Source) table {
+	if source.Line == 0 {
+		return nil
+	}
+	return table{{"  " + source.Describe()}}
+}
+
+// withSources adds the columns LINE and COMMAND, unless they would be empty. They come last, so the
+// other columns have the same places for all ids. There is one source for each row below the heading.
+func (t table) withSources(sources []cronline.Source) table {
+	t[0] = append(t[0], "LINE", "COMMAND")
+	for i, source := range sources {
+		line := ""
+		if source.Line > 0 {
+			line = strconv.Itoa(source.Line)
+		}
+		t[i+1] = append(t[i+1], line, source.Command)
+	}
+	t.dropIfEmpty("LINE")
+	t.dropIfEmpty("COMMAND")
+	return t
+}
+
+// withSource appends a job's line in its crontab, if it has one, to a line of text.
+func withSource(text string, source cronline.Source) string {
+	if source.Line == 0 {
+		return text
+	}
+	return text + "; " + source.Describe()
 }
 
 // quoteOutput marks each line of a command's output, so that none looks like a line of status.
@@ -149,7 +184,9 @@ func (v View) memberTable() table {
 
 func (v View) idTable() table {
 	t := table{{fmt.Sprintf("ID (%d)", len(v.IDs)), "HOLDER", "TOKEN", "SINCE", "NEXT", "PRIORITY", "STATE", "META"}}
+	var sources []cronline.Source
 	for _, id := range v.IDs {
+		sources = append(sources, id.Source)
 		h := id.Holder
 		since := h.Since
 		if h.Node == "" && len(id.History) > 0 {
@@ -159,7 +196,7 @@ func (v View) idTable() table {
 	}
 	t.dropIfEmpty("PRIORITY")
 	t.dropIfEmpty("STATE")
-	return t
+	return t.withSources(sources)
 }
 
 // priorities returns the priorities of the holder and the next node, if either has one.
@@ -191,8 +228,8 @@ func localTime(t time.Time) string {
 	return t.Local().Format(time.DateTime)
 }
 
-// Line returns the line of --check.
-func (id ID) Line() string {
+// checkLine returns the line of --check.
+func (id ID) checkLine() string {
 	finished := id.State == highlander.IDFinished && id.Problem == ""
 	switch {
 	case id.Holder.Node == "" && finished:

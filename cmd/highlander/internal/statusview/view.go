@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 	"highlander/internal/jobset"
 )
@@ -48,6 +49,7 @@ type ID struct {
 	Holder   Holder          `json:"holder,omitzero"`
 	Problem  digest.Kind     `json:"problem,omitempty"`
 	Severity digest.Severity `json:"severity"`
+	cronline.Source
 
 	problem digest.Problem
 }
@@ -108,6 +110,7 @@ func (v View) WithJobs(id ID) ID {
 
 func newID(status highlander.IDStatus, problem digest.Problem) ID {
 	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, digest.OK), problem: problem}
+	id.Source = cronline.OriginOf(status.Checkpoint).Source
 	if status.Holder.Node != "" {
 		id.Holder = Holder{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
 	}
