@@ -13,10 +13,11 @@ import (
 
 // message is the answer of /api/state: what a cluster looks like, and has looked like for a while.
 type message struct {
-	Title string    `json:"title"`
-	Time  time.Time `json:"time"`            // of the server
-	Error string    `json:"error,omitempty"` // why the cluster cannot be asked
-	Seen  time.Time `json:"seen,omitzero"`   // when it last answered; nodes, ids and problems are of that time
+	Title   string    `json:"title"`
+	Cluster string    `json:"cluster,omitempty"`
+	Time    time.Time `json:"time"`            // of the server
+	Error   string    `json:"error,omitempty"` // why the cluster cannot be asked
+	Seen    time.Time `json:"seen,omitzero"`   // when it last answered; nodes, ids and problems are of that time
 
 	Moves      bool `json:"moves"`       // ids can be moved
 	JobControl bool `json:"job_control"` // jobs can be run, stopped, paused and resumed
@@ -92,7 +93,7 @@ func (m *message) take(now time.Time, v View) {
 	sightings := sightingsOf(v)
 	m.addRows(sightings)
 
-	var changes []digest.Change
+	var changes, ofJobs []digest.Change
 	for _, r := range m.IDs {
 		s, found := sightings[r.ID]
 		if m.remembers && r.State != "" && !found { // it was forgotten
@@ -101,11 +102,14 @@ func (m *message) take(now time.Time, v View) {
 		}
 		s.time = now
 		changes = append(changes, m.updateRow(r, s)...)
+		if r.Job != nil {
+			ofJobs = append(ofJobs, digest.JobChanges(r.ID, *r.Job, r.Failure)...)
+		}
 	}
 	m.IDs = slices.DeleteFunc(m.IDs, func(r *row) bool { return len(r.Spans) == 0 && r.State == "" })
 
 	m.news.Add(changes)
-	m.News = m.news.Items()
+	m.News = digest.WithJobChanges(m.news.Items(), ofJobs)
 	m.Seen = now
 	m.assess(sightings, v)
 }

@@ -13,6 +13,7 @@ import (
 	"highlander/cron"
 	"highlander/internal/digest"
 	"highlander/internal/retry"
+	"highlander/internal/safeerr"
 )
 
 const (
@@ -27,6 +28,9 @@ var static embed.FS
 type Options struct {
 	// Title is that of the page; "Highlander" by default.
 	Title string
+
+	// Cluster names the cluster beside the title. If it is a URL, its password is hidden.
+	Cluster string
 
 	// Move lets whoever opens the page move an id to another node: see [MoveOf]. If it is nil,
 	// the page offers no moves.
@@ -59,6 +63,7 @@ type Page struct {
 func New(source Source, o Options) *Page {
 	p := &Page{source: source, message: message{
 		Title:      cmp.Or(o.Title, "Highlander"),
+		Cluster:    safeerr.HidePasswords(o.Cluster, o.Cluster),
 		Moves:      o.Move != nil,
 		JobControl: o.Jobs != nil,
 		// An empty list is not null.

@@ -30,6 +30,7 @@ func serve(t *testing.T, source ui.Source, o ui.Options) string {
 }
 
 type message struct {
+	Cluster         string
 	Error, Severity string
 	Nodes           []struct{ Node string }
 	IDs             []struct {
@@ -241,4 +242,11 @@ func TestHealthOfAChildThatOutlivesItsLease(t *testing.T) {
 	cancel()
 	close(release)
 	<-ended
+}
+
+func TestPageNamesItsClusterWithoutThePassword(t *testing.T) {
+	url := serve(t, func(context.Context) (ui.View, error) { return ui.View{}, nil }, ui.Options{Cluster: "postgres://app:two words@db/jobs"})
+	if got, want := state(t, url).Cluster, "postgres://app:xxxxx@db/jobs"; got != want {
+		t.Errorf("the cluster is %q, want %q", got, want)
+	}
 }

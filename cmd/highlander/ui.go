@@ -29,7 +29,7 @@ as JSON. It does not take part in the cluster.`,
 	jobs := cmd.Flags().Bool("allow-job-control", false, "let whoever opens the page by its IP address, or as localhost, run, stop, pause and resume jobs")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
-			options := ui.Options{}
+			options := ui.Options{Cluster: c.Name()}
 			if *moves {
 				options.Move = c.Move
 			}

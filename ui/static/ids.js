@@ -3,7 +3,7 @@
 import { isOpen, requestButton, toggleButton } from "./buttons.js";
 import { $, make, table, update } from "./dom.js";
 import { clock, colourOf, duration, hostOf, nameAmong, since } from "./format.js";
-import { drawJob, drawResults, jobButtons } from "./job.js";
+import { drawResults, drawRuns, drawSchedule, drawSource, jobButtons } from "./job.js";
 import { holdersOf, state } from "./state.js";
 import { drawLastGap, drawTimeline, windowOf } from "./timeline.js";
 
@@ -13,15 +13,22 @@ const searchFrom = 10;
 export const classOf = { error: "bad", warning: "warn", ok: "good" };
 const urgencyOf = (row) => ["warning", "error"].indexOf(row.severity);
 
+// compareNames sorts by id, but keeps the lines of a crontab in the order of their file.
+function compareNames(a, b) {
+  const nameOf = (row) => (row.job?.line ? (row.job.crontab ?? "") : row.id);
+  if (nameOf(a) === nameOf(b)) return (a.job?.line ?? 0) - (b.job?.line ?? 0);
+  return nameOf(a) < nameOf(b) ? -1 : 1;
+}
+
 export function drawIDs() {
   const wanted = $("search").value.trim().toLowerCase();
   $("search").hidden = state.ids.length <= searchFrom && !wanted;
 
-  // The server sends them sorted by id.
-  const found = state.ids.filter((row) => row.id.toLowerCase().includes(wanted)).sort((a, b) => urgencyOf(b) - urgencyOf(a));
-  const shown = found.slice(0, shownIDs), period = windowOf(shown);
+  const isWanted = (row) => [row.id, row.job?.command].some((text) => text?.toLowerCase().includes(wanted));
+  const found = state.ids.filter(isWanted).sort((a, b) => urgencyOf(b) - urgencyOf(a) || compareNames(a, b));
+  const shown = found.slice(0, shownIDs), withTimeline = shown.filter((row) => !row.job), period = windowOf(withTimeline);
   update($("ids"), shown.map((row) => drawID(row, period)));
-  update($("window"), shown.length > 0 && "last " + duration(period.end - period.begin));
+  update($("window"), withTimeline.length > 0 && "holders of the last " + duration(period.end - period.begin));
 
   if (found.length > shownIDs) update($("more"), `and ${(found.length - shownIDs).toLocaleString()} more; search for them`);
   else update($("more"), found.length === 0 && (wanted ? "No id matches." : "No id is known."));
@@ -39,9 +46,10 @@ function drawID(row, period) {
     make("div", { class: "head" },
       make("h3", {}, make("b", {}, row.id), " ", drawBadge(row), " ", make("small", {}, row.meta)),
       make("div", { class: "actions" }, actions)),
+    row.job && drawSource(row.job),
     drawTrouble(row, open),
-    make("div", { class: "facts" }, drawWhere(row), drawTimeline(row, period), row.job && drawJob(row)),
-    drawLastGap(row, period),
+    make("div", { class: "facts" }, row.job ? [make("div", {}, drawSchedule(row.job), drawWhere(row)), drawRuns(row)] : [drawWhere(row), drawTimeline(row, period)]),
+    !row.job && drawLastGap(row, period),
     open && row.job && drawResults(row),
     open && row.history && table(["lease ended", "host", "reason"], row.history.map((end) => [clock(end.time), hostOf(end.node), end.reason])));
 }

@@ -41,17 +41,21 @@ function nextTick(job) {
   return ["next tick ", clock(job.next), wait > 0 && `, in ${duration(wait)}`];
 }
 
-// drawJob shows the schedule, a mark for each result with the newest on the right, and that one in words.
-export function drawJob(row) {
-  const results = resultsOf(row);
+// drawSource shows which line of a crontab a job is.
+export const drawSource = ({ line, command }) => line && make("p", { class: "source" }, `line ${line}`, command && [": ", make("code", {}, command)]);
+
+export const drawSchedule = (job) => make("p", { class: "note schedule" }, make("code", {}, job.schedule), ` (${job.zone}): `, nextTick(job));
+
+// drawRuns shows a mark for each result with the newest on the right, and that one in words.
+export function drawRuns(row) {
+  const results = resultsOf(row), newest = results[0];
   const drawMark = (result) => {
     const title = [timeText(result.tick), summaryOf(result), ...notesOf(result)].join(", ");
     return make("span", { class: "result " + result.outcome, role: "img", title }, marks[result.outcome] ?? "–");
   };
-  return [
-    make("p", { class: "note schedule" }, make("code", {}, row.job.schedule), ` (${row.job.zone}): `, nextTick(row.job)),
-    make("p", { class: "note results" }, results.toReversed().map(drawMark), make("span", {}, results.length ? summaryOf(results[0]) : "no run yet")),
-  ];
+  return make("div", {},
+    make("p", { class: "results" }, results.toReversed().map(drawMark)),
+    make("p", { class: "note last-run" }, newest ? [clock(newest.tick), ": " + summaryOf(newest)] : "no run yet"));
 }
 
 export function drawResults(row) {

@@ -52,14 +52,15 @@ function draw() {
   update($("problems"), shorten("problems", state.problems.filter((problem) => problem.count > 1), shownLines, drawProblem));
   drawIDs();
   drawHosts();
-  update($("news"), state.news.length ? shorten("news", state.news, shownLines, drawNews) : make("li", { class: "none" }, "No change of holder is known."));
+  update($("news"), state.news.length ? shorten("news", state.news, shownLines, drawNews) : make("li", { class: "none" }, "No change of holder, failed run or pause is known."));
 }
 
 function drawHeadline({ severity, headline, error }) {
   const title = state.title ?? "Highlander", isStale = Boolean(silence || error);
-  document.title = visible(severity === "ok" ? title : `${headline} – ${title}`);
+  document.title = visible([severity !== "ok" && headline, state.cluster, title].filter(Boolean).join(" – "));
   document.body.classList.toggle("stale", isStale);
   update($("title"), title);
+  update($("cluster"), state.cluster);
 
   $("verdict").className = classOf[severity];
   update($("verdict"), headline);

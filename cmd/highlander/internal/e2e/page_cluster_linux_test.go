@@ -49,6 +49,7 @@ func TestPageControlsAJob(t *testing.T) {
 	}
 	must(t, chromedp.Do(page, chromedp.Navigate(moves)))
 	expectText(t, page, ".id .actions", "^details$")
+	expectText(t, page, "#cluster", "^embedded cluster "+label(t)+" at "+d.addrs["web-1"]+"$")
 
 	must(t, chromedp.Do(page, chromedp.Navigate(controls)))
 	click(t, page, "run now backup")
@@ -75,6 +76,7 @@ func TestPageNamesTheServerAsTheCauseOfAnOutage(t *testing.T) {
 	node.stdout.next("started")
 	must(t, chromedp.Do(page, chromedp.Navigate(startPage(t, d.url("page")))))
 	expectText(t, page, ".holder", "^web-1$")
+	expectText(t, page, "#cluster", `^redis://127\.0\.0\.1:\d+`)
 
 	must(t, d.server.Crash())
 	node.stderr.next("command ended")

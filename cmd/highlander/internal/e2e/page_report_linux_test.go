@@ -112,6 +112,7 @@ func TestPageShowsReports(t *testing.T) {
 	t.Run("healthy", p.testHealthy)
 	t.Run("problems", p.testProblems)
 	t.Run("text stays text", p.testText)
+	t.Run("crontab", p.testCrontab)
 	t.Run("many ids", p.testManyIDs)
 	t.Run("no answer", p.testNoAnswer)
 }
@@ -175,6 +176,29 @@ func (p *reportPage) testText(t *testing.T) {
 	expectTrue(t, page, "no text has become markup", `document.querySelector("img") === null`)
 	expectTrue(t, page, "no text is reordered", `!(document.title + document.body.textContent).includes("\u202e")`)
 	expectTrue(t, page, "the page is no wider than a phone", `document.documentElement.scrollWidth <= innerWidth`)
+}
+
+func (p *reportPage) testCrontab(t *testing.T) {
+	page, at := p.browser, time.Now().Add(-time.Minute)
+	line := func(id string, number int, command, fields string) highlander.IDStatus {
+		job := takenOver(id, at)
+		job.History = nil
+		job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"schedule":"@daily","zone":"UTC","last":%q,"origin":{"crontab":"shop","source":{"line":%d,"command":%q}}%s}`,
+			at.Format(time.RFC3339), number, command, fields)
+		return job
+	}
+	failed := fmt.Sprintf(`,"results":[{"t":%d,"o":"failed","n":%q,"a":1,"d":1500,"e":"the command exited with code 37"}]`, at.UnixMilli(), nodeOn(2, 0))
+	resumed := fmt.Sprintf(`,"paused_at":%d,"resumed_at":%d`, at.Add(-2*time.Hour).UnixMilli(), at.Add(-time.Hour).UnixMilli())
+	p.show(line("shop/a", 10, "", resumed), line("shop/b", 9, "./purge", ""), line("shop/c", 12, "./report <img src=x>", failed))
+
+	expectText(t, page, "#ids", `^shop/c last run failed.*line 12: ./report <img src=x>.*failed, 1.5 s, web-2shop/b .*line 9: ./purge.*shop/a .*line 10@daily`)
+	expectText(t, page, "#news", `shop/c \(line 12\) failed on web-2: the command exited with code 37.*resumed shop/a.*paused shop/a`)
+	expectTrue(t, page, "jobs have no timeline, and no text has become markup", `document.querySelector(".timeline, img") === null`)
+
+	asPhone(t, page)
+	click(t, page, "details of shop/c")
+	expectTrue(t, page, "the error of a run fits a phone", `document.querySelector("td:last-child")?.getBoundingClientRect().right < innerWidth`)
+	saveScreenshot(t, page, "crontab")
 }
 
 func (p *reportPage) testManyIDs(t *testing.T) {

@@ -17,6 +17,9 @@ import (
 // Pages is the handler of a node: the page of the cluster, the node's probes and its metrics.
 // The zero value answers that the node is joining. Its methods may be called concurrently.
 type Pages struct {
+	// Cluster is the name of the cluster on the page.
+	Cluster string
+
 	// Leader answers GET /leader, also while the node is joining. It may be nil.
 	Leader http.Handler
 
@@ -34,7 +37,7 @@ func (p *Pages) Set(cluster highlander.Cluster, health http.Handler, own ...prom
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(own...)
 	registry.MustRegister(metrics.OfCluster(cluster), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	page := ui.New(ui.Of(cluster), ui.Options{})
+	page := ui.New(ui.Of(cluster), ui.Options{Cluster: p.Cluster})
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", joining)

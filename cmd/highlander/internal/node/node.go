@@ -40,6 +40,7 @@ type Config struct {
 // of all servers.
 type Cluster interface {
 	Join(context.Context) (highlander.Cluster, guard.Options, error)
+	Name() string
 	Source() string
 	URL() string
 	Server() string
@@ -106,7 +107,7 @@ func (n *Node) servePages(ctx context.Context) error {
 		return err
 	}
 
-	n.pages = &httpserver.Pages{Leader: n.cfg.Leader}
+	n.pages = &httpserver.Pages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
 	n.cfg.Log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
 		if err := httpserver.Serve(ctx, ln, n.pages); err != nil {

@@ -60,6 +60,22 @@ func query[T any](ctx context.Context, c *Cluster, ask func(context.Context) (T,
 	return answer, err
 }
 
+// Name names the cluster for people, without secrets.
+func (c *Cluster) Name() string {
+	if c.server != nil {
+		return c.Server()
+	}
+
+	name := "embedded cluster"
+	if c.gossip.Label != "" {
+		name += " " + c.gossip.Label
+	}
+	if len(c.gossip.Join) == 0 && c.gossip.Bind == "" {
+		return name + " of this machine"
+	}
+	return name + " at " + cmp.Or(strings.Join(c.gossip.Join, ", "), c.gossip.Bind)
+}
+
 // places returns the addresses at which an embedded cluster is looked for, for an error.
 func (c *Cluster) places() string {
 	named := append(slices.Clip(c.gossip.Join), c.gossip.Bind)
