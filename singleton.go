@@ -151,6 +151,9 @@ func (s *Singleton) plannedShutdown() time.Duration {
 // String returns the name of the singleton for logs, as supervisors show it.
 func (s *Singleton) String() string { return fmt.Sprintf("singleton %q", s.spec.ID) }
 
+// ID returns the id of the child.
+func (s *Singleton) ID() string { return s.spec.ID }
+
 // begin claims the singleton for one call of Serve.
 func (s *Singleton) begin() error {
 	node := s.cluster.Node()

@@ -21,7 +21,11 @@ var (
 // the cluster, which takes a second at most. A metric is absent without an answer, or if the cluster
 // cannot tell.
 func OfCluster(c highlander.Cluster) prometheus.Collector {
-	return collector(func(metrics chan<- prometheus.Metric) {
+	describe := func(descs chan<- *prometheus.Desc) {
+		descs <- membersDesc
+		descs <- problemDesc
+	}
+	collect := func(metrics chan<- prometheus.Metric) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 
@@ -34,7 +38,8 @@ func OfCluster(c highlander.Cluster) prometheus.Collector {
 			report, _ := inspector.Inspect(ctx) // it is empty after an error
 			collectProblems(digest.Assess(report, time.Now()), metrics)
 		}
-	})
+	}
+	return &collector{describe, collect}
 }
 
 func collectProblems(assessment digest.Assessment, metrics chan<- prometheus.Metric) {
@@ -45,7 +50,7 @@ func collectProblems(assessment digest.Assessment, metrics chan<- prometheus.Met
 	}
 	for _, id := range assessment.IDs {
 		if p, found := assessment.ProblemOf(id.ID); found {
-			metrics <- prometheus.MustNewConstMetric(problemDesc, prometheus.GaugeValue, 1, string([]rune(id.ID)), string(p.Kind), string(p.Severity))
+			metrics <- prometheus.MustNewConstMetric(problemDesc, prometheus.GaugeValue, 1, labelOf(id.ID), string(p.Kind), string(p.Severity))
 		}
 	}
 }

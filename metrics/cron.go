@@ -25,11 +25,19 @@ func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector 
 	for _, job := range jobs {
 		j.wanted[job.ID()] = true
 	}
-	return collector(func(metrics chan<- prometheus.Metric) {
-		for _, job := range j.refresh() {
-			collectJob(job, metrics)
-		}
-	})
+	return &collector{
+		describe: func(descs chan<- *prometheus.Desc) {
+			for id := range j.wanted {
+				descs <- ticksDesc(id)
+				jobFamilies.describe(id, descs)
+			}
+		},
+		collect: func(metrics chan<- prometheus.Metric) {
+			for _, job := range j.refresh() {
+				collectJob(job, metrics)
+			}
+		},
+	}
 }
 
 // OfSupervisor returns the metrics of all singletons and scheduled jobs below s, also in nested
@@ -50,12 +58,18 @@ func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Col
 	}
 
 	ofSingletons, ofJobs := Of(singletons...), OfJobs(c, jobs...)
-	return collector(func(metrics chan<- prometheus.Metric) {
-		var asking sync.WaitGroup // both may wait for the cluster
-		asking.Go(func() { ofSingletons.Collect(metrics) })
-		ofJobs.Collect(metrics)
-		asking.Wait()
-	})
+	return &collector{
+		describe: func(descs chan<- *prometheus.Desc) {
+			ofSingletons.Describe(descs)
+			ofJobs.Describe(descs)
+		},
+		collect: func(metrics chan<- prometheus.Metric) {
+			var asking sync.WaitGroup // both may wait for the cluster
+			asking.Go(func() { ofSingletons.Collect(metrics) })
+			ofJobs.Collect(metrics)
+			asking.Wait()
+		},
+	}
 }
 
 // jobStatuses remembers the last known status of some jobs.
@@ -91,11 +105,12 @@ func (j *jobStatuses) refresh() map[string]jobStatus {
 	return maps.Clone(j.last)
 }
 
-var ticksDesc = prometheus.NewDesc("highlander_cron_ticks_total",
-	"Ticks and triggers of the job in the whole cluster, by outcome.", []string{"id", "outcome"}, nil)
+func ticksDesc(id string) *prometheus.Desc {
+	return newDesc("cron_ticks_total", "Ticks and triggers of the job in the whole cluster, by outcome.", id, "outcome")
+}
 
 func collectJob(job jobStatus, metrics chan<- prometheus.Metric) {
-	id, status := job.id.ID, job.status
+	status, ticks := job.status, ticksDesc(job.id.ID)
 	for outcome, count := range map[cron.Outcome]int64{
 		cron.Succeeded:   status.Counts.Succeeded,
 		cron.Failed:      status.Counts.Failed,
@@ -104,26 +119,36 @@ func collectJob(job jobStatus, metrics chan<- prometheus.Metric) {
 		cron.Missed:      status.Counts.Missed,
 		cron.Skipped:     status.Counts.Skipped,
 	} {
-		metrics <- prometheus.MustNewConstMetric(ticksDesc, prometheus.CounterValue, float64(count), id, string(outcome))
+		metrics <- prometheus.MustNewConstMetric(ticks, counter, float64(count), string(outcome))
 	}
 
-	gauge := func(name string, value float64, help string) {
-		desc := prometheus.NewDesc("highlander_cron_"+name, help, []string{"id"}, nil)
-		metrics <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, id)
-	}
-	gauge("paused", oneIf(status.Paused), "1 if the job is paused, else 0.")
-	gauge("running", oneIf(status.Running != nil), "1 if a run is going or waits for a retry, else 0.")
-
-	has := map[digest.Kind]bool{}
+	assessed := assessedJob{Status: status, has: map[digest.Kind]bool{}}
+	assessed.lastRun, assessed.hasRun = status.LastRun()
 	for _, problem := range digest.JobProblems(job.id, status, time.Now()) {
-		has[problem.Kind] = true
+		assessed.has[problem.Kind] = true
 	}
-	gauge("clock_ahead", oneIf(has[digest.ClockAhead]), "1 if the job's last tick is more than a minute in the future, else 0.")
-	if due := status.Due(); !due.IsZero() {
-		gauge("due_timestamp_seconds", float64(due.Unix()), "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused.")
-	}
-	if run, ok := status.LastRun(); ok {
-		gauge("last_run_failed", oneIf(has[digest.RunFailed]), "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.")
-		gauge("last_run_duration_seconds", run.Duration.Seconds(), "How long the last run took.")
-	}
+	jobFamilies.collect(job.id.ID, assessed, metrics)
+}
+
+// assessedJob is a job at the time of a scrape.
+type assessedJob struct {
+	cron.Status
+	has     map[digest.Kind]bool // its problems
+	lastRun cron.Result
+	hasRun  bool
+}
+
+var jobFamilies = families[assessedJob]{
+	{gauge, "cron_paused", "1 if the job is paused, else 0.",
+		func(j assessedJob) (float64, bool) { return oneIf(j.Paused), true }},
+	{gauge, "cron_running", "1 if a run is going or waits for a retry, else 0.",
+		func(j assessedJob) (float64, bool) { return oneIf(j.Running != nil), true }},
+	{gauge, "cron_clock_ahead", "1 if the job's last tick is more than a minute in the future, else 0.",
+		func(j assessedJob) (float64, bool) { return oneIf(j.has[digest.ClockAhead]), true }},
+	{gauge, "cron_due_timestamp_seconds", "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused.",
+		func(j assessedJob) (float64, bool) { return float64(j.Due().Unix()), !j.Due().IsZero() }},
+	{gauge, "cron_last_run_failed", "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.",
+		func(j assessedJob) (float64, bool) { return oneIf(j.has[digest.RunFailed]), j.hasRun }},
+	{gauge, "cron_last_run_duration_seconds", "How long the last run took.",
+		func(j assessedJob) (float64, bool) { return j.lastRun.Duration.Seconds(), j.hasRun }},
 }

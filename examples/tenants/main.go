@@ -1,7 +1,8 @@
 // Command tenants runs one worker for each tenant, spread evenly over its replicas.
 //
 // The tenants are the words of a file, which stands for a table in your database. Edit it while
-// the replicas run. A new replica gets its share after about ten seconds.
+// the replicas run. A new replica gets its share after about ten seconds. With -metrics, a
+// replica serves the metrics of the tenants that exist now.
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -18,8 +20,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
 	"highlander"
 	"highlander/gossip"
+	"highlander/metrics"
 )
 
 const (
@@ -29,17 +35,22 @@ const (
 
 func main() {
 	file := flag.String("file", "tenants.txt", "the names of the tenants, one a line")
+	address := flag.String("metrics", "", "where to serve metrics, such as 127.0.0.1:9090")
 	flag.Parse()
 	slog.SetLogLoggerLevel(slog.LevelWarn) // at level info, each tenant logs several lines
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	if *address != "" {
+		server := &http.Server{Addr: *address, Handler: promhttp.Handler(), ReadHeaderTimeout: 10 * time.Second}
+		go func() { log.Fatal(server.ListenAndServe()) }()
+	}
 	cluster, err := gossip.Join(ctx, gossip.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer func() { _ = cluster.Close() }()
 
-	r := &replica{cluster: cluster, inspector: cluster, work: work}
+	r := &replica{cluster: cluster, inspector: cluster, registry: prometheus.DefaultRegisterer, work: work}
 	r.serve(ctx, func() ([]string, error) {
 		text, err := os.ReadFile(*file)
 		return strings.Fields(string(text)), err
@@ -58,15 +69,16 @@ func work(ctx context.Context, tenant string) error {
 type replica struct {
 	cluster   highlander.Cluster
 	inspector highlander.Inspector
+	registry  prometheus.Registerer
 	work      func(ctx context.Context, tenant string) error
 
-	stop    map[string]context.CancelFunc // by tenant
+	stop    map[string]func() // by tenant
 	serving sync.WaitGroup
 }
 
 // serve follows the list of tenants until ctx ends, and then waits for the workers.
 func (r *replica) serve(ctx context.Context, list func() ([]string, error)) {
-	r.stop = map[string]context.CancelFunc{}
+	r.stop = map[string]func(){}
 	defer r.serving.Wait()
 	for {
 		tenants, err := list()
@@ -104,10 +116,17 @@ func (r *replica) update(ctx context.Context, tenants []string) {
 }
 
 func (r *replica) start(ctx context.Context, tenant string) {
-	ctx, r.stop[tenant] = context.WithCancel(ctx)
 	worker := highlander.ServiceFunc(func(ctx context.Context) error { return r.work(ctx, tenant) })
 	singleton := highlander.Wrap(r.cluster, highlander.ChildSpec{ID: idPrefix + tenant, Service: worker},
 		highlander.WithSpread(), highlander.WithBackoff(30*time.Second))
+	collector := metrics.Of(singleton)
+	r.registry.MustRegister(collector)
+
+	ctx, cancel := context.WithCancel(ctx)
+	r.stop[tenant] = func() {
+		cancel()
+		r.registry.Unregister(collector) // at once: the tenant may return before its worker has stopped
+	}
 	r.serving.Go(func() {
 		if err := singleton.Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
 			slog.Error("the tenant has no worker here", "tenant", tenant, "error", err)

@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"highlander"
 	"highlander/highlandertest"
 )
@@ -38,8 +40,10 @@ func TestTenantsAreSpreadAddedAndForgotten(t *testing.T) {
 		c := highlandertest.New()
 		var serving sync.WaitGroup
 		t.Cleanup(serving.Wait)
+		var registry *prometheus.Registry // of the last replica
 		for _, name := range []string{"a", "b", "c"} {
-			r := &replica{cluster: c.Node(name), inspector: c.Node(name).(highlander.Inspector), work: work}
+			registry = prometheus.NewPedanticRegistry()
+			r := &replica{cluster: c.Node(name), inspector: c.Node(name).(highlander.Inspector), registry: registry, work: work}
 			serving.Go(func() { r.serve(t.Context(), list) })
 			time.Sleep(300 * time.Millisecond)
 		}
@@ -55,6 +59,15 @@ func TestTenantsAreSpreadAddedAndForgotten(t *testing.T) {
 			if err != nil || !maps.Equal(counts, map[string]int{"a#1": n, "b#1": n, "c#1": n}) || workers.Load() != int64(3*n) {
 				t.Fatalf("%d workers run, and the ids are on %v, want %d on each node: %v", workers.Load(), counts, n, err)
 			}
+
+			families, err := registry.Gather()
+			series := map[string]int{}
+			for _, family := range families {
+				series[family.GetName()] = len(family.GetMetric())
+			}
+			if got := series["highlander_running"]; err != nil || got != 3*n {
+				t.Fatalf("there are metrics of %d tenants, want %d: %v", got, 3*n, err)
+			}
 		}
 		expectEach(2)
 		tenants.Store("")
@@ -63,5 +76,7 @@ func TestTenantsAreSpreadAddedAndForgotten(t *testing.T) {
 		expectEach(3)
 		tenants.Store("t1 t8 t10")
 		expectEach(1)
+		tenants.Store("t1 t2 t3 t4 t5 t6") // removed tenants return
+		expectEach(2)
 	})
 }
