@@ -19,6 +19,14 @@ groups:
           summary: "{{ $labels.id }} should have started more than five minutes ago"
           description: "No node can serve it, or its last run is still going. See `highlander cron list`."
 
+      # It needs highlander_problem. HighlanderJobOverdue would wait for the job's next tick.
+      - alert: HighlanderJobSlow
+        expr: max by (id) (highlander_problem{kind="run is slow"}) == 1
+        for: 5m
+        annotations:
+          summary: "a run of {{ $labels.id }} takes far longer than usual"
+          description: "`highlander status` shows the node and the usual duration. `highlander cron stop` ends the run."
+
       - alert: HighlanderJobClockAhead
         expr: min by (id) (highlander_cron_clock_ahead) == 1
         for: 5m

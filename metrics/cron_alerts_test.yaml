@@ -46,6 +46,22 @@ tests:
               summary: "stuck should have started more than five minutes ago"
               description: "No node can serve it, or its last run is still going. See `highlander cron list`."
 
+  - name: a run takes far longer than usual, and then ends
+    interval: 1m
+    input_series:
+      - {series: 'highlander_problem{id="a", kind="run is slow", severity="warning"}', values: "_x5 1x10 stale"}
+      - {series: 'highlander_problem{id="b", kind="paused", severity="warning"}', values: "1x20"}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: HighlanderJobSlow}
+      - eval_time: 12m
+        alertname: HighlanderJobSlow
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations:
+              summary: "a run of a takes far longer than usual"
+              description: "`highlander status` shows the node and the usual duration. `highlander cron stop` ends the run."
+      - {eval_time: 18m, alertname: HighlanderJobSlow}
+
   - name: the last tick is in the future
     interval: 1m
     input_series:

@@ -54,6 +54,9 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if run := decisiveRun(job); hasFailed(run) && !isSwitchedOff(job, run) {
 		add(failedRun(id, run, job.Paused))
 	}
+	if slow, found := slowRun(job, now); found {
+		add(slow)
+	}
 	if attempt := job.Running; attempt != nil && attempt.Outcome.IsFailure() && attempt.Attempts > 0 {
 		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
 		add(Problem{Kind: Unsteady, Since: endOf(*attempt), isEvent: true, Detail: detail})
@@ -187,17 +190,13 @@ func decisiveRun(job cron.Status) cron.Result {
 // have taken twice as long as any that is known to have succeeded.
 func pileUp(job cron.Status, now time.Time) (_ Problem, found bool) {
 	var lastEnd time.Time
-	var longest time.Duration
-	hasSucceeded := false
 	for _, r := range job.Results {
 		if r.Attempts > 0 && endOf(r).After(lastEnd) {
 			lastEnd = endOf(r)
 		}
-		if r.Outcome == cron.Succeeded {
-			longest, hasSucceeded = max(longest, r.Duration), true
-		}
 	}
-	if job.Running == nil || job.Paused || !hasSucceeded {
+	longest, successes := longestSuccess(job)
+	if job.Running == nil || job.Paused || successes == 0 {
 		return Problem{}, false
 	}
 

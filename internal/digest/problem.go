@@ -23,6 +23,7 @@ const (
 
 	// Of a scheduled job.
 	RunHangs   Kind = "run hangs"
+	RunSlow    Kind = "run is slow"
 	RunFailed  Kind = "last run failed"
 	TickMissed Kind = "last tick missed"
 	Overdue    Kind = "overdue"
@@ -44,7 +45,7 @@ const (
 // The kinds by severity, the most urgent first.
 var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
-	warningKinds = []Kind{WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby}
+	warningKinds = []Kind{WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, RunSlow, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby}
 	byUrgency    = slices.Concat(errorKinds, warningKinds)
 )
 

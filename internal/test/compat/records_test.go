@@ -118,7 +118,7 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		digest.NoHolder: "no holder", digest.CrashLoop: "crash loop", digest.Stuck: "stuck", digest.Failed: "failed",
 		digest.Unsteady: "failed recently", digest.NoStandby: "no standby", digest.RunHangs: "run hangs",
 		digest.RunFailed: "last run failed", digest.TickMissed: "last tick missed", digest.Overdue: "overdue",
-		digest.ClockAhead: "clock ahead", digest.Paused: "paused",
+		digest.ClockAhead: "clock ahead", digest.Paused: "paused", digest.RunSlow: "run is slow",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)
