@@ -66,6 +66,38 @@ func TestOnlyTheBeatOfALiveSessionMovesToTheAnnotation(t *testing.T) {
 	}
 }
 
+func TestLabelsAndAnnotationsOfOthersAreKept(t *testing.T) {
+	t.Parallel()
+	n := newNamespace(t, sharedServer(t))
+	s := openStore(t, n.url(n.access))
+	defer func() { _ = s.Close() }()
+	const key, name = "node/a", "highlander.node.a"
+	mark := func(value string) {
+		n.edit(name, func(o *coordination.Lease) {
+			meta.SetMetaDataLabel(&o.ObjectMeta, "team", value)
+			meta.SetMetaDataAnnotation(&o.ObjectMeta, "example.com/note", value)
+		})
+	}
+	write := func(over store.Record, value, wantMark, wantBeat string) {
+		t.Helper()
+		must(t, s.Swap(t.Context(), store.Record{Key: key, Revision: over.Revision, Value: value}))
+		o, err := n.leases().Get(t.Context(), name, meta.GetOptions{})
+		must(t, err)
+		if o.Labels["team"] != wantMark || o.Annotations["example.com/note"] != wantMark || o.Annotations["highlander/beat"] != wantBeat {
+			t.Errorf("after writing %s, the labels are %v and the annotations %v", value, o.Labels, o.Annotations)
+		}
+	}
+
+	write(store.Record{}, `{"node":"a","beat":1}`, "", "1")
+	mark("listed")
+	listed := storetest.First(t, s).Records[0]
+	write(listed, `{"node":"a","beat":2}`, "listed", "2")
+
+	w := storetest.Watch(t, s)
+	mark("watched")
+	write(w.Next().Records[0], `{"node":"a","beat":3,"ended":true}`, "watched", "")
+}
+
 func TestPrefixesAreSeparateClusters(t *testing.T) {
 	t.Parallel()
 	n := newNamespace(t, sharedServer(t))

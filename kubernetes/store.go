@@ -37,6 +37,7 @@ type kubernetesStore struct {
 	layout    layout
 	transport *transport // nil if the client is the program's
 
+	seen            seenMetadata
 	updateForbidden atomic.Bool // the server has refused the last update
 	tokenFloor      atomic.Uint64
 }
@@ -75,6 +76,7 @@ func (s *kubernetesStore) swap(ctx context.Context, o *coordination.Lease) (err 
 	case deleted:
 		err = s.leases.Delete(ctx, o.Name, meta.DeleteOptions{Preconditions: &meta.Preconditions{UID: &o.UID, ResourceVersion: &o.ResourceVersion}})
 	case stored:
+		s.seen.addTo(o)
 		_, err = s.leases.Update(ctx, o, meta.UpdateOptions{})
 		s.updateForbidden.Store(apierrors.IsForbidden(err))
 	default:
@@ -140,6 +142,7 @@ func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) e
 			records = append(records, r)
 		}
 	}
+	s.seen.reset(all.Items)
 	s.tokenFloor.Store(highestOldToken(all.Items))
 	tell(store.Changes{All: true, Records: records})
 	for event := range changes.ResultChan() {
@@ -147,6 +150,7 @@ func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) e
 		if !ok {
 			return explain(apierrors.FromObject(event.Object))
 		}
+		s.seen.note(o, event.Type == watch.Deleted)
 		r, ok := s.layout.record(o)
 		if event.Type == watch.Deleted {
 			r = store.Record{Key: r.Key}
