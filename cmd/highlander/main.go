@@ -96,7 +96,7 @@ the same way, one runs it, the others watch and take over when it goes.`,
 	}
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(newServeCommand(), newRunCommand(), newStatusCommand(), newMoveCommand(), newForgetCommand(), newUICommand(), newDemoCommand(), newSchemaCommand(), newClustersHelp(), newManCommand())
-	root.AddCommand(newCronCommand(), newElectCommand())
+	root.AddCommand(newCronCommand(), newElectCommand(), newCopyCommand())
 	root.AddCommand(formerCommands()...)
 	return root
 }
