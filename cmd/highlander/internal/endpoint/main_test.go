@@ -149,12 +149,14 @@ func (n *namespace) mustReach(want string) {
 // holder is a publisher with a lease.
 type holder struct {
 	*Publisher
-	term *term
+	term   *term
+	health func(context.Context) error
 }
 
 func (n *namespace) holder(address string, token uint64) holder {
 	p := newPublisher("web", self{addresses: map[family]string{ipv4: address}}, n.account, suite.Logger())
-	return holder{p, &term{ctx: n.t.Context(), node: "node-" + address, lease: &fakeLease{token: token}}}
+	p.handOverTime = 0
+	return holder{Publisher: p, term: &term{ctx: n.t.Context(), node: "node-" + address, lease: &fakeLease{token: token}, healthy: true}}
 }
 
 func (h holder) repair() error { return h.sync(h.term.ctx, h.term) }
@@ -171,7 +173,7 @@ func (h holder) work(t *testing.T, atStop func()) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	working.Go(func() {
-		h.while(ctx, h.term.node, h.term.lease, func(ctx context.Context) {
+		h.while(ctx, h.term.node, h.term.lease, h.health, func(ctx context.Context) {
 			<-ctx.Done()
 			atStop()
 		})
@@ -185,11 +187,12 @@ func (h holder) work(t *testing.T, atStop func()) (stop func()) {
 type fakeLease struct {
 	token   uint64
 	expires time.Time
+	lost    chan struct{}
 }
 
 func (l *fakeLease) Token() uint64         { return l.token }
 func (l *fakeLease) Expires() time.Time    { return l.expires }
-func (l *fakeLease) Done() <-chan struct{} { return nil }
+func (l *fakeLease) Done() <-chan struct{} { return l.lost }
 
 // intercept calls before ahead of each request of the publisher. Its error fails the request.
 func (h holder) intercept(before func(*http.Request) error) {

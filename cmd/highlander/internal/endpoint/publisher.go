@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,8 +27,14 @@ const (
 	// RepairInterval is how often the holder reads the Service and its slices.
 	RepairInterval = 2 * time.Second
 
-	// WithdrawTime is how long a planned stop waits for the address to be withdrawn.
-	WithdrawTime = 300 * time.Millisecond
+	// handOverTime is how long the Service keeps the address of work that has ended, so that the next
+	// holder can replace it in one write. kube-proxy applies changes at most once a second
+	// (minSyncPeriod), so a withdrawal would delay the new address by that second.
+	handOverTime = 2 * time.Second
+
+	// The pauses between the health checks of work that is starting.
+	firstHealthPause = 10 * time.Millisecond
+	maxHealthPause   = 250 * time.Millisecond
 
 	firstRetry  = 100 * time.Millisecond
 	lastAttempt = time.Second // for a withdrawal that is outstanding when the process ends
@@ -48,26 +55,30 @@ type Publisher struct {
 	repairInterval time.Duration
 	checkInterval  time.Duration // of a standby
 	challengeTime  time.Duration // see [Publisher.challenge]
-	withdrawTime   time.Duration
+	handOverTime   time.Duration
 
-	terms       chan *term // the newest one that Run has not seen
-	problem     atomic.Pointer[error]
-	unavailable atomic.Bool // the API server did not answer the last time
+	terms   chan *term // the newest one that Run has not seen
+	problem atomic.Pointer[error]
 
 	// Owned by Run.
-	published  map[string]string   // the slices that may have this pod's address, and as which node
-	challenged map[string]sighting // by slice
-	verified   bool                // the rights were checked, and nothing was refused since
-	logged     string              // the last problem that was logged
+	published   map[string]string   // the slices that may have this pod's address, and as which node
+	challenged  map[string]sighting // by slice
+	keepUntil   time.Time           // of the address of the last term; see handOverTime
+	unavailable bool                // the API server did not answer the last time
+	verified    bool                // the rights were checked, and nothing was refused since
+	logged      string              // the last problem that was logged
 }
 
 // term is one run of the work under a lease.
 type term struct {
-	ctx       context.Context // ends when the work is to stop, or has ended
-	node      string
-	lease     termLease
-	withdrawn chan struct{} // closed after the first attempt to withdraw the address
-	reached   bool          // the Service has reached this pod; owned by Run
+	ctx      context.Context // ends with the work, or earlier with the cause errLeaseEnded
+	starting context.Context // ends with ctx, or when the work has passed a health check
+	node     string
+	lease    termLease
+
+	// Owned by Run.
+	healthy bool // the address belongs in the slices
+	reached bool // the Service has reached this pod
 }
 
 // termLease is the part of [highlander.LeaseInfo] that a term needs.
@@ -102,7 +113,7 @@ func newPublisher(service string, self self, server kubeapi.Server, log *slog.Lo
 		repairInterval: RepairInterval,
 		checkInterval:  5 * RepairInterval,
 		challengeTime:  5 * RepairInterval,
-		withdrawTime:   WithdrawTime,
+		handOverTime:   handOverTime,
 		terms:          make(chan *term, 1),
 		published:      make(map[string]string),
 		challenged:     make(map[string]sighting),
@@ -122,66 +133,83 @@ func (p *Publisher) Err() error {
 
 func (p *Publisher) setProblem(err error) { p.problem.Store(&err) }
 
-// While calls work at once, and has the address published meanwhile. ctx is that of a child. When it
-// ends, the context of work follows as soon as the address is withdrawn: after [WithdrawTime] at the
-// latest, and at once if the lease is lost or the API server is known to be unavailable.
-func (p *Publisher) While(ctx context.Context, work func(context.Context)) {
+// While calls work with ctx, the context of a child. The address is published once health has passed,
+// or at once if health is nil. It stays while the work stops, unless the lease is lost.
+func (p *Publisher) While(ctx context.Context, health func(context.Context) error, work func(context.Context)) {
 	info, _ := highlander.FromContext(ctx)
-	p.while(ctx, info.Node, info, work)
+	p.while(ctx, info.Node, info, health, work)
 }
 
-func (p *Publisher) while(ctx context.Context, node string, lease termLease, work func(context.Context)) {
-	publishing, end := context.WithCancel(ctx)
-	t := &term{ctx: publishing, node: node, lease: lease, withdrawn: make(chan struct{})}
+func (p *Publisher) while(ctx context.Context, node string, held termLease, health func(context.Context) error, work func(context.Context)) {
+	publishing, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	starting, started := context.WithCancel(publishing)
+	defer started()
 	select {
 	case <-p.terms: // it has ended before Run saw it
 	default:
 	}
-	p.terms <- t
+	p.terms <- &term{ctx: publishing, starting: starting, node: node, lease: held}
 
-	working, stop := context.WithCancelCause(context.WithoutCancel(ctx))
-	if ctx.Err() != nil {
-		stop(context.Cause(ctx)) // or the work would begin
+	var helpers sync.WaitGroup
+	helpers.Go(func() {
+		if health == nil || awaitHealth(starting, health) {
+			started()
+		}
+	})
+	helpers.Go(func() {
+		select {
+		case <-held.Done():
+			end(errLeaseEnded)
+		case <-publishing.Done():
+		}
+	})
+
+	work(ctx)
+	if !lease.IsHeld(held) {
+		end(errLeaseEnded)
 	}
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		<-publishing.Done()
-		p.awaitWithdrawal(working, t)
-		stop(context.Cause(ctx))
-	}()
-
-	work(working)
-	stop(nil)
-	end()
-	<-stopped
+	end(nil)
+	helpers.Wait()
 }
 
-func (p *Publisher) awaitWithdrawal(ctx context.Context, t *term) {
-	if p.unavailable.Load() {
-		return
+// awaitHealth repeats a check until it passes, and returns false if ctx ends first. The singleton's
+// own checks are too far apart: by default, the first one runs after 30 s.
+func awaitHealth(ctx context.Context, check func(context.Context) error) bool {
+	for pauses := (retry.Backoff{First: firstHealthPause, Max: maxHealthPause}); pauses.Sleep(ctx); {
+		if check(ctx) == nil {
+			return true
+		}
 	}
-	select {
-	case <-t.withdrawn:
-	case <-t.lease.Done():
-	case <-time.After(p.withdrawTime):
-	case <-ctx.Done():
-	}
+	return false
 }
 
 // Run keeps the slices up to date until ctx ends, which it must not do during [Publisher.While].
+// It then withdraws the address, after the rest of handOverTime.
 func (p *Publisher) Run(ctx context.Context) {
 	for t := p.standBy(ctx); t != nil; t = p.standBy(ctx) {
-		clear(p.challenged) // a standby does not watch the slices
-		p.repeat(t.ctx, p.repairInterval, t)
-		_ = p.withdrawAll(ctx, nil) // a standby tries again, and reports the error
-		close(t.withdrawn)
+		p.hold(t)
 	}
 
+	time.Sleep(time.Until(p.keepUntil))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastAttempt)
 	defer cancel()
 	if err := p.withdrawAll(ctx, nil); err != nil {
 		p.log.Warn("cannot withdraw this pod's address; it stays until the next holder replaces it", "error", err)
+	}
+}
+
+// hold keeps the slices up to date until a term ends.
+func (p *Publisher) hold(t *term) {
+	clear(p.challenged) // a standby does not watch the slices
+	retry.Sleep(t.starting, p.handOverTime)
+	p.repeat(t.starting, p.repairInterval, t)
+
+	t.healthy = true
+	p.repeat(t.ctx, p.repairInterval, t)
+
+	p.keepUntil = time.Time{}
+	if len(p.published) > 0 && !errors.Is(context.Cause(t.ctx), errLeaseEnded) {
+		p.keepUntil = time.Now().Add(p.handOverTime)
 	}
 }
 
@@ -199,6 +227,7 @@ func (p *Publisher) standBy(ctx context.Context) *term {
 		next <- t
 	}()
 
+	retry.Sleep(checking, time.Until(p.keepUntil))
 	p.repeat(checking, p.checkInterval, nil)
 	return <-next
 }
@@ -240,6 +269,9 @@ func (p *Publisher) sync(ctx context.Context, t *term) error {
 
 	if t != nil {
 		for _, slice := range wanted {
+			if !t.healthy {
+				slice.Endpoints = nil // this still removes the address of a holder that has died
+			}
 			problem = cmp.Or(p.publish(t, slice), problem)
 		}
 		problem = cmp.Or(problem, p.withdrawAll(ctx, wanted)) // the Service may have lost an IP family
@@ -265,7 +297,8 @@ func (p *Publisher) withdrawAll(ctx context.Context, except []endpointSlice) (er
 // report records the result of sync for [Publisher.Err], and logs it if it has changed.
 func (p *Publisher) report(err error, t *term) {
 	unavailable := errors.Is(err, errUnavailable)
-	wasUnavailable := p.unavailable.Swap(unavailable)
+	wasUnavailable := p.unavailable
+	p.unavailable = unavailable
 
 	switch {
 	case err == nil:
@@ -273,7 +306,7 @@ func (p *Publisher) report(err error, t *term) {
 			p.log.Info("the Service is in order again")
 		}
 		if t != nil {
-			t.reached = true
+			t.reached = t.healthy
 		}
 		p.verified, p.logged = true, ""
 		p.setProblem(nil)

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"net/http"
@@ -216,22 +217,90 @@ func TestStandbyReportsMistakes(t *testing.T) {
 	}
 }
 
-func TestAddressIsWithdrawnBeforeTheWorkStops(t *testing.T) {
+func TestHandOverIsOneWrite(t *testing.T) {
+	n := newNamespace(t, plainService, rulesOfTheDocs(t))
+	first, second := n.holder("10.1.0.1", 1), n.holder("10.1.0.2", 2)
+	must(t, first.repair())
+	before := n.slice(sliceName).Generation
+
+	// The work of first ends. That of second fails some checks before it passes one.
+	first.handOverTime, second.handOverTime = time.Hour, time.Hour
+	ended, end := context.WithCancel(t.Context())
+	end()
+	first.hold(&term{ctx: ended, starting: ended, node: first.term.node, lease: first.term.lease})
+	waiting, stopWaiting := context.WithCancel(t.Context())
+	var standby sync.WaitGroup
+	standby.Go(func() { first.standBy(waiting) })
+	defer standby.Wait()
+	defer stopWaiting()
+
+	checks := 0
+	second.health = func(context.Context) error {
+		if checks++; checks < 6 {
+			return errors.New("connection refused")
+		}
+		return nil
+	}
+	second.term.lease = &fakeLease{token: 2, lost: make(chan struct{})}
+	second.start(t)
+	defer second.work(t, func() {})()
+	defer close(second.term.lease.(*fakeLease).lost) // or Run would keep the address for an hour
+
+	eventually(t, "the address is replaced", func() bool { return n.reached() == "10.1.0.2" })
+	if writes := n.slice(sliceName).Generation - before; writes != 1 {
+		t.Errorf("the hand-over has changed the endpoints %d times", writes)
+	}
+}
+
+func TestAddressIsWithdrawnWithoutASuccessor(t *testing.T) {
 	n := newNamespace(t, plainService, rulesOfTheDocs(t))
 	h := n.holder("10.1.0.1", 1)
-	h.withdrawTime = time.Hour
+	h.handOverTime = 50 * time.Millisecond
 	h.start(t)
 
 	for range 2 {
-		var atStop endpointSlice
-		var err error
-		stop := h.work(t, func() { atStop, err = n.admin.getSlice(t.Context(), sliceName) })
+		stop := h.work(t, func() {})
 		eventually(t, "the address is published", func() bool { return n.reached() == "10.1.0.1" })
 		stop()
-		if err != nil || len(atStop.Endpoints) > 0 || atStop.token() != 1 {
-			t.Errorf("when the work is told to stop, the slice is %+v, %v", atStop, err)
-		}
+		eventually(t, "the address is withdrawn", func() bool { return n.reached() == "" })
 	}
+	if token := n.slice(sliceName).token(); token != 1 {
+		t.Errorf("the slice has the token %d", token)
+	}
+}
+
+func TestLostLeaseWithdrawsTheAddressAtOnce(t *testing.T) {
+	n := newNamespace(t, plainService, rulesOfTheDocs(t))
+	h := n.holder("10.1.0.1", 1)
+	lost := make(chan struct{})
+	h.handOverTime, h.term.lease = time.Hour, &fakeLease{token: 1, lost: lost}
+	h.start(t)
+	defer h.work(t, func() {})()
+
+	eventually(t, "the address is published", func() bool { return n.reached() == "10.1.0.1" })
+	close(lost)
+	eventually(t, "the address is withdrawn", func() bool { return n.reached() == "" })
+}
+
+func TestStartingHolderRemovesADeadOneAndWaitsForItsHealth(t *testing.T) {
+	n := newNamespace(t, plainService, rulesOfTheDocs(t))
+	must(t, n.holder("10.1.0.1", 1).repair())
+
+	h := n.holder("10.1.0.2", 2)
+	var listening atomic.Bool
+	h.health = func(context.Context) error {
+		if !listening.Load() {
+			return errors.New("connection refused")
+		}
+		return nil
+	}
+	h.start(t)
+	defer h.work(t, func() {})()
+
+	eventually(t, "the holder has written the slice", func() bool { return n.slice(sliceName).token() == 2 })
+	n.mustReach("")
+	listening.Store(true)
+	eventually(t, "the address is published", func() bool { return n.reached() == "10.1.0.2" })
 }
 
 func TestHangingServerDoesNotHoldUpTheStop(t *testing.T) {

@@ -63,7 +63,7 @@ func (p *Publisher) publish(t *term, wanted endpointSlice) error {
 	case err != nil:
 		delete(p.challenged, wanted.Name) // the other holder may be unable to answer
 		return err
-	case written && problem == nil:
+	case written && problem == nil && t.healthy:
 		p.log.Info("published this pod's address", "address", wanted.Endpoints[0].Addresses[0], "token", t.lease.Token())
 	}
 	return problem

@@ -48,10 +48,16 @@ func newSidecar(cfg Config, cluster node.Cluster, log *slog.Logger) *sidecar {
 	s.elector = &Elector{
 		Deadline:    func(lease highlander.LeaseInfo) time.Time { return node.Deadline(lease.Expires(), cluster.Patience()) },
 		AfterFreeze: node.WaitAfterFreeze,
-		Lead:        func(ctx context.Context) { s.node.WhilePublished(ctx, func(ctx context.Context) { <-ctx.Done() }) },
+		Lead:        s.lead,
 		Log:         log.With("id", cfg.ID),
 	}
 	return s
+}
+
+// lead publishes the pod's address until ctx ends. The program has just passed its health check, as
+// part of the eligibility check.
+func (s *sidecar) lead(ctx context.Context) {
+	s.node.WhilePublished(ctx, nil, func(ctx context.Context) { <-ctx.Done() })
 }
 
 // run starts the node, and serves until a signal.

@@ -67,6 +67,15 @@ func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Ch
 	return c, nil
 }
 
+// Health returns the health check with its time-out, or nil if there is none. It may be called while
+// the singleton runs the same check.
+func (c *Checks) Health() func(context.Context) error {
+	if c.health.Check == nil {
+		return nil
+	}
+	return withTimeout(c.health.Check, cmp.Or(c.health.Timeout, highlander.DefaultHealthTimeout))
+}
+
 // RequireHealth makes the health checks part of the eligibility check, for a program that also runs
 // on a standby. Each check keeps its own time-out.
 func (c *Checks) RequireHealth() {
@@ -76,7 +85,7 @@ func (c *Checks) RequireHealth() {
 
 	healthTimeout := cmp.Or(c.health.Timeout, highlander.DefaultHealthTimeout)
 	onlyIfTimeout := cmp.Or(c.onlyIf.Timeout, highlander.DefaultEligibilityTimeout)
-	all := []func(context.Context) error{withTimeout(c.health.Check, healthTimeout)}
+	all := []func(context.Context) error{c.Health()}
 	if c.onlyIf.Check != nil {
 		all = append(all, withTimeout(c.onlyIf.Check, onlyIfTimeout))
 	}

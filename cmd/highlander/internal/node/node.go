@@ -54,8 +54,8 @@ type Service interface {
 	// Run keeps the Service up to date until ctx ends.
 	Run(ctx context.Context)
 
-	// While calls work, during which the Service reaches this pod.
-	While(ctx context.Context, work func(context.Context))
+	// While calls work, during which the Service reaches this pod once health, if not nil, has passed.
+	While(ctx context.Context, health func(context.Context) error, work func(context.Context))
 
 	// Err returns why the Service cannot work, or nil.
 	Err() error
@@ -146,13 +146,14 @@ func (n *Node) SetPages(health http.Handler, own ...prometheus.Collector) {
 	n.pages.Set(n.joined, health, own...)
 }
 
-// WhilePublished calls work, during which the node's Service, if it has one, reaches this pod.
-func (n *Node) WhilePublished(ctx context.Context, work func(context.Context)) {
+// WhilePublished calls work, during which the node's Service, if it has one, reaches this pod
+// once health, if not nil, has passed.
+func (n *Node) WhilePublished(ctx context.Context, health func(context.Context) error, work func(context.Context)) {
 	if n.cfg.Service == nil {
 		work(ctx)
 		return
 	}
-	n.cfg.Service.While(ctx, work)
+	n.cfg.Service.While(ctx, health, work)
 }
 
 // Close leaves the cluster, ends the helpers, and sends the last messages to systemd. Signals are

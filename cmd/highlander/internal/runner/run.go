@@ -102,6 +102,8 @@ type runner struct {
 	node *node.Node
 	stop context.CancelCauseFunc // stops the command and ends the run; a *cli.ExitError as the cause is its result
 
+	health func(context.Context) error // set by serve; nil without a health check
+
 	signalled atomic.Bool // a signal has stopped the run
 }
 
@@ -181,6 +183,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 	defer checks.Close()
+	r.health = checks.Health()
 
 	alarms := r.node.NewAlarm(aborting)
 	defer alarms.Close()
@@ -206,7 +209,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 
 // runCommand runs the command once. Meanwhile the Service of --service reaches this pod.
 func (r *runner) runCommand(ctx context.Context) (exit guard.Exit, err error) {
-	r.node.WhilePublished(ctx, func(ctx context.Context) { exit, err = r.program.run(ctx) })
+	r.node.WhilePublished(ctx, r.health, func(ctx context.Context) { exit, err = r.program.run(ctx) })
 	return exit, err
 }
 
