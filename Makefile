@@ -10,7 +10,7 @@
 # make tidy        go mod tidy in every module, and complete go.work.sum
 # make check-sums  fail if a go command could add to go.work.sum
 # make bench       the figures of docs/figures.md
-# make bench-pods  the recovery after a kill in real pods, beside that of client-go
+# make bench-pods  the recovery after a kill in real pods, beside that of client-go; a Service's gap
 # make dist        archives, packages and images in dist/; takes VERSION, PLATFORMS and MAINTAINER
 #
 # .ci/run is the check for every submission. CONTRIBUTING.md says which check to run when.
@@ -116,7 +116,7 @@ bench:
 	go run ./bench
 
 bench-pods:
-	$(TEST) -v ./$(PODS) -run RecoveryTime -kills 15
+	$(TEST) -v ./$(PODS) -run 'RecoveryTime|HandOverGap' -kills 15 -hand-overs 15
 
 dist: $(NFPM)
 	NFPM=$(NFPM) packaging/dist.sh $(PLATFORMS)

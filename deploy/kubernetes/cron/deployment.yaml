@@ -4,12 +4,16 @@ metadata:
   name: cron
 spec:
   replicas: 2
+  strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}  # no old pod goes before a new one is ready
   selector: {matchLabels: {app: cron}}
   template:
     metadata: {labels: {app: cron}}
     spec:
       serviceAccountName: highlander
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      topologySpreadConstraints:
+        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway,
+           labelSelector: {matchLabels: {app: cron}}, matchLabelKeys: [pod-template-hash]}
       terminationGracePeriodSeconds: 30  # keep it above --drain (20s) plus --shutdown (5s)
       containers:
         - name: cron
@@ -19,6 +23,7 @@ spec:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
+          resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: crontab, mountPath: /etc/highlander}  # with a subPath, edits would not arrive

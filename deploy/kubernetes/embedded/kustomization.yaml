@@ -2,4 +2,4 @@
 # The pods wait until you have created their key:
 #
 #   head -c 32 /dev/urandom | base64 | kubectl create secret generic embedded --from-file key=/dev/stdin
-resources: [service.yaml, deployment.yaml]
+resources: [service.yaml, deployment.yaml, budget.yaml]

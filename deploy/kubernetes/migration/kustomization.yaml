@@ -1,5 +1,5 @@
 # A migration that succeeds before each replica starts, and never runs twice at once.
-resources: [../rbac, deployment.yaml]
+resources: [../rbac, deployment.yaml, budget.yaml]
 
 # An account of its own, so that deleting another example leaves this one its rights.
 patches:

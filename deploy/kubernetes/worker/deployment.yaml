@@ -4,18 +4,23 @@ metadata:
   name: worker
 spec:
   replicas: 3  # one works, two wait
+  strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}  # no old pod goes before a new one is ready
   selector: {matchLabels: {app: worker}}
   template:
     metadata: {labels: {app: worker}}
     spec:
       serviceAccountName: highlander
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      topologySpreadConstraints:
+        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway,
+           labelSelector: {matchLabels: {app: worker}}, matchLabelKeys: [pod-template-hash]}
       containers:
         - name: worker
           image: registry.example/app:1  # yours, with highlander in it
-          command: [highlander, run, --id, worker, --backoff, 30s, --priority, newest, --http, ":7980", --, /usr/bin/worker]
+          command: [highlander, serve, --id, worker, --priority, newest, --http, ":7980", --, /usr/bin/worker]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
+          resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -1,5 +1,5 @@
 # A command that runs on one of three replicas.
-resources: [../rbac, deployment.yaml]
+resources: [../rbac, deployment.yaml, budget.yaml]
 
 # An account of its own, so that deleting another example leaves this one its rights.
 patches:

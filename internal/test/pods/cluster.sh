@@ -83,6 +83,7 @@ start() {
 	await 120 run ctr version
 	import_image localhost/pause:1 "$dir/bin/pause"
 	import_image registry.example/highlander:1 "$dir/bin/highlander"
+	import_image registry.example/vendor:1 "$dir/bin/worker"
 	load registry.example/app:1 "$dir/bin/highlander"
 
 	await 180 run kubectl wait --for condition=Ready node/node
@@ -97,6 +98,7 @@ build_programs() {
 	CGO_ENABLED=0 go -C "$here/../../.." build -trimpath -ldflags '-s -w' -o "$dir/bin" \
 		./cmd/highlander ./packaging/image ./internal/test/pods/app
 	ln "$dir/bin/app" "$dir/bin/pause"
+	ln "$dir/bin/app" "$dir/bin/worker"
 
 	cp "$dir/bin/app" "$(type -P busybox)" "$dir/app/bin"
 	for program in api client migrate report web worker; do

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -168,11 +169,17 @@ func (n namespace) awaitRollout(deployment string) {
 	n.kubectl("rollout", "status", "deployment/"+deployment)
 }
 
-// rollOut replaces the pods of a Deployment, and waits until the old ones are gone.
-func (n namespace) rollOut(deployment string) {
+// release starts the rollout of a new revision, with more variables such as "FAILS=1" in its environment.
+func (n namespace) release(deployment string, env ...string) {
+	n.t.Helper()
+	n.kubectl(slices.Concat([]string{"set", "env", "deployment/" + deployment, "RELEASE=" + rand.Text()}, env)...)
+}
+
+// rollOut replaces the pods of a Deployment by a release, and waits until the old ones are gone.
+func (n namespace) rollOut(deployment string, env ...string) {
 	n.t.Helper()
 	old := strings.Fields(n.kubectl("get", "pods", "--output", "name"))
-	n.kubectl("rollout", "restart", "deployment/"+deployment)
+	n.release(deployment, env...)
 	n.awaitRollout(deployment)
 
 	old = slices.DeleteFunc(old, func(pod string) bool { return !strings.HasPrefix(pod, "pod/"+deployment+"-") })

@@ -14,7 +14,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	suite.Parallel(8)
+	suite.Parallel(9)
 	os.Exit(m.Run())
 }
 
@@ -27,12 +27,16 @@ func TestManifests(t *testing.T) {
 		"cron":      testCron,
 		"embedded":  testEmbedded,
 		"elect":     testElect,
-		"service":   testService,
+		"api":       testService,
+		"gateway":   testElectService,
+		"vendor":    testVendorImage,
 		"migration": testMigration,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(c.newNamespace(t, name))
+			n := c.newNamespace(t, name)
+			test(n)
+			n.checkBudget()
 		})
 	}
 }
@@ -152,38 +156,31 @@ func testElect(n namespace) {
 	first := n.current("web")
 	n.checkStatus(first, "highlander")
 
-	n.rollOut("web")
-	third := n.killAndRecover(n.next(first), "highlander")
-	n.kubectl("delete", "pod", third.Pod, "--force", "--grace-period", "0")
-	n.next(third)
+	n.rollOut("web", "DRAIN_TIME=20s")
+	second := n.next(first)
+
+	// The leader hands over because its pod stops, and not because its program no longer answers.
+	n.kubectl("delete", "pod", second.Pod, "--wait=false")
+	third := n.next(second)
+	if logs := n.kubectl("logs", second.Pod, "--container", "highlander"); !strings.Contains(logs, "stopping at a signal") || strings.Contains(logs, "unhealthy") {
+		n.t.Errorf("the sidecar did not stop when its program began to drain:\n%s", logs)
+	}
+
+	fourth := n.killAndRecover(third, "highlander")
+	n.kubectl("delete", "pod", fourth.Pod, "--force", "--grace-period", "0")
+	n.next(fourth)
 	n.checkOneAtATime("web")
 }
 
-func testService(n namespace) {
-	n.apply("service")
-	n.kubectl("apply", "-f", "testdata/client.yaml")
-	n.awaitRollout("api")
-	first := n.current("api")
-	n.checkStatus(first, "api")
-	n.checkServiceReaches(first)
+// The vendor's image has neither highlander nor a shell.
+func testVendorImage(n namespace) {
+	n.apply("vendor-image")
+	n.awaitRollout("vendor")
+	first := n.current("vendor")
+	n.kubectl("exec", first.Pod, "--container", "vendor", "--", "/highlander/highlander", "status", "--check", "vendor")
 
-	n.rollOut("api")
-	second := n.next(first)
-	n.checkServiceReaches(second)
-
-	n.checkServiceReaches(n.killAndRecover(second, "api"))
-	n.checkOneAtATime("api")
-	n.checkOneAtATime(Answers)
-}
-
-// checkServiceReaches checks that a holder answers the client, and is the only endpoint.
-func (n namespace) checkServiceReaches(holder Run) {
-	n.t.Helper()
-	n.awaitRun(Answers, "from "+holder.Pod, func(r Run) bool { return r.Token == holder.Token })
-	endpoints := n.get("{.items[*].endpoints[*].addresses[*]}", "endpointslices", "--selector", "kubernetes.io/service-name=api")
-	if want := n.get("{.status.podIP}", "pod", holder.Pod); endpoints != want {
-		n.t.Errorf("the endpoints are %q, and the holder is at %s", endpoints, want)
-	}
+	n.killAndRecover(first, "vendor")
+	n.checkOneAtATime("vendor")
 }
 
 func testMigration(n namespace) {
@@ -200,10 +197,18 @@ func testMigration(n namespace) {
 
 	// A migration that fails stops the rollout, and the old replicas stay.
 	n.kubectl("patch", "deployment", "shop", "--type", "json", "--patch",
-		`[{"op": "add", "path": "/spec/template/spec/initContainers/0/env/-", "value": {"name": "MIGRATION_FAILS", "value": "1"}}]`)
+		`[{"op": "add", "path": "/spec/template/spec/initContainers/0/env/-", "value": {"name": "FAILS", "value": "1"}}]`)
 	n.await("exit 1;", "get", "pods", "--output", "jsonpath={range .items[*]}exit {.status.initContainerStatuses[0].lastState.terminated.exitCode};{end}")
 	if replicas := n.get("{.status.readyReplicas} of {.status.replicas}", "deployment", "shop"); replicas != "3 of 4" {
 		n.t.Errorf("after a failed migration, %s replicas are ready", replicas)
+	}
+}
+
+// checkBudget checks that the example's disruption budget selects its pods.
+func (n namespace) checkBudget() {
+	n.t.Helper()
+	if pods := n.get("{.items[*].status.expectedPods}", "poddisruptionbudgets"); pods != n.get("{.items[*].spec.replicas}", "deployments") {
+		n.t.Errorf("the disruption budget expects %q pods, which is not the number of replicas", pods)
 	}
 }
 

@@ -12,8 +12,9 @@ const WitnessAddr = "10.244.0.1:9999"
 
 // Values of Run.Work that are not the id of a lease.
 const (
-	Answers = "answers"   // a pod has answered a request to the Service
-	StartOf = "start of " // with a pod's name: the program that runs on every replica has started
+	AnswerOf  = "answer of "  // with a Service's name: a pod has answered a request to it
+	FailureOf = "failure of " // likewise: a request has failed
+	StartOf   = "start of "   // with a pod's name: the program that runs on every replica has started
 )
 
 // Run is a time during which a pod did some work. Reports that differ only in their times are
@@ -22,6 +23,6 @@ type Run struct {
 	Work        string // the id
 	Pod         string
 	Token       uint64
-	Tick        string // of a scheduled job
+	Tick        string // of a scheduled job, or the number of a failed request
 	From, Until time.Time
 }

@@ -1,8 +1,15 @@
 // Command app stands in for the user's programs in the images of the test cluster. The name under
 // which it is called selects one. Each prints what it does, and reports it to a test, if one listens.
+//
+// The environment makes a program misbehave:
+//
+//	FAILS=1          a worker or a migration exits with 1 at once
+//	LISTEN_AFTER=8s  a server takes this long to open its port
+//	DRAIN_TIME=20s   web closes its port at SIGTERM, and exits this much later
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +22,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -22,8 +30,9 @@ import (
 )
 
 const (
-	workInterval = 10 * time.Millisecond
-	askInterval  = 100 * time.Millisecond
+	workInterval    = 10 * time.Millisecond
+	requestInterval = 20 * time.Millisecond
+	askInterval     = 100 * time.Millisecond
 
 	// stopTime is how long work goes on after SIGTERM, so that a lease that is released too early
 	// causes an overlap.
@@ -44,6 +53,9 @@ func main() {
 	program, ok := programs[filepath.Base(os.Args[0])]
 	if !ok {
 		log.Fatalf("no program is called %s", os.Args[0])
+	}
+	if os.Getenv("FAILS") != "" {
+		log.Fatal("this release is broken")
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -75,11 +87,8 @@ func worker(ctx context.Context) error {
 	return nil
 }
 
-// migrate works for a second. It fails if MIGRATION_FAILS is set.
+// migrate works for a second.
 func migrate(ctx context.Context) error {
-	if os.Getenv("MIGRATION_FAILS") != "" {
-		return errors.New("the migration has failed")
-	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return worker(ctx)
@@ -96,36 +105,57 @@ func report(context.Context) error {
 
 // api is a worker that answers requests.
 func api(ctx context.Context) error {
-	go serve()
+	go serve(context.WithoutCancel(ctx))
 	return worker(ctx)
 }
 
-// serve answers requests on port 8080 with this process's pod and token.
-func serve() {
-	log.Fatal(http.ListenAndServe(":8080", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(newRun(pods.Answers)) // the client notices
-	})))
+// serve answers requests on port 8080 with this process's pod and token, until ctx ends.
+func serve(ctx context.Context) {
+	time.Sleep(durationOf("LISTEN_AFTER"))
+	server := &http.Server{Addr: ":8080", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(newRun("")) // the client notices
+	})}
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		log.Fatal(err)
+	}
 }
 
-// client keeps calling the Service "api", and reports who answers.
+// client calls the Service that its argument names at a steady rate, and reports each result.
 func client(ctx context.Context) error {
-	for ; ctx.Err() == nil; time.Sleep(askInterval) {
-		var answer pods.Run
-		if err := get(ctx, "http://api/", &answer); err != nil {
-			log.Print(err)
-			continue
-		}
-		send(answer)
+	service := os.Args[1]
+	var requests sync.WaitGroup
+	for i := 1; ctx.Err() == nil; i++ {
+		requests.Go(func() {
+			failure := newRun(pods.FailureOf + service)
+			failure.Tick = strconv.Itoa(i)
+
+			var answer pods.Run
+			if err := get(ctx, "http://"+service+"/", &answer); err != nil {
+				log.Print(err)
+				send(failure)
+				return
+			}
+			answer.Work = pods.AnswerOf + service
+			send(answer)
+		})
+		time.Sleep(requestInterval)
 	}
+	requests.Wait()
 	return nil
 }
 
 // web runs on every replica. It asks its sidecar, and reports the time for which each yes holds.
-func web(ctx context.Context) error {
+func web(stopping context.Context) error {
 	start := newRun(pods.StartOf)
 	start.Work += start.Pod
 	send(start)
-	go serve()
+	go serve(stopping)
+
+	// While it drains, it still asks.
+	ctx, exit := context.WithCancel(context.WithoutCancel(stopping))
+	defer exit()
+	context.AfterFunc(stopping, func() { time.AfterFunc(durationOf("DRAIN_TIME"), exit) })
 
 	for leading := false; ctx.Err() == nil; time.Sleep(askInterval) {
 		var answer struct {
@@ -174,6 +204,15 @@ func get[T any](ctx context.Context, url string, answer *T) error {
 		return fmt.Errorf("%s answered %q: %w", url, body, err)
 	}
 	return nil
+}
+
+// durationOf returns the duration in an environment variable, or zero.
+func durationOf(variable string) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(os.Getenv(variable), "0"))
+	if err != nil {
+		log.Fatalf("%s: %v", variable, err)
+	}
+	return d
 }
 
 // newRun returns a run of this process that begins and ends now.

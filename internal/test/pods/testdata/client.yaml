@@ -1,4 +1,4 @@
-# Calls the Service "api" by its name.
+# Calls the Service that has the name of its namespace.
 apiVersion: v1
 kind: Pod
 metadata: {name: client, labels: {app: client}}
@@ -7,5 +7,6 @@ spec:
   containers:
     - name: client
       image: registry.example/app:1
-      command: [client]
+      command: [client, $(SERVICE)]
+      env: [{name: SERVICE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}]
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -1,0 +1,122 @@
+package pods
+
+import (
+	"flag"
+	"slices"
+	"testing"
+	"time"
+)
+
+// In these tests the namespace, the Deployment, the Service and the id have the same name.
+
+func testService(n namespace) {
+	first := n.deployService("service")
+	n.checkStatus(first, "api")
+
+	n.rollOut("api")
+	second := n.next(first)
+	n.checkServiceReaches(second)
+
+	third := n.killAndRecover(second, "api")
+	n.checkServiceReaches(third)
+
+	n.checkSlowServerIsPublishedLate(third)
+	n.checkOneAtATime("api")
+	n.checkOneAtATime(AnswerOf + "api")
+}
+
+// checkSlowServerIsPublishedLate rolls out a server that needs 8 s to listen.
+func (n namespace) checkSlowServerIsPublishedLate(holder Run) {
+	n.t.Helper()
+	n.release(n.name, "LISTEN_AFTER=8s")
+	slow := n.next(holder)
+	address := n.get("{.status.podIP}", "pod", slow.Pod)
+	if !poll(func() bool { return n.endpoints() == address }) {
+		n.t.Fatalf("the Service never got the address of %s", slow.Pod)
+	}
+	if after := time.Since(slow.From); after < 7*time.Second {
+		n.t.Errorf("the Service had the address %v after the server's start", after)
+	}
+	n.checkServiceReaches(slow)
+}
+
+func testElectService(n namespace) {
+	first := n.deployService("elect-service")
+	n.checkStatus(first, "highlander")
+
+	n.countFailures("a good release", func() {
+		n.rollOut("gateway")
+		n.checkServiceReaches(n.next(first))
+	})
+	n.checkServiceReaches(n.killAndRecover(n.current("gateway"), "highlander"))
+	n.checkOneAtATime("gateway")
+}
+
+// deployService applies an example and a client of its Service, and returns the first run.
+func (n namespace) deployService(example string) Run {
+	n.t.Helper()
+	n.apply(example)
+	n.kubectl("apply", "-f", "testdata/client.yaml")
+	n.awaitRollout(n.name)
+	first := n.current(n.name)
+	n.checkServiceReaches(first)
+	return first
+}
+
+// checkServiceReaches checks that a holder answers the client, and is the only endpoint.
+func (n namespace) checkServiceReaches(holder Run) {
+	n.t.Helper()
+	n.awaitRun(AnswerOf+n.name, "from "+holder.Pod, func(r Run) bool {
+		return r.Pod == holder.Pod && (r.Token == holder.Token || r.Token == 0) // web has no token
+	})
+	if endpoints, want := n.endpoints(), n.get("{.status.podIP}", "pod", holder.Pod); endpoints != want {
+		n.t.Errorf("the endpoints are %q, and the holder is at %s", endpoints, want)
+	}
+}
+
+// endpoints returns the addresses of the Service.
+func (n namespace) endpoints() string {
+	n.t.Helper()
+	return n.get("{.items[*].endpoints[*].addresses[*]}", "endpointslices", "--selector", "kubernetes.io/service-name="+n.name)
+}
+
+// countFailures calls step, and logs how many of the client's requests failed meanwhile. The number
+// depends on the machine's load, so no test limits it.
+func (n namespace) countFailures(name string, step func()) {
+	n.t.Helper()
+	start := time.Now()
+	step()
+	failures := slices.DeleteFunc(n.runs(FailureOf+n.name), func(r Run) bool { return r.From.Before(start) })
+	n.t.Logf("%s: %d requests failed in %.0f s, at 50 a second", name, len(failures), time.Since(start).Seconds())
+}
+
+var handOvers = flag.Int("hand-overs", 0, "measure the gap in a Service's answers at so many hand-overs")
+
+// TestHandOverGap measures the time from the last answer of a holder whose pod is deleted to the
+// first answer of its successor.
+func TestHandOverGap(t *testing.T) {
+	if *handOvers == 0 {
+		t.Skip("this is a measurement: make bench-pods runs it")
+	}
+	c := startCluster(t)
+	for name, example := range map[string]string{"api": "service", "gateway": "elect-service"} {
+		n := c.newNamespace(t, name)
+		holder := n.deployService(example)
+
+		var gaps []time.Duration
+		n.countFailures(example, func() {
+			for range *handOvers {
+				time.Sleep(2 * time.Second) // kube-proxy would delay a change that closely follows another
+				n.kubectl("delete", "pod", holder.Pod)
+				holder = n.next(holder)
+				n.checkServiceReaches(holder)
+				n.awaitRollout(name)
+
+				answers := n.runs(AnswerOf + name)
+				gaps = append(gaps, answers[len(answers)-1].From.Sub(answers[len(answers)-2].Until))
+			}
+		})
+		t.Logf("%s: no answer for %s", example, summarize(gaps))
+		n.kubectl("delete", "pod", "client")
+	}
+}
