@@ -25,7 +25,7 @@ type Failure struct {
 	Error    string `json:"error"`
 	ExitCode int    `json:"exit_code,omitempty"`
 
-	// Output has the last lines that a command of "highlander cron" has printed.
+	// Output has the last lines that a command of "highlander serve" or "highlander cron" has printed.
 	Output string `json:"output,omitempty"`
 
 	// InRow counts the consecutive failures on all nodes, and Since is the first of them. Both are

@@ -73,7 +73,7 @@ func (l *life) failing() step {
 // runs again. This node still has the lease.
 func (l *life) unhealthy() step {
 	err := l.child.unhealthy
-	l.reportFailure(fmt.Errorf("unhealthy: %w", err), (*failureSeries).noteUnhealthy)
+	l.reportFailure(child.WithOutput(fmt.Errorf("unhealthy: %w", err), l.spec.Service), (*failureSeries).noteUnhealthy)
 	return l.stopWithLease(ErrUnhealthy, func() step {
 		l.held.reason = ReasonUnhealthy
 		l.held.update((*failureSeries).noteUnhealthyStopped)

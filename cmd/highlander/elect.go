@@ -109,7 +109,7 @@ func (f *electFlags) checkPurpose(cmd *cobra.Command, args []string) error {
 	const example = "as in: highlander elect --id ID --http 4040"
 	switch {
 	case len(args) > 0:
-		return cli.UsageErrorf("elect takes no command, but got %q; to run one on the holder, use highlander run", args[0])
+		return cli.UsageErrorf("elect takes no command, but got %q; to run one on the holder, use highlander serve", args[0])
 	case !cmd.Flags().Changed("id"):
 		return cli.UsageErrorf("--id is missing; write it %s", example)
 	case f.http == "" && !cmd.Flags().Changed("service"):

@@ -38,7 +38,7 @@ func TestEachCommandHasHelpWithAnExample(t *testing.T) {
 	if commands < 6 {
 		t.Errorf("there are only %d commands", commands)
 	}
-	if help := command(t, "--help"); help != command(t, "help") || !strings.Contains(help, "Examples:\n  highlander run") {
+	if help := command(t, "--help"); help != command(t, "help") || !strings.Contains(help, "Examples:\n  highlander serve") {
 		t.Error("highlander --help lacks an example, or differs from highlander help")
 	}
 }
@@ -94,9 +94,11 @@ func TestCompletion(t *testing.T) {
 		}
 	}
 	// What the scripts ask for.
-	var out bytes.Buffer
-	if execute([]string{"__complete", "r"}, &out, io.Discard); !strings.HasPrefix(out.String(), "run\t") {
-		t.Errorf("r is completed to %q, not to run", out.String())
+	for typed, want := range map[string]string{"r": "run", "se": "serve"} {
+		var out bytes.Buffer
+		if execute([]string{"__complete", typed}, &out, io.Discard); !strings.HasPrefix(out.String(), want+"\t") {
+			t.Errorf("%s is completed to %q, not to %s", typed, out.String(), want)
+		}
 	}
 }
 
@@ -137,7 +139,7 @@ func TestManPagesListEveryFlag(t *testing.T) {
 	dir, root := t.TempDir(), newRootCommand()
 	must(t, manpage.Write(root, dir))
 
-	for _, name := range []string{"run", "elect", "status", "move", "ui", "clusters"} {
+	for _, name := range []string{"serve", "run", "elect", "status", "move", "ui", "clusters"} {
 		page, err := os.ReadFile(filepath.Join(dir, "highlander-"+name+".1"))
 		must(t, err)
 		cmd, _, err := root.Find([]string{name})

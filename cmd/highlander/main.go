@@ -82,7 +82,7 @@ func newRootCommand() *cobra.Command {
 		Short: "Run a program on exactly one node of a cluster",
 		Long: `Highlander runs a program on exactly one node of a cluster: every node starts it
 the same way, one runs it, the others watch and take over when it goes.`,
-		Example: `  highlander run --id hello -- sh -c 'while :; do date; sleep 1; done'
+		Example: `  highlander serve --id hello -- sh -c 'while :; do date; sleep 1; done'
   highlander status
   highlander demo`,
 		Version:       release.Name(),

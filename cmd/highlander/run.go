@@ -30,14 +30,15 @@ succeeded, or has failed too often. For a worker, use "highlander serve".
 		Example: `  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup
   highlander run --id migrate --restart no --stop-exit-code 143 -- ./migrate`,
 	}
-	addRunFlags(cmd, runner.Config{Restart: runner.RestartOnFailure})
+	addRunFlags(cmd, runner.Config{Restart: runner.RestartOnFailure, PrivateOutput: true})
 	return cmd
 }
 
 // commandHelp is the part of the help that run and serve share.
 var commandHelp = `The command is executed directly, without a shell, in a process group of its own.
-It inherits highlander's open files, except a terminal as standard input, and
-finds HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN in its environment.
+It has highlander's input, unless that is a terminal, its output and its other
+open files. HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN are in its
+environment.
 
 SIGINT, SIGTERM, the --stop-signal or the end of its terminal stop the command,
 release the id and exit with the command's code; a second SIGINT or SIGTERM kills
@@ -72,7 +73,7 @@ func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
 
 	set.StringVar((*string)(&f.Restart), "restart", string(defaults.Restart), "when a command that ended is run again: on-failure, always or no")
 	set.IntVar(&f.MaxRestarts, "max-restarts", highlander.DefaultMaxRestarts, "how many restarts in a row, or within 5 s; one more failure gives the id to another node")
-	set.DurationVar(&f.Backoff, "backoff", defaults.Backoff, "after too many restarts, pause for up to this long and try again instead of exiting")
+	set.DurationVar(&f.Backoff, "backoff", defaults.Backoff, "after too many restarts, pause for up to this long and try again; 0 exits instead")
 	set.StringVar(&f.whenDone, "when-done", "exit", "what to do when the command is done: exit, or hold the id so that no node runs it again")
 
 	set.DurationVar(&f.Wait, "wait", 0, "give up after this long if another node holds the id; 0 does not wait (default: wait for ever)")
@@ -85,6 +86,7 @@ func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
 
 	f.checks.add(set, "the command", "an unhealthy command is stopped and moves")
 	f.alarm.add(set, "a crash loop begins, the command fails with --restart no")
+	set.BoolVar(&f.PrivateOutput, "private-output", defaults.PrivateOutput, "do not store the last lines of a failed command in the cluster, where status and the page show them; it writes to highlander's output directly")
 	f.placement.add(set)
 
 	set.StringVar(&f.Events, "events", "", eventsUsage)
@@ -129,7 +131,7 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 	f.HoldWhenDone = f.whenDone == "hold"
 	f.Checks = f.checks.CheckConfig
 	f.Placement = f.placement.options
-	return f.parseCommand(args)
+	return f.parseCommand(cmd, args)
 }
 
 func (f *runFlags) checkValues(cmd *cobra.Command) error {
@@ -138,6 +140,8 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 		return cli.UsageErrorf("--restart %q: on-failure, always and no are allowed", f.Restart)
 	case f.whenDone != "exit" && f.whenDone != "hold":
 		return cli.UsageErrorf("--when-done %q: exit and hold are allowed", f.whenDone)
+	case cmd.Name() == "serve" && f.whenDone == "hold" && f.Restart == runner.RestartAlways:
+		return cli.UsageErrorf(`--when-done hold has no effect, as serve always restarts the command; for a command that is meant to end, use "highlander run"`)
 	case f.shutdown <= 0:
 		return cli.UsageErrorf("--shutdown %v: it must be above zero", f.shutdown)
 	case f.ConflictExitCode < 0 || f.ConflictExitCode > 255:
@@ -150,13 +154,13 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 	return nil
 }
 
-func (f *runFlags) parseCommand(args []string) error {
+func (f *runFlags) parseCommand(cmd *cobra.Command, args []string) error {
 	stopSignal, err := parseStopSignal(f.stopSignal)
 	if err != nil {
 		return err
 	}
 	if len(args) == 0 {
-		return cli.UsageErrorf("the command is missing; write it after --, as in: highlander run --id ID -- COMMAND")
+		return cli.UsageErrorf("the command is missing; write it after --, as in: %s --id ID -- COMMAND", cmd.CommandPath())
 	}
 	// The program may be on the very volume for which --only-if waits.
 	if _, err := exec.LookPath(args[0]); err != nil && f.checks.OnlyIfArgs == nil {

@@ -8,17 +8,26 @@ import (
 	"highlander/cmd/highlander/internal/runner"
 )
 
-// serveBackoff is the default of --backoff for a worker.
-const serveBackoff = 30 * time.Second
+const (
+	// serveBackoff is the default of --backoff for a worker.
+	serveBackoff = 30 * time.Second
+
+	// serveMinRunTime tells a worker that cannot start from one that exits to be renewed, as many do
+	// after some number of tasks.
+	serveMinRunTime = 10 * time.Second
+)
 
 func newServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --id ID [flags] -- COMMAND [ARG...]",
 		Short: "Keep a worker running on one node of the cluster",
 		Long: `Serve waits until this node holds the id and then keeps the command running. It
-restarts the command whenever it exits. If the command keeps failing, another node
-gets the id, and this node tries again after a pause. For a command that is meant
-to end, use "highlander run".
+restarts the command whenever it exits. An exit within ` + serveMinRunTime.String() + ` of the start is a
+failure, even with code 0. If the command keeps failing, another node gets the id,
+and this node tries again after a pause. "highlander status" and --on-failure get
+the last lines of its output, unless --private-output is set.
+
+For a command that is meant to end, use "highlander run".
 
 ` + commandHelp,
 		Example: `  highlander serve --id hello -- sh -c 'while :; do date; sleep 1; done'
@@ -26,6 +35,6 @@ to end, use "highlander run".
   highlander serve --id mailer --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
   highlander serve --id web --stop-signal QUIT --health-url http://localhost/ -- nginx -g 'daemon off;'`,
 	}
-	addRunFlags(cmd, runner.Config{Restart: runner.RestartAlways, Backoff: serveBackoff})
+	addRunFlags(cmd, runner.Config{Restart: runner.RestartAlways, Backoff: serveBackoff, MinRunTime: serveMinRunTime})
 	return cmd
 }

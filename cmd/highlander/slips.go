@@ -34,7 +34,7 @@ var variableInID = regexp.MustCompile(`\$[{(]|^\$\w|\W\$[A-Z]|\{\{.*}}`)
 // checkID refuses an invalid id, and one that only looks like the id of the other nodes.
 func checkID(cmd *cobra.Command, id string) error {
 	if !cmd.Flags().Changed("id") {
-		return cli.UsageErrorf("--id is missing; write it before the command, as in: highlander run --id ID -- COMMAND")
+		return cli.UsageErrorf("--id is missing; write it before the command, as in: %s --id ID -- COMMAND", cmd.CommandPath())
 	}
 	if err := highlander.ValidateID(id); err != nil {
 		return cli.UsageErrorf("--id: %w", err)
@@ -73,7 +73,7 @@ func checkLateCluster(cmd *cobra.Command, args []string) error {
 		}
 		if value == "" || namesCluster.MatchString(value) {
 			return cli.UsageErrorf("--cluster comes after the command %q, which would get it; "+
-				"write highlander's flags first, then --, as in: highlander run --id ID --cluster URL -- COMMAND", args[0])
+				"write highlander's flags first, then --, as in: %s --id ID --cluster URL -- COMMAND", args[0], cmd.CommandPath())
 		}
 	}
 	return nil

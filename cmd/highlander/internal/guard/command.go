@@ -85,11 +85,11 @@ type Options struct {
 	// Inherited are descriptors that commands get under the same numbers: see ClaimInherited.
 	Inherited map[int]*os.File
 
-	// Output, if set, is a pipe for the standard output and error of commands, and their standard input
-	// is empty. Otherwise they have highlander's.
+	// Output, if set, is a pipe or a terminal for the standard output and error of commands, and their
+	// standard input is empty. Otherwise they have highlander's.
 	Output *os.File
 
-	// ErrorOutput, if set, is a pipe that takes the place of Output for the standard error.
+	// ErrorOutput, if set, takes the place of Output for the standard error.
 	ErrorOutput *os.File
 
 	// KeepInput gives commands highlander's standard input in spite of Output.

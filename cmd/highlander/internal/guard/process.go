@@ -54,7 +54,8 @@ func (c *Client) startGuard() (*guardProcess, error) {
 	}
 	if c.opts.Output != nil {
 		stdout, stderr := c.opts.Output, cmp.Or(c.opts.ErrorOutput, c.opts.Output)
-		_, _ = stdout.Chmod(0o666), stderr.Chmod(0o666) // for a Command.User that opens /dev/stdout
+		allowReopening(stdout)
+		allowReopening(stderr)
 		cmd.Stdout, cmd.Stderr = stdout, stderr
 	}
 	cmd.ExtraFiles = []*os.File{ordersR, reportsW, c.opts.Port}
@@ -86,6 +87,14 @@ func (c *Client) startGuard() (*guardProcess, error) {
 	p.send(guardproc.Message{Kind: guardproc.MsgSetup, Session: c.opts.Session, Inherited: inherited})
 	c.process.Store(p)
 	return p, nil
+}
+
+// allowReopening lets a command of another user open a pipe as /dev/stdout. It leaves a terminal
+// alone, since that has a name by which anybody could open it.
+func allowReopening(output *os.File) {
+	if info, err := output.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+		_ = output.Chmod(0o666) // the command still has the descriptor
+	}
 }
 
 // awaitReady waits until the guard takes messages, or has died.

@@ -1,5 +1,5 @@
-// Package node is what "highlander run", "cron" and "elect" have in common: a member of a cluster
-// that handles signals, reports to systemd, reaps orphans, serves its pages and runs the user's
+// Package node is what "highlander serve", "run", "cron" and "elect" have in common: a member of a
+// cluster that handles signals, reports to systemd, reaps orphans, serves its pages and runs the user's
 // checks. Each subcommand passes its own [SignalPolicy].
 package node
 

@@ -3,6 +3,8 @@
 //
 // As under cron, what a command starts in the background keeps running when its main process has
 // ended. It stays under the guard, and belongs to the run until it is gone.
+//
+// The one command of "highlander serve" needs no pool. A [Relay] passes its output through.
 package pool
 
 import (

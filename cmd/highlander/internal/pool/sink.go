@@ -56,9 +56,14 @@ func (s *logSink) copy(ctx context.Context, run runName, pipe io.Reader) {
 type directSink struct{ w io.Writer }
 
 func (s directSink) copy(_ context.Context, _ runName, pipe io.Reader) {
-	if _, err := io.Copy(s.w, pipe); err != nil {
-		_, _ = io.Copy(io.Discard, pipe) // a job must not fail because the reader of its output is gone
-	}
+	_, _ = io.Copy(s, pipe) // it fails only if the pipe was closed to drop the rest
+}
+
+// Write drops what cannot be written: a command must not fail because the reader of its output is
+// gone, or a disk is full for a while.
+func (s directSink) Write(p []byte) (int, error) {
+	_, _ = s.w.Write(p)
+	return len(p), nil
 }
 
 // rawSink passes output through, in whole lines. All that it adds is a newline between a line

@@ -30,6 +30,12 @@ func (t *Tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+func (t *Tail) reset() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.data = nil
+}
+
 // String returns what has been kept so far.
 func (t *Tail) String() string {
 	if t == nil {

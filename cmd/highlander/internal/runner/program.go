@@ -12,6 +12,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/pool"
 )
 
 // program runs the user's command under a guard, one run at a time, and never beyond its
@@ -21,6 +22,7 @@ type program struct {
 	inherited map[int]*os.File // the descriptors that highlander was started with
 	patience  time.Duration    // of this node in an embedded cluster
 	log       *slog.Logger
+	output    *pool.Relay // nil if the command has highlander's streams; set it before startGuard
 
 	guard   *guard.Client // other goroutines use it only while running is set
 	running atomic.Bool   // there is, or may be, a command
@@ -36,7 +38,7 @@ func newProgram(command guard.Command, patience time.Duration, log *slog.Logger)
 func (p *program) startGuard(opts guard.Options) (err error) {
 	opts.Logger = p.log
 	opts.Inherited = p.inherited
-	p.guard, err = guard.Start(opts)
+	p.guard, err = guard.Start(p.output.Attach(opts))
 	return err
 }
 
@@ -46,7 +48,8 @@ func (p *program) close() { p.guard.Close() }
 func (p *program) run(ctx context.Context) (guard.Exit, error) {
 	lease, _ := highlander.FromContext(ctx)
 	command := p.command
-	command.Env = node.Environ(lease)
+	command.Env = node.Environ(lease, p.output.Environ()...)
+	p.output.BeginRun()
 
 	p.running.Store(true)
 	defer p.running.Store(false)

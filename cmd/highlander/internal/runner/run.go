@@ -1,5 +1,5 @@
-// Package runner runs the user's commands on a node: the one command of "highlander run", and the
-// jobs of "highlander cron". It turns their exits into failures and exit codes.
+// Package runner runs the user's commands on a node: the one command of "highlander serve" or
+// "highlander run", and the jobs of "highlander cron". It turns their exits into failures and exit codes.
 package runner
 
 import (
@@ -17,7 +17,9 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/pool"
 	"highlander/internal/alarm"
+	"highlander/internal/safeerr"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -36,7 +38,7 @@ const (
 	RestartNo        RestartPolicy = "no"
 )
 
-// Config says what [Run] runs, and when. The help of "highlander run" describes the fields.
+// Config says what [Run] runs, and when. The help of "highlander serve" describes the fields.
 type Config struct {
 	ID      string
 	Command guard.Command
@@ -45,6 +47,11 @@ type Config struct {
 	MaxRestarts  int
 	Backoff      time.Duration
 	HoldWhenDone bool
+
+	// MinRunTime is how long a command that is always restarted has to run for an exit with 0 not
+	// to be a failure.
+	MinRunTime    time.Duration
+	PrivateOutput bool
 
 	Wait             time.Duration
 	WaitLimited      bool // whether Wait applies
@@ -87,16 +94,23 @@ func (c *Config) options() []highlander.Option {
 
 // Run starts a node, and runs the command whenever the node holds the id. It returns after a signal,
 // or when the command has ended for good. It may be called once in a process.
-func Run(ctx context.Context, nodeCfg node.Config, cfg Config) error {
-	r := &runner{cfg: cfg, log: nodeCfg.Log, program: newProgram(cfg.Command, nodeCfg.Cluster.Patience(), nodeCfg.Log)}
+func Run(ctx context.Context, nodeCfg node.Config, cfg Config) (err error) {
+	r := &runner{cfg: cfg, clusterURL: nodeCfg.Cluster.URL(), log: nodeCfg.Log, program: newProgram(cfg.Command, nodeCfg.Cluster.Patience(), nodeCfg.Log)}
+	if !cfg.PrivateOutput {
+		if r.program.output, err = pool.StartRelay(os.Stdout, os.Stderr); err != nil {
+			return fmt.Errorf("pass on the output of the command: %w", err)
+		}
+		defer r.program.output.Close() // after the node has left the cluster, as it may have to wait
+	}
 	return r.run(ctx, nodeCfg)
 }
 
-// runner is one execution of "highlander run".
+// runner is one execution of "highlander serve" or "highlander run".
 type runner struct {
-	cfg     Config
-	log     *slog.Logger
-	program *program
+	cfg        Config
+	clusterURL string
+	log        *slog.Logger
+	program    *program
 
 	// Set by run.
 	node *node.Node
@@ -160,7 +174,15 @@ func (r *runner) signalPolicy(abort context.CancelCauseFunc) node.SignalPolicy {
 func (r *runner) serve(ctx, aborting context.Context) error {
 	input := guard.NewInput(r.program.inherited)
 	defer input.Close()
-	service := &commandService{run: r.runCommand, input: input, restart: r.cfg.Restart, stop: r.stop, log: r.log}
+	service := &commandService{
+		run:        r.runCommand,
+		output:     func() string { return safeerr.HidePasswords(r.program.output.Tail(), r.clusterURL) },
+		input:      input,
+		restart:    r.cfg.Restart,
+		minRunTime: r.cfg.MinRunTime,
+		stop:       r.stop,
+		log:        r.log,
+	}
 	observe, err := r.eventObserver()
 	if err != nil {
 		return err

@@ -16,14 +16,16 @@ import (
 	"highlander/internal/retry"
 )
 
-// commandService is the child of "highlander run". It translates the end of the command
-// into what the singleton does next, and into highlander's exit code.
+// commandService is the child of "highlander serve" and "highlander run". It translates the end of
+// the command into what the singleton does next, and into highlander's exit code.
 type commandService struct {
-	run     func(context.Context) (guard.Exit, error) // runs the command once, as [program.run] does
-	input   *guard.Input
-	restart RestartPolicy
-	stop    context.CancelCauseFunc // ends highlander, with a *cli.ExitError
-	log     *slog.Logger
+	run        func(context.Context) (guard.Exit, error) // runs the command once, as [program.run] does
+	output     func() string                             // returns the end of the output of the latest run
+	input      *guard.Input
+	restart    RestartPolicy
+	minRunTime time.Duration           // as in [Config]
+	stop       context.CancelCauseFunc // ends highlander, with a *cli.ExitError
+	log        *slog.Logger
 
 	exit guard.Exit // of a command that is done or was shut down; read it only after Serve has returned
 }
@@ -32,8 +34,9 @@ type commandService struct {
 func (s *commandService) Serve(ctx context.Context) error {
 	s.exit = guard.Exit{}
 	s.input.Prepare()
-	judge := newExitJudge()
+	judge, started := newExitJudge(), time.Now()
 	exit, err := s.run(ctx)
+	exitedAtOnce := s.restart == RestartAlways && time.Since(started) < s.minRunTime
 	failure := judge.errorOf(exit)
 	if exit.BeforeDeadline && s.isDone(exit) {
 		err = nil // the command is done, though highlander or the guard may have failed since
@@ -52,11 +55,21 @@ func (s *commandService) Serve(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	refused := s.refuseRerunOnConsumedInput(exit, err, cause)
 	err = s.result(exit, failure, err, cause)
-	if refused && err != nil {
-		return child.FinalError{Err: err}
+	if err == nil && cause == nil && exitedAtOnce {
+		err = fmt.Errorf("the command exited with code 0 within %v of its start", s.minRunTime)
 	}
-	return err
+	if err == nil {
+		return nil
+	}
+
+	if refused {
+		err = child.FinalError{Err: err}
+	}
+	return child.WithOutput(err, s)
 }
+
+// Evidence implements child.Printer.
+func (s *commandService) Evidence() child.Evidence { return child.Evidence{Output: s.output()} }
 
 // KillMargin implements child.Killer.
 func (s *commandService) KillMargin() time.Duration { return node.KillMargin }

@@ -2,14 +2,18 @@ package runner
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/internal/child"
 )
 
 func TestResultOfACommand(t *testing.T) {
@@ -39,6 +43,41 @@ func TestResultOfACommand(t *testing.T) {
 		if s.exit.Code != test.code || (err == nil) != (test.want == "") || err != nil && err.Error() != test.want {
 			t.Errorf("%s: exit code %d, error %v", name, s.exit.Code, err)
 		}
+	}
+}
+
+func TestExitWithZeroIsAFailureOnlyIfAWorkerExitsAtOnce(t *testing.T) {
+	for name, test := range map[string]struct {
+		restart         RestartPolicy
+		minRunTime, ran time.Duration
+		stop            error
+		fails           bool
+	}{
+		"at once":          {restart: RestartAlways, minRunTime: 10 * time.Second, fails: true},
+		"after two s":      {restart: RestartAlways, minRunTime: 10 * time.Second, ran: 2 * time.Second, fails: true},
+		"after its rounds": {restart: RestartAlways, minRunTime: 10 * time.Second, ran: 10 * time.Second},
+		"shut down":        {restart: RestartAlways, minRunTime: 10 * time.Second, stop: highlander.ErrShutdown},
+		"moved":            {restart: RestartAlways, minRunTime: 10 * time.Second, stop: highlander.ErrMoved},
+		"done":             {restart: RestartOnFailure, minRunTime: 10 * time.Second},
+		"under run":        {restart: RestartAlways},
+	} {
+		input := guard.NewInput(nil)
+		synctest.Test(t, func(t *testing.T) {
+			ctx, stop := context.WithCancelCause(t.Context())
+			defer stop(nil)
+			s := &commandService{restart: test.restart, minRunTime: test.minRunTime, input: input, output: func() string { return "why" }}
+			s.run = func(context.Context) (guard.Exit, error) {
+				time.Sleep(test.ran)
+				if test.stop != nil {
+					stop(test.stop)
+				}
+				return guard.Exit{BeforeDeadline: true}, nil
+			}
+			if err := s.Serve(ctx); (err != nil) != test.fails || test.fails && child.EvidenceOf(err).Output != "why" {
+				t.Errorf("%s: the error is %v", name, err)
+			}
+		})
+		input.Close()
 	}
 }
 

@@ -1,0 +1,14 @@
+//go:build unix && !linux
+
+package pool
+
+import (
+	"errors"
+	"os"
+)
+
+func openTerminalLike(*os.File) (read, write *os.File, err error) {
+	return nil, nil, errors.ErrUnsupported
+}
+
+func journalEnviron(_, _ *os.File) []string { return nil }

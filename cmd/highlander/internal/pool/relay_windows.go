@@ -1,0 +1,18 @@
+package pool
+
+import (
+	"errors"
+	"os"
+
+	"highlander/cmd/highlander/internal/guard"
+)
+
+// Relay does not work yet on Windows. This file only lets its callers compile.
+type Relay struct{}
+
+func StartRelay(_, _ *os.File) (*Relay, error)         { return nil, errors.ErrUnsupported }
+func (*Relay) Attach(opts guard.Options) guard.Options { return opts }
+func (*Relay) Environ() []string                       { return nil }
+func (*Relay) BeginRun()                               {}
+func (*Relay) Tail() string                            { return "" }
+func (*Relay) Close()                                  {}
