@@ -39,7 +39,7 @@ func ExampleNew() {
 	}
 }
 
-// A URL, as highlander run takes it.
+// A URL, as the highlander command takes it.
 func ExampleOpen() {
 	cluster, err := mysql.Open("mysql://app@db.internal/app?tls=true&password-file=/run/secrets/db")
 	if err != nil {

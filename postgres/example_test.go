@@ -62,7 +62,7 @@ func ExampleNewDB() {
 	log.Print(err)
 }
 
-// A URL, as highlander run takes it.
+// A URL, as the highlander command takes it.
 func ExampleOpen() {
 	cluster, err := postgres.Open("postgres://app@db.internal/app?sslmode=verify-full&ttl=12s&schema=highlander")
 	if err != nil {

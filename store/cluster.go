@@ -217,7 +217,7 @@ func (c *Cluster) closeWait() time.Duration {
 }
 
 // EndNode marks the sessions of a node as ended, so that others get its leases at once.
-// It is for a program that outlives the node, such as the guard of highlander run, and
+// It is for a program that outlives the node, such as the guard of highlander serve, and
 // that knows that nothing of the node runs any more.
 func EndNode(ctx context.Context, s Store, node string) error {
 	for {
