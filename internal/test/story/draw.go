@@ -181,7 +181,7 @@ func (d dice) worker(c Child) Worker {
 	case 0, 1:
 		w.Fault = d.fault(Fails, oneOf(d, 100*ms, 700*ms))
 	case 2:
-		w.Fault = d.fault(Fails, oneOf(d, 3*second, 20*second, 70*second))
+		w.Fault = d.fault(Fails, oneOf(d, 3*second, 20*second, 65*second, 127*second, 11*minute))
 	case 3:
 		w.Fault = d.fault(Exits, oneOf(d, 2*second, 7*second))
 	case 4:

@@ -10,7 +10,7 @@ import (
 // product to its docs, not to itself.
 const (
 	// docs/failures.md
-	stableAfter  = time.Minute // a run of this length resets the failures in a row
+	stableAfter  = time.Minute // a run of this length resets the count for restarts
 	firstBackoff = time.Second
 	yieldTime    = time.Second // a node whose child has failed lets others queue up first
 
@@ -29,7 +29,17 @@ const (
 	crashLoopFailures = 3
 	hangsAfterTicks   = 3
 	overdueAfter      = time.Minute
+	minRecoveryTime   = 10 * time.Second
+	maxRecoveryTime   = 10 * time.Minute
+	slowFactor        = 5
+	minSlowRun        = 5 * time.Minute
+	minSuccesses      = 3
 )
+
+// recoveryTime returns how long a run has to be healthy to outlast failed runs of a length.
+func recoveryTime(failedRun time.Duration) time.Duration {
+	return min(max(2*failedRun, minRecoveryTime), maxRecoveryTime)
+}
 
 const (
 	// handOverTime is how long a free id may take to start on a node that waits for it. It allows

@@ -81,39 +81,80 @@ func (c *checker) checkWorkerStatus(w Worker, s status) {
 		c.failf(w.ID, s.at, "it has not run since %s, but status shows %q", clock(latest.To), s.problem.Text())
 	case c.isInCrashLoop(w, runs, s.at) && (!s.isError() || s.Failure == nil || s.Failure.InRow < crashLoopFailures):
 		c.failf(w.ID, s.at, "it keeps failing, but status shows %q and %+v", s.problem.Text(), s.Failure)
-	case c.isSound(w, latest, s.at) && s.isError():
+	case w.failsRarely() && s.Failure != nil && s.Failure.InRow > 1:
+		c.failf(w.ID, s.at, "it fails rarely, but status shows %+v", *s.Failure)
+	case c.isSound(w, runs, s) && (s.isError() || s.problem.Kind == digest.Unsteady):
 		c.failf(w.ID, s.at, "it has worked since %s, but status shows %q", clock(latest.From), s.problem.Text())
 	}
 }
 
-// isInCrashLoop reports whether the last runs of a worker that have ended before t have each failed soon.
-func (c *checker) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
-	if r := last(runs); r.To > t-noticeTime {
-		if runs = runs[:len(runs)-1]; r.From < t-stableAfter+noticeTime || r.Ending == Returned || w.Fault.on(r.Process.Replica) == Healthy {
-			return false
-		}
+// healthyFor returns for how long a run that has ended was healthy.
+func (r *Run) healthyFor() time.Duration {
+	if r.CheckFailed {
+		return max(0, r.LastPassed-r.From)
 	}
-	if len(runs) < crashLoopFailures || w.Restart == highlander.Temporary {
+	return r.length()
+}
+
+// isInCrashLoop reports whether the last runs of a worker that have ended before t have each failed,
+// and none, nor the run that is going, has outlasted the run before it.
+func (c *checker) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
+	first := len(runs) - crashLoopFailures
+	if last(runs).To > t-noticeTime {
+		first--
+	}
+	if first < 0 || w.Restart == highlander.Temporary || last(runs).Ending == Returned {
 		return false
 	}
 
-	series := runs[len(runs)-crashLoopFailures:]
-	counts := func(r *Run) bool {
-		return r.isFailure() && r.length() < stableAfter && r.To < min(t-noticeTime, r.Process.Stopping)
+	series := runs[first:]
+	for i, r := range series {
+		healthy := t - r.From
+		if i < crashLoopFailures {
+			if !r.isFailure() || r.To >= min(t-noticeTime, r.Process.Stopping) {
+				return false
+			}
+			healthy = r.healthyFor()
+		}
+		if i > 0 && healthy >= recoveryTime(series[i-1].healthyFor())-noticeTime {
+			return false
+		}
 	}
-	return len(filter(series, counts)) == len(series) && c.isCalm(w.ID, Span{series[0].From, t})
+	return c.isCalm(w.ID, Span{series[0].From, t})
 }
 
-// isSound reports whether a run has worked for long enough at t for earlier failures to be over.
-func (c *checker) isSound(w Worker, r *Run, t time.Duration) bool {
+// failsRarely reports whether each run of a worker outlasts all earlier failures before it fails.
+func (w Worker) failsRarely() bool { return w.exits() && w.Fault.After > maxRecoveryTime }
+
+// isSound reports whether the last of the runs of a worker has outlasted all earlier failures.
+func (c *checker) isSound(w Worker, runs []*Run, s status) bool {
 	settle := handOverTime
-	if c.isTroubled(w.ID) || c.mayBeDeathLoop(w.ID, t) {
-		settle += stableAfter
+	if longest, hasFailed := c.longestFailedRun(w, runs[:len(runs)-1], s); hasFailed {
+		settle += recoveryTime(longest)
 		if w.Health != nil {
 			settle += max(w.Health.Interval, highlander.DefaultHealthInterval)
 		}
 	}
-	return r.From < t-settle && r.To > t && r.Told > t && w.Fault.on(r.Process.Replica) == Healthy
+
+	r := last(runs)
+	isHealthy := w.Fault.on(r.Process.Replica) == Healthy || w.failsRarely()
+	return r.From < s.at-settle && r.To > s.at && r.Told > s.at && isHealthy
+}
+
+// longestFailedRun returns an upper limit for the length of the runs that a worker has to outlast.
+func (c *checker) longestFailedRun(w Worker, earlier []*Run, s status) (longest time.Duration, hasFailed bool) {
+	for _, r := range earlier {
+		switch {
+		case r.isFailure():
+			longest, hasFailed = max(longest, r.length()), true
+		case r.Ending == Returned && c.isTroubled(w.ID): // clean runs add up until one comes too fast
+			longest, hasFailed = max(longest, time.Duration(w.maxRestarts()+1)*r.length()), true
+		}
+	}
+	if ends := s.History; c.mayBeDeathLoop(w.ID, s.at) && len(ends) >= crashLoopFailures {
+		longest, hasFailed = max(longest, ends[0].Time.Sub(ends[1].Time)), true
+	}
+	return longest, hasFailed
 }
 
 // checkLastFailure requires that the failure in the status has happened, where and when it says.

@@ -29,7 +29,19 @@ func (c *checker) checkJobStatus(job Job, s status) {
 		c.failf(job.ID, s.at, "its last run has succeeded, but status shows %q", s.problem.Text())
 	case s.problem.Kind == digest.RunHangs && (hasEnded || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
 		c.failf(job.ID, s.at, "no run hangs, but status shows %q", s.problem.Text())
+	case isSlow(job, runs, s.at) && s.problem.Kind != digest.RunSlow && !s.isError():
+		c.failf(job.ID, s.at, "its run has been slow since %s, but status shows %q", clock(r.From), s.problem.Text())
+	case s.problem.Kind == digest.RunSlow && (hasEnded || s.at-r.From < max(minSlowRun, slowFactor*job.Takes)-noticeTime):
+		c.failf(job.ID, s.at, "no run is slow, but status shows %q", s.problem.Text())
 	}
+}
+
+// isSlow reports whether the last run of a job is going at t, and takes far longer than the successes before it.
+func isSlow(job Job, runs []*Run, t time.Duration) bool {
+	r, earlier := last(runs), runs[:len(runs)-1]
+	successes := filter(earlier, func(r *Run) bool { return r.Ending == Returned })
+	isUsual := len(successes) >= minSuccesses && len(successes) == len(earlier)
+	return isUsual && r.To > t && t-r.From > max(minSlowRun, slowFactor*(job.Takes+noticeTime))+noticeTime
 }
 
 // isFinal reports whether the last of the runs of a job, which has failed, has used up its retries.

@@ -1,0 +1,47 @@
+package story
+
+import (
+	"testing"
+
+	"highlander/internal/digest"
+)
+
+// mustShow checks the problem of an id in the last snapshot.
+func mustShow(t *testing.T, j *Journal, id string, want digest.Kind) {
+	t.Helper()
+	s := last(j.Snapshots)
+	if got, _ := digest.Assess(s.Report, epoch.Add(s.At)).ProblemOf(id); got.Kind != want {
+		t.Errorf("status shows %q for %s, want %q", got.Text(), id, want)
+	}
+}
+
+func TestWorkerThatTimesOutAgainAndAgainIsInACrashLoop(t *testing.T) {
+	s := Story{
+		Program: Program{Workers: []Worker{
+			{Child: Child{ID: "slow", Fault: Fault{Symptom: Fails, After: 127 * second}}},
+			{Child: Child{ID: "rare", Fault: Fault{Symptom: Fails, After: 11 * minute}}},
+		}},
+		Replicas: replicasOn("a", "b"),
+		Quiet:    35 * minute,
+	}
+	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) {
+		mustShow(t, j, "slow", digest.CrashLoop)
+		mustShow(t, j, "rare", digest.Unsteady)
+	})
+}
+
+func TestHourlyJobThatHangsAfterADeployIsSlow(t *testing.T) {
+	s := Story{
+		Program: Program{Jobs: []Job{
+			{Child: Child{ID: "backup", Fault: Fault{Symptom: Hangs, Version: newVersion}}, Every: 60 * minute, Takes: 4 * second},
+			{Child: Child{ID: "report"}, Every: 60 * minute, Takes: 20 * minute},
+		}},
+		Replicas: replicasOn("a", "b"),
+		Events:   []Event{{After: 210 * minute, Action: Deploy{Version: newVersion, Replicas: 2}}},
+		Quiet:    40 * minute,
+	}
+	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) {
+		mustShow(t, j, "backup", digest.RunSlow)
+		mustShow(t, j, "report", "")
+	})
+}
