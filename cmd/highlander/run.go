@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
 	"highlander/internal/child"
+	"highlander/internal/revision"
 )
 
 func newRunCommand() *cobra.Command {
@@ -88,6 +90,7 @@ func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
 	f.alarm.add(set, "a crash loop begins, the command fails with --restart no")
 	set.BoolVar(&f.PrivateOutput, "private-output", defaults.PrivateOutput, "do not store the last lines of a failed command in the cluster, where status and the page show them; it writes to highlander's output directly")
 	f.placement.add(set)
+	set.StringVar(&f.Revision, "revision", "", "the `NAME` of this release, such as a pod's pod-template-hash; a new one takes the id at once, and /readyz fails until it has run for "+revision.TrialTime.String()+" and is healthy")
 
 	set.StringVar(&f.Events, "events", "", eventsUsage)
 	set.StringVar(&f.http, "http", "", "serve a page of the cluster, /metrics, /healthz, /readyz and /holder at this address, such as 127.0.0.1:7980")
@@ -117,6 +120,7 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 		checkID(cmd, f.id),
 		checkLateCluster(cmd, args),
 		f.checkValues(cmd),
+		f.checkRevision(cmd),
 		f.log.check(),
 		checkNotNegative(cmd.Flags()),
 		f.checks.parse(cmd.Flags()),
@@ -150,6 +154,18 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 		return cli.UsageErrorf("--stop-exit-code %d: 0 to 255 are allowed", f.StopExitCode)
 	case cmd.Flags().Changed("conflict-exit-code") && !f.WaitLimited:
 		return cli.UsageErrorf("--conflict-exit-code has no effect without --wait")
+	}
+	return nil
+}
+
+func (f *runFlags) checkRevision(cmd *cobra.Command) error {
+	isForbidden := func(r rune) bool { return r <= ' ' || r > '~' }
+	switch {
+	case !cmd.Flags().Changed("revision"):
+	case f.Revision == "" || len(f.Revision) > revision.MaxLen || strings.ContainsFunc(f.Revision, isForbidden):
+		return cli.UsageErrorf("--revision %.110q: 1 to %d ASCII characters without spaces are allowed", f.Revision, revision.MaxLen)
+	case f.Restart != runner.RestartAlways:
+		return cli.UsageErrorf("--revision is for a worker, not for --restart %s; use \"highlander serve\"", f.Restart)
 	}
 	return nil
 }

@@ -47,6 +47,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause}
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
+	revisions := failedRevisionsIn(report)
 	all := append(cluster.problems(), a.copies.problemsOfUnnamed()...)
 	for i := range a.IDs {
 		id := &a.IDs[i]
@@ -60,7 +61,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			}
 		}
 
-		if p := cluster.explain(*id, moreUrgent(problemOf(*id, now), a.copies.problemOf(*id))); p.Kind != "" {
+		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
+		if p := cluster.explain(*id, moreUrgent(problemOf(*id, now), ofNodes)); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
 			p.Source = cronline.OriginOf(id.Checkpoint).Source
 			a.byID[id.ID] = p

@@ -20,6 +20,7 @@ const (
 	Unsteady     Kind = "failed recently"
 	RanTwice     Kind = "ran twice"
 	NoStandby    Kind = "no standby"
+	BadRevision  Kind = "bad revision"
 
 	// Of a scheduled job.
 	RunHangs   Kind = "run hangs"
@@ -45,7 +46,7 @@ const (
 // The kinds by severity, the most urgent first.
 var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
-	warningKinds = []Kind{WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, RunSlow, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby}
+	warningKinds = []Kind{WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, BadRevision, RunSlow, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby}
 	byUrgency    = slices.Concat(errorKinds, warningKinds)
 )
 

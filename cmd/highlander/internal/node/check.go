@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/revision"
 )
 
 // CheckConfig says which health and eligibility checks a node runs.
@@ -92,6 +93,16 @@ func (c *Checks) RequireHealth() {
 
 	eligibility := highlander.Eligibility{Check: allOf(all), Interval: c.onlyIf.Interval, Timeout: healthTimeout + onlyIfTimeout}
 	c.options = append(c.options, highlander.WithEligibility(eligibility)) // it replaces the option of --only-if
+}
+
+// ReportTo has the checks decide the trial of this node's revision, too.
+func (c *Checks) ReportTo(trial *revision.Trial) {
+	// These replace the earlier options.
+	c.options = append(c.options, highlander.WithEligibility(trial.Eligibility(c.onlyIf)))
+	if c.health.Check != nil {
+		c.health = trial.Health(c.health)
+		c.options = append(c.options, highlander.WithHealthCheck(c.health))
+	}
 }
 
 // Options returns the options that make a singleton run the checks.

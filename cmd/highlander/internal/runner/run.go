@@ -19,6 +19,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/pool"
 	"highlander/internal/alarm"
+	"highlander/internal/revision"
 	"highlander/internal/safeerr"
 	"highlander/metrics"
 	"highlander/ui"
@@ -60,6 +61,7 @@ type Config struct {
 
 	Checks    node.CheckConfig
 	Placement []highlander.Option
+	Revision  string
 	Events    string // the path of a file, or empty
 }
 
@@ -117,6 +119,7 @@ type runner struct {
 	stop context.CancelCauseFunc // stops the command and ends the run; a *cli.ExitError as the cause is its result
 
 	health func(context.Context) error // set by serve; nil without a health check
+	trial  *revision.Trial             // set by serve; nil without --revision
 
 	signalled atomic.Bool // a signal has stopped the run
 }
@@ -205,6 +208,9 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 	defer checks.Close()
+	if err := r.startTrial(cluster, service, checks); err != nil {
+		return err
+	}
 	r.health = checks.Health()
 
 	alarms := r.node.NewAlarm(aborting)
@@ -218,7 +224,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 	}))
 	singleton := highlander.Wrap(cluster, r.cfg.childSpec(service), append(opts, checks.Options()...)...)
 	r.node.WatchStatus(singleton, r.statusObservers()...)
-	r.node.SetPages(ui.Health(singleton), metrics.Of(singleton))
+	r.node.SetPages(r.requireTrial(ui.Health(singleton)), metrics.Of(singleton))
 
 	err = singleton.Serve(ctx)
 	if errors.Is(err, highlander.ErrHeld) || errors.Is(err, highlander.ErrIneligible) {

@@ -164,20 +164,21 @@ func (v View) memberTable() table {
 		where = "SINCE"
 	}
 
-	t := table{{"MEMBERS (" + count + ")", where, "RELEASE", "IDS", "STATE"}}
-	add := func(m highlander.Member, ids, state string) {
-		t = append(t, []string{m.Node, cmp.Or(m.Addr, localTime(m.Since)), cmp.Or(m.Release, "-"), ids, state})
+	t := table{{"MEMBERS (" + count + ")", where, "RELEASE", "IDS", "REVISION", "STATE"}}
+	add := func(m highlander.Member, ids, revision, state string) {
+		t = append(t, []string{m.Node, cmp.Or(m.Addr, localTime(m.Since)), cmp.Or(m.Release, "-"), ids, revision, state})
 	}
 	for _, m := range v.Members {
 		state := ""
 		if !m.SilentSince.IsZero() {
 			state = "silent since " + localTime(m.SilentSince)
 		}
-		add(m.Member, strconv.Itoa(m.IDs), state)
+		add(m.Member, strconv.Itoa(m.IDs), m.Revision.String(), state)
 	}
 	for _, m := range v.Missing {
-		add(m, "-", "missing since "+localTime(m.SilentSince))
+		add(m, "-", revisionOf(m).String(), "missing since "+localTime(m.SilentSince))
 	}
+	t.dropIfEmpty("REVISION")
 	t.dropIfEmpty("STATE")
 	return t
 }

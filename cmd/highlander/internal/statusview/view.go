@@ -13,6 +13,7 @@ import (
 	"highlander/internal/cronline"
 	"highlander/internal/digest"
 	"highlander/internal/jobset"
+	"highlander/internal/revision"
 )
 
 // View is what status shows, and its JSON.
@@ -34,7 +35,45 @@ type View struct {
 // Member is a node of the cluster.
 type Member struct {
 	highlander.Member
-	IDs int `json:"ids"` // how many it holds
+	IDs      int      `json:"ids"` // how many it holds
+	Revision Revision `json:"revision,omitzero"`
+}
+
+// Revision is the --revision of a node.
+type Revision struct {
+	Name  string        `json:"name"`
+	State RevisionState `json:"state"`
+}
+
+// RevisionState says whether a revision has proved itself.
+type RevisionState string
+
+// The states of a revision on one node.
+const (
+	RevisionPending RevisionState = "pending"
+	RevisionPassed  RevisionState = "passed"
+	RevisionFailed  RevisionState = "failed"
+)
+
+func revisionOf(m highlander.Member) Revision {
+	switch s, found := revision.StandingOf(m); {
+	case !found:
+		return Revision{}
+	case s.Passed:
+		return Revision{s.Revision, RevisionPassed}
+	case s.HasFailed():
+		return Revision{s.Revision, RevisionFailed}
+	default:
+		return Revision{s.Revision, RevisionPending}
+	}
+}
+
+// String returns the name, with the state unless the revision has passed.
+func (r Revision) String() string {
+	if r.Name == "" || r.State == RevisionPassed {
+		return r.Name
+	}
+	return r.Name + " (" + string(r.State) + ")"
 }
 
 // Holder is the holder of an id.
@@ -79,7 +118,7 @@ func New(report highlander.Report, now time.Time) View {
 		}
 	}
 	for _, m := range report.Members {
-		v.Members = append(v.Members, Member{Member: m, IDs: held[m.Node]})
+		v.Members = append(v.Members, Member{Member: m, IDs: held[m.Node], Revision: revisionOf(m)})
 	}
 	return v
 }

@@ -1,0 +1,127 @@
+package revision
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/internal/nodename"
+)
+
+// candidate is a node with a revision, and what it knows of the other nodes of its id. It does no I/O
+// and reads no clock.
+//
+// Invariant: once own.Passed is set, nothing changes own, and the node is an ordinary standby.
+type candidate struct {
+	id  string
+	own Standing
+
+	// As of the last report.
+	holder, next string              // nodes; empty for none
+	others       map[string]Standing // by node; it lacks those without a revision, and silent ones
+}
+
+// noteReport takes in what the cluster knows.
+func (c *candidate) noteReport(report highlander.Report, now time.Time) {
+	var id highlander.IDStatus
+	if i := slices.IndexFunc(report.IDs, func(s highlander.IDStatus) bool { return s.ID == c.id }); i >= 0 {
+		id = report.IDs[i]
+	}
+	c.holder, c.next = id.Holder.Node, id.Holder.Next
+
+	c.others = map[string]Standing{}
+	for _, m := range report.Members {
+		s, found := StandingOf(m)
+		if !found || !s.IsOf(c.id) || m.Node == c.own.Node {
+			continue
+		}
+		if s.Passed && s.Revision == c.own.Revision {
+			c.notePass()
+		}
+		if m.SilentSince.IsZero() {
+			c.others[m.Node] = s
+		}
+	}
+	c.noteDeaths(id.History, now)
+}
+
+// noteDeaths counts a try that has killed an earlier process of this host, as an OOM kill of the
+// container does. That process could not report its failure. A lease that has begun with a move is
+// taken for a try.
+func (c *candidate) noteDeaths(history []highlander.LeaseEnd, now time.Time) {
+	for i := range len(history) - 1 {
+		end, before := history[i], history[i+1]
+		isPredecessor := end.Node != c.own.Node && nodename.Host(end.Node) == nodename.Host(c.own.Node)
+		wasTry := before.Reason == highlander.ReasonMoved && end.Time.Sub(before.Time) < firstPause
+		if isPredecessor && wasTry && end.Reason == highlander.ReasonDied && now.Sub(end.Time) < firstPause {
+			c.noteFailure(end.Time)
+			return
+		}
+	}
+}
+
+// notePass records that the revision has proved itself, here or on another node.
+func (c *candidate) notePass() {
+	c.own.Passed = true
+	c.own.Failures, c.own.FailedAt = 0, time.Time{}
+}
+
+// noteFailure records that the child has failed on this node. During a pause the child runs only
+// because no other revision would, and its failures do not lengthen the pause.
+func (c *candidate) noteFailure(at time.Time) {
+	if last := c.lastFailure(); !c.own.Passed && !at.Before(last.RetryAt()) {
+		c.own.Failures, c.own.FailedAt = last.Failures+1, at
+	}
+}
+
+// lastFailure returns the standing of the node on which this revision has failed last. All nodes of
+// the revision keep its pause, for as long as that node is in the cluster.
+func (c *candidate) lastFailure() Standing {
+	last := c.own
+	for _, s := range c.others {
+		if s.Revision == c.own.Revision && s.FailedAt.After(last.FailedAt) {
+			last = s
+		}
+	}
+	return last
+}
+
+// whyStandAside returns why this node must neither hold the id nor wait for it, or nil. It stands
+// aside only in favour of another revision: a doubtful child is better than none.
+func (c *candidate) whyStandAside(now time.Time) error {
+	if c.own.Passed || c.holder == "" || !c.hasRival() {
+		return nil
+	}
+	if last := c.lastFailure(); now.Before(last.RetryAt()) {
+		return fmt.Errorf("revision %s has failed on %s; the next try is at %s", c.own.Revision, nodename.Host(last.Node), last.RetryAt().UTC().Format(time.RFC3339))
+	}
+	if c.others[c.holder].Revision == c.own.Revision { // if it fails there, the id must not come here
+		return fmt.Errorf("revision %s is being tried on %s", c.own.Revision, nodename.Host(c.holder))
+	}
+	return nil
+}
+
+// hasRival reports whether a node of another revision, or without one, would run the child.
+func (c *candidate) hasRival() bool {
+	for _, s := range c.others {
+		if s.Passed {
+			return true
+		}
+	}
+	isRival := func(node string) bool {
+		return node != "" && node != c.own.Node && c.others[node].Revision != c.own.Revision
+	}
+	return isRival(c.holder) || isRival(c.next)
+}
+
+// wantsID reports whether this node should ask the holder for the id. It never interrupts a try, or
+// two new revisions would take the id from each other for ever.
+func (c *candidate) wantsID(now time.Time) bool {
+	if c.own.Passed || c.holder == "" || c.holder == c.own.Node {
+		return false
+	}
+	holder, hasRevision := c.others[c.holder]
+	isOnTrial := hasRevision && !holder.Passed
+	return !isOnTrial && c.whyStandAside(now) == nil
+}

@@ -1,0 +1,190 @@
+// Package revision has a new release prove itself before the old one is removed.
+//
+// A revision passes when the child has run for [TrialTime] on one of its nodes, and passes its health
+// check. Until then, no node of the revision is ready, and one of them asks for the id. If the child
+// fails there, the id goes back at once, and the revision pauses before its next try.
+//
+// All this is placement, built from an eligibility check, moves and the hints of nodes. It never takes
+// a lease, so a hint that is missing or late costs a move at most.
+package revision
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"highlander"
+	"highlander/internal/lease"
+	"highlander/internal/retry"
+)
+
+const (
+	// TrialTime is how long the child has to run for its revision to pass.
+	TrialTime = 10 * time.Second
+
+	// MaxLen is the length of the longest revision, in bytes. It has to fit into a hint.
+	MaxLen = 100
+
+	// lookInterval is how often a node looks at the cluster until its revision has passed.
+	lookInterval = time.Second
+
+	// lookTimeout is how long the cluster may take to answer.
+	lookTimeout = 5 * time.Second
+)
+
+// Cluster is what a trial needs of a cluster. All clusters of this project have it.
+type Cluster interface {
+	highlander.Cluster
+	highlander.Inspector
+	highlander.Mover
+	lease.Hinter
+}
+
+// Trial is the revision of one node. The node's singleton reports to it through [Trial.Run],
+// [Trial.Health] and [Trial.Eligibility], while [Trial.Watch] runs. Its methods may be called
+// concurrently.
+type Trial struct {
+	cluster Cluster
+	id      string
+	log     *slog.Logger
+
+	mu           sync.Mutex // guards what follows, as a failure must be known before the next start
+	candidate    candidate
+	isWaiting    bool      // the last eligibility check has passed
+	isAsking     bool      // the log says that this node asks for the id
+	runningSince time.Time // zero unless the child runs
+	hasCheck     bool      // the child has a health check
+	isHealthy    bool      // the last health check of this run has passed
+}
+
+// New returns the trial of a revision on a node that is about to wait for id. It sets the node's hint.
+func New(cluster Cluster, id, revision string, log *slog.Logger) *Trial {
+	own := Standing{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}
+	cluster.SetHint(own.hint())
+	return &Trial{cluster: cluster, id: id, log: log.With("id", id, "revision", revision), candidate: candidate{id: id, own: own}}
+}
+
+// Err returns why the node is not ready, or nil once its revision has passed.
+func (t *Trial) Err() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.candidate.own.Passed {
+		return nil
+	}
+	pending := fmt.Errorf("revision %s has not passed yet: it has to run for %v, and be healthy", t.candidate.own.Revision, TrialTime)
+	return cmp.Or(t.candidate.whyStandAside(time.Now()), pending)
+}
+
+// Watch asks for the id whenever a try is due. It returns when the revision has passed, or ctx ends.
+func (t *Trial) Watch(ctx context.Context) {
+	for {
+		t.look(ctx)
+		if t.Err() == nil || !retry.Sleep(ctx, lookInterval) {
+			return
+		}
+	}
+}
+
+func (t *Trial) look(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	report, err := t.cluster.Inspect(ctx)
+
+	var asks bool
+	t.update(func(c *candidate, now time.Time) {
+		if t.hasProvedItself(now) {
+			c.notePass()
+		}
+		if err != nil { // the cluster logs its outages
+			return
+		}
+		c.noteReport(report, now)
+
+		asks = t.isWaiting && c.wantsID(now)
+		if asks && !t.isAsking {
+			t.log.Info("asking for the id, to try this revision", "holder", c.holder)
+		}
+		t.isAsking = asks
+	})
+	if !asks {
+		return
+	}
+	if err := t.cluster.Move(ctx, t.id, t.cluster.Node()); err != nil { // the next look asks again
+		t.log.Debug("the id cannot move now", "error", err)
+	}
+}
+
+// hasProvedItself reports whether the current run is good enough for a pass. The caller holds t.mu.
+func (t *Trial) hasProvedItself(now time.Time) bool {
+	hasLasted := !t.runningSince.IsZero() && now.Sub(t.runningSince) >= TrialTime
+	return hasLasted && (t.isHealthy || !t.hasCheck)
+}
+
+// Run calls run, which runs the child once with ctx. The child has failed if it ends by itself,
+// however it ends, or is stopped as unhealthy.
+func (t *Trial) Run(ctx context.Context, run func()) {
+	t.update(func(_ *candidate, now time.Time) { t.runningSince, t.isHealthy = now, false })
+	run()
+	t.update(func(c *candidate, now time.Time) {
+		t.runningSince = time.Time{}
+		if ctx.Err() == nil || errors.Is(context.Cause(ctx), highlander.ErrUnhealthy) {
+			c.noteFailure(now)
+		}
+	})
+}
+
+// Health returns the health check to use in place of health.
+func (t *Trial) Health(health highlander.HealthCheck) highlander.HealthCheck {
+	t.update(func(*candidate, time.Time) { t.hasCheck = true })
+	check := health.Check
+	health.Check = func(ctx context.Context) error {
+		err := check(ctx)
+		t.update(func(*candidate, time.Time) { t.isHealthy = err == nil && ctx.Err() == nil })
+		return err
+	}
+	return health
+}
+
+// Eligibility returns the eligibility check to use in place of own, whose Check may be nil. The
+// singleton makes that check before each restart, so a failed try releases the id.
+func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
+	check := own.Check
+	if check == nil {
+		own.Interval = lookInterval
+		check = func(context.Context) error { return nil }
+	}
+
+	own.Check = func(ctx context.Context) error {
+		err := check(ctx)
+		t.update(func(c *candidate, now time.Time) {
+			err = cmp.Or(err, c.whyStandAside(now))
+			t.isWaiting = err == nil
+		})
+		return err
+	}
+	return own
+}
+
+// update calls change under the lock, and tells the cluster and the log if the standing has changed.
+func (t *Trial) update(change func(c *candidate, now time.Time)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	before := t.candidate.own
+	change(&t.candidate, time.Now())
+	own := t.candidate.own
+	if own == before {
+		return
+	}
+
+	t.cluster.SetHint(own.hint())
+	if own.Passed {
+		t.log.Info("the revision has passed, and this node is ready")
+	} else {
+		t.log.Warn("the revision has failed, and this node is not ready; roll it back, or deploy a fix")
+	}
+}
