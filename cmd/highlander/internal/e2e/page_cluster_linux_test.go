@@ -76,7 +76,7 @@ func TestPageNamesTheServerAsTheCauseOfAnOutage(t *testing.T) {
 	node.stdout.next("started")
 	must(t, chromedp.Do(page, chromedp.Navigate(startPage(t, d.url("page")))))
 	expectText(t, page, ".holder", "^web-1$")
-	expectText(t, page, "#cluster", `^redis://127\.0\.0\.1:\d+`)
+	expectText(t, page, "#cluster", `^redis://[\d.]+:\d+$`)
 
 	must(t, d.server.Crash())
 	node.stderr.next("command ended")

@@ -192,6 +192,7 @@ func (p *reportPage) testCrontab(t *testing.T) {
 	p.show(line("shop/a", 10, "", resumed), line("shop/b", 9, "./purge", ""), line("shop/c", 12, "./report <img src=x>", failed))
 
 	expectText(t, page, "#ids", `^shop/c last run failed.*line 12: ./report <img src=x>.*failed, 1.5 s, web-2shop/b .*line 9: ./purge.*shop/a .*line 10@daily`)
+	ask(t, page, chromedp.Evaluate[bool](`document.querySelector("#news button")?.click() ?? true`))
 	expectText(t, page, "#news", `shop/c \(line 12\) failed on web-2: the command exited with code 37.*resumed shop/a.*paused shop/a`)
 	expectTrue(t, page, "jobs have no timeline, and no text has become markup", `document.querySelector(".timeline, img") === null`)
 
