@@ -72,7 +72,7 @@ type Join struct {
 	After  time.Time // the job takes only later ticks
 	Missed time.Time // a tick up to After that the job's predecessor has not started, if any
 
-	// Former is the checkpoint that a line with the same command had under another id, if any.
+	// Former is the checkpoint that the line had under another id, if any.
 	Former []byte
 
 	// Continues is true if this node has served the line until now, so that this is not a take-over.

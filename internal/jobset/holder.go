@@ -166,8 +166,8 @@ func (h *nameHolder) activateLatest(ctx context.Context) error {
 
 // activate serves the lines of the active version, and closes all others.
 //
-// A line whose id has changed, and not its command, is served under its former id until it is idle.
-// So it does not overlap with itself, and an open run is recorded or rerun as that of any line.
+// A line whose id has changed is served under its former id until it is idle. So it does not overlap
+// with itself, and an open run is recorded, stopped and reported as that of any line.
 func (h *nameHolder) activate(ctx context.Context) error {
 	now := time.Now().Round(0)
 	before := h.roster()
@@ -214,11 +214,11 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		h.closed[id] = true
 	}
 	h.pauses = retry.Backoff{First: firstRetry, Max: retryInterval}
-	h.set.monitor(h.jobs)
 	return h.admit(ctx, joining, formers, before, now)
 }
 
-// aliasOf returns a job under the id of its predecessor, if it has to be served so for now.
+// aliasOf returns a job under the id of its predecessor, if that is certainly the same line and has
+// not become idle yet. For a predecessor that is only a guess, admit decides.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
 	if !former.recent || !former.isSameLine(job) || former.handedOver {
 		return Job{}, false
@@ -226,12 +226,17 @@ func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
 	if job.schedule.RunsAtTakeOver && !h.isOpen(former.ID) { // it runs at this take-over in any case
 		return Job{}, false
 	}
+	return h.underFormerID(job, former), true
+}
+
+// underFormerID returns a job as it is served until its predecessor is idle.
+func (h *nameHolder) underFormerID(job Job, former *removedJob) Job {
 	if !h.isOpen(former.ID) || !former.wasToBecome(job) {
 		h.log.Info("a line has a new id, which it takes when it has no run", "job", former.ID, "new", job.ID)
 	}
 	job.origin.NewID = digestOf(job.ID)
 	job.ID = former.ID
-	return job, true
+	return job
 }
 
 // admit opens the jobs that join. The lines that they replace must be closed.
@@ -240,19 +245,30 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 	if err != nil {
 		return err
 	}
+	removed := removedJobs(report, h.set.Name, h.jobs, before)
+	aliases := map[string]Job{} // by the new id
+	for i, job := range h.jobs {
+		if former := formers[job.ID].latestIn(removed); former != nil && former.holdsUp(job) {
+			h.jobs[i] = h.underFormerID(job, former)
+			aliases[job.ID] = h.jobs[i]
+		}
+	}
+	h.set.monitor(h.jobs)
+
 	// Removed jobs leave the roster before others take their ticks, or a rollback would repeat those.
 	if err := h.save(ctx, h.roster()); err != nil {
 		return err
 	}
 
-	removed := removedJobs(report, h.set.Name, h.jobs, before)
 	maps.DeleteFunc(h.successors, func(_ string, s successor) bool { return !h.isOpen(s.job.ID) })
 	for _, job := range joining {
 		former := formers[job.ID].latestIn(removed)
 		join := joinOf(job, former, removed, now)
-		switch {
+		switch alias, isAlias := aliases[job.ID]; {
 		case former == nil:
 			h.open(job, join)
+		case isAlias: // the state under that id has the history and the pause already
+			h.open(alias, &cronline.Join{After: join.After})
 		case job.schedule.OpenEnded && !former.handedOver: // two versions of a daemon must not overlap
 			h.successors[former.ID] = successor{job, join}
 		default:
@@ -274,11 +290,12 @@ func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	}
 }
 
-// roster returns the jobs of the active version that have joined it.
+// roster returns the jobs of the active version that have joined it. A line that is served under its
+// former id has never left.
 func (h *nameHolder) roster() roster {
 	r := roster{}
 	for _, job := range h.jobs {
-		if l := h.lines[job.ID]; l != nil && l.hasJoined() {
+		if l := h.lines[job.ID]; job.hasFormerID() || (l != nil && l.hasJoined()) {
 			r.add(job.ID)
 		}
 	}

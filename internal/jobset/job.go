@@ -54,6 +54,9 @@ func (j Job) originIn(name string) cronline.Origin {
 	return cronline.Origin{Crontab: name, Command: digestOf(j.Command), Words: base64.RawStdEncoding.EncodeToString(words[:])}
 }
 
+// hasFormerID reports whether the job is served under the id that its line had before.
+func (j Job) hasFormerID() bool { return j.origin.NewID != "" }
+
 func digestOf(text string) string { return fmt.Sprintf("%x", keyOf(text)) }
 
 // distance estimates how much a line would have had to change to become another. Edits mostly add

@@ -59,6 +59,8 @@ func TestDrainingRunHoldsUpNoOtherLine(t *testing.T) {
 
 func TestRollbackWhileTheOldLineDrainsRepeatsNoTick(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		edited := edited
+		edited.Overlap = true // it does not wait for the old line
 		slow := hourly("slow", 80*time.Minute)
 		slow.Drain, slow.Overlap = 2*time.Hour, true // it leaves its ticks to the next holder
 		a := w.serve("a", slow)
@@ -134,6 +136,8 @@ func TestReloadInterruptsNoRun(t *testing.T) {
 
 func TestReloadBackWhileTheOldLineRunsRepeatsNoTick(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
+		edited := edited
+		edited.Overlap = true // it does not wait for the old line
 		slow := hourly("slow", 80*time.Minute)
 		a := w.serve("a", slow)
 		w.until("1h30m")

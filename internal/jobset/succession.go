@@ -8,6 +8,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/cronline"
+	"highlander/internal/safeerr"
 )
 
 // An edited line is a job with a new id, which knows nothing of the old one's ticks. So a job that
@@ -69,7 +70,7 @@ func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	var pairs []pair
 	for _, job := range joining {
 		for i := range removed {
-			if r := &removed[i]; r.isSameLine(job) || r.sharesNextRun(job.schedule) {
+			if r := &removed[i]; r.isSameLine(job) || r.sharesNextRun(job) {
 				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.recent), distance(r.origin, job.origin)}
 				pairs = append(pairs, pair{job.ID, r, rank})
 			}
@@ -96,18 +97,35 @@ func oneUnless(condition bool) int {
 // wasToBecome reports whether r was served for a line that had the id of a job.
 func (r removedJob) wasToBecome(job Job) bool { return r.origin.NewID == digestOf(job.ID) }
 
-// isSameLine reports whether a job is r under another id, and so keeps its history and its pause.
+// isSameLine reports whether a job is certainly r under another id.
 func (r removedJob) isSameLine(job Job) bool {
 	return r.origin.Command == job.origin.Command || r.wasToBecome(job)
 }
 
-// sharesNextRun reports whether a job with a schedule would run when r was to run next.
-func (r removedJob) sharesNextRun(s schedule) bool {
-	if s.RunsAtTakeOver {
+// sharesNextRun reports whether a job would run when r was to run next.
+func (r removedJob) sharesNextRun(job Job) bool {
+	switch {
+	case job.schedule.RunsAtTakeOver:
 		return r.kind.RunsAtTakeOver
+	case r.status.Paused: // it has no next tick, so the schedules must be equal; a long one is stored shortened
+		return r.status.Schedule == safeerr.Line(strings.Join(strings.Fields(job.Schedule), " "), len(r.status.Schedule))
 	}
 	last, next := r.progress()
-	return r.recent && !next.IsZero() && s.Next(last).Equal(next)
+	return r.recent && !next.IsZero() && job.schedule.Next(last).Equal(next)
+}
+
+// holdsUp reports whether r has a run that its successor must not overlap. A daemon is stopped instead.
+func (r removedJob) holdsUp(successor Job) bool {
+	return r.recent && len(goingRuns(r.IDStatus, r.status)) > 0 && !successor.Overlap && !successor.schedule.OpenEnded
+}
+
+// goingRuns returns the runs of a job that may still be going on the node that holds it.
+func goingRuns(id highlander.IDStatus, status cron.Status) []cron.Result {
+	if id.Holder.Node == "" || status.Running == nil {
+		return nil
+	}
+	open := append([]cron.Result{*status.Running}, status.Earlier...)
+	return slices.DeleteFunc(open, func(run cron.Result) bool { return run.Outcome != "" })
 }
 
 // joinOf returns where a job goes on that joins at now. Without a predecessor it does not catch up.
@@ -132,7 +150,7 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 		last = now
 	}
 
-	join := &cronline.Join{After: floorOf(job, last, removed, now)}
+	join := &cronline.Join{After: floorOf(job, last, removed, now), Former: predecessor.Checkpoint}
 	if !next.After(join.After) {
 		join.Missed = next
 	}

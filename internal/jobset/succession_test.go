@@ -87,7 +87,7 @@ func TestLineKeepsItsHistoryAndPauseUnderAnotherID(t *testing.T) {
 		w.until("1h30m")
 		must(t, w.client.Pause(t.Context(), "shop/old"))
 		must(t, w.client.Pause(t.Context(), "shop/same"))
-		a.reload(withID("renamed", old), same, edited)
+		a.reload(withID("renamed", old), same, edited) // the old line has only one successor
 
 		w.until("2h30m")
 		w.expectStarts("edited@02:00/a old@01:00/a same@01:00/a")
