@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/cronline"
 	"highlander/internal/retry"
 )
 
@@ -76,14 +77,16 @@ func (c *Client) Stop(ctx context.Context, id string) error {
 }
 
 // Pause keeps ticks and retries from starting, on every node and across restarts, until Resume. A
-// run that is going is not stopped.
+// run that is going is not stopped. If id is the name of a crontab, all of its jobs are paused, also
+// those that are added later.
 func (c *Client) Pause(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionPause, nil)
 }
 
-// Resume ends a pause. The job does not catch up.
+// Resume ends a pause. The job does not catch up. Resuming a crontab leaves alone the jobs that were
+// paused by themselves. Resuming one job fails while its whole crontab is paused.
 func (c *Client) Resume(ctx context.Context, id string) error {
-	return c.request(ctx, id, actionResume, nil)
+	return c.request(ctx, id, actionResume, errCrontabPaused)
 }
 
 // Reset lets a job whose last tick is in the future go on from now: see Status.IsAhead. Ticks up
@@ -98,47 +101,59 @@ const (
 	resendInterval     = time.Second
 )
 
-// request sends a request until the job's state has a reply. It returns refusal if the holder did
-// not apply it.
+// request sends a request until its effect is saved. It returns refusal if the holder did not apply it.
 func (c *Client) request(ctx context.Context, id string, a action, refusal error) error {
-	refused, err := c.deliver(ctx, id, newRequest(a))
-	if refused {
-		err = refusal
-	}
-	if err != nil {
+	if err := c.deliver(ctx, id, newRequest(a), refusal); err != nil {
 		return fmt.Errorf("%s %q: %w", a, id, err)
 	}
 	return nil
 }
 
-func (c *Client) deliver(ctx context.Context, id string, r request) (refused bool, err error) {
+func (c *Client) deliver(ctx context.Context, id string, r request, refusal error) error {
 	checkpoint, err := c.checkpoint(ctx, id)
 	if err != nil {
-		return false, err
+		return err
+	}
+	if cronline.IsCrontab(checkpoint) && (r.action == actionPause || r.action == actionResume) {
+		return c.pauseCrontab(ctx, id, r.action == actionPause)
 	}
 	if _, err := decodeState(checkpoint); err != nil && (r.action != actionReset || len(checkpoint) == 0) {
-		return false, err
+		return err
 	}
 
+	var answer reply
+	err = c.sendUntil(ctx, id, r.String(), errNoReply, func() (found bool) {
+		if s, err := c.read(ctx, id); err == nil {
+			answer, found = s.replyTo(r)
+		}
+		return found
+	})
+	if answer.Refused {
+		return refusal
+	}
+	return err
+}
+
+// sendUntil sends a message to the holder of an id until isDone. If ctx ends first, the error has what
+// kept the message from being sent, or else unanswered.
+func (c *Client) sendUntil(ctx context.Context, id, message string, unanswered error, isDone func() bool) error {
 	var sentAt time.Time
 	var obstacle error
 	for {
 		if time.Since(sentAt) >= resendInterval {
 			sentAt = time.Now()
-			switch err := c.Send(ctx, id, r.String()); {
+			switch err := c.Send(ctx, id, message); {
 			case errors.Is(err, errors.ErrUnsupported), errors.Is(err, highlander.ErrClosed):
-				return false, err
+				return err
 			case ctx.Err() == nil:
 				obstacle = err
 			}
 		}
 		if !retry.Sleep(ctx, replyCheckInterval) {
-			return false, fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(obstacle, errNoReply))
+			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(obstacle, unanswered))
 		}
-		if s, err := c.read(ctx, id); err == nil {
-			if reply, ok := s.replyTo(r); ok {
-				return reply.Refused, nil
-			}
+		if isDone() {
+			return nil
 		}
 	}
 }

@@ -47,6 +47,25 @@ func (h *holder) followLine(now time.Time) {
 		h.adoptSchedule(now)
 		h.takeOverRunPending = h.takeOverRunPending && h.plan.kind.RunsAtTakeOver
 	}
+	h.followCrontabPause(now, spec.Paused)
+}
+
+// followCrontabPause pauses and resumes the job with its crontab, unless it has a pause of its own.
+func (l *ledger) followCrontabPause(now time.Time, paused bool) {
+	l.crontabPaused = paused
+	if !l.followsCrontab(paused) {
+		l.setPaused(now, paused)
+		l.ByCrontab = paused
+		l.changed = true
+	}
+}
+
+// followsCrontab reports whether the state agrees with a crontab that is paused, or is not.
+func (s *state) followsCrontab(paused bool) bool {
+	if paused {
+		return s.Paused
+	}
+	return !s.ByCrontab
 }
 
 // join makes the job take only the ticks after j.After. If the job has been in its crontab before,
@@ -73,7 +92,7 @@ func (l *ledger) join(j *cronline.Join) {
 // inherit takes over the history and the pause that the job's line had under another id.
 func (s *state) inherit(former *state) {
 	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
-	s.PausedAt, s.ResumedAt = former.PausedAt, former.ResumedAt
+	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
 	for i := range s.Results {
 		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here
 			e.Background = ""

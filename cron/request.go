@@ -66,9 +66,13 @@ func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 	switch r.action {
 	case actionTrigger:
 		applied = l.trigger(now)
-	case actionPause, actionResume:
-		l.setPaused(now, r.action == actionPause)
-		applied = true
+	case actionPause:
+		l.setPaused(now, true)
+		l.ByCrontab, applied = false, true
+	case actionResume:
+		if applied = !l.crontabPaused; applied {
+			l.setPaused(now, false)
+		}
 	case actionReset:
 		applied = l.reset(now)
 	case actionStop: // the holder stops the attempts

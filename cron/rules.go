@@ -29,6 +29,7 @@ type ledger struct {
 	reportDue          time.Time // until then, the open runs of an earlier holder wait for their reports
 	dropped            bool      // a tick was dropped after its save, and no attempt has started since
 	takeOverRunPending bool      // the job runs at each take-over, and this holder has not begun that run
+	crontabPaused      bool      // the job's crontab is paused as a whole
 	leaving            bool      // the runs were told to stop because this holder ends
 	inBackground       int       // attempts of this holder whose background processes are running
 

@@ -31,6 +31,9 @@ type state struct {
 
 	Origin cronline.Origin `json:"origin,omitzero"`
 
+	// ByCrontab says that Paused is set only because the job's crontab is paused.
+	ByCrontab bool `json:"by_crontab,omitempty"`
+
 	PausedAt  unixMilli `json:"paused_at,omitempty"`
 	ResumedAt unixMilli `json:"resumed_at,omitempty"`
 

@@ -89,6 +89,9 @@ type Status struct {
 	Line    int    `json:"line,omitempty"`
 	Command string `json:"command,omitempty"`
 
+	// PausedByCrontab says that Paused is set only because the whole crontab is paused.
+	PausedByCrontab bool `json:"paused_by_crontab,omitempty"`
+
 	// PausedAt and ResumedAt are when the job was last paused and resumed. Holders of releases up to
 	// 0.3 do not update them.
 	PausedAt  time.Time `json:"paused_at,omitzero"`
@@ -197,10 +200,11 @@ func (s *state) status() Status {
 			Triggered:   s.Counts[countTriggered],
 		},
 
-		Line:      s.Origin.Source.Line,
-		Command:   s.Origin.Source.Command,
-		PausedAt:  s.PausedAt.time(),
-		ResumedAt: s.ResumedAt.time(),
+		Line:            s.Origin.Source.Line,
+		Command:         s.Origin.Source.Command,
+		PausedByCrontab: s.Paused && s.ByCrontab,
+		PausedAt:        s.PausedAt.time(),
+		ResumedAt:       s.ResumedAt.time(),
 	}
 	for i, run := range s.openRuns() {
 		if i == 0 {

@@ -43,20 +43,26 @@ nor rerun. The next tick runs as usual. Stop fails if there is nothing to stop.`
 		done: "was told to stop",
 	}, {
 		name:  "pause",
-		short: "Keep a job from running until it is resumed",
+		short: "Keep a job or a crontab from running until it is resumed",
 		long: `Pause keeps the ticks of a job from starting, on every node and across restarts. A run
 that is going is not stopped. In an embedded cluster without a state folder, a restart of
-all nodes ends the pause.`,
+all nodes ends the pause.
+
+If ID is the name of a crontab, all of its jobs are paused, also those that are
+added later. That needs a release after 0.3 on all of its nodes.`,
 		send: (*cron.Client).Pause,
 		done: "is paused",
 		ifForgotten: "the cluster reports no working state folder, and without one a restart of all nodes forgets the pause; " +
 			"check that each node has state=DIR in its gossip:// URL, room on that disk, and a release after 0.3",
 	}, {
 		name:  "resume",
-		short: "End the pause of a job",
-		long:  `Resume lets a paused job run from its next tick on. It does not catch up.`,
-		send:  (*cron.Client).Resume,
-		done:  "is resumed",
+		short: "End the pause of a job or a crontab",
+		long: `Resume lets a paused job run from its next tick on. It does not catch up.
+
+Resuming a crontab leaves alone the jobs that were paused by themselves. Resuming
+one job fails while its whole crontab is paused.`,
+		send: (*cron.Client).Resume,
+		done: "is resumed",
 	}, {
 		name:  "reset",
 		short: "Let a job go on whose last tick is in the future",
@@ -75,7 +81,7 @@ func (r cronRequest) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     r.name + " ID [flags]",
 		Short:   r.short,
-		Long:    r.long + "\n\nThe command returns when the job's holder has saved the effect.",
+		Long:    r.long + "\n\nThe command returns when the holder has saved the effect.",
 		Example: "  highlander cron " + r.name + " report",
 		Args:    cobra.ExactArgs(1),
 	}

@@ -44,6 +44,7 @@ type Spec[J any] struct {
 	Job    *J // replaces the job that was wrapped, unless it is nil; what it points to never changes
 	Origin Origin
 	Join   *Join // nil unless the job is new to a named set, or has returned to it
+	Paused bool  // the whole set is paused
 }
 
 // Origin is the part of a job's state that says which line of which crontab it is.

@@ -69,7 +69,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			all = append(all, p)
 		}
 	}
-	a.Problems = summarize(all)
+	a.Problems = summarize(a.addCrontabPauses(all, crontabs))
 	return a
 }
 

@@ -134,8 +134,8 @@ func moreUrgent(a, b Problem) Problem {
 	return a
 }
 
-// CrontabProblems returns what is wrong with the files of the crontabs that have the given names, or
-// of all crontabs if there are no names. No job shows these problems.
+// CrontabProblems returns the pauses and the problems with the files of the crontabs that have the given
+// names, or of all crontabs if there are no names. These are not the problems of any one job.
 func (a Assessment) CrontabProblems(names []string) []Problem {
 	var problems []Problem
 	if len(names) == 0 {
@@ -145,7 +145,7 @@ func (a Assessment) CrontabProblems(names []string) []Problem {
 		p := a.byID[id.ID]
 		isWanted := len(names) == 0 || slices.Contains(names, id.ID)
 		isCrontab := jobset.IsCrontab(id.Checkpoint) || len(a.copies[id.ID]) > 0
-		if isWanted && isCrontab && slices.Contains([]Kind{Stuck, BadCrontab, EmptyCrontab, CopiesDiffer}, p.Kind) {
+		if isWanted && isCrontab && slices.Contains([]Kind{Stuck, Paused, BadCrontab, EmptyCrontab, CopiesDiffer}, p.Kind) {
 			problems = append(problems, p)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"highlander"
 	"highlander/cron"
@@ -20,6 +21,8 @@ type group struct {
 	values  context.Context     // for the jobs; it is never canceled
 	lines   map[string]*line    // by id, until they have stopped
 	changed chan struct{}       // receives a value when a line has joined or has been handed over
+
+	paused atomic.Bool // as a whole
 
 	mu     sync.Mutex
 	pinned int // the number of pinned lines

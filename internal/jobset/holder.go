@@ -57,6 +57,7 @@ func (n nameService) Serve(ctx context.Context, control child.Control) error {
 	h := &nameHolder{
 		group:      newGroup(ctx, n.set, nameLease{Pinner: control.Pinner, lease: lease}, options),
 		badDisk:    badDisk,
+		messages:   lease.Messages(),
 		inspector:  inspector,
 		state:      control.State,
 		isLost:     control.IsLost,
@@ -86,8 +87,10 @@ type nameHolder struct {
 	isLost    func(id string) bool
 	log       *slog.Logger
 	badDisk   diskErrors
+	messages  <-chan string
 
 	saved      roster               // as in the checkpoint
+	savedPause bool                 // as in the checkpoint
 	version    []Job                // the active one
 	jobs       []Job                // version, with the ids under which its lines are served now
 	successors map[string]successor // by the id of the removed job
@@ -111,6 +114,8 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	if h.saved, err = decodeRoster(data); err != nil {
 		return err
 	}
+	h.savedPause = cronline.IsPaused(data)
+	h.paused.Store(h.savedPause)
 
 	defer func() { h.end(context.Cause(ctx)) }()
 	child.SetStuck(ctx, h.set.reloadError())
@@ -128,6 +133,8 @@ func (h *nameHolder) hold(ctx context.Context) error {
 			} else {
 				err = h.save(ctx, h.roster())
 			}
+		case message := <-h.messages:
+			err = h.handleMessage(ctx, message)
 		case cause := <-h.badDisk:
 			err = h.leaveBadDisk(ctx, cause)
 		case <-time.After(time.Until(retireAt)):
@@ -160,7 +167,7 @@ func (h *nameHolder) activateLatest(ctx context.Context) error {
 	if err := h.activate(ctx); err != nil {
 		return err
 	}
-	h.log.Info("the crontab is active on this node", "jobs", len(h.version))
+	h.log.Info("the crontab is active on this node", "jobs", len(h.version), "paused", h.paused.Load())
 	return nil
 }
 
@@ -302,13 +309,15 @@ func (h *nameHolder) roster() roster {
 	return r
 }
 
+// save saves a roster and the pause, if either has changed.
 func (h *nameHolder) save(ctx context.Context, r roster) error {
-	if maps.Equal(r, h.saved) {
+	paused := h.paused.Load()
+	if maps.Equal(r, h.saved) && paused == h.savedPause {
 		return nil
 	}
-	if err := h.state.Save(ctx, r.encode()); err != nil {
+	if err := h.state.Save(ctx, r.encode(paused)); err != nil {
 		return err
 	}
-	h.saved = r
+	h.saved, h.savedPause = r, paused
 	return nil
 }

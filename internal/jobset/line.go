@@ -118,7 +118,9 @@ func (l *line) hasStopped() bool {
 func (l *line) Spec() cronline.Spec[cron.Job] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.spec
+	spec := l.spec
+	spec.Paused = l.group.paused.Load()
+	return spec
 }
 
 func (l *line) Joined(join *cronline.Join) {
