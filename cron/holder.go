@@ -156,8 +156,10 @@ func (h *holder) awaitReset(ctx context.Context) error {
 
 // serve returns when ctx has ended and the last result is saved.
 func (h *holder) serve(ctx context.Context) error {
+	defer func() { h.line.Post(h.nextTurn(wallClock())) }() // its runs end with this holder
 	for message := ""; ; message = h.wait(ctx) {
 		err := h.step(ctx, message)
+		h.line.Post(h.turns(wallClock()))
 		switch {
 		case errors.Is(err, errAskedToMove):
 			<-ctx.Done()

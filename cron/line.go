@@ -20,14 +20,16 @@ func lineOf(ctx context.Context) cronline.Line[Job] {
 // standalone is the line of a job that belongs to no crontab.
 type standalone struct{ lifetime context.Context }
 
-func (standalone) Pin() bool                   { return true }
-func (standalone) Unpin()                      {}
-func (standalone) Spec() cronline.Spec[Job]    { return cronline.Spec[Job]{} }
-func (standalone) Joined(*cronline.Join)       {}
-func (standalone) Enter() bool                 { return true }
-func (standalone) Leave(bool)                  {}
-func (standalone) Changed() <-chan struct{}    { return nil }
-func (s standalone) Lifetime() context.Context { return s.lifetime }
+func (standalone) Pin() bool                           { return true }
+func (standalone) Unpin()                              {}
+func (standalone) Spec() cronline.Spec[Job]            { return cronline.Spec[Job]{} }
+func (standalone) Joined(*cronline.Join)               {}
+func (standalone) Enter() bool                         { return true }
+func (standalone) Leave(bool)                          {}
+func (standalone) Post([]cronline.Turn)                {}
+func (standalone) WaitForTurn(time.Time) time.Duration { return 0 }
+func (standalone) Changed() <-chan struct{}            { return nil }
+func (s standalone) Lifetime() context.Context         { return s.lifetime }
 
 // followLine applies what the crontab asks of the job.
 func (h *holder) followLine(now time.Time) {

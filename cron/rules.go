@@ -26,6 +26,9 @@ type ledger struct {
 	node string
 	log  *slog.Logger
 
+	waitForTurn func(tick time.Time) time.Duration // see [cronline.Line]
+	askAgainAt  time.Time                          // set while the last advance has left a tick waiting for other jobs
+
 	reportDue          time.Time // until then, the open runs of an earlier holder wait for their reports
 	dropped            bool      // a tick was dropped after its save, and no attempt has started since
 	takeOverRunPending bool      // the job runs at each take-over, and this holder has not begun that run
@@ -56,7 +59,7 @@ func (s *state) setSchedule(p *plan) {
 
 func (s *state) setLast(p *plan, last time.Time) {
 	s.Last = last.UTC()
-	s.Next = time.Time{}
+	s.Next, s.Queued = time.Time{}, 0
 	if !s.Paused {
 		s.Next = nextTick(p.schedule, s.Last).UTC()
 	}
@@ -110,6 +113,7 @@ func (l *ledger) hasBegun() bool {
 
 // advance deals with what is due. It begins one attempt at most.
 func (l *ledger) advance(now time.Time) {
+	l.askAgainAt = time.Time{}
 	if l.awaitsReport() {
 		// A rerun must wait for the report. A tick need not, as the result can be corrected.
 		runIsDue := l.takeOverRunPending || isDue(l.Next, now)
@@ -164,6 +168,11 @@ func (l *ledger) endRetries() {
 func (l *ledger) takeTicks(now time.Time) {
 	first := l.Next
 	count, latest := ticksBetween(l.plan.schedule, l.Last, now)
+	couldStart := count > 0 && l.hasRoom() && !l.plan.isTooLate(latest, now)
+	if couldStart && l.queueBehindOthers(now, latest) {
+		return
+	}
+
 	l.changed = true
 	if count == 0 { // the earlier holder had other zone data
 		l.setLast(l.plan, l.Last)
@@ -204,6 +213,11 @@ func (l *ledger) dropIfLate(now time.Time) bool {
 
 // wakeAt returns when advance has something to do next; zero if never.
 func (l *ledger) wakeAt(now time.Time) time.Time {
+	tickDue := l.Next
+	if l.isQueued() && !l.askAgainAt.IsZero() {
+		tickDue = l.askAgainAt
+	}
+
 	var runDue time.Time
 	switch {
 	case l.earlierRerun() != nil, l.takeOverRunPending && !l.Paused && !l.awaitsReport():
@@ -215,13 +229,13 @@ func (l *ledger) wakeAt(now time.Time) time.Time {
 	case l.awaitsRetry():
 		runDue = l.RetryAt.time()
 	default:
-		return l.Next
+		return tickDue
 	}
 
-	if l.Next.IsZero() || runDue.Before(l.Next) {
+	if tickDue.IsZero() || runDue.Before(tickDue) {
 		return runDue
 	}
-	return l.Next
+	return tickDue
 }
 
 // beginAttempt begins the next attempt of the run. Until markStarted, this node can give it back.

@@ -49,6 +49,7 @@ func (s *service) newHolder(ctx context.Context, control child.Control) *holder 
 			plan:               p,
 			node:               lease.Node,
 			log:                p.Logger.With("id", lease.ID, "node", lease.Node),
+			waitForTurn:        line.WaitForTurn,
 			takeOverRunPending: p.kind.RunsAtTakeOver && !lease.Since.Equal(s.attemptedIn),
 			unsaved:            slices.Clone(s.unsaved),
 		},

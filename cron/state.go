@@ -41,6 +41,10 @@ type state struct {
 	Last  time.Time `json:"last"` // in full precision, or a tick could repeat
 	Next  time.Time `json:"next,omitzero"`
 
+	// Queued equals Next while that tick waits for other jobs. As a time, it does not outlast the
+	// tick under a holder of release 0.3.
+	Queued unixMilli `json:"queued,omitempty"`
+
 	Run     *entry       `json:"run,omitempty"`
 	Earlier []*entry     `json:"earlier,omitempty"` // other open runs, the latest first; 0.2 leaves them alone
 	RetryAt unixMilli    `json:"retry,omitempty"`

@@ -106,6 +106,9 @@ type Status struct {
 	// if the job is paused or its schedule has ended.
 	Next time.Time `json:"next,omitzero"`
 
+	// Queued says that Next is in the past because its run waits for late runs of other jobs of the crontab.
+	Queued bool `json:"queued,omitempty"`
+
 	// Running is the run that is going, or nil. If the id has no holder, its node has died. If it
 	// has an Outcome, that is of its last attempt, and the next one is due at RetryAt.
 	Running *Result   `json:"running,omitempty"`
@@ -187,6 +190,7 @@ func (s *state) status() Status {
 		Since:    s.Since.time(),
 		Last:     s.Last,
 		Next:     s.Next,
+		Queued:   s.isQueued(),
 		RetryAt:  s.RetryAt.time(),
 		Results:  make([]Result, len(s.Results)),
 		Counts: Counts{

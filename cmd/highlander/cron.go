@@ -42,10 +42,14 @@ or finish is recorded. In an embedded cluster without a quorum=, each side of a 
 runs the jobs. Its record outlasts a restart of all nodes only with a state folder:
 state=DIR in the URL, or $STATE_DIRECTORY.
 
-After an outage, the latest tick runs late and earlier ones count as missed. A tick is
-skipped while the last run is still going, unless --overlap is given. At SIGINT, SIGTERM
-or SIGHUP, runs and their background processes get --drain to finish before they are told
-to stop; a second SIGINT or SIGTERM kills them.`,
+Four defaults differ from cron: schedules are in UTC (--zone), a tick is skipped
+while the last run is still going (--overlap), output is logged (--raw-output),
+and jobs catch up (--max-late). After an outage, the latest tick of each job runs
+late, and earlier ones count as missed. The late runs of a crontab with --id start
+in the order of their ticks.
+
+At SIGINT, SIGTERM or SIGHUP, runs and their background processes get --drain to
+finish before they are told to stop; a second SIGINT or SIGTERM kills them.`,
 		Example: `  highlander cron --id shop --file /etc/shop.crontab --cluster postgres://app@db.internal/jobs
   highlander cron --id report --schedule '30 2 * * *' --zone Europe/Berlin -- ./report
   highlander cron next --file /etc/shop.crontab

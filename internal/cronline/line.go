@@ -32,7 +32,14 @@ type Line[J any] interface {
 	Enter() bool
 	Leave(idle bool)
 
-	// Changed receives a value when the result of Spec or Enter may have changed.
+	// Post replaces the turns of the job. Unless it is stopping, the job calls it at least every ten seconds.
+	Post([]Turn)
+
+	// WaitForTurn returns how long a late tick has to wait for other jobs before the job asks again. It
+	// returns zero if the run may start, and does not block.
+	WaitForTurn(tick time.Time) time.Duration
+
+	// Changed receives a value when the result of Spec, Enter or WaitForTurn may have changed.
 	Changed() <-chan struct{}
 
 	// Lifetime ends when the node stops serving the set. A job may be stopped long before that.

@@ -22,6 +22,7 @@ type group struct {
 	lines   map[string]*line    // by id, until they have stopped
 	changed chan struct{}       // receives a value when a line has joined or has been handed over
 
+	queue  queue
 	paused atomic.Bool // as a whole
 
 	mu     sync.Mutex

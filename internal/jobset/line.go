@@ -3,6 +3,7 @@ package jobset
 import (
 	"context"
 	"sync"
+	"time"
 
 	"highlander/cron"
 	"highlander/internal/cronline"
@@ -43,6 +44,9 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 		return false
 	}
 
+	if l.closed || l.spec.Job == nil {
+		l.group.queue.post(l, unknownTurns())
+	}
 	l.closed, l.handedOver = false, false
 	l.spec.Job = &job.Job
 	l.spec.Origin = job.origin
@@ -59,6 +63,7 @@ func (l *line) close() bool {
 	defer l.mu.Unlock()
 	wasOpen := !l.closed || l.handedOver
 	l.closed, l.handedOver = true, false
+	l.group.queue.post(l, nil)
 	l.stopIfIdle()
 	return wasOpen
 }
@@ -150,6 +155,21 @@ func (l *line) Leave(idle bool) {
 		notify(l.group.changed)
 	}
 	l.stopIfIdle()
+}
+
+func (l *line) Post(turns []cronline.Turn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.closed { // one that is handed over keeps its place until it is opened under its new id
+		l.group.queue.post(l, turns)
+	}
+}
+
+func (l *line) WaitForTurn(tick time.Time) time.Duration {
+	if l.group.set.Name == "" { // its jobs may be on any node
+		return 0
+	}
+	return l.group.queue.wait(l, tick)
 }
 
 func (l *line) Pin() bool {

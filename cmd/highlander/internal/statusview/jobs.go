@@ -137,6 +137,8 @@ func (j Job) activity(now time.Time) string {
 	switch {
 	case j.Holder == "" && j.Problem != digest.NoHolder: // as while it follows its crontab to another node
 		return "not held"
+	case j.Holder != "" && j.Running == nil && j.Queued:
+		return "queued behind late runs"
 	case j.Holder == "", j.Running == nil:
 		return ""
 	case j.Running.Outcome != "":
