@@ -20,6 +20,7 @@ var Rules = []Rule{
 	{"the records and the waits are right", func(c *checker) { c.checkRecords(); c.checkWaits() }},
 	{"a named crontab is deployed as a whole", (*checker).checkCrontab},
 	{"status says whether the work is being done, and why not", (*checker).checkStatus},
+	{"a standstill is reported once, and so is its end", (*checker).checkMessages},
 }
 
 // Violation is a breach of a rule.

@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/alarm"
 )
 
 // sound has a worker that moves from a to b in a deploy, a job that runs every minute, and a
@@ -137,6 +138,27 @@ var plantedFaults = []struct {
 	{"a failure that did not happen", 7, "did not happen", func(j *Journal, worker, _ []*Run) {
 		last(j.Snapshots).IDs[0].Failure = &highlander.Failure{Time: epoch.Add(worker[0].To), Node: worker[0].Process.Node}
 	}},
+	{"a standstill without a message", 8, "is not reported", func(j *Journal, worker, _ []*Run) {
+		j.Story.Program.Messages = true
+		last(worker).To, last(worker).Ending = j.Quiet.From, Stopped
+	}},
+	{"a message twice", 8, "reported again", func(j *Journal, worker, _ []*Run) {
+		plantMessages(j, worker[0], false, false)
+	}},
+	{"a message without a recovery", 8, "works again", func(j *Journal, worker, _ []*Run) {
+		plantMessages(j, worker[0], false)
+	}},
+	{"a recovery twice", 8, "follows no message", func(j *Journal, worker, _ []*Run) {
+		plantMessages(j, worker[0], false, true, true)
+	}},
+}
+
+// plantMessages adds messages about the id of a run, at its end.
+func plantMessages(j *Journal, r *Run, isRecovery ...bool) {
+	j.Story.Program.Messages = true
+	for _, is := range isRecovery {
+		j.Messages = append(j.Messages, &Message{Message: alarm.Message{ID: r.ID, IsRecovery: is}, At: r.To, Process: r.Process})
+	}
 }
 
 func preferring(host Host) Placement {

@@ -40,6 +40,7 @@ type Journal struct {
 	Outages     []*Outage
 	SwitchOvers []Span // each is an outage too
 	Unmounts    []Unmounted
+	Messages    []*Message
 	Commands    []*Command
 	Snapshots   []Snapshot // before each event, and at the end
 }

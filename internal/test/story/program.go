@@ -14,6 +14,8 @@ type Program struct {
 	Workers []Worker
 	Jobs    []Job
 	Crontab *Crontab // may be nil
+
+	Messages bool // the replicas have --on-failure and --on-recovery
 }
 
 // children returns what the workers and jobs have in common.

@@ -122,6 +122,9 @@ func (j *Journal) lines() []line {
 		add(r.Told, r.ID, "run %d is told: %v", r.Number, r.Cause)
 		add(r.To, r.ID, "run %d %s", r.Number, r.Ending)
 	}
+	for _, m := range j.Messages {
+		add(m.At, m.ID, "%v sends %q", m.Process, m.Text)
+	}
 	for _, s := range j.Snapshots {
 		for _, status := range s.IDs {
 			add(s.At, status.ID, "inspect: %s", describeStatus(status))

@@ -72,6 +72,7 @@ func (s *supervisor) runProcess(ctx context.Context) {
 
 	ctx, shutDown := context.WithCancel(ctx)
 	defer shutDown()
+	ctx, stopWatching := p.watch(ctx, s.world.program)
 	var serving sync.WaitGroup
 	for id, service := range services {
 		serving.Go(func() {
@@ -88,6 +89,7 @@ func (s *supervisor) runProcess(ctx context.Context) {
 		_ = p.node.Close()
 	}
 	serving.Wait()
+	stopWatching()
 	_ = p.node.Close() // it fails during an outage
 	p.record(func(*Journal) { p.To = now() })
 }

@@ -1,0 +1,56 @@
+package story
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"highlander"
+	"highlander/internal/alarm"
+	"highlander/internal/monitoring"
+)
+
+// Message is one call of --on-failure or --on-recovery.
+type Message struct {
+	alarm.Message
+	At      time.Duration
+	Process *Process
+
+	IsImmediate bool // a singleton has sent it, at a failure
+}
+
+// watch sends the messages of a program that has them. Each of its children, and its crontab, is a
+// program of its own for package alarm, as if each had its own command line. watch returns the context
+// for the singletons. Call stop when they have ended.
+func (p *process) watch(ctx context.Context, program Program) (_ context.Context, stop func()) {
+	if !program.Messages {
+		return ctx, func() {}
+	}
+
+	var programs []alarm.Program
+	for _, w := range program.Workers {
+		programs = append(programs, alarm.Program{IDs: []string{w.ID}, NoRestart: w.Restart == highlander.Temporary})
+	}
+	for _, j := range program.Jobs {
+		programs = append(programs, alarm.Program{IDs: []string{j.ID}})
+	}
+	if program.Crontab != nil {
+		programs = append(programs, alarm.OfCrontab(crontabName, nil))
+	}
+
+	send := func(m alarm.Message, isImmediate bool) {
+		p.record(func(j *Journal) { j.Messages = append(j.Messages, &Message{m, now(), p.Process, isImmediate}) })
+	}
+	var watchers sync.WaitGroup
+	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	for _, program := range programs {
+		watcher := alarm.NewWatcher(p.node, program, func(m alarm.Message) { send(m, false) })
+		watchers.Go(func() { watcher.Run(watching) })
+	}
+
+	ctx = monitoring.WithAlarm(ctx, func(id string, f highlander.Failure, isFinal bool) { send(alarm.OfFailure(id, f, isFinal), true) })
+	return ctx, func() {
+		cancel()
+		watchers.Wait()
+	}
+}

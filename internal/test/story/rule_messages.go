@@ -1,0 +1,188 @@
+package story
+
+import (
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/internal/alarm"
+	"highlander/internal/digest"
+)
+
+// The times of docs/monitor.md.
+const (
+	reportAfter  = 30 * time.Second
+	recoverAfter = 10 * time.Second
+
+	// messageDelay is how late a message may be: the watch changes hands, and looks every few seconds.
+	messageDelay = 15 * time.Second
+)
+
+// checkMessages is the rule that a standstill is reported once, and so is its end.
+func (c *checker) checkMessages() {
+	if !c.program.Messages {
+		return
+	}
+
+	c.checkRecoveriesHaveMessages()
+	for _, child := range c.children {
+		c.checkNoRepetition(child.ID)
+		c.checkOutageMessages(child.ID)
+		c.checkEndIsReported(child.ID)
+	}
+	for _, w := range c.program.Workers {
+		c.checkWorkerMessages(w)
+	}
+	for _, job := range c.program.Jobs {
+		c.checkHangsAreReported(job)
+	}
+}
+
+func (m *Message) isOfOutage() bool { return m.Kind == alarm.NoAnswer }
+
+// messagesOf returns the messages about an id itself.
+func (c *checker) messagesOf(id string) []*Message {
+	return filter(c.Messages, func(m *Message) bool { return m.ID == id && !m.isOfOutage() })
+}
+
+// isReported reports whether the last message about an id up to t is not a recovery.
+func (c *checker) isReported(id string, t time.Duration) bool {
+	messages := filter(c.messagesOf(id), func(m *Message) bool { return m.At <= t })
+	return len(messages) > 0 && !last(messages).IsRecovery
+}
+
+// isWatched reports whether one process has served, and has been in touch with the cluster, during a span.
+func (c *checker) isWatched(id string, during Span) bool {
+	stays := func(p *Process) bool { return c.connected(p).covers(during) }
+	changes := func(p *Process) bool { return during.contains(p.Stopping) }
+	return slices.ContainsFunc(c.Processes, stays) && !slices.ContainsFunc(c.Processes, changes) && c.isCalm(id, during)
+}
+
+func (c *checker) checkRecoveriesHaveMessages() {
+	type subject struct {
+		id         string
+		isOfOutage bool
+	}
+	open := map[subject]int{}
+	for _, m := range c.Messages {
+		s := subject{m.ID, m.isOfOutage()}
+		switch {
+		case !m.IsRecovery:
+			open[s]++
+		case open[s] > 0:
+			open[s]--
+		case c.isCalm(m.ID, Span{m.At - recoverAfter - messageDelay, m.At}): // else the first one may not have been saved
+			c.failf(m.ID, m.At, "a recovery from %q follows no message", m.Kind)
+		}
+	}
+}
+
+func (c *checker) checkNoRepetition(id string) {
+	messages := c.messagesOf(id)
+	for i := 1; i < len(messages); i++ {
+		before, m := messages[i-1], messages[i]
+		isUnsaved := c.outageOf(before.Process, Span{before.At, before.At + messageDelay}) != nil
+		if !m.IsRecovery && !m.IsImmediate && !before.IsRecovery && !isUnsaved {
+			c.failf(id, m.At, "it is reported again as %q, after %q at %s", m.Kind, before.Kind, clock(before.At))
+		}
+	}
+}
+
+// checkOutageMessages requires one message for a long outage of the server, from the last holder.
+func (c *checker) checkOutageMessages(id string) {
+	sent := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() && !m.IsRecovery })
+	for _, m := range sent {
+		if c.outageOf(m.Process, Span{m.At - reportAfter, m.At - reportAfter + noticeTime}) == nil {
+			c.failf(id, m.At, "an outage is reported that has not lasted")
+		}
+	}
+
+	for _, o := range c.Outages {
+		during := filter(sent, func(m *Message) bool { return c.untilReconnected(o).contains(m.At) })
+		before := Span{o.From - messageDelay, o.From - 1}
+		isHolder := func(r *Run) bool { return r.covers(before) && r.Process.serving().covers(o.Span) }
+		holder := slices.IndexFunc(c.runs[id], isHolder)
+		switch {
+		case len(during) > 1:
+			c.failf(id, o.To, "the outage is reported %d times", len(during))
+		case o.Only != nil || holder < 0 || o.length() < reportAfter+c.cluster.ttl()+messageDelay || !c.isCalm(id, before):
+		case len(during) == 0 && !c.isReported(id, o.To):
+			c.failf(id, o.To, "the outage is not reported")
+		case len(during) == 1 && during[0].Process != c.runs[id][holder].Process:
+			c.failf(id, o.To, "the outage is reported by %v, which was not the last holder", during[0].Process)
+		}
+	}
+}
+
+// checkWorkerMessages requires a message when a worker does not run, and allows none while it works.
+func (c *checker) checkWorkerMessages(w Worker) {
+	runs := c.runs[w.ID]
+	for i, r := range runs {
+		if r.Ending == Running || (w.Restart != highlander.Permanent && r.Ending == Returned) {
+			break
+		}
+		next := c.Quiet.To
+		if i+1 < len(runs) {
+			next = runs[i+1].From
+		}
+		idle := Span{next - reportAfter - messageDelay, next - 1}
+		if idle.From > r.To && c.isWatched(w.ID, idle) && !c.isReported(w.ID, idle.To) {
+			c.failf(w.ID, idle.To, "it has not run since %s, and that is not reported", clock(r.To))
+		}
+	}
+
+	for _, m := range c.messagesOf(w.ID) {
+		isClear := c.isCalm(w.ID, Span{m.At, m.At}) && !c.mayBeDeathLoop(w.ID, m.At)
+		if runs := c.runsBefore(w.ID, m.At); !m.IsRecovery && isClear && len(runs) > 0 && c.isSound(w, runs, status{at: m.At}) {
+			c.failf(w.ID, m.At, "it works, but is reported as %q", m.Kind)
+		}
+	}
+}
+
+func (c *checker) checkHangsAreReported(job Job) {
+	for _, r := range c.runs[job.ID] {
+		hung := Span{r.From, r.From + (hangsAfterTicks+1)*job.Every + reportAfter + messageDelay}
+		if r.covers(hung) && c.isWatched(job.ID, hung) && !c.wasAsked(Pause, job.ID, Span{0, hung.To}) && !c.isReported(job.ID, hung.To) {
+			c.failf(job.ID, hung.To, "its run has hung since %s, and that is not reported", clock(r.From))
+		}
+	}
+}
+
+// checkEndIsReported requires that nothing awaits its recovery at the end of a story, if the id has
+// long been working by then.
+func (c *checker) checkEndIsReported(id string) {
+	end := last(c.Snapshots)
+	problem, _ := digest.Assess(end.Report, epoch.Add(end.At)).ProblemOf(id)
+	failure := end.Status(id).Failure
+	if problem.Severity == digest.Error || (failure != nil && failure.InRow > 0) || !c.hasLongWorked(id, end.At) {
+		return
+	}
+
+	if c.isReported(id, end.At) {
+		c.failf(id, end.At, "it works again, and that is not reported")
+	}
+	outages := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() })
+	if len(outages) > 0 && !last(outages).IsRecovery && last(outages).Process.Stopping == Never {
+		c.failf(id, end.At, "the end of the outage is not reported")
+	}
+}
+
+// hasLongWorked reports whether a problem of an id must have been over for long enough at t.
+func (c *checker) hasLongWorked(id string, t time.Duration) bool {
+	during := Span{t - recoverAfter - messageDelay, t}
+	if during.From < c.Quiet.From || !c.isWatched(id, during) {
+		return false
+	}
+
+	runs := c.runs[id]
+	for _, w := range c.program.Workers {
+		if w.ID == id {
+			return len(runs) > 0 && c.isSound(w, runs, status{IDStatus: last(c.Snapshots).Status(id), at: during.From}) && last(runs).To > t
+		}
+	}
+	ended := filter(runs, func(r *Run) bool { return r.To < during.From })
+	isBad := func(r *Run) bool {
+		return r.Ending != Returned && r.Ending != Running || r.length() > reportAfter && r.To != Never
+	}
+	return len(ended) > 0 && last(ended).From > c.Quiet.From && !slices.ContainsFunc(runs[len(ended)-1:], isBad)
+}

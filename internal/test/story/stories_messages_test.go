@@ -1,0 +1,92 @@
+package story
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"highlander/internal/digest"
+)
+
+// expectMessages compares the messages of a story, each as "id: kind" or "id: recovered from kind".
+func expectMessages(want ...string) func(*testing.T, *Journal) {
+	return func(t *testing.T, j *Journal) {
+		t.Helper()
+		var got []string
+		for _, m := range j.Messages {
+			if m.IsRecovery {
+				got = append(got, fmt.Sprintf("%s: recovered from %s", m.ID, m.Kind))
+			} else {
+				got = append(got, fmt.Sprintf("%s: %s", m.ID, m.Kind))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the messages are %q, want %q", got, want)
+		}
+	}
+}
+
+func expectOneIncident(id string, kind digest.Kind) func(*testing.T, *Journal) {
+	return expectMessages(fmt.Sprintf("%s: %s", id, kind), fmt.Sprintf("%s: recovered from %s", id, kind))
+}
+
+// incidentOf returns a story in which three replicas send messages.
+func incidentOf(program Program, events ...Event) Story {
+	program.Messages = true
+	return Story{Program: program, Replicas: replicasOn("a", "b", "c"), Events: events, Quiet: 2 * minute}
+}
+
+var (
+	mailer        = Program{Workers: []Worker{{Child: Child{ID: "mailer"}}}}
+	mendingDeploy = Event{After: 3 * minute, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: 2 * second}}
+)
+
+func TestRoutineSendsNoMessage(t *testing.T) {
+	s := incidentOf(mailer,
+		Event{After: 20 * second, Action: Kill{RestartAfter: 5 * second}},
+		Event{After: 40 * second, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: 2 * second}},
+		Event{After: 20 * second, Action: Hang{15 * second}},
+	)
+	playOn(t, servers, s, expectMessages())
+}
+
+func TestLastHolderReportsAnOutageOnce(t *testing.T) {
+	for _, outage := range []Action{Hang{3 * minute}, Refuse{3 * minute}, SwitchOver{3 * minute}} {
+		t.Run(describe(outage), func(t *testing.T) {
+			s := incidentOf(mailer, Event{After: 5 * second, Action: Request{Verb: Move, ID: "mailer", To: "c"}}, Event{After: 20 * second, Action: outage})
+			playOn(t, servers, s, func(t *testing.T, j *Journal) {
+				if expectOneIncident("mailer", "cluster does not answer")(t, j); !t.Failed() && j.Messages[0].Process.Host != "c" {
+					t.Errorf("%v has sent the message", j.Messages[0].Process)
+				}
+			})
+		})
+	}
+}
+
+func TestCrashLoopIsReportedOnceAndItsEndAfterTheDeploy(t *testing.T) {
+	fault := Fault{Symptom: Fails, After: 10 * ms, Version: oldVersion}
+	program := Program{Workers: []Worker{{Child: Child{ID: "mailer", Fault: fault}, Backoff: minute}}}
+	playOn(t, allKinds, incidentOf(program, mendingDeploy), expectOneIncident("mailer", digest.CrashLoop))
+}
+
+func TestNewReplicaReportsTheEndAfterAllOldOnesHaveLeft(t *testing.T) {
+	program := Program{Workers: []Worker{{Child: Child{ID: "mailer", Ineligible: []Host{"a", "b", "c"}}}, {Child: Child{ID: "other"}}}}
+	s := incidentOf(program,
+		Event{After: 2 * minute, Action: Leave{}},
+		Event{After: minute, Action: Leave{}},
+		Event{After: second, Action: Leave{}},
+		Event{After: 5 * second, Action: Join{"d", newVersion}},
+	)
+	playOn(t, allKinds, s, expectOneIncident("mailer", digest.NoHolder))
+}
+
+func TestHungJobIsReportedOnce(t *testing.T) {
+	job := Job{Child: Child{ID: "sync", Fault: Fault{Symptom: Hangs, Version: oldVersion}}, Every: 10 * time.Second, Takes: second}
+	s := incidentOf(Program{Jobs: []Job{job}}, Event{After: 3 * minute, Action: Deploy{Version: newVersion, Replicas: 3, Surge: true}})
+	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
+		// The deploy interrupts the run, which is reported like any other interruption.
+		j.Messages = filter(j.Messages, func(m *Message) bool { return !m.IsImmediate })
+		expectOneIncident("sync", digest.RunHangs)(t, j)
+	})
+}
