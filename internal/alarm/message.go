@@ -62,10 +62,12 @@ func ofStandstills(ids []standstill) Message {
 
 	p := first.problem
 	return Message{
-		ID:      first.id,
-		Kind:    p.Kind,
-		Text:    strings.TrimSpace(strings.Join(append(lines, p.Output), "\n")),
-		Failure: highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, Since: first.since},
+		ID:   first.id,
+		Kind: p.Kind,
+		Text: strings.TrimSpace(strings.Join(append(lines, p.Output), "\n")),
+
+		// Commands may skip all but the first failure in a row, as the manual suggests for frequent jobs.
+		Failure: highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, InRow: 1, Since: first.since},
 	}
 }
 
