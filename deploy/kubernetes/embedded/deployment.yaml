@@ -18,11 +18,12 @@ spec:
       containers:
         - name: worker
           image: registry.example/app:1  # yours, with highlander in it
-          command: [highlander, serve, --id, embedded, --priority, newest, --http, ":7980", --, /usr/bin/worker]
+          command: [highlander, serve, --id, embedded, --revision, $(REVISION), --http, ":7980", --, /usr/bin/worker]
           env:
             # Keep expect above half of the replicas. Without it, each new pod runs the command
             # while DNS still has the addresses of pods that are gone.
             - {name: HIGHLANDER_CLUSTER, value: "gossip://0.0.0.0:7946?join=embedded&expect=2&key-file=/etc/highlander/key"}
+            - {name: REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
           resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs

@@ -18,12 +18,13 @@ spec:
         - name: api
           image: registry.example/app:1  # yours, with highlander in it
           # The Service reaches the pod once --health-url has answered.
-          command: [highlander, serve, --id, api, --service, api, --priority, newest, --http, ":7980",
+          command: [highlander, serve, --id, api, --service, api, --revision, $(REVISION), --http, ":7980",
                     --health-url, "http://127.0.0.1:8080/", --health-interval, 2s, --health-start-period, 30s, --, /usr/bin/api]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
           resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs

@@ -26,9 +26,10 @@ spec:
         - name: vendor
           image: registry.example/vendor:1  # unchanged
           # After "--", repeat the ENTRYPOINT and CMD of the image, which this command replaces.
-          command: [/highlander/highlander, serve, --id, vendor, --priority, newest, --http, ":7980", --, /usr/bin/worker]
+          command: [/highlander/highlander, serve, --id, vendor, --revision, $(REVISION), --http, ":7980", --, /usr/bin/worker]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
+            - {name: REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
           resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs

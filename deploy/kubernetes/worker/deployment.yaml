@@ -17,9 +17,10 @@ spec:
       containers:
         - name: worker
           image: registry.example/app:1  # yours, with highlander in it
-          command: [highlander, serve, --id, worker, --priority, newest, --http, ":7980", --, /usr/bin/worker]
+          command: [highlander, serve, --id, worker, --revision, $(REVISION), --http, ":7980", --, /usr/bin/worker]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
+            - {name: REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
           resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs

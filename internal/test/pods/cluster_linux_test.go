@@ -178,12 +178,10 @@ func (n namespace) release(deployment string, env ...string) {
 // rollOut replaces the pods of a Deployment by a release, and waits until the old ones are gone.
 func (n namespace) rollOut(deployment string, env ...string) {
 	n.t.Helper()
-	old := strings.Fields(n.kubectl("get", "pods", "--output", "name"))
+	old := n.podsOf(deployment)
 	n.release(deployment, env...)
 	n.awaitRollout(deployment)
-
-	old = slices.DeleteFunc(old, func(pod string) bool { return !strings.HasPrefix(pod, "pod/"+deployment+"-") })
-	n.kubectl(append([]string{"wait", "--for", "delete", "--timeout", patience.String()}, old...)...)
+	n.kubectl(slices.Concat([]string{"wait", "pods", "--for", "delete", "--timeout", patience.String()}, old)...)
 }
 
 // kill sends SIGKILL to the first process of a pod's container, which ends all others. The kubelet

@@ -47,12 +47,7 @@ func testWorker(n namespace) {
 	first := n.current("worker")
 	n.checkStatus(first, "worker")
 
-	n.rollOut("worker")
-	second := n.next(first)
-	if runs := n.runs("worker"); len(runs) != 2 {
-		n.t.Errorf("the rollout did not move the work exactly once:\n%s", describe(runs...))
-	}
-
+	second := n.checkGoodReleaseMovesOnce("worker")
 	third := n.killAndRecover(second, "worker")
 
 	// The API server forgets the pod at once, while its processes still run.
@@ -114,9 +109,14 @@ func testCron(n namespace) {
 	}
 }
 
-func testEmbedded(n namespace) {
+func (n namespace) applyEmbedded() {
+	n.t.Helper()
 	n.kubectl("create", "secret", "generic", "embedded", "--from-literal", fmt.Sprintf("key=%x", rand.Text()[:16]))
 	n.apply("embedded")
+}
+
+func testEmbedded(n namespace) {
+	n.applyEmbedded()
 	n.current("embedded")
 
 	second := n.replaceBehindDNSCache("embedded")

@@ -10,12 +10,18 @@ import (
 // In these tests the namespace, the Deployment, the Service and the id have the same name.
 
 func testService(n namespace) {
-	first := n.deployService("service")
+	var first, second Run
+	n.countFailures("the first deploy", func() { first = n.deployService("service") })
 	n.checkStatus(first, "api")
 
-	n.rollOut("api")
-	second := n.next(first)
-	n.checkServiceReaches(second)
+	n.countFailures("a bad release", func() {
+		n.checkServiceReaches(n.checkBadReleaseStalls("api", "api"))
+	})
+	n.countFailures("the rollback", func() { n.checkServiceReaches(n.rollBack("api")) })
+	n.countFailures("a good release", func() {
+		second = n.checkGoodReleaseMovesOnce("api")
+		n.checkServiceReaches(second)
+	})
 
 	third := n.killAndRecover(second, "api")
 	n.checkServiceReaches(third)
@@ -80,14 +86,21 @@ func (n namespace) endpoints() string {
 	return n.get("{.items[*].endpoints[*].addresses[*]}", "endpointslices", "--selector", "kubernetes.io/service-name="+n.name)
 }
 
-// countFailures calls step, and logs how many of the client's requests failed meanwhile. The number
-// depends on the machine's load, so no test limits it.
+// countFailures calls step, and logs how many of the client's requests failed meanwhile, and for how
+// long none was answered between two holders. Both depend on the machine's load, so no test limits them.
 func (n namespace) countFailures(name string, step func()) {
 	n.t.Helper()
 	start := time.Now()
 	step()
 	failures := slices.DeleteFunc(n.runs(FailureOf+n.name), func(r Run) bool { return r.From.Before(start) })
-	n.t.Logf("%s: %d requests failed in %.0f s, at 50 a second", name, len(failures), time.Since(start).Seconds())
+	var gaps time.Duration
+	answers := n.runs(AnswerOf + n.name)
+	for i := 1; i < len(answers); i++ {
+		if answers[i].From.After(start) {
+			gaps += answers[i].From.Sub(answers[i-1].Until)
+		}
+	}
+	n.t.Logf("%s: %d requests failed in %.0f s, at 50 a second; no answer for %.2f s", name, len(failures), time.Since(start).Seconds(), gaps.Seconds())
 }
 
 var handOvers = flag.Int("hand-overs", 0, "measure the gap in a Service's answers at so many hand-overs")

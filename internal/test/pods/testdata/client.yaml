@@ -9,4 +9,5 @@ spec:
       image: registry.example/app:1
       command: [client, $(SERVICE)]
       env: [{name: SERVICE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}]
+      resources: {requests: {cpu: 200m}}  # or a busy node would make its requests time out
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
