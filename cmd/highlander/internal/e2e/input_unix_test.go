@@ -90,6 +90,8 @@ func TestBadInputIsAnsweredInOneLine(t *testing.T) {
 			line: `--conflict-exit-code 256: 0 to 255 are allowed`},
 		{name: "exit code without wait", args: words(run + "--conflict-exit-code 0"), code: 2,
 			line: `--conflict-exit-code has no effect without --wait`},
+		{name: "recovery without failure", args: words(run + "--on-recovery true"), code: 2,
+			line: `--on-recovery has no effect without --on-failure`},
 		{name: "stop signal that cannot be caught", args: words(run + "--stop-signal KILL"), code: 2,
 			line: `--stop-signal "KILL": TERM, INT, QUIT, HUP, USR1, USR2, WINCH, ALRM and their numbers are allowed`},
 		{name: "unknown flag", args: words(run + "--idd y"), code: 2,
