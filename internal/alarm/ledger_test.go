@@ -161,7 +161,7 @@ func TestJobsShareOneMessageAndOneRecovery(t *testing.T) {
 	b.vacate(ids[:100]...)
 	b.expect(10 * time.Second)
 	b.vacate(ids[100:]...)
-	if messages := b.pass(time.Minute); len(messages) != 1 || messages[0].Failure.InRow != 1 || !strings.HasSuffix(messages[0].Text, "\nand 197 more") {
+	if messages := b.pass(ReportAfter); len(messages) != 1 || messages[0].Failure.InRow != 1 || !strings.HasSuffix(messages[0].Text, "\nand 197 more") {
 		t.Fatalf("the messages are %+v", messages)
 	}
 

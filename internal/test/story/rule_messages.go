@@ -182,7 +182,7 @@ func (c *checker) hasLongWorked(id string, t time.Duration) bool {
 	}
 	ended := filter(runs, func(r *Run) bool { return r.To < during.From })
 	isBad := func(r *Run) bool {
-		return r.Ending != Returned && r.Ending != Running || r.length() > reportAfter && r.To != Never
+		return r.Ending != Running && (r.Ending != Returned || r.length() > reportAfter)
 	}
 	return len(ended) > 0 && last(ended).From > c.Quiet.From && !slices.ContainsFunc(runs[len(ended)-1:], isBad)
 }
