@@ -20,6 +20,7 @@ type candidate struct {
 	// As of the last report.
 	holder, next string              // nodes; empty for none
 	others       map[string]Standing // by node; it lacks those without a revision, and silent ones
+	first        string              // the oldest node of this revision, which alone tries it
 }
 
 // noteReport takes in what the cluster knows.
@@ -31,17 +32,30 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	c.holder, c.next = id.Holder.Node, id.Holder.Next
 
 	c.others = map[string]Standing{}
+	var peers []highlander.Member // of this revision, including this node
 	for _, m := range report.Members {
 		s, found := StandingOf(m)
-		if !found || !s.IsOf(c.id) || m.Node == c.own.Node {
+		if m.Node == c.own.Node { // a coordinator of an earlier release shows no hints
+			s, found = c.own, true
+		}
+		if !found || !s.IsOf(c.id) || !m.SilentSince.IsZero() {
 			continue
 		}
-		if s.Passed && s.Revision == c.own.Revision {
-			c.notePass()
-		}
-		if m.SilentSince.IsZero() {
+
+		if m.Node != c.own.Node {
 			c.others[m.Node] = s
 		}
+		if s.Revision == c.own.Revision {
+			peers = append(peers, m)
+			if s.Passed {
+				c.notePass()
+			}
+		}
+	}
+
+	c.first = ""
+	if len(peers) > 0 { // of equals, MinFunc returns the first, and members are sorted by name
+		c.first = slices.MinFunc(peers, func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }).Node
 	}
 	c.noteDeaths(id.History, now)
 }
@@ -70,34 +84,22 @@ func (c *candidate) notePass() {
 // noteFailure records that the child has failed on this node. During a pause the child runs only
 // because no other revision would, and its failures do not lengthen the pause.
 func (c *candidate) noteFailure(at time.Time) {
-	if last := c.lastFailure(); !c.own.Passed && !at.Before(last.RetryAt()) {
-		c.own.Failures, c.own.FailedAt = last.Failures+1, at
+	if !c.own.Passed && !c.own.isPausing(at) {
+		c.own.Failures++
+		c.own.FailedAt = at
 	}
-}
-
-// lastFailure returns the standing of the node on which this revision has failed last. All nodes of
-// the revision keep its pause, for as long as that node is in the cluster.
-func (c *candidate) lastFailure() Standing {
-	last := c.own
-	for _, s := range c.others {
-		if s.Revision == c.own.Revision && s.FailedAt.After(last.FailedAt) {
-			last = s
-		}
-	}
-	return last
 }
 
 // whyStandAside returns why this node must neither hold the id nor wait for it, or nil. It stands
 // aside only in favour of another revision: a doubtful child is better than none.
 func (c *candidate) whyStandAside(now time.Time) error {
-	if c.own.Passed || c.holder == "" || !c.hasRival() {
+	switch {
+	case c.own.Passed || c.holder == "" || !c.hasRival():
 		return nil
-	}
-	if last := c.lastFailure(); now.Before(last.RetryAt()) {
-		return fmt.Errorf("revision %s has failed on %s; the next try is at %s", c.own.Revision, nodename.Host(last.Node), last.RetryAt().UTC().Format(time.RFC3339))
-	}
-	if c.others[c.holder].Revision == c.own.Revision { // if it fails there, the id must not come here
-		return fmt.Errorf("revision %s is being tried on %s", c.own.Revision, nodename.Host(c.holder))
+	case c.own.isPausing(now):
+		return fmt.Errorf("revision %s has failed here; the next try is at %s", c.own.Revision, c.own.RetryAt().UTC().Format(time.RFC3339))
+	case c.first != "" && c.first != c.own.Node:
+		return fmt.Errorf("revision %s has to pass on %s first", c.own.Revision, nodename.Host(c.first))
 	}
 	return nil
 }
@@ -109,19 +111,20 @@ func (c *candidate) hasRival() bool {
 			return true
 		}
 	}
-	isRival := func(node string) bool {
-		return node != "" && node != c.own.Node && c.others[node].Revision != c.own.Revision
-	}
-	return isRival(c.holder) || isRival(c.next)
+	return c.isRival(c.holder) || c.isRival(c.next)
+}
+
+func (c *candidate) isRival(node string) bool {
+	return node != "" && node != c.own.Node && c.others[node].Revision != c.own.Revision
 }
 
 // wantsID reports whether this node should ask the holder for the id. It never interrupts a try, or
 // two new revisions would take the id from each other for ever.
 func (c *candidate) wantsID(now time.Time) bool {
-	if c.own.Passed || c.holder == "" || c.holder == c.own.Node {
+	isDue := !c.own.Passed && !c.own.isPausing(now) && c.first == c.own.Node
+	if !isDue || !c.isRival(c.holder) {
 		return false
 	}
 	holder, hasRevision := c.others[c.holder]
-	isOnTrial := hasRevision && !holder.Passed
-	return !isOnTrial && c.whyStandAside(now) == nil
+	return !hasRevision || holder.Passed || holder.isPausing(now)
 }

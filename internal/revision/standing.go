@@ -25,8 +25,8 @@ type Standing struct {
 	Revision string
 	Passed   bool // for good
 
-	// Failures counts the failed tries of the revision, up to the last one on this node, which has
-	// ended at FailedAt. Both are zero if it has not failed here, or has passed.
+	// Failures counts the failed tries on this node, of which the last has ended at FailedAt. Both are
+	// zero once the revision has passed.
 	Failures int
 	FailedAt time.Time
 
@@ -71,6 +71,8 @@ func (s Standing) RetryAt() time.Time {
 	const maxDoublings = 10 // against an overflow
 	return s.FailedAt.Add(min(firstPause<<min(s.Failures-1, maxDoublings), longestPause))
 }
+
+func (s Standing) isPausing(now time.Time) bool { return now.Before(s.RetryAt()) }
 
 func sumOf(id string) string {
 	sum := sha256.Sum256([]byte(id))

@@ -1,7 +1,7 @@
 // Package revision has a new release prove itself before the old one is removed.
 //
 // A revision passes when the child has run for [TrialTime] on one of its nodes, and passes its health
-// check. Until then, no node of the revision is ready, and one of them asks for the id. If the child
+// check. Until then, no node of the revision is ready, and the oldest asks for the id. If the child
 // fails there, the id goes back at once, and the revision pauses before its next try.
 //
 // All this is placement, built from an eligibility check, moves and the hints of nodes. It never takes
