@@ -52,6 +52,9 @@ func (c *checker) availabilityOf(child Child, backoff time.Duration, except *Pro
 			continue
 		}
 		own := c.connected(p)
+		if p.Ready > 0 {
+			own = own.without(Span{p.From, p.Ready + lookInterval})
+		}
 		for _, u := range c.Unmounts {
 			if child.checksEligibility() && u.Host == p.Host {
 				own = own.without(u.extended(highlander.DefaultEligibilityInterval))
@@ -78,6 +81,9 @@ func (c *checker) availabilityOf(child Child, backoff time.Duration, except *Pro
 
 // mayBeIneligible reports whether a process may have been out of the queue at some time in a span.
 func (c *checker) mayBeIneligible(child Child, p *Process, during Span) bool {
+	if p.isOnTrial(during) {
+		return true
+	}
 	during.From -= highlander.DefaultEligibilityInterval
 	return !child.isEligible(p.Replica) || child.checksEligibility() && c.isUnmounted(p.Host, during)
 }

@@ -21,6 +21,7 @@ var Rules = []Rule{
 	{"a named crontab is deployed as a whole", (*checker).checkCrontab},
 	{"status says whether the work is being done, and why not", (*checker).checkStatus},
 	{"a standstill is reported once, and so is its end", (*checker).checkMessages},
+	{"a release proves itself", (*checker).checkRevisions},
 }
 
 // Violation is a breach of a rule.

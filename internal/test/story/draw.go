@@ -55,6 +55,9 @@ func Draw(seed uint64) Story {
 			s.Program.Workers[i].TreeBackoff = oneOf(d, 0, 0, 10*second, 2*minute)
 		}
 	}
+	if d.chance(8) {
+		d.useRevisions(&s)
+	}
 	s.Program.Messages = d.chance(40)
 	return s
 }

@@ -19,6 +19,9 @@ const (
 	forgiveAfter    = time.Hour // a run of this length undoes the doubling of goLastTime
 	spreadQuietTime = 10 * time.Second
 	probationTime   = 5 * time.Minute
+	trialTime       = 10 * time.Second
+	firstTrialPause = 5 * time.Minute
+	lookInterval    = time.Second // of a node whose revision has not passed
 
 	// docs/cron.md
 	maxReruns       = 3

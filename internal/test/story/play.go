@@ -34,6 +34,7 @@ type world struct {
 	program  Program
 	backend  backend
 	replicas []*supervisor
+	pods     int            // how many replicas rollouts have started
 	running  sync.WaitGroup // the supervisors, also those that are no longer listed
 }
 

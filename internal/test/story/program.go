@@ -69,6 +69,9 @@ type Worker struct {
 	// sound second child. The worker must be Permanent.
 	Tree []highlander.Strategy
 
+	// Revisions gives each replica its version as a revision. Only one worker may have that, and no crontab.
+	Revisions bool
+
 	// TreeBackoff is its Child.Backoff in the innermost supervisor. It must have no health check.
 	TreeBackoff time.Duration
 }

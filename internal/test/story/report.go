@@ -101,6 +101,9 @@ func (j *Journal) lines() []line {
 	}
 	for _, p := range j.Processes {
 		add(p.From, "", "%v starts, version %d", p, p.Version)
+		if p.Ready > 0 {
+			add(p.Ready, "", "%v is ready", p)
+		}
 		switch {
 		case p.Killed:
 			add(p.To, "", "%v is killed", p)

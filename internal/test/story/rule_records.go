@@ -77,7 +77,7 @@ func (c *checker) mayHaveEnded(child Child, p *Process, reason highlander.Reason
 	case highlander.ReasonDied:
 		return p.Killed || c.outageOf(p, nearby) != nil || c.wasAsked(Expire, child.ID, nearby)
 	case highlander.ReasonMoved:
-		return child.Placement.Spread || child.Placement.Preempt != nil || c.wasAsked(Move, child.ID, Span{0, t + time.Millisecond}) // t is truncated
+		return child.Placement.Spread || child.Placement.Preempt != nil || c.mayTry(p, Span{0, t + time.Millisecond}) || c.wasAsked(Move, child.ID, Span{0, t + time.Millisecond}) // t is truncated
 	case highlander.ReasonFailed:
 		return ran(func(r *Run) bool { return r.isFailure() || r.Ending == Returned && c.isTroubled(r.ID) })
 	case highlander.ReasonUnhealthy:

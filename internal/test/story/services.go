@@ -51,9 +51,17 @@ func (p *process) wrapWorker(w Worker) highlander.Service {
 	}
 
 	opts := append(p.options(w.Child), highlander.WithBackoff(w.Backoff))
+	if w.Revisions {
+		p.trial = p.newTrial(w)
+		serve = p.underTrial(serve)
+		opts = append(opts, highlander.WithEligibility(p.trial.Eligibility(highlander.Eligibility{})))
+	}
 	if w.Health != nil {
 		health := *w.Health
 		health.Check = func(ctx context.Context) error { return p.checkHealth(ctx, w.Fault, current.Load()) }
+		if w.Revisions {
+			health = p.trial.Health(health)
+		}
 		opts = append(opts, highlander.WithHealthCheck(health))
 	}
 	return highlander.Wrap(p.node, highlander.ChildSpec{

@@ -11,6 +11,7 @@ import (
 	"highlander"
 	"highlander/internal/jobset"
 	"highlander/internal/retry"
+	"highlander/internal/revision"
 )
 
 // restartDelay is how long a supervisor waits before it replaces a process, like RestartSec of systemd.
@@ -31,7 +32,8 @@ type process struct {
 	*Process // guarded by the recorder
 	recorder *recorder
 	node     node
-	crontab  *jobset.Set // nil if the program has none
+	crontab  *jobset.Set     // nil if the program has none
+	trial    *revision.Trial // nil unless a worker has Revisions
 	crash    func()
 	killed   atomic.Bool
 }
@@ -81,6 +83,10 @@ func (s *supervisor) runProcess(ctx context.Context) {
 				shutDown()
 			}
 		})
+	}
+
+	if p.trial != nil {
+		serving.Go(func() { p.watchTrial(ctx) })
 	}
 
 	<-ctx.Done()

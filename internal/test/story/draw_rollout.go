@@ -1,0 +1,27 @@
+package story
+
+import "highlander"
+
+// useRevisions reduces a story to one worker with revisions, and turns its deploys into rollouts.
+func (d dice) useRevisions(s *Story) {
+	w := d.worker(d.child("worker", Placement{}))
+	w.Revisions, w.Restart, w.Backoff, w.Ineligible = true, highlander.Permanent, 30*second, nil
+	if w.Fault.Symptom == Exits || (w.Fault.Symptom == Healthy && d.chance(40)) { // the command takes an early exit for a failure
+		w.Fault = Fault{Symptom: Fails, After: oneOf(d, 100*ms, 3*second)}
+	}
+	if w.Fault.Symptom != Healthy {
+		w.Fault.Hosts, w.Fault.Version = nil, oneOf(d, oldVersion, newVersion, newVersion, newVersion)
+	}
+	s.Program = Program{Workers: []Worker{w}}
+
+	rollout := func(version Version) Rollout {
+		return Rollout{Version: version, Replicas: len(s.Replicas), Surge: oneOf(d, 1, 1, 2), Deadline: 90 * second}
+	}
+	p := &plot{dice: d, Story: *s, replicas: len(s.Replicas)}
+	s.Events = []Event{{After: d.between(2*second, 50*second), Action: rollout(newVersion)}}
+	for range d.IntN(3) {
+		restart := Kill{Replica: d.IntN(p.replicas), RestartAfter: d.between(100*ms, 20*second)}
+		action := oneOf[Action](d, restart, p.outage(), p.command(), rollout(oldVersion))
+		s.Events = append(s.Events, Event{After: d.between(2*second, 40*second), Action: action})
+	}
+}

@@ -1,0 +1,74 @@
+package story
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"highlander/internal/revision"
+	"highlander/internal/test/suite"
+)
+
+// probeInterval is how often a [Rollout] looks which replicas are ready.
+const probeInterval = 500 * time.Millisecond
+
+// Rollout replaces replicas as a Deployment of Kubernetes does: each new one gets a host of its own, and
+// no old one leaves before a new one is ready. The worker must have Revisions.
+type Rollout struct {
+	Version  Version
+	Replicas int
+	Surge    int           // how many more replicas there may be meanwhile
+	Deadline time.Duration // it stalls after this time
+}
+
+func (a Rollout) do(w *world) {
+	isOld := func(s *supervisor) bool { return s.Version != a.Version }
+	isOldAndUnready := func(s *supervisor) bool { return isOld(s) && !s.isReady() }
+	isNewAndUnready := func(s *supervisor) bool { return !isOld(s) && !s.isReady() }
+
+	for end := now() + a.Deadline; now() < end && slices.ContainsFunc(w.replicas, isOld); {
+		updated := len(w.replicas) - len(filter(w.replicas, isOld))
+		switch {
+		case updated < a.Replicas && len(w.replicas) < a.Replicas+a.Surge:
+			w.pods++
+			Join{Host(fmt.Sprint("pod", w.pods)), a.Version}.do(w)
+			time.Sleep(startInterval)
+		case len(w.replicas)-len(filter(w.replicas, isNewAndUnready)) <= a.Replicas:
+			time.Sleep(probeInterval)
+		case slices.ContainsFunc(w.replicas, isOldAndUnready):
+			Leave{slices.IndexFunc(w.replicas, isOldAndUnready)}.do(w)
+		default:
+			Leave{slices.IndexFunc(w.replicas, isOld)}.do(w)
+		}
+	}
+}
+
+func (s *supervisor) isReady() bool {
+	p := s.current.Load()
+	return p != nil && p.trial.Err() == nil
+}
+
+// revision returns the revision of the processes that have this version.
+func (v Version) revision() string { return fmt.Sprint("v", int(v)) }
+
+// newTrial gives the process the revision of its version, as --revision does.
+func (p *process) newTrial(w Worker) *revision.Trial {
+	p.record(func(*Journal) { p.Ready = Never })
+	return revision.New(p.node.(revision.Cluster), w.ID, p.Version.revision(), suite.Logger())
+}
+
+// underTrial returns a child that reports the runs of serve to the trial of the process.
+func (p *process) underTrial(serve func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) (err error) {
+		p.trial.Run(ctx, func() { err = serve(ctx) })
+		return err
+	}
+}
+
+// watchTrial conducts the trial of the process, and records when it becomes ready.
+func (p *process) watchTrial(ctx context.Context) {
+	if p.trial.Watch(ctx); p.trial.Err() == nil {
+		p.record(func(*Journal) { p.Ready = now() })
+	}
+}
