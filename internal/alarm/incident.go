@@ -75,6 +75,8 @@ func (l *ledger) markStored(stored []*incident) {
 // load takes over the incidents of a checkpoint. They replace those that this node has stored, since
 // another node may have closed them. Without a readable checkpoint, this node's incidents remain.
 func (l *ledger) load(checkpoint []byte) {
+	l.isFirst = len(checkpoint) == 0
+
 	var stored []*incident
 	if json.Unmarshal(checkpoint, &stored) != nil || slices.Contains(stored, nil) {
 		l.markStored(nil)

@@ -28,6 +28,9 @@ type ledger struct {
 	// not store for its successor.
 	inCharge bool
 
+	// isFirst says that no replica has watched the program before. It lasts for one report.
+	isFirst bool
+
 	failingSince map[key]time.Time // of the ids that have a problem, and are not reported yet
 	passingSince map[key]time.Time // of the reported ids that have no problem any more
 	observed     map[key]time.Time // the time of each id's last failure, as of the last report
@@ -53,6 +56,7 @@ func (l *ledger) isIdle() bool { return !l.inCharge && len(l.open) == 0 }
 func (l *ledger) resign() {
 	l.inCharge, l.observed = false, nil
 	clear(l.failingSince)
+	clear(l.passingSince)
 	l.dropStored()
 }
 
@@ -82,14 +86,15 @@ func (l *ledger) observe(now time.Time, report highlander.Report) []Message {
 
 	var messages []Message
 	if l.inCharge {
-		l.adoptFailures(report.IDs)
-		messages = append(l.reportDeaths(assessment), l.reportStandstills(now, assessment)...)
+		messages = slices.Concat(l.adoptFailures(now, report.IDs), l.reportDeaths(assessment), l.reportStandstills(now, assessment))
+		l.isFirst = false
 	}
 	return append(messages, l.reportRecoveries(now, assessment)...)
 }
 
 // adoptFailures opens incidents for the failures that singletons have reported, on whichever node.
-func (l *ledger) adoptFailures(ids []highlander.IDStatus) {
+// It returns messages only for failures that began before the program had --on-failure.
+func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messages []Message) {
 	before := l.observed
 	l.observed = make(map[key]time.Time, len(ids))
 	for _, id := range ids {
@@ -106,10 +111,15 @@ func (l *ledger) adoptFailures(ids []highlander.IDStatus) {
 			kind = digest.RunFailed
 			delete(l.passingSince, k)
 		}
-		if kind != "" && !l.isOpen(k) {
-			l.add(id.ID, kind, cmp.Or(f.Since, f.Time), k)
+		if kind == "" || l.isOpen(k) {
+			continue
+		}
+		since := cmp.Or(f.Since, f.Time)
+		if isNew := l.add(id.ID, kind, since, k); isNew && l.isFirst && now.Sub(since) >= ReportAfter {
+			messages = append(messages, OfFailure(id.ID, *f, kind == digest.Failed))
 		}
 	}
+	return messages
 }
 
 // reportDeaths reports a crash loop of dying nodes at once. No singleton sees it, and this node may

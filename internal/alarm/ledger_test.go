@@ -145,6 +145,17 @@ func TestFailureThatASingletonReportsOnlyGetsARecovery(t *testing.T) {
 	b.expect(time.Minute)
 }
 
+func TestFailureFromBeforeTheFirstWatchIsReported(t *testing.T) {
+	b := newBench(t, "new", "old")
+	b.fail("new", highlander.Failure{InRow: 3, Since: b.now})
+	b.fail("old", highlander.Failure{InRow: 9, Since: b.now.Add(-time.Hour)})
+	b.load(nil)
+	b.expect(time.Minute, "old: crash loop on a")
+
+	b.handOver()
+	b.expect(time.Minute)
+}
+
 func TestRunThatFailsBetweenTwoRoundsGetsARecovery(t *testing.T) {
 	b := newBench(t, "job")
 	b.expect(interval)

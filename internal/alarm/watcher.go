@@ -191,15 +191,14 @@ func (w *Watcher) load(ctx context.Context) {
 func (w *Watcher) save(ctx context.Context) {
 	c, ok := w.checkpointer()
 	data, included := w.ledger.encode()
-	isUnused := w.saved == nil && len(included) == 0
-	if !ok || !w.isLoaded || isUnused || bytes.Equal(data, w.saved) {
+	if !ok || !w.isLoaded || bytes.Equal(data, w.saved) {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := c.Save(ctx, data); err != nil {
-		w.saved = []byte{} // it may have been saved or not
+		w.saved = nil // it may have been saved or not
 		return
 	}
 	w.ledger.markStored(included)
