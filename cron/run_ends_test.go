@@ -24,7 +24,7 @@ func (w *world) lastFailure() highlander.Failure {
 	return highlander.Failure{}
 }
 
-func (w *world) noteAlarm(_ string, failure highlander.Failure, _ bool) {
+func (w *world) noteAlarm(_ context.Context, _ string, failure highlander.Failure, _ bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.alarms = append(w.alarms, failure.Error)

@@ -2,11 +2,14 @@ package alarm
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 	"time"
 
 	"highlander"
+	"highlander/cron"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 	"highlander/internal/monitoring"
 	"highlander/internal/safeerr"
@@ -32,16 +35,24 @@ type Message struct {
 }
 
 // OfFailure returns the message for a call of the function of [monitoring.WithAlarm].
-func OfFailure(id string, f highlander.Failure, isFinal bool) Message {
+func OfFailure(ctx context.Context, id string, f highlander.Failure, isFinal bool) Message {
+	var source cronline.Source
+	if line, ok := cronline.LineOf[cron.Job](ctx); ok {
+		source = line.Spec().Origin.Source
+	}
+	return ofFailure(id, source, f, isFinal)
+}
+
+func ofFailure(id string, source cronline.Source, f highlander.Failure, isFinal bool) Message {
 	kind := kindOf(f, isFinal)
-	text := fmt.Sprintf("%s: %s on %s: %s\n%s", id, kind, digest.Host(f.Node), f.Error, f.Output)
+	text := withSource(fmt.Sprintf("%s: %s on %s: %s", id, kind, digest.Host(f.Node), f.Error), source) + "\n" + f.Output
 	return Message{ID: id, Kind: kind, Text: strings.TrimSpace(text), Failure: f}
 }
 
 // ofDeaths returns the message for a crash loop in which the child takes its node with it.
 func ofDeaths(id highlander.IDStatus) Message {
 	deaths := id.History[:monitoring.CrashLoopFailures]
-	return OfFailure(id.ID, highlander.Failure{
+	return ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, highlander.Failure{
 		Node:  deaths[0].Node,
 		Error: "its holders die or freeze, one after the other",
 		InRow: len(deaths),
@@ -54,7 +65,7 @@ func ofStandstills(ids []standstill) Message {
 	first := ids[0]
 	var lines []string
 	for _, s := range ids[:min(len(ids), maxListed)] {
-		lines = append(lines, s.problem.String())
+		lines = append(lines, withSource(s.problem.String(), s.problem.Source))
 	}
 	if others := len(ids) - maxListed; others > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", others))
@@ -69,6 +80,11 @@ func ofStandstills(ids []standstill) Message {
 		// Commands may skip all but the first failure in a row, as the manual suggests for frequent jobs.
 		Failure: highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, InRow: 1, Since: first.since},
 	}
+}
+
+// withSource adds a line of text that says which line of a crontab a job is, if it is one.
+func withSource(text string, source cronline.Source) string {
+	return strings.TrimSuffix(text+"\n"+source.Describe(), "\n")
 }
 
 // noAnswer returns the problem of a program whose cluster has returned an error.

@@ -48,7 +48,9 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 		watchers.Go(func() { watcher.Run(watching) })
 	}
 
-	ctx = monitoring.WithAlarm(ctx, func(id string, f highlander.Failure, isFinal bool) { send(alarm.OfFailure(id, f, isFinal), true) })
+	ctx = monitoring.WithAlarm(ctx, func(ctx context.Context, id string, f highlander.Failure, isFinal bool) {
+		send(alarm.OfFailure(ctx, id, f, isFinal), true)
+	})
 	return ctx, func() {
 		cancel()
 		watchers.Wait()

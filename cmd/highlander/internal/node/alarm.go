@@ -56,8 +56,8 @@ func (a *Alarm) Context(ctx context.Context) context.Context {
 	if a.cfg.OnFailure == nil {
 		return ctx
 	}
-	return monitoring.WithAlarm(ctx, func(id string, failure highlander.Failure, final bool) {
-		a.send(alarm.OfFailure(id, failure, final))
+	return monitoring.WithAlarm(ctx, func(ctx context.Context, id string, failure highlander.Failure, final bool) {
+		a.send(alarm.OfFailure(ctx, id, failure, final))
 	})
 }
 
