@@ -77,7 +77,7 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 		if id == "" {
 			continue
 		}
-		jobs = append(jobs, jobset.Job{Command: line.commandIn(v), Definition: line.commandIn(v), Job: cron.Job{
+		jobs = append(jobs, jobset.Job{Command: line.commandIn(v), Source: c.sourceIn(v, line), Definition: line.commandIn(v), Job: cron.Job{
 			ID:       id,
 			Schedule: fmt.Sprintf("@every %ds", line.Every/time.Second),
 			Drain:    line.Drain,

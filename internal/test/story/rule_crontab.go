@@ -118,6 +118,8 @@ func (c *checker) checkRetired() {
 		return
 	}
 
+	c.checkSources(s, c.Processes[i].CrontabVersion)
+
 	var listed []string
 	for _, status := range s.IDs {
 		if strings.HasPrefix(status.ID, crontabName+"/") {
