@@ -17,7 +17,8 @@ spec:
       containers:
         - name: api
           image: registry.example/app:1  # yours, with highlander in it
-          # The Service reaches the pod once --health-url has answered.
+          # The Service reaches the pod once --health-url has answered. A release that never answers
+          # interrupts the service for --health-start-period, so keep that just above the time to start.
           command: [highlander, serve, --id, api, --service, api, --revision, $(REVISION), --http, ":7980",
                     --health-url, "http://127.0.0.1:8080/", --health-interval, 2s, --health-start-period, 30s, --, /usr/bin/api]
           env:
