@@ -34,9 +34,7 @@ func HideSecrets(command string) string {
 			next = anyWord
 		}
 		shown.WriteString(p.show(word, next))
-		if next != printedWord {
-			next = p.roleAfter(word)
-		}
+		next = p.nextRole(word, next)
 	}
 	shown.WriteString(command[end:])
 	return strings.Join(strings.Fields(p.token.ReplaceAllStringFunc(shown.String(), p.hideIfRandom)), " ")
@@ -58,9 +56,10 @@ const (
 const secretName = `(?i:pass|pw|secret|token|key|auth|cred|cookie|header|data|json|form|bearer|sig|dsn|login)`
 
 type shellSyntax struct {
-	word, token, random, plainWord, plainSegment, url, userinfo *regexp.Regexp
-	assignment, secretName, publicName, attached, findTest      *regexp.Regexp
-	secretFlag, suspectFlag, loginFlag, scriptFlag, printer     *regexp.Regexp
+	word, token, random, plainWord, plainSegment            *regexp.Regexp
+	url, urlWithoutScheme, userinfo                         *regexp.Regexp
+	assignment, secretName, publicName, attached, findTest  *regexp.Regexp
+	secretFlag, suspectFlag, loginFlag, scriptFlag, printer *regexp.Regexp
 }
 
 var shellPatterns = sync.OnceValue(func() *shellSyntax {
@@ -71,8 +70,10 @@ var shellPatterns = sync.OnceValue(func() *shellSyntax {
 		random:       re(`[[:alnum:]]{24}|[[:xdigit:]]{12}|\d[[:alpha:]]+\d+[[:alpha:]]+\d|[a-z]\d+[A-Z]|[A-Z]\d+[a-z]`),
 		plainWord:    re(`^(?:[\pL\d_./~:@*+,%${}\[\]-]*|!|\\;)$`),
 		plainSegment: re(`^(?:[a-z_.-]*|v\d)$`),
-		url:          re(`(?s)^([\w+:.-]*://)(.*@)?([^/?#;]*)([^?#;]*)(.?)`),
-		userinfo:     re(`(?s)^([\w.-]+[:/%]).*(@.*)$`),
+
+		urlWithoutScheme: re(`^(?:[\w-]+\.)+[a-z]{2,}(?::\d+)?/`),
+		url:              re(`(?s)^([\w+:.-]*://)(.*@)?([^/?#;]*)([^?#;]*)(.?)`),
+		userinfo:         re(`(?s)^([\w.-]+[:/%]).*(@.*)$`),
 
 		assignment: re(`(?s)^([\w.-]+)=(.+)$`),
 		secretName: re(secretName),
@@ -87,6 +88,16 @@ var shellPatterns = sync.OnceValue(func() *shellSyntax {
 		printer:     re(`(?:^|/)(?:echo|printf|htpasswd)$`),
 	}
 })
+
+// nextRole returns the role of the word that follows a word with the role r.
+func (p *shellSyntax) nextRole(word string, r role) role {
+	next := p.roleAfter(word)
+	loginFollows := r == loginWord && next == anyWord && word[0] == '-' // as in sqlplus -s user/password
+	if r == printedWord || loginFollows {
+		return r
+	}
+	return next
+}
 
 func (p *shellSyntax) roleAfter(word string) role {
 	switch {
@@ -114,7 +125,7 @@ func (p *shellSyntax) show(word string, r role) string {
 		return hidden
 	case r == scriptWord && quote != "":
 		return quote + HideSecrets(strings.ReplaceAll(text, `\"`, `"`)) + quote
-	case r == loginWord && userEnd >= 0:
+	case r == loginWord && isValue && userEnd >= 0:
 		return p.showText(text[:userEnd]) + text[userEnd:userEnd+1] + hidden
 	case quote != "" && !isLocation(text):
 		return hidden
@@ -137,6 +148,9 @@ func (p *shellSyntax) showText(text string) string {
 	}
 	if m := p.url.FindStringSubmatch(text); m != nil {
 		return p.showURL(m[1], m[2], m[3], m[4], m[5])
+	}
+	if p.urlWithoutScheme.MatchString(text) {
+		return strings.TrimPrefix(p.showText("http://"+text), "http://")
 	}
 	if m := p.userinfo.FindStringSubmatch(text); m != nil {
 		text = m[1] + hidden + m[2]
