@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 	"highlander/internal/monitoring"
 )
@@ -116,7 +117,7 @@ func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messag
 		}
 		since := cmp.Or(f.Since, f.Time)
 		if isNew := l.add(id.ID, kind, since, k); isNew && l.isFirst && now.Sub(since) >= ReportAfter {
-			messages = append(messages, OfFailure(id.ID, *f, kind == digest.Failed))
+			messages = append(messages, ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, *f, kind == digest.Failed))
 		}
 	}
 	return messages
