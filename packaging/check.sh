@@ -28,7 +28,7 @@ setting() {
 }
 
 # The command must accept the unit's flags.
-printed=$(HIGHLANDER_CLUSTER='gossip://127.0.0.1:0?expect=1' OPTIONS='--log-level error' COMMAND='printenv HIGHLANDER_ID' \
+printed=$(HIGHLANDER_CLUSTER='gossip://127.0.0.1:0?expect=1' OPTIONS='--log-level error --restart no' COMMAND='printenv HIGHLANDER_ID' \
 	timeout 60 sh -c "exec $(setting highlander ExecStart)")
 [ "$printed" = check ] || fail "the unit's command printed: $printed"
 

@@ -76,7 +76,7 @@ func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
 	set.StringVar((*string)(&f.Restart), "restart", string(defaults.Restart), "when a command that ended is run again: on-failure, always or no")
 	set.IntVar(&f.MaxRestarts, "max-restarts", highlander.DefaultMaxRestarts, "how many restarts in a row, or within 5 s; one more failure gives the id to another node")
 	set.DurationVar(&f.Backoff, "backoff", defaults.Backoff, "after too many restarts, pause for up to this long and try again; 0 exits instead")
-	set.StringVar(&f.whenDone, "when-done", "exit", "what to do when the command is done: exit, or hold the id so that no node runs it again")
+	set.StringVar(&f.whenDone, "when-done", "exit", "what to do when the command is done: exit, or hold the id so that no node runs it again; hold implies --restart on-failure")
 
 	set.DurationVar(&f.Wait, "wait", 0, "give up after this long if another node holds the id; 0 does not wait (default: wait for ever)")
 	set.IntVar(&f.ConflictExitCode, "conflict-exit-code", cli.ExitHeld, "exit code when --wait gives up")
@@ -110,6 +110,9 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 
 // parse validates the flags and the command. Its errors are usage errors.
 func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
+	if f.whenDone == "hold" && !cmd.Flags().Changed("restart") { // a command that always restarts is never done
+		f.Restart = runner.RestartOnFailure
+	}
 	f.WaitLimited = cmd.Flags().Changed("wait")
 	f.Wait = min(f.Wait, child.LongestDuration)
 	f.shutdown = min(f.shutdown, child.LongestDuration)
@@ -144,8 +147,6 @@ func (f *runFlags) checkValues(cmd *cobra.Command) error {
 		return cli.UsageErrorf("--restart %q: on-failure, always and no are allowed", f.Restart)
 	case f.whenDone != "exit" && f.whenDone != "hold":
 		return cli.UsageErrorf("--when-done %q: exit and hold are allowed", f.whenDone)
-	case cmd.Name() == "serve" && f.whenDone == "hold" && f.Restart == runner.RestartAlways:
-		return cli.UsageErrorf(`--when-done hold has no effect, as serve always restarts the command; for a command that is meant to end, use "highlander run"`)
 	case f.shutdown <= 0:
 		return cli.UsageErrorf("--shutdown %v: it must be above zero", f.shutdown)
 	case f.ConflictExitCode < 0 || f.ConflictExitCode > 255:

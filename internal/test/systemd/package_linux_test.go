@@ -112,11 +112,12 @@ func testUpgrade(_ *testing.T, a, b host) {
 	a.expect("cat /shared/mailer", "start on a\nstart on b")
 }
 
-// testReleasedSettings tries files that were written for a unit with "highlander run".
+// testReleasedSettings tries files that were written for a unit with "highlander run". The one-shot has
+// the --restart that docs/upgrading.md asks for.
 func testReleasedSettings(_ *testing.T, a, _ host) {
 	const once = `COMMAND=/bin/sh -c "echo ran >>/shared/$HIGHLANDER_ID"`
 	a.write("/etc/highlander/held.env", onRedis, once, "OPTIONS=--when-done hold")
-	a.write("/etc/highlander/once.env", once, "OPTIONS=--cluster redis://127.0.0.1:6379 --wait 0")
+	a.write("/etc/highlander/once.env", once, "OPTIONS=--cluster redis://127.0.0.1:6379 --wait 0 --restart on-failure")
 	a.write("/etc/systemd/system/highlander@once.service.d/once.conf", "[Service]", "Restart=on-failure")
 	a.write("/etc/highlander/code2.env", onRedis, `COMMAND=/bin/sh -c "exit 2"`, "OPTIONS=--restart no")
 	a.write("/etc/highlander/impatient.env", onRedis, "COMMAND=/bin/false", "OPTIONS=--backoff 0 --max-restarts 1")

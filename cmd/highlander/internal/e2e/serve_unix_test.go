@@ -113,10 +113,18 @@ func TestServeNamesItselfInUsageErrors(t *testing.T) {
 		"serve true":                            "as in: highlander serve --id ID -- COMMAND",
 		"serve --id x":                          "as in: highlander serve --id ID -- COMMAND",
 		"serve --id x true --cluster=":          "as in: highlander serve --id ID --cluster URL -- COMMAND",
-		"serve --id x --when-done hold -- true": "--when-done hold has no effect, as serve always restarts the command",
 	} {
 		if code, _, stderr := execute(t, strings.Fields(line)...); code != 2 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit code %d, %q", line, code, stderr)
 		}
 	}
+}
+
+func TestServeHoldsTheIDOfACommandThatIsDone(t *testing.T) {
+	t.Parallel()
+	d := deployEmbedded(t)
+	startWorker(t, d.url("a"), "true", "--when-done", "hold")
+	d.awaitID("a", "the command to be done", func(id highlander.IDStatus) bool {
+		return id.State == highlander.IDFinished && id.Holder.Node != "" && id.Failure == nil
+	})
 }
