@@ -107,7 +107,7 @@ func describeStatus(status highlander.Status, cluster Cluster) string {
 	case highlander.BackingOff:
 		state = "backing off after failures"
 	case highlander.Ineligible:
-		state = "not eligible: --only-if fails"
+		state = "not eligible"
 	}
 	if heldElsewhere(status) {
 		return fmt.Sprintf("%s; %s runs on %s", state, status.ID, status.Holder.Node)

@@ -1,0 +1,63 @@
+//go:build unix
+
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// The old node has no revision, as in the first rollout with the flag. That also spares its trial.
+func TestBadRevisionGivesTheWorkBackAndAGoodOneBecomesReady(t *testing.T) {
+	t.Parallel()
+	d := deployEmbedded(t)
+	const works = "echo working; exec sleep 1000"
+	old := startWorker(t, d.url("a"), works)
+	old.stdout.next("working")
+
+	bad := startWorker(t, d.url("b"), "echo no such table >&2; exit 3", "--revision", "r2", "--http", "127.0.0.1:0")
+	old.stdout.next("working")
+	mustContain(t, d.strictStatus("a", 0), "hello: bad revision, r2 failed on b", "code 3\n  | no such table", "r2 (failed)")
+	mustContain(t, readinessOf(t, bad), "503", "revision r2 has failed here")
+	if tries := bad.stderr.count("command started"); tries != 1 {
+		t.Errorf("the bad revision was tried %d times", tries)
+	}
+	bad.signal(syscall.SIGTERM)
+	bad.exits(0)
+
+	good := startWorker(t, d.url("c"), works, "--revision", "r3", "--http", "127.0.0.1:0")
+	good.stdout.next("working")
+	good.stderr.has("the revision has passed")
+	mustContain(t, readinessOf(t, good), "200")
+	mustContain(t, command(t, "status", "--json", "--cluster", d.url("a")), `"revision":{"name":"r3","state":"passed"}`)
+}
+
+// readinessOf returns the status and the body of a node's /readyz.
+func readinessOf(t *testing.T, p *process) string {
+	t.Helper()
+	_, rest, _ := strings.Cut(p.stderr.all(), "url=")
+	answer, err := http.Get(strings.Fields(rest)[0] + "readyz")
+	must(t, err)
+	defer func() { _ = answer.Body.Close() }()
+	body, err := io.ReadAll(answer.Body)
+	must(t, err)
+	return answer.Status + ": " + string(body)
+}
+
+func TestBadRevisionFlagsAreRefused(t *testing.T) {
+	t.Parallel()
+	const allowed = "1 to 100 ASCII characters without spaces are allowed"
+	for _, test := range []struct{ subcommand, revision, want string }{
+		{"serve", "", allowed},
+		{"serve", "two words", allowed},
+		{"serve", strings.Repeat("r", 101), allowed},
+		{"run", "r1", "--revision is for a worker, not for --restart on-failure"},
+	} {
+		if code, _, stderr := execute(t, test.subcommand, "--id", "x", "--revision", test.revision, "--", "true"); code != 2 || !strings.Contains(stderr, test.want) {
+			t.Errorf("%s --revision %q: exit code %d, %q", test.subcommand, test.revision, code, stderr)
+		}
+	}
+}
