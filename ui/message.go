@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 )
 
@@ -59,6 +60,12 @@ type row struct {
 	History      []highlander.LeaseEnd `json:"history,omitempty"`
 	Job          *cron.Status          `json:"job,omitempty"`
 	JobError     string                `json:"job_error,omitempty"` // why the state of a job cannot be read
+	Crontab      *crontab              `json:"crontab,omitempty"`   // set if the id is the name of one
+}
+
+// crontab is the state of a named crontab as a whole.
+type crontab struct {
+	Paused bool `json:"paused"`
 }
 
 // sighting is what one view shows of an id.
@@ -160,6 +167,11 @@ func (r *row) setFacts(s sighting) {
 	r.Priority = s.status.Priority
 	r.NextPriority = s.status.NextPriority
 	r.History = s.status.History
+
+	r.Crontab = nil
+	if cronline.IsCrontab(s.status.Checkpoint) {
+		r.Crontab = &crontab{Paused: cronline.IsPaused(s.status.Checkpoint)}
+	}
 
 	r.Job, r.JobError = nil, ""
 	switch job, err := cron.DecodeStatus(s.status.Checkpoint); {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/cronline"
 )
 
 func TestHistoryForgetsAnIDThatNobodyRuns(t *testing.T) {
@@ -50,5 +51,17 @@ func TestIDThatLeavesAListOfHoldersRunsNowhere(t *testing.T) {
 	m.take(now.Add(time.Second), View{})
 	if len(m.IDs) != 1 || len(m.News) != 1 || m.News[0].Text != "x runs nowhere: a is gone" {
 		t.Errorf("%d ids, and the news is %+v", len(m.IDs), m.News)
+	}
+}
+
+func TestRowOfACrontabSaysWhetherItIsPaused(t *testing.T) {
+	m := &message{}
+	m.take(time.Now(), View{IDs: []highlander.IDStatus{
+		{ID: "paused", State: highlander.IDVacant, Checkpoint: []byte(cronline.Header + cronline.PauseMark)},
+		{ID: "running", State: highlander.IDVacant, Checkpoint: []byte(cronline.Header)},
+		{ID: "worker", State: highlander.IDVacant},
+	}})
+	if paused, running, worker := m.IDs[0].Crontab, m.IDs[1].Crontab, m.IDs[2].Crontab; !paused.Paused || running.Paused || worker != nil {
+		t.Errorf("the rows have %+v, %+v and %+v", paused, running, worker)
 	}
 }

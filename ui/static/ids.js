@@ -3,7 +3,7 @@
 import { isOpen, requestButton, toggleButton } from "./buttons.js";
 import { $, make, table, update } from "./dom.js";
 import { clock, colourOf, duration, hostOf, nameAmong, since } from "./format.js";
-import { drawResults, drawRuns, drawSchedule, drawSource, jobButtons } from "./job.js";
+import { drawResults, drawRuns, drawSchedule, drawSource, jobButtons, pauseButton } from "./job.js";
 import { holdersOf, state } from "./state.js";
 import { drawLastGap, drawTimeline, windowOf } from "./timeline.js";
 
@@ -38,6 +38,7 @@ function drawID(row, period) {
   const key = "id " + row.id, open = isOpen(key);
   const actions = [
     ...(state.job_control && row.job ? jobButtons(row) : []),
+    state.job_control && row.crontab && pauseButton(row.id, row.crontab.paused),
     state.moves && row.next && !row.job?.crontab && requestButton("move", row.id, { url: "api/move", values: { id: row.id, to: "" } }),
     (row.history || row.job || row.failure) && toggleButton(key, "details", `details of ${row.id}`),
   ];

@@ -34,7 +34,8 @@ function notesOf(result) {
 const summaryOf = (result) => [outcomeOf(result), runTime(result), hostOf(result.node)].filter(Boolean).join(", ");
 
 function nextTick(job) {
-  if (job.paused) return ["paused"];
+  if (job.paused) return [job.paused_by_crontab ? "paused with its crontab" : "paused"];
+  if (job.queued) return ["queued behind late runs"];
   if (job.schedule.toLowerCase() === "@reboot") return ["runs at each take-over"];
   if (!job.next) return ["no further tick"];
   const wait = Date.parse(job.next) - now();
@@ -63,13 +64,17 @@ export function drawResults(row) {
     [clock(result.tick), hostOf(result.node), runTime(result), outcomeOf(result), notesOf(result).join(", ")]));
 }
 
+const actionButton = (id, text, action, done, question) => requestButton(text, id, { url: "api/job", values: { id, action }, done: `${id} ${done}.`, question });
+
+// pauseButton pauses or resumes a job, or a whole crontab.
+export const pauseButton = (id, paused) => (paused ? actionButton(id, "resume", "resume", "is resumed") : actionButton(id, "pause", "pause", "is paused"));
+
 // jobButtons returns the same three buttons whatever the job is doing, so that none moves under the
 // pointer. The job's holder refuses what does not apply.
 export function jobButtons({ id, job }) {
-  const button = (text, action, done, question) => requestButton(text, id, { url: "api/job", values: { id, action }, done: `${id} ${done}.`, question });
   return [
-    button("run now", "trigger", "was triggered", `Run ${id} now?`),
-    job.paused ? button("resume", "resume", "is resumed") : button("pause", "pause", "is paused"),
-    button("stop", "stop", "was told to stop", `Stop the runs of ${id} that are going?`),
+    actionButton(id, "run now", "trigger", "was triggered", `Run ${id} now?`),
+    pauseButton(id, job.paused && !job.paused_by_crontab),
+    actionButton(id, "stop", "stop", "was told to stop", `Stop the runs of ${id} that are going?`),
   ];
 }
