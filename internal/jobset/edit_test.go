@@ -10,34 +10,41 @@ import (
 	"highlander/cron"
 )
 
+// often returns a line that is due every six minutes, and whose runs take d.
+func often(id string, d time.Duration) Job {
+	job := hourly(id, d)
+	job.Schedule = "*/6 * * * *"
+	return job
+}
+
 // release returns the line "backup" with its command in the folder of a release.
 func release(name string, takes time.Duration) Job {
-	job := hourly(name, takes)
+	job := often(name, takes)
 	job.Command, job.Drain = "/srv/"+name+"/backup --all", 3*time.Hour
 	return job
 }
 
 func TestPauseFollowsAnEditedLine(t *testing.T) {
-	for name, schedule := range map[string]string{"short": "0  *  * * *", "long": strings.Repeat("0,", 60) + "0 * * * *"} {
+	for name, schedule := range map[string]string{"short": "*/6  *  * * *", "long": strings.Repeat("0,", 60) + "*/6 * * * *"} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				v1, v2, v3, other := release("v1", 0), release("v2", 0), release("v3", 0), hourly("other", 0)
-				v1.Schedule, v2.Schedule, v3.Schedule, other.Schedule = schedule, schedule, schedule, "30 1 * * *"
+				v1, v2, v3, other := release("v1", 0), release("v2", 0), release("v3", 0), often("other", 0)
+				v1.Schedule, v2.Schedule, v3.Schedule, other.Schedule = schedule, schedule, schedule, "9 0 * * *"
 				a := w.serve("a", v1)
 				must(t, w.client.Pause(t.Context(), "shop/v1"))
 				a.reload(other, v2)
-				w.until("1h40m")
+				w.until("10m")
 				b := w.serve("b", v3)
 				a.stop()
-				w.until("2h10m")
+				w.until("13m")
 				w.serve("c", v1)
 				b.stop()
-				w.until("3h10m")
-				w.expectStarts("other@01:30/a")
+				w.until("19m")
+				w.expectStarts("other@00:09/a")
 
 				must(t, w.client.Resume(t.Context(), "shop/v1"))
-				w.until("4h10m")
-				w.expectStarts("other@01:30/a v1@04:00/c")
+				w.until("25m")
+				w.expectStarts("other@00:09/a v1@00:24/c")
 				if got := w.status("shop/v1").Counts; got != (cron.Counts{Succeeded: 1, Paused: 3}) {
 					t.Errorf("the line has %+v", got)
 				}
@@ -48,13 +55,13 @@ func TestPauseFollowsAnEditedLine(t *testing.T) {
 
 func TestEditedLineWaitsForItsRunAcrossReloads(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		a := w.serve("a", release("v1", 150*time.Minute))
-		w.until("1h10m")
+		a := w.serve("a", release("v1", 15*time.Minute))
+		w.until("7m")
 		a.reload(release("v2", 0))
-		w.until("2h10m")
+		w.until("13m")
 		a.reload(release("v3", 0))
-		w.until("4h10m")
-		w.expectStarts("v1@01:00/a v3@04:00/a")
+		w.until("25m")
+		w.expectStarts("v1@00:06/a v3@00:24/a")
 		w.expectIDs("shop shop/v3")
 		if got := w.status("shop/v3").Counts; got != (cron.Counts{Succeeded: 2, Skipped: 2}) {
 			t.Errorf("the line has %+v", got)
@@ -66,15 +73,15 @@ func TestEditedLineWaitsForARunThatDrainsOnAnotherNode(t *testing.T) {
 	for name, last := range map[string]string{"rollout": "v2", "rollback": "v1"} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				a := w.serve("a", release("v1", 150*time.Minute))
+				a := w.serve("a", release("v1", 15*time.Minute))
 				b := w.serve("b", release("v2", 0))
-				w.until("1h10m")
+				w.until("7m")
 				a.stop()
-				w.until("2h10m")
+				w.until("13m")
 				w.serve("c", release(last, 0))
 				b.stop()
-				w.until("4h10m")
-				w.expectStarts("v1@01:00/a " + last + "@04:00/c")
+				w.until("25m")
+				w.expectStarts("v1@00:06/a " + last + "@00:24/c")
 				w.expectIDs("shop shop/" + last)
 			})
 		})
@@ -83,14 +90,14 @@ func TestEditedLineWaitsForARunThatDrainsOnAnotherNode(t *testing.T) {
 
 func TestEditedLineWithOverlapDoesNotWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		a := w.serve("a", release("v1", 90*time.Minute))
+		a := w.serve("a", release("v1", 9*time.Minute))
 		v2 := release("v2", 0)
 		v2.Overlap = true
 		w.serve("b", v2)
-		w.until("1h10m")
+		w.until("7m")
 		a.stop()
-		w.until("2h10m")
-		w.expectStarts("v1@01:00/a v2@02:00/b")
+		w.until("13m")
+		w.expectStarts("v1@00:06/a v2@00:12/b")
 	})
 }
 
@@ -100,13 +107,13 @@ func TestRunOfTheOldCommandIsNotRetriedWithTheNewOne(t *testing.T) {
 		v1, v2 := release("v1", 0), release("v2", 0)
 		v1.Retries, v2.Retries = 1, 1
 		v1.Run = func(context.Context) error {
-			time.Sleep(20 * time.Minute)
+			time.Sleep(2 * time.Minute)
 			return errors.New("no space left")
 		}
 		a := w.serve("a", v1)
-		w.until("1h10m")
+		w.until("7m")
 		a.reload(v2)
-		w.until("1h50m")
-		w.expectStarts("v1@01:00/a")
+		w.until("11m")
+		w.expectStarts("v1@00:06/a")
 	})
 }

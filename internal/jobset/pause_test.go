@@ -13,19 +13,19 @@ import (
 
 func TestPauseOfACrontabOutlastsReloadsTakeOversAndRestarts(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		added := hourly("added", 0)
-		added.Schedule = "30 * * * *"
+		old, edited, same, added := often("old", 0), often("edited", 0), often("same", 0), often("added", 0)
+		added.Schedule = "3/6 * * * *"
 		a := w.serve("a", old, same)
 		must(t, w.client.Pause(t.Context(), "shop"))
 		a.reload(old, same, added)
-		w.until("1h40m")
+		w.until("10m")
 		b := w.serve("b", edited, same, added)
 		a.stop()
-		w.until("2h10m")
+		w.until("13m")
 		b.stop()
-		w.until("3h10m")
+		w.until("19m")
 		w.serve("c", edited, same, added)
-		w.until("3h40m")
+		w.until("22m")
 
 		must(t, w.client.Resume(t.Context(), "shop"))
 		for _, id := range []string{"shop/edited", "shop/same"} {
@@ -33,54 +33,54 @@ func TestPauseOfACrontabOutlastsReloadsTakeOversAndRestarts(t *testing.T) {
 				t.Errorf("%s has %+v", id, s)
 			}
 		}
-		w.until("4h40m")
-		w.expectStarts("added@04:30/c edited@04:00/c same@04:00/c")
+		w.until("28m")
+		w.expectStarts("added@00:27/c edited@00:24/c same@00:24/c")
 	})
 }
 
 func TestResumedCrontabLeavesJobsThatWerePausedByThemselves(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.serve("a", hourly("before", 0), hourly("meanwhile", 0), same)
+		w.serve("a", often("before", 0), often("meanwhile", 0), often("same", 0))
 		must(t, w.client.Pause(t.Context(), "shop/before"))
 		must(t, w.client.Pause(t.Context(), "shop"))
 		must(t, w.client.Pause(t.Context(), "shop/meanwhile"))
 		must(t, w.client.Resume(t.Context(), "shop"))
-		w.until("1h10m")
-		w.expectStarts("same@01:00/a")
+		w.until("7m")
+		w.expectStarts("same@00:06/a")
 	})
 }
 
 func TestJobOfAPausedCrontabCanBeTriggeredButNotResumed(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.serve("a", same)
+		w.serve("a", often("same", 0))
 		must(t, w.client.Pause(t.Context(), "shop"))
 		if err := w.client.Resume(t.Context(), "shop/same"); err == nil || !strings.Contains(err.Error(), "resume the crontab first") {
 			t.Errorf("Resume returned %v", err)
 		}
 		must(t, w.client.Trigger(t.Context(), "shop/same"))
-		w.until("1h10m")
+		w.until("7m")
 		w.expectStarts("same@00:00/a")
 	})
 }
 
 func TestPauseOfACrontabDoesNotWaitForARunThatDrains(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		a := w.serve("a", release("v1", 30*time.Minute))
+		a := w.serve("a", release("v1", 3*time.Minute))
 		w.serve("b", release("v1", 0))
-		w.until("1h10m")
+		w.until("7m")
 		a.stop()
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		must(t, w.client.Pause(ctx, "shop"))
-		w.until("2h10m")
-		w.expectStarts("v1@01:00/a")
+		w.until("13m")
+		w.expectStarts("v1@00:06/a")
 	})
 }
 
 // A holder of release 0.3 reads no messages.
 func TestPauseOfACrontabFailsIfItsHolderDoesNotAnswer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.serve("a", same).stop()
+		w.serve("a", often("same", 0)).stop()
 		_, err := w.operator.Acquire(t.Context(), "shop", highlander.AcquireOptions{})
 		must(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
