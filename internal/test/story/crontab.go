@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
+	"highlander"
 	"highlander/cron"
 	"highlander/internal/jobset"
 	"highlander/internal/test/suite"
@@ -42,12 +45,14 @@ func (l Line) idIn(v Version) string {
 	return l.ID
 }
 
-// commandIn returns the command of the line in a version of the crontab.
+// commandIn returns the command of the line in a version of the crontab. An edit changes fewer words
+// than tell two lines apart, so the crontab can pair the versions of a line.
 func (l Line) commandIn(v Version) string {
+	command := fmt.Sprintf("./run %s --from %[1]s.db --to %[1]s.csv", l.ID)
 	if l.Edited && v == newVersion {
-		return "./run " + l.ID + " >> log"
+		return command + " >> log"
 	}
-	return "./run " + l.ID
+	return command
 }
 
 // idsIn returns the ids that the cluster has for the lines of a version, sorted.
@@ -106,5 +111,43 @@ func (a Reload) do(w *world) {
 			p.crontab.Update(p.jobsOf(*w.program.Crontab, a.Version))
 		}
 		time.Sleep(a.Apart)
+	}
+}
+
+// PauseLine pauses a line that all versions have, under the id that it has at that time.
+type PauseLine struct{ ID string }
+
+func (a PauseLine) do(w *world) {
+	from := now()
+	err := w.operate(func(ctx context.Context, n node) error {
+		report, err := n.Inspect(ctx)
+		if err != nil {
+			return err
+		}
+		roster := Snapshot{Report: report}.Status(crontabName).Checkpoint
+		for _, id := range report.IDs {
+			if strings.HasPrefix(id.ID, jobset.JobID(crontabName, a.ID)) && !jobset.IsRemoved(roster, id.ID) {
+				return cron.NewClient(n).Pause(ctx, id.ID)
+			}
+		}
+		return highlander.ErrUnknownID
+	})
+	w.record(func(j *Journal) { j.Commands = append(j.Commands, &Command{Span{from, now()}, Pause, a.ID, err}) })
+}
+
+// Downtime shuts all replicas down, and starts them again after a time.
+type Downtime struct{ For time.Duration }
+
+func (a Downtime) do(w *world) {
+	var stopping sync.WaitGroup
+	for _, replica := range w.replicas {
+		stopping.Go(replica.stop)
+	}
+	stopping.Wait()
+
+	time.Sleep(a.For)
+	for i, replica := range w.replicas {
+		time.Sleep(startInterval)
+		w.replicas[i] = w.startReplica(replica.Replica)
 	}
 }

@@ -24,9 +24,32 @@ func (d dice) addCrontab(s *Story) {
 	if d.chance(30) {
 		s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), Event{After: d.between(2*second, 40*second), Action: Spoil{d.IntN(maxReplicas)}})
 	}
+	d.addOperation(s)
 	for i := range s.Events {
 		if d.chance(30) {
 			s.Events[i].Aim = Aim{Every: oneOf(d, c.Lines...).Every, Offset: oneOf(d, -1*ms, 0, 1*ms, 7*ms)}
+		}
+	}
+}
+
+// addOperation may add a downtime, a pause of one line, and a pause of the whole crontab.
+func (d dice) addOperation(s *Story) {
+	insertFrom := func(first int, action Action) (position int) {
+		position = first + d.IntN(len(s.Events)+1-first)
+		s.Events = slices.Insert(s.Events, position, Event{After: d.between(2*second, 40*second), Action: action})
+		return position
+	}
+
+	if d.chance(35) {
+		insertFrom(0, Downtime{For: d.between(20*second, 80*second)})
+	}
+	if line := oneOf(d, s.Program.Crontab.Lines...); line.Only == 0 && d.chance(30) {
+		insertFrom(0, PauseLine{line.ID})
+	}
+	if d.chance(30) {
+		paused := insertFrom(0, Request{Verb: Pause, ID: crontabName})
+		if d.chance(80) {
+			insertFrom(paused+1, Request{Verb: Resume, ID: crontabName})
 		}
 	}
 }

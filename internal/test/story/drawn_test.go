@@ -13,11 +13,12 @@ import (
 )
 
 var (
-	seeds     = flag.Uint64("seeds", suite.Seeds()/5, "how many stories to draw")
-	firstSeed = flag.Uint64("first-seed", 1, "the seed of the first story")
-	oneSeed   = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
-	onlyKind  = flag.String("cluster", "", "skip the seeds whose cluster is not of this kind")
-	maxFailed = flag.Int64("max-failed", 5, "stop after so many stories have failed")
+	seeds        = flag.Uint64("seeds", suite.Seeds()/5, "how many stories to draw")
+	firstSeed    = flag.Uint64("first-seed", 1, "the seed of the first story")
+	oneSeed      = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
+	onlyKind     = flag.String("cluster", "", "skip the seeds whose cluster is not of this kind")
+	onlyCrontabs = flag.Bool("crontabs", false, "skip the seeds that have no crontab")
+	maxFailed    = flag.Int64("max-failed", 5, "stop after so many stories have failed")
 )
 
 func TestDrawnStories(t *testing.T) {
@@ -37,6 +38,9 @@ func TestDrawnStories(t *testing.T) {
 			for n := drawn.Add(1); n <= *seeds && failed.Load() < *maxFailed; n = drawn.Add(1) {
 				seed := *firstSeed + n - 1
 				if *onlyKind != "" && Draw(seed).Cluster.Kind != Kind(*onlyKind) {
+					continue
+				}
+				if *onlyCrontabs && Draw(seed).Program.Crontab == nil {
 					continue
 				}
 				if !t.Run(fmt.Sprint(seed), func(t *testing.T) { playSeed(t, seed) }) {

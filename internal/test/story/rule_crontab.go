@@ -17,16 +17,23 @@ func (c *checker) checkCrontab() {
 	for _, line := range c.program.Crontab.Lines {
 		c.checkLineOnce(line)
 		c.checkLineCauses(line)
+		c.checkLinePauses(line)
+		c.checkLineOrder(line)
 		if line.Only == 0 {
 			c.checkLineTicks(line)
 		} else {
 			c.checkNoCatchUp(line)
 		}
 	}
+	for _, s := range c.Snapshots {
+		c.checkPauseShown(s)
+		c.checkNoneOverdue(s)
+	}
 	c.checkRetired()
 }
 
-// checkLineOnce requires that no tick starts twice. Runs with different commands may overlap.
+// checkLineOnce requires that no tick starts twice, and that a line does not run beside itself. With
+// Overlap it may, but on one node only, unless its command has changed.
 func (c *checker) checkLineOnce(line Line) {
 	runs := c.runs[line.ID]
 	for i, r := range runs {
@@ -35,7 +42,7 @@ func (c *checker) checkLineOnce(line Line) {
 			switch {
 			case earlier.Tick == r.Tick:
 				c.failf(line.ID, r.From, "tick %s starts again", clock(r.Tick))
-			case sameJob && r.From < earlier.To && (!line.Overlap || r.Process != earlier.Process):
+			case r.From < earlier.To && (!line.Overlap || (sameJob && r.Process != earlier.Process)):
 				c.failf(line.ID, r.From, "it starts on %v while it runs on %v", r.Process, earlier.Process)
 			}
 		}
@@ -62,10 +69,11 @@ func (c *checker) checkLineCauses(line Line) {
 func (c *checker) checkLineTicks(line Line) {
 	available := c.availabilityOf(line.Child, 0, nil)
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
-		due := Span{tick, available.deadline(tick)}
+		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
 		superseded := due.To >= tick+line.Every
-		if !started && !superseded && !c.lineWasBusy(line, due) && !c.mayBeLost(line.Job, tick) && !c.mayBeLostToEdit(line, tick) {
+		mayPass := superseded || c.lineWasBusy(line, due) || c.lineMayBePaused(line, due)
+		if !started && !mayPass && !c.mayBeLost(line.Job, tick) && !c.mayBeLostToEdit(line, tick) {
 			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
 		}
 	}

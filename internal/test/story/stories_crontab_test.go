@@ -26,3 +26,48 @@ func TestEditedLineStartsEachTickOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestPausesAndRunsFollowAnEdit(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program: Program{Crontab: &Crontab{Lines: []Line{
+			{Job: Job{Child: Child{ID: "paused"}, Every: minute, Takes: second}, Edited: true},
+			{Job: Job{Child: Child{ID: "slow"}, Every: 30 * second, Takes: 45 * second, Drain: 45 * second}, Edited: true},
+			{Job: Job{Child: Child{ID: "added"}, Every: 15 * second, Takes: second}, Only: newVersion},
+		}}},
+		Replicas: replicasOn("a", "b"),
+		Events: []Event{
+			{After: 5 * second, Action: PauseLine{"paused"}},
+			{After: 30 * second, Action: Reload{Version: newVersion}},
+			{After: 60 * second, Action: Deploy{Version: oldVersion, Replicas: 2, Surge: true, MinReady: second}},
+			{After: 10 * second, Action: Request{Verb: Pause, ID: crontabName}},
+			{After: 10 * second, Action: Downtime{For: minute}},
+			{After: 10 * second, Action: Reload{Version: newVersion}},
+			{After: 70 * second, Action: Request{Verb: Resume, ID: crontabName}},
+		},
+		Quiet: 2 * minute,
+	}, func(t *testing.T, j *Journal) {
+		if len(j.RunsOf("paused")) > 0 || last(j.RunsOf("slow")).From < j.Quiet.From {
+			t.Error("the wrong lines have been resumed")
+		}
+	})
+}
+
+func TestLateRunsStartInOrder(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program: Program{Crontab: &Crontab{Lines: []Line{
+			{Job: Job{Child: Child{ID: "purge"}, Every: 4 * minute, Takes: second}},
+			{Job: Job{Child: Child{ID: "backup"}, Every: 3 * minute, Takes: 40 * second}},
+			{Job: Job{Child: Child{ID: "often"}, Every: 30 * second, Takes: second}},
+		}}},
+		Replicas: replicasOn("a", "b"),
+		Events: []Event{
+			{After: 10 * second, Action: Downtime{For: 295 * second}},
+			{After: 20 * second, Action: Reload{Version: oldVersion}}, // for a look at status
+		},
+		Quiet: minute,
+	}, func(t *testing.T, j *Journal) {
+		if waited := j.RunsOf("purge")[0].From - j.RunsOf("backup")[0].From; waited < 40*second {
+			t.Errorf("the purge has waited for %v, and the backup takes 40s", waited)
+		}
+	})
+}

@@ -1,0 +1,79 @@
+package story
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"highlander/internal/digest"
+)
+
+// lateAfter is the delay from which a run counts as late: see docs/cron.md.
+const lateAfter = time.Second
+
+// releases returns when a late run with a later tick need no longer wait for r.
+func (r *Run) releases(tick time.Duration) time.Duration { return min(r.To, r.From+tick-r.Tick) }
+
+// checkLineOrder requires that a late run waits for the runs of other lines with earlier ticks.
+func (c *checker) checkLineOrder(line Line) {
+	for _, r := range c.runs[line.ID] {
+		if r.From < r.Tick+lateAfter+noticeTime || c.mayHaveWaitedForServer(r) {
+			continue
+		}
+		for _, other := range c.program.Crontab.Lines {
+			for _, earlier := range c.runs[other.ID] {
+				isAhead := other.ID != line.ID && earlier.Tick < r.Tick && r.From+noticeTime < earlier.releases(r.Tick)
+				if isAhead && c.holdsUp(other, earlier, r) {
+					c.failf(line.ID, r.From, "its late tick %s does not wait for tick %s of %s", clock(r.Tick), clock(earlier.Tick), other.ID)
+				}
+			}
+		}
+	}
+}
+
+// holdsUp reports whether the crontab knew of an earlier run of one of its lines when r started.
+func (c *checker) holdsUp(line Line, earlier, r *Run) bool {
+	if earlier.From > r.From && c.lineWasBusy(line, Span{earlier.Tick, r.From}) { // it could not start
+		return false
+	}
+	// An edit leaves behind the runs that the line does not wait for itself.
+	mayBeRemoved := line.Only != 0 || (line.Edited && line.Overlap)
+	return !mayBeRemoved && !c.mayHaveWaitedForServer(earlier)
+}
+
+// mayHaveWaitedForServer reports whether a run may have had its turn before an outage held up its save.
+func (c *checker) mayHaveWaitedForServer(r *Run) bool {
+	leaseMayLast := Span{r.Tick - c.cluster.ttl() - c.cluster.RideOut, r.From}
+	return slices.ContainsFunc(c.Outages, func(o *Outage) bool {
+		return leaseMayLast.contains(o.From) && c.untilReconnected(o).To >= r.Tick
+	})
+}
+
+// turnOf returns by when a tick must start that would be due by a deadline if no other line were late.
+func (c *checker) turnOf(line Line, tick, deadline time.Duration, available availability) time.Duration {
+	isOnTime := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
+		return r.Tick >= tick && r.LeaseSince < tick-handOverTime && c.outageOf(r.Process, Span{tick, tick}) == nil
+	})
+	if isOnTime {
+		return deadline
+	}
+
+	for _, r := range c.Runs {
+		if r.CrontabVersion != 0 && r.ID != line.ID && r.Tick < tick && r.From <= deadline {
+			deadline = max(deadline, available.deadline(r.releases(tick)))
+		}
+	}
+	return deadline
+}
+
+// checkNoneOverdue requires that no job with a holder is overdue: it is paused, or waits for its turn.
+func (c *checker) checkNoneOverdue(s Snapshot) {
+	assessment := digest.Assess(s.Report, epoch.Add(s.At))
+	for _, id := range s.IDs {
+		p, _ := assessment.ProblemOf(id.ID)
+		isSettled := id.Holder.Since.Sub(epoch) < s.At-handOverTime && c.isCalm(id.ID, Span{s.At, s.At})
+		if strings.HasPrefix(id.ID, crontabName) && p.Kind == digest.Overdue && isSettled {
+			c.failf(id.ID, s.At, "it is served, but status shows %q", p.Text())
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package story
+
+import (
+	"slices"
+	"strings"
+
+	"highlander/internal/digest"
+)
+
+// pausesOf returns the spans from the return of each pause of an id to the start of the next resume.
+func (c *checker) pausesOf(id string) []Span {
+	var pauses []Span
+	for _, command := range c.Commands {
+		switch {
+		case command.ID != id:
+		case command.Verb == Pause && command.Err == nil:
+			pauses = append(pauses, Span{command.To, Never})
+		case command.Verb == Resume:
+			for i := range pauses {
+				pauses[i].To = min(pauses[i].To, command.From)
+			}
+		}
+	}
+	return pauses
+}
+
+// lineMayBePaused reports whether a line or its crontab may have been paused at some time in a span.
+func (c *checker) lineMayBePaused(line Line, during Span) bool {
+	return c.mayBePaused(line.Job, during) || c.mayBePaused(Job{Child: Child{ID: crontabName}}, during)
+}
+
+// checkLinePauses requires that a line, edited or not, neither starts during its own pause or that of
+// the crontab, nor catches up afterwards.
+func (c *checker) checkLinePauses(line Line) {
+	for _, pause := range slices.Concat(c.pausesOf(line.ID), c.pausesOf(crontabName)) {
+		// A job that drains elsewhere for the whole pause does not learn of it.
+		hasMissedPause := c.lineWasBusy(line, Span{pause.From, pause.From}) && c.lineWasBusy(line, Span{pause.To, pause.To})
+		for _, r := range c.runs[line.ID] {
+			switch {
+			case pause.From < r.From && r.From < pause.To:
+				c.failf(line.ID, r.From, "tick %s starts during a pause", clock(r.Tick))
+			case pause.From < r.Tick && r.Tick < pause.To && !hasMissedPause:
+				c.failf(line.ID, r.From, "it catches up on tick %s of a pause", clock(r.Tick))
+			}
+		}
+	}
+}
+
+// checkPauseShown requires that status has one line for a paused crontab.
+func (c *checker) checkPauseShown(s Snapshot) {
+	isPaused := slices.ContainsFunc(c.pausesOf(crontabName), func(pause Span) bool { return pause.contains(s.At) })
+	if !isPaused || s.Err != nil || !c.isCalm(crontabName, Span{s.At, s.At}) {
+		return
+	}
+
+	mayBePausedAlone := slices.ContainsFunc(c.program.Crontab.Lines, func(l Line) bool { return c.mayBePaused(l.Job, Span{s.At, s.At}) })
+	isShown := false
+	for _, p := range digest.Assess(s.Report, epoch.Add(s.At)).Problems {
+		isOfJob := strings.Contains(p.Subject, crontabName+"/")
+		switch {
+		case p.Subject == crontabName && p.Kind == digest.Paused:
+			isShown = true
+		case isOfJob && p.Kind == digest.Paused && !mayBePausedAlone:
+			c.failf(crontabName, s.At, "it is paused, and status shows %q", p)
+		}
+	}
+	if !isShown {
+		c.failf(crontabName, s.At, "status does not show that it is paused")
+	}
+}
