@@ -130,3 +130,17 @@ func TestJobAlerts(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+// HighlanderJobOverdue would fire for it.
+func TestQueuedJobIsNotDue(t *testing.T) {
+	tick := time.Now().Add(-time.Hour).Truncate(time.Second)
+	checkpoint := fmt.Appendf(nil, `{"cron":1,"last":"2020-01-01T00:00:00Z","next":%q,"queued":%d}`, tick.Format(time.RFC3339), tick.UnixMilli())
+	cluster := fixedReport{ids: []highlander.IDStatus{{ID: "purge", Checkpoint: checkpoint}}}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metrics.OfJobs(cluster, cron.Wrap(cluster, cron.Job{ID: "purge"})))
+
+	got := gatherJobs(t, registry)
+	if _, isDue := got["highlander_cron_due_timestamp_seconds purge"]; isDue || len(got) == 0 {
+		t.Errorf("the metrics are %v", got)
+	}
+}
