@@ -8,11 +8,10 @@ import (
 )
 
 // A run is slow once it has taken slowFactor times as long as the longest recent success, and at
-// least minSlowRun. A job with fewer than minSuccesses recent successes has no usual duration.
+// least minSlowRun. A job without a recent success has no usual duration.
 const (
-	slowFactor   = 5
-	minSlowRun   = 5 * time.Minute
-	minSuccesses = 3
+	slowFactor = 5
+	minSlowRun = 5 * time.Minute
 )
 
 // slowRun returns the problem of a job whose oldest run takes far longer than usual.
@@ -20,7 +19,7 @@ func slowRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 	run, isGoing := oldestGoingRun(job)
 	usual, successes := longestSuccess(job)
 	_, isMeantToEnd := job.LastRun() // a run of @reboot is not
-	if !isGoing || !isMeantToEnd || successes < minSuccesses {
+	if !isGoing || !isMeantToEnd || successes == 0 {
 		return Problem{}, false
 	}
 	if took := now.Sub(run.Started); took <= minSlowRun || took/slowFactor <= usual {

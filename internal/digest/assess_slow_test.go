@@ -30,7 +30,8 @@ func TestRunThatTakesFarLongerThanUsualIsAWarning(t *testing.T) {
 		"a run of five minutes":     {`"run":{"t":@-5,"n":"a#1","a":1}` + successes(2, 4, 3), ""},
 		"a run that started late":   {`"run":{"t":@-10,"l":540000,"n":"a#1","a":1}` + successes(2, 4, 3), ""},
 		"a job whose runs vary":     {tenMinutes + successes(2, 4, 120, 3), ""},
-		"a new job":                 {tenMinutes + successes(2, 4), ""},
+		"a job that has run once":   {tenMinutes + successes(2), warning + "2s"},
+		"a new job":                 {tenMinutes, ""},
 		"a daemon under @reboot":    {`"schedule":"@reboot",` + tenMinutes + successes(2, 4, 3), ""},
 		"a job that is not running": {`"next":"@60"` + successes(2, 4, 3), ""},
 	} {

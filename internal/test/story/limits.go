@@ -36,7 +36,6 @@ const (
 	maxRecoveryTime   = 10 * time.Minute
 	slowFactor        = 5
 	minSlowRun        = 5 * time.Minute
-	minSuccesses      = 3
 )
 
 // recoveryTime returns how long a run has to be healthy to outlast failed runs of a length.

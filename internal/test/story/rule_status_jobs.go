@@ -40,7 +40,7 @@ func (c *checker) checkJobStatus(job Job, s status) {
 func isSlow(job Job, runs []*Run, t time.Duration) bool {
 	r, earlier := last(runs), runs[:len(runs)-1]
 	successes := filter(earlier, func(r *Run) bool { return r.Ending == Returned })
-	isUsual := len(successes) >= minSuccesses && len(successes) == len(earlier)
+	isUsual := len(successes) > 0 && len(successes) == len(earlier)
 	return isUsual && r.To > t && t-r.From > max(minSlowRun, slowFactor*(job.Takes+noticeTime))+noticeTime
 }
 
