@@ -90,7 +90,7 @@ func TestNextTickReplacesARunThatWaits(t *testing.T) {
 
 func TestWaitingRunOutlastsAHandOverAndAnEdit(t *testing.T) {
 	inNight(t, func(t *testing.T, n *night) {
-		backup, purge := n.line("backup", "02:00", 20*time.Second), n.line("purge", "03:00", 0)
+		backup, purge := n.line("backup", "02:00", 40*time.Second), n.line("purge", "03:00", 0)
 		backup.Drain = time.Minute
 		n.downUntilFour(backup, purge)
 		a := n.serve("a", backup, purge)
@@ -103,7 +103,7 @@ func TestWaitingRunOutlastsAHandOverAndAnEdit(t *testing.T) {
 		a.stop()
 		n.until("4m10s")
 		b.reload(backup, withID("renamed", n.line("edited", "03:00", 0)))
-		n.expect("4m30s", "04:00 backup, 04:20 edited")
+		n.expect("4m50s", "04:00 backup, 04:40 edited")
 	})
 }
 

@@ -53,18 +53,18 @@ func (c *checker) checkPauseShown(s Snapshot) {
 		return
 	}
 
-	mayBePausedAlone := slices.ContainsFunc(c.program.Crontab.Lines, func(l Line) bool { return c.mayBePaused(l.Job, Span{s.At, s.At}) })
-	isShown := false
+	isShown, jobsShown := false, 0
 	for _, p := range digest.Assess(s.Report, epoch.Add(s.At)).Problems {
-		isOfJob := strings.Contains(p.Subject, crontabName+"/")
 		switch {
-		case p.Subject == crontabName && p.Kind == digest.Paused:
+		case p.Kind != digest.Paused:
+		case p.Subject == crontabName:
 			isShown = true
-		case isOfJob && p.Kind == digest.Paused && !mayBePausedAlone:
-			c.failf(crontabName, s.At, "it is paused, and status shows %q", p)
+		case strings.Contains(p.Subject, crontabName+"/"):
+			jobsShown += p.Count
 		}
 	}
-	if !isShown {
-		c.failf(crontabName, s.At, "status does not show that it is paused")
+	pausedAlone := filter(c.program.Crontab.Lines, func(l Line) bool { return c.mayBePaused(l.Job, Span{s.At, s.At}) })
+	if !isShown || jobsShown > len(pausedAlone) {
+		c.failf(crontabName, s.At, "it is paused; status shows that: %t, and lists %d paused jobs", isShown, jobsShown)
 	}
 }
