@@ -116,8 +116,8 @@ type trio struct {
 // start starts highlander on a host. The first of args is the subcommand.
 func (r *trio) start(host string, args ...string) {
 	r.replicas[host] = start(r.t, slices.Concat(args[:1], []string{"--cluster", r.url(host) + r.params}, r.inbox.flags(host), args[1:])...)
-	if r.server == nil {
-		pollUntil(r.t, "the node to answer", func() bool { _, err := r.inspect(host); return err == nil })
+	if log := r.replicas[host].stderr; r.server == nil { // the cluster forgets all if the old nodes leave first
+		pollUntil(r.t, "the node to join", func() bool { return log.count("joined the cluster")+log.count("starts the cluster") > 0 })
 	}
 }
 
