@@ -51,14 +51,21 @@ func (c *checker) checkLineOnce(line Line) {
 
 // checkLineCauses requires that neither placement nor a reload stops a run.
 func (c *checker) checkLineCauses(line Line) {
+	// A line that replaces another counts as its edit, so a run gets the drain of either.
+	versions := filter(c.program.Crontab.Lines, func(other Line) bool {
+		return other.ID == line.ID || (line.Only != 0 && other.Only != 0 && other.Only != line.Only)
+	})
 	for _, r := range c.runs[line.ID] {
-		stopped := r.Told - line.drain()
+		hasDrained := func(as Line) bool {
+			stopped := r.Told - as.drain()
+			return r.Process.Stopping <= stopped ||
+				c.wasAsked(Move, crontabName, c.whenAsked(line.Child, r, stopped)) ||
+				c.wasCutOffTooLong(line.Child, r.Process, stopped)
+		}
 		switch {
 		case r.Cause == nil:
 		case r.Cause == highlander.ErrLeaseLost && c.wasCutOffTooLong(line.Child, r.Process, r.Told):
-		case r.Cause == highlander.ErrShutdown && r.Process.Stopping <= stopped:
-		case r.Cause == highlander.ErrShutdown && c.wasAsked(Move, crontabName, c.whenAsked(line.Child, r, stopped)):
-		case r.Cause == highlander.ErrShutdown && c.wasCutOffTooLong(line.Child, r.Process, stopped):
+		case r.Cause == highlander.ErrShutdown && slices.ContainsFunc(versions, hasDrained):
 		default:
 			c.failf(line.ID, r.Told, "nothing explains that its run is stopped on %v with %q", r.Process, r.Cause)
 		}
