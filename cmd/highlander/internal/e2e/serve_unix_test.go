@@ -110,9 +110,9 @@ func TestLastWordsOfAWorkerArePassedOn(t *testing.T) {
 func TestServeNamesItselfInUsageErrors(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"serve true":                            "as in: highlander serve --id ID -- COMMAND",
-		"serve --id x":                          "as in: highlander serve --id ID -- COMMAND",
-		"serve --id x true --cluster=":          "as in: highlander serve --id ID --cluster URL -- COMMAND",
+		"serve true":                   "as in: highlander serve --id ID -- COMMAND",
+		"serve --id x":                 "as in: highlander serve --id ID -- COMMAND",
+		"serve --id x true --cluster=": "as in: highlander serve --id ID --cluster URL -- COMMAND",
 	} {
 		if code, _, stderr := execute(t, strings.Fields(line)...); code != 2 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit code %d, %q", line, code, stderr)
