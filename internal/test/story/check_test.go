@@ -151,6 +151,10 @@ var plantedFaults = []struct {
 	{"a recovery twice", 8, "follows no message", func(j *Journal, worker, _ []*Run) {
 		plantMessages(j, worker[0], false, true, true)
 	}},
+	{"a revision that is ready without a trial", 9, "has never worked", func(j *Journal, _, _ []*Run) {
+		j.Story.Program.Workers = slices.Clone(j.Story.Program.Workers)
+		j.Story.Program.Workers[0].Revisions = true
+	}},
 }
 
 // plantMessages adds messages about the id of a run, at its end.

@@ -85,8 +85,7 @@ func TestAFixReplacesAFirstDeployThatHasNeverWorked(t *testing.T) {
 func TestRuleOfRevisionsFindsPlantedFaults(t *testing.T) {
 	t.Parallel()
 	for text, plant := range map[string]func(j *Journal){
-		"has never worked": func(j *Journal) { last(j.Processes).Ready = j.Quiet.From },
-		"runs again":       func(j *Journal) { last(j.Runs).Process = last(j.Processes) },
+		"runs again": func(j *Journal) { last(j.Runs).Process = last(j.Processes) },
 		"its revision has failed": func(j *Journal) {
 			for i := range last(j.Snapshots).Members {
 				last(j.Snapshots).Members[i].Hint = ""
