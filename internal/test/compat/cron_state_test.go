@@ -31,7 +31,9 @@ func TestJobStateCarriesOver(t *testing.T) {
 		m.to.request(t, m.toURL, "pause")
 		isStill := func(j listedJob) bool { return j.Paused && j.Running == nil }
 		after := m.to.awaitJob(t, m.toURL, "the last run ends", isStill)
-		if other := m.from.awaitJob(t, m.toURL, "the other release reads the state", isStill); !reflect.DeepEqual(other, after) {
+		other := m.from.awaitJob(t, m.toURL, "the other release reads the state", isStill)
+		other.PausedAt = after.PausedAt // releases up to 0.3 do not list it
+		if !reflect.DeepEqual(other, after) {
 			t.Errorf("%s lists\n%+v\nbut %s lists\n%+v", m.from.name, other, m.to.name, after)
 		}
 
