@@ -37,7 +37,9 @@ func (f failedRevisions) problemOf(id highlander.IDStatus, now time.Time) Proble
 	if id.Holder.Node != last.Node && now.Before(last.RetryAt()) {
 		p.Detail += fmt.Sprintf(" (next try at %s)", localTime(last.RetryAt()))
 	}
-	if id.Failure != nil && id.Failure.Node == last.Node {
+	if last.Died {
+		p.Detail += ": its node died with it, as in an OOM kill"
+	} else if id.Failure != nil && id.Failure.Node == last.Node {
 		return withError(p, id.Failure)
 	}
 	return p

@@ -24,5 +24,5 @@ func (*Neighbour) AwaitDeath(context.Context) error { return errors.ErrUnsupport
 func (*Neighbour) HasStopped() bool                 { return false }
 func (*Neighbour) EndedAt() time.Time               { return time.Time{} }
 func HasCommands(string) bool                       { return false }
-func Discard(string)                                {}
+func Discard(string) bool                           { return false }
 func Sweep()                                        {}

@@ -21,18 +21,20 @@ const (
 	markStopped fs.FileMode = 0o010 // its node has stopped in good order
 )
 
-// Discard removes the life file of a node whose sessions have ended, unless the node is alive.
-func Discard(node string) {
+// Discard removes the life file of a node whose sessions have ended, unless the node is alive. It
+// reports whether there was such a file.
+func Discard(node string) (wasDead bool) {
 	d, err := openDir()
 	if err != nil {
-		return
+		return false
 	}
 	defer d.close()
 
 	name := fileName(node)
-	if _, dead := d.deadSince(name); dead {
+	if _, wasDead = d.deadSince(name); wasDead {
 		d.remove(name)
 	}
+	return wasDead
 }
 
 // Sweep removes the life files of nodes that died long ago, and that no node has discarded.

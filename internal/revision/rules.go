@@ -24,7 +24,7 @@ type candidate struct {
 }
 
 // noteReport takes in what the cluster knows.
-func (c *candidate) noteReport(report highlander.Report, now time.Time) {
+func (c *candidate) noteReport(report highlander.Report) {
 	var id highlander.IDStatus
 	if i := slices.IndexFunc(report.IDs, func(s highlander.IDStatus) bool { return s.ID == c.id }); i >= 0 {
 		id = report.IDs[i]
@@ -57,28 +57,12 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	if len(peers) > 0 { // of equals, MinFunc returns the first, and members are sorted by name
 		c.first = slices.MinFunc(peers, func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }).Node
 	}
-	c.noteDeaths(id.History, now)
-}
-
-// noteDeaths counts a try that has killed an earlier process of this host, as an OOM kill of the
-// container does. That process could not report its failure. A lease that has begun with a move is
-// taken for a try.
-func (c *candidate) noteDeaths(history []highlander.LeaseEnd, now time.Time) {
-	for i := range len(history) - 1 {
-		end, before := history[i], history[i+1]
-		isPredecessor := end.Node != c.own.Node && nodename.Host(end.Node) == nodename.Host(c.own.Node)
-		wasTry := before.Reason == highlander.ReasonMoved && end.Time.Sub(before.Time) < firstPause
-		if isPredecessor && wasTry && end.Reason == highlander.ReasonDied && now.Sub(end.Time) < firstPause {
-			c.noteFailure(end.Time)
-			return
-		}
-	}
 }
 
 // notePass records that the revision has proved itself, here or on another node.
 func (c *candidate) notePass() {
 	c.own.Passed = true
-	c.own.Failures, c.own.FailedAt = 0, time.Time{}
+	c.own.Failures, c.own.FailedAt, c.own.Died = 0, time.Time{}, false
 }
 
 // noteFailure records that the child has failed on this node. During a pause the child runs only
@@ -86,7 +70,7 @@ func (c *candidate) notePass() {
 func (c *candidate) noteFailure(at time.Time) {
 	if !c.own.Passed && !c.own.isPausing(at) {
 		c.own.Failures++
-		c.own.FailedAt = at
+		c.own.FailedAt, c.own.Died = at, false
 	}
 }
 

@@ -21,10 +21,10 @@ func member(node string, joined int, s Standing) highlander.Member {
 }
 
 // newCandidate returns the node "me#1" of revision v2, which has seen a report with the given members.
-func newCandidate(now time.Time, id highlander.IDStatus, members ...highlander.Member) *candidate {
+func newCandidate(id highlander.IDStatus, members ...highlander.Member) *candidate {
 	c := &candidate{id: "api", own: Standing{Node: "me#1", Revision: "v2", idSum: sumOf("api")}}
 	id.ID = "api"
-	c.noteReport(highlander.Report{Members: append(members, member("me#1", 10, Standing{})), IDs: []highlander.IDStatus{id}}, now)
+	c.noteReport(highlander.Report{Members: append(members, member("me#1", 10, Standing{})), IDs: []highlander.IDStatus{id}})
 	return c
 }
 
@@ -63,7 +63,7 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 		{"after a failure it takes a free id", heldBy("", ""), []highlander.Member{old}, true, "waits"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			c := newCandidate(now, test.id, test.members...)
+			c := newCandidate(test.id, test.members...)
 			if test.hasFailed {
 				c.noteFailure(now)
 			}
@@ -87,7 +87,7 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 
 func TestPausesGrowOnlyWithTries(t *testing.T) {
 	now := start
-	c := newCandidate(now, heldBy("old#1", ""))
+	c := newCandidate(heldBy("old#1", ""))
 	for _, minutes := range []time.Duration{5, 10, 20, 40, 60, 60} {
 		c.noteFailure(now)
 		c.noteFailure(now.Add(time.Minute)) // as the last node that is left
@@ -98,33 +98,8 @@ func TestPausesGrowOnlyWithTries(t *testing.T) {
 	}
 }
 
-func TestATryThatHasKilledItsProcessHasFailed(t *testing.T) {
-	now := start.Add(time.Hour)
-	ago := func(d time.Duration, node string, reason highlander.Reason) highlander.LeaseEnd {
-		return highlander.LeaseEnd{Time: now.Add(-d), Node: node, Reason: reason}
-	}
-	died, moved := highlander.ReasonDied, highlander.ReasonMoved
-
-	for name, test := range map[string]struct {
-		history []highlander.LeaseEnd
-		want    bool
-	}{
-		"soon after a move": {[]highlander.LeaseEnd{ago(time.Second, "me#0", died), ago(2*time.Second, "old#1", moved)}, true},
-		"on another host":   {[]highlander.LeaseEnd{ago(time.Second, "other#0", died), ago(2*time.Second, "old#1", moved)}, false},
-		"without a move":    {[]highlander.LeaseEnd{ago(time.Second, "me#0", died), ago(2*time.Second, "old#1", highlander.ReasonStopped)}, false},
-		"long after a move": {[]highlander.LeaseEnd{ago(time.Second, "me#0", died), ago(time.Hour, "old#1", moved)}, false},
-		"long ago":          {[]highlander.LeaseEnd{ago(time.Hour, "me#0", died), ago(time.Hour+time.Second, "old#1", moved)}, false},
-	} {
-		id := heldBy("old#1", "")
-		id.History = test.history
-		if c := newCandidate(now, id); c.own.HasFailed() != test.want || c.wantsID(now) == test.want {
-			t.Errorf("%s: the standing is %+v, want failed = %v", name, c.own, test.want)
-		}
-	}
-}
-
 func TestTheLongestStandingFitsIntoAHint(t *testing.T) {
-	want := Standing{Node: "a#1", Revision: strings.Repeat("&", MaxLen), Failures: 1000, FailedAt: time.Unix(start.Unix(), 0), idSum: sumOf("api")}
+	want := Standing{Node: "a#1", Revision: strings.Repeat("&", MaxLen), Failures: 1000, Died: true, FailedAt: time.Unix(start.Unix(), 0), idSum: sumOf("api")}
 	if got, found := StandingOf(highlander.Member{Node: want.Node, Hint: want.hint().Text()}); !found || got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

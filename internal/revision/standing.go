@@ -29,6 +29,7 @@ type Standing struct {
 	// zero once the revision has passed.
 	Failures int
 	FailedAt time.Time
+	Died     bool // that try has killed an earlier process of the host, which could report no error
 
 	idSum string // stands for the id, which may be longer than a hint
 }
@@ -39,7 +40,7 @@ func StandingOf(m highlander.Member) (_ Standing, found bool) {
 	s := Standing{Node: m.Node, Revision: values.Get("revision"), Passed: values.Has("passed"), idSum: values.Get("of")}
 	failures, _ := strconv.Atoi(values.Get("failures"))
 	if at, err := strconv.ParseInt(values.Get("failed"), 10, 64); err == nil && failures > 0 {
-		s.Failures, s.FailedAt = failures, time.Unix(at, 0)
+		s.Failures, s.FailedAt, s.Died = failures, time.Unix(at, 0), values.Has("died")
 	}
 	return s, s.Revision != ""
 }
@@ -53,6 +54,9 @@ func (s Standing) hint() lease.Hint {
 	if s.HasFailed() {
 		values.Set("failures", strconv.Itoa(s.Failures))
 		values.Set("failed", strconv.FormatInt(s.FailedAt.Unix(), 10))
+	}
+	if s.Died {
+		values.Set("died", "true")
 	}
 	return lease.Hint(values.Encode())
 }

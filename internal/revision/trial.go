@@ -44,12 +44,23 @@ type Cluster interface {
 	lease.Hinter
 }
 
+// Mark shows to the next process of a host that this one has died during a try, as in an OOM kill of
+// its container. There is one mark for each id and revision.
+type Mark interface {
+	Set()
+	Clear()
+
+	// TakeOver clears the mark of a process that has died, and reports whether there was one.
+	TakeOver() bool
+}
+
 // Trial is the revision of one node. The node's singleton reports to it through [Trial.Run],
 // [Trial.Health] and [Trial.Eligibility], while [Trial.Watch] runs. Its methods may be called
 // concurrently.
 type Trial struct {
 	cluster Cluster
 	id      string
+	mark    Mark
 	log     *slog.Logger
 
 	mu           sync.Mutex // guards what follows, as a failure must be known before the next start
@@ -57,15 +68,23 @@ type Trial struct {
 	isWaiting    bool      // the last eligibility check has passed
 	isAsking     bool      // the log says that this node asks for the id
 	runningSince time.Time // zero unless the child runs
-	hasCheck     bool      // the child has a health check
-	isHealthy    bool      // the last health check of this run has passed
+	isMarked     bool
+	hasCheck     bool // the child has a health check
+	isHealthy    bool // the last health check of this run has passed
 }
 
 // New returns the trial of a revision on a node that is about to wait for id. It sets the node's hint.
-func New(cluster Cluster, id, revision string, log *slog.Logger) *Trial {
-	own := Standing{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}
-	cluster.SetHint(own.hint())
-	return &Trial{cluster: cluster, id: id, log: log.With("id", id, "revision", revision), candidate: candidate{id: id, own: own}}
+func New(cluster Cluster, id, revision string, mark Mark, log *slog.Logger) *Trial {
+	t := &Trial{cluster: cluster, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
+	t.candidate = candidate{id: id, own: Standing{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
+	cluster.SetHint(t.candidate.own.hint())
+	if mark.TakeOver() {
+		t.update(func(c *candidate, now time.Time) {
+			c.noteFailure(now)
+			c.own.Died = true
+		})
+	}
+	return t
 }
 
 // Err returns why the node is not ready, or nil once its revision has passed.
@@ -102,7 +121,7 @@ func (t *Trial) look(ctx context.Context) {
 		if err != nil { // the cluster logs its outages
 			return
 		}
-		c.noteReport(report, now)
+		c.noteReport(report)
 
 		asks = t.isWaiting && c.wantsID(now)
 		if asks && !t.isAsking {
@@ -169,7 +188,7 @@ func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
 	return own
 }
 
-// update calls change under the lock, and tells the cluster and the log if the standing has changed.
+// update calls change under the lock, and then brings the mark, the hint and the log up to date.
 func (t *Trial) update(change func(c *candidate, now time.Time)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,6 +196,7 @@ func (t *Trial) update(change func(c *candidate, now time.Time)) {
 	before := t.candidate.own
 	change(&t.candidate, time.Now())
 	own := t.candidate.own
+	t.setMarked(!own.Passed && !t.runningSince.IsZero())
 	if own == before {
 		return
 	}
@@ -187,4 +207,15 @@ func (t *Trial) update(change func(c *candidate, now time.Time)) {
 	} else {
 		t.log.Warn("the revision has failed, and this node is not ready; roll it back, or deploy a fix")
 	}
+}
+
+// setMarked sets or clears the mark. The caller holds t.mu.
+func (t *Trial) setMarked(marked bool) {
+	switch {
+	case marked && !t.isMarked:
+		t.mark.Set()
+	case !marked && t.isMarked:
+		t.mark.Clear()
+	}
+	t.isMarked = marked
 }

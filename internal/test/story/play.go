@@ -35,6 +35,7 @@ type world struct {
 	backend  backend
 	replicas []*supervisor
 	pods     int            // how many replicas rollouts have started
+	marks    sync.Map       // see markOf
 	running  sync.WaitGroup // the supervisors, also those that are no longer listed
 }
 

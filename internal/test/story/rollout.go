@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"highlander/internal/revision"
@@ -55,7 +56,7 @@ func (v Version) revision() string { return fmt.Sprint("v", int(v)) }
 // newTrial gives the process the revision of its version, as --revision does.
 func (p *process) newTrial(w Worker) *revision.Trial {
 	p.record(func(*Journal) { p.Ready = Never })
-	return revision.New(p.node.(revision.Cluster), w.ID, p.Version.revision(), suite.Logger())
+	return revision.New(p.node.(revision.Cluster), w.ID, p.Version.revision(), p.tryMark, suite.Logger())
 }
 
 // underTrial returns a child that reports the runs of serve to the trial of the process.
@@ -71,4 +72,26 @@ func (p *process) watchTrial(ctx context.Context) {
 	if p.trial.Watch(ctx); p.trial.Err() == nil {
 		p.record(func(*Journal) { p.Ready = now() })
 	}
+}
+
+// tryMark is the [revision.Mark] of one process.
+type tryMark struct {
+	isSet  *atomic.Bool // shared by the processes of a replica
+	killed *atomic.Bool // a process that is killed runs on for a moment, and must leave no trace
+}
+
+func (m tryMark) Set()           { m.store(true) }
+func (m tryMark) Clear()         { m.store(false) }
+func (m tryMark) TakeOver() bool { return m.isSet.Swap(false) }
+
+func (m tryMark) store(isSet bool) {
+	if !m.killed.Load() {
+		m.isSet.Store(isSet)
+	}
+}
+
+// markOf returns the state of the mark that the processes of one replica share.
+func (w *world) markOf(r Replica) *atomic.Bool {
+	mark, _ := w.marks.LoadOrStore(r, new(atomic.Bool))
+	return mark.(*atomic.Bool)
 }

@@ -73,6 +73,21 @@ func TestABadReleaseIsTriedRarely(t *testing.T) {
 	})
 }
 
+func TestATryThatKillsItsProcessIsNotRepeatedAtOnce(t *testing.T) {
+	s := rolloutOf(Fault{}, nil)
+	s.Events = []Event{
+		{After: 15 * second, Action: Join{"pod", newVersion}},
+		{After: 5 * second, Action: Kill{Replica: 3, RestartAfter: second}},
+	}
+	s.Quiet = minute
+	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
+		expectVersions(t, j, oldVersion, newVersion, oldVersion)
+		if p, _ := assessmentOf(last(j.Snapshots)).ProblemOf("worker"); !strings.Contains(p.Text(), "v2 failed on pod") || !strings.Contains(p.Text(), "died") {
+			t.Errorf("status shows %q", p.Text())
+		}
+	})
+}
+
 func TestAFixReplacesAFirstDeployThatHasNeverWorked(t *testing.T) {
 	playOn(t, allKinds, rolloutOf(Fault{Symptom: Fails, After: 3 * second, Version: oldVersion}, nil, newVersion), func(t *testing.T, j *Journal) {
 		survivors := filter(j.Processes, func(p *Process) bool { return p.Stopping == Never })

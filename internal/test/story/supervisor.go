@@ -34,6 +34,7 @@ type process struct {
 	node     node
 	crontab  *jobset.Set     // nil if the program has none
 	trial    *revision.Trial // nil unless a worker has Revisions
+	tryMark  tryMark
 	crash    func()
 	killed   atomic.Bool
 }
@@ -65,6 +66,7 @@ func (w *world) nodeName(host Host) string {
 // runProcess serves the program until ctx ends, or until one Serve returns.
 func (s *supervisor) runProcess(ctx context.Context) {
 	p := &process{recorder: &s.world.recorder}
+	p.tryMark = tryMark{s.world.markOf(s.Replica), &p.killed}
 	p.node, p.crash = s.world.backend.join(s.name)
 	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Stopping: Never}
 	p.record(func(j *Journal) { j.Processes = append(j.Processes, p.Process) })

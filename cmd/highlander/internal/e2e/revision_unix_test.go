@@ -8,6 +8,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"highlander/internal/lifefile"
+	"highlander/internal/test/suite"
 )
 
 // The old node has no revision, as in the first rollout with the flag. That also spares its trial.
@@ -33,6 +36,33 @@ func TestBadRevisionGivesTheWorkBackAndAGoodOneBecomesReady(t *testing.T) {
 	good.stderr.has("the revision has passed")
 	mustContain(t, readinessOf(t, good), "200")
 	mustContain(t, command(t, "status", "--json", "--cluster", d.url("a")), `"revision":{"name":"r3","state":"passed"}`)
+}
+
+func TestRevisionThatKillsItsNodeIsBlamedAndItsFixIsNot(t *testing.T) {
+	t.Parallel()
+	probe, err := lifefile.Create(label(t))
+	suite.Need(t, "shm", err)
+	probe.Close()
+
+	d := deployEmbedded(t)
+	const works = "echo working; exec sleep 1000"
+	old := startWorker(t, d.url("a"), works)
+	old.stdout.next("working")
+	url := d.url("b")
+
+	killed := startWorker(t, url, works, "--revision", "r2")
+	killed.stdout.next("working")
+	killed.signal(syscall.SIGKILL)
+	old.stdout.next("working")
+
+	fix := startWorker(t, url, works, "--revision", "r3")
+	fix.stdout.next("working")
+	fix.signal(syscall.SIGTERM)
+	fix.await(fix.ended, "the fix to end")
+	old.stdout.next("working")
+
+	startWorker(t, url, works, "--revision", "r2").stderr.has("revision r2 has failed here")
+	mustContain(t, d.strictStatus("a", 0), "bad revision, r2 failed on b", "its node died with it")
 }
 
 // readinessOf returns the status and the body of a node's /readyz.

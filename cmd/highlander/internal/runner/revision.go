@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/internal/lifefile"
+	"highlander/internal/nodename"
 	"highlander/internal/revision"
 )
 
@@ -23,7 +26,8 @@ func (r *runner) startTrial(joined highlander.Cluster, service *commandService, 
 		return fmt.Errorf("--revision: the cluster (%T) does not support it", joined)
 	}
 
-	r.trial = revision.New(cluster, r.cfg.ID, r.cfg.Revision, r.log)
+	mark := &tryMark{name: strings.Join([]string{"try", r.clusterURL, nodename.Host(cluster.Node()), r.cfg.ID, r.cfg.Revision}, "\n")}
+	r.trial = revision.New(cluster, r.cfg.ID, r.cfg.Revision, mark, r.log)
 	checks.ReportTo(r.trial)
 	run := service.run
 	service.run = func(ctx context.Context) (exit guard.Exit, err error) {
@@ -41,3 +45,18 @@ func (r *runner) requireTrial(probes http.Handler) http.Handler {
 	}
 	return httpserver.Require(probes, "/readyz", r.trial.Err)
 }
+
+// tryMark is a life file as a [revision.Mark]. The containers of a pod share the directory of those
+// files, so the mark outlasts a restart of the container.
+type tryMark struct {
+	name string
+	file *lifefile.File
+}
+
+func (m *tryMark) Set() {
+	m.TakeOver()                        // that of a neighbour would be in the way
+	m.file, _ = lifefile.Create(m.name) // without a file, the next process tries again at once
+}
+
+func (m *tryMark) Clear()         { m.file.Close() }
+func (m *tryMark) TakeOver() bool { return lifefile.Discard(m.name) }
