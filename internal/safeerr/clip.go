@@ -28,8 +28,9 @@ func Line(text string, limit int) string {
 	return text[:head] + mark + tail
 }
 
-// terminalCodes matches the sequences with which programs set colours and move the cursor.
-var terminalCodes = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
+// terminalCodes matches the sequences with which programs set colours and move the cursor. Depending
+// on the terminal, "tput sgr0" also resets the character set, with ESC ( B or with SI.
+var terminalCodes = regexp.MustCompile(`\x1b(?:\[[0-9:;?]*[A-Za-z]\x0f?|\(B)`)
 
 // Tail returns at most the given number of lines and bytes from the end of a program's output. The
 // result has no control characters other than the newlines between its lines.

@@ -65,7 +65,19 @@ func compileOnce(patterns ...string) func() []*regexp.Regexp {
 //
 // A password with unquoted white space has no recognizable end. It is hidden whole only if its URL
 // is among urls, which may also have texts that are no URL, such as the arguments of a command.
+//
+// Colours may come between a password and what marks it, so a text that has a password loses them.
 func HidePasswords(text string, urls ...string) string {
+	if strings.Contains(text, "\x1b") {
+		plain := terminalCodes.ReplaceAllString(text, "")
+		if shown := hideInPlainText(plain, urls); shown != plain {
+			return shown
+		}
+	}
+	return hideInPlainText(text, urls)
+}
+
+func hideInPlainText(text string, urls []string) string {
 	// Most lines of a log have neither, and the patterns are slow.
 	if !strings.Contains(text, "@") && !strings.Contains(strings.ToLower(text), "password") {
 		return text

@@ -69,3 +69,18 @@ func TestErrorWithoutPasswordsStillMatches(t *testing.T) {
 		t.Errorf("got %#v", err)
 	}
 }
+
+func TestColoursDoNotRevealAPassword(t *testing.T) {
+	for text, want := range map[string]string{
+		"\x1b[36mpassword\x1b[0m=s3cret":                    "password=xxxxx",
+		"\x1b[38:5:1mpassword\x1b(B\x1b[m=s3cret":           "password=xxxxx",
+		"\x1b[1mpassword\x1b[m\x0f=\x1b[2m'a s3cret'":       "password=xxxxx",
+		"\x1b[4mnats://s3cret@mq\x1b[0m":                    "nats://xxxxx@mq",
+		"redis:\x1b[01;31m\x1b[K//\x1b[m\x1b[K:s3cret@db/0": "redis://:xxxxx@db/0",
+		"\x1b[31mwrong password\x1b[0m":                     "\x1b[31mwrong password\x1b[0m",
+	} {
+		if got := HidePasswords(text); got != want {
+			t.Errorf("HidePasswords(%q) = %q, want %q", text, got, want)
+		}
+	}
+}

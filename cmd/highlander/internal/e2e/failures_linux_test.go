@@ -254,7 +254,7 @@ func TestLongShutdownOnAServer(t *testing.T) {
 func TestPasswordsOfACommandAndItsCheckAreShownNowhere(t *testing.T) {
 	t.Parallel()
 	d, events := deployEmbedded(t), filepath.Join(t.TempDir(), "events")
-	const leak = "echo 'app:s3cret@tcp(db)/x'; exit 1"
+	const leak = `printf 'app:s3cret@tcp(db)/x \033[36mpassword\033[0m=s3cret\n'; exit 1`
 	jobs := d.startCron("a", "--file", writeFile(t, "crontab", "@every 1s "+leak+"\n", 0o600))
 	jobs.stderr.has("job output")
 	id := d.awaitID("a", "a failure", func(id highlander.IDStatus) bool { return id.Failure != nil })

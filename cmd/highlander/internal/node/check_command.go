@@ -14,6 +14,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/internal/safeerr"
 )
 
 // commandCheck runs a check command under a guard of its own. So nothing that a check forks
@@ -127,7 +128,7 @@ func (o *checkOutput) capture() (lastLine func() string) {
 	return func() string {
 		_, _ = o.w.Write(marker) // fails only after close, which ends the reading, too
 		text := strings.TrimSpace(strings.ToValidUTF8(string(<-captured), ""))
-		return cli.OneLine(text[strings.LastIndexByte(text, '\n')+1:])
+		return cli.OneLine(safeerr.HidePasswords(text[strings.LastIndexByte(text, '\n')+1:]))
 	}
 }
 
