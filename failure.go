@@ -53,7 +53,7 @@ type failureInheritor interface {
 const (
 	maxFailureErrorLen    = 240
 	maxFailureOutputLen   = 1000
-	maxFailureOutputLines = 10
+	maxFailureOutputLines = child.MaxOutputLines
 )
 
 func newFailure(at time.Time, node, text string, evidence child.Evidence) Failure {

@@ -65,3 +65,6 @@ type RunEnd struct {
 	// Corrects says that the run was reported before, when its result was not known.
 	Corrects bool
 }
+
+// MaxOutputLines is how many lines from the end of [Evidence.Output] a cluster keeps.
+const MaxOutputLines = 10

@@ -62,3 +62,15 @@ func TestRunPassesOnSIGHUPInATerminal(t *testing.T) {
 		t.Error("it took the signal for the end of its terminal")
 	}
 }
+
+func TestTerminalOfAWorkerFollowsTheSizeOfHighlanders(t *testing.T) {
+	t.Parallel()
+	person, program := openTerminal(t, 80)
+	p := prepareWorker(t, patientAlone, "trap 'stty size <&2' WINCH; stty size <&2; while :; do sleep 1 & wait; done")
+	p.cmd.Stdin, p.cmd.Stderr = program, program
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	p.start()
+	p.stdout.next("24 80")
+	must(t, unix.IoctlSetWinsize(int(person.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 50, Col: 132}))
+	p.stdout.next("50 132")
+}

@@ -53,13 +53,14 @@ func (p *Pool) openOutput(req Request) (out *output, err error) {
 
 // pipeBoth opens the pipes. One takes both streams if their sinks are the same, which keeps their order.
 func (o *output) pipeBoth(stdout, stderr sink) (err error) {
-	if o.stdout, err = o.pipeTo(stdout); err == nil && stderr != stdout {
-		o.stderr, err = o.pipeTo(stderr)
+	stdoutTail, stderrTail := o.tail.writers()
+	if o.stdout, err = o.pipeTo(stdout, stdoutTail); err == nil && stderr != stdout {
+		o.stderr, err = o.pipeTo(stderr, stderrTail)
 	}
 	return err
 }
 
-func (o *output) pipeTo(s sink) (*os.File, error) {
+func (o *output) pipeTo(s sink, tail io.Writer) (*os.File, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func (o *output) pipeTo(s sink) (*os.File, error) {
 		closePipe := func() { _ = r.Close() }
 		defer closePipe()
 		defer context.AfterFunc(o.ctx, closePipe)()
-		s.copy(o.ctx, o.run, io.TeeReader(r, o.tail))
+		s.copy(o.ctx, o.run, io.TeeReader(r, tail))
 	})
 	return w, nil
 }

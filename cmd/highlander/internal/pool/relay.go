@@ -3,6 +3,7 @@
 package pool
 
 import (
+	"context"
 	"io"
 	"os"
 	"regexp"
@@ -33,13 +34,13 @@ type Relay struct {
 // StartRelay starts to pass output on to highlander's streams. If it succeeds, call [Relay.Close].
 func StartRelay(stdout, stderr *os.File) (_ *Relay, err error) {
 	r := &Relay{progress: make(chan struct{}, 1)}
-	r.stderr, err = r.open(stderr)
+	r.stderr, err = r.open(stderr, &r.tail.stderr)
 	r.stdout = r.stderr // one stream takes both if they lead to the same place, which keeps their order
 	if err == nil && !isSameFile(stdout, stderr) {
-		r.stdout, err = r.open(stdout)
+		r.stdout, err = r.open(stdout, &r.tail.stdout)
 	}
 	if err != nil {
-		r.Close()
+		r.Close(context.Background()) // nothing has been printed
 		return nil, err
 	}
 	return r, nil
@@ -47,7 +48,7 @@ func StartRelay(stdout, stderr *os.File) (_ *Relay, err error) {
 
 // open returns the file that stands in for one of highlander's streams. For a terminal that is a
 // terminal too, as programs would otherwise buffer their output and drop its colours.
-func (r *Relay) open(stream *os.File) (*os.File, error) {
+func (r *Relay) open(stream *os.File, tail *streamTail) (*os.File, error) {
 	var read, write *os.File
 	var err error
 	if term.IsTerminal(int(stream.Fd())) {
@@ -58,7 +59,7 @@ func (r *Relay) open(stream *os.File) (*os.File, error) {
 		return nil, err
 	}
 
-	s := &source{read: read, write: write, tail: &r.tail, progress: r.progress}
+	s := &source{read: read, write: write, stream: stream, tail: tail, progress: r.progress}
 	r.sources = append(r.sources, s)
 	r.env = append(r.env, journalEnviron(stream, write)...)
 	r.copying.Go(func() { _, _ = io.Copy(directSink{stream}, s) }) // it ends only at Close
@@ -108,11 +109,22 @@ func (r *Relay) catchUp() {
 	}
 }
 
-// Close passes on what has been printed up to now, for as long as somebody keeps reading it. It does
-// not wait for a process elsewhere that was handed a pipe.
-func (r *Relay) Close() {
+// Resize gives the command's terminal, if it has one, the current size of highlander's.
+func (r *Relay) Resize() {
 	if r == nil {
 		return
+	}
+	for _, s := range r.sources {
+		copyTerminalSize(s.write, s.stream)
+	}
+}
+
+// Close passes on what has been printed up to now, and reports whether that was all of it. Once ctx
+// has ended, it gives up on a reader that pauses. It does not wait for a process elsewhere that was
+// handed a pipe.
+func (r *Relay) Close(ctx context.Context) (complete bool) {
+	if r == nil {
+		return true
 	}
 	for _, s := range r.sources {
 		s.catchUp(true)
@@ -124,13 +136,18 @@ func (r *Relay) Close() {
 		r.copying.Wait()
 		close(copied)
 	}()
+	select {
+	case <-copied:
+		return true
+	case <-ctx.Done():
+	}
 	for {
 		select {
 		case <-r.progress:
 		case <-copied:
-			return
+			return true
 		case <-time.After(async.FlushTime):
-			return
+			return false
 		}
 	}
 }

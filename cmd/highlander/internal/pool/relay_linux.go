@@ -21,11 +21,15 @@ func openTerminalLike(terminal *os.File) (read, write *os.File, err error) {
 		_ = read.Close()
 		return nil, nil, err
 	}
-
-	if size, err := unix.IoctlGetWinsize(int(terminal.Fd()), unix.TIOCGWINSZ); err == nil {
-		_ = unix.IoctlSetWinsize(master, unix.TIOCSWINSZ, size) // programs cope without a size
-	}
+	copyTerminalSize(write, terminal)
 	return read, write, nil
+}
+
+// copyTerminalSize does nothing unless both files are terminals.
+func copyTerminalSize(to, from *os.File) {
+	if size, err := unix.IoctlGetWinsize(int(from.Fd()), unix.TIOCGWINSZ); err == nil {
+		_ = unix.IoctlSetWinsize(int(to.Fd()), unix.TIOCSWINSZ, size) // programs cope without a size
+	}
 }
 
 func openSlave(master int) (*os.File, error) {

@@ -25,7 +25,8 @@ const (
 // calls Read, which may be stuck in a write.
 type source struct {
 	read, write *os.File // read does not block
-	tail        *Tail
+	stream      *os.File // of highlander, to which the output goes
+	tail        *streamTail
 	progress    chan<- struct{}
 
 	mu      sync.Mutex
@@ -87,7 +88,11 @@ func (s *source) catchUp(last bool) {
 	_ = conn.Control(func(fd uintptr) { // it fails only after close
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.fill(int(fd), maxPending)
+		limit := maxPending
+		if last { // there is no later chance
+			limit += s.pending.Len()
+		}
+		s.fill(int(fd), limit)
 		s.ended = s.ended || last
 	})
 	_ = s.read.SetReadDeadline(time.Now()) // wakes Read, as the file is not readable any more

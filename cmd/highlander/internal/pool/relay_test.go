@@ -3,6 +3,7 @@
 package pool
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -22,7 +23,7 @@ func startRelay(t *testing.T, stdout, stderr *os.File) *Relay {
 	t.Helper()
 	r, err := StartRelay(stdout, stderr)
 	suite.Must(t, err)
-	t.Cleanup(r.Close)
+	t.Cleanup(func() { r.Close(t.Context()) })
 	return r
 }
 
@@ -81,7 +82,7 @@ func TestRelayHasTheTailOfEachRunWhileItsReaderIsStuck(t *testing.T) {
 		}
 	}
 
-	go r.Close()
+	go r.Close(t.Context())
 	mustRead(t, both.reader, all.String())
 }
 
@@ -96,8 +97,12 @@ func TestRelayMakesTheCommandWaitForItsReaderAndClosesWithoutIt(t *testing.T) {
 	}
 
 	closed := make(chan struct{})
+	signalled, signal := context.WithCancel(t.Context())
+	signal()
 	go func() {
-		r.Close()
+		if r.Close(signalled) {
+			t.Error("Close says that all output was passed on")
+		}
 		close(closed)
 	}()
 	await(t, closed)
@@ -112,7 +117,7 @@ func TestRelayEndsThoughItsPipeIsOpenElsewhere(t *testing.T) {
 	defer func() { _ = kept.Close() }()
 
 	write(t, kept, "last")
-	r.Close()
+	r.Close(t.Context())
 	r.copying.Wait()
 	if got := both.rest(); got != "last" {
 		t.Errorf("the output is %q", got)
@@ -181,4 +186,16 @@ func TestJournalStreamFollowsTheStreamThatItNames(t *testing.T) {
 	if env := startRelay(t, other.w, other.w).Environ(); env != nil {
 		t.Errorf("with other streams, the variables are %q", env)
 	}
+}
+
+func TestRelayPassesOnMoreThanItKeepsPendingWhenItCloses(t *testing.T) {
+	t.Parallel()
+	both := newStream(t)
+	r := startRelay(t, both.w, both.w)
+	r.sources[0].mu.Lock()
+	r.sources[0].pending.Write(make([]byte, 2*maxPending)) // of earlier runs
+	r.sources[0].mu.Unlock()
+	write(t, r.stdout, "last")
+	r.sources[0].catchUp(true)
+	mustRead(t, both.reader, string(make([]byte, 2*maxPending))+"last")
 }

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"context"
 	"errors"
 	"os"
 
@@ -15,4 +16,5 @@ func (*Relay) Attach(opts guard.Options) guard.Options { return opts }
 func (*Relay) Environ() []string                       { return nil }
 func (*Relay) BeginRun()                               {}
 func (*Relay) Tail() string                            { return "" }
-func (*Relay) Close()                                  {}
+func (*Relay) Resize()                                 {}
+func (*Relay) Close(context.Context) bool              { return true }

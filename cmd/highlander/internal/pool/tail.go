@@ -2,7 +2,12 @@ package pool
 
 import (
 	"bytes"
+	"io"
+	"slices"
+	"strings"
 	"sync"
+
+	"highlander/internal/child"
 )
 
 // tailSize is more than a cluster keeps of a run's output, so the line that it cuts is rarely shown.
@@ -10,17 +15,51 @@ const tailSize = 4096
 
 // Tail keeps the end of the output of a run. Its methods may be called concurrently, and a nil
 // Tail keeps nothing.
-type Tail struct {
+type Tail struct{ stdout, stderr streamTail }
+
+// writers returns what takes each stream. Either one can take a pipe that has both streams.
+func (t *Tail) writers() (stdout, stderr io.Writer) {
+	if t == nil {
+		return io.Discard, io.Discard
+	}
+	return &t.stdout, &t.stderr
+}
+
+func (t *Tail) reset() {
+	t.stdout.reset()
+	t.stderr.reset()
+}
+
+// String returns what has been kept so far. Two pipes do not tell in which order they were written,
+// and either may have the cause of a failure. So standard error comes last, and leaves standard
+// output up to half of the lines that a cluster keeps.
+func (t *Tail) String() string {
+	if t == nil {
+		return ""
+	}
+	stdout, stderr := t.stdout.String(), t.stderr.String()
+	if stdout == "" || stderr == "" {
+		return stdout + stderr
+	}
+
+	first, last := nonBlankLines(stdout), nonBlankLines(stderr)
+	room := child.MaxOutputLines - min(len(first), child.MaxOutputLines/2)
+	return strings.Join(append(first, last[max(0, len(last)-room):]...), "\n")
+}
+
+func nonBlankLines(text string) []string {
+	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
+	return slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
+}
+
+// streamTail keeps the last tailSize bytes of one pipe.
+type streamTail struct {
 	mu   sync.Mutex
 	data []byte
 }
 
 // Write implements [io.Writer]. It never fails.
-func (t *Tail) Write(p []byte) (int, error) {
-	if t == nil {
-		return len(p), nil
-	}
-
+func (t *streamTail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.data = append(t.data, p[max(0, len(p)-tailSize):]...)
@@ -30,18 +69,13 @@ func (t *Tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (t *Tail) reset() {
+func (t *streamTail) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.data = nil
 }
 
-// String returns what has been kept so far.
-func (t *Tail) String() string {
-	if t == nil {
-		return ""
-	}
-
+func (t *streamTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return string(t.data[max(0, len(t.data)-tailSize):])

@@ -58,6 +58,7 @@ func (p *program) run(ctx context.Context) (guard.Exit, error) {
 
 // signal sends sig to the command, if one runs. It may be called concurrently.
 func (p *program) signal(sig syscall.Signal) {
+	p.output.Resize() // if sig is SIGWINCH, the command is about to ask for the size
 	if p.running.Load() {
 		p.guard.Signal(sig)
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"os/signal"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -102,7 +103,6 @@ func Run(ctx context.Context, nodeCfg node.Config, cfg Config) (err error) {
 		if r.program.output, err = pool.StartRelay(os.Stdout, os.Stderr); err != nil {
 			return fmt.Errorf("pass on the output of the command: %w", err)
 		}
-		defer r.program.output.Close() // after the node has left the cluster, as it may have to wait
 	}
 	return r.run(ctx, nodeCfg)
 }
@@ -125,7 +125,7 @@ type runner struct {
 }
 
 // run starts the node, and serves until a signal or the end of the command.
-func (r *runner) run(ctx context.Context, nodeCfg node.Config) error {
+func (r *runner) run(ctx context.Context, nodeCfg node.Config) (err error) {
 	serving, stop := context.WithCancelCause(ctx)
 	r.stop = stop
 	defer stop(nil)
@@ -133,10 +133,20 @@ func (r *runner) run(ctx context.Context, nodeCfg node.Config) error {
 	aborting, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 
-	var err error
 	if r.node, err = node.Start(ctx, nodeCfg, r.signalPolicy(abort)); err != nil {
+		r.program.output.Close(ctx)
 		return err
 	}
+
+	// The wait for the output outlasts the node and its handler of signals.
+	patient, giveUp := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, r.cfg.Command.StopSignal)
+	defer giveUp()
+	defer func() {
+		if r.signalled.Load() { // also by the end of its terminal
+			giveUp()
+		}
+		err = cmp.Or(err, r.finishOutput(patient))
+	}()
 	defer r.node.Close()
 
 	err = r.serve(serving, aborting)
@@ -147,6 +157,16 @@ func (r *runner) run(ctx context.Context, nodeCfg node.Config) error {
 		return &cli.ExitError{Code: r.cfg.StopExitCode}
 	}
 	return err
+}
+
+// finishOutput waits for the reader of the command's output, as the command itself would have. Once
+// ctx has ended, it gives up on a reader that pauses, and returns the exit of a stop by a signal.
+func (r *runner) finishOutput(ctx context.Context) error {
+	if r.program.output.Close(ctx) {
+		return nil
+	}
+	r.log.Warn("dropping the rest of the command's output: the output of highlander is not being read", "id", r.cfg.ID)
+	return &cli.ExitError{Code: r.cfg.StopExitCode}
 }
 
 // signalPolicy stops the command at the first signal, and forwards the signals that are the
