@@ -40,7 +40,7 @@ func clusterOf(cmd *cobra.Command, log *slog.Logger, opts ...store.Option) (*tar
 	if !given {
 		warnOfCutVariable(log)
 	} else if clusterurl.Trim(url) == "" {
-		return nil, cli.UsageErrorf("%s is empty; give a URL such as gossip://IP:PORT, or leave it out for a cluster of this machine", source)
+		return nil, cli.UsageErrorf("%s is empty; give a URL such as gossip://IP:PORT, or gossip:// for a cluster of this machine", source)
 	}
 	return newCluster(source, url, log, opts...)
 }

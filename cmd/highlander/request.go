@@ -20,7 +20,11 @@ func newMoveCommand() *cobra.Command {
 		Long: `Move asks the node that runs a child to stop it, and to let another node start it:
 the one that "highlander status" shows as NEXT, or the one that --to names. It returns
 when the child runs there. If the child needs more than 30 s to stop, it exits with 1,
-and the move still happens. The node that ran it waits for its turn again.`,
+and the move still happens. The node that ran it waits for its turn again.
+
+The node of --to must wait for the id. If it does not, as while its --only-if
+fails, an embedded cluster refuses the move. A server cannot know that beforehand:
+the child stops, a node that waits starts it, and move exits with 1.`,
 		Example: `  highlander move mailer
   highlander move mailer --to work-2`,
 		Args: cobra.ExactArgs(1),

@@ -165,8 +165,13 @@ func (f *runFlags) checkRevision(cmd *cobra.Command) error {
 	case !cmd.Flags().Changed("revision"):
 	case f.Revision == "" || len(f.Revision) > revision.MaxLen || strings.ContainsFunc(f.Revision, isForbidden):
 		return cli.UsageErrorf("--revision %.110q: 1 to %d ASCII characters without spaces are allowed", f.Revision, revision.MaxLen)
-	case f.Restart != runner.RestartAlways:
+	case f.Restart == runner.RestartAlways:
+	case cmd.Name() == "run":
 		return cli.UsageErrorf("--revision is for a worker, not for --restart %s; use \"highlander serve\"", f.Restart)
+	case cmd.Flags().Changed("restart"):
+		return cli.UsageErrorf("--revision is for a worker, not for --restart %s; leave out one of the two flags", f.Restart)
+	default:
+		return cli.UsageErrorf("--revision is for a worker, not for --when-done hold; leave out one of the two flags")
 	}
 	return nil
 }

@@ -3,13 +3,17 @@
 package e2e
 
 import (
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"highlander"
+	"highlander/internal/async"
 	"highlander/internal/digest"
 	"highlander/internal/test/suite"
 )
@@ -107,12 +111,15 @@ func TestLastWordsOfAWorkerArePassedOn(t *testing.T) {
 	}
 }
 
-func TestServeNamesItselfInUsageErrors(t *testing.T) {
+func TestUsageErrorsOfServeFitServe(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"serve true":                   "as in: highlander serve --id ID -- COMMAND",
 		"serve --id x":                 "as in: highlander serve --id ID -- COMMAND",
 		"serve --id x true --cluster=": "as in: highlander serve --id ID --cluster URL -- COMMAND",
+
+		"serve --id x --revision a --restart no true":     "not for --restart no; leave out one of the two flags",
+		"serve --id x --revision a --when-done hold true": "not for --when-done hold; leave out one of the two flags",
 	} {
 		if code, _, stderr := execute(t, strings.Fields(line)...); code != 2 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit code %d, %q", line, code, stderr)
@@ -127,4 +134,63 @@ func TestServeHoldsTheIDOfACommandThatIsDone(t *testing.T) {
 	d.awaitID("a", "the command to be done", func(id highlander.IDStatus) bool {
 		return id.State == highlander.IDFinished && id.Holder.Node != "" && id.Failure == nil
 	})
+}
+
+func TestFailureKeepsTheEndOfASeparateStandardError(t *testing.T) {
+	t.Parallel()
+	const script = "echo reason >&2; seq 50000; exit 1"
+	for name, args := range map[string][]string{
+		"serve":      {"serve", "--id", "hello", "--", "sh", "-c", script},
+		"single job": {"cron", "--id", "hello", "--schedule", "@every 1s", "--", "sh", "-c", script},
+		"raw output": {"cron", "--raw-output", "--file", writeFile(t, "crontab", "@every 1s "+script+"\n", 0o600)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := deployEmbedded(t)
+			p := prepare(t, slices.Insert(args, 1, "--cluster", d.url("a"))...).inShell(`exec "$@" >/dev/null`)
+			p.start()
+			p.stderr.has("reason")
+			if got := d.awaitID("a", "a failure", hasFailure).Failure.Output; !strings.HasSuffix(got, "\n50000\nreason") {
+				t.Errorf("the output is %q", got)
+			}
+		})
+	}
+}
+
+// startUnread runs a command that succeeds, and whose 20,000 lines are more than a pipe holds. It
+// returns the pipe when the command has ended.
+func startUnread(t *testing.T, flags ...string) (*process, *os.File) {
+	t.Helper()
+	fifo := filepath.Join(t.TempDir(), "output")
+	must(t, syscall.Mkfifo(fifo, 0o600))
+	p := prepareWorker(t, patientAlone, "seq 20000", append(flags, "--restart", "no")...).inShell(`exec "$@" >` + fifo)
+	p.start()
+	output, err := os.Open(fifo)
+	must(t, err)
+	t.Cleanup(func() { _ = output.Close() })
+	p.stderr.next("command ended")
+	return p, output
+}
+
+func TestOutputOfACommandThatHasEndedWaitsForItsReader(t *testing.T) {
+	t.Parallel()
+	p, output := startUnread(t)
+	select {
+	case <-p.ended:
+	case <-time.After(2 * async.FlushTime): // the reader pauses
+	}
+	text, err := io.ReadAll(output)
+	must(t, err)
+	if got := strings.Count(string(text), "\n"); got != 20000 {
+		t.Errorf("the output has %d lines", got)
+	}
+	p.exits(0)
+}
+
+func TestSignalEndsTheWaitForTheReader(t *testing.T) {
+	t.Parallel()
+	p, _ := startUnread(t, "--stop-exit-code", "9")
+	p.signal(syscall.SIGTERM)
+	p.stderr.next("dropping the rest of the command's output")
+	p.exits(9)
 }
