@@ -237,7 +237,10 @@ func testBadSettings(t *testing.T, a, _ host) {
 		a.await(show("ActiveState", unit), "failed")
 		a.expect(show("NRestarts", unit), "0")
 		a.await("journalctl --priority err --unit "+unit, cause)
+		_, name, _ := strings.Cut(unit, "@")
+		a.await("journalctl --priority err --unit "+unit, "Check /etc/highlander/"+name+".env: it must set HIGHLANDER_CLUSTER=")
 	}
+	a.expect("journalctl --unit highlander@code2 --unit highlander@mailer | grep 'Check /etc' || true", "")
 }
 
 // testStatus runs the command that the error of status suggests.
