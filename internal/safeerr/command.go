@@ -2,6 +2,7 @@ package safeerr
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -11,7 +12,8 @@ import (
 //
 //   - the values of variables, and of flags such as -p, --token and -H;
 //   - quoted text, except a path, a URL, or a command after -c;
-//   - the user and the query of a URL, and those parts of its path that are not plain words;
+//   - the user of a URL, its query except for a parameter such as task=mail, and those parts of its
+//     path that are not plain words;
 //   - what echo and printf print, a comment, and whatever looks random.
 //
 // A password that is a plain argument, as in "./backup hunter2", cannot be recognized.
@@ -57,7 +59,7 @@ const secretName = `(?i:pass|pw|secret|token|key|auth|cred|cookie|header|data|js
 
 type shellSyntax struct {
 	word, token, random, plainWord, plainSegment            *regexp.Regexp
-	url, urlWithoutScheme, userinfo                         *regexp.Regexp
+	url, urlWithoutScheme, userinfo, taskParameter          *regexp.Regexp
 	assignment, secretName, publicName, attached, findTest  *regexp.Regexp
 	secretFlag, suspectFlag, loginFlag, scriptFlag, printer *regexp.Regexp
 }
@@ -72,7 +74,8 @@ var shellPatterns = sync.OnceValue(func() *shellSyntax {
 		plainSegment: re(`^(?:[a-z_.-]*|v\d)$`),
 
 		urlWithoutScheme: re(`^(?:[\w-]+\.)+[a-z]{2,}(?::\d+)?/`),
-		url:              re(`(?s)^([\w+:.-]*://)(.*@)?([^/?#;]*)([^?#;]*)(.?)`),
+		url:              re(`(?s)^([\w+:.-]*://)(.*@)?([^/?#;]*)([^?#;]*)(.*)`),
+		taskParameter:    re(`^(?:task|job|action|cmd|command|mode)=[a-z_.-]+$`),
 		userinfo:         re(`(?s)^([\w.-]+[:/%]).*(@.*)$`),
 
 		assignment: re(`(?s)^([\w.-]+)=(.+)$`),
@@ -161,8 +164,8 @@ func (p *shellSyntax) showText(text string) string {
 	return text
 }
 
-// showURL hides most of a path, where a webhook has its key. delimiter begins the query, if any.
-func (p *shellSyntax) showURL(scheme, user, host, path, delimiter string) string {
+// showURL hides most of a path, where a webhook has its key. rest is what follows the path.
+func (p *shellSyntax) showURL(scheme, user, host, path, rest string) string {
 	if !p.plainWord.MatchString(host) || strings.ContainsAny(user, "?#") { // the "host" may be part of the query
 		return scheme + hidden
 	}
@@ -176,10 +179,21 @@ func (p *shellSyntax) showURL(scheme, user, host, path, delimiter string) string
 	if user != "" {
 		user = hidden + "@"
 	}
-	if delimiter != "" {
-		delimiter += hidden
+	if rest != "" {
+		rest = rest[:1] + p.showQuery(rest[1:])
 	}
-	return scheme + user + host + strings.Join(segments, "/") + delimiter
+	return scheme + user + host + strings.Join(segments, "/") + rest
+}
+
+// showQuery hides all parameters except those that name a task with a plain word.
+func (p *shellSyntax) showQuery(query string) string {
+	parameters := strings.Split(query, "&")
+	for i, parameter := range parameters {
+		if !p.taskParameter.MatchString(parameter) {
+			parameters[i] = hidden
+		}
+	}
+	return strings.Join(slices.Compact(parameters), "&")
 }
 
 func (p *shellSyntax) hideIfRandom(token string) string {

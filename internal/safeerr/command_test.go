@@ -24,6 +24,8 @@ func TestSecretsInCommandsAreHidden(t *testing.T) {
 		`wget -qO- "https://shop.example/cron.php?a=1&key=hunter"`:   `wget -qO- "https://shop.example/cron.php?xxxxx"`,
 		`wget https://shop.example/?a=1&k=hunter`:                    `wget https://shop.example/?xxxxx&k=xxxxx`,
 		`wget 'https://shop.example/?to=a@b&hunter'`:                 `wget 'https://xxxxx'`,
+		`curl 'https://a.example/?k=hunter&task=mail&job=Hunter2'`:   `curl 'https://a.example/?xxxxx&task=mail&xxxxx'`,
+		`influx backup -t hunter_Zk3vQ9-x7LmP0aB== /b`:               `influx backup -t xxxxx=xxxxx /b`,
 		`wget shop.example/cron.php?key=hunter`:                      `wget shop.example/cron.php?xxxxx`,
 		`curl cronitor.link/p/Hunter1/mail`:                          `curl cronitor.link/p/xxxxx/mail`,
 		`curl https://hc-ping.com/5bf66975-d4c7-4bf5-bcc8-b8d8a82e`:  `curl https://hc-ping.com/xxxxx`,
@@ -55,6 +57,7 @@ func TestOrdinaryCommandsAreShown(t *testing.T) {
 	for _, command := range []string{
 		`cd /srv/app && python3 manage.py clear_tokens --tenant=a >> /var/log/app.log 2>&1`,
 		`/bin/bash -l -c 'cd /app/releases/current && RAILS_ENV=production bundle exec rake db:backup'`,
+		`curl -s "https://shop.example/cron.php?task=purge"`,
 		`php artisan auth:clear-resets`,
 		`test -x /usr/sbin/anacron || ( cd / && run-parts --report /etc/cron.daily )`,
 		`find /tmp -name '*.log' -mtime +7 -print -delete`,

@@ -84,7 +84,6 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 		return nil, nil, fmt.Errorf("%s: it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", f.Path, len(jobs), jobset.MaxNamedJobs)
 	}
 
-	shortenCommands(jobs)
 	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
 	if b.usesDefaultZone {
 		b.warnings = append(b.warnings, defaultZoneWarnings()...)
@@ -168,7 +167,7 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 	job.ID, job.NamedID, job.Schedule = entry.ID, entry.NamedID, entry.Schedule
 	job.Source.Line = entry.Line
 	if !job.PrivateOutput {
-		job.Source.Command = safeerr.HideSecrets(entry.Command)
+		job.Source.Command = shorten(safeerr.HideSecrets(entry.Command))
 	}
 	job.Text = strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
 	job.Definition = definitionOf(entry)

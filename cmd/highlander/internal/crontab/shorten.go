@@ -1,50 +1,94 @@
 package crontab
 
 import (
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"highlander/internal/cronline"
 	"highlander/internal/safeerr"
 )
 
-// shortenCommands makes the [cronline.Source] of each job fit. The lines of a crontab often begin and
-// end alike, so a long command first loses those words at its ends that other lines have, too.
-func shortenCommands(jobs []Job) {
-	shared := map[string]int{} // by word, the number of different commands that have it
-	counted := map[string]bool{}
-	for _, job := range jobs {
-		if command := job.Source.Command; !counted[command] {
-			counted[command] = true
-			for _, word := range slices.Compact(slices.Sorted(strings.FieldsSeq(command))) {
-				shared[word]++
-			}
-		}
-	}
+// ellipsis stands for a part of a command that is left out.
+const ellipsis = "…"
 
-	for i := range jobs {
-		source := &jobs[i].Source
-		source.Command = shorten(source.Command, shared)
-	}
+// omission is a kind of detail that a long command can do without.
+type omission struct {
+	pattern     *regexp.Regexp
+	replacement string
 }
 
-func shorten(command string, shared map[string]int) string {
-	var before, after string
-	for len(before)+len(command)+len(after) > cronline.MaxCommandLen {
-		start, end := strings.IndexByte(command, ' '), strings.LastIndexByte(command, ' ')
-		if start < 0 {
-			break
-		}
-		first, last := shared[command[:start]], shared[command[end+1:]]
-		if max(first, last) == 1 {
-			break
-		}
+// omissions has the least important details first. The patterns only approximate the syntax of the
+// shell, which is enough for text that is never run.
+var omissions = sync.OnceValue(func() []omission {
+	const (
+		// A word may have spaces in a substitution or in double quotes.
+		word = `(?:\$\([^)]*\)|` + "`[^`]*`" + `|"[^"]*"|[^\s;&|<>()'"])+`
+		// The start of a command, also within the script of sh -c. It is the first group.
+		start = `(^|[;&|(] ?|c ['"]|` + ellipsis + ` )`
 
-		if first > last {
-			before, command = "… ", command[start+1:]
-		} else {
-			command, after = command[:end], " …"
+		setup   = `(?:cd|source|\.|export|set|umask|sleep|test|\[|mkdir)(?: ` + word + `)* ?(?:&&|;) ?`
+		options = `(?: -\S+| \d+[smhd]?\b)*`
+		wrapper = `(?:(?:flock|setlock)` + options + ` \S+(?: -c)?|sudo(?: -u \S+| -\S+)*|(?:nice|ionice|timeout|nohup|chronic|env)` + options +
+			`|(?:ba|z)?sh(?: -\S+)* -l?c) `
+		variable = `\w+=` + word + ` `
+	)
+	omit := func(pattern, replacement string) omission { return omission{regexp.MustCompile(pattern), replacement} }
+	return []omission{
+		omit(`(?:(?: [\d&]| )?>>?&? ?`+word+`)+`, " "+ellipsis),
+		omit(start+`(?:`+setup+`)+`, "${1}"+ellipsis+" "),
+		omit(start+`(?:`+variable+`)+`, "${1}"+ellipsis+" "),
+		omit(`(^|[ '"])[\w.~/${}-]*/s?bin/(\w)`, "${1}${2}"),
+		omit(start+`(?:['"]?(?:`+wrapper+`|`+variable+`))+`, "${1}"+ellipsis+" "),
+		omit(`(^|[ ='"]|://[^/ ]+/)(?:[\pL\d_.~${}-]*/){2,}([^/\s'"])`, "${1}"+ellipsis+"/${2}"),
+	}
+})
+
+// shorten makes a command fit into a [cronline.Source]. It leaves out as many kinds of details as
+// that takes, and then arguments. The words of the command must be separated by single spaces.
+func shorten(command string) string {
+	for _, o := range omissions() {
+		if len(command) <= cronline.MaxCommandLen {
+			break
+		}
+		command = strings.Join(strings.Fields(o.pattern.ReplaceAllString(command, o.replacement)), " ")
+		for strings.Contains(command, ellipsis+" "+ellipsis) {
+			command = strings.ReplaceAll(command, ellipsis+" "+ellipsis, ellipsis)
 		}
 	}
-	return safeerr.Line(before+command+after, cronline.MaxCommandLen)
+	return safeerr.Line(cutArguments(command), cronline.MaxCommandLen)
+}
+
+// cutArguments keeps the first words of a command that is too long. The result is still too long
+// if the name of the program is.
+func cutArguments(command string) string {
+	if len(command) <= cronline.MaxCommandLen {
+		return command
+	}
+
+	// After many options, the last word is often what a program works on: a URL, a database.
+	words, end := strings.Fields(strings.TrimSuffix(command, " "+ellipsis)), " "+ellipsis
+	last := words[len(words)-1]
+	isOneProgram := !slices.ContainsFunc(words, func(w string) bool { return w == "|" || w == "&&" || w == "||" || strings.HasSuffix(w, ";") })
+	if isOneProgram && last[0] != '-' && len(last) <= cronline.MaxCommandLen*2/3 && hasOptionAfterProgram(words) {
+		end += " " + last
+	}
+
+	for n := len(words); n > 0; n-- {
+		head := strings.TrimSuffix(strings.Join(words[:n], " "), " "+ellipsis)
+		if head != ellipsis && len(head)+len(end) <= cronline.MaxCommandLen {
+			return head + end
+		}
+	}
+	return command
+}
+
+// hasOptionAfterProgram reports whether a command begins with options. Otherwise its first arguments
+// are a script or a subcommand, which say more than its last one.
+func hasOptionAfterProgram(words []string) bool {
+	if words[0] == ellipsis {
+		words = words[1:]
+	}
+	return len(words) > 1 && words[1][0] == '-'
 }
