@@ -111,3 +111,12 @@ func TestStartTimeIsShownAsNewest(t *testing.T) {
 func problems(ids []highlander.IDStatus) []Problem {
 	return Assess(highlander.Report{IDs: ids}, night).Problems
 }
+
+func TestIDMovesNeitherFromNorToAnIneligibleNode(t *testing.T) {
+	expectLines(t, NewsOf([]highlander.IDStatus{
+		running("w", "d", "", ended(-1, "c", "ineligible"), ended(-2, "b", "ineligible"), ended(-3, "a", "stopped")),
+	}), textOf,
+		"w went to d after 1m0s: c failed its eligibility check",
+		"w did not start on b: b failed its eligibility check",
+		"w left a: a was stopped")
+}

@@ -34,6 +34,10 @@ type Story struct {
 	Finished bool   // the child was done on From
 	Twice    Kind   // RanTwice or HeldTwice if To had it, too, until From lost it
 
+	// A node that gave up its lease for a failed eligibility check may never have run the id, so the
+	// news do not say that the id moved from it or to it.
+	fromIneligible, toIneligible bool
+
 	job jobEvent // if it is set, From and Cause are those of a failed run
 }
 
@@ -47,11 +51,13 @@ func Changes(id highlander.IDStatus, known []highlander.LeaseEnd) []Change {
 		}
 
 		c := Change{ID: id.ID, Time: end.Time, Story: Story{From: end.Node, Cause: Cause(end)}}
+		c.fromIneligible = end.Reason == highlander.ReasonIneligible
 		switch {
 		case end.Reason == highlander.ReasonFinished:
 			c.Finished = true
 		case i > 0:
 			c.To = id.History[i-1].Node
+			c.toIneligible = id.History[i-1].Reason == highlander.ReasonIneligible
 		case id.Holder.Node != "":
 			c.To = id.Holder.Node
 			// The two times come from different clocks, so fractions of a second mean nothing.
@@ -110,6 +116,12 @@ func (c Change) item(count int) Item {
 		item.Bad = true
 	case c.From == "":
 		item.Text = fmt.Sprintf("%s %s on %s", subject, runs, c.To)
+	case c.fromIneligible && c.toIneligible:
+		item.Text = fmt.Sprintf("%s did not start on %s: %s", subject, c.From, c.Cause)
+	case c.toIneligible:
+		item.Text = fmt.Sprintf("%s left %s: %s", subject, c.From, c.Cause)
+	case c.fromIneligible:
+		item.Text = fmt.Sprintf("%s went to %s%s: %s", subject, c.To, after, c.Cause)
 	case c.From == c.To:
 		item.Text = fmt.Sprintf("%s returned to %s%s: %s", subject, c.To, after, c.Cause)
 	default:
