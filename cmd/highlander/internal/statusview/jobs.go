@@ -35,7 +35,7 @@ type Job struct {
 	Problem     digest.Kind         `json:"problem,omitempty"`
 	LastFailure *highlander.Failure `json:"last_failure,omitempty"`
 
-	source       cronline.Source
+	origin       cronline.Origin
 	problemSince time.Time
 	removed      bool // from its crontab, and not yet retired
 }
@@ -55,7 +55,7 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 
 		problem, _ := assessment.ProblemOf(id.ID)
 		job := Job{ID: id.ID, Holder: id.Holder.Node, Problem: problem.Kind, problemSince: problem.Since}
-		job.source = cronline.OriginOf(id.Checkpoint).Source
+		job.origin = cronline.OriginOf(id.Checkpoint)
 		if err != nil {
 			job.Error = err.Error()
 		} else {
@@ -93,8 +93,8 @@ func (l JobList) Text() string {
 	rows := table{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE"}}
 	var sources []cronline.Source
 	var results strings.Builder
-	for _, job := range l.Jobs {
-		sources = append(sources, job.source)
+	for _, job := range inFileOrder(l.Jobs, func(j Job) (string, cronline.Origin) { return j.ID, j.origin }) {
+		sources = append(sources, job.origin.Source)
 		if job.Status == nil {
 			rows = append(rows, []string{job.ID, "", "", "", job.Holder, joinNonEmpty(string(job.Problem), job.Error)})
 			continue
@@ -124,7 +124,7 @@ func (j Job) state(now time.Time) string {
 		state = append(state, fmt.Sprintf("%d runs at once", len(j.Earlier)+1))
 	}
 	if j.Paused && j.Problem != digest.Paused {
-		state = append(state, "paused")
+		state = append(state, j.pauseText())
 	}
 	if j.removed {
 		state = append(state, "no longer in its crontab")
@@ -152,10 +152,20 @@ func (j Job) problemText(now time.Time) string {
 	switch j.Problem {
 	case digest.Overdue:
 		return fmt.Sprintf("%s by %v", j.Problem, now.Sub(j.problemSince).Round(time.Second))
+	case digest.Paused:
+		return j.pauseText()
 	case digest.ClockAhead:
 		return fmt.Sprintf(`%s; see "highlander cron reset"`, j.Problem)
 	}
 	return string(j.Problem)
+}
+
+// pauseText tells a pause that ends when the crontab is resumed from a pause of the job itself.
+func (j Job) pauseText() string {
+	if j.PausedByCrontab {
+		return "paused with its crontab"
+	}
+	return "paused"
 }
 
 func joinNonEmpty(parts ...string) string {
@@ -191,7 +201,7 @@ func (j Job) formatResults() string {
 	c := j.Counts
 	heading := fmt.Sprintf("%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped",
 		j.ID, c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped)
-	return "\n" + cli.OneLine(withSource(heading, j.source)) + "\n" + rows.withDashes().String() + j.formatLastFailure()
+	return "\n" + cli.OneLine(withSource(heading, j.origin.Source)) + "\n" + rows.withDashes().String() + j.formatLastFailure()
 }
 
 func (j Job) formatLastFailure() string {

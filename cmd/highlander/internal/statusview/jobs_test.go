@@ -2,6 +2,7 @@ package statusview
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -53,6 +54,7 @@ func TestJobListShowsTheProblemsOfStatus(t *testing.T) {
 		"the clocks differ a little": {storedJob(m/2, m), "", "waiting"},
 		"a clock was far ahead":      {storedJob(9*m, 10*m), digest.ClockAhead, `clock ahead; see "highlander cron reset"`},
 		"paused":                     {storedJob(0, m, `"paused":true`), digest.Paused, "paused"},
+		"paused with its crontab":    {storedJob(0, m, `"paused":true,"by_crontab":true`), digest.Paused, "paused with its crontab"},
 		"paused after a failure":     {storedJob(0, m, `"paused":true`, failed), digest.RunFailed, "paused, last run failed"},
 		"stuck":                      {stuck, digest.Stuck, "stuck"},
 		"damaged":                    {damaged, digest.Stuck, "stuck, the job's state is damaged: an open run is null"},
@@ -85,5 +87,24 @@ last failure: 2027-03-01T12:00:00Z on a#1: no disk
 `
 	if got := NewJobList(report, nil, noon).Text(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestTablesFollowTheFileAndJSONTheIDs(t *testing.T) {
+	var report highlander.Report
+	for i, line := range []int{34, 9, 17} {
+		job := storedJob(0, time.Minute, fmt.Sprintf(`"origin":{"crontab":"shop","source":{"line":%d}}`, line))
+		job.ID = fmt.Sprint("shop/", i)
+		report.IDs = append(report.IDs, job)
+	}
+
+	list, view := NewJobList(report, nil, noon), New(report, noon)
+	for _, text := range []string{list.Text(), view.Text()} {
+		if ids := regexp.MustCompile(`(?m)^shop/\d`).FindAllString(text, -1); strings.Join(ids, " ") != "shop/1 shop/2 shop/0" {
+			t.Errorf("the order is %q in\n%s", ids, text)
+		}
+	}
+	if list.Jobs[0].ID != "shop/0" || view.IDs[0].ID != "shop/0" {
+		t.Errorf("the JSON begins with %s and %s", list.Jobs[0].ID, view.IDs[0].ID)
 	}
 }

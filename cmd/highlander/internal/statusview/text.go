@@ -186,7 +186,7 @@ func (v View) memberTable() table {
 func (v View) idTable() table {
 	t := table{{fmt.Sprintf("ID (%d)", len(v.IDs)), "HOLDER", "TOKEN", "SINCE", "NEXT", "PRIORITY", "STATE", "META"}}
 	var sources []cronline.Source
-	for _, id := range v.IDs {
+	for _, id := range inFileOrder(v.IDs, func(id ID) (string, cronline.Origin) { return id.ID, id.origin }) {
 		sources = append(sources, id.Source)
 		h := id.Holder
 		since := h.Since
@@ -198,6 +198,23 @@ func (v View) idTable() table {
 	t.dropIfEmpty("PRIORITY")
 	t.dropIfEmpty("STATE")
 	return t.withSources(sources)
+}
+
+// inFileOrder returns rows sorted by id, except that the lines of a crontab are in the order of their
+// file, as on the page.
+func inFileOrder[Row any](rows []Row, identify func(Row) (id string, origin cronline.Origin)) []Row {
+	place := func(row Row) (name string, line int) {
+		id, origin := identify(row)
+		if origin.Source.Line == 0 {
+			return id, 0
+		}
+		return origin.Crontab, origin.Source.Line
+	}
+	return slices.SortedStableFunc(slices.Values(rows), func(a, b Row) int {
+		nameA, lineA := place(a)
+		nameB, lineB := place(b)
+		return cmp.Or(cmp.Compare(nameA, nameB), cmp.Compare(lineA, lineB))
+	})
 }
 
 // priorities returns the priorities of the holder and the next node, if either has one.

@@ -91,6 +91,7 @@ type ID struct {
 	cronline.Source
 
 	problem digest.Problem
+	origin  cronline.Origin
 }
 
 // New returns the view of a report. The caller sets Server, or Coordinator and Expect.
@@ -149,7 +150,8 @@ func (v View) WithJobs(id ID) ID {
 
 func newID(status highlander.IDStatus, problem digest.Problem) ID {
 	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, digest.OK), problem: problem}
-	id.Source = cronline.OriginOf(status.Checkpoint).Source
+	id.origin = cronline.OriginOf(status.Checkpoint)
+	id.Source = id.origin.Source
 	if status.Holder.Node != "" {
 		id.Holder = Holder{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
 	}
