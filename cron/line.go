@@ -54,12 +54,24 @@ func (h *holder) followLine(now time.Time) {
 
 // followCrontabPause pauses and resumes the job with its crontab, unless it has a pause of its own.
 func (l *ledger) followCrontabPause(now time.Time, paused bool) {
-	l.crontabPaused = paused
+	if l.knowsCrontab && paused != l.crontabPaused { // a pause that the job finds at its start is older
+		l.noteCrontabPause(now, paused)
+	}
+	l.crontabPaused, l.knowsCrontab = paused, true
 	if !l.followsCrontab(paused) {
 		l.setPaused(now, paused)
 		l.ByCrontab = paused
 		l.changed = true
 	}
+}
+
+func (l *ledger) noteCrontabPause(now time.Time, paused bool) {
+	if paused {
+		l.CrontabPausedAt = milliOf(now)
+	} else {
+		l.CrontabResumedAt = milliOf(now)
+	}
+	l.changed = true
 }
 
 // followsCrontab reports whether the state agrees with a crontab that is paused, or is not.
@@ -95,6 +107,7 @@ func (l *ledger) join(j *cronline.Join) {
 func (s *state) inherit(former *state) {
 	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
 	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
+	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
 	for i := range s.Results {
 		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here
 			e.Background = ""

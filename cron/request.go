@@ -67,10 +67,16 @@ func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 	case actionTrigger:
 		applied = l.trigger(now)
 	case actionPause:
+		if !l.Paused || l.ByCrontab {
+			l.PausedAt = milliOf(now)
+		}
 		l.setPaused(now, true)
 		l.ByCrontab, applied = false, true
 	case actionResume:
 		if applied = !l.crontabPaused; applied {
+			if l.Paused {
+				l.ResumedAt = milliOf(now)
+			}
 			l.setPaused(now, false)
 		}
 	case actionReset:
@@ -107,19 +113,8 @@ func (l *ledger) setPaused(now time.Time, paused bool) {
 			last = latest
 		}
 	}
-	l.notePause(now, paused)
 	l.Paused = paused
 	l.setLast(l.plan, last)
-}
-
-// notePause records the time if Paused is about to change.
-func (s *state) notePause(now time.Time, paused bool) {
-	switch {
-	case paused && !s.Paused:
-		s.PausedAt = milliOf(now)
-	case !paused && s.Paused:
-		s.ResumedAt = milliOf(now)
-	}
 }
 
 // reset forgets a last tick that is in the future. It leaves any other alone, as that could

@@ -33,6 +33,7 @@ type ledger struct {
 	dropped            bool      // a tick was dropped after its save, and no attempt has started since
 	takeOverRunPending bool      // the job runs at each take-over, and this holder has not begun that run
 	crontabPaused      bool      // the job's crontab is paused as a whole
+	knowsCrontab       bool      // crontabPaused has been set
 	leaving            bool      // the runs were told to stop because this holder ends
 	inBackground       int       // attempts of this holder whose background processes are running
 

@@ -37,6 +37,9 @@ type state struct {
 	PausedAt  unixMilli `json:"paused_at,omitempty"`
 	ResumedAt unixMilli `json:"resumed_at,omitempty"`
 
+	CrontabPausedAt  unixMilli `json:"tab_paused_at,omitempty"`
+	CrontabResumedAt unixMilli `json:"tab_resumed_at,omitempty"`
+
 	Since unixMilli `json:"since"`
 	Last  time.Time `json:"last"` // in full precision, or a tick could repeat
 	Next  time.Time `json:"next,omitzero"`

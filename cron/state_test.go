@@ -134,6 +134,7 @@ func TestAllOverlappingRunsFit(t *testing.T) {
 	l.Origin = cronline.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43), NewID: "3fa81c07"}
 	l.Origin.Source = cronline.Source{Line: 999_999, Command: strings.Repeat(`"`, cronline.MaxCommandLen)}
 	l.PausedAt, l.ResumedAt = milliOf(now), milliOf(now)
+	l.CrontabPausedAt, l.CrontabResumedAt = milliOf(now), milliOf(now)
 	for _, name := range []Outcome{Succeeded, Failed, TimedOut, Interrupted, Missed, Skipped, countPaused, countTriggered} {
 		l.count(string(name), 9_999_999_999)
 	}

@@ -92,10 +92,12 @@ type Status struct {
 	// PausedByCrontab says that Paused is set only because the whole crontab is paused.
 	PausedByCrontab bool `json:"paused_by_crontab,omitempty"`
 
-	// PausedAt and ResumedAt are when the job was last paused and resumed. Holders of releases up to
-	// 0.3 do not update them.
-	PausedAt  time.Time `json:"paused_at,omitzero"`
-	ResumedAt time.Time `json:"resumed_at,omitzero"`
+	// PausedAt and ResumedAt are when the job itself was last paused and resumed, and the other two
+	// when it last saw that happen to its crontab. Holders of releases up to 0.3 do not update them.
+	PausedAt         time.Time `json:"paused_at,omitzero"`
+	ResumedAt        time.Time `json:"resumed_at,omitzero"`
+	CrontabPausedAt  time.Time `json:"crontab_paused_at,omitzero"`
+	CrontabResumedAt time.Time `json:"crontab_resumed_at,omitzero"`
 
 	// Since is the first deploy. Last is the time up to which all ticks are dealt with: the last
 	// tick, or else the time of the first deploy or of a change of schedule.
@@ -204,11 +206,13 @@ func (s *state) status() Status {
 			Triggered:   s.Counts[countTriggered],
 		},
 
-		Line:            s.Origin.Source.Line,
-		Command:         s.Origin.Source.Command,
-		PausedByCrontab: s.Paused && s.ByCrontab,
-		PausedAt:        s.PausedAt.time(),
-		ResumedAt:       s.ResumedAt.time(),
+		Line:             s.Origin.Source.Line,
+		Command:          s.Origin.Source.Command,
+		PausedByCrontab:  s.Paused && s.ByCrontab,
+		PausedAt:         s.PausedAt.time(),
+		ResumedAt:        s.ResumedAt.time(),
+		CrontabPausedAt:  s.CrontabPausedAt.time(),
+		CrontabResumedAt: s.CrontabResumedAt.time(),
 	}
 	for i, run := range s.openRuns() {
 		if i == 0 {

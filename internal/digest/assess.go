@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 const (
 	// maxLinesPerKind is how many problems of one kind are listed. Further ones share a line.
 	maxLinesPerKind = 20
+
+	// maxLineNumbers is how many lines of a crontab a shared line names.
+	maxLineNumbers = 12
 
 	// followTime is how long the jobs of a crontab may take to follow its name to another node.
 	followTime = 10 * time.Second
@@ -64,7 +68,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
 		if p := cluster.explain(*id, moreUrgent(problemOf(*id, now), ofNodes)); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
-			p.Source = cronline.OriginOf(id.Checkpoint).Source
+			origin := cronline.OriginOf(id.Checkpoint)
+			p.Source, p.crontab = origin.Source, origin.Crontab
 			a.byID[id.ID] = p
 			all = append(all, p)
 		}
@@ -134,19 +139,20 @@ func (a Assessment) Headline() string {
 // summarize sorts problems, and lets many alike share a line.
 func summarize(all []Problem) []Problem {
 	type story struct {
-		kind  Kind
-		cause string
+		kind   Kind
+		cause  string
+		output string
 	}
 	groups := map[story][]Problem{}
 	for _, p := range all {
-		key := story{p.Kind, cmp.Or(p.cause, p.Detail)}
+		key := story{p.Kind, cmp.Or(p.cause, p.Detail), p.Output}
 		groups[key] = append(groups[key], p)
 	}
 
 	byKind := map[Kind][]Problem{}
 	for key, group := range groups {
 		if len(group) > maxNamed {
-			group = []Problem{merge(group, key.cause)}
+			group = []Problem{merge(group, key.cause, key.output)}
 		}
 		byKind[key.kind] = append(byKind[key.kind], group...)
 	}
@@ -156,26 +162,50 @@ func summarize(all []Problem) []Problem {
 		lines := byKind[kind]
 		slices.SortFunc(lines, func(a, b Problem) int { return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(a.Subject, b.Subject)) })
 		if len(lines) > maxLinesPerKind+maxNamed {
-			lines = append(lines[:maxLinesPerKind], merge(lines[maxLinesPerKind:], "for various reasons"))
+			lines = append(lines[:maxLinesPerKind], merge(lines[maxLinesPerKind:], "for various reasons", ""))
 		}
 		problems = append(problems, lines...)
 	}
 	return problems
 }
 
-// merge returns one problem for a group, with the time since which it holds for all.
-func merge(group []Problem, detail string) Problem {
-	merged := slices.MaxFunc(group, func(a, b Problem) int { return a.Since.Compare(b.Since) })
-	merged.Detail, merged.Output, merged.Count = detail, "", 0
-	merged.Source = cronline.Source{}
+// merge returns one problem for a group. Like a shared line of the news, it has the earliest time.
+func merge(group []Problem, detail, output string) Problem {
+	merged := Problem{Kind: group[0].Kind, Severity: group[0].Severity, Detail: detail, Output: output}
 	for _, p := range group {
 		merged.Count += p.Count
+		if !p.Since.IsZero() && (merged.Since.IsZero() || p.Since.Before(merged.Since)) {
+			merged.Since = p.Since
+		}
+	}
+	merged.Subject = fmt.Sprintf("%s (%s)", countIDs(merged.Count), nameMembers(group))
+	return merged
+}
+
+// nameMembers returns the line numbers of a group that is all in one crontab, or else its first ids.
+func nameMembers(group []Problem) string {
+	var names []string
+	crontab := group[0].crontab
+	if crontab == "" || slices.ContainsFunc(group, func(p Problem) bool { return p.crontab != crontab || p.Line == 0 }) {
+		for _, p := range group[:maxNamed] {
+			names = append(names, withLine(p.Subject, p.Line))
+		}
+		return strings.Join(names, ", ") + ", ..."
 	}
 
-	var examples []string
-	for _, p := range group[:maxNamed] {
-		examples = append(examples, p.Subject)
+	for _, p := range slices.SortedFunc(slices.Values(group), func(a, b Problem) int { return a.Line - b.Line }) {
+		names = append(names, strconv.Itoa(p.Line))
 	}
-	merged.Subject = fmt.Sprintf("%s (%s, ...)", countIDs(merged.Count), strings.Join(examples, ", "))
-	return merged
+	if len(names) > maxLineNumbers {
+		names = append(names[:maxLineNumbers], "...")
+	}
+	return crontab + ", lines " + strings.Join(names, ", ")
+}
+
+// withLine returns a text such as "report (line 12)", or only the id if it has no line in a crontab.
+func withLine(id string, line int) string {
+	if line == 0 {
+		return id
+	}
+	return fmt.Sprintf("%s (line %d)", id, line)
 }

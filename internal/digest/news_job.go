@@ -19,18 +19,19 @@ const (
 	jobFailedAgain          // as in its run before
 	jobPaused
 	jobResumed
+	crontabPaused // the ID of the change is the name of the crontab
+	crontabResumed
 )
 
-// JobChanges returns the failed runs and the last pause of a job, as far as the cluster remembers them.
-// Runs that have failed in a row are one change, so that a frequent job does not fill the news.
+// JobChanges returns the failed runs of a job, its last pause and the last pause of its crontab, as far as
+// the cluster remembers them. Runs that have failed in a row are one change, so that a frequent job
+// does not fill the news.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
-	if job.Line > 0 {
-		id = fmt.Sprintf("%s (line %d)", id, job.Line)
-	}
+	id = withLine(id, job.Line)
 	var changes []Change
-	add := func(at time.Time, story Story) {
+	add := func(subject string, at time.Time, story Story) {
 		if !at.IsZero() {
-			changes = append(changes, Change{ID: id, Time: at, Story: story})
+			changes = append(changes, Change{ID: subject, Time: at, Story: story})
 		}
 	}
 
@@ -44,24 +45,26 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 			changes[len(changes)-1].job = jobFailedAgain
 		default:
 			inSeries = true
-			add(endOf(run), Story{job: jobFailed, From: run.Node, Cause: cmp.Or(run.Error, string(run.Outcome))})
+			add(id, endOf(run), Story{job: jobFailed, From: run.Node, Cause: cmp.Or(run.Error, string(run.Outcome))})
 		}
 	}
 	if f := lastFailure; len(changes) == 0 && f != nil && !f.Tick.IsZero() { // it has left the results
-		add(f.Time, Story{job: jobFailed, From: f.Node, Cause: f.Error})
+		add(id, f.Time, Story{job: jobFailed, From: f.Node, Cause: f.Error})
 	}
 
-	add(job.PausedAt, Story{job: jobPaused})
-	add(job.ResumedAt, Story{job: jobResumed})
+	add(id, job.PausedAt, Story{job: jobPaused})
+	add(id, job.ResumedAt, Story{job: jobResumed})
+	add(job.Crontab, job.CrontabPausedAt, Story{job: crontabPaused})
+	add(job.Crontab, job.CrontabResumedAt, Story{job: crontabResumed})
 	return changes
 }
 
 // describeJobEvent returns the text of a change that [JobChanges] has returned.
 func (s Story) describeJobEvent(subject string) string {
 	switch s.job {
-	case jobPaused:
+	case jobPaused, crontabPaused:
 		return "an operator paused " + subject
-	case jobResumed:
+	case jobResumed, crontabResumed:
 		return "an operator resumed " + subject
 	case jobFailedAgain:
 		return fmt.Sprintf("%s failed repeatedly, last on %s: %s", subject, s.From, s.Cause)
@@ -72,8 +75,31 @@ func (s Story) describeJobEvent(subject string) string {
 // WithJobChanges returns the latest of some items and of the changes that [JobChanges] has returned.
 func WithJobChanges(items []Item, changes []Change) []Item {
 	var news News
-	news.Add(changes)
+	news.Add(oncePerCrontab(changes))
 	return latestItems(append(news.Items(), items...))
+}
+
+// oncePerCrontab keeps only the latest pause and the latest resume of a crontab, which all its jobs report.
+func oncePerCrontab(changes []Change) []Change {
+	type event struct {
+		crontab string
+		kind    jobEvent
+	}
+	var kept []Change
+	places := map[event]int{} // in kept
+	for _, c := range changes {
+		e := event{c.ID, c.job}
+		switch i, found := places[e]; {
+		case c.job != crontabPaused && c.job != crontabResumed:
+			kept = append(kept, c)
+		case !found:
+			places[e] = len(kept)
+			kept = append(kept, c)
+		case c.Time.After(kept[i].Time):
+			kept[i] = c
+		}
+	}
+	return kept
 }
 
 func latestItems(items []Item) []Item {

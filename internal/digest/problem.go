@@ -71,7 +71,7 @@ func (k Kind) severity() Severity {
 type Problem struct {
 	Kind     Kind      `json:"kind"`
 	Severity Severity  `json:"severity"`
-	Subject  string    `json:"subject"` // the id, "2,000 ids (a, b, c, ...)", some hosts, or "cluster"
+	Subject  string    `json:"subject"` // the id, "2,000 ids (a, b, c, ...)", "4 ids (shop, lines 1, 2, 5, 8)", some hosts, or "cluster"
 	Count    int       `json:"count"`   // of ids
 	Since    time.Time `json:"since,omitzero"`
 	Detail   string    `json:"detail,omitempty"`
@@ -79,6 +79,7 @@ type Problem struct {
 
 	cronline.Source // if the subject is one line of a crontab
 
+	crontab string // the name of the crontab that has that line, if any
 	isEvent bool   // Since is when it happened, once
 	cause   string // the part of Detail that problems have in common if they share a line; all of it if empty
 }

@@ -59,7 +59,7 @@ func (c *checker) checkPauseShown(s Snapshot) {
 		case p.Kind != digest.Paused:
 		case p.Subject == crontabName:
 			isShown = true
-		case strings.Contains(p.Subject, crontabName+"/"):
+		case strings.Contains(p.Subject, crontabName+"/"), strings.Contains(p.Subject, crontabName+", lines"):
 			jobsShown += p.Count
 		}
 	}
