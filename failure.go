@@ -77,6 +77,13 @@ func newIncident(at time.Time, node string, err error) incident {
 	return incident{newFailure(at, node, fmt.Sprint(err), child.EvidenceOf(err)), errors.Is(err, errReturned)}
 }
 
+// incidentOfRun describes a failed run of a job.
+func incidentOfRun(end child.RunEnd) incident {
+	run := incident{Failure: newFailure(end.Time, end.Node, end.Error, end.Evidence)}
+	run.Tick = end.Tick.UTC()
+	return run
+}
+
 // decodeIncident describes a Failure that the cluster has stored. Only its text is left of the error.
 func decodeIncident(stored Failure) incident {
 	return incident{stored, strings.HasSuffix(stored.Error, errReturned.Error())}
@@ -260,8 +267,7 @@ func (s *failureSeries) noteUnstuck() {
 // noteRunEnd takes in the result of a run of a job.
 func (s *failureSeries) noteRunEnd(end child.RunEnd) {
 	last, failed := valueOf(s.last), end.Error != ""
-	run := incident{Failure: newFailure(end.Time, end.Node, end.Error, end.Evidence)}
-	run.Tick = end.Tick.UTC()
+	run := incidentOfRun(end)
 
 	switch {
 	case end.Corrects && !last.Tick.Equal(end.Tick): // a later failure has replaced the wrong result
@@ -279,6 +285,13 @@ func (s *failureSeries) noteRunEnd(end child.RunEnd) {
 	default:
 		s.record(last, 0)
 	}
+}
+
+// inherit replaces the series by one that the job had under another id.
+func (s *failureSeries) inherit(runs child.FailedRuns) {
+	last := incidentOfRun(runs.Last)
+	last.InRow, last.Since = runs.InRow, runs.Since
+	s.replace(last)
 }
 
 func (s *failureSeries) mostBelow() (most int) {
@@ -307,7 +320,7 @@ func (s *failureSeries) lowerTo(inRow int) {
 	}
 }
 
-// record makes i the last failure, and number inRow of the series. Nothing else sets InRow or Since.
+// record makes i the last failure, and number inRow of the series. Nothing else computes InRow or Since.
 func (s *failureSeries) record(i incident, inRow int) {
 	last := valueOf(s.last)
 	sameKind := last.Tick.IsZero() == i.Tick.IsZero()

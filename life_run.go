@@ -103,6 +103,7 @@ func (l *life) service() Service {
 		IsLost:           func(string) bool { return false },
 		CheckEligibility: l.checkEligibilityForRun,
 		ReportRun:        func(end child.RunEnd) { l.reportRunEnd(h, end) },
+		InheritFailures:  func(runs child.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
 	}
 	if pinner, ok := h.lease.(lease.Pinner); ok {
 		control.Pinner = pinner

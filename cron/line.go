@@ -44,6 +44,9 @@ func (h *holder) followLine(now time.Time) {
 	if spec.Join != nil && spec.Join != h.joined {
 		h.join(spec.Join)
 		h.joined = spec.Join
+		if failing := spec.Join.Failing; failing != nil {
+			h.control.InheritFailures(*failing)
+		}
 	}
 	if h.plan != before {
 		h.adoptSchedule(now)
@@ -88,6 +91,7 @@ func (l *ledger) join(j *cronline.Join) {
 	l.endRetries()
 	if former, err := decodeState(j.Former); err == nil {
 		l.inherit(former)
+		l.LineKey = j.Key[:]
 	}
 
 	if j.Continues && !l.Paused { // a paused job may still owe the run of this take-over

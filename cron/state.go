@@ -31,6 +31,9 @@ type state struct {
 
 	Origin cronline.Origin `json:"origin,omitzero"`
 
+	// LineKey is set if the job's line has had another id: see [cronline.KeyOf].
+	LineKey []byte `json:"line_key,omitempty"`
+
 	// ByCrontab says that Paused is set only because the job's crontab is paused.
 	ByCrontab bool `json:"by_crontab,omitempty"`
 

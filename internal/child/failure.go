@@ -68,3 +68,10 @@ type RunEnd struct {
 
 // MaxOutputLines is how many lines from the end of [Evidence.Output] a cluster keeps.
 const MaxOutputLines = 10
+
+// FailedRuns is a series of failed runs that has not ended.
+type FailedRuns struct {
+	Last  RunEnd
+	InRow int
+	Since time.Time
+}

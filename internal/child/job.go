@@ -42,6 +42,9 @@ type Control struct {
 
 	// ReportRun shows the result of a run in the status of the id. Call it once the result is saved.
 	ReportRun func(RunEnd)
+
+	// InheritFailures continues a series that the job had under another id. It raises no alarm.
+	InheritFailures func(FailedRuns)
 }
 
 // Checkpointer is highlander.Checkpointer, which this package cannot import.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"highlander/internal/child"
 	"highlander/internal/lease"
 )
 
@@ -80,8 +81,12 @@ type Join struct {
 	After  time.Time // the job takes only later ticks
 	Missed time.Time // a tick up to After that the job's predecessor has not started, if any
 
-	// Former is the checkpoint that the line had under another id, if any.
+	// Former is the checkpoint that the line had under another id, if any, and Key is the key of that id.
 	Former []byte
+	Key    Key
+
+	// Failing is nil unless the runs under that id were failing.
+	Failing *child.FailedRuns
 
 	// Continues is true if this node has served the line until now, so that this is not a take-over.
 	Continues bool

@@ -7,6 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/child"
 	"highlander/internal/cronline"
 	"highlander/internal/safeerr"
 )
@@ -144,15 +145,30 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 			}
 			last = floorOf(job, last, removed, now)
 		}
-		return &cronline.Join{After: last, Former: predecessor.Checkpoint, Continues: predecessor.handedOver}
+		join := predecessor.joinAfter(last)
+		join.Continues = predecessor.handedOver
+		return join
 	}
 	if predecessor.status.IsAhead(now) {
 		last = now
 	}
 
-	join := &cronline.Join{After: floorOf(job, last, removed, now), Former: predecessor.Checkpoint}
+	join := predecessor.joinAfter(floorOf(job, last, removed, now))
 	if !next.After(join.After) {
 		join.Missed = next
+	}
+	return join
+}
+
+// joinAfter returns the join of a job that takes the ticks after last, and inherits from r.
+func (r removedJob) joinAfter(last time.Time) *cronline.Join {
+	join := &cronline.Join{After: last, Former: r.Checkpoint, Key: cronline.KeyOf(r.ID, r.Checkpoint)}
+
+	run, _ := r.status.LastRun() // it is saved before the failure is updated
+	if f := r.Failure; f != nil && f.InRow > 0 && !f.Tick.IsZero() && run.Outcome != cron.Succeeded {
+		evidence := child.Evidence{ExitCode: f.ExitCode, Output: f.Output}
+		end := child.RunEnd{Tick: f.Tick, Time: f.Time, Node: f.Node, Error: f.Error, Evidence: evidence}
+		join.Failing = &child.FailedRuns{Last: end, InRow: f.InRow, Since: f.Since}
 	}
 	return join
 }
