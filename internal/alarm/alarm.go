@@ -10,9 +10,10 @@
 //   - Jobs that have the same kind of problem at the same time share one message, and one recovery.
 //   - One replica of a program reports: the one that has the program's hidden lease. That lease follows
 //     the holder, and its checkpoint tells the next replica what has been reported. While no replica
-//     can get the lease, the last one that had it goes on.
+//     can get the lease, the last one that had it goes on; if that one is gone, each replica that reaches
+//     the cluster does. A replica that has not reached the cluster since its start reports that itself.
 //
-// A ledger applies the first three rules, without I/O or a clock. A [Watcher] applies the last.
+// A ledger applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
 package alarm
 
 import (
@@ -47,6 +48,10 @@ type Program struct {
 
 	// NoRestart says that the child is not restarted, so its singleton reports each failure.
 	NoRestart bool
+
+	// GivesUp says that the process exits with an error if it does not reach its cluster in time. It
+	// sends no message for that: it would delay the exit, and no recovery could follow.
+	GivesUp bool
 }
 
 // OfCrontab returns the program of a crontab, whose name may be empty. Without a name, it is another

@@ -2,12 +2,12 @@ package alarm
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"slices"
 
 	"highlander"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 )
 
@@ -23,14 +23,11 @@ type incident struct {
 	isStored bool // the next holder of the lease knows of it
 }
 
-// key is the beginning of the SHA-256 sum of an id. It is so short that a checkpoint has room for about
-// 400. Two jobs with the same key would only share their messages.
-type key [3]byte
+// key stands for an id, and for the later ids of the same line of a crontab. It is so short that a
+// checkpoint has room for about 400. Two jobs with the same key only share their messages.
+type key = cronline.Key
 
-func keyOf(id string) key {
-	sum := sha256.Sum256([]byte(id))
-	return key(sum[:])
-}
+func keyOf(id highlander.IDStatus) key { return cronline.KeyOf(id.ID, id.Checkpoint) }
 
 // keys are stored as one string.
 type keys []key

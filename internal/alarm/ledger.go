@@ -16,7 +16,18 @@ import (
 const maxOpenPerKind = 3
 
 // clusterKey stands for the cluster in an incident. No id is empty.
-var clusterKey = keyOf("")
+var clusterKey = cronline.KeyOf("", nil)
+
+// role says which incidents a node opens. In any role, it closes the ones that it could not store for
+// its successor.
+type role int
+
+const (
+	starting  role = iota // it has not reached the cluster yet, and reports that
+	standby               // another node has the hidden lease
+	unclaimed             // no node has the lease: it reports the standstills, unless their last holder can
+	inCharge              // it has the lease, or was the last node to have it
+)
 
 // ledger decides which messages the reports of a cluster call for. It does no I/O and reads no clock.
 //
@@ -24,17 +35,15 @@ var clusterKey = keyOf("")
 type ledger struct {
 	program Program
 	open    []*incident // the oldest first
-
-	// inCharge says that this node opens incidents. Otherwise it only closes the ones that it could
-	// not store for its successor.
-	inCharge bool
+	self    string      // this node
+	role    role
 
 	// isFirst says that no replica has watched the program before. It lasts for one report.
 	isFirst bool
 
-	failingSince map[key]time.Time // of the ids that have a problem, and are not reported yet
-	passingSince map[key]time.Time // of the reported ids that have no problem any more
-	observed     map[key]time.Time // the time of each id's last failure, as of the last report
+	failingSince map[key]time.Time    // of the ids that have a problem, and are not reported yet
+	passingSince map[key]time.Time    // of the reported ids that have no problem any more
+	observed     map[string]time.Time // the time of each id's last failure, as of the last report
 }
 
 // standstill is an id whose work is not being done.
@@ -46,25 +55,37 @@ type standstill struct {
 	problem digest.Problem
 }
 
-func newLedger(p Program) *ledger {
-	return &ledger{program: p, passingSince: map[key]time.Time{}, failingSince: map[key]time.Time{}}
+func newLedger(p Program, self string) *ledger {
+	return &ledger{program: p, self: self, passingSince: map[key]time.Time{}, failingSince: map[key]time.Time{}}
 }
 
 // isIdle reports whether the ledger needs no reports.
-func (l *ledger) isIdle() bool { return !l.inCharge && len(l.open) == 0 }
+func (l *ledger) isIdle() bool { return l.role == standby && len(l.open) == 0 }
 
 // resign leaves the program, with the stored incidents, to another node.
 func (l *ledger) resign() {
-	l.inCharge, l.observed = false, nil
+	l.role, l.observed = standby, nil
 	clear(l.failingSince)
 	clear(l.passingSince)
 	l.dropStored()
 }
 
+// observeLease takes in who has the hidden lease. holder is empty if no node has it.
+func (l *ledger) observeLease(holder string) {
+	switch {
+	case holder == "" && l.role != inCharge:
+		l.role = unclaimed
+	case holder != "" && holder != l.self && l.role != standby:
+		l.resign()
+	}
+}
+
 // observeError takes in that the cluster has not answered.
 func (l *ledger) observeError(now time.Time, err error) []Message {
 	clear(l.passingSince)
-	if !l.inCharge || l.isOpen(clusterKey) {
+	reportsOutage := l.role == inCharge || (l.role == starting && !l.program.GivesUp)
+	if !reportsOutage || l.isOpen(clusterKey) {
+		clear(l.failingSince)
 		return nil
 	}
 
@@ -86,29 +107,46 @@ func (l *ledger) observe(now time.Time, report highlander.Report) []Message {
 	assessment := digest.Assess(report, now)
 
 	var messages []Message
-	if l.inCharge {
+	switch {
+	case l.role == inCharge:
 		messages = slices.Concat(l.adoptFailures(now, report.IDs), l.reportDeaths(assessment), l.reportStandstills(now, assessment))
 		l.isFirst = false
+	case l.role == unclaimed && l.outlivesLastHolder(report):
+		messages = l.reportStandstills(now, assessment)
+	default:
+		clear(l.failingSince)
 	}
 	return append(messages, l.reportRecoveries(now, assessment)...)
+}
+
+// outlivesLastHolder reports whether the cluster hears from this node, but not from the last holder of
+// the program. A server that refuses writes hears from no node.
+func (l *ledger) outlivesLastHolder(report highlander.Report) bool {
+	isHeard := func(node string) bool {
+		return slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return m.Node == node && m.SilentSince.IsZero() })
+	}
+	return isHeard(l.self) && !slices.ContainsFunc(report.IDs, func(id highlander.IDStatus) bool {
+		last := lastNode(id)
+		return id.ID == l.program.IDs[0] && last != l.self && isHeard(last)
+	})
 }
 
 // adoptFailures opens incidents for the failures that singletons have reported, on whichever node.
 // It returns messages only for failures that began before the program had --on-failure.
 func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messages []Message) {
 	before := l.observed
-	l.observed = make(map[key]time.Time, len(ids))
+	l.observed = make(map[string]time.Time, len(ids))
 	for _, id := range ids {
-		k, f := keyOf(id.ID), id.Failure
+		k, f := keyOf(id), id.Failure
 		if f == nil {
-			l.observed[k] = time.Time{}
+			l.observed[id.ID] = time.Time{}
 			continue
 		}
-		l.observed[k] = f.Time
+		l.observed[id.ID] = f.Time
 
 		// A run may have failed, and the next one succeeded, between two reports.
 		kind := l.program.reportedFailure(id)
-		if last, known := before[k]; known && f.Time.After(last) && !f.Tick.IsZero() {
+		if last, known := before[id.ID]; known && f.Time.After(last) && !f.Tick.IsZero() {
 			kind = digest.RunFailed
 			delete(l.passingSince, k)
 		}
@@ -128,26 +166,27 @@ func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messag
 func (l *ledger) reportDeaths(a digest.Assessment) (messages []Message) {
 	for _, id := range a.IDs {
 		p, _ := a.ProblemOf(id.ID)
-		if p.Kind != digest.CrashLoop || digest.DeathsInRow(id) < monitoring.CrashLoopFailures || l.isOpen(keyOf(id.ID)) {
+		if p.Kind != digest.CrashLoop || digest.DeathsInRow(id) < monitoring.CrashLoopFailures || l.isOpen(keyOf(id)) {
 			continue
 		}
-		if m := ofDeaths(id); l.add(m.ID, m.Kind, m.Failure.Since, keyOf(id.ID)) {
+		if m := ofDeaths(id); l.add(m.ID, m.Kind, m.Failure.Since, keyOf(id)) {
 			messages = append(messages, m)
 		}
 	}
 	return messages
 }
 
-// reportStandstills reports each problem that has lasted, together with the others of its kind.
+// reportStandstills reports each problem that has lasted, together with the others of its kind. A
+// failed run is left to its singleton, which has reported it unless an operator has stopped it.
 func (l *ledger) reportStandstills(now time.Time, a digest.Assessment) (messages []Message) {
 	var due []digest.Kind
 	byKind := map[digest.Kind][]standstill{}
 	before := l.failingSince
 	l.failingSince = map[key]time.Time{}
 	for _, id := range a.IDs {
-		k := keyOf(id.ID)
+		k := keyOf(id)
 		p, _ := a.ProblemOf(id.ID)
-		if p.Severity != digest.Error || l.isOpen(k) {
+		if p.Severity != digest.Error || p.Kind == digest.RunFailed || l.isOpen(k) {
 			continue
 		}
 
@@ -197,27 +236,35 @@ func (l *ledger) add(id string, kind digest.Kind, since time.Time, keys ...key) 
 // reportRecoveries closes the incidents whose ids have all recovered, or are no longer listed.
 func (l *ledger) reportRecoveries(now time.Time, a digest.Assessment) (messages []Message) {
 	listed := make(map[key]highlander.IDStatus, len(a.IDs))
+	isFailing := map[key]bool{}
 	for _, id := range a.IDs {
-		listed[keyOf(id.ID)] = id
+		k := keyOf(id)
+		listed[k] = id
+		if p, _ := a.ProblemOf(id.ID); p.Severity == digest.Error || l.program.reportedFailure(id) != "" {
+			isFailing[k] = true
+		}
 	}
 
 	before := l.passingSince
 	l.passingSince = map[key]time.Time{}
 	hasRecovered := func(k key) bool {
-		id := listed[k]
-		if p, _ := a.ProblemOf(id.ID); p.Severity == digest.Error || l.program.reportedFailure(id) != "" {
+		if isFailing[k] {
 			return false
 		}
 		since := cmp.Or(before[k], now)
 		l.passingSince[k] = since
-		return now.Sub(since) >= recoverAfter || id.State == highlander.IDFinished // its process may exit now
+		return now.Sub(since) >= recoverAfter || listed[k].State == highlander.IDFinished // its process may exit now
 	}
 
 	l.open = slices.DeleteFunc(l.open, func(i *incident) bool {
+		subject := cronline.KeyOf(i.ID, nil)
+		if len(i.Keys) > 0 && i.Kind != NoAnswer {
+			subject = i.Keys[0]
+		}
 		if i.Keys = slices.DeleteFunc(i.Keys, hasRecovered); len(i.Keys) > 0 {
 			return false
 		}
-		messages = append(messages, ofRecovery(i, listed[keyOf(i.ID)].Holder.Node))
+		messages = append(messages, ofRecovery(i, listed[subject]))
 		return true
 	})
 	return messages

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
+	"highlander/internal/cronline"
 	"highlander/internal/digest"
 )
 
@@ -19,11 +21,13 @@ type bench struct {
 	now time.Time
 	ids map[string]highlander.IDStatus
 	err error
+
+	members []highlander.Member
 }
 
 func newBench(t *testing.T, ids ...string) *bench {
-	b := &bench{ledger: newLedger(Program{IDs: ids}), t: t, now: time.Unix(1e9, 0), ids: map[string]highlander.IDStatus{}}
-	b.inCharge = true
+	b := &bench{ledger: newLedger(Program{IDs: ids}, "b#1"), t: t, now: time.Unix(1e9, 0), ids: map[string]highlander.IDStatus{}}
+	b.role = inCharge
 	b.work(ids...)
 	return b
 }
@@ -56,7 +60,7 @@ func (b *bench) fail(id string, f highlander.Failure) {
 
 // pass lets time pass, and returns the messages.
 func (b *bench) pass(d time.Duration) (messages []Message) {
-	var report highlander.Report
+	report := highlander.Report{Members: b.members}
 	for _, id := range b.ids {
 		report.IDs = append(report.IDs, id)
 	}
@@ -94,8 +98,8 @@ func (b *bench) handOver() *ledger {
 	old.markStored(included)
 	old.resign()
 
-	b.ledger = newLedger(old.program)
-	b.inCharge = true
+	b.ledger = newLedger(old.program, old.self)
+	b.role = inCharge
 	b.load(checkpoint)
 	return old
 }
@@ -127,7 +131,7 @@ func TestOtherProgramsAreNotReported(t *testing.T) {
 	b.ids["shop/job"] = highlander.IDStatus{ID: "shop/job", Checkpoint: []byte(`{"origin":{"crontab":"shop"}}`)}
 	b.expect(time.Minute, "shop/job: no holder")
 	delete(b.ids, "shop/job") // its line was removed
-	b.expect(time.Minute, "shop/job: recovered")
+	b.expect(time.Minute, "shop/job: removed (no holder")
 }
 
 func TestFailureThatASingletonReportsOnlyGetsARecovery(t *testing.T) {
@@ -225,7 +229,7 @@ func TestOutageIsOneIncidentAndHidesPasswords(t *testing.T) {
 	}
 
 	b.err = nil
-	b.expect(20*time.Second, "mailer: recovered (cluster does not answer")
+	b.expect(20*time.Second, "mailer: cluster answers again (")
 	b.work("mailer")
 	b.expect(time.Minute)
 }
@@ -233,9 +237,58 @@ func TestOutageIsOneIncidentAndHidesPasswords(t *testing.T) {
 func TestUnreadableCheckpointKeepsTheOwnIncidents(t *testing.T) {
 	for _, checkpoint := range []string{"", "{", "[null]", `[{"keys":"?"}]`} {
 		b := newBench(t, "mailer")
-		b.add("mailer", digest.NoHolder, b.now, keyOf("mailer"))
+		b.add("mailer", digest.NoHolder, b.now, keyOf(b.ids["mailer"]))
 		b.markStored(b.open)
 		b.load([]byte(checkpoint))
 		b.expect(time.Minute, "mailer: recovered")
 	}
+}
+
+func TestSurvivorReportsOnlyForALastHolderThatIsGone(t *testing.T) {
+	b := newBench(t, "mailer")
+	b.resign()
+	b.ids["mailer"] = highlander.IDStatus{ID: "mailer", History: []highlander.LeaseEnd{{Node: "a#1"}}}
+	b.members = []highlander.Member{{Node: b.self}}
+	b.observeLease("c#1")
+	b.expect(time.Minute)
+
+	b.observeLease("")
+	b.members = []highlander.Member{{Node: "a#1"}, {Node: b.self}}
+	b.expect(time.Minute)
+	b.members = []highlander.Member{{Node: "a#1", SilentSince: b.now}, {Node: b.self, SilentSince: b.now}}
+	b.expect(time.Minute)
+
+	b.members = []highlander.Member{{Node: b.self}}
+	b.expect(ReportAfter)
+	b.expect(time.Minute, "mailer: no holder")
+	b.observeLease("c#1")
+	b.work("mailer")
+	b.expect(time.Minute, "mailer: recovered (no holder")
+}
+
+func TestReplicaReportsAnOutageUntilItHasReachedTheCluster(t *testing.T) {
+	b := newBench(t, "mailer")
+	b.role, b.err = starting, errors.New("refused")
+	b.program.GivesUp = true
+	b.expect(time.Minute)
+	b.program.GivesUp = false
+	b.expect(ReportAfter)
+	b.expect(time.Minute, "mailer: cluster does not answer")
+
+	b.observeLease("a#1")
+	b.err = nil
+	b.expect(time.Minute, "mailer: cluster answers again")
+	b.err = errors.New("refused")
+	b.expect(time.Minute)
+}
+
+func TestRunThatAnOperatorHasStoppedIsNotReported(t *testing.T) {
+	b := newBench(t, "job")
+	job := b.ids["job"]
+	job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2001-01-01T00:00:00Z","results":[{"t":1000,"o":%q,"a":1,"e":%q}]}`, cron.Interrupted, cronline.ErrStopped)
+	b.ids["job"] = job
+	if p, _ := digest.Assess(highlander.Report{IDs: []highlander.IDStatus{job}}, b.now).ProblemOf("job"); p.Kind != digest.RunFailed {
+		t.Fatalf("the problem is %v", p)
+	}
+	b.expect(time.Minute)
 }

@@ -3,6 +3,7 @@ package alarm
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -93,20 +94,34 @@ func noAnswer(id string, since time.Time, err error) digest.Problem {
 	return digest.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
 }
 
-// ofRecovery returns the message for the end of an incident. holder may be empty.
-func ofRecovery(i *incident, holder string) Message {
-	subject := i.ID
-	if i.Count > 1 {
-		subject += fmt.Sprintf(" and %d more", i.Count-1)
-	}
+// OfJoin returns the message for a node that has been trying to join its cluster since a time, and the
+// recovery for when it has joined.
+func OfJoin(id string, since time.Time) (failure, recovery Message) {
+	problem := noAnswer(id, since, errors.New("this replica has not joined it yet; see its log"))
+	return ofStandstills([]standstill{{id: id, since: since, problem: problem}}),
+		ofRecovery(&incident{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{})
+}
+
+// ofRecovery returns the message for the end of an incident. last is the id that was the last to recover,
+// or the zero value if that is no longer listed.
+func ofRecovery(i *incident, last highlander.IDStatus) Message {
 	since := time.Unix(i.Since, 0)
-	return Message{
-		ID:         i.ID,
-		Kind:       i.Kind,
-		IsRecovery: true,
-		Text:       fmt.Sprintf("%s: recovered (%s)", subject, digest.Problem{Kind: i.Kind, Since: since}.Text()),
-		Failure:    highlander.Failure{Node: holder, Since: since},
+	problem := digest.Problem{Kind: i.Kind, Since: since}.Text()
+
+	var text string
+	switch isRemoved := last.ID == ""; {
+	case i.Kind == NoAnswer: // the work may have problems of its own
+		text = fmt.Sprintf("%s: cluster answers again (%s)", i.ID, digest.Problem{Kind: "no answer", Since: since}.Text())
+	case i.Count > 1 && isRemoved:
+		text = fmt.Sprintf("%s and %d more: recovered or removed (%s)", i.ID, i.Count-1, problem)
+	case i.Count > 1:
+		text = fmt.Sprintf("%s and %d more: recovered (%s)", i.ID, i.Count-1, problem)
+	case isRemoved:
+		text = fmt.Sprintf("%s: removed (%s)", i.ID, problem)
+	default:
+		text = withSource(fmt.Sprintf("%s: recovered (%s)", i.ID, problem), cronline.OriginOf(last.Checkpoint).Source)
 	}
+	return Message{ID: i.ID, Kind: i.Kind, IsRecovery: true, Text: text, Failure: highlander.Failure{Node: last.Holder.Node, Since: since}}
 }
 
 // lastNode returns the holder of an id, or its last holder, or "".

@@ -3,6 +3,7 @@ package alarm
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 
 const (
 	// interval is the pause between two rounds. In a round, the replica in charge inspects the cluster,
-	// and each other replica looks up one id. A node on a server answers both from its memory.
+	// and each other replica looks up two ids. A node on a server answers both from its memory.
 	interval = 2 * time.Second
 
 	// inspectTimeout is that of "highlander status".
@@ -46,7 +47,7 @@ type Watcher struct {
 
 // NewWatcher returns a watcher that passes its messages to send, which must not block.
 func NewWatcher(c Cluster, p Program, send func(Message)) *Watcher {
-	return &Watcher{cluster: c, program: p, leaseID: p.leaseID(), send: send, woken: make(chan struct{}, 1), ledger: newLedger(p)}
+	return &Watcher{cluster: c, program: p, leaseID: p.leaseID(), send: send, woken: make(chan struct{}, 1), ledger: newLedger(p, c.Node())}
 }
 
 // Wake starts a round now. It may be called concurrently.
@@ -89,16 +90,14 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 	}
 }
 
-// followHolder asks for the lease if this node holds the program's id, and resigns if another node has
+// followHolder asks for the lease if this node holds the program's id, and tells the ledger who has
 // the lease.
 func (w *Watcher) followHolder(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	self := w.cluster.Node()
-	if w.ledger.inCharge {
-		if holder, err := w.cluster.Lookup(ctx, w.leaseID); err == nil && holder.Node != self {
-			w.ledger.resign()
-		}
+	if holder, err := w.cluster.Lookup(ctx, w.leaseID); err == nil || errors.Is(err, highlander.ErrNotHeld) {
+		w.ledger.observeLease(holder.Node)
 	}
 	if holder, err := w.cluster.Lookup(ctx, w.program.IDs[0]); err == nil && holder.Node == self {
 		_ = w.cluster.Move(ctx, w.leaseID, self) // the next round tries again
@@ -112,7 +111,7 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 		// Releases that list the id do not take it for work that should run.
 		setter.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
 	}
-	w.ledger.inCharge, w.isLoaded = true, false
+	w.ledger.role, w.isLoaded = inCharge, false
 
 	for isOver := false; !isOver; {
 		w.round(ctx)
@@ -131,7 +130,7 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	if ctx.Err() != nil && w.ledger.inCharge {
+	if ctx.Err() != nil && w.ledger.role == inCharge {
 		w.round(ending)
 	}
 	_ = w.lease.Release(ending) // the cluster goes on trying
@@ -149,6 +148,9 @@ func (w *Watcher) round(ctx context.Context) {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
+		if w.lease != nil && lease.IsHeld(w.lease) { // as with ride-out
+			err = fmt.Errorf("%w; the work may still be running", err)
+		}
 		messages = w.ledger.observeError(time.Now(), err)
 	default:
 		messages = w.ledger.observe(time.Now(), report)

@@ -24,8 +24,8 @@ type Crontab struct {
 	Lines     []Line
 }
 
-// Line is one line of a crontab through all its versions. Its job is sound, and is neither retried
-// nor rerun. The journal has its runs under Job.ID, whatever their id in the cluster.
+// Line is one line of a crontab through all its versions. Its job is neither retried nor rerun, and
+// [Check] takes it to be sound. The journal has its runs under Job.ID, whatever their id in the cluster.
 type Line struct {
 	Job
 	Overlap bool
@@ -91,7 +91,7 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 			Run: func(ctx context.Context) error {
 				run := p.beginRun(ctx, line.ID)
 				p.record(func(*Journal) { run.CrontabVersion = v })
-				return p.work(ctx, line.Child, run, line.Takes, nil)
+				return p.runJob(ctx, line.Job, run)
 			},
 		}})
 	}

@@ -1,6 +1,7 @@
 package story
 
 import (
+	"regexp"
 	"slices"
 	"time"
 
@@ -17,6 +18,9 @@ const (
 	// messageDelay is how late a message may be: the watch changes hands, and looks every few seconds.
 	messageDelay = 15 * time.Second
 )
+
+// versionSuffix is the part of an id in which the versions of a line differ. They share their messages.
+var versionSuffix = regexp.MustCompile(`-v\d+$`)
 
 // checkMessages is the rule that a standstill is reported once, and so is its end.
 func (c *checker) checkMessages() {
@@ -65,7 +69,7 @@ func (c *checker) checkRecoveriesHaveMessages() {
 	}
 	open := map[subject]int{}
 	for _, m := range c.Messages {
-		s := subject{m.ID, m.isOfOutage()}
+		s := subject{versionSuffix.ReplaceAllString(m.ID, ""), m.isOfOutage()}
 		switch {
 		case !m.IsRecovery:
 			open[s]++
@@ -89,6 +93,7 @@ func (c *checker) checkNoRepetition(id string) {
 }
 
 // checkOutageMessages requires one message for a long outage of the server, from the last holder.
+// A process that has started during an outage sends its own.
 func (c *checker) checkOutageMessages(id string) {
 	sent := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() && !m.IsRecovery })
 	for _, m := range sent {
@@ -99,17 +104,32 @@ func (c *checker) checkOutageMessages(id string) {
 
 	for _, o := range c.Outages {
 		during := filter(sent, func(m *Message) bool { return c.untilReconnected(o).contains(m.At) })
+		c.checkNewcomersReport(id, o, during)
 		before := Span{o.From - messageDelay, o.From - 1}
 		isHolder := func(r *Run) bool { return r.covers(before) && r.Process.serving().covers(o.Span) }
 		holder := slices.IndexFunc(c.runs[id], isHolder)
+		ofOthers := filter(during, func(m *Message) bool {
+			return c.outageOf(m.Process, Span{m.Process.From, m.Process.From + messageDelay}) == nil
+		})
 		switch {
-		case len(during) > 1:
-			c.failf(id, o.To, "the outage is reported %d times", len(during))
+		case len(ofOthers) > 1:
+			c.failf(id, o.To, "the outage is reported %d times", len(ofOthers))
 		case o.Only != nil || holder < 0 || o.length() < reportAfter+c.cluster.ttl()+messageDelay || !c.isCalm(id, before):
 		case len(during) == 0 && !c.isReported(id, o.To):
 			c.failf(id, o.To, "the outage is not reported")
-		case len(during) == 1 && during[0].Process != c.runs[id][holder].Process:
-			c.failf(id, o.To, "the outage is reported by %v, which was not the last holder", during[0].Process)
+		case len(ofOthers) == 1 && ofOthers[0].Process != c.runs[id][holder].Process:
+			c.failf(id, o.To, "the outage is reported by %v, which was not the last holder", ofOthers[0].Process)
+		}
+	}
+}
+
+// checkNewcomersReport requires one message from each process that has started early in an outage.
+func (c *checker) checkNewcomersReport(id string, o *Outage, sent []*Message) {
+	for _, p := range c.Processes {
+		unreached := Span{p.From, p.From + reportAfter + messageDelay}
+		own := filter(sent, func(m *Message) bool { return m.Process == p })
+		if o.Only == nil && p.From > o.From && o.covers(unreached) && p.serving().covers(unreached) && len(own) != 1 {
+			c.failf(id, o.To, "%v has started in the outage, and reports it %d times", p, len(own))
 		}
 	}
 }

@@ -103,17 +103,19 @@ func (p *process) checkHealth(ctx context.Context, fault Fault, run *Run) error 
 	return errFault
 }
 
-func (p *process) wrapJob(j Job) highlander.Service {
-	work := func(ctx context.Context) error {
-		run := p.beginRun(ctx, j.ID)
-		switch j.Fault.on(p.Replica) {
-		case Fails:
-			return p.work(ctx, j.Child, run, j.Fault.After, errFault)
-		case Hangs:
-			return p.work(ctx, j.Child, run, Never, nil)
-		}
-		return p.work(ctx, j.Child, run, j.Takes, nil)
+// runJob does the work of a run that has begun.
+func (p *process) runJob(ctx context.Context, j Job, run *Run) error {
+	switch j.Fault.on(p.Replica) {
+	case Fails:
+		return p.work(ctx, j.Child, run, j.Fault.After, errFault)
+	case Hangs:
+		return p.work(ctx, j.Child, run, Never, nil)
 	}
+	return p.work(ctx, j.Child, run, j.Takes, nil)
+}
+
+func (p *process) wrapJob(j Job) highlander.Service {
+	work := func(ctx context.Context) error { return p.runJob(ctx, j, p.beginRun(ctx, j.ID)) }
 
 	return cron.Wrap(p.node, cron.Job{
 		ID:         j.ID,

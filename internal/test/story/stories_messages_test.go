@@ -3,6 +3,8 @@ package story
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -89,4 +91,59 @@ func TestHungJobIsReportedOnce(t *testing.T) {
 		j.Messages = filter(j.Messages, func(m *Message) bool { return !m.IsImmediate })
 		expectOneIncident("sync", digest.RunHangs)(t, j)
 	})
+}
+
+// restartInOutage replaces all replicas while the server refuses their requests.
+type restartInOutage struct{ For time.Duration }
+
+func (a restartInOutage) do(w *world) {
+	var outage sync.WaitGroup
+	defer outage.Wait()
+	outage.Go(func() { Refuse(a).do(w) })
+	time.Sleep(5 * second)
+	Deploy{Version: newVersion, Replicas: len(w.replicas)}.do(w)
+}
+
+func TestEachReplicaThatStartsInAnOutageReportsIt(t *testing.T) {
+	playOn(t, servers, incidentOf(mailer, Event{After: 20 * second, Action: restartInOutage{3 * minute}}), func(t *testing.T, j *Journal) {
+		const failure, recovery = "mailer: cluster does not answer", "mailer: recovered from cluster does not answer"
+		expectMessages(failure, failure, failure, recovery, recovery, recovery)(t, j)
+	})
+}
+
+func TestOutageMessageSaysWhetherTheWorkMayStillRun(t *testing.T) {
+	for _, rideOut := range []time.Duration{0, 5 * minute} {
+		s := incidentOf(mailer, Event{After: 20 * second, Action: Refuse{minute}})
+		s.Cluster = Cluster{Kind: servers[0], RideOut: rideOut}
+		j := Play(t, s)
+		if len(j.Messages) == 0 || strings.HasSuffix(j.Messages[0].Text, "may still be running") != (rideOut > 0) {
+			t.Errorf("with ride-out=%v:\n%v", rideOut, j)
+		}
+	}
+}
+
+// The other rules take the lines of a crontab to be sound, so this story is not checked against them.
+func TestFailureOfALineOutlastsItsIDs(t *testing.T) {
+	t.Parallel()
+	for _, kind := range allKinds {
+		backup := Job{Child: Child{ID: "backup", Fault: Fault{Symptom: Fails, Version: oldVersion}}, Every: 5 * minute, Takes: second}
+		s := incidentOf(Program{Crontab: &Crontab{Lines: []Line{{Job: backup, Edited: true}}}},
+			Event{After: 310 * second, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: 2 * second}},
+			Event{After: minute, Action: Reload{Version: oldVersion}},
+			Event{After: minute, Action: Reload{Version: newVersion}},
+		)
+		s.Cluster.Kind, s.Quiet = kind, 4*minute
+		j := Play(t, s)
+
+		if expectOneIncident("shop/backup-v1", digest.RunFailed)(t, j); t.Failed() {
+			t.Fatal(j)
+		}
+		if recovery := j.Messages[1]; recovery.At < 10*minute || !strings.HasSuffix(recovery.Text, " >> log") {
+			t.Errorf("%s: the recovery at %v is %q", kind, recovery.At, recovery.Text)
+		}
+		kept, want := last(j.Snapshots).Status("shop/backup-v2").Failure, j.Messages[0].Failure
+		if kept == nil || kept.Error != want.Error || !kept.Time.Equal(want.Time) {
+			t.Errorf("%s: the last failure is %+v, want %+v", kind, kept, want)
+		}
+	}
 }

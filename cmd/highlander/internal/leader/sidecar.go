@@ -107,6 +107,8 @@ func (s *sidecar) serve(ctx context.Context) error {
 		opts = append(opts, highlander.WithObserver(file.Write))
 	}
 
+	watched := alarm.Program{IDs: []string{s.cfg.ID}}
+	s.node.ReportSlowJoin(watched)
 	cluster, guarded, err := s.node.Join(ctx)
 	if err != nil {
 		return err
@@ -128,7 +130,7 @@ func (s *sidecar) serve(ctx context.Context) error {
 
 	alarms := s.node.NewAlarm(context.WithoutCancel(ctx))
 	defer alarms.Close()
-	alarms.Watch(alarm.Program{IDs: []string{s.cfg.ID}})
+	alarms.Watch(watched)
 	ctx = alarms.Context(ctx)
 
 	spec := highlander.ChildSpec{ID: s.cfg.ID, Service: s.elector, Shutdown: StopTime}

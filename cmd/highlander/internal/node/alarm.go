@@ -51,6 +51,39 @@ func (n *Node) NewAlarm(ctx context.Context) *Alarm {
 	return a
 }
 
+// ReportSlowJoin runs --on-failure if [Node.Join], which is to be called next, takes too long, and
+// --on-recovery when it has then succeeded. The commands end with the node.
+func (n *Node) ReportSlowJoin(program alarm.Program) {
+	if n.cfg.Alarm.OnFailure == nil || len(program.IDs) == 0 || program.GivesUp {
+		return
+	}
+
+	a := n.NewAlarm(n.helping)
+	n.Go(func(context.Context) {
+		defer a.Close()
+		a.awaitJoin(program.IDs[0], n.hasJoined, alarm.ReportAfter)
+	})
+}
+
+// awaitJoin sends a message unless joined is closed within limit, and its recovery when it is closed.
+func (a *Alarm) awaitJoin(id string, joined <-chan struct{}, limit time.Duration) {
+	failure, recovery := alarm.OfJoin(id, time.Now())
+	select {
+	case <-joined:
+		return
+	case <-a.ctx.Done():
+		return
+	case <-time.After(limit):
+		a.deliver(failure)
+	}
+
+	select {
+	case <-joined:
+		a.deliver(recovery)
+	case <-a.ctx.Done():
+	}
+}
+
 // Context returns a context in which singletons report their failures.
 func (a *Alarm) Context(ctx context.Context) context.Context {
 	if a.cfg.OnFailure == nil {

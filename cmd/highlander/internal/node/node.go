@@ -71,6 +71,8 @@ type Node struct {
 	joined  highlander.Cluster // nil before Join
 	pages   *httpserver.Pages  // nil without a listener
 
+	hasJoined chan struct{} // closed when Join has succeeded
+
 	helping    context.Context
 	endHelpers context.CancelFunc
 	helpers    sync.WaitGroup
@@ -79,7 +81,7 @@ type Node struct {
 // Start starts what a node needs even before it has joined the cluster. All this has to go on while
 // commands stop, so ctx must not end at a signal.
 func Start(ctx context.Context, cfg Config, policy SignalPolicy) (*Node, error) {
-	n := &Node{Systemd: newNotifier(cfg.Log), cfg: cfg}
+	n := &Node{Systemd: newNotifier(cfg.Log), cfg: cfg, hasJoined: make(chan struct{})}
 	n.signals = catchSignals(policy, n.Systemd)
 	n.helping, n.endHelpers = context.WithCancel(ctx)
 	if err := n.servePages(ctx); err != nil {
@@ -131,6 +133,7 @@ func (n *Node) Join(ctx context.Context) (highlander.Cluster, guard.Options, err
 		return nil, guarded, fmt.Errorf("%s: %w", n.cfg.Cluster.Source(), err)
 	}
 	n.joined = joined
+	close(n.hasJoined)
 	return joined, guarded, nil
 }
 

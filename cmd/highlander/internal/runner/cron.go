@@ -109,6 +109,12 @@ func (n *cronNode) signalPolicy(stop, kill context.CancelFunc) node.SignalPolicy
 
 // serve joins the cluster and serves all jobs, until ctx ends or one of them cannot be served.
 func (n *cronNode) serve(ctx context.Context) error {
+	var name string
+	if tab := n.cfg.Crontab; tab != nil {
+		name = tab.Name
+	}
+
+	n.node.ReportSlowJoin(alarm.OfCrontab(name, n.linesOf(n.cfg.Jobs)))
 	cluster, guarded, err := n.node.Join(ctx)
 	switch {
 	case errors.Is(err, context.Canceled): // by a signal
@@ -127,10 +133,8 @@ func (n *cronNode) serve(ctx context.Context) error {
 	defer n.alarms.Close()
 	ctx = n.alarms.Context(ctx)
 
-	var name string
 	var reloader *crontab.Reloader
 	if tab := n.cfg.Crontab; tab != nil {
-		name = tab.Name
 		reloader = crontab.NewReloader(tab, n.cfg.Content, n.log, n.update, n.reportReload)
 	}
 	n.set = jobset.New(cluster, jobset.Config{
@@ -170,15 +174,23 @@ func (n *cronNode) reportReload(err error) {
 
 // update replaces the jobs. Calls must not overlap.
 func (n *cronNode) update(jobs []crontab.Job) {
-	lines := make([]jobset.Job, len(jobs))
-	for i, job := range jobs {
-		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
-		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env, Source: job.Source, Definition: job.Definition}
+	lines := n.linesOf(jobs)
+	for _, job := range jobs {
 		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.Command.Shutdown)))
 	}
 	n.jobCount.Store(int64(len(jobs)))
 	n.set.Update(lines)
 	n.alarms.Watch(alarm.OfCrontab(n.set.Name, lines))
+}
+
+// linesOf returns jobs that run their commands on this node.
+func (n *cronNode) linesOf(jobs []crontab.Job) []jobset.Job {
+	lines := make([]jobset.Job, len(jobs))
+	for i, job := range jobs {
+		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
+		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env, Source: job.Source, Definition: job.Definition}
+	}
+	return lines
 }
 
 // runCommand runs the command of a job once. It is a cron.Job.Run.

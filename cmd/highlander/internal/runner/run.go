@@ -211,6 +211,8 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 
+	watched := alarm.Program{IDs: []string{r.cfg.ID}, NoRestart: r.cfg.Restart == RestartNo, GivesUp: r.cfg.WaitLimited}
+	r.node.ReportSlowJoin(watched)
 	cluster, guarded, err := r.join(ctx)
 	switch {
 	case errors.Is(err, context.Canceled): // by a signal
@@ -235,7 +237,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 
 	alarms := r.node.NewAlarm(aborting)
 	defer alarms.Close()
-	alarms.Watch(alarm.Program{IDs: []string{r.cfg.ID}, NoRestart: r.cfg.Restart == RestartNo})
+	alarms.Watch(watched)
 	ctx = alarms.Context(ctx)
 
 	opts := append(r.cfg.options(), highlander.WithLogger(r.log), highlander.WithObserver(func(e highlander.Event) {
