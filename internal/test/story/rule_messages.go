@@ -178,13 +178,20 @@ func (c *checker) checkEndIsReported(id string) {
 		return
 	}
 
-	if c.isReported(id, end.At) {
+	if c.isReported(id, end.At) && !c.endedUnwatched(last(c.messagesOf(id))) {
 		c.failf(id, end.At, "it works again, and that is not reported")
 	}
 	outages := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() })
 	if len(outages) > 0 && !last(outages).IsRecovery && last(outages).Process.Stopping == Never {
 		c.failf(id, end.At, "the end of the outage is not reported")
 	}
+}
+
+// endedUnwatched reports whether a failed run was followed by a success within moments, while the
+// watch was changing hands. The docs state that limit.
+func (c *checker) endedUnwatched(m *Message) bool {
+	succeededSoon := func(r *Run) bool { return r.Ending == Returned && Span{m.At, m.At + messageDelay}.contains(r.To) }
+	return m.Kind == digest.RunFailed && !c.isWatched(m.ID, Span{m.At - messageDelay, m.At}) && slices.ContainsFunc(c.runs[m.ID], succeededSoon)
 }
 
 // hasLongWorked reports whether a problem of an id must have been over for long enough at t.
