@@ -67,11 +67,11 @@ func cutArguments(command string) string {
 		return command
 	}
 
-	// After many options, the last word is often what a program works on: a URL, a database.
+	// The last word is often what tells two lines apart: a URL, a database, a task.
 	words, end := strings.Fields(strings.TrimSuffix(command, " "+ellipsis)), " "+ellipsis
 	last := words[len(words)-1]
 	isOneProgram := !slices.ContainsFunc(words, func(w string) bool { return w == "|" || w == "&&" || w == "||" || strings.HasSuffix(w, ";") })
-	if isOneProgram && last[0] != '-' && len(last) <= cronline.MaxCommandLen*2/3 && hasOptionAfterProgram(words) {
+	if isOneProgram && last[0] != '-' && len(last) <= cronline.MaxCommandLen*2/3 {
 		end += " " + last
 	}
 
@@ -82,13 +82,4 @@ func cutArguments(command string) string {
 		}
 	}
 	return command
-}
-
-// hasOptionAfterProgram reports whether a command begins with options. Otherwise its first arguments
-// are a script or a subcommand, which say more than its last one.
-func hasOptionAfterProgram(words []string) bool {
-	if words[0] == ellipsis {
-		words = words[1:]
-	}
-	return len(words) > 1 && words[1][0] == '-'
 }

@@ -70,7 +70,11 @@ func TestLongCommandKeepsItsProgramAndFirstArguments(t *testing.T) {
 		},
 		{
 			"php artisan invoices:send --queue=billing --tenant=north --chunk=500 --no-interaction --format pdf",
-			"php artisan invoices:send --queue=billing --tenant=north --chunk=500 …",
+			"php artisan invoices:send --queue=billing --tenant=north --chunk=500 … pdf",
+		},
+		{
+			"docker compose -f docker-compose.production.yml exec -T web python manage.py clearsessions",
+			"docker compose -f docker-compose.production.yml exec -T web … clearsessions",
 		},
 	} {
 		if got := shorten(c.command); got != c.want {
