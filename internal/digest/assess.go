@@ -51,7 +51,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause}
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
-	revisions := failedRevisionsIn(report)
+	revisions := standingsIn(report)
 	all := append(cluster.problems(), a.copies.problemsOfUnnamed()...)
 	for i := range a.IDs {
 		id := &a.IDs[i]

@@ -8,25 +8,28 @@ import (
 	"highlander/internal/revision"
 )
 
-// failedRevisions has the standings of the nodes on which a revision has failed. The warning ends
-// when those nodes have left, as in a rollback, or the revision has passed.
-type failedRevisions []revision.Standing
+// standings has the revisions of the nodes that are heard from. So the warning about a revision ends
+// when the nodes on which it has failed have left, as in a rollback, or when it has passed.
+type standings []revision.Standing
 
-func failedRevisionsIn(report highlander.Report) (failed failedRevisions) {
+func standingsIn(report highlander.Report) (all standings) {
 	for _, m := range report.Members {
-		if s, found := revision.StandingOf(m); found && s.HasFailed() && m.SilentSince.IsZero() {
-			failed = append(failed, s)
+		if s, found := revision.StandingOf(m); found && m.SilentSince.IsZero() {
+			all = append(all, s)
 		}
 	}
-	return failed
+	return all
 }
 
 // problemOf returns the warning about the revision of an id that has failed last, or the zero value.
-func (f failedRevisions) problemOf(id highlander.IDStatus, now time.Time) Problem {
-	var last revision.Standing
-	for _, s := range f {
+func (all standings) problemOf(id highlander.IDStatus, now time.Time) Problem {
+	var last, holder revision.Standing
+	for _, s := range all {
 		if s.FailedAt.After(last.FailedAt) && s.IsOf(id.ID) {
 			last = s
+		}
+		if s.Node == id.Holder.Node {
+			holder = s
 		}
 	}
 	if !last.HasFailed() {
@@ -34,7 +37,7 @@ func (f failedRevisions) problemOf(id highlander.IDStatus, now time.Time) Proble
 	}
 
 	p := Problem{Kind: BadRevision, Detail: fmt.Sprintf("%s failed on %s at %s", last.Revision, Host(last.Node), localTime(last.FailedAt))}
-	if id.Holder.Node != last.Node && now.Before(last.RetryAt()) {
+	if holder.Revision != last.Revision && now.Before(last.RetryAt()) { // without another revision, it does not pause
 		p.Detail += fmt.Sprintf(" (next try at %s)", localTime(last.RetryAt()))
 	}
 	if last.Died {

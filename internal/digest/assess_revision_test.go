@@ -1,0 +1,25 @@
+package digest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+
+	"highlander"
+)
+
+func TestBadRevisionHasANextTryOnlyWhileAnotherOneWorks(t *testing.T) {
+	sum := sha256.Sum256([]byte("api"))
+	hint := func(rest string) string { return fmt.Sprintf("of=%x&%s", sum[:8], rest) }
+	failed := highlander.Member{Node: "b#1", Hint: hint(fmt.Sprint("revision=v2&failures=1&failed=", night.Unix()))}
+	id := highlander.IDStatus{ID: "api", State: highlander.IDRunning, Holder: highlander.Holder{Node: "a#1", Next: "b#1"}}
+
+	for holder, want := range map[string]bool{"revision=v1&passed=true": true, "revision=v2": false} {
+		members := []highlander.Member{{Node: "a#1", Hint: hint(holder)}, failed}
+		p, _ := Assess(highlander.Report{Members: members, IDs: []highlander.IDStatus{id}}, night).ProblemOf("api")
+		if p.Kind != BadRevision || strings.Contains(p.Detail, "next try") != want {
+			t.Errorf("with the holder %q, status shows %q", holder, p.Text())
+		}
+	}
+}
