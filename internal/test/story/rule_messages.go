@@ -19,8 +19,9 @@ const (
 	messageDelay = 15 * time.Second
 )
 
-// versionSuffix is the part of an id in which the versions of a line differ. They share their messages.
-var versionSuffix = regexp.MustCompile(`-v\d+$`)
+// lineSuffix is the part of an id in which the lines of a crontab differ. A line may inherit the
+// failure of any line that it replaces, and the recovery then has its id.
+var lineSuffix = regexp.MustCompile(`/.*$`)
 
 // checkMessages is the rule that a standstill is reported once, and so is its end.
 func (c *checker) checkMessages() {
@@ -69,7 +70,7 @@ func (c *checker) checkRecoveriesHaveMessages() {
 	}
 	open := map[subject]int{}
 	for _, m := range c.Messages {
-		s := subject{versionSuffix.ReplaceAllString(m.ID, ""), m.isOfOutage()}
+		s := subject{lineSuffix.ReplaceAllString(m.ID, "/"), m.isOfOutage()}
 		switch {
 		case !m.IsRecovery:
 			open[s]++
