@@ -140,7 +140,7 @@ func TestStartingCommandDiesWithHighlanderOrGuard(t *testing.T) {
 				h := launch(t, listener.command(t, aTree...), nil)
 				h.ready(t)
 				begin := time.Now()
-				h.tell(t, "run")
+				h.tell(t, "run-and-kill-successor")
 				if round == 0 {
 					listener.wait(t, 4)
 					whole = time.Since(begin)

@@ -425,6 +425,7 @@ func highlanderMain() {
 	if err != nil {
 		panic(err)
 	}
+	first := g.process.Load()
 	fmt.Fprintln(report, "ready", g.pid())
 	ended := make(chan string, 1)
 	alive := func() time.Time { return time.Now().Add(frozenAfter) }
@@ -434,6 +435,16 @@ func highlanderMain() {
 			case "run":
 				go func() {
 					exit, err := g.Run(context.Background(), c, alive)
+					ended <- fmt.Sprintf("ended %d %v", exit.Code, err)
+				}()
+			case "run-and-kill-successor": // the test may kill the guard before Run has begun
+				go func() {
+					exit, err := g.Run(context.Background(), c, func() time.Time {
+						if p := g.process.Load(); p != first {
+							p.kill()
+						}
+						return alive()
+					})
 					ended <- fmt.Sprintf("ended %d %v", exit.Code, err)
 				}()
 			case "keep":
