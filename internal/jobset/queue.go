@@ -107,7 +107,9 @@ func (g *group) postRunsElsewhere(report highlander.Report) {
 		status, _ := cron.DecodeStatus(id.Checkpoint) // without a state it has no runs
 		var turns []cronline.Turn
 		for _, run := range goingRuns(id, status) {
-			turns = append(turns, cronline.Turn{Tick: run.Tick, Started: run.Started})
+			if run.Node == id.Holder.Node { // otherwise its node has lost the job, which may rerun it
+				turns = append(turns, cronline.Turn{Tick: run.Tick, Started: run.Started})
+			}
 		}
 		if len(turns) > 0 {
 			g.queue.postIfUnknown(l, turns)
