@@ -107,22 +107,27 @@ func (l *link) grace() time.Duration {
 	return <-grace
 }
 
-// quietConn is a connection on which Read fails when nothing has come for readTimeout, and then for
-// the time that grace returns. A large packet may take longer than that.
+// quietConn is a connection on which Read fails when nothing has come for readTimeout, plus the time
+// that grace returns. A large packet may take longer than that.
 type quietConn struct {
 	net.Conn
 	grace func() time.Duration
 }
 
+// Read asks for the grace again after each readTimeout: once neither end is slow, a connection that
+// is still silent is dead.
 func (c quietConn) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(readTimeout))
-	n, err := c.Conn.Read(b)
-	if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-		return n, err
+	var extended time.Duration
+	for wait := readTimeout; ; extended += wait {
+		_ = c.SetReadDeadline(time.Now().Add(wait))
+		n, err := c.Conn.Read(b)
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+		if wait = min(c.grace()-extended, readTimeout); wait <= 0 {
+			return n, err
+		}
 	}
-
-	_ = c.SetReadDeadline(time.Now().Add(c.grace()))
-	return c.Conn.Read(b)
 }
 
 // receive handles a packet. It returns false if the agent has stopped.

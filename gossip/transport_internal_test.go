@@ -2,9 +2,11 @@ package gossip
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,4 +71,31 @@ func TestLargePacketMayTakeLongerThanTheTimeOut(t *testing.T) {
 			t.Errorf("Read: %v", err)
 		}
 	})
+}
+
+func TestSilentLinkHasItsGraceOnlyWhileAnEndIsSlow(t *testing.T) {
+	const patience = 30 * time.Second
+	for name, c := range map[string]struct{ slowFor, want time.Duration }{
+		"never":      {0, readTimeout},
+		"briefly":    {readTimeout + time.Second, 2 * readTimeout},
+		"throughout": {time.Hour, readTimeout + patience},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				here, _ := net.Pipe()
+				begin := time.Now()
+				grace := func() time.Duration {
+					if time.Since(begin) < c.slowFor {
+						return patience
+					}
+					return 0
+				}
+
+				_, err := quietConn{here, grace}.Read(make([]byte, 1))
+				if took := time.Since(begin); !errors.Is(err, os.ErrDeadlineExceeded) || took != c.want {
+					t.Errorf("Read returned %v after %v, want a time-out after %v", err, took, c.want)
+				}
+			})
+		})
+	}
 }
