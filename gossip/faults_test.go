@@ -105,6 +105,9 @@ func TestNodeWithoutAWayToTheCoordinatorGetsItsLeases(t *testing.T) {
 func TestNodeGetsItsLeaseThoughItsConnectionIsDead(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
+	// Here a node counts as starved for a minute after one delay. It then adds its patience to the wait
+	// for the dead connection, and again to the attempt to reconnect.
+	w.config.Patience = time.Second
 	nodes := w.cluster(3)
 	passRound(t, nodes)
 	w.faults[nodes[1]].DropReplies(nodes[0].Addr())
