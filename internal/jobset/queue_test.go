@@ -121,6 +121,24 @@ func TestLateRunWaitsForTheRerunOfAnEarlierOne(t *testing.T) {
 	})
 }
 
+// A job may get its lease before the crontab has inspected the cluster. Here the job then says nothing,
+// so the later run waits for as long as the queue's patience.
+func TestRunOfADeadHolderIsNotTakenForOneThatDrains(t *testing.T) {
+	inNight(t, func(t *testing.T, n *night) {
+		backup, purge := n.line("backup", "02:00", 20*time.Second), n.line("purge", "03:00", 0)
+		n.ttl = 15 * time.Second
+		a := n.serve("a", backup, purge)
+		n.until("2m5s")
+		a.cutOff()
+		_, err := n.operator.Acquire(t.Context(), "shop/backup", highlander.AcquireOptions{})
+		must(t, err)
+
+		n.until("4m")
+		n.serve("b", backup, purge)
+		n.expect("4m40s", "02:00 backup, 04:15 purge")
+	})
+}
+
 func TestLateRunIsNotBlocked(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(n *night, backup *Job) // while no replica runs
