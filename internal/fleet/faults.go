@@ -111,7 +111,7 @@ func (f *Fleet) Heal(ctx context.Context, id string) (TakeOver, error) {
 		return TakeOver{}, err
 	}
 	if other.Running[id] != since {
-		return TakeOver{}, fmt.Errorf("%s was not left, or its child was started anew", other.Name)
+		return TakeOver{}, fmt.Errorf("%s has not kept its child, though it was on the larger side", other.Name)
 	}
 	return TakeOver{alone, other, f.Ended[id].Sub(at)}, f.settle(ctx)
 }

@@ -194,16 +194,27 @@ func (f *Fleet) configFor(n highlander.Member) gossip.Config {
 }
 
 // settle waits until the nodes of an embedded cluster see all others that they can reach, and
-// have given up the rest.
+// have given up the rest. It asks each node, because the answer comes from the coordinator: only a
+// node that has heard from its coordinator counts for its side when a netsplit heals.
 func (f *Fleet) settle(ctx context.Context) error {
 	for _, side := range [][]*Node{f.side(""), f.side(CutOff)} {
-		for len(side) > 0 && side[0].Member.Addr != "" {
-			if seen, err := f.Look(ctx, side[0].Member); err == nil && len(seen.Members) == len(side) {
-				break
-			}
-			if err := f.During(ctx, 10*time.Millisecond); err != nil {
+		for _, n := range side {
+			if err := f.awaitMembers(ctx, n, len(side)); err != nil {
 				return fmt.Errorf("the nodes do not see each other: %w", err)
 			}
+		}
+	}
+	return nil
+}
+
+// awaitMembers waits until n reports count members, if it is a node of an embedded cluster.
+func (f *Fleet) awaitMembers(ctx context.Context, n *Node, count int) error {
+	for n.Member.Addr != "" {
+		if seen, err := f.Look(ctx, n.Member); err == nil && len(seen.Members) == count {
+			break
+		}
+		if err := f.During(ctx, 10*time.Millisecond); err != nil {
+			return err
 		}
 	}
 	return nil
