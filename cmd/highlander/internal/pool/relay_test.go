@@ -91,6 +91,7 @@ func TestRelayMakesTheCommandWaitForItsReaderAndClosesWithoutIt(t *testing.T) {
 	both := newStream(t)
 	r, err := StartRelay(both.w, both.w)
 	suite.Must(t, err)
+	write(t, r.stdout, strings.Repeat("x", pipeSize+maxPiece)) // the next write may time out before its first byte
 	suite.Must(t, r.stdout.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
 	if n, err := r.stdout.Write(make([]byte, maxPending)); err == nil {
 		t.Errorf("the relay took all %d bytes", n)
