@@ -25,17 +25,19 @@ func TestBadRevisionGivesTheWorkBackAndAGoodOneBecomesReady(t *testing.T) {
 	old.stdout.next("working")
 	mustContain(t, d.strictStatus("a", 0), "hello: bad revision, r2 failed on b", "code 3\n  | no such table", "r2 (failed)")
 	mustContain(t, readinessOf(t, bad), "503", "revision r2 has failed here")
+	bad.signal(syscall.SIGTERM)
+	bad.exits(0)
 	if tries := bad.stderr.count("command started"); tries != 1 {
 		t.Errorf("the bad revision was tried %d times", tries)
 	}
-	bad.signal(syscall.SIGTERM)
-	bad.exits(0)
 
 	good := startWorker(t, d.url("c"), works, "--revision", "r3", "--http", "127.0.0.1:0")
 	good.stdout.next("working")
 	good.stderr.has("the revision has passed")
 	mustContain(t, readinessOf(t, good), "200")
-	mustContain(t, command(t, "status", "--json", "--cluster", d.url("a")), `"revision":{"name":"r3","state":"passed"}`)
+	pollUntil(t, "status to show the pass", func() bool { // the log does not wait for the hint
+		return strings.Contains(command(t, "status", "--json", "--cluster", d.url("a")), `"revision":{"name":"r3","state":"passed"}`)
+	})
 }
 
 func TestRevisionThatKillsItsNodeIsBlamedAndItsFixIsNot(t *testing.T) {
