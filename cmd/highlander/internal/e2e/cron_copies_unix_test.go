@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"io"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -26,6 +28,20 @@ func (d *deployment) awaitProblemLine(host, text string) (line string) {
 	return line
 }
 
+// awaitPage waits until a page has a text. A node may learn of a change later than the test does, and
+// its metrics omit what the cluster has not told it within a second.
+func awaitPage(t *testing.T, url, want string) {
+	t.Helper()
+	pollUntil(t, want+" at "+url, func() bool {
+		response, err := http.Get(url)
+		must(t, err)
+		defer func() { _ = response.Body.Close() }()
+		body, err := io.ReadAll(response.Body)
+		must(t, err)
+		return response.StatusCode == http.StatusOK && strings.Contains(string(body), want)
+	})
+}
+
 func TestCopiesOfACrontabShowEverywhere(t *testing.T) {
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		fileA, fileB := writeFile(t, "crontab", "PASSWORD=one\n@yearly true\n", 0o600), writeFile(t, "crontab", "PASSWORD=two\n@yearly true\n", 0o600)
@@ -38,8 +54,8 @@ func TestCopiesOfACrontabShowEverywhere(t *testing.T) {
 		mustContain(t, line, "(1 job) on a; copy ", "(1 job) on b")
 		mustContain(t, d.strictStatus("b", 0), line)
 		mustContain(t, command(t, "cron", "list", "shop", "--cluster", d.url("b")), line)
-		expectPage(t, page+"metrics", `highlander_problem{id="shop",kind="copies differ",severity="warning"} 1`)
-		expectPage(t, page+"api/state", `"problem":"copies differ"`)
+		awaitPage(t, page+"metrics", `highlander_problem{id="shop",kind="copies differ",severity="warning"} 1`)
+		awaitPage(t, page+"api/state", `"problem":"copies differ"`)
 
 		must(t, os.WriteFile(fileB, []byte("61 * * * * true\n"), 0o600))
 		d.awaitProblemLine("a", "shop: bad crontab, on b: ")
