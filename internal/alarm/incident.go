@@ -85,7 +85,10 @@ func (l *ledger) load(checkpoint []byte) {
 	l.open = stored
 	l.markStored(stored)
 	for _, i := range own {
-		if i.Keys = slices.DeleteFunc(i.Keys, l.isOpen); len(i.Keys) > 0 {
+		if i.Kind != NoAnswer { // each node that has reported an outage owes its own recovery
+			i.Keys = slices.DeleteFunc(i.Keys, l.isOpen)
+		}
+		if len(i.Keys) > 0 {
 			l.open = append(l.open, i)
 		}
 	}

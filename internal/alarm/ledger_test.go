@@ -282,6 +282,20 @@ func TestReplicaReportsAnOutageUntilItHasReachedTheCluster(t *testing.T) {
 	b.expect(time.Minute)
 }
 
+func TestEachReportOfAnOutageGetsItsRecoveryAfterAHandOver(t *testing.T) {
+	var checkpoint []byte
+	var b *bench
+	for range 2 {
+		b = newBench(t, "mailer")
+		b.role, b.err = starting, errors.New("refused")
+		b.expect(time.Minute, "mailer: cluster does not answer")
+		b.role, b.err = inCharge, nil
+		b.load(checkpoint)
+		checkpoint, _ = b.encode()
+	}
+	b.expect(time.Minute, "mailer: cluster answers again", "mailer: cluster answers again")
+}
+
 func TestRunThatAnOperatorHasStoppedIsNotReported(t *testing.T) {
 	b := newBench(t, "job")
 	job := b.ids["job"]
