@@ -101,6 +101,15 @@ func (l *ledger) observeError(now time.Time, err error) []Message {
 	return l.report([]standstill{{key: clusterKey, id: id, since: since, problem: noAnswer(id, since, err)}})
 }
 
+// observeSent takes in a message of this node's singleton. The cluster may never learn of a crash loop:
+// a worker that uses the cluster's database fails exactly while no failure can be stored.
+func (l *ledger) observeSent(m Message) {
+	k := cronline.KeyOf(m.ID, nil)
+	if l.role == inCharge && !l.isOpen(k) {
+		l.add(m.ID, m.Kind, m.Failure.Since, k)
+	}
+}
+
 // observe takes in a report of the whole cluster.
 func (l *ledger) observe(now time.Time, report highlander.Report) []Message {
 	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !l.program.owns(id) })

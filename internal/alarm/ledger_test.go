@@ -296,6 +296,21 @@ func TestEachReportOfAnOutageGetsItsRecoveryAfterAHandOver(t *testing.T) {
 	b.expect(time.Minute, "mailer: cluster answers again", "mailer: cluster answers again")
 }
 
+func TestCrashLoopThatTheClusterNeverSeesGetsARecovery(t *testing.T) {
+	b := newBench(t, "mailer")
+	looping := ofFailure("mailer", cronline.Source{}, highlander.Failure{InRow: 3, Since: b.now}, false)
+	b.err = errors.New("refused")
+	b.observeSent(looping)
+	b.expect(time.Minute, "mailer: cluster does not answer")
+
+	b.err = nil
+	b.observeLease("a#1")
+	b.expect(time.Minute, "mailer: recovered (crash loop", "mailer: cluster answers again")
+
+	b.observeSent(looping) // the node in charge sees this one
+	b.expect(time.Minute)
+}
+
 func TestRunThatAnOperatorHasStoppedIsNotReported(t *testing.T) {
 	b := newBench(t, "job")
 	job := b.ids["job"]

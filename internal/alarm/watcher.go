@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/digest"
 	"highlander/internal/lease"
 )
 
@@ -37,6 +38,7 @@ type Watcher struct {
 	leaseID string
 	send    func(Message)
 	woken   chan struct{} // has an element when a round is due early
+	looping chan Message  // has a message about a crash loop that the ledger has yet to take in
 
 	// The goroutine of Run owns these.
 	ledger   *ledger
@@ -47,11 +49,26 @@ type Watcher struct {
 
 // NewWatcher returns a watcher that passes its messages to send, which must not block.
 func NewWatcher(c Cluster, p Program, send func(Message)) *Watcher {
-	return &Watcher{cluster: c, program: p, leaseID: p.leaseID(), send: send, woken: make(chan struct{}, 1), ledger: newLedger(p, c.Node())}
+	return &Watcher{
+		cluster: c, program: p, leaseID: p.leaseID(), send: send,
+		woken: make(chan struct{}, 1), looping: make(chan Message, 1), ledger: newLedger(p, c.Node()),
+	}
 }
 
 // Wake starts a round now. It may be called concurrently.
 func (w *Watcher) Wake() { notify(w.woken) }
+
+// NoteSent tells the watcher that a singleton of this node has sent a message of [OfFailure]. It does not
+// block, and may be called concurrently.
+func (w *Watcher) NoteSent(m Message) {
+	if m.Kind != digest.CrashLoop || m.ID != w.program.IDs[0] { // a job stores its failures after an outage
+		return
+	}
+	select {
+	case w.looping <- m:
+	default:
+	}
+}
 
 // Run watches until ctx ends or the cluster is closed. End ctx only when the program is no longer
 // served: a last round then sees how it has ended.
@@ -80,6 +97,8 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 		select {
 		case w.lease = <-acquired:
 			return w.lease != nil
+		case m := <-w.looping:
+			w.ledger.observeSent(m)
 		case <-w.woken:
 		case <-time.After(interval):
 		}
@@ -116,6 +135,8 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 	for isOver := false; !isOver; {
 		w.round(ctx)
 		select {
+		case m := <-w.looping:
+			w.ledger.observeSent(m)
 		case <-w.woken:
 		case <-time.After(interval):
 		case <-moved:

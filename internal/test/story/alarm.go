@@ -41,18 +41,24 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 	send := func(m alarm.Message, isImmediate bool) {
 		p.record(func(j *Journal) { j.Messages = append(j.Messages, &Message{m, now(), p.Process, isImmediate}) })
 	}
-	var watchers sync.WaitGroup
+	var watchers []*alarm.Watcher
+	var running sync.WaitGroup
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	for _, program := range programs {
 		watcher := alarm.NewWatcher(p.node, program, func(m alarm.Message) { send(m, false) })
-		watchers.Go(func() { watcher.Run(watching) })
+		watchers = append(watchers, watcher)
+		running.Go(func() { watcher.Run(watching) })
 	}
 
 	ctx = monitoring.WithAlarm(ctx, func(ctx context.Context, id string, f highlander.Failure, isFinal bool) {
-		send(alarm.OfFailure(ctx, id, f, isFinal), true)
+		m := alarm.OfFailure(ctx, id, f, isFinal)
+		send(m, true)
+		for _, watcher := range watchers {
+			watcher.NoteSent(m)
+		}
 	})
 	return ctx, func() {
 		cancel()
-		watchers.Wait()
+		running.Wait()
 	}
 }

@@ -90,7 +90,11 @@ func (a *Alarm) Context(ctx context.Context) context.Context {
 		return ctx
 	}
 	return monitoring.WithAlarm(ctx, func(ctx context.Context, id string, failure highlander.Failure, final bool) {
-		a.send(alarm.OfFailure(ctx, id, failure, final))
+		m := alarm.OfFailure(ctx, id, failure, final)
+		a.send(m)
+		if watcher := a.watcher.Load(); watcher != nil {
+			watcher.NoteSent(m)
+		}
 	})
 }
 
