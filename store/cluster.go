@@ -25,7 +25,7 @@ const closeTimeout = 3 * time.Second
 
 // Cluster is one node of a cluster whose leases are records of a Store. It implements
 // highlander.Cluster; all methods may be called concurrently. It does not use the store before
-// the first call, and writes no record before the first Acquire.
+// the first call, and writes no record before the first Acquire or SetHint.
 type Cluster struct {
 	store  Store
 	prover DeathProver // nil if the store cannot prove deaths, or with Options.WithoutProof

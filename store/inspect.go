@@ -43,9 +43,13 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	return inspection.Report(), nil
 }
 
-// SetHint replaces the highlander.Member.Hint of this node. It is for the command highlander.
+// SetHint replaces the highlander.Member.Hint of this node, which becomes a member if it is none yet.
+// It is for the command highlander.
 func (c *Cluster) SetHint(hint lease.Hint) {
-	c.post(c.ctx, func() { c.node.SetHint(hint.Text()) })
+	c.post(c.ctx, func() {
+		c.createLifeFile()
+		c.node.SetHint(hint.Text())
+	})
 }
 
 // probeSessions waits until the node can tell which sessions are being renewed.

@@ -37,7 +37,7 @@ type Node struct {
 	closing     bool
 
 	// The session of this node.
-	self           *session  // nil before the first Acquire
+	self           *session  // nil before the first Acquire or SetHint
 	sessionCount   int       // sessions so far
 	since          time.Time // when self began
 	sessionBeganAt Instant
@@ -163,7 +163,7 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 // Advance sets the time. Call it before every other input, and before Ready.
 func (n *Node) Advance(now Instant) { n.now = now }
 
-// HasSession reports whether Acquire was ever called. Until then the node writes nothing.
+// HasSession reports whether Acquire or SetHint was ever called. Until then the node writes nothing.
 func (n *Node) HasSession() bool { return n.self != nil }
 
 // IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.

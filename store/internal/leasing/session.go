@@ -201,8 +201,14 @@ func (n *Node) nextRenewal() sessionValue {
 	}
 }
 
-// SetHint replaces the hint that the renewals carry.
-func (n *Node) SetHint(hint string) { n.hint = hint }
+// SetHint replaces the hint that the renewals carry. It begins a session if there is none, as a node
+// that is ineligible from its start does not call Acquire.
+func (n *Node) SetHint(hint string) {
+	n.hint = hint
+	if n.self == nil {
+		n.beginSession()
+	}
+}
 
 // confirmRenewal extends all leases, as the watch has reported a renewal.
 func (n *Node) confirmRenewal(beat uint64) {
