@@ -9,6 +9,10 @@ import (
 	"highlander/internal/nodename"
 )
 
+// stepInDelay is how long no other revision has to be at work before a node that stood aside steps in.
+// It outlasts the reconnection of the others after an outage, and their first back-offs.
+const stepInDelay = 30 * time.Second
+
 // candidate is a node with a revision, and what it knows of the other nodes of its id. It does no I/O
 // and reads no clock.
 //
@@ -21,10 +25,12 @@ type candidate struct {
 	holder, next string              // nodes; empty for none
 	others       map[string]Standing // by node; it lacks those without a revision, and silent ones
 	first        string              // the oldest node of this revision, which alone tries it
+
+	stepInAt time.Time // before that, another revision counts as being at work
 }
 
 // noteReport takes in what the cluster knows.
-func (c *candidate) noteReport(report highlander.Report) {
+func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	var id highlander.IDStatus
 	if i := slices.IndexFunc(report.IDs, func(s highlander.IDStatus) bool { return s.ID == c.id }); i >= 0 {
 		id = report.IDs[i]
@@ -57,6 +63,21 @@ func (c *candidate) noteReport(report highlander.Report) {
 	if len(peers) > 0 { // of equals, MinFunc returns the first, and members are sorted by name
 		c.first = slices.MinFunc(peers, func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }).Node
 	}
+
+	switch {
+	case c.isRivalAtWork():
+		c.stepInAt = now.Add(stepInDelay)
+	case c.holder == c.own.Node: // there is nobody to give the id back to
+		c.stepInAt = time.Time{}
+	}
+}
+
+// noteOutage records that the cluster has not answered. The delay begins again, as the other nodes may
+// be the last to reconnect.
+func (c *candidate) noteOutage(now time.Time) {
+	if now.Before(c.stepInAt) {
+		c.stepInAt = now.Add(stepInDelay)
+	}
 }
 
 // notePass records that the revision has proved itself, here or on another node.
@@ -78,7 +99,7 @@ func (c *candidate) noteFailure(at time.Time) {
 // aside only in favour of another revision: a doubtful child is better than none.
 func (c *candidate) whyStandAside(now time.Time) error {
 	switch {
-	case c.own.Passed || c.holder == "" || !c.hasRival():
+	case c.own.Passed || (!c.isRivalAtWork() && !now.Before(c.stepInAt)):
 		return nil
 	case c.own.isPausing(now):
 		return fmt.Errorf("revision %s has failed here; the next try is at %s", c.own.Revision, c.own.RetryAt().UTC().Format(time.RFC3339))
@@ -88,8 +109,12 @@ func (c *candidate) whyStandAside(now time.Time) error {
 	return nil
 }
 
-// hasRival reports whether a node of another revision, or without one, would run the child.
-func (c *candidate) hasRival() bool {
+// isRivalAtWork reports whether the id has a holder, and a node of another revision, or without one,
+// would run the child.
+func (c *candidate) isRivalAtWork() bool {
+	if c.holder == "" {
+		return false
+	}
 	for _, s := range c.others {
 		if s.Passed {
 			return true

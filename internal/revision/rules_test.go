@@ -8,7 +8,10 @@ import (
 	"highlander"
 )
 
-var start = time.Date(2027, time.March, 1, 0, 0, 0, 0, time.UTC)
+var (
+	start      = time.Date(2027, time.March, 1, 0, 0, 0, 0, time.UTC)
+	reportedAt = start.Add(time.Minute)
+)
 
 // member returns a node of the id "api" that has joined some seconds after the start.
 func member(node string, joined int, s Standing) highlander.Member {
@@ -23,9 +26,14 @@ func member(node string, joined int, s Standing) highlander.Member {
 // newCandidate returns the node "me#1" of revision v2, which has seen a report with the given members.
 func newCandidate(id highlander.IDStatus, members ...highlander.Member) *candidate {
 	c := &candidate{id: "api", own: Standing{Node: "me#1", Revision: "v2", idSum: sumOf("api")}}
-	id.ID = "api"
-	c.noteReport(highlander.Report{Members: append(members, member("me#1", 10, Standing{})), IDs: []highlander.IDStatus{id}})
+	c.noteReport(reportOf(id, members...), reportedAt)
 	return c
+}
+
+// reportOf returns a report of the id "api" with the node "me#1" and the given members.
+func reportOf(id highlander.IDStatus, members ...highlander.Member) highlander.Report {
+	id.ID = "api"
+	return highlander.Report{Members: append(members, member("me#1", 10, Standing{})), IDs: []highlander.IDStatus{id}}
 }
 
 func heldBy(node, next string) highlander.IDStatus {
@@ -33,7 +41,7 @@ func heldBy(node, next string) highlander.IDStatus {
 }
 
 func TestWhatANewRevisionDoes(t *testing.T) {
-	now := start.Add(time.Minute)
+	now := reportedAt
 	old := member("old#1", 0, Standing{Revision: "v1", Passed: true})
 	foreign := member("foreign#1", 0, Standing{Revision: "v2", Passed: true})
 	foreign.Hint = strings.Replace(foreign.Hint, sumOf("api"), sumOf("mailer"), 1)
@@ -60,7 +68,7 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 		{"a failure returns the id to a proven node", heldBy("me#1", ""), []highlander.Member{old}, true, "has failed here"},
 		{"a failure returns the id to a node without a revision", heldBy("me#1", "old#1"), nil, true, "has failed here"},
 		{"after a failure it restarts if it is alone", heldBy("me#1", ""), nil, true, "waits"},
-		{"after a failure it takes a free id", heldBy("", ""), []highlander.Member{old}, true, "waits"},
+		{"after a failure it takes an id that it has never seen held", heldBy("", ""), []highlander.Member{old}, true, "waits"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCandidate(test.id, test.members...)
@@ -80,6 +88,43 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 			}
 			if !strings.Contains(got, test.want) {
 				t.Errorf("got %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestAFailedRevisionStepsInOnlyAfterADelay(t *testing.T) {
+	old := member("old#1", 0, Standing{Revision: "v1", Passed: true})
+	for _, test := range []struct {
+		name   string
+		outage time.Duration
+		then   highlander.Report
+		want   time.Duration // from the end of the outage
+	}{
+		{"the old nodes back off", 0, reportOf(heldBy("", ""), old), stepInDelay},
+		{"the old nodes are gone", 0, reportOf(heldBy("", "")), stepInDelay},
+		{"the old nodes have not reconnected", 2 * time.Minute, reportOf(heldBy("", "")), stepInDelay},
+		{"it has the id, and is alone", 0, reportOf(heldBy("me#1", "")), time.Second},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			now := reportedAt
+			c := newCandidate(heldBy("old#1", ""), old)
+			c.noteFailure(now)
+			back := now.Add(test.outage)
+			for now.Before(back) {
+				now = now.Add(lookTimeout)
+				c.noteOutage(now)
+			}
+
+			for c.whyStandAside(now) != nil {
+				now = now.Add(time.Second)
+				c.noteReport(test.then, now)
+			}
+			if got := now.Sub(back); got != test.want {
+				t.Errorf("it steps in after %v, want %v", got, test.want)
+			}
+			if c.noteOutage(now); c.whyStandAside(now) != nil {
+				t.Error("an outage has it stand aside again")
 			}
 		})
 	}

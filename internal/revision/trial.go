@@ -119,9 +119,10 @@ func (t *Trial) look(ctx context.Context) {
 			c.notePass()
 		}
 		if err != nil { // the cluster logs its outages
+			c.noteOutage(now)
 			return
 		}
-		c.noteReport(report)
+		c.noteReport(report, now)
 
 		asks = t.isWaiting && c.wantsID(now)
 		if asks && !t.isAsking {

@@ -88,6 +88,20 @@ func TestATryThatKillsItsProcessIsNotRepeatedAtOnce(t *testing.T) {
 	})
 }
 
+func TestAFailedRevisionDoesNotTakeTheWorkAfterAnOutage(t *testing.T) {
+	s := rolloutOf(failsInNewVersion, nil)
+	s.Events = []Event{
+		{After: 15 * second, Action: Join{"pod", newVersion}},
+		{After: 15 * second, Action: Refuse{40 * second}},
+	}
+	s.Quiet = minute
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		if tries := filter(j.Runs, func(r *Run) bool { return r.Process.Version == newVersion }); len(tries) != 1 {
+			t.Errorf("the new version has run %d times", len(tries))
+		}
+	})
+}
+
 func TestAFixReplacesAFirstDeployThatHasNeverWorked(t *testing.T) {
 	playOn(t, allKinds, rolloutOf(Fault{Symptom: Fails, After: 3 * second, Version: oldVersion}, nil, newVersion), func(t *testing.T, j *Journal) {
 		survivors := filter(j.Processes, func(p *Process) bool { return p.Stopping == Never })
