@@ -23,9 +23,9 @@ when the child runs there. If the child needs more than 30 s to stop, it exits w
 and the move still happens. The node that ran it waits for its turn again.
 
 The node of --to must wait for the id. If it does not, as while its --only-if
-fails, an embedded cluster refuses the move. A server refuses it only if the node
-is no member. Otherwise the child stops, a node that waits starts it, and move
-exits with 1.`,
+fails, an embedded cluster refuses the move. On a server it is refused only if
+the node is no member, or its --revision has to wait. Otherwise the child stops,
+a node that waits starts it, and move exits with 1.`,
 		Example: `  highlander move mailer
   highlander move mailer --to work-2`,
 		Args: cobra.ExactArgs(1),

@@ -29,6 +29,17 @@ type candidate struct {
 	stepInAt time.Time // before that, another revision counts as being at work
 }
 
+// WhyAside returns why a member of a report does not wait for an id because of its revision, or nil.
+func WhyAside(report highlander.Report, id string, m highlander.Member, now time.Time) error {
+	own, found := StandingOf(m)
+	if !found || !own.IsOf(id) {
+		return nil
+	}
+	c := candidate{id: id, own: own}
+	c.noteReport(report, now)
+	return c.whyStandAside(now)
+}
+
 // noteReport takes in what the cluster knows.
 func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	var id highlander.IDStatus

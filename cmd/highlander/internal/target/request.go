@@ -11,12 +11,14 @@ import (
 	"highlander/internal/cronline"
 	"highlander/internal/nodename"
 	"highlander/internal/retry"
+	"highlander/internal/revision"
 )
 
 const (
-	movedWithin   = 30 * time.Second      // for the child to stop, and the next one to start
-	movedEvery    = 50 * time.Millisecond // how often to look
-	forgetTimeout = 15 * time.Second
+	movedWithin    = 30 * time.Second      // for the child to stop, and the next one to start
+	movedEvery     = 50 * time.Millisecond // how often to look
+	passedOnWithin = 2 * time.Second       // by a node that gets an id for which it does not wait
+	forgetTimeout  = 15 * time.Second
 )
 
 // MoveAway moves an id, and returns the node that has it then.
@@ -39,23 +41,72 @@ func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
 	if to != "" && nodename.Is(before.Node, to) {
 		return before.Node, nil
 	}
+	if err := checkRevision(report, id, to); err != nil {
+		return "", err
+	}
 	if err := c.Move(ctx, id, to); err != nil {
 		return "", plainError{err}
 	}
+
+	m := move{id: id, to: to, from: before, isUnchecked: c.server != nil && to != "" && !nodename.Is(before.Next, to)}
+	return m.await(ctx, c.Inspect)
+}
+
+// checkRevision refuses a move if the nodes that are named to stand aside because of their revision.
+func checkRevision(report highlander.Report, id, to string) (refusal error) {
+	for _, m := range report.Members {
+		if to == "" || !nodename.Is(m.Node, to) || !m.SilentSince.IsZero() {
+			continue
+		}
+		why := revision.WhyAside(report, id, m, time.Now())
+		if why == nil {
+			return nil
+		}
+		refusal = fmt.Errorf("%s does not wait for %q: %w", to, id, why)
+	}
+	return refusal
+}
+
+// move is a move that the cluster has accepted.
+type move struct {
+	id, to string
+	from   highlander.Holder
+
+	// isUnchecked says that the node named to may not wait for the id. A server then shows it as the
+	// holder until it has passed the id on, perhaps to the node that had it.
+	isUnchecked bool
+}
+
+// await returns the node that has the id after the move.
+func (m move) await(ctx context.Context, inspect func(context.Context) (highlander.Report, error)) (string, error) {
+	var pause highlander.Pause
+	var arrivedAt time.Time
 	for {
-		latest, err := c.Inspect(ctx)
+		report, err := inspect(ctx)
 		if err == nil {
-			report = latest
-			status, _ = FindID(report, id)
+			pause = report.Pause
 		}
-		if now := status.Holder.Node; now != "" && now != before.Node {
-			if to != "" && !nodename.Is(now, to) {
-				return "", fmt.Errorf("%q runs on %s now: %s does not wait for it", id, now, to)
-			}
-			return now, nil
+		status, _ := FindID(report, m.id)
+		now := status.Holder
+		isBack := m.isUnchecked && now.Token != m.from.Token
+		switch {
+		case err != nil, now.Node == "", now.Node == m.from.Node && !isBack:
+			arrivedAt = time.Time{}
+		case m.to != "" && !nodename.Is(now.Node, m.to):
+			return "", fmt.Errorf("%q runs on %s now: %s does not wait for it", m.id, now.Node, m.to)
+		case !m.isUnchecked:
+			return now.Node, nil
+		case arrivedAt.IsZero():
+			arrivedAt = time.Now()
+		case time.Since(arrivedAt) >= passedOnWithin:
+			return now.Node, nil
 		}
+
 		if !retry.Sleep(ctx, movedEvery) {
-			return "", cmp.Or(err, notMovedError(id, before.Node, report.Pause))
+			if !arrivedAt.IsZero() {
+				return "", fmt.Errorf("%q has only just gone to %s after %v; see whether it stays there", m.id, now.Node, movedWithin)
+			}
+			return "", cmp.Or(err, notMovedError(m.id, m.from.Node, pause))
 		}
 	}
 }
