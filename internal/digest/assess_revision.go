@@ -40,10 +40,13 @@ func (all standings) problemOf(id highlander.IDStatus, now time.Time) Problem {
 	if holder.Revision != last.Revision && now.Before(last.RetryAt()) { // without another revision, it does not pause
 		p.Detail += fmt.Sprintf(" (next try at %s)", localTime(last.RetryAt()))
 	}
-	if last.Died {
+	switch {
+	case last.Died:
 		p.Detail += ": its node died with it, as in an OOM kill"
-	} else if id.Failure != nil && id.Failure.Node == last.Node {
+	case id.Failure != nil && id.Failure.Node == last.Node:
 		return withError(p, id.Failure)
+	default: // the cluster keeps only the last failure of an id
+		p.Detail += ": see the log of that node"
 	}
 	return p
 }

@@ -23,3 +23,16 @@ func TestBadRevisionHasANextTryOnlyWhileAnotherOneWorks(t *testing.T) {
 		}
 	}
 }
+
+func TestBadRevisionPointsToTheLogAfterAFailureElsewhere(t *testing.T) {
+	sum := sha256.Sum256([]byte("api"))
+	failed := highlander.Member{Node: "b#1", Hint: fmt.Sprintf("of=%x&revision=v2&failures=1&failed=%d", sum[:8], night.Unix())}
+
+	for node, want := range map[string]string{"b#1": ": no such table", "a#1": ": see the log of that node"} {
+		id := highlander.IDStatus{ID: "api", Failure: &highlander.Failure{Node: node, Error: "no such table"}}
+		p := standingsIn(highlander.Report{Members: []highlander.Member{failed}}).problemOf(id, night)
+		if !strings.HasSuffix(p.Detail, want) {
+			t.Errorf("after a failure on %s, status shows %q", node, p.Text())
+		}
+	}
+}
