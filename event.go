@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander/internal/async"
+	"highlander/internal/child"
 	"highlander/internal/safeerr"
 )
 
@@ -134,6 +135,9 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 	}
 	isUnconfirmed := kind == EventReleased && err != nil // the caller has logged a warning instead
 	if line := eventKinds[kind]; line.text != "" && !isUnconfirmed {
+		if kind == EventIneligible && errors.As(err, new(child.AsideError)) {
+			line.level, line.text, line.err = slog.LevelInfo, "not waiting for the lease", "cause"
+		}
 		if err != nil {
 			attrs = append(attrs, slog.Any(line.err, err))
 		}

@@ -60,6 +60,13 @@ type IneligibleError struct{ Err error }
 func (e IneligibleError) Error() string { return e.Err.Error() }
 func (e IneligibleError) Unwrap() error { return e.Err }
 
+// AsideError is the error of an eligibility check that leaves the id to other nodes by design. The
+// singleton does not log it as a failure.
+type AsideError struct{ Err error }
+
+func (e AsideError) Error() string { return e.Err.Error() }
+func (e AsideError) Unwrap() error { return e.Err }
+
 // HandOverError is the error of a Job whose runs keep failing on this node. The singleton releases
 // the lease to another node, without a restart or a back-off.
 type HandOverError struct {

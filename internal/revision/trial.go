@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/child"
 	"highlander/internal/lease"
 	"highlander/internal/retry"
 )
@@ -66,6 +67,7 @@ type Trial struct {
 	mu           sync.Mutex // guards what follows, as a failure must be known before the next start
 	candidate    candidate
 	isWaiting    bool      // the last eligibility check has passed
+	isIneligible bool      // the node's own part of that check has failed
 	isAsking     bool      // the log says that this node asks for the id
 	runningSince time.Time // zero unless the child runs
 	isMarked     bool
@@ -95,6 +97,9 @@ func (t *Trial) Err() error {
 		return nil
 	}
 	pending := fmt.Errorf("revision %s has not passed yet: it has to run for %v, and be healthy", t.candidate.own.Revision, TrialTime)
+	if t.isIneligible && t.runningSince.IsZero() {
+		pending = fmt.Errorf("revision %s has not passed yet: this node cannot try it while its --only-if fails", t.candidate.own.Revision)
+	}
 	return cmp.Or(t.candidate.whyStandAside(time.Now()), pending)
 }
 
@@ -181,7 +186,10 @@ func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
 	own.Check = func(ctx context.Context) error {
 		err := check(ctx)
 		t.update(func(c *candidate, now time.Time) {
-			err = cmp.Or(err, c.whyStandAside(now))
+			t.isIneligible = err != nil
+			if why := c.whyStandAside(now); why != nil && err == nil {
+				err = child.AsideError{Err: why}
+			}
 			t.isWaiting = err == nil
 		})
 		return err
