@@ -200,7 +200,7 @@ func (h *holder) step(ctx context.Context, message string) error {
 		if err := h.save(ctx); err != nil || !h.hasBegun() {
 			return err
 		}
-		if !h.dropIfLate(wallClock().Add(-checkTime)) {
+		if now := wallClock().Add(-checkTime); !h.dropIfLate(now) && !h.putBackIfOthersGoFirst(now) {
 			return h.startAttempt(ctx)
 		}
 		h.advanceNow(ctx)
@@ -262,6 +262,9 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	}
 	if len(h.savedEnds) > 0 {
 		sleep = min(sleep, h.savedEnds.dueAt().Sub(now))
+	}
+	if h.changed { // by markStarted
+		sleep = 0
 	}
 	stop := ctx.Done()
 	if len(h.attempts) > 0 { // drain ends them

@@ -15,14 +15,44 @@ const lateAfter = time.Second
 // queueBehindOthers reports whether a tick that could start has to wait for other jobs. The tick then
 // stays due.
 func (l *ledger) queueBehindOthers(now, tick time.Time) bool {
-	if now.Sub(tick) < lateAfter {
+	wait := l.timeToTurn(now, tick)
+	if wait > 0 {
+		l.queue(now, tick, wait)
+	}
+	return wait > 0
+}
+
+// putBackIfOthersGoFirst makes the tick of the run that has begun due again if it has become late during
+// its save, as in an outage, and has to wait for other jobs. It reports whether it has done so.
+// Like dropIfLate, it gives up no two ticks in a row.
+func (l *ledger) putBackIfOthersGoFirst(now time.Time) bool {
+	run, tick := l.Run, l.Last
+	isLastTick := !run.Manual && !l.plan.kind.RunsAtTakeOver && run.Tick == milliOf(tick)
+	if !isLastTick || run.Attempts > 1 || l.Paused || l.dropped {
 		return false
 	}
-	wait := l.waitForTurn(tick)
+	wait := l.timeToTurn(now, tick)
 	if wait == 0 {
 		return false
 	}
 
+	l.dropped = true
+	l.dropRun(run) // its report is kept until this is saved
+	l.setLast(l.plan, tick.Add(-time.Nanosecond))
+	l.queue(now, tick, wait)
+	return true
+}
+
+// timeToTurn returns how long a tick has to wait before the job asks again; zero if its run may start.
+func (l *ledger) timeToTurn(now, tick time.Time) time.Duration {
+	if now.Sub(tick) < lateAfter {
+		return 0
+	}
+	return l.waitForTurn(tick)
+}
+
+// queue notes that a tick which is due waits for other jobs.
+func (l *ledger) queue(now, tick time.Time, wait time.Duration) {
 	l.askAgainAt = now.Add(wait)
 	if next := nextTick(l.plan.schedule, tick); isDue(next, l.askAgainAt) { // it is on time, and replaces this one
 		l.askAgainAt = next
@@ -32,7 +62,6 @@ func (l *ledger) queueBehindOthers(now, tick time.Time) bool {
 		l.Queued = milliOf(l.Next)
 		l.changed = true
 	}
-	return true
 }
 
 // isQueued reports whether the tick that is due waits for other jobs.

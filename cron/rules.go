@@ -30,7 +30,7 @@ type ledger struct {
 	askAgainAt  time.Time                          // set while the last advance has left a tick waiting for other jobs
 
 	reportDue          time.Time // until then, the open runs of an earlier holder wait for their reports
-	dropped            bool      // a tick was dropped after its save, and no attempt has started since
+	dropped            bool      // a tick was dropped or put back after its save, and no attempt has started since
 	takeOverRunPending bool      // the job runs at each take-over, and this holder has not begun that run
 	crontabPaused      bool      // the job's crontab is paused as a whole
 	knowsCrontab       bool      // crontabPaused has been set
@@ -262,7 +262,10 @@ func (l *ledger) beginAttempt(now time.Time) {
 // markStarted notes that the saved attempt is about to start, and can no longer be given back.
 func (l *ledger) markStarted(now time.Time) {
 	l.dropped = false
-	l.Run.Late = int64(milliOf(now) - l.Run.Tick) // the save may have taken long
+	if now.Sub(l.Run.started()) >= lateAfter { // the save has taken long, so the saved start is wrong
+		l.changed = true
+	}
+	l.Run.Late = int64(milliOf(now) - l.Run.Tick)
 	l.unsaved = slices.DeleteFunc(l.unsaved, func(r report) bool { return r.isAbout(*l.Run) })
 }
 

@@ -142,6 +142,9 @@ func (l *line) Enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entered = isHeld && !l.closed
+	if l.entered {
+		l.group.queue.hold(l)
+	}
 	return l.entered
 }
 

@@ -16,7 +16,7 @@ import (
 // A job that waits has not taken its tick, so the next holder finds the tick still due.
 
 // patience is how long others wait for a job that neither starts its run nor posts again, as when
-// it cannot get its lease or save its state. A job that is served posts at least every ten seconds.
+// it cannot get its lease. A job that is served posts at least every ten seconds.
 const patience = 15 * time.Second
 
 // queue has the turns of the lines of a group. The zero value is empty.
@@ -30,6 +30,7 @@ type queue struct {
 type post struct {
 	turns []cronline.Turn
 	at    time.Time
+	held  bool // the job has been taking its ticks since then, so patience does not run out
 }
 
 // unknownTurns stands for a job that has not loaded its state, and so may have the earliest tick.
@@ -51,6 +52,17 @@ func (q *queue) postIfUnknown(l *line, turns []cronline.Turn) {
 	}
 }
 
+// hold keeps the turns of a line valid until its next post. In an outage that the leases survive, the
+// job waits for a save and cannot post.
+func (q *queue) hold(l *line) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if p, ok := q.posts[l]; ok {
+		p.held = true
+		q.posts[l] = p
+	}
+}
+
 func (q *queue) replace(l *line, turns []cronline.Turn) {
 	if q.posts == nil {
 		q.posts, q.waitsFor = map[*line]post{}, map[*line]*line{}
@@ -64,7 +76,7 @@ func (q *queue) replace(l *line, turns []cronline.Turn) {
 		}
 	}
 
-	q.posts[l] = post{turns, time.Now()}
+	q.posts[l] = post{turns: turns, at: time.Now()}
 	if len(turns) == 0 {
 		delete(q.posts, l)
 	}
@@ -80,6 +92,9 @@ func (q *queue) wait(l *line, tick time.Time) (wait time.Duration) {
 	// It follows only the closest turn before its own, so that a post does not wake all lines.
 	var closest time.Time
 	for other, p := range q.posts {
+		if p.held {
+			p.at = time.Now()
+		}
 		for _, turn := range p.turns {
 			end := p.at.Add(patience)
 			if !turn.Started.IsZero() {

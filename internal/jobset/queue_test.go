@@ -74,6 +74,36 @@ func TestLateRunWaitsNoLongerThanTheScheduleAndOneOnTimeNotAtAll(t *testing.T) {
 	})
 }
 
+func TestLateRunsKeepTheirOrderIfTheLeasesSurviveAnOutage(t *testing.T) {
+	for name, c := range map[string]struct{ ttl, rideOut time.Duration }{
+		"long TTL": {ttl: 10 * time.Minute},
+		"ride-out": {ttl: 15 * time.Second, rideOut: 10 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inNight(t, func(t *testing.T, n *night) {
+				n.ttl, n.rideOut = c.ttl, c.rideOut
+				n.serve("a", n.line("report", "03:30", 0), n.line("purge", "03:00", 5*time.Second), n.line("backup", "02:00", 20*time.Second))
+				n.until("1m50s")
+				resume := n.server.Hang()
+				n.until("4m")
+				resume()
+
+				n.until("4m2s")
+				if run := n.status("shop/backup").Running; run == nil || run.Started.Sub(n.begin) < 4*time.Minute {
+					t.Errorf("the first line is running %+v", run)
+				}
+				if s := n.status("shop/purge"); !s.Queued || s.Running != nil {
+					t.Errorf("the waiting line has %+v", s)
+				}
+				n.expect("4m40s", "04:00 backup, 04:20 purge, 04:25 report")
+				if got := n.status("shop/purge").Counts; got != (cron.Counts{Succeeded: 1}) {
+					t.Errorf("the line that has waited has %+v", got)
+				}
+			})
+		})
+	}
+}
+
 func TestNextTickReplacesARunThatWaits(t *testing.T) {
 	inNight(t, func(t *testing.T, n *night) {
 		frequent := n.line("often", "00:00", 0)

@@ -27,6 +27,7 @@ type world struct {
 	client   *cron.Client
 	begin    time.Time
 	ttl      time.Duration                 // of the next nodes; a long one makes idle hours cheap
+	rideOut  time.Duration                 // of the next nodes
 	wrap     func(store.Store) store.Store // for the next nodes; may be nil
 
 	mu     sync.Mutex
@@ -50,7 +51,7 @@ func (w *world) openNode(name string, client store.Store) *store.Cluster {
 		client = w.wrap(client)
 	}
 	clock := func() time.Duration { return time.Duration(time.Now().UnixNano()) }
-	node, err := store.New(client, store.Options{Name: name, TTL: w.ttl, Logger: quiet, Clock: clock})
+	node, err := store.New(client, store.Options{Name: name, TTL: w.ttl, RideOut: w.rideOut, Logger: quiet, Clock: clock})
 	must(w.t, err)
 	w.t.Cleanup(func() { _ = node.Close() })
 	return node
