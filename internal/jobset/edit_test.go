@@ -88,6 +88,34 @@ func TestEditedLineWaitsForARunThatDrainsOnAnotherNode(t *testing.T) {
 	}
 }
 
+func TestEditedLineRecordsTheRunOfADeadHolder(t *testing.T) {
+	for name, change := range map[string]func(*Job){
+		"plain":   func(*Job) {},
+		"overlap": func(job *Job) { job.Overlap = true },
+		"rerun":   func(job *Job) { job.Rerun = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				v1, v2 := release("v1", time.Hour), release("v2", 0)
+				change(&v1)
+				change(&v2)
+				w.ttl = time.Minute
+				a := w.serve("a", v1)
+				w.serve("b", v2)
+				w.until("7m")
+				a.cutOff()
+				w.until("11m")
+				w.expectIDs("shop shop/v2")
+				if got := w.status("shop/v2").Counts; got != (cron.Counts{Interrupted: 1}) {
+					t.Errorf("the line has %+v", got)
+				}
+				w.until("13m")
+				w.expectStarts("v1@00:06/a v2@00:12/b")
+			})
+		})
+	}
+}
+
 func TestEditedLineWithOverlapDoesNotWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a := w.serve("a", release("v1", 9*time.Minute))

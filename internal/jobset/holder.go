@@ -258,7 +258,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 	removed := removedJobs(report, h.set.Name, h.jobs, before)
 	aliases := map[string]Job{} // by the new id
 	for i, job := range h.jobs {
-		if former := formers[job.ID].latestIn(removed); former != nil && former.holdsUp(job) {
+		if former := formers[job.ID].latestIn(removed); former != nil && (former.holdsUp(job) || former.hasLostRun(job)) {
 			h.jobs[i] = h.underFormerID(job, former)
 			aliases[job.ID] = h.jobs[i]
 		}

@@ -120,9 +120,22 @@ func (r removedJob) holdsUp(successor Job) bool {
 	return r.recent && len(goingRuns(r.IDStatus, r.status)) > 0 && !successor.Overlap && !successor.schedule.OpenEnded
 }
 
+// hasLostRun reports whether r has lost its holder during a run, which only a holder of r can record.
+func (r removedJob) hasLostRun(successor Job) bool {
+	return r.recent && r.Holder.Node == "" && len(unendedRuns(r.status)) > 0 && !successor.schedule.OpenEnded
+}
+
 // goingRuns returns the runs of a job that may still be going on the node that holds it.
 func goingRuns(id highlander.IDStatus, status cron.Status) []cron.Result {
-	if id.Holder.Node == "" || status.Running == nil {
+	if id.Holder.Node == "" {
+		return nil
+	}
+	return unendedRuns(status)
+}
+
+// unendedRuns returns the runs of a job that have no outcome yet.
+func unendedRuns(status cron.Status) []cron.Result {
+	if status.Running == nil {
 		return nil
 	}
 	open := append([]cron.Result{*status.Running}, status.Earlier...)
