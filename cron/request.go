@@ -113,6 +113,12 @@ func (l *ledger) setPaused(now time.Time, paused bool) {
 			last = latest
 		}
 	}
+	if paused && l.isQueued() { // it was due before the pause
+		if count, latest := ticksBetween(l.plan.schedule, l.Last, now); count > 0 {
+			l.pass(Missed, l.Next, count)
+			last = latest
+		}
+	}
 	l.Paused = paused
 	l.setLast(l.plan, last)
 }

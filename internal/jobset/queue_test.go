@@ -220,6 +220,25 @@ func TestPausedLineHoldsUpNoLateRun(t *testing.T) {
 	})
 }
 
+func TestPauseRecordsARunThatWaitsAsMissed(t *testing.T) {
+	for name, id := range map[string]string{"crontab": "shop", "line": "shop/purge"} {
+		t.Run(name, func(t *testing.T) {
+			inNight(t, func(t *testing.T, n *night) {
+				lines := []Job{n.line("backup", "02:00", 20*time.Second), n.line("purge", "03:00", 0)}
+				n.downUntilFour(lines...)
+				n.serve("a", lines...)
+				must(t, n.client.Pause(t.Context(), id))
+				n.until("4m30s")
+				must(t, n.client.Resume(t.Context(), id))
+				n.expect("5m", "04:00 backup")
+				if s := n.status("shop/purge"); s.Queued || s.Counts != (cron.Counts{Missed: 1}) {
+					t.Errorf("the line has %+v", s)
+				}
+			})
+		})
+	}
+}
+
 func TestLateRunsOfAnUnnamedSetStartAtOnce(t *testing.T) {
 	inNight(t, func(t *testing.T, n *night) {
 		lines := []Job{n.line("backup", "02:00", time.Minute), n.line("purge", "03:00", 0)}
