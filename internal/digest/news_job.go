@@ -17,15 +17,16 @@ type jobEvent int
 const (
 	jobFailed      jobEvent = iota + 1
 	jobFailedAgain          // as in its run before
+	jobStopped              // a run, by an operator
 	jobPaused
 	jobResumed
 	crontabPaused // the ID of the change is the name of the crontab
 	crontabResumed
 )
 
-// JobChanges returns the failed runs of a job, its last pause and the last pause of its crontab, as far as
-// the cluster remembers them. Runs that have failed in a row are one change, so that a frequent job
-// does not fill the news.
+// JobChanges returns the failed runs of a job, its last stop and pause, and the last pause of its crontab,
+// as far as the cluster remembers them. Runs that have failed in a row are one change, so that a frequent
+// job does not fill the news.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
 	id = withLine(id, job.Line)
 	var changes []Change
@@ -35,10 +36,13 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 		}
 	}
 
+	var stopped time.Time
 	inSeries := false
 	for _, run := range job.Results { // the newest first
 		switch {
-		case run.Attempts == 0 || cronline.MeansStopped(run.Error): // neither a failure nor a success
+		case run.Attempts == 0:
+		case cronline.MeansStopped(run.Error): // neither a failure nor a success
+			stopped = cmp.Or(stopped, endOf(run))
 		case !run.Outcome.IsFailure():
 			inSeries = false
 		case inSeries:
@@ -52,6 +56,7 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 		add(id, f.Time, Story{job: jobFailed, From: f.Node, Cause: f.Error})
 	}
 
+	add(id, stopped, Story{job: jobStopped})
 	add(id, job.PausedAt, Story{job: jobPaused})
 	add(id, job.ResumedAt, Story{job: jobResumed})
 	add(job.Crontab, job.CrontabPausedAt, Story{job: crontabPaused})
@@ -62,6 +67,8 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 // describeJobEvent returns the text of a change that [JobChanges] has returned.
 func (s Story) describeJobEvent(subject string) string {
 	switch s.job {
+	case jobStopped:
+		return "an operator stopped a run of " + subject
 	case jobPaused, crontabPaused:
 		return "an operator paused " + subject
 	case jobResumed, crontabResumed:

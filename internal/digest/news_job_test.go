@@ -38,6 +38,7 @@ func TestNewsTellsOfFailedRunsAndPauses(t *testing.T) {
 	}
 	expectLines(t, NewsOf(ids), func(item Item) string { return fmt.Sprint(item.Time.Sub(night), " ", item.Bad, " ", item.Text) },
 		"-1m0s true report (line 12) failed repeatedly, last on a#1: no disk",
+		"-5m0s false an operator stopped a run of report (line 12)",
 		"-6m0s false report moved from b#1 to a#1 after 6m0s: b#1 was stopped",
 		"-7m0s true report (line 12) failed on a#1: stopped after 1m0s",
 		"-20m0s false an operator resumed 30 ids",
