@@ -114,7 +114,10 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 	if err != nil {
 		return err
 	}
-	if cronline.IsCrontab(checkpoint) && (r.action == actionPause || r.action == actionResume) {
+	if cronline.IsCrontab(checkpoint) {
+		if r.action != actionPause && r.action != actionResume {
+			return fmt.Errorf("%w: %w", ErrNotJob, cronline.ErrWholeCrontab)
+		}
 		return c.pauseCrontab(ctx, id, r.action == actionPause)
 	}
 	if _, err := decodeState(checkpoint); err != nil && (r.action != actionReset || len(checkpoint) == 0) {

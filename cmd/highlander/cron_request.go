@@ -12,6 +12,7 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
+	"highlander/internal/cronline"
 )
 
 // cronRequestTimeout is long enough for a take-over.
@@ -93,6 +94,8 @@ func (r cronRequest) command() *cobra.Command {
 			defer cancel()
 			err := r.send(&cron.Client{Inspect: c.Inspect, Send: c.Send}, ctx, id)
 			switch {
+			case errors.Is(err, cronline.ErrWholeCrontab):
+				return fmt.Errorf(`%.80q is a crontab, and %s takes one job, as NAME/ID; "highlander cron list" shows the jobs`, id, r.name)
 			case errors.Is(err, highlander.ErrUnknownID), errors.Is(err, cron.ErrNotJob):
 				return noSuchJob(id)
 			case err != nil:

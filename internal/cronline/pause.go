@@ -1,6 +1,9 @@
 package cronline
 
-import "bytes"
+import (
+	"bytes"
+	"errors"
+)
 
 // The checkpoint of a crontab's name is Header, then PauseMark if the crontab is paused, and then four
 // bytes for each job. Release 0.3 reads the mark as a job that it lacks, and drops it.
@@ -14,6 +17,9 @@ const (
 	PauseMessage  = "crontab pause"
 	ResumeMessage = "crontab resume"
 )
+
+// ErrWholeCrontab is matched by the error for any request to the name of a crontab but pause and resume.
+var ErrWholeCrontab = errors.New("it is the name of a crontab")
 
 // IsCrontab reports whether a checkpoint is that of the name of a crontab.
 func IsCrontab(checkpoint []byte) bool { return bytes.HasPrefix(checkpoint, []byte(Header)) }

@@ -2,6 +2,7 @@ package jobset
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -99,4 +100,15 @@ func TestStoredPauseIsRead(t *testing.T) {
 	if !cronline.IsPaused([]byte(stored)) || len(r) != 1 || string(r.encode(true)) != stored || cronline.IsPaused(r.encode(false)) {
 		t.Errorf("roster %v is stored as %q", r, r.encode(true))
 	}
+}
+
+func TestRequestForOneJobRefusesTheNameOfACrontab(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.serve("a", same)
+		for name, request := range map[string]func(context.Context, string) error{"stop": w.client.Stop, "trigger": w.client.Trigger, "reset": w.client.Reset} {
+			if err := request(t.Context(), "shop"); !errors.Is(err, cronline.ErrWholeCrontab) || !errors.Is(err, cron.ErrNotJob) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
 }
