@@ -8,8 +8,8 @@ import (
 	"highlander/internal/lease"
 )
 
-// showHints changes the hints of a holder, its heir and a node that at first waits for nothing. Then
-// the oldest node leaves, which in an embedded cluster is the one that has kept them.
+// showHints changes the hints of a holder, its heir and a further standby. Then the oldest node
+// leaves, which in an embedded cluster is the one that has kept them.
 func showHints(s *script) {
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	need[highlander.Inspector](s, a)
@@ -24,9 +24,9 @@ func showHints(s *script) {
 	set(c, "third")
 	s.acquire(a, "id")
 	s.start(b, "id")
+	s.start(c, "id")
 	s.seeHints(want)
 
-	s.start(c, "id")
 	set(a, "changed")
 	set(c, "")
 	s.seeHints(want)
