@@ -3,7 +3,6 @@ package store_test
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"highlander/internal/test/suite"
 	"highlander/store"
@@ -19,7 +18,7 @@ func TestHintShowsThoughItsNodeHasNeverAskedForALease(t *testing.T) {
 		node.SetHint("aside")
 		_, err = node.Inspect(t.Context()) // the first call that uses the store
 		suite.Must(t, err)
-		time.Sleep(time.Second)
+		synctest.Wait()
 
 		report, err := node.Inspect(t.Context())
 		suite.Must(t, err)
