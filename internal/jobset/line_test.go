@@ -55,3 +55,26 @@ func TestClosingWaitsForTheTickThatIsBeingTaken(t *testing.T) {
 		})
 	}
 }
+
+// With a quorum, all leases of a node lapse at once, and a job may wait for a save for longer than
+// the set has to stop.
+func TestSetThatHasLostItsLeaseDoesNotWaitForTheTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, l := openLine(t, noLease{})
+		if !l.Enter() {
+			t.Fatal("an open line takes no ticks")
+		}
+		defer l.Leave(false)
+
+		g.lease = lapsed{}
+		var ended atomic.Bool
+		go func() {
+			g.end(nil)
+			ended.Store(true)
+		}()
+		synctest.Wait()
+		if !ended.Load() {
+			t.Error("the set waits for the job")
+		}
+	})
+}
