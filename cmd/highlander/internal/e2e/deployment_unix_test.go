@@ -108,6 +108,17 @@ func (d *deployment) inspect(host string) (highlander.Report, error) {
 	return c.Inspect(d.t.Context())
 }
 
+// awaitStatus is awaitOutput for status --strict on a host.
+func (d *deployment) awaitStatus(host string, code int, parts ...string) string {
+	d.t.Helper()
+	return awaitOutput(d.t, d.statusArgs(host), code, parts...)
+}
+
+// statusArgs returns the arguments of status --strict on a host.
+func (d *deployment) statusArgs(host string, flags ...string) []string {
+	return append([]string{"status", "--strict", "--cluster", d.url(host)}, flags...)
+}
+
 // awaitID is await for a cluster with one id.
 func (d *deployment) awaitID(host, what string, condition func(highlander.IDStatus) bool) highlander.IDStatus {
 	d.t.Helper()

@@ -106,6 +106,25 @@ func command(t *testing.T, args ...string) (stdout string) {
 	return stdout
 }
 
+// awaitOutput repeats a read-only subcommand until it exits with code and its standard output has
+// all of the parts, and returns that output. A node writes its records one after the other, so a
+// single run may see only some of them, even after the test has seen the event by another path.
+func awaitOutput(t *testing.T, args []string, code int, parts ...string) string {
+	t.Helper()
+	deadline := time.Now().Add(suite.Timeout)
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+		got, stdout, stderr := execute(t, args...)
+		missing := slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return strings.Contains(stdout, part) })
+		if got == code && len(missing) == 0 {
+			return stdout
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("gave up waiting for %q: the exit code is %d, want %d, and %q is missing in:\n%s%s", args, got, code, missing, stdout, stderr)
+		}
+		time.Sleep(pause)
+	}
+}
+
 // start starts highlander.
 func start(t *testing.T, args ...string) *process {
 	t.Helper()

@@ -22,13 +22,7 @@ import (
 // a slow run or a lost lease may be a problem for a moment.
 func (d *deployment) strictStatus(host string, code int, args ...string) (text string) {
 	d.t.Helper()
-	pollUntil(d.t, fmt.Sprint("status --strict exits with ", code), func() bool {
-		status := start(d.t, append([]string{"status", "--strict", "--cluster", d.url(host)}, args...)...)
-		status.await(status.ended, "status to end")
-		text = status.stdout.all()
-		return status.cmd.ProcessState.ExitCode() == code
-	})
-	return text
+	return awaitOutput(d.t, d.statusArgs(host, args...), code)
 }
 
 // awaitProblem waits until an id has a problem of a kind, or none if that is empty.
@@ -60,15 +54,14 @@ func TestFailureOfAJobIsAProblemAndOutlastsItsResult(t *testing.T) {
 		node.stderr.has("no <paper>")
 
 		const failure = "on a: the command exited with code 3\n"
-		text := d.strictStatus("a", 1)
-		mustContain(t, text, "Work is not being done (report: last run failed).", "runs in a row, the last "+failure, "  | reading\n", "  | no <paper>\n")
+		d.awaitStatus("a", 1, "Work is not being done (report: last run failed).", "runs in a row, the last "+failure, "  | reading\n", "  | no <paper>\n")
 
 		must(t, os.WriteFile(repaired, nil, 0o600))
 		d.awaitJobs("a", 1, "ten runs that succeed", func(job cron.Status) bool { return job.Counts.Succeeded >= cron.MaxResults })
-		mustContain(t, d.strictStatus("a", 0), "LAST FAILURES\n", "report "+failure, "  | no <paper>\n")
+		d.awaitStatus("a", 0, "LAST FAILURES\n", "report "+failure, "  | no <paper>\n")
 
 		var v statusview.View
-		must(t, json.Unmarshal([]byte(d.strictStatus("a", 0, "--json")), &v))
+		must(t, json.Unmarshal([]byte(awaitOutput(t, d.statusArgs("a", "--json"), 0)), &v))
 		if f := v.IDs[0].Failure; f.ExitCode != 3 || f.InRow != 0 || v.Severity != digest.Warning {
 			t.Errorf("the severity is %s, and the failure %+v", v.Severity, *f)
 		}
@@ -92,8 +85,8 @@ func TestRunThatHangsIsAProblem(t *testing.T) {
 	d := deployEmbedded(t)
 	d.startCron("a", "--id", "sync", "--schedule", "@every 1s", "--drain", "0s", "--", "sleep", "1000")
 	d.awaitProblem("a", "sync", digest.RunHangs)
-	mustContain(t, d.strictStatus("a", 1), "sync: run hangs since ", "on a; ticks skipped for it: ")
-	mustContain(t, d.strictStatus("a", 1, "--check", "sync"), "sync: held by a#", "; run hangs since ")
+	d.awaitStatus("a", 1, "sync: run hangs since ", "on a; ticks skipped for it: ")
+	awaitOutput(t, d.statusArgs("a", "--check", "sync"), 1, "sync: held by a#", "; run hangs since ")
 }
 
 func TestOverlappingRunsThatHangAreAProblem(t *testing.T) {
@@ -108,7 +101,7 @@ func TestOverlappingRunsThatHangAreAProblem(t *testing.T) {
 		problem, _ := digest.Assess(highlander.Report{IDs: ids}, time.Now()).ProblemOf("sync")
 		return strings.Contains(problem.Detail, "on a; no run has ended since")
 	})
-	mustContain(t, d.strictStatus("a", 1), "sync: run hangs since ")
+	d.awaitStatus("a", 1, "sync: run hangs since ")
 }
 
 func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
@@ -120,7 +113,7 @@ func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
 
 	must(t, os.WriteFile(crontab, []byte("@yearly true\n61 * * * * new\n* 25 * * * other\n"), 0o600))
 	d.awaitProblem("a", "shop", digest.Stuck)
-	mustContain(t, d.strictStatus("a", 1), "shop: stuck since ", "the crontab was not reloaded", "line 2: ", "61", "(and 1 more)\n")
+	d.awaitStatus("a", 1, "shop: stuck since ", "the crontab was not reloaded", "line 2: ", "61", "(and 1 more)\n")
 
 	must(t, os.WriteFile(crontab, []byte("@yearly true\n"), 0o600))
 	d.awaitProblem("a", "shop", digest.NoStandby)
@@ -133,7 +126,7 @@ func TestCheckOfACrontabCoversItsJobs(t *testing.T) {
 	node := d.startCron("a", "--id", "shop", "--file", crontab, "--on-failure", "true")
 	node.stderr.next("--on-failure has run")
 	d.await("a", "the failure", func(ids []highlander.IDStatus) bool { return len(ids) == 2 && ids[1].Failure != nil })
-	mustContain(t, d.strictStatus("a", 1, "--check", "shop"), "shop: held by a#", "; shop/sync: last run failed", "timed-out: its background processes were stopped")
+	awaitOutput(t, d.statusArgs("a", "--check", "shop"), 1, "shop: held by a#", "; shop/sync: last run failed", "timed-out: its background processes were stopped")
 }
 
 // Each process gives up after one failure, as under systemd without --backoff.
@@ -157,7 +150,7 @@ func TestCrashLoopIsOneSeriesAcrossProcesses(t *testing.T) {
 		}
 
 		since := first.Time.Local().Format(time.DateTime)
-		mustContain(t, d.strictStatus("keeper", 1), "hello: crash loop since "+since+", failed 4 times in a row", "the command exited with code 37")
+		d.awaitStatus("keeper", 1, "hello: crash loop since "+since+", failed 4 times in a row", "the command exited with code 37")
 		if text, _ := os.ReadFile(alarms); string(text) != "crash loop 37 3\n" {
 			t.Errorf("--on-failure has written %q", text)
 		}
@@ -188,5 +181,5 @@ func TestOutageOfTheServerIsNamedAsTheCause(t *testing.T) {
 		}
 		return false
 	})
-	mustContain(t, d.strictStatus("b", 0), "could not reach the server")
+	d.awaitStatus("b", 0, "could not reach the server")
 }

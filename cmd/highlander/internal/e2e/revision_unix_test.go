@@ -23,7 +23,7 @@ func TestBadRevisionGivesTheWorkBackAndAGoodOneBecomesReady(t *testing.T) {
 
 	bad := startWorker(t, d.url("b"), "echo no such table >&2; exit 3", "--revision", "r2", "--http", "127.0.0.1:0")
 	old.stdout.next("working")
-	mustContain(t, d.strictStatus("a", 0), "hello: bad revision, r2 failed on b", "code 3\n  | no such table", "r2 (failed)")
+	d.awaitStatus("a", 0, "hello: bad revision, r2 failed on b", "code 3\n  | no such table", "r2 (failed)")
 	mustContain(t, readinessOf(t, bad), "503", "revision r2 has failed here")
 	bad.signal(syscall.SIGTERM)
 	bad.exits(0)
@@ -35,9 +35,7 @@ func TestBadRevisionGivesTheWorkBackAndAGoodOneBecomesReady(t *testing.T) {
 	good.stdout.next("working")
 	good.stderr.has("the revision has passed")
 	mustContain(t, readinessOf(t, good), "200")
-	pollUntil(t, "status to show the pass", func() bool { // the log does not wait for the hint
-		return strings.Contains(command(t, "status", "--json", "--cluster", d.url("a")), `"revision":{"name":"r3","state":"passed"}`)
-	})
+	awaitOutput(t, d.statusArgs("a", "--json"), 0, `"revision":{"name":"r3","state":"passed"}`)
 }
 
 func TestRevisionThatKillsItsNodeIsBlamedAndItsFixIsNot(t *testing.T) {
@@ -64,7 +62,7 @@ func TestRevisionThatKillsItsNodeIsBlamedAndItsFixIsNot(t *testing.T) {
 	old.stdout.next("working")
 
 	startWorker(t, url, works, "--revision", "r2").stderr.has("revision r2 has failed here")
-	mustContain(t, d.strictStatus("a", 0), "bad revision, r2 failed on b", "its node died with it")
+	d.awaitStatus("a", 0, "bad revision, r2 failed on b", "its node died with it")
 }
 
 // readinessOf returns the status and the body of a node's /readyz.

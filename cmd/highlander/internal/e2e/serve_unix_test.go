@@ -14,7 +14,6 @@ import (
 
 	"highlander"
 	"highlander/internal/async"
-	"highlander/internal/digest"
 	"highlander/internal/test/suite"
 )
 
@@ -45,9 +44,7 @@ func TestWorkerThatExitsWithZeroAtOnceIsACrashLoopWithItsOutput(t *testing.T) {
 	worker.stderr.has("--on-failure has run")
 
 	const reason = "the command exited with code 0 within 10s of its start\n"
-	d.awaitProblem("a", "hello", digest.CrashLoop)
-	status := d.strictStatus("a", 1)
-	mustContain(t, status, "hello: crash loop", reason+"  | cannot reach postgres://app:")
+	status := d.awaitStatus("a", 1, "hello: crash loop", reason+"  | cannot reach postgres://app:")
 	sent, err := os.ReadFile(message)
 	must(t, err)
 	mustContain(t, string(sent), "hello: crash loop on a: "+reason+"cannot reach postgres://app:")

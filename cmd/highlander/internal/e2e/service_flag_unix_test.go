@@ -58,12 +58,13 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 				response, body := httpGet(t, addr, "/readyz")
 				return response.StatusCode != http.StatusOK && strings.Contains(body, "does not exist")
 			})
-			awaitStrictStatus(t, urls[0], "web: stuck since")
+			status := []string{"status", "--strict", "--cluster", urls[0]}
+			awaitOutput(t, status, 1, "web: stuck since")
 
 			_, err = server.Request(t.Context(), http.MethodPost, "/api/v1/namespaces/"+namespace+"/services", docBlock(t, "elect.md", "yaml", "apiVersion: v1"))
 			must(t, err)
 			reaches("10.1.0.1")
-			awaitStrictStatus(t, urls[0], "web: no standby")
+			awaitOutput(t, status, 0, "web: no standby")
 
 			second, addr := startPod(urls[1], "10.1.0.2")
 			second.stderr.has("another node holds the id")
@@ -81,12 +82,4 @@ func TestServiceFollowsTheHolder(t *testing.T) {
 			}
 		})
 	}
-}
-
-func awaitStrictStatus(t *testing.T, url, problem string) {
-	t.Helper()
-	pollUntil(t, "status shows "+problem, func() bool {
-		code, stdout, stderr := execute(t, "status", "--strict", "--cluster", url)
-		return strings.Contains(stdout+stderr, problem) && (code == 0) == strings.Contains(problem, "no standby")
-	})
 }
