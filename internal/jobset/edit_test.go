@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/store"
 )
 
 // often returns a line that is due every six minutes, and whose runs take d.
@@ -144,4 +145,47 @@ func TestRunOfTheOldCommandIsNotRetriedWithTheNewOne(t *testing.T) {
 		w.until("11m")
 		w.expectStarts("v1@00:06/a")
 	})
+}
+
+// slowStore is a store whose writes take a moment.
+type slowStore struct{ store.Store }
+
+func (s slowStore) Swap(ctx context.Context, records ...store.Record) error {
+	time.Sleep(10 * time.Millisecond)
+	return s.Store.Swap(ctx, records...)
+}
+
+// The failure of an id is written after its checkpoint. Without it, no recovery would be reported.
+func TestEditedLineKeepsTheFailureOfItsLastRun(t *testing.T) {
+	for name, deploy := range map[string]func(w *world, a *replica, v2 Job){
+		"reload": func(_ *world, a *replica, v2 Job) { a.reload(v2) },
+		"rollout": func(w *world, a *replica, v2 Job) {
+			w.serve("b", v2)
+			a.stop()
+		},
+		"dead holder": func(w *world, a *replica, v2 Job) {
+			w.serve("b", v2)
+			a.cutOff()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				v1 := release("v1", 2*time.Minute)
+				run := v1.Run
+				v1.Run = func(ctx context.Context) error { return errors.Join(run(ctx), errors.New("no space")) }
+				w.ttl, w.wrap = time.Minute, func(s store.Store) store.Store { return slowStore{s} }
+				a := w.serve("a", v1)
+				w.until("7m")
+				deploy(w, a, release("v2", 0))
+
+				w.until("11m")
+				w.expectIDs("shop shop/v2")
+				report, err := w.operator.Inspect(t.Context())
+				must(t, err)
+				if f := report.IDs[1].Failure; f == nil || f.InRow != 1 || !f.Tick.Equal(w.begin.Add(6*time.Minute)) {
+					t.Errorf("the line has the failure %+v", f)
+				}
+			})
+		})
+	}
 }

@@ -65,6 +65,7 @@ func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 	l.open(job, join)
 	g.lines[job.ID] = l
 	g.set.serving.Go(func() {
+		defer close(l.released)
 		defer stop(nil)
 		g.set.failUnlessShutDown(l.scheduler.Serve(cronline.WithLine[cron.Job](ctx, l)))
 	})
@@ -82,6 +83,19 @@ func (g *group) isOpen(id string) bool {
 func (g *group) isHandedOver(id string) bool {
 	l := g.lines[id]
 	return l != nil && l.isHandedOver()
+}
+
+// awaitHandOver is like isHandedOver, but also waits until such a job has released its lease. Only
+// then does the cluster have the failure of its last run, which the new id inherits.
+func (g *group) awaitHandOver(ctx context.Context, id string) bool {
+	if !g.isHandedOver(id) {
+		return false
+	}
+	select {
+	case <-g.lines[id].released:
+	case <-ctx.Done():
+	}
+	return true
 }
 
 // closeAllBut closes the lines of all other jobs, waits until they can take no further tick, and

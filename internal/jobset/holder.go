@@ -210,7 +210,7 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		if former == nil {
 			return false
 		}
-		former.handedOver = h.isHandedOver(former.ID)
+		former.handedOver = h.awaitHandOver(ctx, former.ID)
 		alias, ok := h.aliasOf(job, former)
 		if ok {
 			h.open(alias, nil)

@@ -16,6 +16,7 @@ type line struct {
 	scheduler *cron.Scheduler
 	stop      context.CancelCauseFunc // of the scheduler
 	changed   chan struct{}
+	released  chan struct{} // closed when the scheduler has returned
 
 	mu      sync.Mutex
 	left    sync.Cond // entered has become false
@@ -31,7 +32,7 @@ type line struct {
 var _ cronline.Line[cron.Job] = (*line)(nil)
 
 func newLine(g *group, scheduler *cron.Scheduler, stop context.CancelCauseFunc) *line {
-	l := &line{group: g, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1)}
+	l := &line{group: g, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1), released: make(chan struct{})}
 	l.left.L = &l.mu
 	return l
 }
