@@ -156,10 +156,14 @@ func (l *life) timeToStop() (left func() time.Duration) {
 }
 
 // countdown returns a function that says how much is left of d, even if the wall clock is
-// set. It goes by boottime; time.Since is for tests in virtual time.
+// set. It goes by boottime, except in the virtual time of testing/synctest.
 func countdown(d time.Duration) (left func() time.Duration) {
 	begin, booted := time.Now(), boottime.Now()
-	return func() time.Duration { return max(0, d-max(time.Since(begin), boottime.Now()-booted)) }
+	isVirtual := begin == begin.Round(0) //nolint:staticcheck // virtual time has no monotonic reading, which Equal ignores
+	if isVirtual {
+		return func() time.Duration { return max(0, d-time.Since(begin)) }
+	}
+	return func() time.Duration { return max(0, d-(boottime.Now()-booted)) }
 }
 
 // untilExit returns how long a child may run at most if its lease expires at a time.
