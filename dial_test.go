@@ -121,13 +121,14 @@ func TestClientClosesItsIdleConnections(t *testing.T) {
 }
 
 func TestDialerGivesUpWithItsContext(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	_, err := highlander.Dialer(highlandertest.New().Node("a"), "nobody")(ctx, "tcp", "ignored:80")
-	if !errors.Is(err, highlander.ErrNotHeld) {
-		t.Errorf("the error is %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := highlander.Dialer(highlandertest.New().Node("a"), "nobody")(ctx, "tcp", "ignored:80")
+		if !errors.Is(err, highlander.ErrNotHeld) {
+			t.Errorf("the error is %v", err)
+		}
+	})
 }
 
 func TestDialerDoesNotWaitForAClosedCluster(t *testing.T) {
