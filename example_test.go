@@ -332,8 +332,10 @@ func ExampleWithHealthCheck() {
 	runs := 0
 	worker := highlander.ServiceFunc(func(ctx context.Context) error {
 		runs++
-		stuck.Store(runs == 1)
-		if runs == 2 {
+		if runs == 1 {
+			stuck.Store(true)
+			defer stuck.Store(false)
+		} else {
 			stop()
 		}
 		<-ctx.Done()
