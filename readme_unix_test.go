@@ -22,11 +22,16 @@ func TestProgramOfTheReadme(t *testing.T) {
 	t.Parallel()
 	binary := buildReadme(t)
 	prints := make(chan int, 100) // which replica has printed
+	joined := make(chan int, 100) // which replica has got past Open
 	var replicas []*exec.Cmd
 	for i := range 3 {
 		replica := exec.Command(binary)
 		replica.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")
 		out, err := replica.StdoutPipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		log, err := replica.StderrPipe()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,13 +45,20 @@ func TestProgramOfTheReadme(t *testing.T) {
 				prints <- i
 			}
 		}()
+		go func() {
+			for lines := bufio.NewScanner(log); lines.Scan(); {
+				if strings.Contains(lines.Text(), "waiting for the lease") {
+					joined <- i
+				}
+			}
+		}()
 	}
-	await := func(what string, is func(replica int) bool) int {
+	await := func(what string, events <-chan int, is func(replica int) bool) int {
 		t.Helper()
-		timeout := time.After(time.Minute)
+		timeout := time.After(suite.Timeout)
 		for {
 			select {
-			case replica := <-prints:
+			case replica := <-events:
 				if is(replica) {
 					return replica
 				}
@@ -55,15 +67,19 @@ func TestProgramOfTheReadme(t *testing.T) {
 			}
 		}
 	}
-	first := await("a replica to print", func(int) bool { return true })
-	await("it to print again", func(replica int) bool {
+	anyReplica := func(int) bool { return true }
+	for range replicas { // SIGTERM makes Open fail
+		await("all replicas to join", joined, anyReplica)
+	}
+	first := await("a replica to print", prints, anyReplica)
+	await("it to print again", prints, func(replica int) bool {
 		if replica != first {
 			t.Fatalf("replicas %d and %d print", first, replica)
 		}
 		return true
 	})
 	replicas[first].Process.Kill()
-	await("another one to print", func(replica int) bool { return replica != first })
+	await("another one to print", prints, func(replica int) bool { return replica != first })
 	for i, replica := range replicas {
 		if i == first {
 			continue
