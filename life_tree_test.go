@@ -295,7 +295,7 @@ func TestEveryFailureInATreeCountsOnceAndADeadSubtreeIsNoCrashLoop(t *testing.T)
 }
 
 func TestTreeWithAChildThatHoldsUpAMoveIsHung(t *testing.T) {
-	const never = time.Hour
+	const never = time.Minute
 	behindFunction := func(tree *highlander.Supervisor) highlander.Service { return highlander.ServiceFunc(tree.Serve) }
 	nested := func(tree *highlander.Supervisor) highlander.Service { return oneForOne(tree) }
 	move := func(r *rig) { go func() { _ = r.Move(context.Background()) }() }
