@@ -120,6 +120,6 @@ func TestOnFailureIsKilledAtASecondSignal(t *testing.T) {
 	t.Parallel()
 	node := startNode(t, deployEmbedded(t).url("a"), "exit 5", "--restart", "no", "--on-failure", "sleep 1000")
 	node.stderr.next("lease released")
-	pollUntil(t, "the node ends", func() bool { return node.cmd.Process.Signal(syscall.SIGTERM) != nil })
+	node.signalTwice(syscall.SIGTERM)
 	node.stderr.has("--on-failure has failed", "the second signal")
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/test/suite"
 )
@@ -63,6 +64,16 @@ func (p *process) under(args ...string) *process {
 
 // inShell has a script start p, as "$@".
 func (p *process) inShell(script string) *process { return p.under("sh", "-c", script, "sh") }
+
+// signalTwice stops a node, and sends the signal again when it counts as a second one. A third
+// could kill a highlander that is exiting.
+func (p *process) signalTwice(sig os.Signal) {
+	p.t.Helper()
+	p.signal(sig)
+	p.stderr.next("stopping at a signal")
+	time.Sleep(node.SignalWithin)
+	p.signal(sig)
+}
 
 func pollUntil(t *testing.T, what string, done func() bool) {
 	t.Helper()

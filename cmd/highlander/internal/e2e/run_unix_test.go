@@ -174,9 +174,8 @@ func TestStoppedHighlanderLosesItsCommandAndRunsNoSecondOne(t *testing.T) {
 	second.signal(syscall.SIGTERM)
 	second.exits(7)
 	first.stdout.next("hello runs on node-1#")
-	first.signal(syscall.SIGTERM)
-	first.signal(syscall.SIGTERM) // which the command ignores
-	<-first.ended
+	first.signalTwice(syscall.SIGTERM) // the command ignores it
+	first.await(first.ended, "the node to end")
 
 	mine, others := readEvents(t, events+"1"), readEvents(t, events+"2")
 	const begins = "waiting acquired started lost stopping stopped waiting acquired started"
@@ -321,12 +320,8 @@ func TestSecondInterruptKillsADeafCommand(t *testing.T) {
 	t.Parallel()
 	p := startNode(t, alone, `trap '' TERM INT; echo up; while :; do sleep 1; done`, "--shutdown", "10h")
 	p.stdout.next("up")
-	p.signal(os.Interrupt)
-	p.stderr.next("telling the child to stop")
-	for p.stderr.count("killing the command at the second signal") == 0 {
-		p.signal(os.Interrupt)
-		time.Sleep(node.SignalWithin / 2)
-	}
+	p.signalTwice(os.Interrupt)
+	p.stderr.next("killing the command at the second signal")
 	p.exits(128 + 9)
 }
 
