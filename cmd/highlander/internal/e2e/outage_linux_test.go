@@ -155,9 +155,9 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 func TestOutageInAnEmbeddedCluster(t *testing.T) {
 	t.Parallel()
 	urls := clusterURLs(t, 2)
-	cleanup := startNode(t, urls[1]+"&expect=2", forever, "--id", "cleanup")
+	cleanup := startNode(t, urls[1]+"&expect=2&"+longPatience, forever, "--id", "cleanup")
 	cleanup.stderr.next("waiting for other nodes") // it is the coordinator, so what --check shows survives the kill
-	mailer := startNode(t, urls[0]+"&expect=2", forever, "--id", "mailer")
+	mailer := startNode(t, urls[0]+"&expect=2&"+longPatience, forever, "--id", "mailer")
 	mailer.stdout.next("runs on")
 	cleanup.stdout.next("runs on")
 	onCall := operator{t, urls[1]}

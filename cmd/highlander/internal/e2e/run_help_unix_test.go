@@ -33,6 +33,13 @@ func patientPair(t *testing.T) (first, second string) {
 	return urls[0] + "&expect=1&" + longPatience, urls[1] + "&" + longPatience
 }
 
+// patientURLs is patientPair as a slice.
+func patientURLs(t *testing.T) []string {
+	t.Helper()
+	first, second := patientPair(t)
+	return []string{first, second}
+}
+
 // startStandby starts a node and waits until it has seen the holder.
 func startStandby(t *testing.T, url, script string, flags ...string) *process {
 	t.Helper()

@@ -250,7 +250,7 @@ func TestExitCodes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			args := append([]string{"run", "--id", "hello", "--log-level", "error", "--cluster", alone}, strings.Fields(c.flags)...)
+			args := append([]string{"run", "--id", "hello", "--log-level", "error", "--cluster", patientAlone}, strings.Fields(c.flags)...)
 			p := start(t, append(append(args, "--"), c.argv...)...)
 			p.exits(c.code)
 			if got := p.stdout.count("ran"); got != c.runs {
@@ -277,7 +277,7 @@ func TestStoppedBySIGTERMItExitsAsTheCommandDoes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := startNode(t, alone, c.script)
+			p := startNode(t, patientAlone, c.script)
 			p.stdout.next("up")
 			p.signal(syscall.SIGTERM)
 			p.exits(c.code)
@@ -291,7 +291,7 @@ func TestSIGTERMToTheCommandTooIsAnOrdinaryStop(t *testing.T) {
 	t.Parallel()
 	for range 3 {
 		events := filepath.Join(t.TempDir(), "events")
-		p := startNode(t, alone, `echo up $$; exec sleep 1000`, "--events", events)
+		p := startNode(t, patientAlone, `echo up $$; exec sleep 1000`, "--events", events)
 		command, err := strconv.Atoi(strings.Fields(p.stdout.next("up"))[1])
 		must(t, err)
 		must(t, servers.Freeze(p.cmd.Process.Pid))
@@ -310,7 +310,7 @@ func TestSIGTERMToTheCommandTooIsAnOrdinaryStop(t *testing.T) {
 
 func TestDeafCommandIsKilledWhenItsTimeIsUp(t *testing.T) {
 	t.Parallel()
-	p := startNode(t, alone, `trap '' TERM; echo up; while :; do sleep 1; done`, "--shutdown", "50ms")
+	p := startNode(t, patientAlone, `trap '' TERM; echo up; while :; do sleep 1; done`, "--shutdown", "50ms")
 	p.stdout.next("up")
 	p.signal(syscall.SIGTERM)
 	p.exits(128 + 9)
@@ -318,7 +318,7 @@ func TestDeafCommandIsKilledWhenItsTimeIsUp(t *testing.T) {
 
 func TestSecondInterruptKillsADeafCommand(t *testing.T) {
 	t.Parallel()
-	p := startNode(t, alone, `trap '' TERM INT; echo up; while :; do sleep 1; done`, "--shutdown", "10h")
+	p := startNode(t, patientAlone, `trap '' TERM INT; echo up; while :; do sleep 1; done`, "--shutdown", "10h")
 	p.stdout.next("up")
 	p.signalTwice(os.Interrupt)
 	p.stderr.next("killing the command at the second signal")
@@ -327,7 +327,7 @@ func TestSecondInterruptKillsADeafCommand(t *testing.T) {
 
 func TestWaitingNodeStoppedBySIGTERMExitsWith0(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
+	urls := patientURLs(t)
 	first := startNode(t, urls[0], forever)
 	first.stdout.next("hello runs on")
 	second := startNode(t, urls[1], forever)
@@ -341,7 +341,7 @@ func TestWaitingNodeStoppedBySIGTERMExitsWith0(t *testing.T) {
 
 func TestNodeWhoseCommandWasMovedExitsWith0(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
+	urls := patientURLs(t)
 	first := startNode(t, urls[0], forever)
 	first.stdout.next("hello runs on")
 	second := startNode(t, urls[1], forever)
@@ -373,7 +373,7 @@ func TestNodeThatStillLooksForOthersStopsAtASignal(t *testing.T) {
 
 func TestWhenDoneExitEachNodeHasItsTurn(t *testing.T) {
 	t.Parallel()
-	urls, gates := clusterURLs(t, 2), [2]string{}
+	urls, gates := patientURLs(t), [2]string{}
 	var nodes [2]*process
 	for i, news := range []string{"command started", "another node holds the id"} {
 		gates[i] = filepath.Join(t.TempDir(), "gate")
@@ -392,7 +392,7 @@ func TestWhenDoneExitEachNodeHasItsTurn(t *testing.T) {
 
 func TestWhenDoneHoldNoOtherNodeRunsIt(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
+	urls := patientURLs(t)
 	first := startNode(t, urls[0], "echo ran; exit 3", "--restart", "no", "--when-done", "hold")
 	first.stderr.next("child is done")
 	second := startNode(t, urls[1], "echo ran; exit 3", "--restart", "no")
@@ -414,7 +414,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 	for _, name := range []string{"HUP", "QUIT", "USR1", "USR2", "WINCH"} {
 		script = "trap 'echo got " + name + "' " + name + "\n" + script
 	}
-	p := startNode(t, alone, strings.Replace(script, "while", "echo up\nwhile", 1))
+	p := startNode(t, patientAlone, strings.Replace(script, "while", "echo up\nwhile", 1))
 	p.stdout.next("up")
 	for i, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH} {
 		name := []string{"HUP", "QUIT", "USR1", "USR2", "WINCH"}[i]
@@ -427,7 +427,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 
 func TestSIGHUPThatNohupIgnoresStaysIgnored(t *testing.T) {
 	t.Parallel()
-	p := prepareNode(t, alone, "trap 'echo got HUP' HUP; trap 'echo got USR1' USR1; echo up; while :; do sleep 1 & wait; done")
+	p := prepareNode(t, patientAlone, "trap 'echo got HUP' HUP; trap 'echo got USR1' USR1; echo up; while :; do sleep 1 & wait; done")
 	p.cmd.Args = append([]string{"sh", "-c", `trap "" HUP; exec "$@"`, "sh", p.cmd.Path}, p.cmd.Args[1:]...)
 	p.cmd.Path = "/bin/sh"
 	p.start()
@@ -441,7 +441,7 @@ func TestSIGHUPThatNohupIgnoresStaysIgnored(t *testing.T) {
 
 func TestCommandHasTheStandardStreamsToItself(t *testing.T) {
 	t.Parallel()
-	p := prepareNode(t, alone, "cat; echo problem >&2", "--log-level", "error")
+	p := prepareNode(t, patientAlone, "cat; echo problem >&2", "--log-level", "error")
 	in, err := p.cmd.StdinPipe()
 	must(t, err)
 	p.start()
@@ -457,9 +457,9 @@ func TestCommandHasTheStandardStreamsToItself(t *testing.T) {
 func TestCommandFindsItsLeaseInTheEnvironment(t *testing.T) {
 	t.Parallel()
 	// A highlander in a highlander: the inner one's lease counts.
-	inner := `exec "$0" run --id inner --cluster ` + alone + ` -- env`
+	inner := `exec "$0" run --id inner --cluster '` + patientAlone + `' -- env`
 	events := filepath.Join(t.TempDir(), "events")
-	p := start(t, "run", "--id", "outer", "--cluster", alone, "--events", events, "--", "sh", "-c",
+	p := start(t, "run", "--id", "outer", "--cluster", patientAlone, "--events", events, "--", "sh", "-c",
 		`echo "$HIGHLANDER_ID $HIGHLANDER_NODE $HIGHLANDER_TOKEN"; `+inner, binary(t))
 	p.exits(0)
 	started := readEvents(t, events)[2]
@@ -496,7 +496,7 @@ func TestEventsTellTheStoryInOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "events")
-			p := startNode(t, alone+"?name=me", c.script, append(strings.Fields(c.flags), "--events", file)...)
+			p := startNode(t, patientAlone+"&name=me", c.script, append(strings.Fields(c.flags), "--events", file)...)
 			if name == "stopped" {
 				p.stdout.next("up")
 				p.signal(syscall.SIGTERM)
@@ -525,7 +525,7 @@ func TestEventsAreAppended(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "events")
 	for range 2 {
-		startNode(t, alone, "true", "--events", file).exits(0)
+		startNode(t, patientAlone, "true", "--events", file).exits(0)
 	}
 	if n := len(readEvents(t, file)); n != 10 {
 		t.Errorf("there are %d events of two runs, not 10", n)
@@ -557,7 +557,7 @@ func TestLogIsJSONOnRequestAndOnStandardErrorOnly(t *testing.T) {
 func TestRunServesPageHealthAndMetrics(t *testing.T) {
 	suite.Quick(t)
 	t.Parallel()
-	p := startNode(t, alone, forever, "--http", "127.0.0.1:0")
+	p := startNode(t, patientAlone, forever, "--http", "127.0.0.1:0")
 	_, url, _ := strings.Cut(p.stderr.next("serving the page of the cluster"), "url=")
 	p.stdout.next("hello runs on")
 	for path, want := range map[string]string{"": "<title>Highlander", "api/state": `"id":"hello"`, "holder": "hello is running here", "metrics": `highlander_running{id="hello"} 1`} {

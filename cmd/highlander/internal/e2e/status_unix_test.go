@@ -18,7 +18,7 @@ import (
 func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
 	suite.Quick(t)
 	t.Parallel()
-	urls := clusterURLs(t, 2)
+	urls := patientURLs(t)
 	events := filepath.Join(t.TempDir(), "events")
 	first := startNode(t, urls[0], forever, "--events", events)
 	line := strings.Fields(first.stdout.next("hello runs on"))
@@ -67,7 +67,7 @@ func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
 
 func TestStatusWatchesInAPipe(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
+	urls := patientURLs(t)
 	first := startNode(t, urls[0], forever)
 	first.stdout.next("hello runs on")
 	second := startNode(t, urls[1], forever)

@@ -33,7 +33,7 @@ func openTerminal(t *testing.T, columns uint16) (person, program *os.File) {
 func TestRunStopsWhenItsTerminalIsGone(t *testing.T) {
 	t.Parallel()
 	person, program := openTerminal(t, 80)
-	p := prepareNode(t, alone, "trap 'echo cleaned up; exit 0' TERM; echo up; while :; do sleep 1 & wait; done")
+	p := prepareNode(t, patientAlone, "trap 'echo cleaned up; exit 0' TERM; echo up; while :; do sleep 1 & wait; done")
 	p.cmd.Stdin = program
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	p.start()
@@ -49,7 +49,7 @@ func TestRunStopsWhenItsTerminalIsGone(t *testing.T) {
 func TestRunPassesOnSIGHUPInATerminal(t *testing.T) {
 	t.Parallel()
 	_, program := openTerminal(t, 80)
-	p := prepareNode(t, alone, "trap 'echo got HUP' HUP; echo up with $(readlink /proc/$$/fd/0); while :; do sleep 1 & wait; done")
+	p := prepareNode(t, patientAlone, "trap 'echo got HUP' HUP; echo up with $(readlink /proc/$$/fd/0); while :; do sleep 1 & wait; done")
 	p.cmd.Stdin = program
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	p.start()
