@@ -109,17 +109,32 @@ func command(t *testing.T, args ...string) (stdout string) {
 // awaitOutput repeats a read-only subcommand until it exits with code and its standard output has
 // all of the parts, and returns that output. A node writes its records one after the other, so a
 // single run may see only some of them, even after the test has seen the event by another path.
-func awaitOutput(t *testing.T, args []string, code int, parts ...string) string {
+func awaitOutput(t *testing.T, args []string, code int, parts ...string) (stdout string) {
+	t.Helper()
+	eventually(t, func() error {
+		got, out, stderr := execute(t, args...)
+		stdout = out
+		missing := slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return strings.Contains(stdout, part) })
+		if got != code || len(missing) > 0 {
+			return fmt.Errorf("%q exits with %d, want %d, and %q is missing in:\n%s%s", args, got, code, missing, stdout, stderr)
+		}
+		return nil
+	})
+	return stdout
+}
+
+// eventually calls check until it succeeds, and shows its last error on a time-out. The pauses grow,
+// since a check may start a process.
+func eventually(t *testing.T, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(suite.Timeout)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
-		got, stdout, stderr := execute(t, args...)
-		missing := slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return strings.Contains(stdout, part) })
-		if got == code && len(missing) == 0 {
-			return stdout
+		err := check()
+		if err == nil {
+			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("gave up waiting for %q: the exit code is %d, want %d, and %q is missing in:\n%s%s", args, got, code, missing, stdout, stderr)
+			t.Fatalf("gave up waiting: %v", err)
 		}
 		time.Sleep(pause)
 	}

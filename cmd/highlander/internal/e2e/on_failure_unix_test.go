@@ -46,7 +46,7 @@ func TestOnFailureRunsOnceInTheClusterForEachFailedRun(t *testing.T) {
 		messages.has("on b: ") // the job has left a
 
 		start(t, "cron", "pause", "@report", "--cluster", d.url("a")).exits(0)
-		job := d.awaitJobs("a", 1, "the last run", func(job cron.Status) bool { return job.Running == nil })[0]
+		job := d.awaitJobs("a", 1, "the last run", func(job cron.Status) bool { return job.Paused && job.Running == nil })[0]
 		for _, p := range []*process{a, b} {
 			p.signal(syscall.SIGTERM)
 			p.exits(0)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,17 +25,36 @@ type operator struct {
 	url string
 }
 
-// expect runs a command, and checks its exit code and that its output has each pattern.
-func (o operator) expect(command string, code int, patterns ...string) string {
+// try runs a command, and checks its exit code and that its output has each pattern.
+func (o operator) try(command string, code int, patterns ...string) (output string, err error) {
 	o.t.Helper()
-	p := start(o.t, append(strings.Fields(command), "--cluster", o.url)...)
-	p.exits(code)
-	output := p.stdout.all() + p.stderr.all()
+	got, stdout, stderr := execute(o.t, append(strings.Fields(command), "--cluster", o.url)...)
+	output = stdout + stderr
+	if got != code {
+		return output, fmt.Errorf("%s exits with %d, not %d:\n%s", command, got, code, output)
+	}
 	for _, pattern := range patterns {
 		if !regexp.MustCompile("(?m)" + pattern).MatchString(output) {
-			o.t.Errorf("%s does not print %q:\n%s", command, pattern, output)
+			return output, fmt.Errorf("%s does not print %q:\n%s", command, pattern, output)
 		}
 	}
+	return output, nil
+}
+
+// do runs a command once, and it must pass the checks of try.
+func (o operator) do(command string, code int, patterns ...string) {
+	o.t.Helper()
+	_, err := o.try(command, code, patterns...)
+	must(o.t, err)
+}
+
+// expect repeats a read-only command until it passes the checks of try.
+func (o operator) expect(command string, code int, patterns ...string) (output string) {
+	o.t.Helper()
+	eventually(o.t, func() (err error) {
+		output, err = o.try(command, code, patterns...)
+		return err
+	})
 	return output
 }
 
@@ -115,7 +135,7 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 	second := startReplica(t, url, "m1", "mailer", sleepForever)
 	second.stderr.next("another node holds the id")
 	onCall.expect("status --check mailer", 0, "^mailer: held by m0#")
-	onCall.expect("forget mailer", 1, "held by m0#")
+	onCall.do("forget mailer", 1, "held by m0#")
 	first.signal(syscall.SIGTERM)
 	lastToken := nextToken(t, second)
 
@@ -142,7 +162,7 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 		saveScreenshot(t, page, "outage")
 	})
 
-	onCall.expect("forget mailer", 0, "^mailer is forgotten$")
+	onCall.do("forget mailer", 0, "^mailer is forgotten$")
 	if output := onCall.expect("status", 0); strings.Contains(output, "mailer") {
 		t.Errorf("status shows a forgotten id:\n%s", output)
 	}
@@ -166,7 +186,7 @@ func TestOutageInAnEmbeddedCluster(t *testing.T) {
 	mailer.signal(os.Kill)
 	onCall.await("mailer: no holder")
 	onCall.expect("status --check mailer", 1, "^mailer: no holder since "+timePattern+", last on node-1, which stopped renewing$")
-	onCall.expect("forget mailer", 0)
+	onCall.do("forget mailer", 0)
 	onCall.expect("status", 0, `^ID \(1\)`, "^cleanup: no standby")
 }
 

@@ -81,10 +81,7 @@ func TestPageShowsATakeOver(t *testing.T) {
 	click(t, page, "kill -9 "+first)
 	ask(t, page, poll[string](after, first))
 	expectText(t, page, "#verdict.good", "^All work is being done.$")
-	news := ask(t, page, poll[string](`() => [...document.querySelectorAll("#news li")].find((li) => li.textContent.includes("mailer moved"))?.textContent`))
-	if want := "moved from " + first + " to "; !strings.Contains(news, want) || !strings.Contains(news, first+" is gone") {
-		t.Errorf("the page says %q, not %q", news, want)
-	}
+	expectText(t, page, "#news", "mailer moved from "+first+" to [^:]*: "+first+" is gone")
 
 	expectText(t, page, ".schedule", `^@every 3s \(UTC\): next tick `)
 	expectText(t, page, ".results", "✓")

@@ -53,6 +53,7 @@ func awaitHeir(t *testing.T, url string) {
 	t.Helper()
 	c, err := target.Parse("--cluster", url, suite.Logger())
 	must(t, err)
+	defer c.Close()
 	pollUntil(t, "a node to be next", func() bool {
 		report, err := c.Inspect(t.Context())
 		return err == nil && len(report.IDs) == 1 && report.IDs[0].Holder.Next != ""

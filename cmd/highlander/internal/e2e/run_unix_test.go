@@ -346,6 +346,7 @@ func TestNodeWhoseCommandWasMovedExitsWith0(t *testing.T) {
 	first.stdout.next("hello runs on")
 	second := startNode(t, urls[1], forever)
 	second.stderr.next("another node holds the id")
+	awaitHeir(t, urls[0])
 	move := start(t, "move", "hello", "--cluster", urls[1])
 	move.exits(0)
 	second.stdout.next("hello runs on")

@@ -59,6 +59,7 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 	await("shop/failing", "the job", anyJob)
 	command(t, "cron", "trigger", "shop/failing", "--cluster", url)
 	await("shop/failing", "the failure", func(job cron.Status) bool { return job.Counts.Failed == 1 })
+	d.awaitStatus("a", 1, "  | no rows\n") // the id's failure is recorded after the job's result
 	before, _ := await("shop/ticking", "a tick", func(job cron.Status) bool { return job.Counts.Succeeded > 0 })
 
 	// It has the environment of the node, and must not take its folder.

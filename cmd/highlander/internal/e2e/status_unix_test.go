@@ -25,6 +25,7 @@ func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
 	node, token := line[3], line[5]
 	second := startNode(t, urls[1], forever)
 	second.stderr.next("another node holds the id", "holder="+node)
+	awaitHeir(t, urls[0])
 
 	status := start(t, "status", "--json", "--cluster", urls[1])
 	status.exits(0)
