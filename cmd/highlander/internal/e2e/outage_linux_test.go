@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
@@ -77,9 +78,9 @@ func startRedisURL(t *testing.T) string {
 }
 
 // startReplica runs an id on a node with a name, as a shell script that first prints its token.
-func startReplica(t *testing.T, url, name, id, script string, flags ...string) *process {
+func startReplica(t *testing.T, url string, ttl time.Duration, name, id, script string, flags ...string) *process {
 	t.Helper()
-	args := append([]string{"run", "--id", id, "--shutdown", "500ms", "--cluster", url + "?ttl=" + steadyTTL.String() + "&name=" + name}, flags...)
+	args := append([]string{"run", "--id", id, "--shutdown", "500ms", "--cluster", url + "?ttl=" + ttl.String() + "&name=" + name}, flags...)
 	return start(t, append(args, "--", "sh", "-c", `echo "$HIGHLANDER_TOKEN"; `+script)...)
 }
 
@@ -128,11 +129,11 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 	onCall := operator{t, url}
 	onCall.expect("status", 0, "^Nothing runs")
 
-	startReplica(t, url, "r1", "report", "true").exits(0)
-	first := startReplica(t, url, "m0", "mailer", sleepForever)
+	startReplica(t, url, longTTL, "r1", "report", "true").exits(0)
+	first := startReplica(t, url, longTTL, "m0", "mailer", sleepForever)
 	nextToken(t, first)
 	onCall.expect("status", 0, "^mailer: no standby", `^m0#\S+ .* 1$`)
-	second := startReplica(t, url, "m1", "mailer", sleepForever)
+	second := startReplica(t, url, steadyTTL, "m1", "mailer", sleepForever)
 	second.stderr.next("another node holds the id")
 	onCall.expect("status --check mailer", 0, "^mailer: held by m0#")
 	onCall.do("forget mailer", 1, "held by m0#")
@@ -166,7 +167,7 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 	if output := onCall.expect("status", 0); strings.Contains(output, "mailer") {
 		t.Errorf("status shows a forgotten id:\n%s", output)
 	}
-	if token := nextToken(t, startReplica(t, url, "m2", "mailer", sleepForever)); token <= lastToken {
+	if token := nextToken(t, startReplica(t, url, longTTL, "m2", "mailer", sleepForever)); token <= lastToken {
 		t.Errorf("token %d follows %d", token, lastToken)
 	}
 	onCall.expect("status --check mailer --json", 0, `"token_string":"\d+"`)
@@ -193,6 +194,6 @@ func TestOutageInAnEmbeddedCluster(t *testing.T) {
 func TestStatusShowsACrashLoop(t *testing.T) {
 	t.Parallel()
 	url := startRedisURL(t)
-	startReplica(t, url, "m1", "mailer", "sleep 0.2; exit 1", "--max-restarts", "1000")
+	startReplica(t, url, longTTL, "m1", "mailer", "sleep 0.2; exit 1", "--max-restarts", "1000")
 	operator{t, url}.await("mailer: crash loop since", "times in a row", "on m1: the command exited with code 1")
 }

@@ -619,7 +619,7 @@ func oneRuns(t *testing.T, nodes ...*process) *process {
 // its last process: it fails if two overlap. The lock is held by grandchildren
 // that ignore SIGTERM, in a session of their own, as long as one of them lives.
 const lockedForever = `exec 9>>"$LOCK"
-	flock -n 9 || {
+	flock ${LOCK_WAIT:--n} 9 || {
 		echo "OVERLAP on $HIGHLANDER_NODE"
 		for f in /proc/[0-9]*/fd/9; do
 			[ "$(readlink "$f")" = "$LOCK" ] && echo "held by $(cut -c 1-60 "${f%/fd/9}/stat")"
@@ -631,11 +631,15 @@ const lockedForever = `exec 9>>"$LOCK"
 	echo "runs on $HIGHLANDER_NODE with $HIGHLANDER_TOKEN"
 	while :; do sleep 1; done`
 
-// startLocked starts a node that runs lockedForever.
-func startLocked(t *testing.T, url, lock string) *process {
+// guardMayStall is a variable for lockedForever on the successor of a frozen node. That take-over
+// rests on timing: it overlaps if the frozen node's guard stalls for longer than [node.KillMargin].
+const guardMayStall = "LOCK_WAIT=-w 2"
+
+// startLocked starts a node that runs lockedForever, with more variables.
+func startLocked(t *testing.T, url, lock string, env ...string) *process {
 	t.Helper()
 	p := prepareNode(t, url, lockedForever, "--shutdown", "500ms", "--max-restarts", "1000")
-	p.cmd.Env = append(p.cmd.Env, "LOCK="+lock)
+	p.cmd.Env = slices.Concat(p.cmd.Env, env, []string{"LOCK=" + lock})
 	p.start()
 	return p
 }

@@ -113,7 +113,7 @@ func TestOutageOfRedisIsNotLoggedByItsClient(t *testing.T) {
 	must(t, server.Crash())
 	p.stderr.next("command ended")
 	p.signal(syscall.SIGTERM)
-	p.exits(0)
+	p.await(p.ended, "the node to end")
 	for line := range strings.Lines(p.stderr.all()) {
 		if !strings.HasPrefix(line, "time=") {
 			t.Errorf("the log has the line %s", line)

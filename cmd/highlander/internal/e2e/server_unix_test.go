@@ -101,13 +101,17 @@ func (s *testServer) with(params string) string {
 const (
 	serverTTL = 3 * time.Second
 	steadyTTL = 6 * time.Second
+
+	// longTTL is for a node whose expiry no test waits for. With a longer one it would renew less
+	// often than once a second, and status would take longer.
+	longTTL = 16 * time.Second
 )
 
 // startWaiting starts a node that runs lockedForever when it is its turn, and waits
 // until it knows the holder.
-func startWaiting(t *testing.T, s *testServer, lock string) *process {
+func startWaiting(t *testing.T, url, lock string, env ...string) *process {
 	t.Helper()
-	p := startLocked(t, s.with("ttl="+steadyTTL.String()), lock)
+	p := startLocked(t, url, lock, env...)
 	p.stderr.next("another node holds the id")
 	return p
 }
@@ -116,19 +120,20 @@ func TestCommandRunsOnOneNodeOfAServer(t *testing.T) {
 	suite.Quick(t)
 	onSharedServers(t, func(t *testing.T, s *testServer) {
 		lock := filepath.Join(t.TempDir(), "lock")
-		first := startLocked(t, s.with("ttl="+steadyTTL.String()), lock)
+		url := s.with("ttl=" + longTTL.String())
+		first := startLocked(t, url, lock)
 		first.stdout.next("runs on")
-		second := startWaiting(t, s, lock)
+		second := startWaiting(t, url, lock)
 
 		first.signal(os.Kill)
 		second.stdout.next("runs on")
 		first.exits(-1)
-		third := startWaiting(t, s, lock)
+		third := startWaiting(t, s.with("ttl="+steadyTTL.String()), lock)
 
 		second.signal(syscall.SIGTERM)
 		third.stdout.next("runs on")
 		second.exits(128 + 9) // the command ignores SIGTERM
-		fourth := startWaiting(t, s, lock)
+		fourth := startWaiting(t, url, lock, guardMayStall)
 
 		third.signal(syscall.SIGSTOP)
 		fourth.stdout.next("runs on")
