@@ -24,7 +24,7 @@ import (
 func expectText(t *testing.T, page context.Context, selector, pattern string) {
 	t.Helper()
 	wanted := regexp.MustCompile(pattern)
-	for text := ""; !wanted.MatchString(text); time.Sleep(20 * time.Millisecond) {
+	for text := ""; !wanted.MatchString(text); time.Sleep(50 * time.Millisecond) {
 		next, err := chromedp.Run(page, chromedp.Evaluate[string](`document.querySelector(`+strconv.Quote(selector)+`)?.textContent ?? ""`))
 		if err != nil {
 			t.Fatalf("%s says %q, want %q: %v", selector, text, pattern, err)

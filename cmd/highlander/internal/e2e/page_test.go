@@ -32,7 +32,7 @@ func browser(t *testing.T) context.Context {
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // it does not start as root else
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*suite.Timeout) // for the start and all steps of a test
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewExecAllocator(ctx, options...)
 	t.Cleanup(cancel)
