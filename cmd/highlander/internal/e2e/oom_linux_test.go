@@ -23,7 +23,9 @@ func limitMemory(t *testing.T, p *process, bytes int) {
 	}
 	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", string(match[1])), "highlander-test-")
 	suite.Need(t, "memory-limit", err)
-	t.Cleanup(func() { must(t, os.Remove(dir)) })
+	t.Cleanup(func() {
+		eventually(t, func() error { return os.Remove(dir) }) // a process closes its pipes before it leaves its cgroup
+	})
 
 	must(t, os.WriteFile(filepath.Join(dir, "memory.limit_in_bytes"), []byte(strconv.Itoa(bytes)), 0))
 	must(t, os.WriteFile(filepath.Join(dir, "memory.swappiness"), []byte("0"), 0))
