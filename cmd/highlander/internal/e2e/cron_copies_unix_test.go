@@ -52,8 +52,8 @@ func TestCopiesOfACrontabShowEverywhere(t *testing.T) {
 
 		line := d.awaitProblemLine("a", "shop: copies differ, active copy ")
 		mustContain(t, line, "(1 job) on a; copy ", "(1 job) on b")
-		mustContain(t, d.strictStatus("b", 0), line)
-		mustContain(t, command(t, "cron", "list", "shop", "--cluster", d.url("b")), line)
+		d.awaitStatus("b", 0, line)
+		awaitOutput(t, []string{"cron", "list", "shop", "--cluster", d.url("b")}, 0, line)
 		awaitPage(t, page+"metrics", `highlander_problem{id="shop",kind="copies differ",severity="warning"} 1`)
 		awaitPage(t, page+"api/state", `"problem":"copies differ"`)
 

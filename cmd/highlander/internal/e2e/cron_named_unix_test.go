@@ -116,15 +116,13 @@ func TestNamedCrontabFollowsItsFile(t *testing.T) {
 	m.set("61 * * * * echo bad\n# id: a\n@every 1s echo two\n")
 	p.stderr.next("the old one is still running", "line 1: minute")
 	p.stderr.next("job output", "line=one")
-	expectPage(t, page+"metrics", "highlander_cron_reload_failed 1")
+	awaitPage(t, page+"metrics", "highlander_cron_reload_failed 1")
 
 	m.set("# id: b\n@every 1s echo three\n")
 	p.stderr.has("job output", "id=shop/b", "line=three")
 	p.stderr.has("is retired", "job=shop/a")
-	expectPage(t, page+"metrics", "highlander_cron_reload_failed 0")
-	if list := command(t, "cron", "list", "shop", "--cluster", url); !strings.Contains(list, "JOB (1)") || !strings.Contains(list, "shop/b") {
-		t.Errorf("the list is\n%s", list)
-	}
+	awaitPage(t, page+"metrics", "highlander_cron_reload_failed 0")
+	awaitOutput(t, []string{"cron", "list", "shop", "--cluster", url}, 0, "JOB (1)", "shop/b")
 
 	if _, _, said := execute(t, "move", "shop/b", "--cluster", url); !strings.Contains(said, `move "shop" instead`) {
 		t.Errorf("moving a job says %q", said)

@@ -23,7 +23,7 @@ func TestMessageAndStatusNameTheLineThatFails(t *testing.T) {
 			text, _ := os.ReadFile(messages) // it may not exist yet
 			return strings.Contains(string(text), "exited with code 1\n"+source+"\n")
 		})
-		mustContain(t, d.strictStatus("a", 1), "exited with code 1\n  "+source+"\n")
+		d.awaitStatus("a", 1, "exited with code 1\n  "+source+"\n")
 	}
 	expect("line 1: PGPASSWORD=xxxxx false --tenant a")
 

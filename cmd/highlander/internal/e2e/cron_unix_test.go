@@ -5,7 +5,6 @@ package e2e
 import (
 	"encoding/json"
 	"io"
-	"net/http"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -45,22 +44,10 @@ CRON_TZ=Asia/Tokyo
 	p.stderr.has("run did not succeed", "id=broken", "exited with code 3")
 
 	for path, want := range map[string]string{"metrics": `highlander_cron_paused{id="input"} 0`, "holder": "broken is running here"} {
-		expectPage(t, url+path, want)
+		awaitPage(t, url+path, want)
 	}
 	p.signal(syscall.SIGTERM)
 	p.exits(0)
-}
-
-// expectPage requires that a URL answers with 200 and some text.
-func expectPage(t *testing.T, url, want string) {
-	t.Helper()
-	response, err := http.Get(url)
-	must(t, err)
-	body, err := io.ReadAll(response.Body)
-	_ = response.Body.Close()
-	if err != nil || response.StatusCode != http.StatusOK || !strings.Contains(string(body), want) {
-		t.Errorf("%s: %s, error %v, want %q in:\n%s", url, response.Status, err, want, body)
-	}
 }
 
 // startRareJob starts a node whose job runs only when it is triggered, until its input has a line.
@@ -78,18 +65,12 @@ func startRareJob(t *testing.T, url string, flags ...string) (*process, io.Write
 // awaitJob waits until the job has saved its first state.
 func awaitJob(t *testing.T, url string) {
 	t.Helper()
-	var said string
-	for limit := time.Now().Add(suite.Timeout); time.Now().Before(limit); time.Sleep(50 * time.Millisecond) {
-		var list struct{ Jobs []cron.Status }
-		code, stdout, stderr := execute(t, "cron", "list", "report", "--json", "--cluster", url)
-		if said = stdout + stderr; code == 0 {
-			if must(t, json.Unmarshal([]byte(said), &list)); list.Jobs[0].Next.Day() != 29 {
-				t.Errorf("it lists %s", said)
-			}
-			return
-		}
+	said := awaitOutput(t, []string{"cron", "list", "report", "--json", "--cluster", url}, 0)
+	var list struct{ Jobs []cron.Status }
+	must(t, json.Unmarshal([]byte(said), &list))
+	if list.Jobs[0].Next.Day() != 29 {
+		t.Errorf("it lists %s", said)
 	}
-	t.Fatalf("gave up waiting for the job: %s", said)
 }
 
 func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
