@@ -45,13 +45,13 @@ func TestURLThatTheShellHasCutIsRefused(t *testing.T) {
 func TestKeyFromTheEnvironmentIsUsedAndNotPassedOn(t *testing.T) {
 	t.Parallel()
 	key := hex.EncodeToString([]byte(strings.Repeat("k", 32)))
-	urls := clusterURLs(t, 2)
-	holder := prepare(t, "run", "--id", "x", "--log-level", "debug", "--cluster", urls[0], "--", "sh", "-c", "env; echo printed; exec sleep 600")
+	first, second := patientPair(t)
+	holder := prepare(t, "run", "--id", "x", "--log-level", "debug", "--cluster", first, "--", "sh", "-c", "env; echo printed; exec sleep 600")
 	holder.cmd.Env = append(holder.cmd.Env, gossip.KeyEnv+"="+key)
 	holder.start()
 	holder.stdout.next("printed")
 
-	other := start(t, "run", "--id", "x", "--cluster", urls[1]+"&key-file="+writeFile(t, "key", key, 0o644), "--", "true")
+	other := start(t, "run", "--id", "x", "--cluster", second+"&key-file="+writeFile(t, "key", key, 0o644), "--", "true")
 	other.stderr.next("another node holds the id")
 	if strings.Contains(holder.stdout.all()+holder.stderr.all(), key) {
 		t.Error("the command has the key, or the log shows it")

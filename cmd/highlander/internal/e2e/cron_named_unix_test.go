@@ -105,7 +105,7 @@ func TestNamedCrontabFollowsItsFile(t *testing.T) {
 	t.Parallel()
 	m := &configMap{t: t, dir: t.TempDir()}
 	m.set("# @every 1s echo one\n")
-	url := clusterURLs(t, 1)[0]
+	url := deployEmbedded(t).url("a")
 	p := start(t, "cron", "--id", "shop", "--file", m.file(), "--cluster", url, "--http", "127.0.0.1:0")
 	_, page, _ := strings.Cut(p.stderr.next("serving the page"), "url=")
 	p.stderr.has("it has no job")
@@ -133,7 +133,7 @@ func TestUnnamedCrontabIsReloadedOnlyAtTheSignal(t *testing.T) {
 	t.Parallel()
 	m := &configMap{t: t, dir: t.TempDir()}
 	m.set("@every 1s echo one\n")
-	p := start(t, "cron", "--file", m.file(), "--cluster", clusterURLs(t, 1)[0])
+	p := start(t, "cron", "--file", m.file(), "--cluster", patientAlone)
 	p.stderr.next("the crontab has no name")
 	p.stderr.next("the crontab has a job", "id=echo-", "line=1")
 
@@ -146,7 +146,7 @@ func TestUnnamedCrontabIsReloadedOnlyAtTheSignal(t *testing.T) {
 
 func TestCrontabFromAPipeIsNotReadAgain(t *testing.T) {
 	t.Parallel()
-	p := prepare(t, "cron", "--id", "shop", "--file", "/dev/stdin", "--cluster", clusterURLs(t, 1)[0])
+	p := prepare(t, "cron", "--id", "shop", "--file", "/dev/stdin", "--cluster", patientAlone)
 	p.cmd.Stdin = strings.NewReader("@every 1s echo one\n")
 	p.start()
 	p.stderr.next("job output")
@@ -166,7 +166,7 @@ func TestLinesOverlapGoOnInTheBackgroundAndAreStopped(t *testing.T) {
 # highlander: --raw-output
 @reboot echo '{"level":"info"}'
 `, 0o600)
-	url := clusterURLs(t, 1)[0]
+	url := deployEmbedded(t).url("a")
 	p := start(t, "cron", "--id", "shop", "--file", file, "--cluster", url, "--drain", "0s")
 	if line := p.stdout.next("level"); line != `{"level":"info"}` {
 		t.Errorf("the raw output is %q", line)

@@ -34,7 +34,7 @@ CRON_TZ=Asia/Tokyo
 # id: broken
 @every 1s exit 3
 `, 0o600)
-	p := start(t, "cron", "--file", file, "--cluster", clusterURLs(t, 1)[0], "--http", "127.0.0.1:0")
+	p := start(t, "cron", "--file", file, "--cluster", patientAlone, "--http", "127.0.0.1:0")
 	_, url, _ := strings.Cut(p.stderr.next("serving the page"), "url=")
 	p.stderr.has("check the crontab", "line 1: MAILTO")
 	p.stderr.has("job scheduled", "id=variables", "zone=Asia/Tokyo")
@@ -137,7 +137,7 @@ func TestSystemCrontabRunsAsItsUser(t *testing.T) {
 	}
 
 	file := writeFile(t, "crontab", "LOGNAME=other\n@every 1s "+account.Username+` echo "$(id -u):$(id -g):$USER:$LOGNAME:$HOME:$(pwd -P):$PGPASSWORD."`, 0o600)
-	p := prepare(t, "cron", "--file", file, "--system", "--cluster", clusterURLs(t, 1)[0])
+	p := prepare(t, "cron", "--file", file, "--system", "--cluster", patientAlone)
 	p.cmd.Env = append(p.cmd.Env, "PGPASSWORD=s3cret")
 	p.start()
 	p.stderr.has("job output", strings.Join([]string{account.Uid, account.Gid, account.Username, account.Username, account.HomeDir, dir, secret}, ":")+".")

@@ -42,7 +42,7 @@ func TestDaemonOfACronJobDiesWithHighlander(t *testing.T) {
 	t.Parallel()
 	// The daemon speaks once the main process is gone.
 	const job = `setsid sh -c 'while kill -0 $0 2>/dev/null; do sleep 0.05; done; echo alone; exec sleep 600' $$ &`
-	p := start(t, "cron", "--id", "daemon", "--schedule", "@every 1s", "--cluster", clusterURLs(t, 1)[0], "--", "sh", "-c", job)
+	p := start(t, "cron", "--id", "daemon", "--schedule", "@every 1s", "--cluster", patientAlone, "--", "sh", "-c", job)
 	p.stdout.next("alone")
 	p.signal(os.Kill)
 	p.exits(-1) // nobody has the pipes any more

@@ -38,8 +38,8 @@ func exchange(t *testing.T, addr, request string) (status int, body string) {
 
 func TestIdleConnectionsStarveNeitherTheNodeNorItsProbes(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
-	holder := prepareNode(t, urls[0], forever, "--http", "0").under("sh", "-c", `ulimit -n 1024 && exec "$@"`, "sh")
+	holderURL, secondURL := patientPair(t)
+	holder := prepareNode(t, holderURL, forever, "--http", "0").under("sh", "-c", `ulimit -n 1024 && exec "$@"`, "sh")
 	holder.start()
 	_, addr, _ := strings.Cut(holder.stderr.next("url=http://127.0.0.1:"), "url=http://")
 	addr = strings.TrimSuffix(addr, "/")
@@ -63,7 +63,7 @@ func TestIdleConnectionsStarveNeitherTheNodeNorItsProbes(t *testing.T) {
 		}
 	}
 
-	second := startNode(t, urls[1], forever)
+	second := startNode(t, secondURL, forever)
 	second.stderr.next("another node holds the id")
 	// Without a cap the probes also get through in the end, when the time-outs free descriptors.
 	if holder.stderr.count("too many open files") > 0 {

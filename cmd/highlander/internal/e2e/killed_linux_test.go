@@ -27,7 +27,7 @@ func guardOf(t *testing.T, p *process) int {
 func TestTakeOverAfterTheDeathOfHighlander(t *testing.T) {
 	t.Parallel()
 	lock := filepath.Join(t.TempDir(), "lock")
-	first, others := startThree(t, func(t *testing.T, url string) *process { return startLocked(t, url, lock) })
+	first, others := startThree(t, func(t *testing.T, url string) *process { return startLocked(t, url+"&"+longPatience, lock) })
 	first.signal(os.Kill)
 	begin := time.Now()
 	oneRuns(t, others...)
@@ -38,7 +38,7 @@ func TestTakeOverAfterTheDeathOfHighlander(t *testing.T) {
 
 func TestCommandThatIsDoneIsNotRunAgainWhenTheGuardIsKilled(t *testing.T) {
 	t.Parallel()
-	p := startNode(t, alone, `trap "" TERM; echo ran; setsid sleep 1000 & exit 0`, "--shutdown", "1h")
+	p := startNode(t, patientAlone, `trap "" TERM; echo ran; setsid sleep 1000 & exit 0`, "--shutdown", "1h")
 	p.stderr.next("ending what the command left behind")
 	must(t, syscall.Kill(guardOf(t, p), syscall.SIGKILL))
 	p.exits(0)
@@ -51,7 +51,7 @@ func TestCommandThatIsDoneIsNotRunAgainWhenTheGuardIsKilled(t *testing.T) {
 func TestCommandRunsAgainWhenTheGuardIsKilled(t *testing.T) {
 	t.Parallel()
 	lock := filepath.Join(t.TempDir(), "lock")
-	holder, others := startThree(t, func(t *testing.T, url string) *process { return startLocked(t, url, lock) })
+	holder, others := startThree(t, func(t *testing.T, url string) *process { return startLocked(t, url+"&"+longPatience, lock) })
 	for range 2 {
 		must(t, syscall.Kill(guardOf(t, holder), syscall.SIGKILL))
 		holder.stderr.next("the guard died")

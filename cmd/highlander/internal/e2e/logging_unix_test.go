@@ -53,20 +53,20 @@ func takesPart(t *testing.T, node, next *process) {
 // A terminal that was stopped with Ctrl-S, or a collector that stands still.
 func TestHandOverWorksThoughNobodyReadsTheLog(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
-	node := prepareNode(t, urls[0], forever)
+	first, second := patientPair(t)
+	node := prepareNode(t, first, forever)
 	_, log := newPipe(t)
 	fill(t, log)
 	node.cmd.Stderr = log
-	takesPart(t, node, prepareNode(t, urls[1], forever))
+	takesPart(t, node, prepareNode(t, second, forever))
 }
 
 func TestNodeTakesOverThoughNobodyReadsItsLog(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
-	first := startNode(t, urls[0], forever)
+	firstURL, secondURL := patientPair(t)
+	first := startNode(t, firstURL, forever)
 	first.stdout.next("hello runs on")
-	second := prepareNode(t, urls[1], forever, "--log-level", "debug")
+	second := prepareNode(t, secondURL, forever, "--log-level", "debug")
 	_, log := newPipe(t)
 	fill(t, log)
 	second.cmd.Stderr = log
@@ -104,8 +104,8 @@ func TestHandOverWorksThoughNobodyReadsTheEvents(t *testing.T) {
 				defer pipe.Close()
 				fill(t, pipe)
 			}
-			urls := clusterURLs(t, 2)
-			takesPart(t, prepareNode(t, urls[0], forever, "--events", events), prepareNode(t, urls[1], forever))
+			first, second := patientPair(t)
+			takesPart(t, prepareNode(t, first, forever, "--events", events), prepareNode(t, second, forever))
 		})
 	}
 }
@@ -114,11 +114,11 @@ func TestHandOverWorksThoughNobodyReadsTheEvents(t *testing.T) {
 // the command starts is ended by that signal as ever, which yes depends on.
 func TestHandOverWorksAfterTheLogReaderHasExited(t *testing.T) {
 	t.Parallel()
-	urls := clusterURLs(t, 2)
-	node := prepareNode(t, urls[0], `exec 3>&1; (yes; echo "yes ended with $?" >&3) | head -n 1; `+forever)
+	first, second := patientPair(t)
+	node := prepareNode(t, first, `exec 3>&1; (yes; echo "yes ended with $?" >&3) | head -n 1; `+forever)
 	collector, log := newPipe(t)
 	must(t, collector.Close())
 	node.cmd.Stderr = log
-	takesPart(t, node, prepareNode(t, urls[1], forever))
+	takesPart(t, node, prepareNode(t, second, forever))
 	node.stdout.has("yes ended with 141") // 128 and SIGPIPE
 }
