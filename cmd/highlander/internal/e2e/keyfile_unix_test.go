@@ -6,23 +6,22 @@ import (
 	"encoding/hex"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 
 	"highlander/internal/test/suite"
 )
 
 // The key is changed in three steps on nodes that run. The command of the holder
-// goes on over all of them; then the other node takes over, with the new key.
+// goes on over all of them; then it is moved to the other node, which needs a stream with the new key.
 func TestKeyIsChangedWhileACommandRuns(t *testing.T) {
 	suite.Quick(t)
 	t.Parallel()
 	key := func(b string) string { return hex.EncodeToString([]byte(strings.Repeat(b, 32))) + "\n" }
 	before, after := key("a"), key("b")
-	urls := clusterURLs(t, 2)
+	first, second := patientPair(t)
 	var nodes []*process
 	var files []string
-	for i, url := range urls {
+	for i, url := range []string{first, second} {
 		files = append(files, writeFile(t, "highlander.key", before, 0o600))
 		nodes = append(nodes, startNode(t, url+"&key-file="+files[i], forever))
 		if i == 0 {
@@ -41,11 +40,10 @@ func TestKeyIsChangedWhileACommandRuns(t *testing.T) {
 	if n := holder.stdout.count("runs on") + waits.stdout.count("runs on"); n != 1 {
 		t.Errorf("the command was started %d times", n)
 	}
-	holder.signal(syscall.SIGTERM)
-	holder.exits(7)
+	command(t, "move", "hello", "--cluster", first+"&key-file="+files[0])
 	waits.stdout.next("runs on")
 	for _, p := range nodes {
-		for _, bad := range []string{"dropped", "given up", "cannot use"} {
+		for _, bad := range []string{"dropped", "cannot use"} {
 			if log := p.stderr.all(); strings.Contains(log, bad) {
 				t.Errorf("%q in the log:\n%s", bad, log)
 			}
