@@ -238,16 +238,16 @@ func TestLongShutdownOnAServer(t *testing.T) {
 	byDefault := startNode(t, server.url, "trap '' TERM; echo up"+idle, "--shutdown", "5m", "--wait", "0")
 	byDefault.stderr.next("after a lost lease", "shutdown=5m")
 	byDefault.exits(75)
-	next := startStandby(t, server.with("ttl="+steadyTTL.String()), "trap '' TERM; echo up"+idle, "--shutdown", "5m")
+	next := startStandby(t, server.with("ttl="+steadyTTL.String()), "trap '' TERM; echo up $$"+idle, "--shutdown", "5m")
 	holder.signal(syscall.SIGTERM)
 	holder.stdout.next("finished")
 	holder.exits(0)
 
 	// Without renewals it gets what the lease has left.
-	next.stdout.next("up")
+	pid := numberAfter(t, next, "up")
 	must(t, server.Freeze())
 	next.stderr.next("lease lost")
-	next.stderr.has("command ended", "signal=killed")
+	awaitReaped(t, pid)
 	must(t, server.Thaw())
 }
 
