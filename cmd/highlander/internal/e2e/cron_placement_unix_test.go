@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -75,10 +76,14 @@ func TestJobLeavesAHostAfterThreeFailedTicks(t *testing.T) {
 	d.awaitNext("sound")
 
 	broken.set()
-	pollUntil(t, "a run on the sound host", func() bool {
-		return sound.stdout.count("succeeded") > 0 || bad.stdout.count("failed") > 3
-	})
-	if n := bad.stdout.count("failed"); n != 3 {
-		t.Errorf("%d ticks have failed on the bad host, want 3", n)
+	sound.stdout.next("succeeded")
+	bad.stderr.has("ticks in a row have failed on this host")
+	bad.signal(os.Interrupt)
+	bad.exits(0)
+
+	// A stall can time out the lookup of the heir, and the move is then a tick late. The tests of
+	// package cron check the exact number in virtual time.
+	if n := bad.stdout.count("failed"); n < 3 || n > 5 {
+		t.Errorf("the job has moved after %d failed ticks, want 3", n)
 	}
 }
