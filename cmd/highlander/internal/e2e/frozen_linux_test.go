@@ -89,11 +89,7 @@ func TestWithHighlanderAndGuardFrozenOnlyTheTokenProtects(t *testing.T) {
 	must(t, servers.Freeze(all...))
 	second := awaitSuccessor(t, others)
 	ticks := first.stdout.count("tick")
-	for begin := time.Now(); first.stdout.count("tick") == ticks; time.Sleep(time.Millisecond) {
-		if time.Since(begin) > suite.Timeout {
-			t.Fatal("the command of the frozen does not live on: there is nothing to show")
-		}
-	}
+	pollUntil(t, "the command of the frozen node to live on", func() bool { return first.stdout.count("tick") > ticks })
 	// A resource that refuses what has a lower token than it has seen.
 	older, newer := tokenIn(t, first), tokenIn(t, second)
 	if newer <= older {
