@@ -44,7 +44,7 @@ func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
 		t.Errorf("the holders are %v, not %s of hello", v.Holders, node)
 	}
 
-	status = start(t, "status", "--cluster", urls[0])
+	status = start(t, "status", "--cluster", urls[1])
 	status.exits(0)
 	for _, want := range []string{
 		`coordinator: ` + node, `MEMBERS \(2\) +ADDRESS +RELEASE +IDS`, `node-1#[0-9a-f]{16} +127\.[\d.]+:\d+ +` + regexp.QuoteMeta(release.Name()) + ` +1`, `node-2#[0-9a-f]{16} +127\.[\d.]+:\d+ +\S+ +0`,
