@@ -11,15 +11,18 @@ import (
 )
 
 // guardOf returns the guard of a highlander.
-func guardOf(t *testing.T, p *process) int {
+func guardOf(t *testing.T, p *process) (pid int) {
 	t.Helper()
-	for _, child := range proc.Children(p.cmd.Process.Pid) {
-		if child.Name == "hl-guard" {
-			return child.PID
+	pollUntil(t, "a guard", func() bool { // it takes its name only after its start
+		for _, child := range proc.Children(p.cmd.Process.Pid) {
+			if child.Name == "hl-guard" {
+				pid = child.PID
+				return true
+			}
 		}
-	}
-	t.Fatalf("highlander %d has no guard", p.cmd.Process.Pid)
-	return 0
+		return false
+	})
+	return pid
 }
 
 // The guard ends the command, which ignores SIGTERM, and only then another node runs it:
