@@ -123,6 +123,25 @@ func (n namespace) get(jsonPath string, what ...string) string {
 	return n.kubectl(slices.Concat([]string{"get", "--output", "jsonpath=" + jsonPath}, what)...)
 }
 
+// awaitStatus returns a field of a pod's status once it is set. A busy kubelet publishes the status
+// seconds after the pod's programs have started.
+func (n namespace) awaitStatus(pod, jsonPath string) (value string) {
+	n.t.Helper()
+	if !poll(func() bool {
+		value = n.get(jsonPath, "pod", pod)
+		return value != ""
+	}) {
+		n.t.Fatalf("%s has no %s", pod, jsonPath)
+	}
+	return value
+}
+
+// addressOf returns the IP address of a pod.
+func (n namespace) addressOf(pod string) string {
+	n.t.Helper()
+	return n.awaitStatus(pod, "{.status.podIP}")
+}
+
 // poll calls done until it returns true, and reports whether it did in time.
 func poll(done func() bool) bool {
 	for deadline := time.Now().Add(patience); !done(); time.Sleep(time.Second) {
@@ -188,7 +207,7 @@ func (n namespace) rollOut(deployment string, env ...string) {
 // restarts a container at once only the first time; then it backs off, from 10 s up.
 func (n namespace) kill(pod, container string) {
 	n.t.Helper()
-	id := n.get(fmt.Sprintf(`{.status['containerStatuses','initContainerStatuses'][?(@.name=="%s")].containerID}`, container), "pod", pod)
+	id := n.awaitStatus(pod, fmt.Sprintf(`{.status['containerStatuses','initContainerStatuses'][?(@.name=="%s")].containerID}`, container))
 	_, err := n.try("ctr", "tasks", "kill", "--signal", "SIGKILL", strings.TrimPrefix(id, "containerd://"))
 	must(n.t, err)
 }

@@ -67,8 +67,8 @@ func testWorkerWithoutRights(n namespace) {
 	if ready := n.get(`{.status.conditions[?(@.type=="Ready")].status}`, "pod", pod); ready != "False" {
 		n.t.Errorf("without its Role, the pod's condition Ready is %s", ready)
 	}
-	liveness := n.get("http://{.status.podIP}:{.spec.containers[0].livenessProbe.httpGet.port}{.spec.containers[0].livenessProbe.httpGet.path}", "pod", pod)
-	_, err := n.try("busybox", "wget", "-O-", liveness)
+	liveness := n.get("{.spec.containers[0].livenessProbe.httpGet.port}{.spec.containers[0].livenessProbe.httpGet.path}", "pod", pod)
+	_, err := n.try("busybox", "wget", "-O-", "http://"+n.addressOf(pod)+":"+liveness)
 	must(n.t, err)
 
 	n.kubectl("create", "rolebinding", "worker", "--role", "worker", "--serviceaccount", n.name+":worker")

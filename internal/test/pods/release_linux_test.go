@@ -75,7 +75,7 @@ func (n namespace) checkBadReleaseStalls(deployment, container string) Run {
 	n.await(revision+" failed on "+added[0], "exec", back.Pod, "--container", container, "--", "highlander", "status")
 
 	// Ask as the kubelet does, instead of waiting for the next probe.
-	if _, err := n.try("busybox", "wget", "-O-", n.get("http://{.status.podIP}:7980/readyz", "pod", added[0])); err == nil || !strings.Contains(err.Error(), "503") {
+	if _, err := n.try("busybox", "wget", "-O-", "http://"+n.addressOf(added[0])+":7980/readyz"); err == nil || !strings.Contains(err.Error(), "503") {
 		n.t.Errorf("/readyz of the bad release: %v", err)
 	}
 	n.await(fmt.Sprintf("%d of %d, 1 updated", len(old), len(old)+1), "get", "deployment", deployment,

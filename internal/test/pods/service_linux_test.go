@@ -36,7 +36,7 @@ func (n namespace) checkSlowServerIsPublishedLate(holder Run) {
 	n.t.Helper()
 	n.release(n.name, "LISTEN_AFTER=8s")
 	slow := n.next(holder)
-	address := n.get("{.status.podIP}", "pod", slow.Pod)
+	address := n.addressOf(slow.Pod)
 	if !poll(func() bool { return n.endpoints() == address }) {
 		n.t.Fatalf("the Service never got the address of %s", slow.Pod)
 	}
@@ -75,7 +75,7 @@ func (n namespace) checkServiceReaches(holder Run) {
 	n.awaitRun(AnswerOf+n.name, "from "+holder.Pod, func(r Run) bool {
 		return r.Pod == holder.Pod && (r.Token == holder.Token || r.Token == 0) // web has no token
 	})
-	if endpoints, want := n.endpoints(), n.get("{.status.podIP}", "pod", holder.Pod); endpoints != want {
+	if endpoints, want := n.endpoints(), n.addressOf(holder.Pod); endpoints != want {
 		n.t.Errorf("the endpoints are %q, and the holder is at %s", endpoints, want)
 	}
 }
