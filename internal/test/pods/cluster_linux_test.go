@@ -195,12 +195,14 @@ func (n namespace) release(deployment string, env ...string) {
 }
 
 // rollOut replaces the pods of a Deployment by a release, and waits until the old ones are gone.
-func (n namespace) rollOut(deployment string, env ...string) {
+// It returns their names.
+func (n namespace) rollOut(deployment string, env ...string) (old []string) {
 	n.t.Helper()
-	old := n.podsOf(deployment)
+	old = n.podsOf(deployment)
 	n.release(deployment, env...)
 	n.awaitRollout(deployment)
 	n.kubectl(slices.Concat([]string{"wait", "pods", "--for", "delete", "--timeout", patience.String()}, old)...)
+	return old
 }
 
 // kill sends SIGKILL to the first process of a pod's container, which ends all others. The kubelet

@@ -94,8 +94,8 @@ func testCron(n namespace) {
 	}
 	n.checkStatus(first, "cron")
 
-	n.rollOut("cron")
-	n.killAndRecover(n.next(first), "cron")
+	old := n.rollOut("cron")
+	n.killAndRecover(n.onNewPod("cron/added", old), "cron")
 	n.current("cron/report") // the shipped line, which ticks once a minute
 
 	for _, job := range []string{"cron/added", "cron/report"} {
@@ -138,7 +138,7 @@ func (n namespace) replaceBehindDNSCache(name string) Run {
 		n.renewDNSCache(name)
 		old := strings.Fields(n.get("{.items[*].metadata.name}", "pods"))
 		n.kubectl("delete", "pods", "--all")
-		n.awaitRun(name, "on a new pod", func(r Run) bool { return !slices.Contains(old, r.Pod) })
+		n.onNewPod(name, old)
 		n.awaitRollout(name)
 
 		if strings.Contains(n.kubectl("logs", "--selector", "app", "--tail", "-1"), warning) {
@@ -156,8 +156,8 @@ func testElect(n namespace) {
 	first := n.current("web")
 	n.checkStatus(first, "highlander")
 
-	n.rollOut("web", "DRAIN_TIME=20s")
-	second := n.next(first)
+	old := n.rollOut("web", "DRAIN_TIME=20s")
+	second := n.onNewPod("web", old)
 
 	// The leader hands over because its pod stops, and not because its program no longer answers.
 	n.kubectl("delete", "pod", second.Pod, "--wait=false")

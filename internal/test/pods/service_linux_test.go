@@ -26,16 +26,17 @@ func testService(n namespace) {
 	third := n.killAndRecover(second, "api")
 	n.checkServiceReaches(third)
 
-	n.checkSlowServerIsPublishedLate(third)
+	n.checkSlowServerIsPublishedLate()
 	n.checkOneAtATime("api")
 	n.checkOneAtATime(AnswerOf + "api")
 }
 
 // checkSlowServerIsPublishedLate rolls out a server that needs 8 s to listen.
-func (n namespace) checkSlowServerIsPublishedLate(holder Run) {
+func (n namespace) checkSlowServerIsPublishedLate() {
 	n.t.Helper()
+	old := n.podsOf(n.name)
 	n.release(n.name, "LISTEN_AFTER=8s")
-	slow := n.next(holder)
+	slow := n.onNewPod(n.name, old)
 	address := n.addressOf(slow.Pod)
 	if !poll(func() bool { return n.endpoints() == address }) {
 		n.t.Fatalf("the Service never got the address of %s", slow.Pod)
@@ -51,8 +52,8 @@ func testElectService(n namespace) {
 	n.checkStatus(first, "highlander")
 
 	n.countFailures("a good release", func() {
-		n.rollOut("gateway")
-		n.checkServiceReaches(n.next(first))
+		old := n.rollOut("gateway")
+		n.checkServiceReaches(n.onNewPod("gateway", old))
 	})
 	n.checkServiceReaches(n.killAndRecover(n.current("gateway"), "highlander"))
 	n.checkOneAtATime("gateway")

@@ -105,6 +105,12 @@ func (n namespace) next(after Run) Run {
 	return n.awaitRun(after.Work, "after that of "+after.Pod, func(r Run) bool { return r.Token != after.Token || r.Pod != after.Pod })
 }
 
+// onNewPod waits until the latest run of some work is on none of the old pods.
+func (n namespace) onNewPod(work string, old []string) Run {
+	n.t.Helper()
+	return n.awaitRun(work, "on a new pod", func(r Run) bool { return !slices.Contains(old, r.Pod) })
+}
+
 // checkOneAtATime checks that no runs of some work overlap, and that their tokens grow.
 func (n namespace) checkOneAtATime(work string) {
 	n.t.Helper()
