@@ -73,7 +73,11 @@ func pause(ctx context.Context) error {
 
 // worker works until it is stopped.
 func worker(ctx context.Context) error {
-	run := newRun(os.Getenv("HIGHLANDER_ID"))
+	return work(ctx, newRun(os.Getenv("HIGHLANDER_ID")))
+}
+
+// work extends and reports a run until it is stopped.
+func work(ctx context.Context, run pods.Run) error {
 	log.Printf("working on %s with token %d", run.Work, run.Token)
 
 	var stopAt time.Time
@@ -105,8 +109,9 @@ func report(context.Context) error {
 
 // api is a worker that answers requests.
 func api(ctx context.Context) error {
+	run := newRun(os.Getenv("HIGHLANDER_ID")) // first, so that all of LISTEN_AFTER is within the run
 	go serve(context.WithoutCancel(ctx))
-	return worker(ctx)
+	return work(ctx, run)
 }
 
 // serve answers requests on port 8080 with this process's pod and token, until ctx ends.
