@@ -2,6 +2,7 @@ package pods
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -10,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // witness collects the runs that the programs in the pods report.
@@ -25,6 +28,7 @@ func (c *cluster) startWitness(t *testing.T) *witness {
 		conn, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(WitnessAddr)))
 		return err
 	}))
+	must(t, enlargeBuffer(conn))
 
 	w := &witness{changed: make(chan struct{})}
 	var receiving sync.WaitGroup
@@ -42,6 +46,20 @@ func (c *cluster) startWitness(t *testing.T) *witness {
 		receiving.Wait()
 	})
 	return w
+}
+
+// enlargeBuffer makes room for the reports of many seconds. The default buffer overflows if this
+// process stalls for a third of a second, and some runs are reported only once.
+func enlargeBuffer(conn *net.UDPConn) error {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var setErr error
+	err = raw.Control(func(fd uintptr) { // SetReadBuffer is limited to net.core.rmem_max
+		setErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 16<<20)
+	})
+	return errors.Join(err, setErr)
 }
 
 func (w *witness) add(report Run) {
