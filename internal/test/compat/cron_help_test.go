@@ -21,6 +21,14 @@ type listedJob struct {
 // isOn reports whether the job's holder has the given name.
 func (j listedJob) isOn(name string) bool { return strings.HasPrefix(j.Holder, name+"#") }
 
+// countedTicks returns how many ticks have an outcome or are running.
+func (j listedJob) countedTicks() int64 {
+	if j.Running != nil && !j.Running.Manual {
+		return j.Counts.Ticks() + 1
+	}
+	return j.Counts.Ticks()
+}
+
 // awaitJobs waits until the jobs that the release lists meet a condition, and returns them.
 func (r *release) awaitJobs(t *testing.T, url, what string, condition func([]listedJob) bool) (jobs []listedJob) {
 	t.Helper()
@@ -69,11 +77,7 @@ func (r *release) requestOf(t *testing.T, url, action, id string) {
 // tick since its first deploy, once.
 func checkTicksAreCounted(t *testing.T, job listedJob) {
 	t.Helper()
-	counted := job.Counts.Ticks()
-	if job.Running != nil && !job.Running.Manual {
-		counted++
-	}
-	if due := job.Last.Unix() - job.Since.Unix(); counted != due {
+	if counted, due := job.countedTicks(), job.Last.Unix()-job.Since.Unix(); counted != due {
 		t.Errorf("%d ticks are counted, but %d were due from %v to %v: %+v", counted, due, job.Since, job.Last, job.Counts)
 	}
 }

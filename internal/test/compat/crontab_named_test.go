@@ -9,7 +9,6 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"time"
 )
 
 // versionedCrontab has a line for each kind of edit; the argument is the number of the version.
@@ -58,7 +57,7 @@ func TestNamedCrontabCarriesOver(t *testing.T) {
 			checkLineContinues(t, line(before, "steady"), line(after, "steady"))
 			checkLineContinues(t, line(before, "paused"), line(after, "paused"))
 			checkLineContinues(t, line(before, fmt.Sprint("renamed-", version-1)), line(after, fmt.Sprint("renamed-", version)))
-			checkTicksAreCounted(t, sinceFirstTick(t, line(after, "steady"), nodes[0].reports(t, "steady")[0]))
+			checkTicksAreCountedSince(t, line(before, "steady"), line(after, "steady"))
 			before, m = after, m.back()
 		}
 
@@ -72,16 +71,13 @@ func TestNamedCrontabCarriesOver(t *testing.T) {
 	})
 }
 
-// sinceFirstTick returns the job with a Since that is before its first tick. A line takes the ticks from
-// when its crontab becomes active, which is a moment before its own first deploy.
-func sinceFirstTick(t *testing.T, job listedJob, firstTick string) listedJob {
+// checkTicksAreCountedSince is checkTicksAreCounted for the time between two states. A line takes the
+// ticks from when its crontab becomes active, which may be seconds before its own first deploy.
+func checkTicksAreCountedSince(t *testing.T, before, after listedJob) {
 	t.Helper()
-	first, err := time.Parse(time.RFC3339, firstTick)
-	must(t, err)
-	if !job.Since.Before(first) {
-		job.Since = first.Add(-time.Millisecond)
+	if counted, due := after.countedTicks()-before.countedTicks(), after.Last.Unix()-before.Last.Unix(); counted != due {
+		t.Errorf("%d ticks are counted, but %d were due: the job was\n%+v\nand is now\n%+v", counted, due, before, after)
 	}
-	return job
 }
 
 // startCrontab starts a node that serves a named crontab.
