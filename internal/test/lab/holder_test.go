@@ -58,9 +58,10 @@ func TestHandOverIsFastThoughTheReleaseIsLost(t *testing.T) {
 			lengths := gapLengths(d.end())
 			t.Logf("without a child: %v", lengths)
 			// A release that is lost and only repeated a second later costs 800 ms at
-			// least.
-			if n := len(lengths); n > 0 && lengths[(n-1)/2] > 700*time.Millisecond {
-				t.Errorf("a hand-over takes %v usually, want far less than a second", lengths[(n-1)/2])
+			// least. A stall may delay any single hand-over as much.
+			slow := slices.DeleteFunc(lengths, func(d time.Duration) bool { return d <= 700*time.Millisecond })
+			if len(slow) > handOvers/2 {
+				t.Errorf("most hand-overs are slow: %v; want far less than a second", slow)
 			}
 		})
 	}
