@@ -13,8 +13,12 @@ import (
 	"time"
 )
 
-// steadyFor is how long exactly one child must run for a calm to end.
-const steadyFor = 1200 * time.Millisecond
+const (
+	// steadyFor is how long exactly one child must run for a calm to end.
+	steadyFor = 1200 * time.Millisecond
+	// restWithin is how long the lab waits for that, beyond two TTLs. Check has the real limit.
+	restWithin = 2 * time.Minute
+)
 
 // Outcome is what became of a plan.
 type Outcome struct {
@@ -62,8 +66,7 @@ func (l *Lab) Run(ctx context.Context, p Plan, logf func(format string, args ...
 		for _, f := range r.faults {
 			calm.From = max(calm.From, f.Until)
 		}
-		err = r.rest(ctx)
-		calm.Until = now()
+		calm.Until, err = r.rest(ctx)
 		out.Calms = append(out.Calms, calm)
 		if err != nil {
 			return out, err
@@ -85,24 +88,27 @@ func (r *runner) start(ctx context.Context, n *Node) error {
 	return n.Start(how)
 }
 
-// rest waits until exactly one child has run for steadyFor.
-func (r *runner) rest(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second+2*r.lab.cfg.TTL)
+// rest waits until exactly one child has run for steadyFor, and returns when that was. It goes by the
+// child's own lines: after a stall, this process has not yet read what happened meanwhile.
+func (r *runner) rest(ctx context.Context) (until time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, restWithin+2*r.lab.cfg.TTL)
 	defer cancel()
-	for {
-		one, err := r.lab.AwaitOne(ctx)
-		if err != nil {
-			return err
+
+	var pid int
+	err = r.lab.Await(ctx, "one steady child", func(running []Line) bool {
+		if len(running) != 1 {
+			pid = 0
+			return false
 		}
-		steady, stop := context.WithTimeout(ctx, steadyFor)
-		err = r.lab.Await(steady, "a change", func(running []Line) bool {
-			return len(running) != 1 || running[0].PID != one.PID
-		})
-		stop()
-		if err != nil && ctx.Err() == nil {
-			return nil
+		if running[0].PID != pid {
+			pid, until = running[0].PID, now()+steadyFor
 		}
+		return r.lab.LastSign(pid) > until
+	})
+	if err != nil {
+		return now(), err
 	}
+	return until, nil
 }
 
 // burst carries out faults, each in a goroutine of its own.
