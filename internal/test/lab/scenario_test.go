@@ -190,9 +190,7 @@ func TestRestartedHighlanderProvesTheDeathOfItsPredecessor(t *testing.T) {
 		must(t, err)
 		defer guard.close()
 		must(t, s.holder.Kill(Highlander))
-		for s.holder.hasCommands() {
-			must(t, pause(within(t), time.Millisecond))
-		}
+		poll(t, "the guard to end the command", func() bool { return !s.holder.hasCommands() })
 		must(t, guard.signal(unix.SIGKILL))
 	})
 
