@@ -42,6 +42,9 @@ const (
 	// termLoggedWithin is how late a child may write down its SIGTERM, which makes its
 	// time to stop seem shorter than Shutdown.
 	termLoggedWithin = 300 * time.Millisecond
+	// termSentWithin is how late a busy machine may send the SIGTERM for a lease that runs out.
+	// The SIGKILL is on time all the same.
+	termSentWithin = 500 * time.Millisecond
 )
 
 // Violation is a promise that was broken.
@@ -242,7 +245,7 @@ func (c *checker) settled() {
 		if c.TTL > 0 && consistsOf(c.burstBefore(i), Kind.isRoutine) { // no node is dead, so no TTL has to pass
 			rule, settled = RuleBack, calm.From+c.settleAfter(calm.From, 0)
 		}
-		if (Span{calm.From - stallAllowance, settled}).meets(c.Stalls) {
+		if c.IsBusy || (Span{calm.From - stallAllowance, settled}).meets(c.Stalls) {
 			settled += stallAllowance
 		}
 		at := Span{min(settled, calm.Until), calm.Until}
@@ -341,15 +344,29 @@ func (c *checker) warned() {
 		if l.dead == 0 || l.stop != 0 || c.unwarned(l) {
 			continue
 		}
-		had := l.dead - l.term
+		had, least := l.dead-l.term, c.Shutdown-termLoggedWithin
+		if c.IsBusy && c.mayHaveExpired(l) {
+			least -= termSentWithin
+		}
 		switch {
-		case l.term == 0 && l.dead-l.last >= c.Shutdown-termLoggedWithin: // it did not get to say so
+		case l.term == 0 && l.dead-l.last >= least: // it did not get to say so
 		case l.term == 0:
 			c.report(RuleWarned, l.dead, "%v was killed and never got a SIGTERM", name(l.start))
-		case had < c.Shutdown-termLoggedWithin:
+		case had < least:
 			c.report(RuleWarned, l.dead, "%v was killed %v after its SIGTERM; it has %v to stop", name(l.start), had, c.Shutdown)
 		}
 	}
+}
+
+// mayHaveExpired reports whether l may have been killed because its lease ran out.
+func (c *checker) mayHaveExpired(l *life) bool {
+	if c.TTL == 0 && !c.HasQuorum {
+		return false
+	}
+	before := Span{l.dead - max(c.TTL, quorumWait), l.dead}
+	return slices.ContainsFunc(c.Faults, func(f Fault) bool {
+		return (f.Kind.mayOverlap() || f.Kind.hitsServer()) && f.overlaps(before)
+	})
 }
 
 // unwarned says whether l could get no SIGTERM: highlander or its guard was killed, or

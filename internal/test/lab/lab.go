@@ -32,6 +32,7 @@ type Config struct {
 	Seed     uint64        // of the switch
 	Binary   string        // highlander
 	Dir      string        // for logs, events and the ledger; it must exist
+	IsBusy   bool          // other tests share the machine; see Record.IsBusy
 
 	RideOut time.Duration // on a server: the URL's ride-out; it must outlast every fault
 	Quorum  int           // in the embedded cluster: the URL's quorum; above half of the nodes
@@ -361,7 +362,7 @@ func (l *Lab) record(left []string) Record {
 	defer l.mu.Unlock()
 	r := Record{
 		TTL: l.cfg.TTL, Shutdown: l.cfg.Shutdown, RidesOut: l.cfg.RideOut > 0, HasQuorum: l.cfg.Quorum > 0,
-		Begin: l.begin, End: now(),
+		IsBusy: l.cfg.IsBusy, Begin: l.begin, End: now(),
 		Ledger: slices.Clone(l.ledger), Stalls: slices.Clone(l.stalls), Left: left,
 	}
 	for _, i := range l.instances {

@@ -20,6 +20,7 @@ type Record struct {
 
 	RidesOut  bool // the nodes ride out outages of the server
 	HasQuorum bool // the nodes of the embedded cluster have a quorum above half
+	IsBusy    bool // any one process may have stalled for half a second, which Stalls does not show
 
 	Ledger    []Line
 	Faults    []Fault

@@ -144,7 +144,11 @@ const twoChildren = three + `
 // lateHandOver has no child from 5.2 s to 13 s.
 var lateHandOver = strings.Replace(handOver, "5.3 start n2#b", "13 start n2#b", 1)
 
+// shortWarning has a child that is killed 0.5 s after its SIGTERM.
+var shortWarning = strings.Replace(handOver, "5 term n1#a 100 7\n\t5.1 stop n1#a 100 7", "4.62 tick n1#a 100 7\n4.66 tick n1#a 100 7\n4.7 term n1#a 100 7", 1)
+
 var (
+	busyServer = Record{TTL: 3 * time.Second, IsBusy: true}
 	embedded   = Record{}
 	withQuorum = Record{HasQuorum: true}
 	server     = Record{TTL: 3 * time.Second}
@@ -223,6 +227,8 @@ func TestCheckAcceptsWhatIsRight(t *testing.T) {
 		{"a child on a busy machine does not get to write it down", embedded, strings.Replace(handOver, "5 term n1#a 100 7\n\t5.1 stop n1#a 100 7", "4.1 tick n1#a 100 7", 1)},
 		{"on a machine that stalled a child starts late", embedded, strings.Replace(handOver, "5.3 start n2#b", "14 start n2#b", 1) + `
 			stall 7-7.3`},
+		{"on a busy machine, the SIGTERM for a lease that runs out is late", busyServer, shortWarning + "fault 2-6 cut-off n1"},
+		{"on a busy machine, work is back late", busyServer, lateHandOver + "fault 2-6 outage s1"},
 		{"highlander wakes late, and its child, which ignores SIGTERM, is killed at the end of the lease", server, three + `
 			fault 20-21.9 freeze n1
 			1 start n1#a 100 7
@@ -336,6 +342,9 @@ func TestCheckRejectsWhatIsWrong(t *testing.T) {
 			calm 40-50`, RuleServed},
 		{"killed and never told", embedded, strings.Replace(handOver, "5 term n1#a 100 7\n\t5.1 stop n1#a 100 7", "5.19 tick n1#a 100 7", 1), RuleWarned},
 		{"killed too soon after it was told", embedded, strings.Replace(handOver, "5 term n1#a 100 7\n\t5.1 stop n1#a 100 7", "4.1 tick n1#a 100 7\n\t4.8 tick n1#a 100 7\n\t4.9 tick n1#a 100 7\n\t4.99 tick n1#a 100 7\n\t5 term n1#a 100 7", 1), RuleWarned},
+		{"killed too soon for a lease that runs out", server, shortWarning + "fault 2-6 cut-off n1", RuleWarned},
+		{"on a busy machine, killed too soon without a fault", busyServer, shortWarning, RuleWarned},
+		{"on a busy machine, two children", busyServer, twoChildren + "fault 20-30 cut-off n1", RuleOne},
 		{"killed at the very beginning of a freeze", server, three + `
 			fault 20-25 freeze n1
 			1 start n1#a 100 7
