@@ -93,9 +93,12 @@ func startMySQL() (*server, error) {
 	return &server{url: s.URL(), addr: s.Addr, close: s.Close, urlOf: appendingTo(s.URL() + "?table="), process: s}, nil
 }
 
+// etcdSync has etcd sync each write to its disk.
+const etcdSync = "--unsafe-no-fsync=false"
+
 // startEtcd starts three members: each write waits for the disks of two, as in production.
 func startEtcd() (*server, error) {
-	s, err := servers.StartEtcd(3)
+	s, err := servers.StartEtcd(3, etcdSync)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +107,7 @@ func startEtcd() (*server, error) {
 }
 
 func startKubernetes() (*server, error) {
-	s, err := servers.StartKubernetes()
+	s, err := servers.StartKubernetes(etcdSync)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +121,7 @@ func startKubernetes() (*server, error) {
 
 // startRedis starts a server that syncs each write as docs/redis.md recommends it.
 func startRedis() (*server, error) {
-	s, err := servers.StartRedis()
+	s, err := servers.StartRedis("--appendfsync", "always")
 	if err != nil {
 		return nil, err
 	}

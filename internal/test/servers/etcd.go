@@ -18,25 +18,29 @@ type EtcdMember struct {
 	peer string // URL for other members
 }
 
-// StartEtcd starts a cluster and returns when it has a leader. Nothing has to be installed: Go
-// builds the server, which is a tool of module highlander/etcd.
-func StartEtcd(members int) (*Etcd, error) {
+// StartEtcd starts a cluster, with more arguments if there are any, and returns when it has a
+// leader. Nothing has to be installed: Go builds the server, which is a tool of module
+// highlander/etcd. What is written survives a crash of the server, but not one of the machine,
+// unless there is "--unsafe-no-fsync=false".
+func StartEtcd(members int, args ...string) (*Etcd, error) {
 	program, err := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3").Output()
 	if err != nil {
 		return nil, fmt.Errorf("build etcd: %w", err)
 	}
-	return StartEtcdProgram(strings.TrimSpace(string(program)), members)
+	return StartEtcdProgram(strings.TrimSpace(string(program)), members, append([]string{"--unsafe-no-fsync"}, args...)...)
 }
 
 // StartEtcdProgram is StartEtcd for an installed program, such as an older version.
-func StartEtcdProgram(program string, members int) (*Etcd, error) {
+func StartEtcdProgram(program string, members int, args ...string) (*Etcd, error) {
 	var err error
 	s := &Etcd{}
 	var all []string // NAME=URL of each member
 	for i := range members {
 		m := &EtcdMember{Addr: FreeAddr(), peer: "http://" + FreeAddr()}
 		m.Process, err = newProcess("etcd", func(*Process) (*exec.Cmd, error) {
-			return m.command(program, fmt.Sprint("m", i), strings.Join(all, ",")), nil
+			cmd := m.command(program, fmt.Sprint("m", i), strings.Join(all, ","))
+			cmd.Args = append(cmd.Args, args...)
+			return cmd, nil
 		}, m.isReady)
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
@@ -79,7 +83,7 @@ func (s *Etcd) each(do func(*EtcdMember) error) error {
 // when there is a leader.
 func (s *Etcd) Start() error { return s.each((*EtcdMember).Start) }
 
-// Crash kills all members, as a power failure would: what they have acknowledged is on disk.
+// Crash kills all members. What they have acknowledged is in their files.
 func (s *Etcd) Crash() error { return s.each((*EtcdMember).Crash) }
 
 // Restart crashes all members and starts them again.

@@ -29,11 +29,11 @@ type Kubernetes struct {
 	etcd *Etcd
 }
 
-// StartKubernetes starts a server, which takes some seconds.
-func StartKubernetes() (*Kubernetes, error) {
+// StartKubernetes starts a server, which takes some seconds. The arguments are for [StartEtcd].
+func StartKubernetes(etcdArgs ...string) (*Kubernetes, error) {
 	s := &Kubernetes{Addr: FreeAddr(), Token: rand.Text()}
 	var err error
-	if s.etcd, err = StartEtcd(1); err != nil {
+	if s.etcd, err = StartEtcd(1, etcdArgs...); err != nil {
 		return nil, err
 	}
 	if s.Process, err = Start("kubernetes", s.command, s.isReady); err != nil {

@@ -7,20 +7,21 @@ import (
 	"strings"
 )
 
-// Redis is a redis-server that writes everything to disk at once.
+// Redis is a redis-server with an append-only file.
 type Redis struct {
 	*Process
 	Addr string // host:port
 }
 
-// StartRedis starts a server, with more arguments if there are any.
+// StartRedis starts a server, with more arguments if there are any. What is written survives a
+// crash of the server, but not one of the machine, unless there is "--appendfsync", "always".
 func StartRedis(args ...string) (*Redis, error) {
 	s := &Redis{Addr: FreeAddr()}
 	host, port, _ := net.SplitHostPort(s.Addr)
 	var err error
 	s.Process, err = Start("redis", func(p *Process) (*exec.Cmd, error) {
 		return exec.Command("redis-server", append([]string{"--bind", host, "--port", port, "--unixsocket", p.File("socket"),
-			"--dir", p.File(""), "--appendonly", "yes", "--appendfsync", "always", "--save", ""}, args...)...), nil
+			"--dir", p.File(""), "--appendonly", "yes", "--appendfsync", "no", "--save", ""}, args...)...), nil
 	}, logSays("Ready to accept connections"))
 	if err != nil {
 		return nil, err
