@@ -123,14 +123,14 @@ func (p *Process) start() error {
 }
 
 func (p *Process) awaitReady() error {
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for began := time.Now(); time.Since(began) < patience; {
 		if p.ready(p) {
 			return nil
 		}
 		select {
 		case <-p.ended:
 			return errors.New("has ended at once")
-		case <-time.After(5 * time.Millisecond):
+		case <-time.After(5*time.Millisecond + min(time.Since(began)/20, 250*time.Millisecond)): // a probe slows the server down
 		}
 	}
 	return fmt.Errorf("is not ready after %v", patience)
@@ -214,7 +214,10 @@ func FreeAddr() string {
 		panic(err) // no server could listen, either
 	}
 	defer l.Close()
-	return l.Addr().String()
+
+	// Not the listener's own IP address: a process that is being started may keep the listener open.
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	return net.JoinHostPort(suite.LoopbackIP(), port)
 }
 
 func init() { // Debian has the programs of PostgreSQL where PATH does not lead
@@ -236,9 +239,9 @@ var trustingTransport = &http.Transport{
 	TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 }
 
-// isOK reports whether a server answers with 200 within a second.
+// isOK reports whether a server answers with 200 within a few seconds.
 func isOK(url string) bool {
-	client := http.Client{Timeout: time.Second, Transport: trustingTransport}
+	client := http.Client{Timeout: 5 * time.Second, Transport: trustingTransport}
 	answer, err := client.Get(url)
 	if err != nil {
 		return false
