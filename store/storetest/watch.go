@@ -18,7 +18,7 @@ type Watching struct {
 	store store.Store
 	told  chan store.Changes
 	ended chan struct{}
-	err   error
+	err   *error // set before ended is closed; a pointer, because next copies a running Watching
 }
 
 // Watch begins a Watch, as often as it takes while the server comes back. It goes on until the
@@ -27,7 +27,7 @@ func Watch(t *testing.T, s store.Store) *Watching {
 	t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		ctx, cancel := context.WithCancel(t.Context())
-		w := &Watching{t: t, store: s, told: make(chan store.Changes, 1000), ended: make(chan struct{})}
+		w := &Watching{t: t, store: s, told: make(chan store.Changes, 1000), ended: make(chan struct{}), err: new(error)}
 		w.Stop = func() {
 			cancel()
 			awaitReturn(t, "Watch", w.ended)
@@ -41,7 +41,7 @@ func Watch(t *testing.T, s store.Store) *Watching {
 		case w.All = <-w.told:
 			return w
 		case <-w.ended:
-			t.Log(w.err)
+			t.Log(*w.err)
 		case <-time.After(patience):
 		}
 	}
@@ -53,7 +53,7 @@ func Watch(t *testing.T, s store.Store) *Watching {
 func (w *Watching) run(ctx context.Context) {
 	var begun, telling, returned atomic.Bool
 	defer returned.Store(true)
-	w.err = w.store.Watch(ctx, func(c store.Changes) {
+	*w.err = w.store.Watch(ctx, func(c store.Changes) {
 		if returned.Load() || !telling.CompareAndSwap(false, true) {
 			w.t.Error("Watch called tell twice at once, or after it had returned")
 		}
@@ -101,11 +101,11 @@ func (w *Watching) next(what string) store.Changes {
 		switch {
 		case len(w.told) > 0:
 			return <-w.told
-		case w.err == nil:
+		case *w.err == nil:
 			*w = *Watch(w.t, w.store)
 			return w.All
 		}
-		w.t.Fatalf("the Watch has ended: %v", w.err)
+		w.t.Fatalf("the Watch has ended: %v", *w.err)
 	case <-time.After(patience):
 		w.t.Fatalf("the Watch was to tell of %s", what)
 	}
