@@ -63,10 +63,12 @@ func (p *Proxy) isCut() bool { return p.cutSend.Load() || p.cutReceive.Load() }
 
 // Mend ends every cut.
 func (p *Proxy) Mend() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.isCut() {
+		p.closeEnds() // first, or what was sent during the cut could still pass
 		p.cutSend.Store(false)
 		p.cutReceive.Store(false)
-		p.Break()
 	}
 }
 
@@ -74,6 +76,11 @@ func (p *Proxy) Mend() {
 func (p *Proxy) Break() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.closeEnds()
+}
+
+// closeEnds is called with mu locked.
+func (p *Proxy) closeEnds() {
 	for end := range p.ends {
 		_ = end.Close()
 	}

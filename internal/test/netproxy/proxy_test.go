@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander/internal/test/netproxy"
+	"highlander/internal/test/suite"
 )
 
 // patience is a safety net: no step is expected to need a noticeable part of it.
@@ -23,7 +24,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", suite.LoopbackIP()+":0") // nobody else takes it once it is closed
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,6 +126,11 @@ func TestOneDirectionIsCut(t *testing.T) {
 			during := w.dial() // which leads nowhere
 			during.say("question")
 			during.hearNothing()
+			for end := time.Now().Add(patience); w.Ignored() == 0; time.Sleep(time.Millisecond) {
+				if time.Now().After(end) {
+					t.Fatal("the proxy does not ignore the new connection")
+				}
+			}
 			w.Mend()
 			for _, e := range []end{mute, deaf, during} {
 				e.hearEnd()
