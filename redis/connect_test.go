@@ -18,7 +18,7 @@ import (
 
 func openNode(t *testing.T, url string, ttl time.Duration) *store.Cluster {
 	t.Helper()
-	c, err := redis.Open(url, store.WithTTL(ttl), store.WithLogger(suite.Logger()))
+	c, err := redis.Open(patient(url), store.WithTTL(ttl), store.WithLogger(suite.Logger()))
 	must(t, err)
 	closeLater(t, c)
 	return c
@@ -92,23 +92,22 @@ func TestTLS(t *testing.T) {
 	must(t, err)
 	startServer(t, "--bind", host, "--port", "0", "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
 
-	target := addr + "?dial_timeout=1m&read_timeout=1m" // a handshake is slow on a busy machine
-	handOver(t, "valkeys://app:secret@"+target+"&ca-file="+cert+"&cert-file="+cert+"&key-file="+key)
+	handOver(t, "valkeys://app:secret@"+addr+"?ca-file="+cert+"&cert-file="+cert+"&key-file="+key)
 	otherCert, otherKey, err := servers.WriteSelfSigned(t.TempDir(), host)
 	must(t, err)
 	untrusted := "&cert-file=" + otherCert + "&key-file=" + otherKey
 	checkErrors(t, map[string]string{
-		"redis://" + target:                                   "if it requires TLS, use rediss://",
-		"rediss://" + target:                                  "with ca-file=",
-		"rediss://" + target + "&ca-file=" + cert:             "cert-file= and key-file=",
-		"rediss://" + target + "&ca-file=" + cert + untrusted: "cert-file= and key-file=",
+		"redis://" + addr:                                   "if it requires TLS, use rediss://",
+		"rediss://" + addr:                                  "with ca-file=",
+		"rediss://" + addr + "?ca-file=" + cert:             "cert-file= and key-file=",
+		"rediss://" + addr + "?ca-file=" + cert + untrusted: "cert-file= and key-file=",
 	})
 }
 
 func TestResetAfterTheHandshakeGetsTheAdviceAboutClientCertificates(t *testing.T) {
 	t.Parallel()
 	addr, ca := servers.ResetAfterHandshake(t, "")
-	checkErrors(t, map[string]string{"rediss://" + addr + "?dial_timeout=1m&read_timeout=1m&ca-file=" + ca: "cert-file= and key-file="})
+	checkErrors(t, map[string]string{"rediss://" + addr + "?ca-file=" + ca: "cert-file= and key-file="})
 }
 
 func TestErrorsNameTheRemedy(t *testing.T) {

@@ -300,7 +300,7 @@ func TestMostSentinelsDecide(t *testing.T) {
 		s.do(t, "CLIENT", "PAUSE", 300) // so that the outdated one answers first
 	}
 
-	s := openStore(t, "redis://app:secret@"+outdated.addr()+","+current[0].addr()+","+current[1].addr()+"?read_timeout=1m")
+	s := openStore(t, "redis://app:secret@"+outdated.addr()+","+current[0].addr()+","+current[1].addr())
 	closeLater(t, s)
 	must(t, s.Swap(t.Context(), store.Record{Key: "a", Value: "written"}))
 	if !primary.says(t, "written", "HGET", "highlander", "a") {

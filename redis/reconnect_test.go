@@ -13,6 +13,7 @@ import (
 	"highlander/internal/smallfile"
 	"highlander/internal/test/netproxy"
 	"highlander/internal/test/rotation"
+	"highlander/redis"
 	"highlander/store"
 	"highlander/store/storetest"
 )
@@ -20,7 +21,7 @@ import (
 func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	t.Parallel()
 	rotation.Test(t, "", func(addr string, files smallfile.TLS) store.Store {
-		return openStore(t, "rediss://"+addr+"?dial_timeout=1m&read_timeout=1m&"+rotation.Params(files))
+		return openStore(t, "rediss://"+addr+"?"+rotation.Params(files))
 	})
 }
 
@@ -31,7 +32,7 @@ func TestPasswordFileIsReadForEachConnection(t *testing.T) {
 	for _, hosts := range []string{"redis://app@" + server.addr(), "redis+sentinel://app@" + sentinel.addr()} {
 		file := filepath.Join(t.TempDir(), "password")
 		must(t, os.WriteFile(file, []byte("old"), 0o600))
-		s := openStore(t, hosts+"?dial_timeout=1m&read_timeout=1m&password-file="+file)
+		s := openStore(t, hosts+"?password-file="+file)
 		if err := s.Swap(t.Context(), store.Record{Key: "a", Value: "1"}); !strings.Contains(fmt.Sprint(err), "WRONGPASS") {
 			t.Errorf("%s: got the error %v with a wrong password", hosts, err)
 		}
@@ -46,7 +47,9 @@ func TestAServerThatHasMovedIsReached(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	netproxy.TestMove(t, server.addr(), func(addr string) store.Store {
-		s := openStore(t, url(addr, "highlander"))
+		node, err := redis.Open(url(addr, "highlander"))
+		must(t, err)
+		s := node.Store()
 		server.do(t, "CLIENT", "PAUSE", 300, "WRITE")
 		var writing sync.WaitGroup
 		for range 40 {

@@ -52,7 +52,7 @@ func (s redisServer) do(t testing.TB, command ...any) {
 
 // try is do for a command that may fail, or whose answer matters.
 func (s redisServer) try(t testing.TB, command ...any) *client.Cmd {
-	admin := client.NewClient(&client.Options{Network: "unix", Addr: s.Socket(), ReadTimeout: patience})
+	admin := client.NewClient(&client.Options{Network: "unix", Addr: s.Socket(), DialTimeout: patience, ReadTimeout: patience})
 	defer func() { _ = admin.Close() }()
 	return admin.Do(t.Context(), command...)
 }
@@ -73,5 +73,20 @@ func await(t testing.TB, what string, done func() bool) {
 }
 
 func closeLater(t testing.TB, c io.Closer) { t.Cleanup(func() { _ = c.Close() }) }
+
+// patient returns a URL with generous timeouts, except for those that it sets itself. The default
+// timeouts are only for the tests in which a server falls silent.
+func patient(url string) string {
+	for _, param := range []string{"dial_timeout=", "read_timeout="} {
+		switch {
+		case strings.Contains(url, param):
+		case strings.Contains(url, "?"):
+			url += "&" + param + "1m"
+		default:
+			url += "?" + param + "1m"
+		}
+	}
+	return url
+}
 
 func url(addr, prefix string) string { return "redis://app:secret@" + addr + "?prefix=" + prefix }

@@ -114,7 +114,7 @@ func TestHighestEpochDecidesWithoutAMajority(t *testing.T) {
 	current := startSentinel(t, monitor("main", primary), "sentinel config-epoch main 1")
 	current.do(t, "CLIENT", "PAUSE", 300) // so that the outdated one answers first
 
-	s := openStore(t, "redis://app:secret@"+outdated.addr()+","+current.addr()+"?read_timeout=1m")
+	s := openStore(t, "redis://app:secret@"+outdated.addr()+","+current.addr())
 	closeLater(t, s)
 	must(t, s.Swap(t.Context(), store.Record{Key: "a", Value: "written"}))
 	if !primary.says(t, "written", "HGET", "highlander", "a") {

@@ -21,7 +21,7 @@ import (
 
 func openStore(t testing.TB, url string) store.Store {
 	t.Helper()
-	c, err := redis.Open(url)
+	c, err := redis.Open(patient(url))
 	must(t, err)
 	return c.Store()
 }
@@ -107,7 +107,7 @@ func TestDatabasesAreClustersOfTheirOwn(t *testing.T) {
 // A client of the program goes on trying for longer than Close waits for the server.
 func TestCloseDoesNotWaitForAClientThatTriesOn(t *testing.T) {
 	server := startServer(t)
-	program := client.NewClient(&client.Options{Network: "unix", Addr: server.Socket()})
+	program := client.NewClient(&client.Options{Network: "unix", Addr: server.Socket(), ReadTimeout: patience})
 	defer program.Close()
 	c, err := redis.New(program, "highlander", store.WithLogger(suite.Logger()))
 	must(t, err)
@@ -118,7 +118,7 @@ func TestCloseDoesNotWaitForAClientThatTriesOn(t *testing.T) {
 	if err := c.Close(); err == nil {
 		t.Error("Close has released the lease on a server that hangs")
 	}
-	if took := time.Since(began); took > 5*time.Second {
+	if took := time.Since(began); took > patience/2 {
 		t.Errorf("Close took %v", took)
 	}
 }
@@ -186,7 +186,7 @@ func TestMessagesSuitEarlierReleases(t *testing.T) {
 	full, limited := openStore(t, url(server.addr(), "highlander")), openStore(t, "redis://limited:secret@"+server.addr())
 	closeLater(t, full)
 	closeLater(t, limited)
-	admin := client.NewClient(&client.Options{Addr: server.addr()})
+	admin := client.NewClient(&client.Options{Addr: server.addr(), DialTimeout: patience, ReadTimeout: patience})
 	closeLater(t, admin)
 	messages := admin.Subscribe(t.Context(), "highlander")
 	closeLater(t, messages)
