@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	client "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"highlander"
@@ -45,11 +44,7 @@ func TestCluster(t *testing.T) {
 func harms(server *natsServer, bucketName string) []highlandertest.Fault {
 	harm := func(name string, do func(t *testing.T, js jetstream.JetStream, bucket jetstream.KeyValue, id string)) highlandertest.Fault {
 		return highlandertest.Fault{Name: name, Do: func(t *testing.T, node highlander.Cluster, id string) func() {
-			conn, err := client.Connect(url(server.addr, ""))
-			must(t, err)
-			defer conn.Close()
-			js, err := jetstream.New(conn)
-			must(t, err)
+			js := connect(t, "app:secret@"+server.addr)
 			bucket, err := js.KeyValue(t.Context(), bucketName)
 			must(t, err)
 			do(t, js, bucket, "id/"+id)

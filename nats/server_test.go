@@ -52,7 +52,7 @@ func rights() *server.Permissions {
 // app, by a request.
 func serve(dir, addr string) error {
 	host, port, _ := strings.Cut(addr, ":")
-	o := &server.Options{Host: host, JetStream: true, StoreDir: dir, NoSigs: true}
+	o := &server.Options{Host: host, JetStream: true, StoreDir: dir, NoSigs: true, AuthTimeout: patience.Seconds()}
 	o.Users = []*server.User{
 		{Username: "app", Password: "secret"},
 		{Username: "limited", Password: "secret", Permissions: rights()},
@@ -66,7 +66,7 @@ func serve(dir, addr string) error {
 		return err
 	}
 	s.Start()
-	admin, err := client.Connect("", client.InProcessServer(s), client.UserInfo("admin", "secret"))
+	admin, err := client.Connect("", client.InProcessServer(s), client.UserInfo("admin", "secret"), client.Timeout(patience))
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func startServer(t testing.TB) *natsServer {
 
 // setPassword changes the password of the user app.
 func (s *natsServer) setPassword(password string) error {
-	admin, err := client.Connect("nats://admin:secret@" + s.addr)
+	admin, err := client.Connect("nats://admin:secret@"+s.addr, client.Timeout(patience))
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	client "github.com/nats-io/nats.go"
@@ -67,12 +66,7 @@ func TestWatchOfAnEmptiedBucketBegins(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	must(t, openStore(t, url(server.addr, "leases")).Swap(t.Context(), store.Record{Key: "a", Value: "old"}))
-	conn, err := client.Connect(url(server.addr, ""))
-	must(t, err)
-	defer conn.Close()
-	js, err := jetstream.New(conn)
-	must(t, err)
-	stream, err := js.Stream(t.Context(), "KV_leases")
+	stream, err := connect(t, "app:secret@"+server.addr).Stream(t.Context(), "KV_leases")
 	must(t, err)
 	must(t, stream.Purge(t.Context()))
 	if all := storetest.First(t, openStore(t, url(server.addr, "leases"))); len(all.Records) > 0 {
@@ -119,11 +113,7 @@ func startServers(t *testing.T, count int) (addrs []string) {
 		}
 		return ready && !slices.ContainsFunc(members, func(s *server.Server) bool { return !s.JetStreamIsCurrent() })
 	}
-	for end := time.Now().Add(patience); !ready(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the NATS servers have no leader after %v", patience)
-		}
-	}
+	await(t, "the NATS servers have a leader", ready)
 	for _, s := range members {
 		addrs = append(addrs, s.Addr().String())
 	}
