@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/internal/test/servers"
 	"highlander/store"
 )
 
@@ -33,7 +34,7 @@ func TestErrorsSayWhatToChange(t *testing.T) {
 	wrong := filepath.Join(t.TempDir(), "password")
 	must(t, os.WriteFile(wrong, []byte("wrong"), 0o600))
 	for url, want := range map[string]string{
-		"etcd://127.0.0.1:1":                               "connect: connection refused",
+		"etcd://" + servers.FreeAddr():                     "connect: connection refused",
 		"etcd://" + secured:                                "write etcds://",
 		"etcds://" + secured:                               "set ca-file to the certificate of its CA",
 		"etcd://https://" + secured:                        "certificate signed by unknown authority",

@@ -26,10 +26,10 @@ const patience = 60 * time.Second
 
 var must = suite.Must
 
-func startServer(t testing.TB, members int) *servers.Etcd {
+func startServer(t testing.TB, members int, args ...string) *servers.Etcd {
 	t.Helper()
 	suite.NeedCI(t)
-	s, err := servers.StartEtcd(members)
+	s, err := servers.StartEtcd(members, args...)
 	must(t, err)
 	t.Cleanup(func() { s.Close() })
 	return s

@@ -11,7 +11,7 @@ import (
 // The user has no rights but those of docs/etcd.md.
 func TestStore(t *testing.T) {
 	t.Parallel()
-	server := startServer(t, 3)
+	server := startServer(t, 3, "--election-timeout=5000") // an election would fail a write
 	user := addUser(t, server, "/test/")
 	storetest.TestStore(t, func(t *testing.T) store.Store { return openStore(t, server.URL()+"/test/store?"+user) })
 }
