@@ -161,6 +161,9 @@ func acquire(t testing.TB, c highlander.Cluster, id string, stopWithin time.Dura
 	return l
 }
 
+// patience is a safety net: no step is expected to need a noticeable part of it.
+const patience = 2 * time.Minute
+
 // eventually polls for a condition of which nothing notifies.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()

@@ -9,6 +9,7 @@ import (
 	"os"
 	"testing"
 
+	authorization "k8s.io/api/authorization/v1"
 	core "k8s.io/api/core/v1"
 	rbac "k8s.io/api/rbac/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,6 +37,7 @@ func grantRights(t testing.TB, admin clientset.Interface, namespace string) *rig
 	for {
 		document, err := documents.Read()
 		if errors.Is(err, io.EOF) {
+			r.awaitEffect()
 			return r
 		}
 		if err == nil {
@@ -64,6 +66,20 @@ func (r *rights) apply(document []byte) (err error) {
 		err = fmt.Errorf("the manifest has a %T in it, which this test does not apply", o)
 	}
 	return err
+}
+
+// awaitEffect waits until the server's authorizer, which reads from a cache, grants the rights.
+func (r *rights) awaitEffect() {
+	r.t.Helper()
+	question := &authorization.SubjectAccessReview{Spec: authorization.SubjectAccessReviewSpec{
+		User:               "system:serviceaccount:" + r.namespace + ":" + r.account,
+		ResourceAttributes: &authorization.ResourceAttributes{Namespace: r.namespace, Verb: "list", Group: "coordination.k8s.io", Resource: "leases"},
+	}}
+	eventually(r.t, "the account has its rights", func() bool {
+		answer, err := r.admin.AuthorizationV1().SubjectAccessReviews().Create(r.t.Context(), question, meta.CreateOptions{})
+		must(r.t, err)
+		return answer.Status.Allowed
+	})
 }
 
 // deny takes the rights away; allow gives them back.

@@ -130,9 +130,6 @@ func TestARoleWithResourceNamesIsNamedAndPilesUpNoObjects(t *testing.T) {
 	eventually(t, "a session is created again", func() bool { return s.Swap(t.Context(), store.Record{Key: "node/a-3", Value: "new"}) == nil })
 }
 
-// patience is a safety net: no step is expected to need a noticeable part of it.
-const patience = 25 * time.Second
-
 // Such as when the machine of an API server is lost: client-go alone would notice after
 // 45 s, when the leases have run out.
 func TestAWatchEndsWhenItsConnectionIsDead(t *testing.T) {
@@ -145,12 +142,13 @@ func TestAWatchEndsWhenItsConnectionIsDead(t *testing.T) {
 	defer s.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	const limit = 25 * time.Second
 	var late *time.Timer
 	err = s.Watch(ctx, func(store.Changes) {
 		proxy.CutReceive()
-		late = time.AfterFunc(patience, cancel)
+		late = time.AfterFunc(limit, cancel)
 	})
 	if !late.Stop() {
-		t.Errorf("it ended after %v only: %v", patience, err)
+		t.Errorf("it ended after %v only: %v", limit, err)
 	}
 }
