@@ -5,13 +5,66 @@ import (
 	"database/sql"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/go-sql-driver/mysql"
+
 	"highlander/internal/test/suite"
 	"highlander/store"
 )
+
+// callFor asks for a connection as often as a node might.
+func callFor(t *testing.T, l *logins, d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		_, _ = l.get(ctx) // no login succeeds
+		cancel()
+	}
+	synctest.Wait()
+}
+
+func TestEachTimeoutOfALoginDoublesTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		timeouts := make(chan time.Duration, 10_000)
+		l := newLogins(func(ctx context.Context) (*sql.Conn, error) {
+			deadline, _ := ctx.Deadline()
+			timeouts <- time.Until(deadline)
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}, 12*time.Second)
+		go l.run(t.Context())
+		callFor(t, l, 150*time.Second)
+
+		var got []float64
+		for len(timeouts) > 0 {
+			got = append(got, (<-timeouts).Seconds())
+		}
+		if want := []float64{4, 8, 16, 32, 60, 60}; !slices.Equal(got, want) {
+			t.Errorf("the timeouts are %v seconds, want %v", got, want)
+		}
+	})
+}
+
+func TestEachRefusedLoginDoublesThePause(t *testing.T) {
+	for _, refusal := range []error{errHandshake, &mysql.MySQLError{Number: errLoginDenied}} {
+		synctest.Test(t, func(t *testing.T) {
+			var count atomic.Int64
+			l := newLogins(func(context.Context) (*sql.Conn, error) {
+				count.Add(1)
+				return nil, refusal
+			}, store.DefaultTTL)
+			go l.run(t.Context())
+			callFor(t, l, time.Minute)
+			if n := count.Load(); n < 6 || n > 8 {
+				t.Errorf("%v: %d logins in a minute, want 6 to 8", refusal, n)
+			}
+		})
+	}
+}
 
 func TestNewCredentialsEndThePauseAfterAFailedLogin(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.pem")

@@ -11,11 +11,10 @@ import (
 
 	mysqldriver "github.com/go-sql-driver/mysql"
 
-	"highlander"
+	"highlander/internal/redial"
 	"highlander/internal/test/servers"
-	"highlander/internal/test/suite"
-	"highlander/mysql"
 	"highlander/store"
+	"highlander/store/storetest"
 )
 
 // client connects from an address that is not exempt from max_connect_errors, as 127.0.0.1 is.
@@ -40,31 +39,23 @@ func newClient(t *testing.T, server *servers.MySQL) *client {
 	return c
 }
 
-// wantFewLogins has a node with a TTL of 1 s wait for a lease that it cannot get. In each doubling
-// of the time, it may log in about once.
-func (c *client) wantFewLogins(t *testing.T, node *store.Cluster, most int64) {
+func (c *client) wantFewLogins(t *testing.T, most int64) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
-	defer cancel()
-	before := c.logins.Load()
-	_, err := node.Acquire(ctx, "other", highlander.AcquireOptions{})
-	wantError(t, err)
-	if n := c.logins.Load() - before; n > most {
+	if n := c.logins.Load(); n > most {
 		t.Errorf("%d logins, want at most %d", n, most)
 	}
 }
 
-// open returns a node with a TTL of 1 s, of Open or of New.
-func (c *client) open(t *testing.T, constructor, params string) *store.Cluster {
+// open returns a store of Open or of New. With its TTL, no login times out during the test.
+func (c *client) open(t *testing.T, constructor, params string) store.Store {
+	ttl := store.WithTTL(10 * time.Minute)
 	if constructor == "Open" {
-		return openNode(t, c.dsn+"?ttl=1s&table="+newTable()+"&"+params)
+		return openStore(t, c.dsn+"?table="+newTable()+"&"+params, ttl)
 	}
-	node, err := mysql.New(openDB(t, c.dsn+"?"+params), newTable(), store.WithTTL(time.Second), store.WithLogger(suite.Logger()))
-	must(t, err)
-	t.Cleanup(func() { _ = node.Close() })
-	return node
+	return poolStore(t, openDB(t, c.dsn+"?"+params), newTable(), ttl)
 }
 
+// The growth of the timeouts and pauses is tested in virtual time.
 func TestFailingLoginsDoNotBlockTheHost(t *testing.T) {
 	t.Parallel()
 	cert, key, err := servers.WriteSelfSigned(t.TempDir(), "127.0.0.1")
@@ -85,12 +76,20 @@ func TestFailingLoginsDoNotBlockTheHost(t *testing.T) {
 	for _, constructor := range []string{"Open", "New"} {
 		t.Run(constructor+"/the server hangs", func(t *testing.T) {
 			c := newClient(t, server)
-			node := c.open(t, constructor, "")
-			acquire(t, node, "job")
+			s := c.open(t, constructor, "")
+			storetest.First(t, s)
 			must(t, server.Freeze())
-			c.wantFewLogins(t, node, 5)
+			c.logins.Store(0)
+
+			// One login serves all calls, unless its dial is slow. It is not repeated at each interval.
+			for end := time.Now().Add(7 * redial.Interval); time.Now().Before(end); {
+				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+				wantError(t, s.Watch(ctx, func(store.Changes) {}))
+				cancel()
+			}
+			c.wantFewLogins(t, 4)
 			must(t, server.Thaw())
-			acquire(t, node, "later")
+			storetest.First(t, s)
 			wantAccess(t)
 		})
 	}
@@ -104,9 +103,11 @@ func TestFailingLoginsDoNotBlockTheHost(t *testing.T) {
 		t.Run(test.constructor+"/"+test.name, func(t *testing.T) {
 			c := newClient(t, server)
 			c.dsn = strings.Replace(c.dsn, "secret", test.password, 1)
-			node := c.open(t, test.constructor, test.params)
-			c.wantFewLogins(t, node, 8)
-			_ = node.Close()
+			s := c.open(t, test.constructor, test.params)
+			for range 40 {
+				wantError(t, watchError(t, s))
+			}
+			c.wantFewLogins(t, 8) // the pauses between more would add up to a minute
 			wantAccess(t)
 		})
 	}
