@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"maps"
 	"testing"
-	"time"
 
 	"highlander/internal/test/servers"
 	"highlander/mysql"
@@ -145,7 +144,12 @@ func TestAnExhaustedPoolIsNamed(t *testing.T) {
 	must(t, err)
 	defer func() { must(t, busy.Close()) }()
 
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	wantError(t, s.Swap(ctx, store.Record{Key: "id/a", Value: "x"}), "all 1 connections of the pool are in use", "SetMaxOpenConns")
+	// The call times out once it waits for the pool.
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	waits, swapped := db.Stats().WaitCount, make(chan error, 1)
+	go func() { swapped <- s.Swap(ctx, store.Record{Key: "id/a", Value: "x"}) }()
+	eventually(t, "the write waits for the pool", func() bool { return db.Stats().WaitCount > waits })
+	cancel(context.DeadlineExceeded)
+	wantError(t, <-swapped, "all 1 connections of the pool are in use", "SetMaxOpenConns")
 }

@@ -27,10 +27,13 @@ func takeConns(t *testing.T, db *sql.DB, n int) {
 
 func TestAConnectionIsReserved(t *testing.T) {
 	t.Parallel()
-	db := openDB(t, sharedServer(t).DSN())
+	server, table := sharedServer(t), newTable()
+	watch(t, openStore(t, server.URL()+"?table="+table)).put("node/a", "first")
+	db := openDB(t, server.DSN())
 	db.SetMaxOpenConns(5)
-	v := watch(t, poolStore(t, db, newTable()))
-	v.put("node/a", "first")
+
+	// No poll runs beside the write: if one were slow, the other would wait for a second connection.
+	v := watch(t, poolStore(t, db, table, store.WithPollInterval(time.Minute), store.WithTTL(10*time.Minute)))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var requests sync.WaitGroup
