@@ -151,8 +151,8 @@ const patience = 60 * time.Second
 
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !is(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
+	for began := time.Now(); !is(); time.Sleep(5*time.Millisecond + min(time.Since(began)/10, 50*time.Millisecond)) {
+		if time.Since(began) > patience {
 			t.Fatalf("it did not happen within %v that %s", patience, what)
 		}
 	}

@@ -178,12 +178,13 @@ func adminExec(t *testing.T, server *servers.Postgres, sql string) {
 }
 
 // patience is a safety net: no step is expected to need a noticeable part of it.
-const patience = 30 * time.Second
+const patience = time.Minute
 
+// eventually polls ever less often, since each call of admin starts a process.
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !is(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
+	for began := time.Now(); !is(); time.Sleep(2*time.Millisecond + min(time.Since(began)/10, 50*time.Millisecond)) {
+		if time.Since(began) > patience {
 			t.Fatalf("it did not happen within %v that %s", patience, what)
 		}
 	}
