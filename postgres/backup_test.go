@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"highlander/internal/test/servers"
 	"highlander/postgres"
@@ -48,7 +47,7 @@ func TestRolesThatCouldDumpStillCan(t *testing.T) {
 	}
 	start := func(schema string) *logBuffer {
 		log := new(logBuffer)
-		s := openStore(t, inSchema(server.URL(), schema), log.option(), store.WithTTL(10*time.Minute)) // statements time out after a part of it
+		s := openStore(t, inSchema(server.URL(), schema), log.option())
 		for _, key := range []string{"id/a", "id/b"} {
 			must(t, s.Swap(t.Context(), store.Record{Key: key, Value: "1"}))
 		}

@@ -138,11 +138,11 @@ func TestSlowLoginIsNotAbandoned(t *testing.T) {
 		_ = node.Store().Swap(ctx, record) // it times out
 		cancel()
 	}
-	close(proceed)
-	must(t, node.Store().Swap(t.Context(), record))
 	if n := logins.Load(); n > 2 {
 		t.Errorf("%d logins, want at most those of the main and the spare connection", n)
 	}
+	close(proceed)
+	must(t, node.Store().Swap(t.Context(), record))
 }
 
 // traffic counts what a store sends and receives, and can lose a statement.

@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"highlander/internal/test/suite"
 	"highlander/postgres"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -50,35 +49,29 @@ func TestServerTimesOutAListenerButNotTheLifeConnection(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the server has tcp_user_timeout only on Linux")
 	}
-	settings, err := pgxpool.ParseConfig(sharedServer(t).URL())
-	must(t, err)
-	conns := make(chan *pgx.Conn, 1000) // on a busy machine, further logins begin beside a slow one
-	settings.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
-		conns <- conn
-		return nil
-	}
-	pool, err := pgxpool.NewWithConfig(t.Context(), settings)
-	must(t, err)
-	defer pool.Close()
-	node, err := postgres.New(pool, newSchema(), store.WithLogger(suite.Logger()))
-	must(t, err)
-	defer func() { _ = node.Close() }()
+	server := sharedServer(t)
+	var conns sync.Map // by process ID; on a busy machine, further logins begin beside a slow one
+	s := storeOfPool(t, server.URL(), func(c *pgxpool.Config) {
+		c.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
+			conns.Store(int(conn.PgConn().PID()), conn)
+			return nil
+		}
+	})
 
 	// The connections are idle while the watch reports.
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var timeouts []string
-	_ = node.Store().Watch(ctx, func(store.Changes) {
-		for len(conns) > 0 {
-			if conn := <-conns; !conn.IsClosed() {
-				var timeout string
-				must(t, conn.QueryRow(ctx, "show tcp_user_timeout").Scan(&timeout))
-				timeouts = append(timeouts, timeout)
-			}
+	err := s.Watch(ctx, func(store.Changes) {
+		defer cancel()
+		listener, _ := conns.Load(admin[int](t, server, "select pid from pg_stat_activity where application_name = $1 and query like '%records%'", s.(store.DeathProver).Process()))
+		for _, conn := range []*pgx.Conn{listener.(*pgx.Conn), postgres.LifeConnection(s)} {
+			var timeout string
+			must(t, conn.QueryRow(ctx, "show tcp_user_timeout").Scan(&timeout))
+			timeouts = append(timeouts, timeout)
 		}
-		cancel()
 	})
 	if got := strings.Join(timeouts, " "); got != "30000 0" {
-		t.Errorf("the timeouts of the listener and the life connection are %q", got)
+		t.Errorf("the timeouts of the listener and the life connection are %q; the watch has ended with %v", got, err)
 	}
 }

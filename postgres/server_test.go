@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"highlander/internal/test/servers"
 	"highlander/postgres"
@@ -18,9 +19,10 @@ import (
 	"highlander/store/storetest"
 )
 
+// openStore returns a store with a long TTL, because its logins and statements time out after a part of it.
 func openStore(t *testing.T, url string, opts ...store.Option) store.Store {
 	t.Helper()
-	return openCluster(t, url, opts...).Store()
+	return openCluster(t, url, append([]store.Option{store.WithTTL(10 * time.Minute)}, opts...)...).Store()
 }
 
 // failOver has a server crash, and go on as one that was promoted does: on a timeline of
