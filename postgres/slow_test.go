@@ -16,11 +16,11 @@ import (
 	"highlander/store/storetest"
 )
 
-// Writes commit one after the other, so this server takes ten a second. The number of holders
-// leaves room for a busy machine.
+// Writes commit one after the other, so this server takes ten a second, and fewer on a busy
+// machine. Package leasing tests the same in virtual time.
 func TestHoldersKeepTheirLeasesWhenCommitsAreSlow(t *testing.T) {
 	t.Parallel()
-	suite.NeedCI(t)
+	suite.NeedSoak(t)
 	server := startServer(t)
 	adminExec(t, server, "set role app;"+postgres.Schema(""))
 
