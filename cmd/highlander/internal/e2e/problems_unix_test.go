@@ -18,13 +18,6 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// strictStatus runs status --strict until it exits with a code, and returns its text. On a busy machine,
-// a slow run or a lost lease may be a problem for a moment.
-func (d *deployment) strictStatus(host string, code int, args ...string) (text string) {
-	d.t.Helper()
-	return awaitOutput(d.t, d.statusArgs(host, args...), code)
-}
-
 // awaitProblem waits until an id has a problem of a kind, or none if that is empty.
 func (d *deployment) awaitProblem(host, id string, kind digest.Kind) {
 	d.t.Helper()
