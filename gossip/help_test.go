@@ -20,6 +20,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/test/endpoint"
 	"highlander/internal/test/suite"
 )
 
@@ -28,6 +29,7 @@ const patience = 60 * time.Second
 
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
+	endpoint.UseResolver() // the machine's name server may be slow or missing
 	suite.Parallel(8)
 	code := m.Run()
 	if code == 0 && !goroutinesEnd() {
