@@ -27,6 +27,7 @@ func TestHolderStaysWhenAFirewallRefusesTheCoordinator(t *testing.T) {
 		}
 	}()
 	for nodes[0].Waiting() < 1 {
+		time.Sleep(time.Millisecond)
 	}
 	w.faults[nodes[0]].Refuse(holder.Addr())
 	w.faults[holder].Refuse(nodes[0].Addr())
@@ -92,6 +93,7 @@ func TestNodeIsTakenForEndedOnlyIfItsHostRefusesPackets(t *testing.T) {
 func TestNodeWithoutAWayToTheCoordinatorGetsItsLeases(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
+	w.config.Patience = time.Second // a starved node dials for that much longer before it tries a relay
 	nodes := w.cluster(3)
 	w.cut(nodes[:1], nodes[2:])
 	for _, c := range nodes {

@@ -112,7 +112,11 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-// newDetectingWorld returns a world with the failure detection of production.
+// detectingPatience is the Config.Patience of a detecting world. A starved node takes that long to
+// give up a silent one, and a step may include that twice: for the coordinator and for its successor.
+const detectingPatience = 10 * time.Second
+
+// newDetectingWorld returns a world with the failure detection of production, and less patience.
 func newDetectingWorld(t testing.TB) *world {
 	w := &world{t: t, faults: map[*gossip.Cluster]*faultyTransport{}}
 	w.log, w.text = logTo(t, slog.LevelInfo)
@@ -216,6 +220,8 @@ func (w *world) tryJoinAs(ctx context.Context, cfg gossip.Config, transport *fau
 	}
 	if w.peerTimeout > 0 {
 		cfg = cfg.WithPeerTimeout(w.peerTimeout)
+	} else {
+		cfg.Patience = cmp.Or(cfg.Patience, detectingPatience)
 	}
 	c, err := gossip.Join(ctx, cfg)
 	if err != nil {
