@@ -43,7 +43,7 @@ func TestKeyIsChangedWhileACommandRuns(t *testing.T) {
 	command(t, "move", "hello", "--cluster", first+"&key-file="+files[0])
 	waits.stdout.next("runs on")
 	for _, p := range nodes {
-		for _, bad := range []string{"dropped", "cannot use"} {
+		for _, bad := range []string{"dropped", "given up", "cannot use"} {
 			if log := p.stderr.all(); strings.Contains(log, bad) {
 				t.Errorf("%q in the log:\n%s", bad, log)
 			}
