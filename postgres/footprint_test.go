@@ -64,8 +64,12 @@ func TestServerTimesOutAListenerButNotTheLifeConnection(t *testing.T) {
 	var timeouts []string
 	err := s.Watch(ctx, func(store.Changes) {
 		defer cancel()
-		listener, _ := conns.Load(admin[int](t, server, "select pid from pg_stat_activity where application_name = $1 and query like '%records%'", s.(store.DeathProver).Process()))
-		for _, conn := range []*pgx.Conn{listener.(*pgx.Conn), postgres.LifeConnection(s)} {
+		life := postgres.LifeConnection(s)
+
+		// A login that came too late has done nothing but set up its session.
+		listener, _ := conns.Load(admin[int](t, server, "select pid from pg_stat_activity where application_name = $1 and pid <> $2 and query not like '%tcp_user_timeout%'",
+			s.(store.DeathProver).Process(), int(life.PgConn().PID())))
+		for _, conn := range []*pgx.Conn{listener.(*pgx.Conn), life} {
 			var timeout string
 			must(t, conn.QueryRow(ctx, "show tcp_user_timeout").Scan(&timeout))
 			timeouts = append(timeouts, timeout)
