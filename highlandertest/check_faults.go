@@ -36,6 +36,10 @@ func (s *script) outage(fault Fault) {
 	resume := sync.OnceFunc(fault.Do(s.t, a, "id"))
 	defer resume()
 	waiters = append(waiters, s.start(s.open("d"), "id"))
+	if fault.CostsNoLease {
+		awaitRenewal(l, ttl, wait)
+		wait = 0
+	}
 	select {
 	case lostAt := <-lost:
 		ends, err := l.Expires(), l.Err()
@@ -57,6 +61,15 @@ func (s *script) outage(fault Fault) {
 	resume()
 	s.release(l)
 	s.eachHasItsTurn(append(waiters, s.start(a, "id"))...)
+}
+
+// awaitRenewal waits, for at most limit, until a lease has ended or a renewal that was sent after
+// now has extended it.
+func awaitRenewal(l highlander.Lease, ttl, limit time.Duration) {
+	began := time.Now()
+	for l.Err() == nil && !l.Expires().After(began.Add(ttl)) && time.Since(began) < limit {
+		time.Sleep(20 * time.Millisecond)
+	}
 }
 
 // whenDone returns a channel that gets the time at which a lease ends.

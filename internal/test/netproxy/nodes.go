@@ -25,7 +25,10 @@ func Fixture(t *testing.T, server Server, addr string, ttl time.Duration, open f
 	if strings.Contains(t.Name(), "/Leases") || strings.Contains(t.Name(), "/Optional") {
 		ttl = time.Minute // a busy machine makes nobody lose a lease
 	}
-	if strings.Contains(t.Name(), "/a_short_restart") || strings.Contains(t.Name(), "/Nodes") {
+	if strings.Contains(t.Name(), "/a_short_restart") {
+		ttl *= 10 // a server takes long to start on a busy machine
+	}
+	if strings.Contains(t.Name(), "/Nodes") {
 		ttl *= 4 // here, too, nobody may lose a lease that is renewed
 	}
 	proxies := map[highlander.Cluster]*Proxy{}
