@@ -16,30 +16,25 @@ import (
 // As where a virus scanner reads the program first, or the disk is slow. Deadlines that
 // highlander sends meanwhile are old when the guard reads them.
 func TestCommandMayTakeLongerToStartThanItsDeadline(t *testing.T) {
+	t.Parallel()
 	g, listener := startGuard(t), newListener(t)
 	cmd := listener.command(t, "join", "hold")
 	cmd.Path = filepath.Join(t.TempDir(), "command")
 	copyOfThis(t, cmd.Path)
-	for limit := time.Second; ; limit *= 2 { // on a busy machine, highlander may not get to run for a while
-		allow, first := holdExec(t, cmd.Path), time.Now().Add(limit)
-		ended := g.inBackgroundUntil(t.Context(), cmd, func() time.Time {
-			if time.Now().After(first) {
-				allow()
-			}
-			return time.Now().Add(limit)
-		})
-		select {
-		case <-ended:
-			if limit > startGrace/4 {
-				t.Fatalf("the command is killed though its deadline moves, %v ahead", limit)
-			}
-			continue
-		case <-listener.joined:
+	allow, first := holdExec(t, cmd.Path), soon()
+	ended := g.inBackgroundUntil(t.Context(), cmd, func() time.Time {
+		if time.Now().After(first) {
+			allow()
 		}
-		g.Signal(syscall.SIGKILL)
-		want(t, await(t, ended), 128+9, nil)
-		return
+		return soon()
+	})
+	select {
+	case o := <-ended:
+		t.Fatalf("the command is killed though its deadline moves: %v", o.err)
+	case <-listener.joined:
 	}
+	g.Signal(syscall.SIGKILL)
+	want(t, await(t, ended), 128+9, nil)
 }
 
 // Another node may run the command by the time that highlander wakes.

@@ -31,7 +31,8 @@ type outcome struct {
 	err  error
 }
 
-// startGuard starts a guard whose highlander is this process. There may be one at a time.
+// startGuard starts a guard whose highlander is this process. A test in which that guard dies must
+// not be parallel: this process then kills all orphans, including the guards of killed highlanders.
 func startGuard(t testing.TB) *Client {
 	t.Helper()
 	return startGuardWith(t, Options{})
@@ -176,9 +177,14 @@ func TestMainProcessDiesWithHighlanderAndGuardAtOnce(t *testing.T) {
 }
 
 func TestCommandOfAFrozenHighlanderIsKilled(t *testing.T) {
+	t.Parallel()
 	withAndWithoutCgroup(t, func(t *testing.T, wrap func(*exec.Cmd)) {
+		t.Parallel()
 		listener := newListener(t)
-		h := launch(t, listener.command(t, "fork-daemon", "fork", "join", "hold"), wrap)
+		h := launch(t, listener.command(t, "fork-daemon", "fork", "join", "hold"), func(cmd *exec.Cmd) {
+			wrap(cmd)
+			withShortDeadline(cmd)
+		})
 		h.ready(t)
 		h.tell(t, "run")
 		members := listener.wait(t, 4)
@@ -216,22 +222,13 @@ func TestCommandIsKilledAtItsDeadlineThoughTheGuardMayBeFrozen(t *testing.T) {
 }
 
 func TestCommandOutlivesDeadlineThatIsMoved(t *testing.T) {
+	t.Parallel()
 	g, listener := startGuard(t), newListener(t)
-	for limit := time.Second; ; limit *= 2 { // on a busy machine, highlander may not get to run for a while
-		ended := g.inBackgroundUntil(t.Context(), listener.command(t, "join", "hold"), func() time.Time { return time.Now().Add(limit) })
-		listener.wait(t, 1)
-		select {
-		case <-ended:
-			if limit > suite.Timeout/4 {
-				t.Fatalf("the command is killed though its deadline moves, %v ahead", limit)
-			}
-			continue
-		case <-time.After(limit + limit/2):
-		}
-		g.Signal(syscall.SIGKILL)
-		want(t, await(t, ended), 128+9, nil)
-		return
-	}
+	ended := g.inBackgroundUntil(t.Context(), listener.command(t, "join", "hold"), soon)
+	listener.wait(t, 1)
+	time.Sleep(shortDeadline + time.Second) // the first deadline passes
+	g.Signal(syscall.SIGKILL)
+	want(t, await(t, ended), 128+9, nil)
 }
 
 func TestNothingStartsAfterTheDeadline(t *testing.T) {

@@ -31,7 +31,8 @@ const (
 	commandMode    = "__command"
 	highlanderMode = "__highlander"
 
-	noCgroupEnv = "HIGHLANDER_TEST_NO_CGROUP" // set: there is no room for a cgroup
+	noCgroupEnv      = "HIGHLANDER_TEST_NO_CGROUP"      // set: there is no room for a cgroup
+	shortDeadlineEnv = "HIGHLANDER_TEST_SHORT_DEADLINE" // see withShortDeadline
 )
 
 func TestMain(m *testing.M) {
@@ -52,6 +53,7 @@ func TestMain(m *testing.M) {
 	// With -race every process would sleep for a second before it exits.
 	os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0")
 	suite.AllNeedCI()
+	suite.Parallel(8)
 	os.Exit(m.Run())
 }
 
@@ -400,8 +402,15 @@ func (h *highlander) left() (left []proc.Process) {
 	return left
 }
 
-// frozenAfter is when the guard kills the command of a highlander that is frozen.
-const frozenAfter = 2 * time.Second
+// withShortDeadline starts a highlander whose command is killed when it has been frozen for
+// shortDeadline. The deadline of other highlanders does not pass during a test.
+func withShortDeadline(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, shortDeadlineEnv+"=1") }
+
+// shortDeadline is far longer than a busy machine stalls a process. A test that waits for it to pass
+// should be parallel.
+const shortDeadline = 4 * time.Second
+
+func soon() time.Time { return time.Now().Add(shortDeadline) }
 
 // highlanderMain does what the test says on descriptor 3, and reports on 4.
 func highlanderMain() {
@@ -428,7 +437,10 @@ func highlanderMain() {
 	first := g.process.Load()
 	fmt.Fprintln(report, "ready", g.pid())
 	ended := make(chan string, 1)
-	alive := func() time.Time { return time.Now().Add(frozenAfter) }
+	alive := inAnHour
+	if os.Getenv(shortDeadlineEnv) != "" {
+		alive = soon
+	}
 	go func() {
 		for control.Scan() {
 			switch control.Text() {

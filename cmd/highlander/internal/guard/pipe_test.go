@@ -18,6 +18,7 @@ var largeEnv = slices.Repeat([]string{"LARGE=" + strings.Repeat("x", 100_000)}, 
 
 // As when highlander is not scheduled for a while in the middle of a send.
 func TestDelayInHighlanderDoesNotKillTheGuard(t *testing.T) {
+	t.Parallel()
 	g, listener := startGuard(t), newListener(t)
 	ended := g.inBackground(t.Context(), listener.command(t, "join", "hold"))
 	listener.wait(t, 1)

@@ -255,8 +255,12 @@ func TestNobodyEndsTheSessionWhenTheGuardIsKilled(t *testing.T) {
 }
 
 func TestGuardDoesNotEndTheSessionOfAFrozenHighlander(t *testing.T) {
+	t.Parallel()
 	listener, s := newListener(t), newLeaseServer(t)
-	h := launch(t, listener.command(t, "join", "hold"), s.withSession)
+	h := launch(t, listener.command(t, "join", "hold"), func(cmd *exec.Cmd) {
+		s.withSession(cmd)
+		withShortDeadline(cmd)
+	})
 	h.ready(t)
 	h.tell(t, "run")
 	members := listener.wait(t, 1)
