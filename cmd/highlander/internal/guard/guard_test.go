@@ -3,6 +3,8 @@
 package guard
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,13 +42,41 @@ func startGuard(t testing.TB) *Client {
 
 func startGuardWith(t testing.TB, opts Options) *Client {
 	t.Helper()
-	opts.Logger = discard
+	opts.Logger = cmp.Or(opts.Logger, discard)
 	g, err := Start(opts)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(g.Close)
 	return g
+}
+
+// startLog is a log that signals each start of a command.
+type startLog chan struct{}
+
+// startGuardWithLog is for tests that freeze or kill the guard. A command may run before its guard
+// has reported that, and Run has no exit code for it until then.
+func startGuardWithLog(t testing.TB) (*Client, startLog) {
+	t.Helper()
+	log := make(startLog, 16)
+	return startGuardWith(t, Options{Logger: slog.New(slog.NewTextHandler(log, nil))}), log
+}
+
+func (l startLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(`msg="command started"`)) {
+		l <- struct{}{}
+	}
+	return len(line), nil
+}
+
+// awaitStart waits until highlander knows that the next command has started.
+func (l startLog) awaitStart(t testing.TB) {
+	t.Helper()
+	select {
+	case <-l:
+	case <-time.After(suite.Timeout):
+		t.Fatal("the guard has not reported a start")
+	}
 }
 
 func (c *Client) pid() int { return c.process.Load().process.Pid }
@@ -203,7 +233,8 @@ func TestCommandOfAFrozenHighlanderIsKilled(t *testing.T) {
 // As when the lease is not renewed any more.
 func TestCommandIsKilledAtItsDeadlineThoughTheGuardMayBeFrozen(t *testing.T) {
 	for _, frozen := range []bool{false, true} {
-		g, listener := startGuard(t), newListener(t)
+		g, log := startGuardWithLog(t)
+		listener := newListener(t)
 		var lost atomic.Bool
 		ended := g.inBackgroundUntil(t.Context(), listener.command(t, "fork-daemon", "fork", "join", "hold"), func() time.Time {
 			if lost.Load() {
@@ -212,6 +243,7 @@ func TestCommandIsKilledAtItsDeadlineThoughTheGuardMayBeFrozen(t *testing.T) {
 			return inAnHour()
 		})
 		members := listener.wait(t, 4)
+		log.awaitStart(t)
 		if frozen {
 			freeze(t, g.pid())
 		}
@@ -243,12 +275,14 @@ func TestNothingStartsAfterTheDeadline(t *testing.T) {
 }
 
 func TestFrozenGuardCannotKeepACommandFromStopping(t *testing.T) {
-	g, listener := startGuard(t), newListener(t)
+	g, log := startGuardWithLog(t)
+	listener := newListener(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	c := listener.command(t, append([]string{"ignore-term"}, aTree...)...)
 	c.Shutdown = 0
 	ended := g.inBackground(ctx, c)
 	members := listener.wait(t, 4)
+	log.awaitStart(t)
 	freeze(t, g.pid())
 	cancel()
 	want(t, await(t, ended), 128+9, ErrGuardDied)
@@ -332,10 +366,12 @@ func TestWhatTheCommandLeavesBehindIsEnded(t *testing.T) {
 }
 
 func TestGuardIsStartedAnewAfterItDied(t *testing.T) {
-	g, listener := startGuard(t), newListener(t)
+	g, log := startGuardWithLog(t)
+	listener := newListener(t)
 	for range 3 {
 		ended := g.inBackground(t.Context(), listener.command(t, "join", "hold"))
 		members := listener.wait(t, 1)
+		log.awaitStart(t)
 		killAtOnce(t, g.pid())
 		want(t, await(t, ended), 128+9, ErrGuardDied)
 		mustBeGone(t, members)
