@@ -2,10 +2,10 @@ package examples
 
 import (
 	"fmt"
+	"net"
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,19 +32,23 @@ func TestForwardLosesNoRequest(t *testing.T) {
 		p := start(t, func(string) {}, "", binary, "-public", fmt.Sprint("127.0.0.1:", 8000+n), "-private", fmt.Sprint("127.0.0.1:", 9000+n))
 		replicas[p.cmd.Process.Pid] = p
 	}
-	run(1)
-	run(2)
-	curl := func(n int, count string) []string {
-		return []string{"--silent", "--show-error", "--fail", "--retry", "60", "--retry-connrefused", "--retry-delay", "1", fmt.Sprintf("http://127.0.0.1:%d/?[1-%s]", 8000+n, count)}
+	// The replicas wait for the child in the order in which they join, and listen once they have joined.
+	for n := 1; n <= 3; n++ {
+		run(n)
+		eventually(t, func() error {
+			conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", 8000+n))
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
 	}
-	if out, err := exec.Command("curl", curl(1, "1")...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	run(3) // the last to come: it is not killed, and takes the requests
 
 	answers := make(chan string, 100)
 	const requests = 5000
-	load := start(t, func(line string) { answers <- line }, "", "curl", curl(3, strconv.Itoa(requests))...)
+	load := start(t, func(line string) { answers <- line }, "", "curl", "--silent", "--show-error", "--fail",
+		"--retry", "60", "--retry-connrefused", "--retry-delay", "1",
+		fmt.Sprintf("http://127.0.0.1:8003/?[1-%d]", requests)) // the last replica is not killed
 	next, kills := 4, 0
 	for got := range requests {
 		var pid int
