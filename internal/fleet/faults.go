@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"slices"
 	"time"
 )
@@ -31,7 +30,7 @@ func (f *Fleet) Kill(n *Node) {
 func (f *Fleet) Freeze(n *Node) {
 	f.noteEnd(n)
 	n.State = Frozen
-	n.signal("STOP")
+	n.freeze()
 }
 
 // CutOff cuts a node of an embedded cluster off from all others until Mend.
@@ -59,16 +58,10 @@ func (f *Fleet) Mend(n *Node) {
 	n.State = ""
 	switch was {
 	case Frozen:
-		n.signal("CONT")
+		n.wake()
 	case CutOff:
 		f.cut()
 	}
-}
-
-// signal has the shell send a signal that package syscall does not have on Windows.
-func (n *Node) signal(name string) {
-	// If it fails, no other node takes over, and who waits for that reports it.
-	_ = exec.Command("sh", "-c", fmt.Sprintf("kill -%s %d", name, n.cmd.Process.Pid)).Run()
 }
 
 func (f *Fleet) noteEnd(n *Node) {

@@ -20,6 +20,7 @@ func TestMain(m *testing.M) {
 	Main(nil, nil)
 	suite.AllNeedCI()
 	suite.Parallel(4)
+	_ = os.Unsetenv("PATH") // as in the container image, which has no other programs; the name is valid
 	os.Exit(m.Run())
 }
 
