@@ -26,10 +26,15 @@ func TestMain(m *testing.M) {
 
 func start(t *testing.T, nodes int, ids ...string) (*Fleet, context.Context) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
 	t.Cleanup(cancel)
 	f := New(Setup{})
 	t.Cleanup(f.Close)
+	t.Cleanup(func() {
+		if t.Failed() {
+			logNodes(t, f)
+		}
+	})
 	if err := f.Fill(ctx, nodes, ids...); err != nil {
 		t.Fatal(err)
 	}
@@ -39,6 +44,18 @@ func start(t *testing.T, nodes int, ids ...string) (*Fleet, context.Context) {
 		}
 	}
 	return f, ctx
+}
+
+// logNodes logs what the fleet knows of each node, and what the node itself answers.
+func logNodes(t *testing.T, f *Fleet) {
+	t.Helper()
+	t.Logf("the children ended at %v", f.Ended)
+	for _, n := range f.Nodes {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		view, err := f.Look(ctx, n.Member)
+		cancel()
+		t.Logf("%s has the state %q, runs %v, and answers %+v, %v", n.Name, n.State, n.Running, view, err)
+	}
 }
 
 func TestAnotherNodeRunsTheChildOfOneThatIsGone(t *testing.T) {
