@@ -6,6 +6,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/test/suite"
 )
 
 // The netsplits of the original, derekkraan/highlander. Package highlander and TestConformance test
@@ -53,7 +54,10 @@ func TestNetsplitOfTwoBothRunThenOneCleansUp(t *testing.T) {
 	}
 }
 
+// A node that stalls during the heal counts for neither side, so this needs a quiet machine. Package
+// coordinator tests the rule in virtual time.
 func TestNetsplitOfTenLeavesTheLargerSide(t *testing.T) {
+	suite.NeedSoak(t)
 	t.Parallel()
 	w := newDetectingWorld(t)
 	nodes := w.cluster(10)
