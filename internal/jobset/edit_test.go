@@ -159,6 +159,14 @@ func (s slowStore) Swap(ctx context.Context, records ...store.Record) error {
 func TestEditedLineKeepsTheFailureOfItsLastRun(t *testing.T) {
 	for name, deploy := range map[string]func(w *world, a *replica, v2 Job){
 		"reload": func(_ *world, a *replica, v2 Job) { a.reload(v2) },
+		"reload in an outage": func(w *world, a *replica, v2 Job) {
+			w.until("7m59s")
+			heal := a.cutOff()
+			w.until("8m1s")
+			a.reload(v2)
+			w.until("8m2s")
+			heal()
+		},
 		"rollout": func(w *world, a *replica, v2 Job) {
 			w.serve("b", v2)
 			a.stop()

@@ -85,30 +85,17 @@ func (g *group) isHandedOver(id string) bool {
 	return l != nil && l.isHandedOver()
 }
 
-// awaitHandOver is like isHandedOver, but also waits until such a job has released its lease. Only
-// then does the cluster have the failure of its last run, which the new id inherits.
-func (g *group) awaitHandOver(ctx context.Context, id string) bool {
-	if !g.isHandedOver(id) {
-		return false
-	}
-	select {
-	case <-g.lines[id].released:
-	case <-ctx.Done():
-	}
-	return true
-}
-
 // closeAllBut closes the lines of all other jobs, waits until they can take no further tick, and
-// returns their ids. A run that has pinned its line continues; any other run is stopped.
-func (g *group) closeAllBut(jobs []Job) (closed []string) {
-	kept := idsOf(jobs)
+// returns them by id. A run that has pinned its line continues; any other run is stopped.
+func (g *group) closeAllBut(jobs []Job) map[string]*line {
+	kept, closed := idsOf(jobs), map[string]*line{}
 	for id, l := range g.lines {
 		if !kept[id] && l.close() {
-			closed = append(closed, id)
+			closed[id] = l
 		}
 	}
-	for _, id := range closed {
-		g.lines[id].awaitLeave()
+	for _, l := range closed {
+		l.awaitLeave()
 	}
 
 	maps.DeleteFunc(g.lines, func(id string, l *line) bool { return !kept[id] && l.hasStopped() })

@@ -210,7 +210,7 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		if former == nil {
 			return false
 		}
-		former.handedOver = h.awaitHandOver(ctx, former.ID)
+		former.handedOver = h.isHandedOver(former.ID)
 		alias, ok := h.aliasOf(job, former)
 		if ok {
 			h.open(alias, nil)
@@ -220,8 +220,9 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	})
 
 	h.jobs = slices.Concat(jobs, joining)
-	for _, id := range h.closeAllBut(h.jobs) {
+	for id, l := range h.closeAllBut(h.jobs) {
 		h.closed[id] = true
+		l.awaitReleaseIfIdle(ctx)
 	}
 	h.pauses = retry.Backoff{First: firstRetry, Max: retryInterval}
 	return h.admit(ctx, joining, formers, before, now)

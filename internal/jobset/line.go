@@ -24,6 +24,7 @@ type line struct {
 	closed  bool
 	entered bool
 	pinned  bool // by a run
+	busy    bool // the job had a run, or something to save, when it last left
 	stopped bool
 
 	handedOver bool // the line has closed because its job is idle, and is to take a new id
@@ -94,6 +95,20 @@ func (l *line) awaitLeave() {
 	}
 }
 
+// awaitReleaseIfIdle waits until the job of a closed line has released its lease, unless it has a run.
+// Only then does the cluster have the failure of its last run, which a successor inherits.
+func (l *line) awaitReleaseIfIdle(ctx context.Context) {
+	l.mu.Lock()
+	isIdle := l.stopped && !l.busy
+	l.mu.Unlock()
+	if isIdle {
+		select {
+		case <-l.released:
+		case <-ctx.Done():
+		}
+	}
+}
+
 func (l *line) isOpen() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,7 +167,7 @@ func (l *line) Enter() bool {
 func (l *line) Leave(idle bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.entered = false
+	l.entered, l.busy = false, !idle
 	l.left.Broadcast()
 	if idle && l.spec.Origin.NewID != "" && !l.closed {
 		l.closed, l.handedOver = true, true
