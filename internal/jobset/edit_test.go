@@ -3,6 +3,7 @@ package jobset
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -192,6 +193,31 @@ func TestEditedLineKeepsTheFailureOfItsLastRun(t *testing.T) {
 				must(t, err)
 				if f := report.IDs[1].Failure; f == nil || f.InRow != 1 || !f.Tick.Equal(w.begin.Add(6*time.Minute)) {
 					t.Errorf("the line has the failure %+v", f)
+				}
+			})
+		})
+	}
+}
+
+func TestInterruptedRunIsLoggedAtRetirementOnlyIfItsLineIsGone(t *testing.T) {
+	for name, c := range map[string]struct {
+		jobs []Job
+		want int
+	}{
+		"edited":  {[]Job{release("v2", 0)}, 0},
+		"removed": {nil, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				var log lockedText
+				w.ttl = time.Minute
+				a := w.serve("a", release("v1", time.Hour))
+				w.serveSet("b", Config{Name: "shop", Logger: slog.New(slog.NewTextHandler(&log, nil))}, c.jobs...)
+				w.until("7m")
+				a.cutOff()
+				w.until("11m")
+				if log.count("is retired") != 1 || log.count("no longer in the crontab was interrupted") != c.want {
+					t.Errorf("want %d warnings in the log:\n%s", c.want, &log.text)
 				}
 			})
 		})

@@ -68,8 +68,8 @@ func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) boo
 		return errors.Is(err, highlander.ErrUnknownID)
 	}
 
-	// The job is no longer listed, so the log has to say this.
-	if run, ok := last.unfinishedRun(); ok {
+	// The job is no longer listed, so the log has to say this, unless its line goes on under a new id.
+	if run, ok := last.unfinishedRun(); ok && last.origin.NewID == "" {
 		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}
 	h.log.Info("a job that is no longer in the crontab is retired", "job", id)

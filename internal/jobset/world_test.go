@@ -1,6 +1,7 @@
 package jobset
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -72,7 +73,7 @@ func (w *world) serve(node string, jobs ...Job) *replica {
 }
 
 func (w *world) serveSet(node string, cfg Config, jobs ...Job) *replica {
-	cfg.Logger = quiet
+	cfg.Logger = cmp.Or(cfg.Logger, quiet)
 	r := &replica{world: w, node: node, client: w.server.Open()}
 	r.Set = New(w.openNode(node, r.client), cfg)
 	r.reload(jobs...)
@@ -159,4 +160,22 @@ func (w *world) status(id string) cron.Status {
 	status, err := w.client.Status(w.t.Context(), id)
 	must(w.t, err)
 	return status
+}
+
+// lockedText keeps a log.
+type lockedText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *lockedText) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+func (l *lockedText) count(part string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), part)
 }
