@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"highlander"
 	"highlander/cron"
@@ -39,6 +40,18 @@ func TestEditedDaemonReplacesTheOldOne(t *testing.T) {
 		w.until("30m")
 		w.expectStarts("edited@00:10/a old@00:00/a")
 		w.expectIDs("shop")
+	})
+}
+
+func TestNewLineDoesNotWaitForARemovedDaemonToDrain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		daemon := daemons(t)("daemon")
+		daemon.Drain = time.Hour
+		a := w.serve("a", daemon)
+		w.until("5m")
+		a.reload(often("added", 0))
+		w.until("7m")
+		w.expectStarts("added@00:06/a daemon@00:00/a")
 	})
 }
 
