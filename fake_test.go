@@ -89,6 +89,7 @@ type fakeCluster struct {
 	closed   chan struct{}
 	refuse   error                                                // what Acquire returns at once, if not nil
 	onGrant  func(*fakeLease)                                     // called before Acquire returns; may be nil
+	onLook   func()                                               // called when the expiry of a lease is read; may be nil
 	release  func(ctx context.Context) error                      // what Release does besides; may be nil
 	lookup   func(ctx context.Context) (highlander.Holder, error) // what Lookup does; may be nil
 	acquired []highlander.AcquireOptions
@@ -212,6 +213,9 @@ func (l *fakeLease) Err() error {
 }
 
 func (l *fakeLease) Expires() time.Time {
+	if l.cluster.onLook != nil {
+		l.cluster.onLook()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.expires == 0 {

@@ -152,8 +152,10 @@ func (l *life) running() step {
 		case <-l.recoveryTimer():
 			l.showHealthy()
 		}
+
+		returned := l.child.hasReturned() // read once: a child that returns between two cases would count as failed
 		switch {
-		case l.child.hasReturned() && l.kind.isDone(l.spec.Restart, l.child.err):
+		case returned && l.kind.isDone(l.spec.Restart, l.child.err):
 			l.noteDone(l.forgetChild())
 			l.emit(EventDone, l.finished.err)
 			return l.done
@@ -163,7 +165,7 @@ func (l *life) running() step {
 			return l.stopping
 		case moves:
 			return l.moving
-		case l.child.hasReturned():
+		case returned:
 			return l.failing
 		case check.err != nil:
 			l.handleFailedCheck(check)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -492,6 +493,33 @@ func TestDoneChildKeepsTheLeaseUntilServeEnds(t *testing.T) {
 			1h0m0s release called
 			1h0m0s released #1`)
 	})
+}
+
+// A health check wakes Serve, and the child returns while Serve looks at the lease.
+func TestChildThatReturnsWhileServeIsBusyIsDone(t *testing.T) {
+	for restart, result := range map[highlander.Restart]error{highlander.Transient: nil, highlander.Temporary: errBoom} {
+		t.Run(restart.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				finish := make(chan struct{})
+				child := highlander.ServiceFunc(func(context.Context) error {
+					<-finish
+					return result
+				})
+				passes := highlander.HealthCheck{Check: func(context.Context) error { return nil }, Interval: time.Second}
+				r := serve(t, newTimeline(), highlander.ChildSpec{Service: child, Restart: restart}, highlander.WithHealthCheck(passes))
+				r.cluster.grant(t)
+				r.cluster.onLook = sync.OnceFunc(func() {
+					close(finish)
+					time.Sleep(time.Millisecond) // until the child has returned
+				})
+
+				time.Sleep(time.Minute)
+				if status := r.Status(); status.State != highlander.Done || status.Restarts != 0 {
+					t.Errorf("the child is %v after %d restarts, want done without any", status.State, status.Restarts)
+				}
+			})
+		})
+	}
 }
 
 func TestDoneChildIsNotRunAgainAfterALoss(t *testing.T) {
