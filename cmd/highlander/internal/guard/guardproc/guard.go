@@ -175,11 +175,14 @@ func (g *guard) check() {
 	case g.command.SignalMain:
 		g.sendStopSignal()
 	}
-	if g.deadline.Passed() { // highlander is frozen: it has neither renewed the lease nor ended the command
+
+	// The clock is read once: a command that is killed at its deadline must be reported as expired.
+	checkedAt := now()
+	if checkedAt >= g.deadline { // highlander is frozen: it has neither renewed the lease nor ended the command
 		g.expired, g.killAt = true, g.deadline
 	}
 	next := min(g.killAt, g.deadline)
-	if next.Passed() {
+	if checkedAt >= next {
 		g.tree.kill()
 		next = now() + Instant(CheckInterval)
 	} else if died && g.killAt != never && !g.waitsForMain() {

@@ -55,6 +55,29 @@ func TestNewDeadlineDoesNotSaveACommandWhoseOldOneHasPassed(t *testing.T) {
 	}
 }
 
+// The test seeks the deadline that passes in the middle of a check. A command that is killed without
+// having expired would count as one that has ended by itself.
+func TestCommandThatIsKilledAtItsDeadlineHasExpired(t *testing.T) {
+	g := guardWithCommand(t, never, never)
+	g.tree.cgroup = Cgroup(t.TempDir()) // takes the first kill, and spares the command
+
+	const step = 50 * time.Nanosecond
+	var left time.Duration
+	for range 100 {
+		g.expired, g.killAt, g.tree.killed = false, never, false
+		g.deadline = now() + Instant(left)
+		g.check()
+		switch {
+		case g.tree.killed != g.expired:
+			t.Fatalf("%v before the deadline: killed is %v, and expired is %v", left, g.tree.killed, g.expired)
+		case g.expired:
+			left += step
+		default:
+			left -= step
+		}
+	}
+}
+
 func TestWatchingACommandMakesNoGarbage(t *testing.T) {
 	g := guardWithCommand(t, never-1, never)
 	if allocations := testing.AllocsPerRun(100, g.step); allocations > 0 || g.deadline != never {
