@@ -308,8 +308,9 @@ func (r *runner) statusObservers() []func(highlander.Status) {
 func outageLimiter(limit time.Duration, giveUp func()) func(highlander.Status) {
 	since := time.Now()
 	return func(status highlander.Status) {
+		isEnding := status.State == highlander.Stopping || status.State == highlander.Idle
 		switch {
-		case status.Known || status.State == highlander.Stopping:
+		case status.Known || isEnding:
 			since = time.Now()
 		case time.Since(since) >= limit:
 			giveUp()

@@ -92,3 +92,17 @@ func TestSecondSignalKillsNoCommandOnANodeThatWaits(t *testing.T) {
 		t.Errorf("stopped: %v; the log is\n%s", stopped, log.String())
 	}
 }
+
+// The node outlasts its singleton while --on-failure runs. Giving up then would replace the exit code.
+func TestWaitGivesUpOnTheClusterOnlyWhileTheNodeWaits(t *testing.T) {
+	for state, want := range map[highlander.State]bool{highlander.Waiting: true, highlander.Stopping: false, highlander.Idle: false} {
+		synctest.Test(t, func(t *testing.T) {
+			gaveUp := false
+			observe := outageLimiter(answerTimeout, func() { gaveUp = true })
+			time.Sleep(answerTimeout)
+			if observe(highlander.Status{State: state}); gaveUp != want {
+				t.Errorf("in the state %v, gave up is %v", state, gaveUp)
+			}
+		})
+	}
+}
