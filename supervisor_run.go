@@ -90,7 +90,7 @@ func (s *supervision) run(started func()) error {
 			continue
 		}
 		resume := s.resumePaused()
-		if resume == nil && !slices.ContainsFunc(s.slots, func(c *slot) bool { return c.run != nil }) {
+		if resume == nil && !slices.ContainsFunc(s.slots, s.isUnfinished) {
 			return s.result()
 		}
 
@@ -101,6 +101,16 @@ func (s *supervision) run(started func()) error {
 		}
 	}
 	return nil
+}
+
+// isUnfinished reports whether c runs, or is a drained singleton. Draining does not make a child done,
+// so its supervisor waits until it is told to stop.
+func (s *supervision) isUnfinished(c *slot) bool { return c.run != nil || s.isDrained(c) }
+
+// isDrained reports whether c is a singleton that must not run, because a supervisor above is going to
+// stop this one.
+func (s *supervision) isDrained(c *slot) bool {
+	return c.singleton != nil && s.scope.draining.Err() != nil
 }
 
 // resumePaused starts the children whose pause is over. It returns a timer for the next one, or nil
@@ -249,7 +259,7 @@ func (s *supervision) start(group []*slot) {
 		if s.ctx.Err() != nil {
 			return
 		}
-		if !c.retired && (c.singleton == nil || s.scope.draining.Err() == nil) {
+		if !c.retired && !s.isDrained(c) {
 			s.startChild(c)
 		}
 	}

@@ -62,6 +62,35 @@ func TestSingletonsTakeNoWorkWhileLaterChildrenStop(t *testing.T) {
 	})
 }
 
+// The singleton stops at once, and its supervisor is told only when the slow sibling has stopped.
+func TestSubtreeWhoseSingletonHasDrainedIsRestarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl := newTimeline()
+		worker := highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "worker", Service: stopsIn(tl, "worker", 0).Service})
+		warmUp := highlander.Child{Service: failsAfter(0), Restart: highlander.Temporary}
+		app := highlander.Supervise(highlander.OneForAll, oneForOne(warmUp, worker), stopsIn(tl, "web", time.Second), failsAfter(time.Minute))
+
+		if _, err := serveFor(t, app, 90*time.Second); err != nil {
+			t.Error(err)
+		}
+		tl.mustHave(t, "1m0s worker told: shutdown", "1m0s web told: shutdown", "1m30s worker told: shutdown", "1m30s web told: shutdown")
+	})
+}
+
+func TestFunctionWhoseSingletonHasDrainedDoesNotFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl := newTimeline()
+		worker := highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "worker", Service: stopsIn(tl, "worker", 0).Service})
+		app := oneForOne(oneForOne(named("function", oneForOne(worker).Serve)), stopsIn(tl, "web", time.Second))
+		app.Logger = logTo(tl, slog.LevelWarn)
+
+		if _, err := serveFor(t, app, time.Minute); err != nil {
+			t.Error(err)
+		}
+		tl.mustHave(t, "1m0s worker told: shutdown", "1m0s web told: shutdown")
+	})
+}
+
 func TestClosedClusterEndsTheSupervisor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tl := newTimeline()
