@@ -72,7 +72,7 @@ func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 	return l.scheduler
 }
 
-// isOpen reports whether the job with an id may take ticks.
+// isOpen reports whether the job with an id may take ticks, or is handed over.
 func (g *group) isOpen(id string) bool {
 	l := g.lines[id]
 	return l != nil && l.isOpen()

@@ -38,12 +38,14 @@ func newLine(g *group, scheduler *cron.Scheduler, stop context.CancelCauseFunc) 
 	return l
 }
 
-// open replaces the job and lets it take ticks. It reports false if the line has stopped.
+// open replaces the job and lets it take ticks. It reports false if the job needs a new line, because
+// this one has stopped. A line that is handed over is never replaced under its former id, which would
+// repeat the run of @reboot: the group's holder has been notified, and gives the job its new id.
 func (l *line) open(job Job, join *cronline.Join) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped {
-		return false
+		return l.handedOver && job.hasFormerID()
 	}
 
 	if l.closed || l.spec.Job == nil {
@@ -63,7 +65,7 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 func (l *line) close() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	wasOpen := !l.closed || l.handedOver
+	wasOpen := l.isOpenLocked()
 	l.closed, l.handedOver = true, false
 	l.group.queue.post(l, nil)
 	l.stopIfIdle()
@@ -112,14 +114,18 @@ func (l *line) awaitReleaseIfIdle(ctx context.Context) {
 func (l *line) isOpen() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.closed
+	return l.isOpenLocked()
 }
+
+// isOpenLocked counts a line that is handed over as open, so that only the owner of the group changes
+// the result. The job may hand its line over at any time.
+func (l *line) isOpenLocked() bool { return !l.closed || l.handedOver }
 
 // hasJoined reports whether the line is open, and its job has saved the last cronline.Join.
 func (l *line) hasJoined() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return (!l.closed || l.handedOver) && l.spec.Join == nil
+	return l.isOpenLocked() && l.spec.Join == nil
 }
 
 func (l *line) isHandedOver() bool {

@@ -3,6 +3,8 @@ package jobset
 import (
 	"context"
 	"fmt"
+	"io"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -10,6 +12,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/async"
 )
 
 // daemons returns a maker of @reboot lines, of which only one may run at a time.
@@ -158,4 +161,46 @@ func TestRebootLineDoesNotRunAgainWhenAllIDsChange(t *testing.T) {
 		}
 		w.expectStarts("once@00:00/a")
 	})
+}
+
+// stallingLog returns a logger that blocks its caller for a minute if a line has the attribute stallAt.
+func stallingLog(stallAt slog.Attr) *slog.Logger {
+	stall := func(_ []string, attr slog.Attr) slog.Attr {
+		if attr.Equal(stallAt) {
+			time.Sleep(time.Minute)
+		}
+		return attr
+	}
+	return async.AtOnce(slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: stall})))
+}
+
+// The run ends after the holder has decided to keep the former id, and before it has opened the line.
+func TestRebootLineThatBecomesIdleDuringAReloadDoesNotRunAgain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		once := hourly("once", 150*time.Second)
+		once.Schedule = "@reboot"
+		log := stallingLog(slog.String("new", "shop/third"))
+		a := w.serveSet("a", Config{Name: "shop", Logger: log}, once)
+		a.reload(withID("second", once))
+		w.until("2m")
+		a.reload(withID("third", once))
+		w.until("7m")
+		w.expectStarts("once@00:00/a")
+		w.expectIDs("shop shop/third")
+	})
+}
+
+// The line becomes idle after the holder has seen that it is not handed over.
+func TestRebootLineThatHasJustBecomeIdleKeepsItsFormerID(t *testing.T) {
+	g, l := openLine(t, noLease{})
+	job := daemons(t)("daemon").inSet("shop")
+	former := &removedJob{IDStatus: highlander.IDStatus{ID: same.ID}, origin: job.origin, recent: true}
+	h := &nameHolder{group: g, log: quiet}
+	l.open(h.underFormerID(job, former), nil)
+	l.Enter()
+	l.Leave(true)
+
+	if _, ok := h.aliasOf(job, former); !ok {
+		t.Error("the line joins as at a take-over, and so runs again")
+	}
 }
