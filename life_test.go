@@ -5,7 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -500,18 +500,27 @@ func TestChildThatReturnsWhileServeIsBusyIsDone(t *testing.T) {
 	for restart, result := range map[highlander.Restart]error{highlander.Transient: nil, highlander.Temporary: errBoom} {
 		t.Run(restart.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				finish := make(chan struct{})
+				work, finish := context.WithCancel(t.Context())
+				defer finish()
 				child := highlander.ServiceFunc(func(context.Context) error {
-					<-finish
+					<-work.Done()
 					return result
 				})
-				passes := highlander.HealthCheck{Check: func(context.Context) error { return nil }, Interval: time.Second}
-				r := serve(t, newTimeline(), highlander.ChildSpec{Service: child, Restart: restart}, highlander.WithHealthCheck(passes))
+				var checked atomic.Bool
+				check := func(context.Context) error {
+					checked.Store(true)
+					return nil
+				}
+				r := newRig(newTimeline(), highlander.ChildSpec{Service: child, Restart: restart},
+					highlander.WithHealthCheck(highlander.HealthCheck{Check: check, Interval: time.Second}))
+				r.cluster.onLook = func() {
+					if checked.Load() {
+						finish()
+						time.Sleep(time.Millisecond) // until the child has returned
+					}
+				}
+				r.start(t)
 				r.cluster.grant(t)
-				r.cluster.onLook = sync.OnceFunc(func() {
-					close(finish)
-					time.Sleep(time.Millisecond) // until the child has returned
-				})
 
 				time.Sleep(time.Minute)
 				if status := r.Status(); status.State != highlander.Done || status.Restarts != 0 {
