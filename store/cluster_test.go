@@ -266,7 +266,7 @@ func TestWatchThatEndsAtOnceIsNotBegunInAHurry(t *testing.T) {
 			b.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if n := client.watches.Load(); n > 120 {
+		if n := client.watches.Load(); n > 180 { // the jitter may halve each pause of 750 ms
 			b.Errorf("%d watches have begun in a minute", n)
 		}
 	})
