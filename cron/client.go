@@ -126,9 +126,12 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 
 	var answer reply
 	err = c.sendUntil(ctx, id, r.String(), errNoReply, func() (found bool) {
-		if s, err := c.read(ctx, id); err == nil {
-			answer, found = s.replyTo(r)
+		s, err := c.read(ctx, id)
+		if err != nil {
+			// An id that has left its crontab is retired, with its replies, as soon as it has no run.
+			return r.action == actionStop && errors.Is(err, highlander.ErrUnknownID)
 		}
+		answer, found = s.replyTo(r)
 		return found
 	})
 	if answer.Refused {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
 	"highlander/cron"
 	"highlander/store"
 )
@@ -218,6 +219,41 @@ func TestInterruptedRunIsLoggedAtRetirementOnlyIfItsLineIsGone(t *testing.T) {
 				w.until("11m")
 				if log.count("is retired") != 1 || log.count("no longer in the crontab was interrupted") != c.want {
 					t.Errorf("want %d warnings in the log:\n%s", c.want, &log.text)
+				}
+			})
+		})
+	}
+}
+
+// The id is retired when its run has stopped, and its reply with it.
+func TestStopSucceedsForAJobThatIsThenRetired(t *testing.T) {
+	line := release("v1", time.Hour)
+	for name, edit := range map[string]struct {
+		lines   []Job
+		wantIDs string
+	}{
+		"new id":      {[]Job{withID("named", line)}, "shop shop/named"},
+		"new command": {[]Job{release("v2", time.Hour)}, "shop shop/v2"},
+		"removed":     {nil, "shop"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				a := w.serve("a", line)
+				w.until("7m")
+				a.reload(edit.lines...)
+				w.until("8m")
+
+				slow := *w.client
+				slow.Inspect = func(ctx context.Context) (highlander.Report, error) {
+					time.Sleep(5 * time.Second)
+					return w.client.Inspect(ctx)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				must(t, slow.Stop(ctx, "shop/v1"))
+				w.expectIDs(edit.wantIDs)
+				if err := slow.Stop(ctx, "shop/v1"); !errors.Is(err, highlander.ErrUnknownID) {
+					t.Errorf("a stop of the retired job returned %v", err)
 				}
 			})
 		})
