@@ -88,6 +88,8 @@ func TestOtherClusterAtTheAddressOfADeadNodeStaysApart(t *testing.T) {
 	addr := dead.Addr()
 	dead.Crash()
 	w.see(1, ours)
+	// Late news of its joining can make the node a member again for a moment, and a packet names no receiver.
+	w.faults[ours].SetNoise(noise{Lost: 1})
 	theirs, err := w.tryJoin(t.Context(), bind(t, portOf(t, addr)), "theirs")
 	if err != nil {
 		t.Fatal(err)
