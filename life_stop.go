@@ -47,8 +47,8 @@ func (l *life) moving() step {
 // the lease is lost meanwhile.
 func (l *life) stopWithLease(cause error, next step) step {
 	l.stopChecks()
-	l.child.stop(cause)
 	l.show(Stopping, l.held)
+	l.child.stop(cause)
 	l.emit(EventStopping, cause)
 	if !l.await(countdown(l.plannedShutdown()), true, cause) {
 		return l.losing

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"highlander/internal/lease"
 )
 
 // State says where a Singleton is in its life.
@@ -55,6 +57,18 @@ type Status struct {
 	Conflicts int       // how often it lost the lease with ErrConflict, since Wrap was called
 	Expires   time.Time // Lease.Expires of the lease this node has, or has lost while the child stops
 	Hung      bool      // the child is unhealthy, and still running after its time to stop
+}
+
+// Running reports whether this node is the leader: it runs the child, has not told it to stop, and
+// its lease lasts. Unlike Status, it never waits for the cluster, so a request handler may call it.
+//
+// The answer can be out of date as soon as it is returned. Work that must not overlap with the next
+// holder belongs in the child, because the lease is kept until the child has returned.
+func (s *Singleton) Running() bool {
+	s.mu.Lock()
+	state, held := s.state, s.shown
+	s.mu.Unlock()
+	return state == Running && lease.IsHeld(held.lease)
 }
 
 // lookupWithin is how long Status waits for the cluster: less than the time-out of a

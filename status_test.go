@@ -220,3 +220,33 @@ func TestGoroutinesOfASingleton(t *testing.T) {
 		}
 	})
 }
+
+func TestRunningNeedsAChildAndALeaseAndAsksNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl := newTimeline()
+		r := newRig(tl, highlander.ChildSpec{Service: untilTold(tl, time.Second)})
+		r.cluster.lookup = func(context.Context) (highlander.Holder, error) {
+			t.Error("the cluster was asked")
+			return highlander.Holder{}, highlander.ErrNotHeld
+		}
+		expect := func(when string, want bool) {
+			synctest.Wait()
+			if r.Running() != want {
+				t.Errorf("%s, Running is %v", when, !want)
+			}
+		}
+
+		expect("before Serve", false)
+		r.start(t)
+		expect("on a standby", false)
+		lease := r.cluster.grant(t)
+		expect("on the holder", true)
+
+		lease.renew(time.Second)
+		tl.suspend(time.Minute)
+		expect("before the cluster has noticed that the lease has expired", false)
+		lease.renew(time.Hour)
+		r.end()
+		expect("while the child stops", false)
+	})
+}
