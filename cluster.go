@@ -111,12 +111,12 @@ type Lease interface {
 }
 
 // Why a child must stop: context.Cause of the child's context is one of these. All of
-// them match ErrShutdown with errors.Is.
+// them match ErrShutdown and [context.Canceled] with errors.Is.
 var (
 	// ErrShutdown is the cause when the program, or the supervisor above,
 	// ends the singleton: the lease is still held while the child cleans up.
 	// The error of Serve and Run then matches ErrShutdown, too; no failure does.
-	ErrShutdown = errors.New("highlander: shutdown")
+	ErrShutdown error = stopCause("highlander: shutdown")
 
 	// ErrMoved is the cause when Singleton.Move, the command highlander move or placement has
 	// another node run the child: the lease is still held while the child cleans up.
@@ -160,11 +160,12 @@ var (
 	ErrInvalidID = errors.New("invalid id")
 )
 
-// stopCause is a cause that also matches ErrShutdown.
+// stopCause is why a child must stop. It matches context.Canceled because net/http and other
+// libraries return the cause of a context instead of its error, and their callers test for Canceled.
 type stopCause string
 
 func (e stopCause) Error() string        { return string(e) }
-func (e stopCause) Is(target error) bool { return target == ErrShutdown }
+func (e stopCause) Is(target error) bool { return target == ErrShutdown || target == context.Canceled }
 
 // PanicError is the failure of a child that panicked. It is what errors.As
 // finds in Event.Err and in the error of Serve.

@@ -105,7 +105,7 @@
 //   - [ErrLeaseLost]: the lease is about to expire, or gone. Another child may start soon.
 //   - [ErrConflict]: a netsplit has healed, and the child of the other side goes on.
 //
-// All of them match ErrShutdown with [errors.Is].
+// All of them match ErrShutdown and [context.Canceled] with [errors.Is].
 //
 // A goroutine cannot be killed. A child that takes longer than [ChildSpec.Shutdown] is reported and
 // waited for. If its lease is lost or it is unhealthy, [WithExitOnOverrun] ends the process instead.

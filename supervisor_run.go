@@ -385,7 +385,7 @@ func (s *supervision) forget(c *slot) error {
 	switch {
 	case err == nil:
 	case stopped:
-		if !errors.Is(err, context.Canceled) && !errors.Is(err, ErrShutdown) {
+		if !errors.Is(err, context.Canceled) {
 			s.logFailure(slog.LevelWarn, "supervised child failed while it stopped", c, err)
 		}
 	case c.retired:

@@ -98,13 +98,22 @@ type Job struct {
 }
 
 var (
-	// ErrTimeout is the cause with which a run is told to stop after Job.Timeout.
-	ErrTimeout = errors.New("cron: the run has timed out")
+	// ErrTimeout is the cause with which a run is told to stop after Job.Timeout. It matches
+	// [context.DeadlineExceeded], and every other cause matches [context.Canceled].
+	ErrTimeout error = timeoutError{}
 
 	// ErrInterrupted, if the error of Job.Run matches it, has the run recorded as interrupted
 	// instead of failed.
 	ErrInterrupted = errors.New("the run was interrupted")
 )
+
+// timeoutError stands in for context.DeadlineExceeded where a library, such as net/http, returns the
+// cause of a context instead of its error.
+type timeoutError struct{}
+
+func (timeoutError) Error() string        { return "cron: the run has timed out" }
+func (timeoutError) Is(target error) bool { return target == context.DeadlineExceeded }
+func (timeoutError) Timeout() bool        { return true }
 
 type tickKey struct{}
 

@@ -1,7 +1,9 @@
 package cron
 
 import (
+	"context"
 	"errors"
+	"os"
 	"testing"
 	"time"
 )
@@ -20,6 +22,24 @@ func TestStopEndsTheRunsForGood(t *testing.T) {
 		if status.Counts != (Counts{Succeeded: 1, Interrupted: 2}) || len(w.starts) != 3 || status.Results[1].Error != "stopped by an operator" {
 			w.t.Errorf("%+v after the starts %q", status, w.starts)
 		}
+	})
+}
+
+func TestCauseOfARunMatchesTheErrorOfItsContext(t *testing.T) {
+	inWorld(t, func(w *world) {
+		stop := w.serve("a", Job{Timeout: 30 * time.Minute, Run: func(ctx context.Context) error {
+			<-ctx.Done()
+			if cause := context.Cause(ctx); !errors.Is(cause, ctx.Err()) || os.IsTimeout(cause) != os.IsTimeout(ctx.Err()) {
+				w.t.Errorf("the cause %q does not stand for %q", cause, ctx.Err())
+			}
+			return nil
+		}})
+		w.until("2h10m")
+		must(w.t, w.client.Stop(w.t.Context(), "job"))
+		w.until("3h10m")
+		stop()
+		w.until("3h20m")
+		w.expect("a 01:00, a 02:00, a 03:00", "01:00 "+string(TimedOut)+", 02:00 interrupted, 03:00 interrupted")
 	})
 }
 

@@ -1,13 +1,16 @@
 package cronline
 
-import (
-	"context"
-	"errors"
-)
+import "context"
 
 // ErrStopped is the cause with which a run is told to stop at an operator's request. Its text is
 // part of the stored format: see [MeansStopped].
-var ErrStopped = errors.New("stopped by an operator")
+var ErrStopped error = stoppedError{}
+
+// stoppedError matches context.Canceled, as every cause of a stop does.
+type stoppedError struct{}
+
+func (stoppedError) Error() string        { return "stopped by an operator" }
+func (stoppedError) Is(target error) bool { return target == context.Canceled }
 
 // MeansStopped decodes the error of a stored or reported run, and reports whether an operator has
 // stopped that run. Neither format has another field that says so.
