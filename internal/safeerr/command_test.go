@@ -1,81 +1,133 @@
 package safeerr
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
 
-func TestSecretsInCommandsAreHidden(t *testing.T) {
-	for command, want := range map[string]string{
-		`mysqldump -uroot -phunter shop | gzip > /b/shop.gz`:         `mysqldump -uroot -pxxxxx shop | gzip > /b/shop.gz`,
-		`mysql -u root -p'hunter two' shop`:                          `mysql -u root -pxxxxx shop`,
-		`mysql --password=hunter --host=db`:                          `mysql --password=xxxxx --host=db`,
-		`mysqladmin password hunter`:                                 `mysqladmin password xxxxx`,
-		`PGPASSWORD=hunter pg_dump -d shop`:                          `PGPASSWORD=xxxxx pg_dump -d shop`,
-		`export X="hunter two"; ./sync`:                              `export X=xxxxx; ./sync`,
-		`docker run -e DB=hunter app`:                                `docker run -e DB=xxxxx app`,
-		`java -Ddb.password=hunter -jar app.jar`:                     `java -Ddb.password=xxxxx -jar app.jar`,
-		`curl -u bob:hunter https://shop.example/cron/mail`:          `curl -u bob:xxxxx https://shop.example/cron/mail`,
-		`curl -fsSu 'bob:hunter two' shop.example`:                   `curl -fsSu bob:xxxxx shop.example`,
-		`curl -ubob:hunter --user=bob:hunter shop.example`:           `curl -ubob:xxxxx --user=bob:xxxxx shop.example`,
-		`curl -H "Authorization: Bearer hunter" -H X-Key:hunter a`:   `curl -H xxxxx -H xxxxx a`,
-		`curl -d '{"key":"hunter"}' -d k=hunter a`:                   `curl -d xxxxx -d k=xxxxx a`,
-		`wget --header="Authorization: Basic hunter" a`:              `wget --header=xxxxx a`,
-		`wget -qO- "https://shop.example/cron.php?a=1&key=hunter"`:   `wget -qO- "https://shop.example/cron.php?xxxxx"`,
-		`wget https://shop.example/?a=1&k=hunter`:                    `wget https://shop.example/?xxxxx&k=xxxxx`,
-		`wget 'https://shop.example/?to=a@b&hunter'`:                 `wget 'https://xxxxx'`,
-		`curl 'https://a.example/?k=hunter&task=mail&job=Hunter2'`:   `curl 'https://a.example/?xxxxx&task=mail&xxxxx'`,
-		`influx backup -t hunter_Zk3vQ9-x7LmP0aB== /b`:               `influx backup -t xxxxx=xxxxx /b`,
-		`wget shop.example/cron.php?key=hunter`:                      `wget shop.example/cron.php?xxxxx`,
-		`curl cronitor.link/p/Hunter1/mail`:                          `curl cronitor.link/p/xxxxx/mail`,
-		`curl https://hc-ping.com/5bf66975-d4c7-4bf5-bcc8-b8d8a82e`:  `curl https://hc-ping.com/xxxxx`,
-		`curl https://hooks.slack.com/services/T01/B02/Hunter`:       `curl https://hooks.slack.com/services/xxxxx/xxxxx/xxxxx`,
-		`git pull https://hunter@git.example/shop.git`:               `git pull https://xxxxx@git.example/shop.git`,
-		`DB_URL=postgres://bob:hun/ter@db/shop ./report`:             `DB_URL=postgres://xxxxx@db/shop ./report`,
-		`./migrate bob:hunter@db/shop`:                               `./migrate bob:xxxxx@db/shop`,
-		`sqlplus -s scott/hunter @report.sql`:                        `sqlplus -s scott/xxxxx @report.sql`,
-		`smbclient -U bob%hunter //nas/b; lftp -u bob,hunter nas`:    `smbclient -U bob%xxxxx //nas/b; lftp -u bob,xxxxx nas`,
-		`sshpass -p hunter ssh nas; redis-cli -a hunter save`:        `sshpass -p xxxxx ssh nas; redis-cli -a xxxxx save`,
-		`ldapsearch -whunter2; zip -P hunter a.zip`:                  `ldapsearch -wxxxxx; zip -P xxxxx a.zip`,
-		`openssl enc -pass pass:hunter`:                              `openssl enc -pxxxxx xxxxx`,
-		`./sync --api-key hunter --all`:                              `./sync --api-key xxxxx --all`,
-		`echo -n hunter two | gpg --batch`:                           `echo xxxxx xxxxx xxxxx | gpg --batch`,
-		`kinit bob <<< hunter`:                                       `kinit bob <<< xxxxx`,
-		`psql -c "ALTER USER bob PASSWORD 'hunter'"`:                 `psql -c "ALTER USER bob PASSWORD xxxxx"`,
-		`bash -lc 'cd /app && TOKEN=hunter rake mail:send'`:          `bash -lc 'cd /app && TOKEN=xxxxx rake mail:send'`,
-		`su bob -c "mysql -p\"hunter two\" shop"`:                    `su bob -c "mysql -pxxxxx shop"`,
-		`./sync ghp_16C7e42F292c6912E7710c8 'hunter' hunter!2 "open`: `./sync xxxxx xxxxx xxxxx xxxxx`,
-		`./sync # the password is hunter`:                            `./sync`,
+func TestWhatIsShownOfACommand(t *testing.T) {
+	for _, c := range []struct{ command, want string }{
+		{`cd /srv && php artisan feeds:import --token=X`, `cd srv && php artisan feeds:import …`},
+		{`"$APP/bin/locked" "$APP/1.lock" "$APP/bin/expire-carts"`, `locked 1.lock expire-carts`},
+		{`r1/send-invoices north`, `send-invoices north`},
+		{`php bin/console cache:clear`, `php console cache:clear`},
+		{`A=1 B="x y" python3 manage.py send_mail >> /var/log/app.log 2>&1`, `… python3 manage.py send_mail …`},
+		{`flock -n /run/app.lock sudo -u www ${HOME}/bin/SendReport`, `flock … app.lock … SendReport`},
+		{`pg_dump -d shop|gzip best>/b/$(date +%F).gz`, `pg_dump … | gzip best …`},
+		{`[ -x ~/sync ]||(cd ../büro/&&./sync all)`, `[ … sync … || cd büro && sync all`},
+		{`sleep $((RANDOM % 60)); ./sync &>/dev/null &`, `sleep … ; sync … &`},
+		{`bash -lc 'cd /app && rake mail:send'`, `bash …`},
+		{`curl https://shop.example/mail shop.example/mail localhost:80/mail //shop/mail`, `curl …`},
+		{`./sync -p ';' word "open; word`, `sync …`},
+		{`cp a a # twice; really`, `cp a a …`},
 	} {
-		if got := HideSecrets(command); got != want || strings.Contains(got, "hunter") {
-			t.Errorf("%s\n got %s\nwant %s", command, got, want)
+		if got := Command(c.command); got != c.want {
+			t.Errorf("%s\n got %s\nwant %s", c.command, got, c.want)
 		}
 	}
 }
 
-func TestOrdinaryCommandsAreShown(t *testing.T) {
-	for _, command := range []string{
-		`cd /srv/app && python3 manage.py clear_tokens --tenant=a >> /var/log/app.log 2>&1`,
-		`/bin/bash -l -c 'cd /app/releases/current && RAILS_ENV=production bundle exec rake db:backup'`,
-		`curl -s "https://shop.example/cron.php?task=purge"`,
-		`php artisan auth:clear-resets`,
-		`test -x /usr/sbin/anacron || ( cd / && run-parts --report /etc/cron.daily )`,
-		`find /tmp -name '*.log' -mtime +7 -print -delete`,
-		`mkdir -p /b && rsync -avu /srv/ bob@nas:/b/$(date +%F)`,
-		`[ -d /run/app ] && flock -n /run/app.lock sudo -u www-data $HOME/bin/SendDailyReport`,
-		`curl -fsS https://shop.example:8443/api/v1/send-mail`,
-		`PATH=/usr/bin dd if=/dev/sda of=/b/disk.img`,
+// commandsWithSecret has usual ways to pass a secret in a crontab.
+var commandsWithSecret = []string{
+	`mysqldump -uroot -pSECRET shop | gzip > /b/shop.gz`,
+	`mysql -u root -p'two SECRET' shop`,
+	`mysql --password=SECRET --host=db`,
+	`mysqladmin -u root password SECRET`,
+	`mongodump --uri mongodb://bob:SECRET@db/shop`,
+	`psql "host=db password=SECRET"`,
+	`psql postgres://bob:SECRET@db/shop`,
+	`psql -c "ALTER USER bob PASSWORD 'SECRET'"`,
+	`redis-cli -a SECRET save`,
+	`sqlplus -s scott/SECRET @report.sql`,
+	`expdp scott/SECRET@orcl`,
+	`sqlcmd -S db -U sa -P SECRET`,
+	`influx backup -t SECRET /b`,
+	`./migrate 'bob:SECRET@tcp(db)/shop'`,
+	`./etl "Server=db;Uid=bob;Pwd=SECRET"`,
+	`java -Ddb.password=SECRET -jar app.jar`,
+
+	`PGPASSWORD=SECRET pg_dump shop`,
+	`KEY="two SECRET" ./sync`,
+	`KEY=two\ SECRET ./sync`,
+	`KEY=$(echo SECRET | base64 -d) ./sync`,
+	"KEY=`echo SECRET | rev` ./sync",
+	`export KEY=SECRET; ./sync`,
+	`env KEY=/SECRET ./sync`,
+	`docker run -e DB=SECRET app`,
+	`rake sync[SECRET]`,
+	`bash -lc 'cd /app && TOKEN=SECRET rake mail:send'`,
+	`su bob -c "mysql -p\"two;SECRET\" shop"`,
+	`ssh nas '/bin/unlock SECRET'`,
+
+	`curl -u bob:SECRET https://shop.example/mail`,
+	`curl -H "Authorization: Bearer SECRET" shop.example`,
+	`curl -d '{"key":"SECRET"}' shop.example`,
+	`curl -F token=SECRET shop.example`,
+	`curl -b 'a=1; session=SECRET' shop.example`,
+	`curl ntfy.example/SECRET`,
+	`curl 10.0.0.1:8080/SECRET`,
+	`curl https://SECRET.hooks.example`,
+	`curl https://chat.example/bot1:SECRET/send`,
+	`./backup && curl -fsS https://ping.example/SECRET`,
+	`curl "$SHOP/cron.php?key=SECRET"`,
+	`wget -qO- "https://shop.example/cron.php?a=1&key=SECRET"`,
+	`wget https://shop.example/?a=1&SECRET`,
+	`wget shop.example/cron.php?key=SECRET`,
+	`wget --header="X-Key: SECRET" shop.example`,
+	`http shop.example X-Key:SECRET`,
+	`git pull https://SECRET@git.example/shop.git`,
+	`php /srv/cron.php key=SECRET`,
+
+	`snmpget -c SECRET router uptime`,
+	`snmpwalk -v3 -A SECRET -X SECRET router`,
+	`sshpass -p SECRET ssh nas`,
+	`smbclient //nas/b -U bob%SECRET`,
+	`lftp -u bob,SECRET nas`,
+	`ldapsearch -wSECRET`,
+	`mount //nas/b /mnt -o user=bob,pass=SECRET`,
+	`7z a -pSECRET /b/shop.7z`,
+	`openssl enc -pass pass:SECRET`,
+	`gpg --batch --passphrase SECRET /b/shop.tar`,
+	`s3cmd --secret_key wJalr/K7MD/SECRET sync`,
+	`mono sync.exe /password:SECRET`,
+	`restic backup --password-file <(echo SECRET)`,
+	`kinit bob <<< SECRET`,
+	`./sync # the password is SECRET`,
+
+	`./backup SECRET`,
+	`vault login SECRET`,
+	`echo SECRET | gpg --batch`,
+	`sqlplus scott/SECRET`,
+	`curl -fsS "$PING/SECRET"`,
+}
+
+func TestSecretIsShownOnlyIfItHasAnAllowedForm(t *testing.T) {
+	likePath := []string{`curl -fsS "$PING/SECRET"`}
+	likeWord := []string{`./backup SECRET`, `vault login SECRET`, `echo SECRET | gpg --batch`, `sqlplus scott/SECRET`}
+	for secret, want := range map[string][]string{
+		"hunter2":            likePath,
+		"Hunter":             likePath,
+		"abf66975-d4c7-4bf5": likePath,
+		"hunter":             slices.Concat(likeWord, likePath),
 	} {
-		if got := HideSecrets(command); got != command {
-			t.Errorf("\n got %s\nwant %s", got, command)
+		var readable []string
+		for _, command := range commandsWithSecret {
+			if strings.Contains(Command(strings.ReplaceAll(command, "SECRET", secret)), secret) {
+				readable = append(readable, command)
+			}
+		}
+		t.Logf("%s is readable in %d of %d commands", secret, len(readable), len(commandsWithSecret))
+		if !slices.Equal(readable, want) {
+			t.Errorf("%s is readable in %q, want %q", secret, readable, want)
 		}
 	}
 }
 
-func FuzzHideSecrets(f *testing.F) {
-	f.Add(`sh -c "a -u 'b:c' \"" -p`)
-	f.Fuzz(func(t *testing.T, rest string) {
-		if got := HideSecrets("mysql -phunter " + rest); !strings.HasPrefix(got, "mysql -pxxxxx") {
+func FuzzQuotedValueOfAnOptionIsNotShown(f *testing.F) {
+	f.Add(`a "b; c\ $(d) /e`)
+	f.Fuzz(func(t *testing.T, value string) {
+		if got := Command("mysql -p'" + strings.ReplaceAll(value, "'", `'\''`) + "' | gzip"); got != "mysql … | gzip" {
 			t.Errorf("got %s", got)
 		}
 	})

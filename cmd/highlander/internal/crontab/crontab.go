@@ -17,6 +17,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cron"
+	"highlander/internal/cronline"
 	"highlander/internal/jobset"
 	"highlander/internal/safeerr"
 )
@@ -167,7 +168,7 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 	job.ID, job.NamedID, job.Schedule = entry.ID, entry.NamedID, entry.Schedule
 	job.Source.Line = entry.Line
 	if !job.PrivateOutput {
-		job.Source.Command = shorten(safeerr.HideSecrets(entry.Command))
+		job.Source.Command = safeerr.Line(safeerr.Command(entry.Command), cronline.MaxCommandLen)
 	}
 	job.Text = strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
 	job.Definition = definitionOf(entry)

@@ -14,7 +14,7 @@ import (
 func TestMessageAndStatusNameTheLineThatFails(t *testing.T) {
 	t.Parallel()
 	d, messages := deployEmbedded(t), filepath.Join(t.TempDir(), "messages")
-	const line = "@every 1s PGPASSWORD=hunter false --tenant a\n"
+	const line = "@every 1s PGPASSWORD=hunter /usr/bin/false tenant -c hunter\n"
 	crontab := writeFile(t, "crontab", line, 0o600)
 	d.startCron("a", "--id", "shop", "--file", crontab, "--on-failure", `echo "$HIGHLANDER_MESSAGE" >>`+messages)
 	expect := func(source string) {
@@ -25,7 +25,7 @@ func TestMessageAndStatusNameTheLineThatFails(t *testing.T) {
 		})
 		d.awaitStatus("a", 1, "exited with code 1\n  "+source+"\n")
 	}
-	expect("line 1: PGPASSWORD=xxxxx false --tenant a")
+	expect("line 1: … false tenant …")
 
 	must(t, os.WriteFile(crontab, []byte("# highlander: --private-output\n"+line), 0o600))
 	d.await("a", "a job without its command", func(ids []highlander.IDStatus) bool {
