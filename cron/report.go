@@ -52,7 +52,7 @@ func (r report) undo(e *entry) {
 func (r report) String() string {
 	head := fmt.Sprintf("cron report %s %d %t %s %d %s %d ",
 		r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background, r.end.evidence.ExitCode)
-	return head + safeerr.Line(r.end.cause, highlander.MaxMessageLen-len(head))
+	return head + safeerr.Line(safeerr.ForStorage(r.end.cause), highlander.MaxMessageLen-len(head))
 }
 
 func parseReport(message string) (r report, ok bool) {

@@ -261,3 +261,10 @@ func TestReportFitsIntoAMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestReportHasNoQueryOfAURL(t *testing.T) {
+	message := report{end: attemptEnd{outcome: Failed, cause: "https://shop/?key=s3cret"}}.String()
+	if !strings.HasSuffix(message, " https://shop/?xxxxx") {
+		t.Errorf("the message is %q", message)
+	}
+}

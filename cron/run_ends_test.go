@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -143,6 +145,19 @@ func TestPasswordsOfAFailedRunAreNotStored(t *testing.T) {
 		const want = "dial postgres://app:xxxxx@db"
 		if failure, run := w.lastFailure(), w.status().Results[0]; failure.Error != want || run.Error != want || failure.Output != "+ PGPASSWORD=xxxxx psql" {
 			w.t.Errorf("the failure is %+v, and the result %+v", failure, run)
+		}
+	})
+}
+
+func TestQueryInTheErrorOfARunIsNotStored(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", Job{Run: func(context.Context) error {
+			return &url.Error{Op: "Get", URL: "https://shop/?key=" + strings.Repeat("s3cret", 100), Err: errors.New("refused")}
+		}})
+		w.until("1h10m")
+
+		if got, want := w.status().Results[0].Error, `Get "https://shop/?xxxxx": refused`; got != want {
+			w.t.Errorf("got %s, want %s", got, want)
 		}
 	})
 }

@@ -116,7 +116,7 @@ func (e *entry) setEnd(end attemptEnd) {
 	e.evidence = end.evidence
 	e.byOperator = end.byOperator
 	e.Millis = end.took.Milliseconds()
-	e.Error = safeerr.Line(end.cause, maxErrorLen)
+	e.Error = safeerr.Line(safeerr.ForStorage(end.cause), maxErrorLen)
 }
 
 // asMissed returns the result of a run that has not started.

@@ -50,6 +50,19 @@ var (
 	)
 )
 
+// queryText captures the rest of a word, without the punctuation that may follow a URL.
+const queryText = `((?:[^\s"]|"\w)*[^\s"'’>),.:])`
+
+// queryPatterns each capture the query of a URL.
+var queryPatterns = compileOnce(
+	// "https://host/?two words", as net/http quotes it
+	`"\w+://[^\s"?]*\?((?:\\.|[^"\n])+)"`,
+	// /path?query, since many programs print no scheme or host
+	`/[^\s"?]*\?`+queryText,
+	// file?name=value, or the rest of a URL whose beginning has been cut off
+	`\S[?&]([\w.-]+=`+queryText+`)`,
+)
+
 func compileOnce(patterns ...string) func() []*regexp.Regexp {
 	return sync.OnceValue(func() (compiled []*regexp.Regexp) {
 		for _, pattern := range patterns {
@@ -75,6 +88,17 @@ func HidePasswords(text string, urls ...string) string {
 		}
 	}
 	return hideInPlainText(text, urls)
+}
+
+// ForStorage returns an error or output as it may be stored in a cluster: without passwords, colours
+// and the queries of URLs. Call it before the text is shortened. A log has fewer readers, and keeps
+// the queries.
+func ForStorage(text string) string {
+	text = HidePasswords(terminalCodes.ReplaceAllString(text, ""))
+	for _, pattern := range queryPatterns() {
+		text = hideMatches(text, pattern)
+	}
+	return text
 }
 
 func hideInPlainText(text string, urls []string) string {

@@ -84,3 +84,25 @@ func TestColoursDoNotRevealAPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredTextHasNoPasswordOrQuery(t *testing.T) {
+	for _, c := range []struct{ text, want string }{
+		{"--12:00:00--  http://a:s3cret@shop/cron?a=1&key=s3cret\nfailed", "--12:00:00--  http://a:xxxxx@shop/cron?xxxxx\nfailed"},
+		{"https://shop?s3cret: 404", "https://shop?xxxxx: 404"},
+		{"Saving to: ‘cron.php?key=s3cret’", "Saving to: ‘cron.php?xxxxx’"},
+		{`Get "http://shop/?q=\"a b\" s3cret": EOF`, `Get "http://shop/?xxxxx": EOF`},
+		{"with url: /api?key=s3cret (Caused by", "with url: /api?xxxxx (Caused by"},
+		{"file_get_contents(http://shop/?k[]=s3cret): failed", "file_get_contents(http://shop/?xxxxx): failed"},
+		{`{"url":"http:\/\/shop\/?k=s3cret","status":500}`, `{"url":"http:\/\/shop\/?xxxxx","status":500}`},
+		{"cron?\x1b[1mkey\x1b[0m=s3cret", "cron?xxxxx"},
+		{"0101&X-Signature=s3cret", "0101&xxxxx"},
+		{"postgres://app:s3?cret@db/shop", "postgres://app:xxxxx@db/shop"},
+		{text: "Is it running on /run/db.sock? (or /tmp?) WHERE a=? AND b=?"},
+		{text: "add ?ttl=5s to http://shop/a"},
+	} {
+		want := cmp.Or(c.want, c.text)
+		if got := ForStorage(c.text); got != want || ForStorage(got) != want {
+			t.Errorf("got %q and then %q, want %q", got, ForStorage(got), want)
+		}
+	}
+}
