@@ -223,6 +223,8 @@ func (s *state) shrink() bool {
 		s.Results = s.Results[:len(s.Results)-1]
 	case s.Origin.Source.Command != "": // the holder sets it again at its next step
 		s.Origin.Source.Command = ""
+	case s.Origin.Parts != "": // likewise; until then, an edit compares Words
+		s.Origin.Parts = ""
 	default:
 		return false
 	}

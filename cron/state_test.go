@@ -132,6 +132,7 @@ func TestAllOverlappingRunsFit(t *testing.T) {
 	l := newTestLedger(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Overlap: true, Rerun: true}, now)
 	l.node = strings.Repeat("x", 255)
 	l.Origin = cronline.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43), NewID: "3fa81c07"}
+	l.Origin.Parts = strings.Repeat("x", 128)
 	l.LineKey = make([]byte, len(cronline.Key{}))
 	l.Origin.Source = cronline.Source{Line: 999_999, Command: strings.Repeat(`"`, cronline.MaxCommandLen)}
 	l.PausedAt, l.ResumedAt = milliOf(now), milliOf(now)

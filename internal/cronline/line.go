@@ -63,7 +63,8 @@ type Origin struct {
 	// The rest is zero unless the crontab has a name.
 	Crontab string `json:"crontab,omitempty"`
 	Command string `json:"command,omitempty"` // a digest
-	Words   string `json:"words,omitempty"`   // one bit for each word of the line and of its variables
+	Parts   string `json:"parts,omitempty"`   // a digest of each word, or part of a path, of the line and its variables
+	Words   string `json:"words,omitempty"`   // one bit for each whole word; releases 0.3 and 0.4 use it, and drop Parts
 	NewID   string `json:"new_id,omitempty"`  // a digest of the id that the line takes when it is idle
 }
 

@@ -1,11 +1,7 @@
 package jobset
 
 import (
-	"encoding/base64"
 	"fmt"
-	"math/bits"
-	"slices"
-	"strings"
 	"time"
 
 	"highlander/cron"
@@ -20,7 +16,7 @@ type Job struct {
 	Command string
 	Env     []string
 
-	// Source is stored in the job's state, for people.
+	// Source is stored in the job's state, for people and for the order of the lines.
 	Source cronline.Source
 
 	// Definition is all that the file says about the job. Only [Copy.Digest] is published.
@@ -46,30 +42,14 @@ func (j Job) originIn(name string) cronline.Origin {
 		return cronline.Origin{}
 	}
 
-	var words [32]byte
-	for _, word := range slices.Concat(strings.Fields(j.Command), j.Env, []string{j.Schedule + " " + j.Zone.String()}) {
-		bit := keyOf(word)[0]
-		words[bit/8] |= 1 << (bit % 8)
-	}
-	return cronline.Origin{Crontab: name, Command: digestOf(j.Command), Words: base64.RawStdEncoding.EncodeToString(words[:])}
+	words := j.words()
+	return cronline.Origin{Crontab: name, Command: digestOf(j.Command), Parts: encodeParts(words), Words: encodeWords(words)}
 }
 
 // hasFormerID reports whether the job is served under the id that its line had before.
 func (j Job) hasFormerID() bool { return j.origin.NewID != "" }
 
 func digestOf(text string) string { return fmt.Sprintf("%x", keyOf(text)) }
-
-// distance estimates how much a line would have had to change to become another. Edits mostly add
-// words, such as a redirection, so one that is lost counts for more.
-func distance(before, after cronline.Origin) (n int) {
-	const lostWeight = 8
-	x, _ := base64.RawStdEncoding.DecodeString(before.Words) // an error only makes the estimate worse
-	y, _ := base64.RawStdEncoding.DecodeString(after.Words)
-	for i := range min(len(x), len(y)) {
-		n += lostWeight*bits.OnesCount8(x[i]&^y[i]) + bits.OnesCount8(y[i]&^x[i])
-	}
-	return n
-}
 
 // schedule is a parsed schedule, with its kind.
 type schedule struct {

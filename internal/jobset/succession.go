@@ -60,8 +60,9 @@ func removedJobs(report highlander.Report, name string, kept []Job, before roste
 	return removed
 }
 
-// predecessors returns the removed job that each joining one most likely replaces, by id. That is
-// the same line under another id, or else one whose next tick it shares. No two get the same.
+// predecessors returns the removed job that each joining job continues, by id. That is the same line
+// under another id, or else the line of the same schedule that it most resembles. On a tie, the order
+// of the file decides, in which joining must be. No removed job is continued twice.
 func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	type pair struct {
 		id      string
@@ -71,8 +72,9 @@ func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	var pairs []pair
 	for _, job := range joining {
 		for i := range removed {
-			if r := &removed[i]; r.isSameLine(job) || r.sharesNextRun(job) {
-				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.recent), distance(r.origin, job.origin)}
+			if r := &removed[i]; r.isSameLine(job) || r.hasScheduleOf(job) {
+				shared, different := r.compare(job)
+				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.recent), -shared, different, r.origin.Source.Line}
 				pairs = append(pairs, pair{job.ID, r, rank})
 			}
 		}
@@ -103,13 +105,16 @@ func (r removedJob) isSameLine(job Job) bool {
 	return r.origin.Command == job.origin.Command || r.wasToBecome(job)
 }
 
-// sharesNextRun reports whether a job would run when r was to run next.
-func (r removedJob) sharesNextRun(job Job) bool {
+// hasScheduleOf reports whether a job has the schedule of r, and would run when r was to run next.
+func (r removedJob) hasScheduleOf(job Job) bool {
+	asStored := safeerr.Line(strings.Join(strings.Fields(job.Schedule), " "), len(r.status.Schedule))
 	switch {
 	case job.schedule.RunsAtTakeOver:
 		return r.kind.RunsAtTakeOver
-	case r.status.Paused: // it has no next tick, so the schedules must be equal; a long one is stored shortened
-		return r.status.Schedule == safeerr.Line(strings.Join(strings.Fields(job.Schedule), " "), len(r.status.Schedule))
+	case r.status.Schedule != asStored:
+		return false
+	case r.status.Paused: // it has no next tick
+		return true
 	}
 	last, next := r.progress()
 	return r.recent && !next.IsZero() && job.schedule.Next(last).Equal(next)

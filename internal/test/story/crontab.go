@@ -29,7 +29,7 @@ type Crontab struct {
 type Line struct {
 	Job
 	Overlap bool
-	Edited  bool    // it has another command in each version
+	Edited  bool    // its program is in another release folder in each version
 	Renamed bool    // it has another id in each version, as an edited one does
 	Only    Version // the one version that has it; all if zero
 }
@@ -45,14 +45,13 @@ func (l Line) idIn(v Version) string {
 	return l.ID
 }
 
-// commandIn returns the command of the line in a version of the crontab. An edit changes fewer words
-// than tell two lines apart, so the crontab can pair the versions of a line.
+// commandIn returns the command of the line in a version of the crontab. An edit changes the release
+// folder, so only a part of a path tells which line it continues.
 func (l Line) commandIn(v Version) string {
-	command := fmt.Sprintf("./run %s --from %[1]s.db --to %[1]s.csv", l.ID)
 	if l.Edited && v == newVersion {
-		return command + " >> log"
+		return "/srv/r2/" + l.ID + " >> log"
 	}
-	return command
+	return "/srv/r1/" + l.ID
 }
 
 // idsIn returns the ids that the cluster has for the lines of a version, sorted.

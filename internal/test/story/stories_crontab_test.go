@@ -71,3 +71,24 @@ func TestLateRunsStartInOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestPauseStaysWithItsLineInANewReleaseFolder(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program: Program{Crontab: &Crontab{Lines: []Line{
+			{Job: Job{Child: Child{ID: "added"}, Every: minute, Takes: second}, Edited: true, Only: newVersion},
+			{Job: Job{Child: Child{ID: "send-invoices"}, Every: minute, Takes: second}, Edited: true},
+			{Job: Job{Child: Child{ID: "backup"}, Every: minute, Takes: second}, Edited: true},
+		}}},
+		Replicas: replicasOn("a", "b"),
+		Events: []Event{
+			{After: 5 * second, Action: PauseLine{"send-invoices"}},
+			{After: 10 * second, Action: Deploy{Version: newVersion, Replicas: 2, Surge: true, MinReady: second}},
+			{After: 70 * second, Action: Reload{Version: oldVersion}},
+		},
+		Quiet: minute,
+	}, func(t *testing.T, j *Journal) {
+		if sent, backups := len(j.RunsOf("send-invoices")), len(j.RunsOf("backup")); sent > 0 || backups < 2 {
+			t.Errorf("the invoices were sent %d times, and %d backups were made", sent, backups)
+		}
+	})
+}
