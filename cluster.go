@@ -141,7 +141,7 @@ var (
 	ErrTooManyRestarts = errors.New("highlander: too many restarts")
 
 	// ErrHeld is returned by Singleton.Serve when the time of WithMaxWait is up and another
-	// node holds the id.
+	// node or singleton holds the id.
 	ErrHeld = errors.New("highlander: the id is held")
 
 	// ErrIneligible is returned by Singleton.Serve, wrapping the failure of the check, when

@@ -209,5 +209,6 @@ func (l *life) releaseBeforeReturn(timeout time.Duration) error {
 func (l *life) letGo() {
 	l.lastSeries = *l.held.snapshot()
 	l.held = nil
+	localLeases.remove(l.localID())
 	l.show(Stopping, nil)
 }

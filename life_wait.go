@@ -93,6 +93,7 @@ func (l *life) waiting() step {
 	}
 	h.lease, h.since = lease, time.Now()
 	l.held, l.isRecorded = h, true
+	localLeases.add(l.localID())
 	l.inheritFailure()
 	l.emit(EventAcquired, nil)
 	if l.finished != nil {
@@ -178,14 +179,17 @@ func (l *life) acquire(onMove func()) (Lease, error) {
 func (l *life) watchWhileWaiting() (_ context.Context, stop func()) {
 	var watchers sync.WaitGroup
 	ctx, leave := context.WithCancelCause(l.ctx)
+	watching, stopWatching := context.WithCancel(l.ctx) // the program's check must not get ErrHeld as a cause
 	if l.options.eligibility != nil && l.finished == nil {
-		watchers.Go(func() { leave(l.watchEligibility(ctx)) })
+		watchers.Go(func() { leave(l.watchEligibility(watching)) })
 	}
 	if left, limited := l.waitLeft(); limited {
-		watchers.Go(func() { leave(l.watchHolder(ctx, left)) })
+		watchers.Go(func() { leave(l.watchHolder(watching, left)) })
+		watchers.Go(func() { leave(l.watchLocalHolder(watching, left)) })
 	}
 	return ctx, func() {
 		leave(nil)
+		stopWatching()
 		watchers.Wait()
 	}
 }
@@ -206,6 +210,14 @@ func (l *life) watchHolder(ctx context.Context, delay time.Duration) error {
 		if holder, err := l.cluster.Lookup(ctx, l.spec.ID); err == nil && holder.Node != l.node {
 			return fmt.Errorf("%w by another node: %s has %q", ErrHeld, holder.Node, l.spec.ID)
 		}
+	}
+	return nil
+}
+
+// watchLocalHolder returns when another singleton of this node holds the id after delay, or ctx ends.
+func (l *life) watchLocalHolder(ctx context.Context, delay time.Duration) error {
+	if retry.Sleep(ctx, delay) && localLeases.awaitHolder(ctx, l.localID()) {
+		return fmt.Errorf("%w by another call in this process: %s has %q", ErrHeld, l.node, l.spec.ID)
 	}
 	return nil
 }

@@ -180,3 +180,36 @@ func TestMaxWaitDoesNotTakeItsOwnNodeForAnother(t *testing.T) {
 		mustBeIn(t, r.Singleton, highlander.Running)
 	})
 }
+
+func TestMaxWaitRefusesOtherCallsOfTheSameProcess(t *testing.T) {
+	type incomparable struct {
+		highlander.Cluster
+		_ []int
+	}
+	for wait, wantRuns := range map[time.Duration]int{0: 1, 25 * time.Second: 3} {
+		runTime := max(wait*2/5, time.Millisecond) // a short run is over before the next look at the holder
+		synctest.Test(t, func(t *testing.T) {
+			inMemory := highlandertest.New().Node("a")
+			for _, node := range []highlander.Cluster{inMemory, inMemory, incomparable{Cluster: inMemory}, storeNode(t, storetest.NewServer().Open())} {
+				results := make(chan error)
+				for range 10 {
+					go func() {
+						results <- highlander.Run(t.Context(), node, "job", failsAfter(runTime), highlander.WithMaxWait(wait))
+					}()
+				}
+
+				runs := 0
+				for range 10 {
+					if err := <-results; errors.Is(err, errBoom) {
+						runs++
+					} else {
+						mustMatch(t, err, highlander.ErrHeld)
+					}
+				}
+				if runs != wantRuns {
+					t.Errorf("on a %T, %d calls that wait for %v have run, want %d", node, runs, wait, wantRuns)
+				}
+			}
+		})
+	}
+}

@@ -111,13 +111,13 @@ func WithBackoff(maxPause time.Duration) Option {
 	return func(o *options) { o.maxBackoff = &maxPause }
 }
 
-// WithMaxWait makes Serve give up when it has waited d for the lease and another node holds it.
-// The error matches [ErrHeld], or [ErrIneligible] if this node fails its eligibility check at that
-// time. With zero it gives up as soon as it sees another holder: "skip it if it already runs".
-// The time starts anew after each run of the child.
+// WithMaxWait makes Serve give up when it has waited d for the lease and the id is held, by another
+// node or by another call in this process. The error matches [ErrHeld], or [ErrIneligible] if this
+// node fails its eligibility check at that time. With zero it gives up as soon as it sees another
+// holder: "skip it if it already runs". The time starts anew after each run of the child.
 //
-// Serve goes on waiting while the id is free, the cluster does not answer, or another
-// Singleton on the same Cluster value holds the id. Use the context to limit that.
+// Serve goes on waiting while the id is free or the cluster does not answer. Use the context to
+// limit that.
 func WithMaxWait(d time.Duration) Option {
 	return func(o *options) { o.maxWait = &d }
 }

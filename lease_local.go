@@ -1,0 +1,86 @@
+package highlander
+
+import (
+	"context"
+	"reflect"
+	"sync"
+)
+
+// localLeases has the leases of all singletons of this process.
+var localLeases = leaseBook{holders: map[localID]int{}, watchers: map[localID]map[chan struct{}]bool{}}
+
+// leaseBook tells a singleton with [WithMaxWait] that another singleton of its node holds the id.
+// Cluster.Lookup cannot tell that, because it also names this node when the waiting singleton itself
+// is about to get the lease.
+type leaseBook struct {
+	mu       sync.Mutex
+	holders  map[localID]int
+	watchers map[localID]map[chan struct{}]bool // of ids without a holder
+}
+
+// localID is an id on one node. In tests, the nodes of different clusters may have the same name.
+type localID struct {
+	cluster  Cluster // nil if its type cannot be the key of a map
+	node, id string
+}
+
+func (l *life) localID() localID {
+	key := localID{node: l.node, id: l.spec.ID}
+	if reflect.ValueOf(l.cluster).Comparable() {
+		key.cluster = l.cluster
+	}
+	return key
+}
+
+func (b *leaseBook) add(id localID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.holders[id]++
+	for held := range b.watchers[id] {
+		close(held)
+	}
+	delete(b.watchers, id)
+}
+
+func (b *leaseBook) remove(id localID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.holders[id]--; b.holders[id] <= 0 {
+		delete(b.holders, id)
+	}
+}
+
+// awaitHolder returns true as soon as a singleton holds id, or false when ctx ends.
+func (b *leaseBook) awaitHolder(ctx context.Context, id localID) bool {
+	held := b.watch(id)
+	defer b.unwatch(id, held)
+	select {
+	case <-held:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (b *leaseBook) watch(id localID) (held chan struct{}) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	held = make(chan struct{})
+	switch {
+	case b.holders[id] > 0:
+		close(held)
+	case b.watchers[id] == nil:
+		b.watchers[id] = map[chan struct{}]bool{held: true}
+	default:
+		b.watchers[id][held] = true
+	}
+	return held
+}
+
+func (b *leaseBook) unwatch(id localID, held chan struct{}) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if delete(b.watchers[id], held); len(b.watchers[id]) == 0 {
+		delete(b.watchers, id)
+	}
+}
