@@ -15,6 +15,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/test/suite"
 )
 
 // serveHTTP runs an HTTP server as the child of a node. The server answers with the name of
@@ -71,6 +72,71 @@ func TestRequestsFollowTheChild(t *testing.T) {
 	crash()
 	if got := get(); got != "b" {
 		t.Errorf("the answer is %q, not that of b", got)
+	}
+}
+
+// sharedPort is a server that answers with the name of its node, whether or not that is the holder.
+// acquire makes it the holder.
+func sharedPort(t *testing.T, c *highlandertest.Cluster, node string) (acquire func() highlander.Lease) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, node) }))
+	t.Cleanup(server.Close)
+	return func() highlander.Lease {
+		lease, err := c.Node(node).Acquire(t.Context(), "web", highlander.AcquireOptions{Meta: server.Listener.Addr().String()})
+		suite.Must(t, err)
+		return lease
+	}
+}
+
+// beginGet sends a request, whose connection is busy until finish has returned the answer or the error.
+func beginGet(ctx context.Context, transport http.RoundTripper) (finish func() string) {
+	answer, err := transport.RoundTrip(httptest.NewRequestWithContext(ctx, http.MethodGet, "http://web/", nil)) //nolint:bodyclose // finish does
+	return func() string {
+		if err != nil {
+			return err.Error()
+		}
+		defer func() { _ = answer.Body.Close() }()
+		body, _ := io.ReadAll(answer.Body)
+		return string(body)
+	}
+}
+
+func TestRequestsLeaveAHolderWhoseServerGoesOn(t *testing.T) {
+	t.Parallel()
+	c := highlandertest.New()
+	acquireOnA, acquireOnB := sharedPort(t, c, "a"), sharedPort(t, c, "b")
+	transport := highlander.RoundTripper(c.Node("client"), "web")
+	expect := func(finish func() string, want string) {
+		t.Helper()
+		if got := finish(); got != want {
+			t.Errorf("the answer is %q, want %q", got, want)
+		}
+	}
+
+	lease := acquireOnA()
+	busy := beginGet(t.Context(), transport)
+	expect(beginGet(t.Context(), transport), "a")
+	suite.Must(t, lease.Release(t.Context()))
+	lease = acquireOnB()
+	expect(beginGet(t.Context(), transport), "b")
+	expect(busy, "a")
+	expect(beginGet(t.Context(), transport), "b")
+
+	suite.Must(t, lease.Release(t.Context()))
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	expect(beginGet(ctx, transport), context.DeadlineExceeded.Error())
+}
+
+func TestRequestsKeepTheirConnectionWhileTheClusterIsSilent(t *testing.T) {
+	t.Parallel()
+	c := highlandertest.New()
+	sharedPort(t, c, "a")()
+	node := &struct{ highlander.Cluster }{}
+	transport := highlander.RoundTripper(node, "web")
+	for _, node.Cluster = range []highlander.Cluster{c.Node("client"), slowCluster{}} {
+		if got := beginGet(t.Context(), transport)(); got != "a" {
+			t.Errorf("with a %T, the answer is %q", node.Cluster, got)
+		}
 	}
 }
 
