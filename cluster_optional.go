@@ -99,9 +99,12 @@ type Inspector interface {
 	// been forgotten.
 	Inspect(ctx context.Context) (Report, error)
 
-	// Forget retires an id that has no holder, so that Inspect no longer lists it. If the id is
-	// acquired again, its tokens go on growing. The error matches ErrHeld if the id has a
-	// holder, and ErrUnknownID if Inspect does not list it.
+	// Forget retires an id that has no holder, so that Inspect no longer lists it. The error matches
+	// ErrHeld if the id has a holder, and ErrUnknownID if Inspect does not list it. If the id
+	// returns, its tokens go on growing, and a scheduled job begins with its next tick.
+	//
+	// Forget frees no space: the token and the checkpoint stay on the server and in the memory of
+	// every node. So do not use an id for each order, request or other short-lived key.
 	Forget(ctx context.Context, id string) error
 }
 

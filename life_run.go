@@ -108,6 +108,9 @@ func (l *life) service() Service {
 	if pinner, ok := h.lease.(lease.Pinner); ok {
 		control.Pinner = pinner
 	}
+	if returner, ok := h.lease.(lease.Returner); ok {
+		control.WasForgotten = returner.WasForgotten()
+	}
 	if finder, ok := h.lease.(lease.LossFinder); ok {
 		control.IsLost = finder.IsLost
 	}

@@ -132,6 +132,11 @@ func (h *holder) load(ctx context.Context) error {
 
 	h.followLine(wallClock())
 
+	// A job that was forgotten owes no ticks from before its return, unless its crontab says so.
+	if returns := h.control.WasForgotten && h.Last.Before(h.lease.Since); returns && h.joined == nil {
+		h.join(&cronline.Join{After: h.lease.Since})
+	}
+
 	// Where leases do not expire, the last holder has died or is out of reach for an unknown time.
 	h.takeOver(wallClock(), !h.lease.Expires().IsZero())
 	return nil

@@ -30,6 +30,7 @@ type clusterLease struct {
 	endedAt    atomic.Int64 // boottime.Now at which the time to stop began; zero while the lease lasts
 
 	inheritedFailure *highlander.Failure // set before granted is closed
+	wasForgotten     bool                // likewise
 
 	makeMessages sync.Once // most leases never need the channel
 	messages     chan string
@@ -65,6 +66,7 @@ func (l *clusterLease) Release(context.Context) error {
 func (l *clusterLease) grant(c coordinator.Claim) {
 	if l.token.Swap(c.Token) == 0 {
 		l.inheritedFailure = c.Condition.Failure
+		l.wasForgotten = c.WasForgotten
 		close(l.granted)
 	}
 }
@@ -76,6 +78,9 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
+
+// WasForgotten implements [lease.Returner].
+func (l *clusterLease) WasForgotten() bool { return l.wasForgotten }
 
 // Pin implements [lease.Pinner].
 func (l *clusterLease) Pin() bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/lease"
 )
 
 var optionalChecks = []check{
@@ -158,7 +159,13 @@ func inspect(s *script) {
 
 	s.must(inspector.Forget(s.ctx, "id"))
 	s.seeStatus("id", notListed)
-	s.acquire(a, "id") // it checks that the token has grown
+	for _, want := range []bool{true, false} {
+		l := s.acquire(a, "id") // it checks that the token has grown
+		if returner, ok := l.Lease.(lease.Returner); ok && returner.WasForgotten() != want {
+			s.t.Errorf("WasForgotten is %v; only the first lease after Forget must report it", !want)
+		}
+		s.release(l)
+	}
 }
 
 const notListed = "not listed"

@@ -30,6 +30,7 @@ type claim struct {
 	messages  chan string
 
 	inheritedFailure *highlander.Failure
+	wasForgotten     bool
 
 	// For placement.
 	queuedAt    time.Time
@@ -131,6 +132,9 @@ func (cl *claim) SetCondition(condition highlander.Condition) {
 
 // InheritedFailure returns the last failure of the id when the lease began.
 func (cl *claim) InheritedFailure() *highlander.Failure { return cl.inheritedFailure }
+
+// WasForgotten implements [lease.Returner].
+func (cl *claim) WasForgotten() bool { return cl.wasForgotten }
 
 // Messages implements highlander.MessageReceiver.
 func (cl *claim) Messages() <-chan string { return cl.messages }

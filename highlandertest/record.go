@@ -22,6 +22,8 @@ type record struct {
 	failures int
 	failure  *highlander.Failure // the last one that any holder has reported
 
+	forgotten bool // and it has had no lease since
+
 	checkpoints [lease.NumSlots]string
 	usedBy      uint64 // the token of the last holder that has saved or loaded
 }
@@ -52,6 +54,7 @@ func (cl *claim) recordStart() {
 	r.holder = cl
 	r.silentAt = time.Time{}
 	cl.inheritedFailure = r.failure
+	cl.wasForgotten, r.forgotten = r.forgotten, false
 	cl.node.cluster.touch(r)
 }
 
@@ -215,7 +218,7 @@ func (n *node) Forget(ctx context.Context, id string) error {
 		return fmt.Errorf("highlandertest: forget %q: %w by %s", id, highlander.ErrHeld, status.Holder.Node)
 	}
 	r := c.records[id][c.sides[n.base]]
-	*r = record{checkpoints: r.checkpoints, usedBy: r.usedBy}
+	*r = record{forgotten: true, checkpoints: r.checkpoints, usedBy: r.usedBy}
 	c.touch(r)
 	return nil
 }

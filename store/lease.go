@@ -20,6 +20,7 @@ type clusterLease struct {
 	granted chan struct{} // closed when the lease begins
 
 	inheritedFailure *highlander.Failure // set before granted is closed
+	wasForgotten     bool                // likewise
 	returnedAt       time.Time           // when Release was called; only Cluster.loop sets it
 
 	token atomic.Uint64 // zero before the lease begins
@@ -40,6 +41,7 @@ var (
 	_ lease.Pinner               = (*clusterLease)(nil)
 	_ lease.LossFinder           = (*clusterLease)(nil)
 	_ lease.MoveChecker          = (*clusterLease)(nil)
+	_ lease.Returner             = (*clusterLease)(nil)
 	_ lease.Rider                = (*clusterLease)(nil)
 )
 
@@ -91,6 +93,9 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
+
+// WasForgotten implements [lease.Returner].
+func (l *clusterLease) WasForgotten() bool { return l.wasForgotten }
 
 // Pin implements [lease.Pinner].
 func (l *clusterLease) Pin() bool {
@@ -196,6 +201,7 @@ func (c *Cluster) updateLeases(ready leasing.Ready) {
 		l := c.leases[grant.Claim]
 		l.Ending = lease.NewEnding()
 		l.inheritedFailure = grant.Failure
+		l.wasForgotten = grant.WasForgotten
 		l.token.Store(grant.Token)
 		close(l.granted)
 	}

@@ -32,6 +32,9 @@ type Control struct {
 	State Checkpointer // the checkpoint of the id
 	lease.Pinner
 
+	// WasForgotten says that this is the first lease since the id was forgotten: see [lease.Returner].
+	WasForgotten bool
+
 	// IsLost reports whether the server has lost the record of an id: see [lease.LossFinder]. It is
 	// always false on a cluster without a server.
 	IsLost func(id string) bool

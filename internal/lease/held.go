@@ -37,6 +37,13 @@ type LossFinder interface {
 	IsLost(id string) bool
 }
 
+// Returner is an optional interface of a lease whose cluster can forget ids.
+type Returner interface {
+	// WasForgotten reports whether this is the first lease since the id was forgotten. It is a hint,
+	// and false if the cluster does not know.
+	WasForgotten() bool
+}
+
 // MoveChecker is an optional interface of a lease whose cluster may pause new leases.
 type MoveChecker interface {
 	// CheckMove returns an error if no node could take the id over now.

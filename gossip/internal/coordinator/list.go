@@ -268,8 +268,9 @@ func (n *Node) grant(c *claim) {
 	c.Token, c.renew = n.topToken, false
 	c.peer.load.Add(c.load())
 	n.self.group = n.self.Name
-	inherited := highlander.Condition{Failure: n.table.get(c.ID).Last.Condition.Failure}
-	n.sendClaim(c.peer, Claim{Number: c.Number, Token: c.Token, Won: c.Won, Condition: inherited})
+	r := n.table.get(c.ID)
+	inherited := highlander.Condition{Failure: r.Last.Condition.Failure}
+	n.sendClaim(c.peer, Claim{Number: c.Number, Token: c.Token, Won: c.Won, Condition: inherited, WasForgotten: r.isForgotten()})
 }
 
 // sendClaim tells a peer what the coordinator has decided about its claim.

@@ -51,6 +51,9 @@ type Claim struct {
 	// Nor does a node of release 0.3 know this.
 	StopWithin time.Duration // highlander.AcquireOptions.StopWithin
 
+	// Nor does a node of release 0.4 know this.
+	WasForgotten bool // from the coordinator: this is the first lease since the id was forgotten
+
 	// Only on the claim's own node.
 	askedToMove bool
 	withheld    bool // the coordinator has not been told of it

@@ -338,6 +338,7 @@ func (n *Node) applyDecision(told Claim) {
 	c.Token, c.Won = told.Token, told.Won
 	n.claims[c.Number] = c
 	c.Condition.Failure = told.Condition.Failure // what the lease inherits
+	c.WasForgotten = told.WasForgotten
 	n.ready.Granted = append(n.ready.Granted, c)
 	n.lapseWithoutQuorum(c)
 	n.restoreCheckpoint(c.Number)

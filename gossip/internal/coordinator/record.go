@@ -115,6 +115,9 @@ func (r Record) isOpen() bool {
 	})
 }
 
+// isForgotten reports whether the id was forgotten, and has had no lease since.
+func (r Record) isForgotten() bool { return r.ForgottenAt != 0 && r.changedAt() == r.ForgottenAt }
+
 // changedAt returns the time of the last change of holder or condition, or of Forget.
 func (r Record) changedAt() int64 {
 	at := max(r.Last.Stamp, r.ForgottenAt)

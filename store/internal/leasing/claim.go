@@ -97,7 +97,7 @@ func (n *Node) beginLease(id *idState) {
 	c.began = id.Since
 	c.countsFrom = n.now.Add(id.History.probation())
 	n.agenda.countRenewing(c.StopWithin, +1)
-	n.ready.Granted = append(n.ready.Granted, Lease{Claim: c.number, Token: c.token, Failure: id.Failure.parse()})
+	n.ready.Granted = append(n.ready.Granted, Lease{Claim: c.number, Token: c.token, Failure: id.Failure.parse(), WasForgotten: c.token == id.returnToken})
 }
 
 func (n *Node) endLease(id *idState) {

@@ -17,6 +17,7 @@ type idState struct {
 	heir         *session // nil for nobody
 	topToken     uint64   // the highest token seen
 	usedToken    uint64   // no lease of this node begins with a token up to this one
+	returnToken  uint64   // the first token after the id was forgotten, if this node has seen that
 	pausedUntil  Instant  // before that, this node neither takes nor releases the id
 	waitReported bool     // the driver knows why the id is paused or unreadable
 
@@ -76,6 +77,9 @@ func (n *Node) handleIDChange(id *idState, r Record, forgot bool) {
 	id.waitReported = id.waitReported && r.unreadable != nil && id.unreadable != nil // a newer release may rewrite it often
 	if concernsSpread(id.idValue, r.id) {
 		n.markSpreadChanged()
+	}
+	if id.Forgotten {
+		id.returnToken = r.id.Token
 	}
 	id.countSpread(-1)
 	id.update(r, n.now)

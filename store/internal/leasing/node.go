@@ -111,7 +111,8 @@ type Lease struct {
 	Token uint64
 	End   Instant // zero while the lease is renewed with the session: see Ready.LeasesEnd
 
-	Failure *highlander.Failure // of a new lease: what it inherits
+	Failure      *highlander.Failure // of a new lease: what it inherits
+	WasForgotten bool                // of a new lease: it is the first since the id was forgotten
 }
 
 // Loss tells a holder to stop.
