@@ -201,7 +201,7 @@ type childRun struct {
 	startedAt    time.Time
 	healthySince time.Time     // the start, or the last restart of a supervised child that has failed; may lie ahead
 	bestBefore   time.Duration // the longest healthy time before healthySince
-	givenUp      bool          // a supervisor within it has given up, so it is healthy no more
+	givingUp     int           // how many supervisors within it have given up and not returned; it is not healthy meanwhile
 	passedAfter  time.Duration // from healthySince to the last health check that passed
 	checkFailing bool          // a health check has failed since then
 	unhealthy    error         // why the child is unhealthy; nil if it is not
@@ -260,7 +260,7 @@ func (r *childRun) healthyUntil(end time.Time) time.Duration {
 // healthyAt returns for how long the child has been healthy at a time, without a failure in its tree.
 func (r *childRun) healthyAt(t time.Time) time.Duration {
 	switch {
-	case r.givenUp:
+	case r.givingUp > 0:
 		return 0
 	case r.checkFailing:
 		return r.passedAfter
@@ -270,11 +270,18 @@ func (r *childRun) healthyAt(t time.Time) time.Duration {
 
 // noteTreeFailure ends a healthy time, because a supervised child has failed. Otherwise a tree that
 // restarts a child for a minute would count as healthy. The next one begins after the child's pause.
-func (r *childRun) noteTreeFailure(now time.Time, pause time.Duration, givenUp bool) {
+func (r *childRun) noteTreeFailure(now time.Time, report treeReport) {
 	r.bestBefore = r.healthyUntil(now)
-	r.passedAfter, r.givenUp = 0, givenUp
-	if resumeAt := now.Add(pause); resumeAt.After(r.healthySince) { // another child may pause for longer
+	r.passedAfter = 0
+	if resumeAt := now.Add(report.pause); resumeAt.After(r.healthySince) { // another child may pause for longer
 		r.healthySince = resumeAt
+	}
+
+	switch report.kind {
+	case givingUpBegins, childIsStuck: // a stuck child ends the whole run
+		r.givingUp++
+	case givingUpEnds:
+		r.givingUp--
 	}
 }
 

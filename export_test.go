@@ -43,7 +43,7 @@ func (l endedLease) Release(context.Context) error { return nil }
 func TestChildThatIsDoneAtTheMomentOfTheLossHasRun(t *testing.T) {
 	child := ServiceFunc(func(context.Context) error { return nil })
 	s := Wrap(nil, ChildSpec{ID: "x", Service: child, Restart: Transient}, WithLogger(slog.New(slog.DiscardHandler)))
-	l := newLife(t.Context(), s)
+	l := newLife(t.Context(), s, &topScope)
 	l.held = &held{lease: newEndedLease()}
 	l.startChild()
 	<-l.child.returned

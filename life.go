@@ -39,11 +39,12 @@ import (
 type life struct {
 	*Singleton
 	ctx          context.Context // of Serve
-	held         *held           // nil without a lease
-	child        *childRun       // nil unless it runs
-	monitor      healthMonitor   // of child
-	tree         treeLink        // of child
-	finished     *childRun       // the last run of a child that is done
+	above        *scope
+	held         *held         // nil without a lease
+	child        *childRun     // nil unless it runs
+	monitor      healthMonitor // of child
+	tree         treeLink      // of child
+	finished     *childRun     // the last run of a child that is done
 	policy       restartPolicy
 	restarting   bool      // the next start follows a failure
 	isRecorded   bool      // the id has had a holder since Serve was called
@@ -57,9 +58,9 @@ type step func() step
 // releaseWithin is how long the cluster may take to release a lease.
 const releaseWithin = 5 * time.Second
 
-func newLife(ctx context.Context, s *Singleton) *life {
+func newLife(ctx context.Context, s *Singleton, above *scope) *life {
 	log, maxBackoff := slog.Default(), time.Duration(0)
-	if above := scopeOf(ctx); above.singleton == s {
+	if above.singleton == s {
 		log, maxBackoff = above.plainLog, retry.MaxChildBackoff
 	}
 	if s.log == nil {
@@ -72,6 +73,7 @@ func newLife(ctx context.Context, s *Singleton) *life {
 	return &life{
 		Singleton: s,
 		ctx:       ctx,
+		above:     above,
 		policy:    newRestartPolicy(&restartLimit{max: s.spec.MaxRestarts, window: s.spec.Window}, maxBackoff),
 	}
 }

@@ -50,9 +50,6 @@ func (l *life) failing() step {
 	if escalated != nil {
 		l.policy.noteEscalation(l.tree.escalatedInRow)
 		switch escalated.reason {
-		case invalidTree:
-			l.err = escalated.err
-			return l.releasing
 		case failedTooFast:
 			v, refusal = tooFast, escalated.err
 		case failedTooOften:

@@ -49,12 +49,11 @@ func (l *life) isRidingOut() bool {
 
 // treeLink connects one run of the child to the supervisors within it.
 type treeLink struct {
-	reports   chan treeReport
-	overruns  *overruns
-	hurry     context.CancelCauseFunc // ends scope.urgent
-	escalated string                  // the path of the child that has escalated last
+	reports  chan treeReport
+	overruns *overruns
+	hurry    context.CancelCauseFunc // ends scope.urgent
 
-	escalatedInRow int // the consecutive failures of that child, for the restart policy
+	escalatedInRow int // the consecutive failures of the child that has escalated last, for the restart policy
 }
 
 // startChild runs the child, with a scope for supervisors.
@@ -71,8 +70,8 @@ func (l *life) startChild() {
 	}
 	l.tree = treeLink{overruns: below.overruns}
 	l.held.update((*failureSeries).noteStart)
-	below.urgent, l.tree.hurry = context.WithCancelCause(scopeOf(l.ctx).urgent)
-	run := newChildRun(withScope(l.leaseContext(), below))
+	below.urgent, l.tree.hurry = context.WithCancelCause(l.above.urgent)
+	run := below.newRun(l.leaseContext())
 
 	if l.kind.job == nil { // a job counts the failures of its runs itself
 		reports := make(chan treeReport)
@@ -182,7 +181,7 @@ func (l *life) running() step {
 // recoveryTimer fires when the child has outlasted its failures. It is nil if there are none.
 func (l *life) recoveryTimer() <-chan time.Time {
 	series := l.held.snapshot()
-	if !series.isFailing() || l.child.givenUp || l.options.health != nil { // with a health check, it takes one that passes
+	if !series.isFailing() || l.child.givingUp > 0 || l.options.health != nil { // with a health check, it takes one that passes
 		return nil
 	}
 	return time.After(time.Until(l.child.healthySince.Add(series.recoveryTime())))
@@ -190,7 +189,7 @@ func (l *life) recoveryTimer() <-chan time.Time {
 
 // showHealthy tells the series for how long the child has been healthy, which may end the series.
 func (l *life) showHealthy() {
-	if l.child.givenUp {
+	if l.child.givingUp > 0 {
 		return
 	}
 	l.held.update(func(s *failureSeries) { s.noteHealthy(l.child.healthyAt(time.Now())) })
@@ -262,33 +261,27 @@ func (l *life) handleTreeReport(r treeReport) {
 			l.held.setCondition("")
 			return
 		}
-		l.showHealthy()
+		if r.kind == childRestarts { // otherwise the healthy time has ended with childEscalates
+			l.showHealthy()
+		}
 		l.reportFailure(r.err, func(s *failureSeries, i incident) { s.noteFailureBelow(i, r.path, r.lasted) })
 		l.held.setCondition("")
 	case childEscalates:
 		l.add(&l.failures.Exits)
 		l.showHealthy()
-		l.tree.escalated, l.tree.escalatedInRow = r.path, r.inRow
+		l.tree.escalatedInRow = r.inRow
+	case givingUpBegins, givingUpEnds:
 	case childFails:
 		l.add(&l.failures.Exits)
 		l.reportFailure(r.err, (*failureSeries).noteUncounted)
 		return
 	case childRetires:
-		l.forgetSubtree(r.path)
+		l.held.update(func(s *failureSeries) { s.noteRetired(r.path) })
+		l.held.setCondition("")
 		return
 	}
 
-	l.child.noteTreeFailure(time.Now(), r.pause, r.kind == childEscalates || r.kind == childIsStuck)
-}
-
-// forgetSubtree stops showing the failures of children that never run again: they are no crash loop.
-func (l *life) forgetSubtree(root string) {
-	l.held.update(func(s *failureSeries) { s.noteRetired(root) })
-	l.held.setCondition("")
-
-	if isBelow(l.tree.escalated, root) { // the escalation ends here, and the rest of the tree goes on
-		l.tree.escalated, l.child.givenUp = "", false
-	}
+	l.child.noteTreeFailure(time.Now(), r)
 }
 
 // forgetChild forgets a child that has returned, and returns its run.

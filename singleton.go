@@ -128,7 +128,9 @@ func (s *Singleton) Serve(ctx context.Context) error {
 		return err
 	}
 	defer s.show(Idle, nil)
-	return newLife(ctx, s).run()
+	above, leave := enterScope(ctx)
+	defer leave()
+	return newLife(ctx, s, above).run()
 }
 
 // validate returns what is wrong with the arguments of Wrap, or with a supervisor that is the child.

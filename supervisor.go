@@ -81,9 +81,11 @@ func Supervise(strategy Strategy, children ...Service) *Supervisor {
 //     child that has failed too often, so the tree moves to another node.
 //   - All children are done: see [Restart]. Serve returns nil, or the errors of the [Temporary]
 //     children that failed. A supervisor or singleton that has it as its child is done with it.
-//     If a function returns that error, it is an ordinary failure of the function.
 //   - A singleton or job among the children ends with another error than [ErrTooManyRestarts], such
 //     as [ErrClosed], or a child is not valid. Serve returns that error.
+//
+// If a function returns the error of Serve, that is an ordinary failure of the function, unless a
+// child has kept failing.
 //
 // Children stop in reverse order, with the causes that the child of a singleton gets. Each is told
 // when the later ones have returned or used up their [Child.Shutdown]. There are two exceptions.
@@ -98,11 +100,12 @@ func (s *Supervisor) Serve(ctx context.Context) error {
 
 // serve is Serve. It calls started when it has started its children.
 func (s *Supervisor) serve(ctx context.Context, started func()) error {
-	above := scopeOf(ctx)
+	above, leave := enterScope(ctx)
+	defer leave()
 	if err := s.validate(above.path); err != nil {
-		return escalate(ctx, invalidTree, err)
+		return err
 	}
-	return newSupervision(ctx, s, above).run(started)
+	return newSupervision(ctx, s, *above).run(started)
 }
 
 // stuckChild implements [monitoring.StuckChild].

@@ -50,10 +50,10 @@ type Child struct {
 // Restart, Shutdown or Backoff is set, since they would have no effect.
 func (c Child) Serve(ctx context.Context) error {
 	if c.Restart != Permanent || c.Shutdown != 0 {
-		return escalate(ctx, invalidTree, errors.New("highlander: Child.Restart or Child.Shutdown is set, and would be ignored here; pass the Child directly to Supervise"))
+		return errors.New("highlander: Child.Restart or Child.Shutdown is set, and would be ignored here; pass the Child directly to Supervise")
 	}
 	if c.Backoff != 0 {
-		return escalate(ctx, invalidTree, errors.New("highlander: Child.Backoff is set, and would be ignored here; pass the Child directly to Supervise"))
+		return errors.New("highlander: Child.Backoff is set, and would be ignored here; pass the Child directly to Supervise")
 	}
 	return c.Service.Serve(ctx)
 }

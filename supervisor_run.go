@@ -76,12 +76,24 @@ func (s *supervision) run(started func()) error {
 		defer async.Flush(s.log, async.FlushTime)
 	}
 	defer s.stop(s.slots, nil)
-	if s.isTop && s.scope.ownServices != nil {
-		defer close(s.scope.ownServices)
-	}
 
 	s.start(s.slots)
 	started()
+	err := s.supervise()
+
+	if s.isTop && s.scope.ownServices != nil {
+		close(s.scope.ownServices)
+	}
+	if e, ok := err.(*escalation); ok && e.reason.isFailure() { //nolint:errorlint // a doneError may wrap one
+		s.scope.report(treeReport{kind: givingUpBegins})
+		s.stop(s.slots, nil)
+		s.scope.report(treeReport{kind: givingUpEnds})
+	}
+	return err
+}
+
+// supervise restarts children until ctx ends, it gives up, or they are all done.
+func (s *supervision) supervise() error {
 	for s.ctx.Err() == nil {
 		if i, ok := s.firstReturned(); ok {
 			if err := s.handleReturn(i); err != nil {
@@ -274,7 +286,7 @@ func (s *supervision) startChild(c *slot) {
 
 	s.log.Debug("starting a supervised child", "child", c.path)
 	started := make(chan struct{})
-	run := newChildRun(withScope(s.ctx, &below))
+	run := below.newRun(s.ctx)
 	go func() {
 		defer s.wakeUp()
 		run.serve(ServiceFunc(func(ctx context.Context) error {

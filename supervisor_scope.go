@@ -10,7 +10,12 @@ import (
 )
 
 // scope is what a supervisor learns from the singleton or supervisor above it. It travels in the
-// context, so it also reaches a supervisor that a child builds in its own Serve.
+// context, so it also reaches a supervisor that a child builds in its own Serve. But the
+// child is the program's own function, which may keep that supervisor running after it has returned,
+// or go on after the supervisor has given up. Hence two rules:
+//
+//   - A scope stops nothing that the context would not stop: see [enterScope].
+//   - The end of a supervisor concerns those above only if the function returns it: see [escalationOf].
 type scope struct {
 	path        string // of the child that has this scope; empty at the top of a program
 	maxRestarts int
@@ -25,6 +30,8 @@ type scope struct {
 	// singleton, and if the program has only singletons and jobs.
 	ownServices chan struct{}
 
+	run *childRun // of the child that has this scope; nil at the top of a program
+
 	// draining ends when a supervisor above is going to stop this child, before it is the child's
 	// turn. Singletons below stop then.
 	draining context.Context
@@ -35,21 +42,49 @@ type scope struct {
 
 type scopeKey struct{}
 
-func withScope(ctx context.Context, s *scope) context.Context {
-	return context.WithValue(ctx, scopeKey{}, s)
+// newRun prepares the run of the child that has this scope.
+func (s *scope) newRun(ctx context.Context) *childRun {
+	s.run = newChildRun(context.WithValue(ctx, scopeKey{}, s))
+	return s.run
 }
 
-func scopeOf(ctx context.Context) scope {
-	if s, ok := ctx.Value(scopeKey{}).(*scope); ok {
-		return *s
+// enterScope returns the scope of a supervisor or singleton that is served with ctx. Call leave when
+// its Serve returns.
+//
+// A function may pass on a context of its own, such as that of an errgroup or of
+// context.WithoutCancel. Whether that context will end with the function's cannot be known in advance.
+// So nothing below is drained early, and a stop is urgent only if the context ends while the function runs.
+func enterScope(ctx context.Context) (_ *scope, leave func()) {
+	above, ok := ctx.Value(scopeKey{}).(*scope)
+	if !ok {
+		return &topScope, func() {}
 	}
-	return scope{
-		maxRestarts: DefaultMaxRestarts,
-		window:      DefaultWindow,
-		report:      func(treeReport) {},
-		draining:    context.Background(),
-		urgent:      context.Background(),
+	if ctx.Done() == above.run.ctx.Done() {
+		return above, func() {}
 	}
+
+	own := *above
+	urgent, hurry := context.WithCancelCause(context.Background())
+	own.draining, own.urgent = context.Background(), urgent
+	passOnUrgency := func() {
+		if ctx.Err() != nil && above.urgent.Err() != nil && !above.run.hasReturned() {
+			hurry(context.Cause(above.urgent))
+		}
+	}
+	unwatchCtx, unwatchAbove := context.AfterFunc(ctx, passOnUrgency), context.AfterFunc(above.urgent, passOnUrgency)
+	return &own, func() {
+		unwatchCtx()
+		unwatchAbove()
+	}
+}
+
+// topScope is the scope at the top of a program. It does not change.
+var topScope = scope{
+	maxRestarts: DefaultMaxRestarts,
+	window:      DefaultWindow,
+	report:      func(treeReport) {},
+	draining:    context.Background(),
+	urgent:      context.Background(),
 }
 
 // treeReport tells a singleton about a child of a supervisor below it.
@@ -67,7 +102,9 @@ type treeReportKind int
 
 const (
 	childRestarts  treeReportKind = iota // it has ended, and is run again
-	childEscalates                       // it has failed too often, and the supervisors stop
+	childEscalates                       // it has failed too often, and its supervisor gives up
+	givingUpBegins                       // a supervisor has given up, and stops its other children
+	givingUpEnds                         // that supervisor returns
 	escalationEnds                       // a supervisor that has given up is run again, because of Child.Backoff
 	childFails                           // it has failed, and its supervisor does not restart it
 	childRetires                         // it never runs again in this run of its supervisor
@@ -111,11 +148,10 @@ const (
 	failedTooFast  escalationReason = iota // more than MaxRestarts restarts within Window
 	failedTooOften                         // more than MaxRestarts failures of one child in a row
 	singletonEnded                         // a singleton or job has returned an error that a restart does not cure
-	invalidTree
 )
 
 // isFailure reports whether a child has kept failing, so that a later attempt may succeed.
-func (r escalationReason) isFailure() bool { return r == failedTooFast || r == failedTooOften }
+func (r escalationReason) isFailure() bool { return r != singletonEnded }
 
 // doneError is the error of a supervisor whose children are all done, and not all with success.
 type doneError struct{ error }

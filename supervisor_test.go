@@ -252,12 +252,11 @@ func TestInvalidTreeStartsNothing(t *testing.T) {
 		}
 	}
 
-	// Back-off must not retry what can never work.
-	err := highlander.Serve(t.Context(), node, "w", oneForOne(nil).Serve)
+	err := highlander.Run(t.Context(), node, "w", oneForOne(nil).Serve)
 	mustSay(t, err, `highlander: child "w/nil": Child.Service is nil; a child needs one`)
-	err = highlander.Serve(t.Context(), node, "w", highlander.Child{Service: sound, Restart: highlander.Transient}.Serve)
+	err = highlander.Run(t.Context(), node, "w", highlander.Child{Service: sound, Restart: highlander.Transient}.Serve)
 	mustSay(t, err, "highlander: Child.Restart or Child.Shutdown is set, and would be ignored here; pass the Child directly to Supervise")
-	err = highlander.Serve(t.Context(), node, "w", highlander.Child{Service: sound, Backoff: time.Second}.Serve)
+	err = highlander.Run(t.Context(), node, "w", highlander.Child{Service: sound, Backoff: time.Second}.Serve)
 	mustSay(t, err, "highlander: Child.Backoff is set, and would be ignored here; pass the Child directly to Supervise")
 }
 
