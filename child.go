@@ -1,7 +1,6 @@
 package highlander
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,6 +106,7 @@ func kindOf(service Service) childKind {
 }
 
 // withDefaults returns spec with its zero fields filled in, or an error if spec is not valid.
+// Shutdown stays as it is: see [Singleton.shutdown].
 func (spec ChildSpec) withDefaults(kind childKind) (ChildSpec, error) {
 	if err := ValidateID(spec.ID); err != nil {
 		return spec, fmt.Errorf("highlander: ChildSpec.ID: %w", err)
@@ -121,14 +121,8 @@ func (spec ChildSpec) withDefaults(kind childKind) (ChildSpec, error) {
 		return spec, fmt.Errorf("highlander: child %q: ChildSpec.Meta: %w", spec.ID, err)
 	}
 
-	if kind.supervisor != nil {
-		spec.Shutdown = cmp.Or(spec.Shutdown, kind.supervisor.shutdown())
-		if spec.Restart == Permanent { // a supervisor returns nil only when its children are done
-			spec.Restart = Transient
-		}
-	}
-	if spec.Shutdown == 0 {
-		spec.Shutdown = DefaultShutdown
+	if kind.supervisor != nil && spec.Restart == Permanent { // it returns nil only when its children are done
+		spec.Restart = Transient
 	}
 	if spec.Window == 0 {
 		spec.Window = DefaultWindow
@@ -140,15 +134,6 @@ func (spec ChildSpec) withDefaults(kind childKind) (ChildSpec, error) {
 		spec.MaxRestarts = 0
 	}
 	return spec, nil
-}
-
-// shutdownAfterLoss returns how long the child needs to stop when its lease is lost. A supervisor
-// then stops its children together. spec is valid, and has no defaults yet.
-func (spec ChildSpec) shutdownAfterLoss(kind childKind) time.Duration {
-	if kind.supervisor != nil {
-		return cmp.Or(spec.Shutdown, kind.supervisor.shutdownAfterLoss(), DefaultShutdown)
-	}
-	return cmp.Or(spec.Shutdown, DefaultShutdown)
 }
 
 // validateChild checks the fields that ChildSpec and Child share. typeName is one of these two.

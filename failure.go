@@ -216,10 +216,10 @@ func (s *failureSeries) noteCleanExitBelow(path string) {
 	}
 }
 
-// noteRetired takes back the failures of the children below root. They never run again, so they are
-// no crash loop.
+// noteRetired takes back the failures of the child at root and its descendants. They never run again,
+// so they are no crash loop.
 func (s *failureSeries) noteRetired(root string) {
-	s.takeBack(func(path string) bool { return isBelow(path, root) })
+	s.takeBack(func(path string) bool { return isWithin(path, root) })
 }
 
 // takeBack removes the failures of some supervised children from the counts.

@@ -28,7 +28,7 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 	if holding {
 		lost = l.held.lease.Done()
 	}
-	first, pause := true, max(l.spec.Shutdown, time.Second)
+	first, pause := true, max(l.shutdown(), time.Second)
 	for {
 		var check checkResult
 		look := min(left(), lookEvery)
@@ -124,7 +124,7 @@ func (l *life) exitUnlessReturned() {
 // stopWithin returns how long before its expiry the lease has to be reported as lost: the time
 // that the child needs, as far as the cluster allows.
 func (l *life) stopWithin() time.Duration {
-	shutdown := l.afterLoss
+	shutdown := l.shutdownAfterLoss()
 	needed := max(shutdown+l.margin(), shutdown) // the sum overflows if Shutdown is "for ever"
 	if limiter, ok := l.cluster.(StopLimiter); ok {
 		return min(needed, limiter.MaxStopWithin())
@@ -134,7 +134,7 @@ func (l *life) stopWithin() time.Duration {
 
 // logStopLimit says so if a child whose lease is lost gets less than ChildSpec.Shutdown.
 func (l *life) logStopLimit() {
-	shutdown, afterLoss := l.afterLoss, l.stopWithin()-l.margin()
+	shutdown, afterLoss := l.shutdownAfterLoss(), l.stopWithin()-l.margin()
 	if afterLoss >= shutdown {
 		return
 	}
@@ -150,7 +150,7 @@ func (l *life) logStopLimit() {
 func (l *life) timeToStop() (left func() time.Duration) {
 	lease := l.held.lease
 	if lease.Expires().IsZero() {
-		return countdown(l.spec.Shutdown)
+		return countdown(l.shutdown())
 	}
 	return func() time.Duration { return l.untilExit(lease.Expires()) }
 }

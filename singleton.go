@@ -1,6 +1,7 @@
 package highlander
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 
 // Singleton is the wrapper around a child on one node: it waits for the lease,
 // runs the child, and stops it. It is a Service itself, so it goes wherever the
-// child would have gone: into a [Supervisor], an errgroup, another Singleton.
+// child would have gone: into a [Supervisor] or, with [WithBackoff], into an errgroup.
 type Singleton struct {
 	cluster Cluster
 	spec    ChildSpec
@@ -25,8 +26,6 @@ type Singleton struct {
 	options options
 	invalid error // what is wrong with the arguments of Wrap; Serve returns it
 	exit    func(code int)
-
-	afterLoss time.Duration // how long the child needs to stop when the lease is lost
 
 	log    *slog.Logger // never blocks; nil before the first Serve without WithLogger
 	events *async.Queue // of the observer's calls; nil without an observer
@@ -54,6 +53,9 @@ type Singleton struct {
 
 // Wrap returns a Singleton that runs spec's child on one node of the cluster c.
 // It acquires nothing and never fails: if spec or an option is not valid, Serve returns the error.
+//
+// Pass the Singleton to [Supervise], or give it [WithBackoff]. Otherwise it gives up after a few quick
+// failures, and a short outage of the child's database can end every replica.
 func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 	s := &Singleton{cluster: c, kind: kindOf(spec.Service), exit: os.Exit}
 	for _, opt := range opts {
@@ -67,9 +69,6 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 		s.queue = s.events.Call
 	}
 	s.spec, s.invalid = spec.withDefaults(s.kind)
-	if s.invalid == nil {
-		s.afterLoss = spec.shutdownAfterLoss(s.kind)
-	}
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster is nil; a singleton needs one", spec.ID)
 	}
@@ -117,6 +116,7 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 //
 // Unlike the function [Serve] and [Supervisor.Serve], it does not return nil after a clean stop:
 //
+//	singleton := highlander.Wrap(cluster, spec, highlander.WithBackoff(30*time.Second))
 //	if err := singleton.Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
 //		return err
 //	}
@@ -141,13 +141,30 @@ func (s *Singleton) validate() error {
 	return s.invalid
 }
 
+// shutdown returns ChildSpec.Shutdown or its default, which for a tree depends on its present children.
+func (s *Singleton) shutdown() time.Duration {
+	if s.kind.supervisor != nil {
+		return cmp.Or(s.spec.Shutdown, s.kind.supervisor.shutdown())
+	}
+	return cmp.Or(s.spec.Shutdown, DefaultShutdown)
+}
+
+// shutdownAfterLoss returns how long the child needs to stop when its lease is lost. A supervisor
+// then stops its children together.
+func (s *Singleton) shutdownAfterLoss() time.Duration {
+	if s.kind.supervisor != nil {
+		return cmp.Or(s.spec.Shutdown, s.kind.supervisor.shutdownAfterLoss())
+	}
+	return s.shutdown()
+}
+
 // plannedShutdown returns how long the child may take to stop while it keeps its lease. A job
 // drains first.
 func (s *Singleton) plannedShutdown() time.Duration {
 	if s.kind.job != nil {
-		return s.spec.Shutdown + s.kind.job.DrainTime()
+		return s.shutdown() + s.kind.job.DrainTime()
 	}
-	return s.spec.Shutdown
+	return s.shutdown()
 }
 
 // String returns the name of the singleton for logs, as supervisors show it.
@@ -218,7 +235,7 @@ func (s *Singleton) Move(ctx context.Context) error {
 //
 // When ctx ends, Serve waits for fn, releases the lease and returns nil. It returns an error if an
 // argument is not valid or the cluster is closed, or as an option says. For metrics, probes or the
-// settings of [ChildSpec], use [Wrap].
+// settings of [ChildSpec], use [Wrap] with [Supervise] or WithBackoff.
 func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
 	spec := ChildSpec{ID: id}
 	if fn != nil {
@@ -242,6 +259,9 @@ func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) e
 // whatever fn returned. If ctx ends before fn does, fn is told to stop, and Run returns an
 // error that matches [ErrShutdown] and ctx.Err(). No failure of fn matches
 // ErrShutdown. An fn that panicked has failed: errors.As finds a *PanicError.
+//
+// Run is not a lock for each order, request or other short-lived key: every id stays on the server and
+// in the memory of every node, even after Inspector.Forget.
 func Run(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
 	spec := ChildSpec{ID: id, Restart: Temporary}
 	if fn != nil {

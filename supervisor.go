@@ -3,6 +3,7 @@ package highlander
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -31,7 +32,8 @@ const (
 // A singleton among its children backs off as with [Serve], unless it was given [WithBackoff], so a
 // worker that keeps failing does not end the program. Any other child needs [Child.Backoff] for that.
 //
-// Create one with [Supervise]. Do not change its fields while it is served.
+// Create one with [Supervise]. Its children can change at any time: see [Supervisor.Add]. Do not
+// change its fields while it is served.
 type Supervisor struct {
 	// MaxRestarts is how many restarts of all children together are allowed within Window, and how
 	// many failures of one child in a row, as in [ChildSpec]. The next failure escalates, unless the
@@ -52,7 +54,7 @@ type Supervisor struct {
 	Logger *slog.Logger
 
 	strategy Strategy
-	children []member
+	children childList
 	scope    atomic.Pointer[scope] // of the last call of Serve; nil before the first
 	monitoredTree
 }
@@ -65,8 +67,9 @@ type monitoredTree = monitoring.Tree
 //
 // Supervise starts nothing and never fails: if an argument is not valid, Serve returns the error.
 func Supervise(strategy Strategy, children ...Service) *Supervisor {
-	s := &Supervisor{strategy: strategy, children: newMembers(children)}
-	s.monitoredTree = monitoring.NewTree(s.servicesBelow, s.stuckChild, s.runsOwnServices)
+	s := &Supervisor{strategy: strategy}
+	s.children.fill(newMembers(children), len(children) > 0 || strategy != OneForOne)
+	s.monitoredTree = monitoring.NewTree(s.servicesBelow, s.stuckChild, s.runsOwnServices, s.children.isDynamic)
 	return s
 }
 
@@ -81,6 +84,8 @@ func Supervise(strategy Strategy, children ...Service) *Supervisor {
 //     child that has failed too often, so the tree moves to another node.
 //   - All children are done: see [Restart]. Serve returns nil, or the errors of the [Temporary]
 //     children that failed. A supervisor or singleton that has it as its child is done with it.
+//     A [OneForOne] supervisor that was created empty, or changed with Add or Remove, is never
+//     done: it waits for more children.
 //   - A singleton or job among the children ends with another error than [ErrTooManyRestarts], such
 //     as [ErrClosed], or a child is not valid. Serve returns that error.
 //
@@ -93,7 +98,7 @@ func Supervise(strategy Strategy, children ...Service) *Supervisor {
 // more work. And when the lease is lost, or the [ChildSpec.Shutdown] of the singleton above is up,
 // all children are told at once.
 //
-// Serve may be called again, and starts anew.
+// Serve may be called again, and starts all its children anew.
 func (s *Supervisor) Serve(ctx context.Context) error {
 	return s.serve(ctx, func() {})
 }
@@ -108,6 +113,75 @@ func (s *Supervisor) serve(ctx context.Context, started func()) error {
 	return newSupervision(ctx, s, *above).run(started)
 }
 
+// Add makes child the last child of s, whose strategy must be [OneForOne]. If s is being served, it
+// starts the child, and Add does not wait for that. The child stays until it is removed, even if it
+// is done. Add and Remove may be called concurrently, also by a child.
+//
+// Add returns an error, and changes nothing, if the child is not valid, if s has a child of that name
+// (see [Child.Name]), or if the tree has a singleton or job with that id.
+//
+// The child is supervised like any other. So unless it is a singleton or job, give it [Child.Backoff],
+// or its failures can end s with all other children.
+func (s *Supervisor) Add(child Service) error {
+	m := newMember(child)
+	if err := m.validate(m.Name); err != nil {
+		return err
+	}
+	err := s.allowsChanges()
+	if err == nil {
+		err = s.children.add(m)
+	}
+	if err != nil {
+		return fmt.Errorf("highlander: add child %q: %w", m.Name, err)
+	}
+	return nil
+}
+
+// Remove tells the child with a name to stop for good, with the cause [ErrShutdown], and returns when
+// it has stopped. The name of a singleton or job is its id, unless it has a [Child.Name]. If ctx ends
+// first, the error matches ctx.Err(), and the child is removed all the same. Remove fails if s has no
+// such child, or its strategy is not [OneForOne].
+//
+// A singleton or job moves to a replica that still has it. If none takes it, a supervisor that is
+// being served has the cluster forget the id, in the background: see [Inspector].
+func (s *Supervisor) Remove(ctx context.Context, name string) error {
+	if err := s.remove(ctx, name); err != nil {
+		return fmt.Errorf("highlander: remove child %q: %w", name, err)
+	}
+	return nil
+}
+
+func (s *Supervisor) remove(ctx context.Context, name string) error {
+	if err := s.allowsChanges(); err != nil {
+		return err
+	}
+	m := s.children.remove(name)
+	if m == nil {
+		return errors.New("the supervisor has no child of that name")
+	}
+
+	shutdown := m.shutdown()
+	for overrun := time.After(shutdown); !isClosed(m.removed); {
+		select {
+		case <-m.removed:
+		case <-ctx.Done():
+			return fmt.Errorf("it is still stopping: %w", ctx.Err())
+		case <-overrun:
+			scope := s.scope.Load()
+			logOverrun(scope.logger(), joinPath(scope.path, name), shutdown)
+		}
+	}
+	return nil
+}
+
+// allowsChanges refuses the strategies under which children depend on each other.
+func (s *Supervisor) allowsChanges() error {
+	if s.strategy != OneForOne {
+		return errors.New("only a supervisor with the Strategy OneForOne can change its children; nest one in this supervisor")
+	}
+	return nil
+}
+
 // stuckChild implements [monitoring.StuckChild].
 func (s *Supervisor) stuckChild() error {
 	if scope := s.scope.Load(); scope != nil {
@@ -119,12 +193,12 @@ func (s *Supervisor) stuckChild() error {
 // runsOwnServices implements [monitoring.RunsOwnServices].
 func (s *Supervisor) runsOwnServices() bool {
 	scope := s.scope.Load()
-	return scope != nil && scope.ownServices != nil && !isClosed(scope.ownServices)
+	return scope != nil && scope.top != nil && !isClosed(scope.topStops) && scope.top.hasOwnServices()
 }
 
 // hasOwnServices reports whether a service below s runs without a singleton.
 func (s *Supervisor) hasOwnServices() bool {
-	return slices.ContainsFunc(s.children, func(m member) bool {
+	return slices.ContainsFunc(s.children.members(), func(m *member) bool {
 		if m.kind.supervisor != nil {
 			return m.kind.supervisor.hasOwnServices()
 		}
@@ -137,7 +211,7 @@ func (s *Supervisor) servicesBelow(yield func(monitoring.Service) bool) { s.walk
 
 // walk yields the services below s. It returns false as soon as yield does.
 func (s *Supervisor) walk(yield func(monitoring.Service) bool) bool {
-	for _, m := range s.children {
+	for _, m := range s.children.members() {
 		if !walk(m.Service, yield) {
 			return false
 		}
@@ -174,26 +248,13 @@ func (s *Supervisor) validate(path string) error {
 		return fmt.Errorf("highlander: child %q: %w", cmp.Or(path, supervisorName), err)
 	}
 
-	for _, m := range s.children {
+	for _, m := range s.children.members() {
 		if err := m.validate(joinPath(path, m.Name)); err != nil {
 			return err
 		}
 	}
-	return s.validateIDs()
-}
-
-// validateIDs refuses two singletons with one id: one of them would never run.
-func (s *Supervisor) validateIDs() error {
-	seen := map[string]bool{}
-	for service := range s.servicesBelow {
-		singleton, ok := service.(*Singleton)
-		if !ok {
-			continue
-		}
-		if seen[singleton.spec.ID] {
-			return fmt.Errorf("highlander: two singletons or jobs in one supervisor have the id %q; each needs its own", singleton.spec.ID)
-		}
-		seen[singleton.spec.ID] = true
+	if id, found := s.children.duplicateID(); found { // one of them would never run
+		return fmt.Errorf("highlander: two singletons or jobs in one supervisor have the id %q; each needs its own", id)
 	}
 	return nil
 }
@@ -202,27 +263,27 @@ func (s *Supervisor) validateIDs() error {
 // together, the others one after another.
 func (s *Supervisor) shutdown() time.Duration {
 	var together, inTurn time.Duration
-	for _, m := range s.children {
+	for _, m := range s.children.members() {
 		if m.singleton != nil {
-			together = max(together, m.Shutdown)
+			together = max(together, m.shutdown())
 		} else {
-			inTurn = addDurations(inTurn, m.Shutdown)
+			inTurn = addDurations(inTurn, m.shutdown())
 		}
 	}
-	return addDurations(together, inTurn)
+	return cmp.Or(addDurations(together, inTurn), DefaultShutdown)
 }
 
 // shutdownAfterLoss returns how long s takes to stop if all children are told at once.
 func (s *Supervisor) shutdownAfterLoss() time.Duration {
 	var longest time.Duration
-	for _, m := range s.children {
+	for _, m := range s.children.members() {
 		if m.kind.supervisor != nil {
-			longest = max(longest, min(m.Shutdown, m.kind.supervisor.shutdownAfterLoss()))
+			longest = max(longest, min(m.shutdown(), m.kind.supervisor.shutdownAfterLoss()))
 		} else {
-			longest = max(longest, m.Shutdown)
+			longest = max(longest, m.shutdown())
 		}
 	}
-	return longest
+	return cmp.Or(longest, DefaultShutdown)
 }
 
 // addDurations returns a + b, or the larger one if the sum overflows. Neither is negative.

@@ -10,13 +10,17 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"highlander/internal/monitoring"
 )
 
-// Child is a [Service] with settings for its [Supervisor]. Pass it to [Supervise] in place of the
-// bare service. [Wrap] and another Child refuse it: for the child of a singleton, see [ChildSpec].
+// Child is a [Service] with settings for its [Supervisor]. Pass it to [Supervise] or
+// [Supervisor.Add] in place of the bare service. [Wrap] and another Child refuse it: for the child of a
+// singleton, see [ChildSpec].
 type Child struct {
-	// Name identifies the child in errors and logs. If empty, it is the id of a singleton or job,
-	// the result of the service's String method, or the name of its function or type.
+	// Name identifies the child in errors, in logs and for [Supervisor.Remove]. If empty, it is the
+	// id of a singleton or job, the result of the service's String method, or the name of its function
+	// or type.
 	Name string
 
 	// Service is the child. Required.
@@ -64,18 +68,25 @@ type singletonOwner interface {
 	Singleton() *Singleton
 }
 
-// member is a Child with its defaults filled in. It does not change.
+// member is a child of a supervisor.
 type member struct {
-	Child
+	Child     // with the defaults of Name and Restart
 	kind      childKind
 	singleton *Singleton // Service or its singleton, if it has one
+	subtree   *childList // of the first supervisor within Service, also through singletons; nil if there is none
+	ownIDs    []string   // of the singletons above subtree
+	position  int        // in the order of the starts
+
+	// Guarded by treeMu.
+	runs    []*childRun   // that have not returned; one for each call of Serve at most
+	removed chan struct{} // made by Remove, and closed when the member is no longer listed
 }
 
 // supervisorName is the name of a supervisor that was given none.
 const supervisorName = "supervisor"
 
-func newMembers(services []Service) []member {
-	members := make([]member, len(services))
+func newMembers(services []Service) []*member {
+	members := make([]*member, len(services))
 	uses := map[string]int{}
 	for i, service := range services {
 		members[i] = newMember(service)
@@ -83,15 +94,16 @@ func newMembers(services []Service) []member {
 	}
 
 	for i, m := range members {
-		if uses[m.Name] > 1 {
-			members[i].Name = fmt.Sprintf("%s#%d", m.Name, i+1)
+		for uses[m.Name] > 1 {
+			m.Name = fmt.Sprintf("%s#%d", m.Name, i+1)
+			uses[m.Name]++
 		}
 	}
 	return members
 }
 
-func newMember(service Service) member {
-	m := member{Child: Child{Service: service}}
+func newMember(service Service) *member {
+	m := &member{Child: Child{Service: service}}
 	if child, ok := service.(Child); ok {
 		m.Child = child
 	} else if child, ok := service.(*Child); ok && child != nil {
@@ -109,24 +121,43 @@ func newMember(service Service) member {
 	case singletonOwner:
 		m.singleton = service.Singleton()
 	}
+	walk(m.Service, func(service monitoring.Service) bool {
+		switch service := service.(type) {
+		case *Singleton:
+			m.ownIDs = append(m.ownIDs, service.spec.ID)
+		case *Supervisor:
+			m.subtree = &service.children
+		}
+		return m.subtree == nil
+	})
 
 	switch {
 	case m.kind.supervisor != nil:
 		m.Name = cmp.Or(m.Name, supervisorName)
-		m.Shutdown = cmp.Or(m.Shutdown, m.kind.supervisor.shutdown())
 	case m.singleton != nil:
 		m.Name = cmp.Or(m.Name, m.singleton.spec.ID)
-		m.Shutdown = cmp.Or(m.Shutdown, addDurations(max(0, m.singleton.plannedShutdown()), releaseWithin))
 	case m.Name == "":
 		m.Name = nameOf(m.Service)
 	}
-	m.Shutdown = cmp.Or(m.Shutdown, DefaultShutdown)
 
 	// These restart their own children, and return nil only when they are done.
 	if m.Restart == Permanent && (m.kind.supervisor != nil || m.singleton != nil) {
 		m.Restart = Transient
 	}
 	return m
+}
+
+// shutdown returns how long m may take to stop. For a tree, that depends on its present children.
+func (m *member) shutdown() time.Duration {
+	switch {
+	case m.Shutdown != 0:
+		return m.Shutdown
+	case m.kind.supervisor != nil:
+		return m.kind.supervisor.shutdown()
+	case m.singleton != nil:
+		return addDurations(max(0, m.singleton.plannedShutdown()), releaseWithin)
+	}
+	return DefaultShutdown
 }
 
 // nameOf returns a name such as "main.reader" for a service that is not nil.
@@ -147,7 +178,7 @@ func isNil(service Service) bool {
 }
 
 // validate returns the first thing that is wrong with m or a service below it. path names m.
-func (m member) validate(path string) error {
+func (m *member) validate(path string) error {
 	service := m.Service
 	if isNil(service) {
 		service = nil
@@ -168,15 +199,15 @@ func (m member) validate(path string) error {
 	return nil
 }
 
-func (m member) validateBackoff() error {
+func (m *member) validateBackoff() error {
 	if m.Backoff > 0 && m.singleton != nil {
 		return fmt.Errorf("Child.Backoff is %v; a singleton or job backs off by itself, so give it WithBackoff instead", m.Backoff)
 	}
 	return notNegative("Child.Backoff", m.Backoff)
 }
 
-// isBelow reports whether path names a descendant of the child at root.
-func isBelow(path, root string) bool { return strings.HasPrefix(path, root+"/") }
+// isWithin reports whether path names the child at root or one of its descendants.
+func isWithin(path, root string) bool { return strings.HasPrefix(path+"/", root+"/") }
 
 // joinPath returns the path of a child, such as "pipeline/ingest/reader".
 func joinPath(parent, name string) string {

@@ -18,14 +18,15 @@ import (
 	"highlander/internal/async"
 )
 
-// TestSupervisorFollowsTheModel ends the workers of a random tree at random times, and compares
-// every start and stop, and the result of Serve, with a sequential model.
+// TestSupervisorFollowsTheModel ends the workers of a random tree at random times, and adds and
+// removes children. It compares every start and stop, and the result of Serve, with a sequential model.
 func TestSupervisorFollowsTheModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		root := drawSupervisor(rt, nil, 0)
 		exits := rapid.SliceOfN(anyExit, 5, 30).Draw(rt, "exits")
+		edits := rapid.MapOf(rapid.IntRange(0, len(exits)-1), anyEdit).Draw(rt, "edits")
 		synctest.Test(t, func(*testing.T) {
-			if problem := playTree(root, exits); problem != "" {
+			if problem := playTree(root, exits, edits); problem != "" {
 				rt.Errorf("%s", problem)
 			}
 		})
@@ -49,7 +50,24 @@ var anyExit = rapid.Custom(func(t *rapid.T) exit {
 	}
 })
 
-// modelNode is a worker or, if it has children, a supervisor.
+// edit changes the children of one of the OneForOne supervisors, whether that runs or not.
+type edit struct {
+	supervisor int
+	adds       bool
+	restart    highlander.Restart // of the worker that is added
+	child      int                // that is removed
+}
+
+var anyEdit = rapid.Custom(func(t *rapid.T) edit {
+	return edit{
+		supervisor: rapid.IntRange(0, 5).Draw(t, "supervisor"),
+		adds:       rapid.Bool().Draw(t, "adds"),
+		restart:    highlander.Restart(rapid.IntRange(0, 2).Draw(t, "restart")),
+		child:      rapid.IntRange(0, 5).Draw(t, "child"),
+	}
+})
+
+// modelNode is a worker or, if children is not nil, a supervisor.
 type modelNode struct {
 	name, path  string
 	parent      *modelNode
@@ -58,6 +76,7 @@ type modelNode struct {
 	strategy    highlander.Strategy
 	maxRestarts int
 
+	edited       bool
 	running      bool
 	removed      bool // from its supervisor, as OTP does with a temporary child
 	failed       bool // at the time of its removal
@@ -103,6 +122,16 @@ func (n *modelNode) runningWorkers() (workers []*modelNode) {
 		workers = append(workers, child.runningWorkers()...)
 	}
 	return workers
+}
+
+func (n *modelNode) editableSupervisors() (all []*modelNode) {
+	if n.children != nil && n.strategy == highlander.OneForOne {
+		all = append(all, n)
+	}
+	for _, child := range n.children {
+		all = append(all, child.editableSupervisors()...)
+	}
+	return all
 }
 
 // treeModel has the rules of OTP's supervisor, with the differences of docs/reference/supervisors.md.
@@ -194,7 +223,7 @@ func (m *treeModel) escalate(sup *modelNode) {
 }
 
 func (m *treeModel) checkDone(sup *modelNode) {
-	if len(sup.runningWorkers()) > 0 {
+	if sup.edited || slices.ContainsFunc(sup.children, func(n *modelNode) bool { return n.running }) {
 		return
 	}
 
@@ -213,8 +242,9 @@ func (m *treeModel) checkDone(sup *modelNode) {
 
 // realTree is the tree under test. Its workers end when they are sent an exit.
 type realTree struct {
-	trace *timeline
-	exits map[*modelNode]chan exit
+	trace       *timeline
+	exits       map[*modelNode]chan exit
+	supervisors map[*modelNode]*highlander.Supervisor
 }
 
 func (r *realTree) build(n *modelNode) highlander.Service {
@@ -225,6 +255,7 @@ func (r *realTree) build(n *modelNode) highlander.Service {
 		}
 		sup := highlander.Supervise(n.strategy, children...)
 		sup.MaxRestarts = n.maxRestarts
+		r.supervisors[n] = sup
 		return sup
 	}
 
@@ -251,9 +282,34 @@ func (r *realTree) build(n *modelNode) highlander.Service {
 	})
 }
 
-// playTree returns how the tree differs from the model, or "".
-func playTree(root *modelNode, exits []exit) (problem string) {
+// apply makes an edit in both trees. A worker that it adds gets the name.
+func (e edit) apply(root *modelNode, name string, model *treeModel, actual *realTree) error {
+	candidates := root.editableSupervisors()
+	if len(candidates) == 0 {
+		return nil
+	}
+	sup := candidates[e.supervisor%len(candidates)]
+	sup.edited = true
+
+	if e.adds || len(sup.children) == 0 {
+		n := &modelNode{name: name, path: strings.TrimPrefix(sup.path+"/"+name, "/"), parent: sup, restart: e.restart}
+		if sup.children = append(sup.children, n); sup.running {
+			model.start(n)
+		}
+		return actual.supervisors[sup].Add(highlander.Child{Name: name, Service: actual.build(n), Restart: n.restart})
+	}
+
+	i := e.child % len(sup.children)
+	n := sup.children[i]
+	model.stop(n)
+	sup.children = slices.Delete(sup.children, i, i+1)
+	return actual.supervisors[sup].Remove(context.Background(), n.name)
+}
+
+// playTree returns how the tree differs from the model, or "". edits has the index of the next exit as its key.
+func playTree(root *modelNode, exits []exit, edits map[int]edit) (problem string) {
 	model, actual := &treeModel{trace: newTimeline()}, &realTree{trace: newTimeline(), exits: map[*modelNode]chan exit{}}
+	actual.supervisors = map[*modelNode]*highlander.Supervisor{}
 	sup := actual.build(root).(*highlander.Supervisor)
 	sup.Logger = async.AtOnce(logTo(actual.trace, slog.LevelDebug))
 	ctx, cancel := context.WithCancel(context.Background())
@@ -261,10 +317,16 @@ func playTree(root *modelNode, exits []exit) (problem string) {
 	go func() { served <- sup.Serve(ctx) }()
 
 	model.start(root)
-	for _, e := range exits {
+	for i, e := range exits {
+		synctest.Wait()
+		if edit, ok := edits[i]; ok {
+			if err := edit.apply(root, fmt.Sprint("added", i), model, actual); err != nil {
+				actual.trace.add("%v", err)
+			}
+		}
 		workers := root.runningWorkers()
 		if len(workers) == 0 {
-			break
+			continue
 		}
 		time.Sleep(e.after)
 		synctest.Wait()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,16 +17,23 @@ import (
 type supervision struct {
 	ctx      context.Context // of Serve
 	strategy Strategy
+	limit    *restartLimit
 	scope    scope // that from above, with this supervisor's settings
 	isTop    bool  // no singleton or supervisor is above
 	log      *slog.Logger
-	slots    []*slot
-	wake     chan struct{} // has an element when a child may have returned
+
+	children  *childList
+	changes   *subscription // to children
+	slots     map[*member]*slot
+	forgetter *forgetter
+
+	paused   []*slot   // those with a resumeAt, in any order
+	resumeAt time.Time // none of them is due before that
 }
 
 // slot is the state of one child.
 type slot struct {
-	member
+	*member
 	path     string
 	policy   restartPolicy
 	retired  bool      // it never runs again
@@ -43,7 +51,7 @@ type slot struct {
 }
 
 func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervision {
-	s := &supervision{ctx: ctx, strategy: sup.strategy, scope: above, isTop: above.logger == nil, wake: make(chan struct{}, 1)}
+	s := &supervision{ctx: ctx, strategy: sup.strategy, scope: above, isTop: above.logger == nil, children: &sup.children}
 	if sup.Logger != nil || s.isTop {
 		s.log = async.Logger(cmp.Or(sup.Logger, slog.Default()))
 		s.scope.plainLog = s.log
@@ -53,9 +61,7 @@ func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervis
 
 	if s.isTop {
 		s.scope.overruns = &overruns{}
-		if sup.hasOwnServices() {
-			s.scope.ownServices = make(chan struct{})
-		}
+		s.scope.top, s.scope.topStops = sup, make(chan struct{})
 	}
 
 	s.scope.logger = func() *slog.Logger { return s.log }
@@ -63,51 +69,82 @@ func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervis
 	s.scope.window = cmp.Or(sup.Window, above.window)
 	sup.scope.Store(&s.scope)
 
-	limit := &restartLimit{max: s.scope.maxRestarts, window: s.scope.window}
-	for _, m := range sup.children {
-		s.slots = append(s.slots, &slot{member: m, policy: limit.sibling(m.Backoff), path: joinPath(above.path, m.Name)})
+	s.limit = &restartLimit{max: s.scope.maxRestarts, window: s.scope.window}
+	s.forgetter = newForgetter(s.scope.urgent, s.children)
+
+	members, changes := s.children.subscribe()
+	s.changes, s.slots = changes, map[*member]*slot{}
+	for _, m := range members {
+		s.addSlot(m)
 	}
 	return s
 }
+
+func (s *supervision) addSlot(m *member) *slot {
+	s.slots[m] = &slot{member: m, policy: s.limit.sibling(m.Backoff), path: joinPath(s.scope.path, m.Name)}
+	return s.slots[m]
+}
+
+// allSlots returns the children in the order in which they start.
+func (s *supervision) allSlots() []*slot {
+	return slices.SortedFunc(maps.Values(s.slots), bySlotPosition)
+}
+
+func bySlotPosition(a, b *slot) int { return byPosition(a.member, b.member) }
 
 // run returns what Serve returns.
 func (s *supervision) run(started func()) error {
 	if s.isTop { // below, waiting for the log would delay a restart or a release
 		defer async.Flush(s.log, async.FlushTime)
 	}
-	defer s.stop(s.slots, nil)
+	defer s.close()
 
-	s.start(s.slots)
+	s.start(s.allSlots()...)
 	started()
 	err := s.supervise()
 
-	if s.isTop && s.scope.ownServices != nil {
-		close(s.scope.ownServices)
+	if s.isTop {
+		close(s.scope.topStops)
 	}
 	if e, ok := err.(*escalation); ok && e.reason.isFailure() { //nolint:errorlint // a doneError may wrap one
 		s.scope.report(treeReport{kind: givingUpBegins})
-		s.stop(s.slots, nil)
+		s.stop(s.allSlots(), nil)
 		s.scope.report(treeReport{kind: givingUpEnds})
 	}
 	return err
 }
 
-// supervise restarts children until ctx ends, it gives up, or they are all done.
+// close stops the children, and completes the removals that have come too late for supervise.
+func (s *supervision) close() {
+	s.stop(s.allSlots(), nil)
+	s.children.unsubscribe(s.changes)
+	for change, ok := s.changes.next(); ok; change, ok = s.changes.next() {
+		if change.kind == memberRemoved {
+			s.forgetter.forgetAll(change.member.Service)
+		}
+	}
+	s.forgetter.close()
+}
+
+// supervise starts and restarts children until ctx ends, it gives up, or they are all done.
 func (s *supervision) supervise() error {
 	for s.ctx.Err() == nil {
-		if i, ok := s.firstReturned(); ok {
-			if err := s.handleReturn(i); err != nil {
+		if change, ok := s.changes.next(); ok {
+			if err := s.handleChange(change); err != nil {
 				return err
 			}
 			continue
 		}
-		resume := s.resumePaused()
-		if resume == nil && !slices.ContainsFunc(s.slots, s.isUnfinished) {
+
+		var resume <-chan time.Time
+		if s.resumePaused(); len(s.paused) > 0 {
+			resume = time.After(time.Until(s.resumeAt))
+		} else if s.isDone() {
 			return s.result()
 		}
 
 		select {
-		case <-s.wake:
+		case <-s.changes.wake:
 		case <-resume:
 		case <-s.ctx.Done():
 		}
@@ -115,9 +152,36 @@ func (s *supervision) supervise() error {
 	return nil
 }
 
-// isUnfinished reports whether c runs, or is a drained singleton. Draining does not make a child done,
-// so its supervisor waits until it is told to stop.
-func (s *supervision) isUnfinished(c *slot) bool { return c.run != nil || s.isDrained(c) }
+// handleChange returns an error if Serve has to end.
+func (s *supervision) handleChange(change change) error {
+	switch c := s.slots[change.member]; change.kind {
+	case memberAdded:
+		s.start(s.addSlot(change.member))
+	case memberReturned:
+		if c.run != nil && c.run.hasReturned() { // otherwise a restart has stopped that run
+			return s.handleReturn(c)
+		}
+	case memberRemoved:
+		delete(s.slots, c.member)
+		s.scope.report(treeReport{kind: childRetires, path: c.path})
+		s.forgetter.forgetAll(c.Service)
+	}
+	return nil
+}
+
+// isDone reports whether no child runs or is expected. Draining does not make a singleton done, so its
+// supervisor waits until it is told to stop.
+func (s *supervision) isDone() bool {
+	if s.children.isDynamic() {
+		return false
+	}
+	for _, c := range s.slots {
+		if c.run != nil || s.isDrained(c) {
+			return false
+		}
+	}
+	return true
+}
 
 // isDrained reports whether c is a singleton that must not run, because a supervisor above is going to
 // stop this one.
@@ -125,46 +189,47 @@ func (s *supervision) isDrained(c *slot) bool {
 	return c.singleton != nil && s.scope.draining.Err() != nil
 }
 
-// resumePaused starts the children whose pause is over. It returns a timer for the next one, or nil
-// if none pauses any more.
-func (s *supervision) resumePaused() <-chan time.Time {
+// pause has c start at a time, and not before the end of a pause that it has already.
+func (s *supervision) pause(c *slot, until time.Time) {
+	if len(s.paused) == 0 || until.Before(s.resumeAt) {
+		s.resumeAt = until
+	}
+	if c.resumeAt.IsZero() {
+		s.paused = append(s.paused, c)
+	}
+	if until.After(c.resumeAt) {
+		c.resumeAt = until
+	}
+}
+
+// resumePaused starts the children whose pause is over.
+func (s *supervision) resumePaused() {
 	now := time.Now()
+	if now.Before(s.resumeAt) {
+		return
+	}
+
 	var due []*slot
-	var waits []time.Duration
-	for _, c := range s.slots {
-		switch {
-		case c.resumeAt.IsZero():
-		case c.resumeAt.After(now):
-			waits = append(waits, c.resumeAt.Sub(now))
-		default:
-			c.resumeAt = time.Time{}
+	paused := s.paused
+	s.paused = nil
+	for _, c := range paused {
+		until := c.resumeAt
+		c.resumeAt = time.Time{}
+		if until.After(now) {
+			s.pause(c, until)
+		} else {
 			due = append(due, c)
 		}
 	}
-
-	s.start(due)
-	if len(waits) == 0 {
-		return nil
-	}
-	return time.After(slices.Min(waits))
-}
-
-// firstReturned returns the child that returned first, as the others may have failed because of it.
-func (s *supervision) firstReturned() (index int, ok bool) {
-	for i, c := range s.slots {
-		if c.run != nil && c.run.hasReturned() && (!ok || c.run.returnedAt.Before(s.slots[index].run.returnedAt)) {
-			index, ok = i, true
-		}
-	}
-	return index, ok
+	slices.SortFunc(due, bySlotPosition)
+	s.start(due...)
 }
 
 // handleReturn restarts a child that has ended by itself, unless it is done. An error ends Serve.
-func (s *supervision) handleReturn(i int) error {
-	c := s.slots[i]
+func (s *supervision) handleReturn(c *slot) error {
 	drained := c.singleton != nil && c.draining.Err() != nil
 	escalated := escalationOf(c.kind, c.run)
-	err := s.forget(c)
+	err := s.collect(c)
 	if drained || c.retired {
 		return nil
 	}
@@ -176,7 +241,7 @@ func (s *supervision) handleReturn(i int) error {
 		return escalate(s.ctx, singletonEnded, failure(err))
 	case escalated != nil && escalated.reason.isFailure() && c.policy.backsOff():
 		c.policy.noteFailure() // the supervisor within c has made the restarts already
-		s.restart(i, s.backOff(c, err, treeReport{kind: escalationEnds, path: c.path, err: failure(err), inRow: c.policy.inRow}))
+		s.restart(c, s.backOff(c, err, treeReport{kind: escalationEnds, path: c.path, err: failure(err), inRow: c.policy.inRow}))
 		return nil
 	case escalated != nil:
 		return escalate(s.ctx, escalated.reason, failure(err))
@@ -187,29 +252,28 @@ func (s *supervision) handleReturn(i int) error {
 
 	pause, err := s.countFailure(c, err)
 	if err == nil {
-		s.restart(i, pause)
+		s.restart(c, pause)
 	}
 	return err
 }
 
-// restart restarts child i after a pause, with the siblings that the strategy names.
-func (s *supervision) restart(i int, pause time.Duration) {
-	group := s.slots[i : i+1]
+// restart restarts a child after a pause, with the siblings that the strategy names.
+func (s *supervision) restart(failed *slot, pause time.Duration) {
+	group := []*slot{failed}
 	switch s.strategy {
 	case OneForAll:
-		group = s.slots
+		group = s.allSlots()
 	case RestForOne:
-		group = s.slots[i:]
+		all := s.allSlots()
+		group = all[slices.Index(all, failed):]
 	}
 	s.stop(group, s.ctx.Done())
 
 	// A child that pauses already keeps its pause, and the later ones wait for it.
 	resumeAt := time.Now().Add(pause)
 	for _, c := range group {
-		if c.resumeAt.After(resumeAt) {
-			resumeAt = c.resumeAt
-		}
-		c.resumeAt = resumeAt
+		s.pause(c, resumeAt)
+		resumeAt = c.resumeAt
 	}
 	s.resumePaused()
 }
@@ -256,7 +320,7 @@ func (s *supervision) backOff(c *slot, err error, report treeReport) time.Durati
 // result returns the error of a supervisor whose children are all done.
 func (s *supervision) result() error {
 	var failures []error
-	for _, c := range s.slots {
+	for _, c := range s.allSlots() {
 		failures = append(failures, c.failure)
 	}
 	if err := errors.Join(failures...); err != nil {
@@ -266,7 +330,7 @@ func (s *supervision) result() error {
 }
 
 // start starts the children of group in order, until ctx ends.
-func (s *supervision) start(group []*slot) {
+func (s *supervision) start(group ...*slot) {
 	for _, c := range group {
 		if s.ctx.Err() != nil {
 			return
@@ -284,11 +348,16 @@ func (s *supervision) startChild(c *slot) {
 	below := s.scope
 	below.path, below.draining, below.singleton = c.path, c.draining, c.singleton
 
+	run := below.newRun(s.ctx)
+	if !s.children.beginRun(c.member, run) {
+		c.drain(nil)
+		return
+	}
+
 	s.log.Debug("starting a supervised child", "child", c.path)
 	started := make(chan struct{})
-	run := below.newRun(s.ctx)
 	go func() {
-		defer s.wakeUp()
+		defer s.children.endRun(c.member, run, s.changes)
 		run.serve(ServiceFunc(func(ctx context.Context) error {
 			if c.kind.supervisor != nil {
 				return c.kind.supervisor.serve(ctx, func() { close(started) })
@@ -308,95 +377,20 @@ func (s *supervision) startChild(c *slot) {
 	}
 }
 
-func (s *supervision) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
-// stop stops the children of group in reverse order, and waits for all of them. It gives up when
-// interrupt is closed; a later call goes on from there.
-func (s *supervision) stop(group []*slot, interrupt <-chan struct{}) {
-	running := slices.DeleteFunc(slices.Clone(group), func(c *slot) bool { return c.run == nil })
-	slices.Reverse(running)
-
-	// A singleton that waited for its turn would go on acquiring leases and starting work.
-	for _, c := range running {
-		if c.singleton != nil {
-			s.tell(c)
-		}
-		c.drain(nil)
-	}
-
-	for _, c := range running {
-		s.tell(c)
-		if s.await(c, s.scope.urgent.Done(), interrupt); isClosed(interrupt) {
-			return
-		}
-	}
-
-	// After an urgent stop this names the children that overrun.
-	for _, c := range running {
-		s.await(c, nil, interrupt)
-	}
-
-	for _, c := range running {
-		select {
-		case <-c.run.returned:
-			_ = s.forget(c) // it logs the error
-		case <-interrupt:
-			return
-		}
-	}
-}
-
-// tell tells c to stop, unless it was told or has returned.
-func (s *supervision) tell(c *slot) {
-	cause := cmp.Or(context.Cause(s.scope.urgent), context.Cause(s.ctx))
-	if _, ok := cause.(stopCause); !ok {
-		cause = ErrShutdown
-	}
-	if !c.run.hasReturned() && c.run.stop(cause) {
-		c.toldAt = time.Now()
-	}
-}
-
-// await waits until c has returned, its time to stop is up, or one of the channels is closed.
-func (s *supervision) await(c *slot, urgent, interrupt <-chan struct{}) {
-	if c.overran || c.run.hasReturned() {
-		return
-	}
-
-	select {
-	case <-c.run.returned:
-	case <-urgent:
-	case <-interrupt:
-	case <-time.After(c.Shutdown - time.Since(c.toldAt)):
-		c.overran = true
-		s.log.Warn("supervised child is still running after its time to stop", "child", c.path, "shutdown", c.Shutdown)
-
-		// In any other stop, whoever stops this supervisor is watching the time.
-		if cause := context.Cause(s.ctx); cause == nil || errors.Is(cause, ErrMoved) {
-			err := fmt.Errorf("%s has not stopped within %v", c.path, c.Shutdown)
-			s.scope.overruns.add(c.run, err)
-			s.scope.report(treeReport{kind: childIsStuck, err: err})
-		}
-	}
-}
-
-// forget ends the run of a child that has returned, and returns its error.
-func (s *supervision) forget(c *slot) error {
+// collect ends the run of a child that has returned, and returns its error.
+func (s *supervision) collect(c *slot) error {
 	run, err := c.run, c.run.err
-	stopped := run.told || c.singleton != nil && errors.Is(err, ErrShutdown)
+	isRemoved := c.isRemoved()
+	isDrained := c.singleton != nil && errors.Is(err, ErrShutdown)
 	c.run = nil
 	c.drain(nil)
 	c.lasted = c.policy.noteRun(run.healthyFor(), run.endedCleanly())
-	c.retired = c.Restart == Temporary || (c.singleton == nil && c.kind.isFinal(err))
+	isFinal := c.singleton == nil && c.kind.isFinal(err)
+	c.retired = isRemoved || isFinal || c.Restart == Temporary
 
 	switch {
 	case err == nil:
-	case stopped:
+	case run.told, isRemoved, isDrained:
 		if !errors.Is(err, context.Canceled) {
 			s.logFailure(slog.LevelWarn, "supervised child failed while it stopped", c, err)
 		}

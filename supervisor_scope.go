@@ -26,9 +26,10 @@ type scope struct {
 	overruns    *overruns
 	singleton   *Singleton // of the child that has this scope, if a supervisor serves it
 
-	// ownServices is closed when the supervisor at the top of the program stops. It is nil below a
-	// singleton, and if the program has only singletons and jobs.
-	ownServices chan struct{}
+	// top is the supervisor at the top of the program, and topStops is closed when that begins to stop.
+	// Both are nil below a singleton.
+	top      *Supervisor
+	topStops chan struct{}
 
 	run *childRun // of the child that has this scope; nil at the top of a program
 

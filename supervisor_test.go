@@ -181,7 +181,7 @@ func TestSupervisorWhoseChildrenAreDone(t *testing.T) {
 		runs++
 		return nil
 	})}
-	if err := oneForOne(oneForOne(once), oneForOne()).Serve(t.Context()); err != nil || runs != 1 {
+	if err := oneForOne(oneForOne(once), highlander.Supervise(highlander.OneForAll)).Serve(t.Context()); err != nil || runs != 1 {
 		t.Errorf("Serve returned %v after %d runs, want nil after one", err, runs)
 	}
 

@@ -11,7 +11,6 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/digest"
-	"highlander/internal/monitoring"
 )
 
 // OfJobs returns the metrics of scheduled jobs; cron_alerts.yaml has rules for them. Register
@@ -21,61 +20,29 @@ import (
 // with max, not with sum. Each scrape asks the cluster, which takes a second at most. Without an
 // answer the last values are reported, so that a job becomes overdue during an outage.
 func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector {
-	j := &jobStatuses{client: cron.NewClient(c), wanted: map[string]bool{}, last: map[string]jobStatus{}}
-	for _, job := range jobs {
-		j.wanted[job.ID()] = true
-	}
+	statuses, ids := newJobStatuses(c), idsOf(jobs)
 	return &collector{
 		describe: func(descs chan<- *prometheus.Desc) {
-			for id := range j.wanted {
+			for id := range ids {
 				descs <- ticksDesc(id)
 				jobFamilies.describe(id, descs)
 			}
 		},
-		collect: func(metrics chan<- prometheus.Metric) {
-			for _, job := range j.refresh() {
-				collectJob(job, metrics)
-			}
-		},
+		collect: func(metrics chan<- prometheus.Metric) { statuses.collect(ids, metrics) },
 	}
 }
 
-// OfSupervisor returns the metrics of all singletons and scheduled jobs below s, also in nested
-// supervisors: those of [Of] and [OfJobs]. c is the cluster of the jobs.
-func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Collector {
-	var singletons []*highlander.Singleton
-	var jobs []*cron.Scheduler
-	for service := range monitoring.ServicesBelow(s) {
-		switch service := service.(type) {
-		case *highlander.Singleton:
-			singletons = append(singletons, service)
-		case *cron.Scheduler:
-			jobs = append(jobs, service)
-		}
+func idsOf(jobs []*cron.Scheduler) map[string]bool {
+	ids := map[string]bool{}
+	for _, job := range jobs {
+		ids[job.ID()] = true
 	}
-	if len(jobs) == 0 {
-		return Of(singletons...)
-	}
-
-	ofSingletons, ofJobs := Of(singletons...), OfJobs(c, jobs...)
-	return &collector{
-		describe: func(descs chan<- *prometheus.Desc) {
-			ofSingletons.Describe(descs)
-			ofJobs.Describe(descs)
-		},
-		collect: func(metrics chan<- prometheus.Metric) {
-			var asking sync.WaitGroup // both may wait for the cluster
-			asking.Go(func() { ofSingletons.Collect(metrics) })
-			ofJobs.Collect(metrics)
-			asking.Wait()
-		},
-	}
+	return ids
 }
 
 // jobStatuses remembers the last known status of some jobs.
 type jobStatuses struct {
 	client *cron.Client
-	wanted map[string]bool // by id
 
 	mu   sync.Mutex
 	last map[string]jobStatus
@@ -87,15 +54,29 @@ type jobStatus struct {
 	status cron.Status
 }
 
-func (j *jobStatuses) refresh() map[string]jobStatus {
+func newJobStatuses(c highlander.Cluster) *jobStatuses {
+	return &jobStatuses{client: cron.NewClient(c), last: map[string]jobStatus{}}
+}
+
+func (j *jobStatuses) collect(ids map[string]bool, metrics chan<- prometheus.Metric) {
+	if len(ids) == 0 {
+		return
+	}
+	for _, job := range j.refresh(ids) {
+		collectJob(job, metrics)
+	}
+}
+
+func (j *jobStatuses) refresh(wanted map[string]bool) map[string]jobStatus {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	report, _ := j.client.Inspect(ctx) // it is empty after an error
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	maps.DeleteFunc(j.last, func(id string, _ jobStatus) bool { return !wanted[id] })
 	for _, id := range report.IDs {
-		if !j.wanted[id.ID] {
+		if !wanted[id.ID] {
 			continue
 		}
 		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil {

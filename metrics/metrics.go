@@ -6,8 +6,8 @@
 // alerts.yaml has rules for when nobody runs a child, when two do,
 // when it moves or fails again and again, and when it is unhealthy; dashboard.json is for Grafana.
 //
-// A registry refuses a second collector for the same id. When a program removes a singleton or a
-// job, it passes the collector to Unregister; it can then register the id again.
+// A registry refuses a second collector for the same id. For singletons and jobs that come and go,
+// use OfSupervisor, or pass the collector of each to Unregister.
 package metrics
 
 import (

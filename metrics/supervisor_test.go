@@ -32,7 +32,8 @@ func TestSupervisorHasTheMetricsOfAllSingletonsAndJobs(t *testing.T) {
 		app := highlander.Supervise(highlander.OneForOne, relay, highlander.Supervise(highlander.OneForOne, highlander.Child{Service: job}))
 
 		registry := prometheus.NewRegistry()
-		registry.MustRegister(metrics.OfSupervisor(node, app))
+		collector := metrics.OfSupervisor(node, app)
+		registry.MustRegister(collector)
 		served := make(chan error)
 		go func() { served <- app.Serve(t.Context()) }()
 		t.Cleanup(func() { <-served })
@@ -48,6 +49,17 @@ func TestSupervisorHasTheMetricsOfAllSingletonsAndJobs(t *testing.T) {
 			if got[name] != want {
 				t.Errorf("%s is %v, want %v", name, got[name], want)
 			}
+		}
+
+		suite.Must(t, app.Remove(t.Context(), "supervisor"))
+		suite.Must(t, app.Add(highlander.Wrap(node, highlander.ChildSpec{ID: "added", Service: failsHourly}, highlander.WithLogger(suite.Logger()))))
+		synctest.Wait()
+		got = gatherJobs(t, registry)
+		if _, stays := got["highlander_cron_ticks_total report succeeded"]; stays || got["highlander_running added"] != 1 {
+			t.Errorf("the metrics do not follow the children: %v", got)
+		}
+		if !registry.Unregister(collector) {
+			t.Error("the collector cannot be unregistered after a change")
 		}
 	})
 }

@@ -12,18 +12,20 @@ import (
 )
 
 // HealthOfSupervisor is [HealthOfAll] for all singletons and scheduled jobs below s, also in nested
-// supervisors. /healthz also fails while a supervisor of the program waits for a child that has
-// overrun its time to stop in a restart or an escalation.
+// supervisors, as they are added and removed. /healthz also fails while a supervisor of the program
+// waits for a child that has overrun its time to stop in a restart or an escalation.
 //
 // A program may also have services that run on every replica, such as a web server: below s, or below
 // a supervisor above it. These need no lease. So once /readyz has passed, it keeps passing while the
 // cluster does not answer, until the program stops.
 func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
-	var singletons []*highlander.Singleton
-	for service := range monitoring.ServicesBelow(s) {
-		if singleton, ok := service.(*highlander.Singleton); ok {
-			singletons = append(singletons, singleton)
+	singletons := func() (present []*highlander.Singleton) {
+		for service := range monitoring.ServicesBelow(s) {
+			if singleton, ok := service.(*highlander.Singleton); ok {
+				present = append(present, singleton)
+			}
 		}
+		return present
 	}
 
 	var joined atomic.Bool
@@ -40,7 +42,7 @@ func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 // HealthOfAll is Health for several singletons, such as the jobs of a crontab. /healthz and
 // /readyz pass if all of them do, and /holder if one of them does.
 func HealthOfAll(singletons ...*highlander.Singleton) http.Handler {
-	return healthOfAll(singletons, reachCluster, func() error { return nil })
+	return healthOfAll(func() []*highlander.Singleton { return singletons }, reachCluster, func() error { return nil })
 }
 
 // reachCluster reports whether all singletons know who has their lease.
@@ -49,7 +51,7 @@ func reachCluster(all []highlander.Status) bool {
 }
 
 // healthOfAll is HealthOfAll with another /readyz, and a /healthz that also fails if stuckChild does.
-func healthOfAll(singletons []*highlander.Singleton, isReady func([]highlander.Status) bool, stuckChild func() error) http.Handler {
+func healthOfAll(list func() []*highlander.Singleton, isReady func([]highlander.Status) bool, stuckChild func() error) http.Handler {
 	type statuses = []highlander.Status
 	mux := http.NewServeMux()
 	for path, isGood := range map[string]func(statuses) bool{
@@ -62,6 +64,7 @@ func healthOfAll(singletons []*highlander.Singleton, isReady func([]highlander.S
 		},
 	} {
 		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
+			singletons := list()
 			all := make(statuses, len(singletons))
 			var asking sync.WaitGroup // each may wait for the cluster
 			for i, s := range singletons {

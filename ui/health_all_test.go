@@ -43,9 +43,12 @@ func TestProbesOfASupervisorCoverAllSingletonsAndJobs(t *testing.T) {
 
 		go func() { _ = app.Serve(t.Context()) }()
 		expect(200, "relay is running here, and held by \"a#1\"\nreport is running here, and held by \"a#1\"\n")
+		suite.Must(t, app.Remove(t.Context(), "relay"))
+		suite.Must(t, app.Add(highlander.Wrap(node, highlander.ChildSpec{ID: "added", Service: idle}, highlander.WithLogger(suite.Logger()))))
+		expect(200, "report is running here, and held by \"a#1\"\nadded is running here, and held by \"a#1\"\n")
 		_ = node.Close()
-		expect(503, "relay is idle here, and its holder is unknown: the cluster does not answer\n"+
-			"report is idle here, and its holder is unknown: the cluster does not answer\n")
+		expect(503, "report is idle here, and its holder is unknown: the cluster does not answer\n"+
+			"added is idle here, and its holder is unknown: the cluster does not answer\n")
 	})
 }
 

@@ -14,15 +14,16 @@ type Service interface {
 // unexported name. Tree must not have exported fields or methods, since they would become part of
 // the public API. The zero value is a supervisor without children.
 type Tree struct {
-	walk  func(yield func(Service) bool)
-	stuck func() error
-	own   func() bool
+	walk    func(yield func(Service) bool)
+	stuck   func() error
+	own     func() bool
+	dynamic func() bool
 }
 
-// NewTree returns a Tree for which walk implements [ServicesBelow], stuck implements [StuckChild], and
-// own implements [RunsOwnServices].
-func NewTree(walk iter.Seq[Service], stuck func() error, own func() bool) Tree {
-	return Tree{walk, stuck, own}
+// NewTree returns a Tree for which walk implements [ServicesBelow], stuck implements [StuckChild],
+// own implements [RunsOwnServices], and dynamic implements [IsDynamic] for the supervisor itself.
+func NewTree(walk iter.Seq[Service], stuck func() error, own, dynamic func() bool) Tree {
+	return Tree{walk, stuck, own, dynamic}
 }
 
 func (t *Tree) tree() *Tree { return t }
@@ -55,3 +56,15 @@ func RunsOwnServices(s Supervisor) bool {
 	own := s.tree().own
 	return own != nil && own()
 }
+
+// IsDynamic reports whether s or a supervisor below it expects children to come and go.
+func IsDynamic(s Supervisor) bool {
+	for service := range ServicesBelow(s) {
+		if below, ok := service.(Supervisor); ok && below.tree().isDynamic() {
+			return true
+		}
+	}
+	return s.tree().isDynamic()
+}
+
+func (t *Tree) isDynamic() bool { return t.dynamic != nil && t.dynamic() }

@@ -1,0 +1,56 @@
+package metrics
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/monitoring"
+)
+
+// OfSupervisor returns the metrics of all singletons and scheduled jobs below s, also in nested
+// supervisors: those of [Of] and [OfJobs]. c is the cluster of the jobs. Each scrape has the children
+// of that moment.
+//
+// If a supervisor in the tree was created empty or has been changed, its ids are not known in advance.
+// The collector is then unchecked, in the terms of package prometheus, and cannot be unregistered.
+func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Collector {
+	var described []prometheus.Collector // a registry expects the same descriptions each time
+	if !monitoring.IsDynamic(s) {
+		singletons, jobs := servicesOf(s)
+		described = []prometheus.Collector{Of(singletons...), OfJobs(c, jobs...)}
+	}
+
+	statuses := newJobStatuses(c)
+	return &collector{
+		describe: func(descs chan<- *prometheus.Desc) {
+			for _, part := range described {
+				part.Describe(descs)
+			}
+		},
+		collect: func(metrics chan<- prometheus.Metric) {
+			singletons, jobs := servicesOf(s)
+			var asking sync.WaitGroup // both may wait for the cluster
+			asking.Go(func() { Of(singletons...).Collect(metrics) })
+			statuses.collect(idsOf(jobs), metrics)
+			asking.Wait()
+		},
+	}
+}
+
+func servicesOf(s *highlander.Supervisor) (_ []*highlander.Singleton, jobs []*cron.Scheduler) {
+	singletons := map[string]*highlander.Singleton{} // an id that moves within the tree may be met twice
+	for service := range monitoring.ServicesBelow(s) {
+		switch service := service.(type) {
+		case *highlander.Singleton:
+			singletons[service.ID()] = service
+		case *cron.Scheduler:
+			jobs = append(jobs, service)
+		}
+	}
+	return slices.Collect(maps.Values(singletons)), jobs
+}
