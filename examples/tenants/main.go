@@ -1,4 +1,4 @@
-// Command tenants runs one worker for each tenant, spread evenly over its replicas.
+// Command tenants runs a worker and a job for each tenant, spread evenly over its replicas.
 //
 // The tenants are the words of a file, which stands for a table in your database. Edit it while
 // the replicas run. A new replica gets its share after about ten seconds. With -metrics, a
@@ -7,16 +7,15 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"log"
 	"log/slog"
+	"maps"
 	"net/http"
 	"os"
 	"os/signal"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -24,13 +23,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/gossip"
 	"highlander/metrics"
-)
-
-const (
-	idPrefix     = "tenant/"
-	syncInterval = 2 * time.Second
 )
 
 func main() {
@@ -50,108 +45,65 @@ func main() {
 	}
 	defer func() { _ = cluster.Close() }()
 
-	r := &replica{cluster: cluster, inspector: cluster, registry: prometheus.DefaultRegisterer, work: work}
-	r.serve(ctx, func() ([]string, error) {
-		text, err := os.ReadFile(*file)
-		return strings.Fields(string(text)), err
+	tenants := highlander.Supervise(highlander.OneForOne)
+	prometheus.MustRegister(metrics.OfSupervisor(cluster, tenants))
+	list := highlander.Child{Service: follow(*file, cluster, tenants), Backoff: 10 * time.Second}
+	if err := highlander.Supervise(highlander.OneForOne, tenants, list).Serve(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// newTenant returns the worker and the job of a tenant, as one child with the tenant's name.
+func newTenant(cluster highlander.Cluster, name string) highlander.Child {
+	work := highlander.ServiceFunc(func(ctx context.Context) error {
+		fmt.Println("started", name)
+		<-ctx.Done()
+		fmt.Println("stopped", name)
+		return nil
 	})
+	bill := func(context.Context) error {
+		fmt.Println("billing", name)
+		return nil
+	}
+
+	return highlander.Child{Name: name, Service: highlander.Supervise(highlander.OneForOne,
+		highlander.Wrap(cluster, highlander.ChildSpec{ID: "tenant/" + name, Service: work}, highlander.WithSpread()),
+		cron.Wrap(cluster, cron.Job{ID: "billing/" + name, Schedule: "* * * * *", Run: bill}, highlander.WithSpread()),
+	)}
 }
 
-// work is the worker of one tenant.
-func work(ctx context.Context, tenant string) error {
-	fmt.Println("started", tenant)
-	<-ctx.Done()
-	fmt.Println("stopped", tenant)
-	return nil
-}
+// follow returns a service that gives tenants a child for each word of a file.
+func follow(file string, cluster highlander.Cluster, tenants *highlander.Supervisor) highlander.ServiceFunc {
+	added := map[string]bool{}
+	return func(ctx context.Context) error {
+		for {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				return err // the tenants stay as they are
+			}
 
-// replica has a singleton for each tenant.
-type replica struct {
-	cluster   highlander.Cluster
-	inspector highlander.Inspector
-	registry  prometheus.Registerer
-	work      func(ctx context.Context, tenant string) error
+			gone := maps.Clone(added)
+			for _, name := range strings.Fields(string(text)) {
+				if added[name] {
+					delete(gone, name)
+				} else if err := tenants.Add(newTenant(cluster, name)); err != nil {
+					slog.Error("skipping a tenant", "error", err)
+				} else {
+					added[name] = true
+				}
+			}
+			for name := range gone {
+				delete(added, name)
+				if err := tenants.Remove(ctx, name); err != nil {
+					return err
+				}
+			}
 
-	stop    map[string]func() // by tenant
-	serving sync.WaitGroup
-}
-
-// serve follows the list of tenants until ctx ends, and then waits for the workers.
-func (r *replica) serve(ctx context.Context, list func() ([]string, error)) {
-	r.stop = map[string]func(){}
-	defer r.serving.Wait()
-	for {
-		tenants, err := list()
-		if err == nil { // otherwise the workers stay as they are
-			r.update(ctx, tenants)
-			err = r.forgetRemoved(ctx)
-		}
-		if err != nil && ctx.Err() == nil {
-			slog.Warn("cannot update the tenants", "error", err)
-		}
-
-		select {
-		case <-time.After(syncInterval):
-		case <-ctx.Done():
-			return
+			select {
+			case <-time.After(2 * time.Second):
+			case <-ctx.Done():
+				return nil
+			}
 		}
 	}
-}
-
-// update starts singletons for new tenants, and stops those of removed ones.
-func (r *replica) update(ctx context.Context, tenants []string) {
-	wanted := map[string]bool{}
-	for _, tenant := range tenants {
-		wanted[tenant] = true
-		if r.stop[tenant] == nil {
-			r.start(ctx, tenant)
-		}
-	}
-	for tenant, stop := range r.stop {
-		if !wanted[tenant] {
-			stop()
-			delete(r.stop, tenant)
-		}
-	}
-}
-
-func (r *replica) start(ctx context.Context, tenant string) {
-	worker := highlander.ServiceFunc(func(ctx context.Context) error { return r.work(ctx, tenant) })
-	singleton := highlander.Wrap(r.cluster, highlander.ChildSpec{ID: idPrefix + tenant, Service: worker},
-		highlander.WithSpread(), highlander.WithBackoff(30*time.Second))
-	collector := metrics.Of(singleton)
-	r.registry.MustRegister(collector)
-
-	ctx, cancel := context.WithCancel(ctx)
-	r.stop[tenant] = func() {
-		cancel()
-		r.registry.Unregister(collector) // at once: the tenant may return before its worker has stopped
-	}
-	r.serving.Go(func() {
-		if err := singleton.Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
-			slog.Error("the tenant has no worker here", "tenant", tenant, "error", err)
-		}
-	})
-}
-
-// forgetRemoved retires the ids of removed tenants. Otherwise highlander status would report them
-// as down for ever. An id is still held until every replica has seen the removal.
-func (r *replica) forgetRemoved(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	report, err := r.inspector.Inspect(ctx)
-	if err != nil {
-		return err
-	}
-	for _, status := range report.IDs {
-		tenant, ours := strings.CutPrefix(status.ID, idPrefix)
-		if !ours || r.stop[tenant] != nil || status.Holder.Node != "" {
-			continue
-		}
-		err := r.inspector.Forget(ctx, status.ID)
-		if err != nil && !errors.Is(err, highlander.ErrHeld) && !errors.Is(err, highlander.ErrUnknownID) { // another replica was faster
-			return err
-		}
-	}
-	return nil
 }

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"log/slog"
 	"maps"
-	"strings"
+	"os"
+	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,35 +14,31 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/metrics"
 )
 
 func TestTenantsAreSpreadAddedAndForgotten(t *testing.T) {
 	slog.SetLogLoggerLevel(slog.LevelError)
 	synctest.Test(t, func(t *testing.T) {
-		var tenants atomic.Value // "" stands for an error
-		list := func() ([]string, error) {
-			if text := tenants.Load().(string); text != "" {
-				return strings.Fields(text), nil
+		file := filepath.Join(t.TempDir(), "tenants.txt")
+		must := func(err error) {
+			if err != nil {
+				t.Error(err)
 			}
-			return nil, errors.New("the database is down")
 		}
-		var workers atomic.Int64
-		work := func(ctx context.Context, _ string) error {
-			workers.Add(1)
-			defer workers.Add(-1)
-			<-ctx.Done()
-			return nil
-		}
+		write := func(text string) { must(os.WriteFile(file, []byte(text), 0o600)) }
 
-		tenants.Store("t1 t2 t3 t4 t5 t6")
+		write("t1 t2 t3 t4 t5 t6")
 		c := highlandertest.New()
 		var serving sync.WaitGroup
 		t.Cleanup(serving.Wait)
 		var registry *prometheus.Registry // of the last replica
 		for _, name := range []string{"a", "b", "c"} {
 			registry = prometheus.NewPedanticRegistry()
-			r := &replica{cluster: c.Node(name), inspector: c.Node(name).(highlander.Inspector), registry: registry, work: work}
-			serving.Go(func() { r.serve(t.Context(), list) })
+			node, tenants := c.Node(name), highlander.Supervise(highlander.OneForOne)
+			registry.MustRegister(metrics.OfSupervisor(node, tenants))
+			list := highlander.Child{Service: follow(file, node, tenants), Backoff: 10 * time.Second}
+			serving.Go(func() { must(highlander.Supervise(highlander.OneForOne, tenants, list).Serve(t.Context())) })
 			time.Sleep(300 * time.Millisecond)
 		}
 
@@ -56,8 +50,8 @@ func TestTenantsAreSpreadAddedAndForgotten(t *testing.T) {
 			for _, status := range report.IDs {
 				counts[status.Holder.Node]++
 			}
-			if err != nil || !maps.Equal(counts, map[string]int{"a#1": n, "b#1": n, "c#1": n}) || workers.Load() != int64(3*n) {
-				t.Fatalf("%d workers run, and the ids are on %v, want %d on each node: %v", workers.Load(), counts, n, err)
+			if err != nil || !maps.Equal(counts, map[string]int{"a#1": 2 * n, "b#1": 2 * n, "c#1": 2 * n}) {
+				t.Fatalf("the ids are on %v, want %d on each node: %v", counts, 2*n, err)
 			}
 
 			families, err := registry.Gather()
@@ -65,18 +59,18 @@ func TestTenantsAreSpreadAddedAndForgotten(t *testing.T) {
 			for _, family := range families {
 				series[family.GetName()] = len(family.GetMetric())
 			}
-			if got := series["highlander_running"]; err != nil || got != 3*n {
+			if got := series["highlander_cron_paused"]; err != nil || got != 3*n {
 				t.Fatalf("there are metrics of %d tenants, want %d: %v", got, 3*n, err)
 			}
 		}
 		expectEach(2)
-		tenants.Store("")
+		must(os.Remove(file))
 		expectEach(2)
-		tenants.Store("t1 t2 t3 t4 t5 t6 t7 t8 t9")
+		write("t1 t2 t3 t4 t5 t6 t7 t8 t9")
 		expectEach(3)
-		tenants.Store("t1 t8 t10")
+		write("t1 bad\x00name t8 t10 t10")
 		expectEach(1)
-		tenants.Store("t1 t2 t3 t4 t5 t6") // removed tenants return
+		write("t1 t2 t3 t4 t5 t6") // removed tenants return
 		expectEach(2)
 	})
 }
