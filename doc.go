@@ -50,7 +50,8 @@
 //   - [Open] returns the cluster that grants leases.
 //   - [Serve] keeps a function running on one replica.
 //   - [Wrap] does that for a [Service], with settings, status and metrics: it returns a [Singleton].
-//   - [Supervise] makes one service of several.
+//     Outside of a supervisor, give it [WithBackoff].
+//   - [Supervise] makes one service of several, which may come and go.
 //   - [FromContext] gives the child its lease, for the fencing token and the checkpoint.
 //
 // For work that has an end, such as a migration, there is [Run].

@@ -176,7 +176,7 @@ func ExampleWrap() {
 			return nil
 		})
 		sup := suture.NewSimple(name)
-		sup.Add(highlander.Wrap(cluster.Node(name), highlander.ChildSpec{ID: "worker", Service: worker}))
+		sup.Add(highlander.Wrap(cluster.Node(name), highlander.ChildSpec{ID: "worker", Service: worker}, highlander.WithBackoff(30*time.Second)))
 
 		ctx, cancel := context.WithCancel(context.Background())
 		served := sup.ServeBackground(ctx)
@@ -225,7 +225,7 @@ func ExampleWrap_suture() {
 	}()
 
 	cluster := highlandertest.New()
-	err := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "pair", Service: pair}).Serve(ctx)
+	err := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "pair", Service: pair}, highlander.WithBackoff(30*time.Second)).Serve(ctx)
 	fmt.Println(errors.Is(err, highlander.ErrShutdown))
 	// Output:
 	// both run
@@ -275,7 +275,7 @@ func ExampleLeaseInfo_Token() {
 			<-ctx.Done()
 			return nil
 		})
-		s := highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "writer", Service: child})
+		s := highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "writer", Service: child}, highlander.WithBackoff(30*time.Second))
 		go func() { served <- s.Serve(ctx) }()
 	}
 	serve("a")
@@ -307,7 +307,7 @@ func ExampleCluster_lookup() {
 		<-ctx.Done()
 		return nil
 	})
-	s := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "api", Service: child, Meta: "10.0.0.7:8080"})
+	s := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "api", Service: child, Meta: "10.0.0.7:8080"}, highlander.WithBackoff(30*time.Second))
 	served := make(chan error)
 	go func() { served <- s.Serve(ctx) }()
 	<-ready

@@ -113,7 +113,7 @@ func migrateFirst(ctx context.Context, cluster highlander.Cluster, migrate func(
 func backUpUnlessRunning(ctx context.Context, cluster highlander.Cluster, backUp func(context.Context) error) error {
 	err := highlander.Run(ctx, cluster, "backup", backUp, highlander.WithMaxWait(0))
 	if errors.Is(err, highlander.ErrHeld) {
-		return nil // another replica is running it
+		return nil // it is already running
 	}
 	return err
 }
