@@ -94,7 +94,7 @@ func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
 	f.alarm.add(set, "a crash loop begins, when the command fails with --restart no")
 	set.BoolVar(&f.PrivateOutput, "private-output", defaults.PrivateOutput, "do not store the last output of a failed command in the cluster, where anyone who can read its status sees it; the command then writes directly to highlander's output")
 	f.placement.add(set)
-	set.StringVar(&f.Revision, "revision", "", "the `NAME` of this release, such as a pod's pod-template-hash; a new revision takes the id at once, and /readyz fails until its command has run for "+revision.TrialTime.String()+" and is healthy")
+	set.StringVar(&f.Revision, "revision", "", "the `NAME` of this release, such as a pod's pod-template-hash; a new revision takes the id at once, and /readyz fails until its command has run for "+revision.TrialTime.String()+" and is healthy, and again if it fails while old nodes are left")
 
 	set.StringVar(&f.Events, "events", "", eventsUsage)
 	set.StringVar(&f.http, "http", "", httpUsage)

@@ -12,7 +12,7 @@ import (
 func TestBadRevisionHasANextTryOnlyWhileAnotherOneWorks(t *testing.T) {
 	sum := sha256.Sum256([]byte("api"))
 	hint := func(rest string) string { return fmt.Sprintf("of=%x&%s", sum[:8], rest) }
-	failed := highlander.Member{Node: "b#1", Hint: hint(fmt.Sprint("revision=v2&failures=1&failed=", night.Unix()))}
+	failed := highlander.Member{Node: "b#1", Hint: hint(fmt.Sprint("revision=v2&failures=1&failed=", night.Unix(), "&retry=", night.Unix()+5))}
 	id := highlander.IDStatus{ID: "api", State: highlander.IDRunning, Holder: highlander.Holder{Node: "a#1", Next: "b#1"}}
 
 	for holder, want := range map[string]bool{"revision=v1&passed=true": true, "revision=v2": false} {

@@ -6,27 +6,36 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/monitoring"
 	"highlander/internal/nodename"
 )
 
-// stepInDelay is how long no other revision has to be at work before a node that stood aside steps in.
-// It outlasts the reconnection of the others after an outage, and their first back-offs.
-const stepInDelay = 30 * time.Second
+const (
+	// stepInDelay is how long no other revision has to be at work before a node that stood aside steps in.
+	// It outlasts the reconnection of the others after an outage, and their first back-offs.
+	stepInDelay = 30 * time.Second
+
+	// retryTime is how long after its first failure a revision is tried again. Each try restarts the old
+	// program, which must not happen when nobody watches the rollout any more.
+	retryTime = time.Minute
+)
+
+// retryPauses are the pauses between the tries.
+var retryPauses = [...]time.Duration{5 * time.Second, 15 * time.Second, 30 * time.Second}
 
 // candidate is a node with a revision, and what it knows of the other nodes of its id. It does no I/O
 // and reads no clock.
-//
-// Invariant: once own.Passed is set, nothing changes own, and the node is an ordinary standby.
 type candidate struct {
 	id  string
 	own Standing
 
 	// As of the last report.
 	holder, next string              // nodes; empty for none
-	others       map[string]Standing // by node; it lacks those without a revision, and silent ones
-	first        string              // the oldest node of this revision, which alone tries it
+	others       map[string]Standing // by node, without silent ones; zero for a holder or heir without a revision
+	first        string              // the node of this revision that alone tries it
 
-	stepInAt time.Time // before that, another revision counts as being at work
+	stepInAt   time.Time // before that, another revision counts as being at work
+	retryUntil time.Time
 }
 
 // WhyAside returns why a member of a report does not wait for an id because of its revision, or nil.
@@ -49,31 +58,24 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	c.holder, c.next = id.Holder.Node, id.Holder.Next
 
 	c.others = map[string]Standing{}
-	var peers []highlander.Member // of this revision, including this node
-	for _, m := range report.Members {
-		s, found := StandingOf(m)
-		if m.Node == c.own.Node { // a coordinator of an earlier release shows no hints
-			s, found = c.own, true
-		}
-		if !found || !s.IsOf(c.id) || !m.SilentSince.IsZero() {
-			continue
-		}
-
-		if m.Node != c.own.Node {
+	var peers []Standing // of this revision, including this node; the oldest first
+	byAge := func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }
+	for _, m := range slices.SortedStableFunc(slices.Values(report.Members), byAge) {
+		s, _ := StandingOf(m)
+		switch {
+		case m.Node == c.own.Node: // a coordinator of an earlier release shows no hints
+			peers = append(peers, c.own)
+		case !m.SilentSince.IsZero():
+		case s.IsOf(c.id):
 			c.others[m.Node] = s
-		}
-		if s.Revision == c.own.Revision {
-			peers = append(peers, m)
-			if s.Passed {
-				c.notePass()
+			if s.Revision == c.own.Revision {
+				peers = append(peers, s)
 			}
+		case m.Node == c.holder || m.Node == c.next:
+			c.others[m.Node] = Standing{}
 		}
 	}
-
-	c.first = ""
-	if len(peers) > 0 { // of equals, MinFunc returns the first, and members are sorted by name
-		c.first = slices.MinFunc(peers, func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }).Node
-	}
+	c.followPeers(append(peers, c.own)) // the report may not list this node yet
 
 	switch {
 	case c.isRivalAtWork():
@@ -81,6 +83,44 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	case c.holder == c.own.Node: // there is nobody to give the id back to
 		c.stepInAt = time.Time{}
 	}
+}
+
+// followPeers adopts the latest result that any node of this revision has had. The node of the latest
+// failure makes the next try, or else the oldest node.
+func (c *candidate) followPeers(peers []Standing) {
+	first := slices.MaxFunc(peers, func(a, b Standing) int { return a.FailedAt.Compare(b.FailedAt) })
+	c.first = first.Node
+
+	c.own.Passed, c.own.passedAt = false, time.Time{}
+	for _, s := range peers {
+		if s.passedAt.After(first.FailedAt) || !c.isOnTrial(s) {
+			c.notePass(s.passedAt)
+		}
+	}
+}
+
+// isOnTrial reports whether a revision has yet to pass, or a node that it replaces is there. That is a
+// node whose revision has passed earlier, or that has none.
+func (c *candidate) isOnTrial(s Standing) bool {
+	for _, other := range c.others {
+		passedEarlier := other.Passed && other.passedAt.Before(s.passedAt)
+		if other.Revision == "" || (other.Revision != s.Revision && passedEarlier) {
+			return true
+		}
+	}
+	return !s.Passed
+}
+
+// timeToPass returns how long the child has to run for a pass. It has to outlast a late failure, or each
+// try would make the nodes ready again, and let the rollout remove another old node.
+func (c *candidate) timeToPass() time.Duration {
+	lasted := c.own.lasted
+	for _, s := range c.others {
+		if s.Revision == c.own.Revision {
+			lasted = max(lasted, s.lasted)
+		}
+	}
+	return max(TrialTime, monitoring.RecoveryTime(lasted))
 }
 
 // noteOutage records that the cluster has not answered. The delay begins again, as the other nodes may
@@ -92,18 +132,28 @@ func (c *candidate) noteOutage(now time.Time) {
 }
 
 // notePass records that the revision has proved itself, here or on another node.
-func (c *candidate) notePass() {
-	c.own.Passed = true
-	c.own.Failures, c.own.FailedAt, c.own.Died = 0, time.Time{}, false
+func (c *candidate) notePass(at time.Time) {
+	c.own = Standing{Node: c.own.Node, Revision: c.own.Revision, idSum: c.own.idSum, Passed: true, passedAt: at.Truncate(time.Second)}
 }
 
-// noteFailure records that the child has failed on this node. During a pause the child runs only
-// because no other revision would, and its failures do not lengthen the pause.
-func (c *candidate) noteFailure(at time.Time) {
-	if !c.own.Passed && !c.own.isPausing(at) {
-		c.own.Failures++
-		c.own.FailedAt, c.own.Died = at, false
+// noteFailure records that the child has failed on this node after it has run for some time. During
+// a pause the child runs only because no other revision would, and its failures are no tries.
+func (c *candidate) noteFailure(now time.Time, lasted time.Duration) {
+	if !c.isOnTrial(c.own) || c.own.isPausing(now) {
+		return
 	}
+	if c.own.Passed {
+		c.own.Passed, c.own.passedAt, c.own.lasted = false, time.Time{}, lasted
+	}
+	if !c.own.HasFailed() {
+		c.retryUntil = now.Add(retryTime)
+	}
+
+	c.own.FailedAt, c.own.RetryAt = now.Truncate(time.Second), time.Time{}
+	if n := c.own.Failures; n < len(retryPauses) && now.Add(retryPauses[n]).Before(c.retryUntil) {
+		c.own.RetryAt = now.Add(retryPauses[n])
+	}
+	c.own.Failures++
 }
 
 // whyStandAside returns why this node must neither hold the id nor wait for it, or nil. It stands
@@ -113,7 +163,7 @@ func (c *candidate) whyStandAside(now time.Time) error {
 	case c.own.Passed || (!c.isRivalAtWork() && !now.Before(c.stepInAt)):
 		return nil
 	case c.own.isPausing(now):
-		return fmt.Errorf("revision %s has failed here; the next try is at %s", c.own.Revision, c.own.RetryAt().UTC().Format(time.RFC3339))
+		return fmt.Errorf("revision %s has failed here", c.own.Revision)
 	case c.first != "" && c.first != c.own.Node:
 		return fmt.Errorf("revision %s has to pass on %s first", c.own.Revision, nodename.Host(c.first))
 	}
@@ -127,7 +177,7 @@ func (c *candidate) isRivalAtWork() bool {
 		return false
 	}
 	for _, s := range c.others {
-		if s.Passed {
+		if s.Passed && s.Revision != c.own.Revision {
 			return true
 		}
 	}
@@ -145,6 +195,6 @@ func (c *candidate) wantsID(now time.Time) bool {
 	if !isDue || !c.isRival(c.holder) {
 		return false
 	}
-	holder, hasRevision := c.others[c.holder]
-	return !hasRevision || holder.Passed || holder.isPausing(now)
+	holder := c.others[c.holder]
+	return holder.Revision == "" || holder.Passed || holder.isPausing(now)
 }

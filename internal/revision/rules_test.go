@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,9 @@ func member(node string, joined int, s Standing) highlander.Member {
 	m := highlander.Member{Node: node, Since: start.Add(time.Duration(joined) * time.Second)}
 	if s.Revision != "" {
 		s.idSum = sumOf("api")
+		if s.Passed && s.passedAt.IsZero() {
+			s.passedAt = m.Since
+		}
 		m.Hint = s.hint().Text()
 	}
 	return m
@@ -43,6 +47,7 @@ func heldBy(node, next string) highlander.IDStatus {
 func TestWhatANewRevisionDoes(t *testing.T) {
 	now := reportedAt
 	old := member("old#1", 0, Standing{Revision: "v1", Passed: true})
+	passedTwin := member("twin#1", 15, Standing{Revision: "v2", Passed: true})
 	foreign := member("foreign#1", 0, Standing{Revision: "v2", Passed: true})
 	foreign.Hint = strings.Replace(foreign.Hint, sumOf("api"), sumOf("mailer"), 1)
 	silent := member("twin#1", 5, Standing{Revision: "v2"})
@@ -62,7 +67,13 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 		{"it leaves the try to an older node", heldBy("old#1", ""), []highlander.Member{old, member("twin#1", 5, Standing{Revision: "v2"})}, false, "has to pass on twin first"},
 		{"it does not wait for a younger node", heldBy("old#1", ""), []highlander.Member{old, member("twin#1", 15, Standing{Revision: "v2"})}, false, "asks"},
 		{"it does not wait for a silent node", heldBy("old#1", ""), []highlander.Member{old, silent}, false, "asks"},
-		{"it passes with another node", heldBy("old#1", ""), []highlander.Member{old, member("twin#1", 15, Standing{Revision: "v2", Passed: true})}, true, "passed"},
+		{"it passes with another node", heldBy("old#1", ""), []highlander.Member{old, passedTwin}, false, "passed"},
+		{"a failure takes the pass away", heldBy("me#1", ""), []highlander.Member{old, passedTwin}, true, "has failed here"},
+		{"also beside a node without a revision", heldBy("me#1", "plain#1"), []highlander.Member{member("plain#1", 0, Standing{}), passedTwin}, true, "has failed here"},
+		{"but not beside another program", heldBy("me#1", ""), []highlander.Member{member("plain#1", 0, Standing{}), foreign, passedTwin}, true, "passed"},
+		{"nor beside its own successor", heldBy("me#1", ""), []highlander.Member{member("new#1", 30, Standing{Revision: "v3", Passed: true}), passedTwin}, true, "passed"},
+		{"a later failure elsewhere undoes a pass", heldBy("old#1", ""), []highlander.Member{old, passedTwin, member("third#1", 20, Standing{Revision: "v2", Failures: 1, FailedAt: now})}, false, "has to pass on third first"},
+		{"an earlier failure does not", heldBy("old#1", ""), []highlander.Member{old, passedTwin, member("third#1", 0, Standing{Revision: "v2", Failures: 1, FailedAt: start})}, false, "passed"},
 		{"it does not pass with another program", heldBy("old#1", ""), []highlander.Member{old, foreign}, false, "asks"},
 		{"a first deploy has standbys", heldBy("twin#1", ""), []highlander.Member{member("twin#1", 5, Standing{Revision: "v2"})}, false, "waits"},
 		{"a failure returns the id to a proven node", heldBy("me#1", ""), []highlander.Member{old}, true, "has failed here"},
@@ -73,7 +84,7 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCandidate(test.id, test.members...)
 			if test.hasFailed {
-				c.noteFailure(now)
+				c.noteFailure(now, 0)
 			}
 
 			got := "waits"
@@ -109,7 +120,7 @@ func TestAFailedRevisionStepsInOnlyAfterADelay(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			now := reportedAt
 			c := newCandidate(heldBy("old#1", ""), old)
-			c.noteFailure(now)
+			c.own.Failures, c.own.FailedAt = 4, now
 			back := now.Add(test.outage)
 			for now.Before(back) {
 				now = now.Add(lookTimeout)
@@ -130,21 +141,48 @@ func TestAFailedRevisionStepsInOnlyAfterADelay(t *testing.T) {
 	}
 }
 
-func TestPausesGrowOnlyWithTries(t *testing.T) {
-	now := start
-	c := newCandidate(heldBy("old#1", ""))
-	for _, minutes := range []time.Duration{5, 10, 20, 40, 60, 60} {
-		c.noteFailure(now)
-		c.noteFailure(now.Add(time.Minute)) // as the last node that is left
-		now = now.Add(minutes * time.Minute)
-		if c.wantsID(now.Add(-time.Second)) || !c.wantsID(now) {
-			t.Fatalf("the next try is at %v, want %v", c.own.RetryAt(), now)
+func TestRetriesBeginWithinAMinute(t *testing.T) {
+	for tryTime, want := range map[time.Duration][]int{0: {5, 20, 50}, 30 * time.Second: {5, 50}, time.Minute: {5}} {
+		c := newCandidate(heldBy("old#1", ""))
+		c.noteFailure(start, 0)
+		c.noteFailure(start.Add(time.Second), 0) // as the last node that is left
+
+		var got []int
+		for now := start; now.Sub(start) < 2*time.Hour; now = now.Add(time.Second) {
+			if c.wantsID(now) {
+				got = append(got, int(now.Sub(start).Seconds()))
+				now = now.Add(tryTime)
+				c.noteFailure(now, tryTime)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("tries of %v begin after %v s, want %v", tryTime, got, want)
 		}
 	}
 }
 
+func TestHintsAreSharedWithRelease04(t *testing.T) {
+	oldNode := func(hint string) highlander.Member {
+		return highlander.Member{Node: "old#1", Hint: "revision=v1&of=" + sumOf("api") + hint}
+	}
+	if !newCandidate(heldBy("old#1", ""), oldNode("&failures=1&failed=1803859200")).wantsID(reportedAt) {
+		t.Error("it leaves the id to a revision that has failed")
+	}
+
+	// Release 0.4 looks for the key "passed", whatever its value.
+	c := newCandidate(heldBy("me#1", ""), oldNode("&passed=true"))
+	c.notePass(start)
+	if hint := c.own.hint().Text(); !strings.Contains(hint, "&passed=") {
+		t.Errorf("after a pass, the hint is %q", hint)
+	}
+	c.noteFailure(reportedAt, time.Minute)
+	if hint := c.own.hint().Text(); strings.Contains(hint, "passed") || !strings.Contains(hint, "failed=1803859260&failures=1&") {
+		t.Errorf("after a late failure, the hint is %q", hint)
+	}
+}
+
 func TestTheLongestStandingFitsIntoAHint(t *testing.T) {
-	want := Standing{Node: "a#1", Revision: strings.Repeat("&", MaxLen), Failures: 1000, Died: true, FailedAt: time.Unix(start.Unix(), 0), idSum: sumOf("api")}
+	want := Standing{Node: "a#1", Revision: strings.Repeat("&", MaxLen), Failures: 1000, Died: true, lasted: 1000 * time.Hour, RetryAt: time.Unix(reportedAt.Unix(), 0), FailedAt: time.Unix(start.Unix(), 0), idSum: sumOf("api")}
 	if got, found := StandingOf(highlander.Member{Node: want.Node, Hint: want.hint().Text()}); !found || got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -11,25 +11,24 @@ import (
 	"highlander/internal/lease"
 )
 
-// The pause after a failed try doubles from firstPause to longestPause. Each try interrupts the work,
-// so they are rare. The second one still comes within Kubernetes' default deadline for a rollout.
-const (
-	firstPause   = 5 * time.Minute
-	longestPause = time.Hour
-)
-
 // Standing is what a node tells the cluster about its revision. It travels as the node's hint, in the
 // form of a URL query, to which later releases may add keys.
 type Standing struct {
 	Node     string
 	Revision string
-	Passed   bool // for good
 
-	// Failures counts the failed tries on this node, of which the last has ended at FailedAt. Both are
-	// zero once the revision has passed.
+	// Passed makes the node ready. passedAt is when the revision has passed, on whichever node. Release
+	// 0.4 gives no time and never takes a pass back, so its passes count as the earliest.
+	Passed   bool
+	passedAt time.Time
+
+	// Failures counts the failed tries on this node, of which the last has ended at FailedAt. A pass
+	// resets these five fields.
 	Failures int
 	FailedAt time.Time
-	Died     bool // that try has killed an earlier process of the host, which could report no error
+	RetryAt  time.Time     // zero if no try is left; release 0.4 does not announce its tries
+	Died     bool          // that try has killed an earlier process of the host, which could report no error
+	lasted   time.Duration // how long the child had run, if it failed after a pass
 
 	idSum string // stands for the id, which may be longer than a hint
 }
@@ -37,10 +36,21 @@ type Standing struct {
 // StandingOf returns the standing of a member of a report, if it has a revision.
 func StandingOf(m highlander.Member) (_ Standing, found bool) {
 	values, _ := url.ParseQuery(m.Hint) // it skips what it cannot parse
-	s := Standing{Node: m.Node, Revision: values.Get("revision"), Passed: values.Has("passed"), idSum: values.Get("of")}
-	failures, _ := strconv.Atoi(values.Get("failures"))
-	if at, err := strconv.ParseInt(values.Get("failed"), 10, 64); err == nil && failures > 0 {
-		s.Failures, s.FailedAt, s.Died = failures, time.Unix(at, 0), values.Has("died")
+	number := func(key string) int64 {
+		n, _ := strconv.ParseInt(values.Get(key), 10, 64) // zero if it is none
+		return n
+	}
+
+	s := Standing{Node: m.Node, Revision: values.Get("revision"), Failures: int(number("failures")), idSum: values.Get("of")}
+	if values.Has("passed") {
+		s.Passed, s.passedAt = true, time.Unix(number("passed"), 0)
+	}
+	if s.HasFailed() {
+		s.FailedAt, s.Died = time.Unix(number("failed"), 0), values.Has("died")
+		s.lasted = time.Duration(number("lasted")) * time.Second
+	}
+	if values.Has("retry") {
+		s.RetryAt = time.Unix(number("retry"), 0)
 	}
 	return s, s.Revision != ""
 }
@@ -48,12 +58,14 @@ func StandingOf(m highlander.Member) (_ Standing, found bool) {
 // hint returns the hint of a node that has this standing.
 func (s Standing) hint() lease.Hint {
 	values := url.Values{"revision": {s.Revision}, "of": {s.idSum}}
-	if s.Passed {
-		values.Set("passed", "true")
+	for key, at := range map[string]time.Time{"passed": s.passedAt, "failed": s.FailedAt, "retry": s.RetryAt} {
+		if !at.IsZero() {
+			values.Set(key, strconv.FormatInt(at.Unix(), 10))
+		}
 	}
 	if s.HasFailed() {
 		values.Set("failures", strconv.Itoa(s.Failures))
-		values.Set("failed", strconv.FormatInt(s.FailedAt.Unix(), 10))
+		values.Set("lasted", strconv.Itoa(int(s.lasted.Seconds())))
 	}
 	if s.Died {
 		values.Set("died", "true")
@@ -67,16 +79,10 @@ func (s Standing) IsOf(id string) bool { return s.idSum == sumOf(id) }
 // HasFailed reports whether the revision has failed on this node, and has not passed since.
 func (s Standing) HasFailed() bool { return s.Failures > 0 }
 
-// RetryAt returns when the pause after the last failure ends. It is zero without a failure.
-func (s Standing) RetryAt() time.Time {
-	if !s.HasFailed() {
-		return time.Time{}
-	}
-	const maxDoublings = 10 // against an overflow
-	return s.FailedAt.Add(min(firstPause<<min(s.Failures-1, maxDoublings), longestPause))
+// isPausing reports whether the revision has failed on this node, and no try is due.
+func (s Standing) isPausing(now time.Time) bool {
+	return s.HasFailed() && (s.RetryAt.IsZero() || now.Before(s.RetryAt))
 }
-
-func (s Standing) isPausing(now time.Time) bool { return now.Before(s.RetryAt()) }
 
 func sumOf(id string) string {
 	sum := sha256.Sum256([]byte(id))

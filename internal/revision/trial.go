@@ -1,8 +1,9 @@
 // Package revision has a new release prove itself before the old one is removed.
 //
 // A revision passes when the child has run for [TrialTime] on one of its nodes, and passes its health
-// check. Until then, no node of the revision is ready, and the oldest asks for the id. If the child
-// fails there, the id goes back at once, and the revision pauses before its next try.
+// check. Until then, no node of the revision is ready, and the oldest asks for the id. The trial lasts
+// for as long as nodes of the old release are there: a failure gives the id back to them, and takes
+// the pass away. Passes and failures are ordered by the nodes' clocks.
 //
 // All this is placement, built from an eligibility check, moves and the hints of nodes. It never takes
 // a lease, so a hint that is missing or late costs a move at most.
@@ -27,10 +28,14 @@ const (
 	// TrialTime is how long the child has to run for its revision to pass.
 	TrialTime = 10 * time.Second
 
+	// minBatchTime tells a batch of work from a program that cannot start, if both exit with 0. Much
+	// shorter runs exceed the default limit on restarts.
+	minBatchTime = 2 * time.Second
+
 	// MaxLen is the length of the longest revision, in bytes. It has to fit into a hint.
 	MaxLen = 100
 
-	// lookInterval is how often a node looks at the cluster until its revision has passed.
+	// lookInterval is how often a node looks at the cluster during a trial.
 	lookInterval = time.Second
 
 	// lookTimeout is how long the cluster may take to answer.
@@ -66,13 +71,14 @@ type Trial struct {
 
 	mu           sync.Mutex // guards what follows, as a failure must be known before the next start
 	candidate    candidate
-	isWaiting    bool      // the last eligibility check has passed
-	isIneligible bool      // the node's own part of that check has failed
-	isAsking     bool      // the log says that this node asks for the id
-	runningSince time.Time // zero unless the child runs
+	isWaiting    bool          // the last eligibility check has passed
+	isIneligible bool          // the node's own part of that check has failed
+	isAsking     bool          // the log says that this node asks for the id
+	runningSince time.Time     // zero unless the child runs
+	batchTime    time.Duration // the sum of the latest runs that have ended cleanly
 	isMarked     bool
 	hasCheck     bool // the child has a health check
-	isHealthy    bool // the last health check of this run has passed
+	isHealthy    bool // the last health check has passed, and no run has failed or was stopped since
 }
 
 // New returns the trial of a revision on a node that is about to wait for id. It sets the node's hint.
@@ -80,54 +86,61 @@ func New(cluster Cluster, id, revision string, mark Mark, log *slog.Logger) *Tri
 	t := &Trial{cluster: cluster, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
 	t.candidate = candidate{id: id, own: Standing{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
 	cluster.SetHint(t.candidate.own.hint())
-	if mark.TakeOver() {
+	if mark.TakeOver() { // there is no retry, since each death would begin the count anew
 		t.update(func(c *candidate, now time.Time) {
-			c.noteFailure(now)
-			c.own.Died = true
+			c.own.Failures, c.own.FailedAt, c.own.Died = 1, now.Truncate(time.Second), true
 		})
 	}
 	return t
 }
 
-// Err returns why the node is not ready, or nil once its revision has passed.
+// Err returns why the node is not ready, or nil if its revision has passed.
 func (t *Trial) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.candidate.own.Passed {
 		return nil
 	}
-	pending := fmt.Errorf("revision %s has not passed yet: it has to run for %v, and be healthy", t.candidate.own.Revision, TrialTime)
+	pending := fmt.Errorf("revision %s has not passed yet: it has to run for %v, and be healthy", t.candidate.own.Revision, t.candidate.timeToPass().Round(time.Second))
 	if t.isIneligible && t.runningSince.IsZero() {
 		pending = fmt.Errorf("revision %s has not passed yet: this node cannot try it while its --only-if fails", t.candidate.own.Revision)
 	}
 	return cmp.Or(t.candidate.whyStandAside(time.Now()), pending)
 }
 
-// Watch asks for the id whenever a try is due. It returns when the revision has passed, or ctx ends.
+// Watch asks for the id whenever a try is due. It returns when the trial has been over for so long
+// that the old nodes cannot just be reconnecting, or when ctx ends.
 func (t *Trial) Watch(ctx context.Context) {
-	for {
-		t.look(ctx)
-		if t.Err() == nil || !retry.Sleep(ctx, lookInterval) {
+	for onTrialAt := time.Now(); ; {
+		if isOver := t.look(ctx); !isOver {
+			onTrialAt = time.Now()
+		}
+		if time.Since(onTrialAt) >= stepInDelay || !retry.Sleep(ctx, lookInterval) {
 			return
 		}
 	}
 }
 
-func (t *Trial) look(ctx context.Context) {
+func (t *Trial) look(ctx context.Context) (isOver bool) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	report, err := t.cluster.Inspect(ctx)
 
 	var asks bool
 	t.update(func(c *candidate, now time.Time) {
-		if t.hasProvedItself(now) {
-			c.notePass()
+		isHealthy := t.isHealthy || !t.hasCheck
+		if !c.own.Passed && isHealthy && t.runTime(now) >= c.timeToPass() {
+			c.notePass(now)
+		}
+		if now.After(c.retryUntil) && t.runningSince.IsZero() { // an outage or --only-if has held the try up
+			c.own.RetryAt = time.Time{}
 		}
 		if err != nil { // the cluster logs its outages
 			c.noteOutage(now)
 			return
 		}
 		c.noteReport(report, now)
+		isOver = !c.isOnTrial(c.own)
 
 		asks = t.isWaiting && c.wantsID(now)
 		if asks && !t.isAsking {
@@ -135,29 +148,39 @@ func (t *Trial) look(ctx context.Context) {
 		}
 		t.isAsking = asks
 	})
-	if !asks {
-		return
+	if asks {
+		if err := t.cluster.Move(ctx, t.id, t.cluster.Node()); err != nil { // the next look asks again
+			t.log.Debug("the id cannot move now", "error", err)
+		}
 	}
-	if err := t.cluster.Move(ctx, t.id, t.cluster.Node()); err != nil { // the next look asks again
-		t.log.Debug("the id cannot move now", "error", err)
-	}
+	return isOver
 }
 
-// hasProvedItself reports whether the current run is good enough for a pass. The caller holds t.mu.
-func (t *Trial) hasProvedItself(now time.Time) bool {
-	hasLasted := !t.runningSince.IsZero() && now.Sub(t.runningSince) >= TrialTime
-	return hasLasted && (t.isHealthy || !t.hasCheck)
+// runTime returns for how long the child has worked, or zero if it does not run. The caller holds t.mu.
+func (t *Trial) runTime(now time.Time) time.Duration {
+	if t.runningSince.IsZero() {
+		return 0
+	}
+	return t.batchTime + now.Sub(t.runningSince)
 }
 
-// Run calls run, which runs the child once with ctx. The child has failed if it ends by itself,
-// however it ends, or is stopped as unhealthy.
-func (t *Trial) Run(ctx context.Context, run func()) {
-	t.update(func(_ *candidate, now time.Time) { t.runningSince, t.isHealthy = now, false })
-	run()
+// Run calls run, which runs the child once with ctx. The child has failed if it is stopped as
+// unhealthy, or ends by itself other than cleanly after a batch of work.
+func (t *Trial) Run(ctx context.Context, run func() (isClean bool)) {
+	t.update(func(_ *candidate, now time.Time) { t.runningSince = now })
+	isClean := run()
 	t.update(func(c *candidate, now time.Time) {
+		lasted, wasStopped := t.runTime(now), ctx.Err() != nil
+		wasBatch := isClean && !wasStopped && now.Sub(t.runningSince) >= minBatchTime
 		t.runningSince = time.Time{}
-		if ctx.Err() == nil || errors.Is(context.Cause(ctx), highlander.ErrUnhealthy) {
-			c.noteFailure(now)
+		if wasBatch {
+			t.batchTime = lasted
+			return
+		}
+
+		t.batchTime, t.isHealthy = 0, false
+		if !wasStopped || errors.Is(context.Cause(ctx), highlander.ErrUnhealthy) {
+			c.noteFailure(now, lasted)
 		}
 	})
 }
@@ -205,15 +228,16 @@ func (t *Trial) update(change func(c *candidate, now time.Time)) {
 	before := t.candidate.own
 	change(&t.candidate, time.Now())
 	own := t.candidate.own
-	t.setMarked(!own.Passed && !t.runningSince.IsZero())
+	t.setMarked(t.candidate.isOnTrial(own) && !t.runningSince.IsZero())
 	if own == before {
 		return
 	}
 
 	t.cluster.SetHint(own.hint())
-	if own.Passed {
+	switch {
+	case own.Passed && !before.Passed:
 		t.log.Info("the revision has passed, and this node is ready")
-	} else {
+	case own.Failures > before.Failures, before.Passed && !own.Passed:
 		t.log.Warn("the revision has failed, and this node is not ready; roll it back, or deploy a fix")
 	}
 }

@@ -4,7 +4,7 @@ metadata:
   name: embedded
 spec:
   replicas: 3
-  minReadySeconds: 5  # time for a new pod to copy history and checkpoints
+  minReadySeconds: 30  # a release that fails within this time replaces no old pod; a new pod also needs 5 s to copy checkpoints
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}  # no old pod goes before a new one is ready
   selector: {matchLabels: {app: embedded}}
   template:

@@ -4,6 +4,7 @@ metadata:
   name: worker
 spec:
   replicas: 3  # one works, two wait
+  minReadySeconds: 30  # a release that fails within this time replaces no old pod
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}  # no old pod goes before a new one is ready
   selector: {matchLabels: {app: worker}}
   template:

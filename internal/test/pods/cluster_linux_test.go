@@ -117,6 +117,12 @@ func (n namespace) apply(example string) {
 	n.kubectl("apply", "-k", manifests+example)
 }
 
+// setMinReady replaces the minReadySeconds of a Deployment, which a rollout waits for each pod.
+func (n namespace) setMinReady(deployment string, seconds int) {
+	n.t.Helper()
+	n.kubectl("patch", "deployment", deployment, "--patch", fmt.Sprintf(`{"spec": {"minReadySeconds": %d}}`, seconds))
+}
+
 // follow runs a block of a guide in the root of the checkout, with this namespace as kubectl's default.
 func (n namespace) follow(block string) {
 	n.t.Helper()

@@ -19,7 +19,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestManifests applies each example of deploy/kubernetes as it is shipped.
+// TestManifests applies each example of deploy/kubernetes as it is shipped, and then shortens its
+// minReadySeconds.
 func TestManifests(t *testing.T) {
 	c := startCluster(t)
 	for name, test := range map[string]func(namespace){
@@ -44,6 +45,7 @@ func TestManifests(t *testing.T) {
 
 func testWorker(n namespace) {
 	n.follow(manual.Block(n.t, "guides/kubernetes.md", "kubectl apply -k deploy/kubernetes/worker"))
+	n.setMinReady("worker", 0)
 	first := n.current("worker")
 	n.checkStatus(first, "worker")
 
@@ -112,6 +114,7 @@ func (n namespace) applyEmbedded() {
 	n.t.Helper()
 	n.kubectl("create", "secret", "generic", "embedded", "--from-literal", fmt.Sprintf("key=%x", rand.Text()[:16]))
 	n.apply("embedded")
+	n.setMinReady("embedded", 5)
 }
 
 func testEmbedded(n namespace) {
@@ -174,6 +177,7 @@ func testElect(n namespace) {
 // The vendor's image has neither highlander nor a shell.
 func testVendorImage(n namespace) {
 	n.apply("vendor-image")
+	n.setMinReady("vendor", 0)
 	n.awaitRollout("vendor")
 	first := n.current("vendor")
 	n.kubectl("exec", first.Pod, "--container", "vendor", "--", "/highlander/highlander", "status", "--check", "vendor")

@@ -26,6 +26,7 @@ func TestRecoveryTime(t *testing.T) {
 	n := startCluster(t).newNamespace(t, "recovery")
 	runCommand(t, exec.Command("./cluster.sh", "load", n.dir, "registry.example/elector:1", peer))
 	n.apply("worker")
+	n.setMinReady("worker", 0)
 	n.kubectl("apply", "-f", "testdata/client-go.yaml")
 
 	contenders := []string{"worker", "client-go"}

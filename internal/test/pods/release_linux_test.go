@@ -29,6 +29,7 @@ func TestReleases(t *testing.T) {
 		t.Parallel()
 		n := c.newNamespace(t, "worker")
 		n.apply("worker")
+		n.setMinReady("worker", 0)
 		for _, replicas := range []string{"5", "2", "1"} { // from 4 on, the default strategy would remove an old pod
 			n.kubectl("scale", "deployment/worker", "--replicas", replicas)
 			n.awaitPods("worker", replicas)
@@ -92,7 +93,7 @@ func (n namespace) rollBack(deployment string) Run {
 	n.kubectl("rollout", "undo", "deployment/"+deployment)
 	n.awaitPods(deployment, n.get("{.spec.replicas}", "deployment", deployment))
 	n.awaitRollout(deployment)
-	return n.current(deployment)
+	return n.working(deployment)
 }
 
 // podsOf returns the names of a Deployment's pods, including those that are stopping.

@@ -15,7 +15,8 @@ func testService(n namespace) {
 	n.checkStatus(first, "api")
 
 	n.countFailures("a bad release", func() {
-		n.checkServiceReaches(n.checkBadReleaseStalls("api", "api"))
+		back := n.checkBadReleaseStalls("api", "api") // the next try may move the work on
+		n.awaitRun(AnswerOf+"api", "after the first try", func(r Run) bool { return r.Token >= back.Token })
 	})
 	n.countFailures("the rollback", func() { n.checkServiceReaches(n.rollBack("api")) })
 	n.countFailures("a good release", func() {
@@ -63,6 +64,7 @@ func testElectService(n namespace) {
 func (n namespace) deployService(example string) Run {
 	n.t.Helper()
 	n.apply(example)
+	n.setMinReady(n.name, 0)
 	n.kubectl("apply", "-f", "testdata/client.yaml")
 	n.awaitRollout(n.name)
 	first := n.current(n.name)

@@ -117,6 +117,16 @@ func (n namespace) current(work string) Run {
 	return n.awaitRun(work, "at all", func(Run) bool { return true })
 }
 
+// working returns a run of some work that is still going.
+func (n namespace) working(work string) Run {
+	n.t.Helper()
+	since := time.Now()
+	if !poll(func() bool { return n.current(work).Until.After(since) }) {
+		n.t.Fatalf("%s does not run:\n%s", work, describe(n.runs(work)...))
+	}
+	return n.current(work)
+}
+
 // next waits until another lease has followed that of a run.
 func (n namespace) next(after Run) Run {
 	n.t.Helper()

@@ -52,8 +52,8 @@ func (c *checker) availabilityOf(child Child, backoff time.Duration, except *Pro
 			continue
 		}
 		own := c.connected(p)
-		if p.Ready > 0 {
-			own = own.without(Span{p.From, p.Ready + lookInterval})
+		for _, unready := range p.Unready {
+			own = own.without(unready.extended(lookInterval))
 		}
 		for _, u := range c.Unmounts {
 			if child.checksEligibility() && u.Host == p.Host {

@@ -7,7 +7,7 @@ func (d dice) useRevisions(s *Story) {
 	w := d.worker(d.child("worker", Placement{}))
 	w.Revisions, w.Restart, w.Backoff, w.Ineligible = true, highlander.Permanent, 30*second, nil
 	if w.Fault.Symptom == Exits || (w.Fault.Symptom == Healthy && d.chance(40)) { // the command takes an early exit for a failure
-		w.Fault = Fault{Symptom: Fails, After: oneOf(d, 100*ms, 3*second)}
+		w.Fault = Fault{Symptom: Fails, After: oneOf(d, 100*ms, 3*second, 14*second)}
 	}
 	if w.Fault.Symptom != Healthy {
 		w.Fault.Hosts, w.Fault.Version = nil, oneOf(d, oldVersion, newVersion, newVersion, newVersion)
@@ -15,7 +15,7 @@ func (d dice) useRevisions(s *Story) {
 	s.Program = Program{Workers: []Worker{w}}
 
 	rollout := func(version Version) Rollout {
-		return Rollout{Version: version, Replicas: len(s.Replicas), Surge: oneOf(d, 1, 1, 2), Deadline: 90 * second}
+		return Rollout{Version: version, Replicas: len(s.Replicas), Surge: oneOf(d, 1, 1, 2), MinReady: oneOf(d, 0, 8*second), Deadline: 90 * second}
 	}
 	p := &plot{dice: d, Story: *s, replicas: len(s.Replicas)}
 	s.Events = []Event{{After: d.between(2*second, 50*second), Action: rollout(newVersion)}}

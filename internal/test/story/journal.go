@@ -57,7 +57,7 @@ type Process struct {
 	Node     string
 	Stopping time.Duration // when it was told to shut down, gave up or was killed; or Never
 	Killed   bool
-	Ready    time.Duration // when its revision passed, or Never; zero without a revision
+	Unready  []Span // the times in which its revision had no pass
 
 	CrontabVersion Version // the last one that it has loaded
 	Copies         []Copy  // each state of its crontab file

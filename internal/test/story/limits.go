@@ -20,8 +20,9 @@ const (
 	spreadQuietTime = 10 * time.Second
 	probationTime   = 5 * time.Minute
 	trialTime       = 10 * time.Second
-	firstTrialPause = 5 * time.Minute
-	lookInterval    = time.Second // of a node whose revision has not passed
+	firstTrialPause = 5 * time.Second
+	trialRetryTime  = time.Minute
+	lookInterval    = time.Second // of a node whose revision is on trial
 
 	// docs/reference/ticks.md
 	maxReruns       = 3

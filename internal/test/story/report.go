@@ -101,8 +101,9 @@ func (j *Journal) lines() []line {
 	}
 	for _, p := range j.Processes {
 		add(p.From, "", "%v starts, version %d", p, p.Version)
-		if p.Ready > 0 {
-			add(p.Ready, "", "%v is ready", p)
+		for _, unready := range p.Unready {
+			add(unready.From, "", "%v is not ready", p)
+			add(unready.To, "", "%v is ready", p)
 		}
 		switch {
 		case p.Killed:

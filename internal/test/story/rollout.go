@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"highlander"
+	"highlander/internal/lease"
 	"highlander/internal/revision"
 	"highlander/internal/test/suite"
 )
@@ -20,13 +22,14 @@ type Rollout struct {
 	Version  Version
 	Replicas int
 	Surge    int           // how many more replicas there may be meanwhile
+	MinReady time.Duration // how long a new replica has to be ready, as minReadySeconds
 	Deadline time.Duration // it stalls after this time
 }
 
 func (a Rollout) do(w *world) {
 	isOld := func(s *supervisor) bool { return s.Version != a.Version }
-	isOldAndUnready := func(s *supervisor) bool { return isOld(s) && !s.isReady() }
-	isNewAndUnready := func(s *supervisor) bool { return !isOld(s) && !s.isReady() }
+	isOldAndUnready := func(s *supervisor) bool { return isOld(s) && !s.isReadyFor(0) }
+	isNewAndUnready := func(s *supervisor) bool { return !isOld(s) && !s.isReadyFor(a.MinReady) }
 
 	for end := now() + a.Deadline; now() < end && slices.ContainsFunc(w.replicas, isOld); {
 		updated := len(w.replicas) - len(filter(w.replicas, isOld))
@@ -45,9 +48,11 @@ func (a Rollout) do(w *world) {
 	}
 }
 
-func (s *supervisor) isReady() bool {
-	p := s.current.Load()
-	return p != nil && p.trial.Err() == nil
+func (s *supervisor) isReadyFor(d time.Duration) (isReady bool) {
+	if p := s.current.Load(); p != nil && p.trial.Err() == nil {
+		p.record(func(*Journal) { isReady = p.isReady(Span{now() - d, now()}) })
+	}
+	return isReady
 }
 
 // revision returns the revision of the processes that have this version.
@@ -55,24 +60,42 @@ func (v Version) revision() string { return fmt.Sprint("v", int(v)) }
 
 // newTrial gives the process the revision of its version, as --revision does.
 func (p *process) newTrial(w Worker) *revision.Trial {
-	p.record(func(*Journal) { p.Ready = Never })
-	return revision.New(p.node.(revision.Cluster), w.ID, p.Version.revision(), p.tryMark, suite.Logger())
+	cluster := readinessRecorder{p.node.(revision.Cluster), p}
+	return revision.New(cluster, w.ID, p.Version.revision(), p.tryMark, suite.Logger())
+}
+
+// readinessRecorder records the readiness that a process announces to its cluster.
+type readinessRecorder struct {
+	revision.Cluster
+	process *process
+}
+
+func (r readinessRecorder) SetHint(hint lease.Hint) {
+	r.Cluster.SetHint(hint)
+	standing, _ := revision.StandingOf(highlander.Member{Hint: hint.Text()})
+	p := r.process
+	p.record(func(*Journal) {
+		switch wasReady := p.isReady(Span{Never, Never}); {
+		case wasReady && !standing.Passed:
+			p.Unready = append(p.Unready, Span{now(), Never})
+		case !wasReady && standing.Passed:
+			p.Unready[len(p.Unready)-1].To = now()
+		}
+	})
 }
 
 // underTrial returns a child that reports the runs of serve to the trial of the process.
 func (p *process) underTrial(serve func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) (err error) {
-		p.trial.Run(ctx, func() { err = serve(ctx) })
+		p.trial.Run(ctx, func() bool {
+			err = serve(ctx)
+			return err == nil
+		})
 		return err
 	}
 }
 
-// watchTrial conducts the trial of the process, and records when it becomes ready.
-func (p *process) watchTrial(ctx context.Context) {
-	if p.trial.Watch(ctx); p.trial.Err() == nil {
-		p.record(func(*Journal) { p.Ready = now() })
-	}
-}
+func (p *process) watchTrial(ctx context.Context) { p.trial.Watch(ctx) }
 
 // tryMark is the [revision.Mark] of one process.
 type tryMark struct {

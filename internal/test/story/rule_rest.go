@@ -19,7 +19,9 @@ func (c *checker) checkRest() {
 	}
 
 	for _, w := range c.program.Workers {
-		c.checkFaulty(w.Child, w.turn(), 0)
+		if !w.Revisions { // see checkTries
+			c.checkFaulty(w.Child, w.turn(), 0)
+		}
 		c.checkRegained(w.Child)
 	}
 	for _, job := range c.program.Jobs {

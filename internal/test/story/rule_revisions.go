@@ -29,8 +29,11 @@ func (c *checker) checkRevisions() {
 // isOnTrial reports whether the revision of a process had not passed at some time in a span. It
 // may take a moment to join the queue after that.
 func (p *Process) isOnTrial(during Span) bool {
-	return p.Ready > 0 && during.From <= p.Ready+lookInterval
+	return !p.isReady(Span{during.From - lookInterval, during.To})
 }
+
+// isReady reports whether the revision of a process had a pass throughout a span.
+func (p *Process) isReady(during Span) bool { return !slices.ContainsFunc(p.Unready, during.overlaps) }
 
 // mayTry reports whether a process of another version may have asked the holder for its id.
 func (c *checker) mayTry(holder *Process, asked Span) bool {
@@ -42,38 +45,50 @@ func (c *checker) mayTry(holder *Process, asked Span) bool {
 // checkReadiness requires that a process is ready only after its version has worked.
 func (c *checker) checkReadiness(w Worker) {
 	for _, p := range c.Processes {
-		proves := func(r *Run) bool {
-			wasHealthy := w.Health == nil || r.LastPassed > 0
-			return r.Process.Version == p.Version && min(r.To, p.Ready)-r.From >= trialTime && wasHealthy
+		readyAt := p.From
+		if len(p.Unready) > 0 {
+			readyAt = p.Unready[0].To
 		}
-		if p.Ready != Never && !slices.ContainsFunc(c.runs[w.ID], proves) {
-			c.failf(w.ID, p.Ready, "%v is ready, though its version has never worked", p)
+
+		var worked time.Duration
+		for _, r := range c.runs[w.ID] {
+			length := max(0, min(r.To, readyAt)-r.From)
+			wasHealthy := w.Health == nil || r.LastPassed > 0
+			if r.Process.Version == p.Version && (w.Fault.on(p.Replica) == Exits || wasHealthy && length >= trialTime) {
+				worked += length
+			}
+		}
+		if readyAt != Never && worked < trialTime {
+			c.failf(w.ID, readyAt, "%v is ready, though its version has never worked", p)
 		}
 	}
 }
 
-// checkTries requires that a version which has failed its trial leaves the work to a proven one.
+// checkTries requires that a process whose child fails beside the version that it replaces is not
+// ready, and tries again only after a pause, and within a minute.
 func (c *checker) checkTries(w Worker) {
-	runs := c.runs[w.ID]
-	for i, failed := range runs {
-		if failed.Process.Ready <= failed.To || !failed.isFailure() {
+	for _, p := range c.Processes {
+		runs := filter(c.runs[w.ID], func(r *Run) bool { return r.Process == p })
+		i := slices.IndexFunc(runs, (*Run).isFailure)
+		if i < 0 || runs[i].To == Never {
 			continue
 		}
-		// A failure within a pause does not lengthen it.
-		if slices.ContainsFunc(runs[:i], func(r *Run) bool { return r.Process.Version == failed.Process.Version }) {
-			continue
+		failedAt := runs[i].To
+		isOnTrialUntil := func(t time.Duration) bool {
+			during := Span{p.From, t}
+			return c.isCalm(w.ID, during) && slices.ContainsFunc(c.Processes, func(old *Process) bool {
+				return old.Version < p.Version && w.isSoundOn(old) && old.isReady(during) && old.serving().covers(during)
+			})
 		}
 
+		if isOnTrialUntil(failedAt) && p.isReady(Span{failedAt, failedAt}) {
+			c.failf(w.ID, failedAt, "%v stays ready after a failure in its trial", p)
+		}
+		retries := Span{failedAt + firstTrialPause, failedAt + trialRetryTime + w.StopTime + handOverTime}
 		for _, again := range runs[i+1:] {
-			between := Span{failed.From - handOverTime, again.From}
-			couldWork := func(p *Process) bool {
-				return p.Version != failed.Process.Version && w.isSoundOn(p) && p.Ready < between.From && p.serving().covers(between)
-			}
-			isEarly := again.Process.Version == failed.Process.Version && again.From < failed.To+firstTrialPause-time.Second
-			isRemembered := failed.Process.serving().covers(Span{failed.To, again.From})
-			if isEarly && isRemembered && c.isCalm(w.ID, between) && slices.ContainsFunc(c.Processes, couldWork) {
-				c.failf(w.ID, again.From, "its version has failed at %s, and runs again on %v", clock(failed.To), again.Process)
-				return
+			hasPassedSince := !slices.ContainsFunc(p.Unready, func(s Span) bool { return s.covers(Span{failedAt, again.From}) })
+			if isOnTrialUntil(again.From) && !hasPassedSince && !retries.contains(again.From) {
+				c.failf(w.ID, again.From, "its version has failed at %s, and runs again on %v", clock(failedAt), p)
 			}
 		}
 	}
@@ -105,17 +120,22 @@ func (c *checker) checkRevisionStatus(w Worker) {
 		}
 		problem, _ := digest.Assess(snapshot.Report, epoch.Add(at)).ProblemOf(w.ID)
 		hasFailedOn := func(p *Process) bool {
-			return slices.ContainsFunc(c.runs[w.ID], func(r *Run) bool { return r.Process == p && r.isFailure() && r.To < at-handOverTime })
+			return slices.ContainsFunc(c.runs[w.ID], func(r *Run) bool {
+				isUnreadySince := slices.ContainsFunc(p.Unready, func(s Span) bool { return s.covers(Span{r.To, at}) })
+				return r.Process == p && r.isFailure() && r.To < at-handOverTime && isUnreadySince
+			})
 		}
 
 		for _, p := range c.Processes {
 			isNamed := problem.Kind == digest.BadRevision && strings.HasPrefix(problem.Detail, p.Version.revision()+" ")
-			if p.Ready > at && p.Stopping > at && hasFailedOn(p) && !isNamed && problem.Severity != digest.Error {
+			if p.Stopping > at && hasFailedOn(p) && !isNamed && problem.Severity != digest.Error {
 				c.failf(w.ID, at, "its revision has failed on %v, but status shows %q", p, problem.Text())
 			}
 		}
 
-		isUnready := func(p *Process) bool { return p.Ready > at-handOverTime && p.extended(handOverTime).contains(at) }
+		isUnready := func(p *Process) bool {
+			return !p.isReady(Span{at - handOverTime, at}) && p.extended(handOverTime).contains(at)
+		}
 		if problem.Kind == digest.BadRevision && !slices.ContainsFunc(c.Processes, isUnready) {
 			c.failf(w.ID, at, "all replicas are ready, but status shows %q", problem.Text())
 		}

@@ -34,6 +34,21 @@ func expectVersions(t *testing.T, j *Journal, want ...Version) {
 	}
 }
 
+// expectTries expects that the old version has got the work back after each of so many tries.
+func expectTries(t *testing.T, j *Journal, tries int) {
+	t.Helper()
+	expectVersions(t, j, append(slices.Repeat([]Version{oldVersion, newVersion}, tries), oldVersion)...)
+}
+
+// expectSurvivors expects that so many replicas are ready in the end, all of one version.
+func expectSurvivors(t *testing.T, j *Journal, version Version, count int) {
+	t.Helper()
+	ready := filter(j.Processes, func(p *Process) bool { return p.Stopping == Never && p.isReady(Span{Never, Never}) })
+	if len(ready) != count || slices.ContainsFunc(ready, func(p *Process) bool { return p.Version != version }) {
+		t.Errorf("%v are ready, want %d of version %v", ready, count, version)
+	}
+}
+
 func assessmentOf(s Snapshot) digest.Assessment { return digest.Assess(s.Report, epoch.Add(s.At)) }
 
 func TestAGoodReleaseMovesTheWorkOnce(t *testing.T) {
@@ -47,7 +62,7 @@ func TestAGoodReleaseMovesTheWorkOnce(t *testing.T) {
 
 func TestABadReleaseStallsUntilItIsRolledBack(t *testing.T) {
 	playOn(t, allKinds, rolloutOf(failsInNewVersion, nil, newVersion, oldVersion), func(t *testing.T, j *Journal) {
-		expectVersions(t, j, oldVersion, newVersion, oldVersion)
+		expectTries(t, j, 3)
 		stalled, _ := assessmentOf(j.Snapshots[1]).ProblemOf("worker")
 		if text := stalled.Text(); !strings.Contains(text, "bad revision, v2 failed on pod1") || !strings.Contains(text, errFault.Error()) {
 			t.Errorf("status shows %q", text)
@@ -61,23 +76,103 @@ func TestABadReleaseStallsUntilItIsRolledBack(t *testing.T) {
 func TestAReleaseThatRunsButIsUnhealthyDoesNotPass(t *testing.T) {
 	health := &highlander.HealthCheck{Interval: 5 * second, Retries: 3}
 	playOn(t, allKinds, rolloutOf(Fault{Symptom: FailsCheck, Version: newVersion}, health, newVersion), func(t *testing.T, j *Journal) {
-		expectVersions(t, j, oldVersion, newVersion, oldVersion)
+		expectSurvivors(t, j, oldVersion, 3)
 	})
 }
 
-func TestABadReleaseIsTriedRarely(t *testing.T) {
+// The old program may be unable to start again by then, as after a typo in its configuration.
+func TestAStalledReleaseLeavesTheOldProgramAloneAfterAMinute(t *testing.T) {
 	s := rolloutOf(failsInNewVersion, nil, newVersion)
-	s.Quiet = 20 * time.Minute // for the pauses of 5 and 10 minutes
+	s.Program.Messages = true
+	s.Quiet = 20 * minute
 	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) {
-		expectVersions(t, j, oldVersion, newVersion, oldVersion, newVersion, oldVersion, newVersion, oldVersion)
+		expectTries(t, j, 4)
+		if after := last(j.Runs).From - j.Runs[1].To; after > minute || len(j.Messages) > 0 {
+			t.Errorf("the old program was restarted after %v, with %d messages", after, len(j.Messages))
+		}
 	})
 }
 
-func TestATryThatKillsItsProcessIsNotRepeatedAtOnce(t *testing.T) {
+func TestAnOutageDoesNotPostponeATry(t *testing.T) {
+	s := rolloutOf(failsInNewVersion, nil)
+	s.Events = []Event{
+		{After: 15 * second, Action: Join{"pod", newVersion}},
+		{After: 15 * second, Action: Refuse{minute}},
+	}
+	s.Quiet = minute
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		expectVersions(t, j, oldVersion, newVersion, oldVersion, newVersion, oldVersion, oldVersion)
+	})
+}
+
+func TestARestartOfItsNodeTriesAReleaseAgain(t *testing.T) {
+	s := rolloutOf(failsInNewVersion, nil)
+	s.Events = []Event{
+		{After: 15 * second, Action: Join{"pod", newVersion}},
+		{After: 70 * second, Action: Leave{3}},
+		{Action: Join{"pod", newVersion}},
+	}
+	s.Quiet = 70 * second
+	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) { expectTries(t, j, 8) })
+}
+
+// lateFailure returns the rollout of a release that fails 30 s after each start.
+func lateFailure(surge int, minReady time.Duration) Story {
+	s := rolloutOf(Fault{Symptom: Fails, After: 30 * second, Version: newVersion}, nil)
+	rollout := Rollout{Version: newVersion, Replicas: 3, Surge: surge, MinReady: minReady, Deadline: 3 * minute}
+	s.Events = []Event{{After: 15 * second, Action: rollout}}
+	return s
+}
+
+func TestALateFailureTakesTheReadinessOfAllNewReplicas(t *testing.T) {
+	playOn(t, allKinds, lateFailure(2, 40*second), func(t *testing.T, j *Journal) {
+		expectSurvivors(t, j, oldVersion, 3)
+		expectTries(t, j, 3)
+	})
+}
+
+func TestRetriesDoNotAdvanceARollout(t *testing.T) {
+	playOn(t, allKinds, lateFailure(1, 15*second), func(t *testing.T, j *Journal) { expectSurvivors(t, j, oldVersion, 2) })
+}
+
+func TestARollbackHalfwayNeedsNoTrial(t *testing.T) {
+	s := rolloutOf(Fault{}, nil, newVersion, oldVersion)
+	s.Events[0].Action = Join{"pod", newVersion}
+	s.Events = slices.Insert(s.Events, 1, Event{After: 15 * second, Action: Leave{0}})
+	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
+		expectSurvivors(t, j, oldVersion, 3)
+		if p := last(j.Processes); p.Version != oldVersion || p.Unready[0].length() >= trialTime {
+			t.Errorf("%v was not ready in %v", p, p.Unready)
+		}
+	})
+}
+
+func TestAFailureAfterTheOldNodesAreGoneIsAnOrdinaryOne(t *testing.T) {
+	s := lateFailure(1, 0)
+	s.Quiet = minute
+	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
+		expectVersions(t, j, oldVersion, newVersion, newVersion, newVersion)
+		expectSurvivors(t, j, newVersion, 3)
+	})
+}
+
+func TestAWorkerThatExitsAfterEachBatchPasses(t *testing.T) {
+	playOn(t, allKinds, rolloutOf(Fault{Symptom: Exits, After: 5 * second}, nil, newVersion), func(t *testing.T, j *Journal) {
+		expectSurvivors(t, j, newVersion, 3)
+	})
+}
+
+func TestAReleaseThatExitsWithZeroAtOnceFails(t *testing.T) {
+	s := rolloutOf(Fault{Symptom: Exits, After: 100 * ms, Version: newVersion}, nil, newVersion)
+	s.Quiet = minute
+	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) { expectTries(t, j, 4) })
+}
+
+func TestATryThatKillsItsProcessIsNotRepeated(t *testing.T) {
 	s := rolloutOf(Fault{}, nil)
 	s.Events = []Event{
 		{After: 15 * second, Action: Join{"pod", newVersion}},
-		{After: 5 * second, Action: Kill{Replica: 3, RestartAfter: second}},
+		{After: 20 * second, Action: Kill{Replica: 3, RestartAfter: second}},
 	}
 	s.Quiet = minute
 	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
@@ -88,33 +183,17 @@ func TestATryThatKillsItsProcessIsNotRepeatedAtOnce(t *testing.T) {
 	})
 }
 
-func TestAFailedRevisionDoesNotTakeTheWorkAfterAnOutage(t *testing.T) {
-	s := rolloutOf(failsInNewVersion, nil)
-	s.Events = []Event{
-		{After: 15 * second, Action: Join{"pod", newVersion}},
-		{After: 15 * second, Action: Refuse{40 * second}},
-	}
-	s.Quiet = minute
-	playOn(t, servers, s, func(t *testing.T, j *Journal) {
-		if tries := filter(j.Runs, func(r *Run) bool { return r.Process.Version == newVersion }); len(tries) != 1 {
-			t.Errorf("the new version has run %d times", len(tries))
-		}
-	})
-}
-
 func TestAFixReplacesAFirstDeployThatHasNeverWorked(t *testing.T) {
 	playOn(t, allKinds, rolloutOf(Fault{Symptom: Fails, After: 3 * second, Version: oldVersion}, nil, newVersion), func(t *testing.T, j *Journal) {
-		survivors := filter(j.Processes, func(p *Process) bool { return p.Stopping == Never })
-		if slices.ContainsFunc(survivors, func(p *Process) bool { return p.Version != newVersion || p.Ready == Never }) {
-			t.Error("the rollout has not ended")
-		}
+		expectSurvivors(t, j, newVersion, 3)
 	})
 }
 
 func TestRuleOfRevisionsFindsPlantedFaults(t *testing.T) {
 	t.Parallel()
 	for text, plant := range map[string]func(j *Journal){
-		"runs again": func(j *Journal) { last(j.Runs).Process = last(j.Processes) },
+		"runs again":  func(j *Journal) { j.Runs[2].Process = j.Runs[1].Process },
+		"stays ready": func(j *Journal) { j.Runs[1].Process.Unready = nil },
 		"its revision has failed": func(j *Journal) {
 			for i := range last(j.Snapshots).Members {
 				last(j.Snapshots).Members[i].Hint = ""

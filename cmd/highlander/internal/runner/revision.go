@@ -31,14 +31,17 @@ func (r *runner) startTrial(joined highlander.Cluster, service *commandService, 
 	checks.ReportTo(r.trial)
 	run := service.run
 	service.run = func(ctx context.Context) (exit guard.Exit, err error) {
-		r.trial.Run(ctx, func() { exit, err = run(ctx) })
+		r.trial.Run(ctx, func() bool {
+			exit, err = run(ctx)
+			return err == nil && exit.Code == 0
+		})
 		return exit, err
 	}
 	r.node.Go(r.trial.Watch)
 	return nil
 }
 
-// requireTrial returns probes whose /readyz also fails until this node's revision has passed.
+// requireTrial returns probes whose /readyz also fails unless this node's revision has passed.
 func (r *runner) requireTrial(probes http.Handler) http.Handler {
 	if r.trial == nil {
 		return probes

@@ -4,6 +4,9 @@
 // The environment makes a program misbehave:
 //
 //	FAILS=1          a worker or a migration exits with 1 at once
+//	FAILS_AFTER=30s  it exits with 1 after this time
+//	PROXY_AFTER=3s   it exits with 1 at once until this long after its first start in the pod
+//	CONFIG=/a/file   it exits with 1 at once unless the file says "valid"
 //	LISTEN_AFTER=8s  a server takes this long to open its port
 //	DRAIN_TIME=20s   web closes its port at SIGTERM, and exits this much later
 package main
@@ -54,14 +57,34 @@ func main() {
 	if !ok {
 		log.Fatalf("no program is called %s", os.Args[0])
 	}
-	if os.Getenv("FAILS") != "" {
-		log.Fatal("this release is broken")
-	}
+	misbehave()
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	if err := program(ctx); err != nil {
 		log.Fatal(err)
+	}
+}
+
+// misbehave ends the process as the environment says.
+func misbehave() {
+	if os.Getenv("FAILS") != "" {
+		log.Fatal("this release is broken")
+	}
+	if d := durationOf("FAILS_AFTER"); d > 0 {
+		time.AfterFunc(d, func() { log.Fatal("this release has failed late") })
+	}
+	if d := durationOf("PROXY_AFTER"); d > 0 {
+		const firstStart = "/dev/shm/first-start"
+		_ = os.Mkdir(firstStart, 0o700) // it exists at later starts
+		if info, err := os.Stat(firstStart); err != nil || time.Since(info.ModTime()) < d {
+			log.Fatal("the proxy refuses connections")
+		}
+	}
+	if path := os.Getenv("CONFIG"); path != "" {
+		if config, err := os.ReadFile(path); string(config) != "valid" {
+			log.Fatalf("bad configuration %q: %v", config, err)
+		}
 	}
 }
 

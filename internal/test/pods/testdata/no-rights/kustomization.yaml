@@ -7,3 +7,4 @@ patches:
     patch: |
       - {op: test, path: /spec/template/spec/containers/0/command/2, value: --id}
       - {op: replace, path: /spec/template/spec/containers/0/command/3, value: no-rights}
+      - {op: remove, path: /spec/minReadySeconds}
