@@ -52,7 +52,11 @@ func (r *release) source(t *testing.T) string {
 			return err
 		}
 		if strings.Contains(module, ".") { // the checkout has been published
-			if _, err := output(dir, "sh", "internal/publish/publish.sh", module, "v0.0.1"); err != nil {
+			script := "internal/publish/publish.sh"
+			if r.atLeast(v03) {
+				script = "packaging/publish.sh"
+			}
+			if _, err := output(dir, "sh", script, module, "v0.0.1"); err != nil {
 				return err
 			}
 		}
