@@ -32,7 +32,9 @@ func TestJobStateCarriesOver(t *testing.T) {
 		isStill := func(j listedJob) bool { return j.Paused && j.Running == nil }
 		after := m.to.awaitJob(t, m.toURL, "the last run ends", isStill)
 		other := m.from.awaitJob(t, m.toURL, "the other release reads the state", isStill)
-		other.PausedAt = after.PausedAt // releases up to 0.3 do not list it
+		if !m.from.atLeast(v04) || !m.to.atLeast(v04) {
+			other.PausedAt = after.PausedAt // only one of them lists it
+		}
 		if !reflect.DeepEqual(other, after) {
 			t.Errorf("%s lists\n%+v\nbut %s lists\n%+v", m.from.name, other, m.to.name, after)
 		}

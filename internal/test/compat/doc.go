@@ -4,9 +4,9 @@
 // What runs depends on the check:
 //
 //   - The quick check covers stored records and names, in memory.
-//   - CI also compares the API with every release, and runs the programs of the latest
+//   - CI also compares the API with the latest release, and runs the programs of that
 //     release beside those of this checkout.
-//   - The soak check runs the programs of every release.
+//   - The soak check does both with every release.
 //
 // A release is built from the git history, and the build is kept in the user's cache directory.
 package compat

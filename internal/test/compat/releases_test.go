@@ -44,10 +44,16 @@ var (
 		commands: slices.Concat(v02.commands, []string{"elect", "cron stop"}),
 		mixedOn:  []string{"embedded", "postgres", "mysql", "etcd", "kubernetes", "nats", "redis"},
 	}
+	v04 = &release{
+		name:     "0.4",
+		commit:   "ebdf8e0bd741ac054e5e50225bec2180257826d2",
+		commands: slices.Concat(v03.commands, []string{"serve", "copy-to"}),
+		mixedOn:  v03.mixedOn,
+	}
 	current = &release{name: "current"}
 
 	// published are the supported releases, the oldest first. See docs/reference/compatibility.md.
-	published = []*release{v01, v02, v03}
+	published = []*release{v01, v02, v03, v04}
 )
 
 // publishedSince returns first and the published releases after it.
