@@ -59,13 +59,24 @@ func flagsOf(t *testing.T, r *release, command string) []string {
 	return facts
 }
 
+func TestCopyToStays(t *testing.T) {
+	forEachRelease(t, v04, func(t *testing.T, r *release) {
+		dir := t.TempDir()
+		_, err := r.run(t, "copy-to", dir)
+		must(t, err)
+		_, err = output(dir, "./highlander", "serve", "--help")
+		must(t, err)
+	})
+}
+
 func TestExitCodesStay(t *testing.T) {
 	forEachRelease(t, v01, func(t *testing.T, r *release) {
 		noInterpreter := filepath.Join(t.TempDir(), "script")
 		must(t, os.WriteFile(noInterpreter, []byte("#!/no/such/interpreter\n"), 0o700))
-		run := func(args ...string) []string {
-			return append([]string{"run", "--id", jobID, "--cluster", "gossip://" + servers.FreeAddr() + "?expect=1"}, args...)
+		node := func(command string, args ...string) []string {
+			return append([]string{command, "--id", jobID, "--cluster", "gossip://" + servers.FreeAddr() + "?expect=1"}, args...)
 		}
+		run := func(args ...string) []string { return node("run", args...) }
 
 		type exit struct {
 			when string
@@ -106,6 +117,18 @@ func TestExitCodesStay(t *testing.T) {
 				{"elect has no id", []string{"elect", "--http", servers.FreeAddr(), "--cluster", "gossip://" + servers.FreeAddr()}, 2},
 				{"the command succeeds without a signal", run("--stop-exit-code", "9", "--", "true"), 0},
 			}...)
+		}
+		if r.atLeast(v04) {
+			tests = append(tests, []exit{
+				{"serve has no command", node("serve"), 2},
+				{"a worker fails without back-off", node("serve", "--backoff", "0", "--max-restarts", "0", "--", "sh", "-c", "exit 7"), 7},
+				{"a worker is done", node("serve", "--restart", "on-failure", "--", "true"), 0},
+				{"copy-to has no directory", []string{"copy-to"}, 2},
+			}...)
+
+			if got := r.startWith(t, "HIGHLANDER_CONFIG_EXIT_CODE=78", node("serve")...).wait(t); got != 78 {
+				t.Errorf("exit code %d for a bad setting, want the 78 of HIGHLANDER_CONFIG_EXIT_CODE", got)
+			}
 		}
 		for _, test := range tests {
 			if got := r.start(t, test.args...).wait(t); got != test.want {

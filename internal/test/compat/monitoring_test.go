@@ -134,6 +134,9 @@ func checkState(r *release, addr string) error {
 	if r.atLeast(v03) {
 		want = append(want, "severity string", "headline string", "job_control bool", "seen string")
 	}
+	if r.atLeast(v04) {
+		want = append(want, "cluster string")
+	}
 	return hasFields(text, want...)
 }
 

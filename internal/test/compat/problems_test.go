@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -61,11 +62,27 @@ func TestProblemMonitoringStays(t *testing.T) {
 			}
 			return hasFields(text, append(problemFields(), "ids.problem_since string", "ids.problem_detail string", "ids.job.crontab string")...)
 		})
+		if r.atLeast(v04) {
+			eventually(t, "the line of the job", func() error { return checkLineFields(t, r, cluster, addr) })
+		}
 		eventually(t, "/metrics", func() error {
 			return hasMetrics(addr, "highlander_problem gauge {id,kind,severity}", "highlander_cron_reload_failed gauge")
 		})
 		eventually(t, "--on-failure", func() error { return checkAlarm(alarm, backup) })
 	})
+}
+
+// checkLineFields checks the fields that 0.4 has added for a line of a crontab that has failed.
+func checkLineFields(t *testing.T, r *release, cluster, addr string) error {
+	status, statusErr := r.run(t, "status", "--json", "--cluster", cluster)
+	list, listErr := r.run(t, "cron", "list", "--json", "--cluster", cluster)
+	state, stateErr := get(addr, "/api/state", http.StatusOK)
+	source := func(prefix string) []string { return withPrefix(prefix, "line float64", "command string") }
+	return errors.Join(statusErr, listErr, stateErr,
+		hasFields(status, slices.Concat(source("problems."), source("ids."), []string{"news.bad bool"})...),
+		hasFields(list, source("jobs.")...),
+		hasFields(state, slices.Concat(source("problems."), source("ids.job."), []string{"ids.crontab.paused bool"})...),
+	)
 }
 
 // problemFields returns the JSON fields that the status and the page have for a failed run.

@@ -79,8 +79,9 @@ func readStarts(t *testing.T, dir string) []childStart {
 // process is a running command. It is stopped at the end of the test, and its log is shown if
 // the test has failed.
 type process struct {
+	outputFile // its standard output and standard error
+
 	cmd   *exec.Cmd
-	log   string // the file that has its standard output and standard error
 	ended chan struct{}
 }
 
@@ -90,13 +91,19 @@ func (r *release) start(t *testing.T, args ...string) *process {
 	return r.startBinary(t, r.binary(t), args...)
 }
 
+// startWith is start with one more environment variable, given as NAME=VALUE.
+func (r *release) startWith(t *testing.T, variable string, args ...string) *process {
+	t.Helper()
+	return r.startBinary(t, "env", append([]string{variable, r.binary(t)}, args...)...)
+}
+
 func (r *release) startBinary(t *testing.T, binary string, args ...string) *process {
 	t.Helper()
 	logFile, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	must(t, err)
 	defer func() { _ = logFile.Close() }()
 
-	p := &process{cmd: exec.Command(binary, args...), log: logFile.Name(), ended: make(chan struct{})}
+	p := &process{cmd: exec.Command(binary, args...), outputFile: outputFile{logFile.Name()}, ended: make(chan struct{})}
 	p.cmd.Stdout = logFile
 	p.cmd.Stderr = logFile
 	must(t, p.cmd.Start())
@@ -108,7 +115,7 @@ func (r *release) startBinary(t *testing.T, binary string, args ...string) *proc
 	t.Cleanup(func() {
 		p.stop(t, syscall.SIGTERM)
 		if t.Failed() {
-			text, _ := os.ReadFile(p.log)
+			text, _ := os.ReadFile(p.path)
 			t.Logf("log of %s %.200q:\n%s", r.name, args, text)
 		}
 	})

@@ -25,10 +25,13 @@ func (r *release) startProgram(t *testing.T, url string, modeAndArgument ...stri
 	return r.startBinary(t, binary, append([]string{url, jobID}, modeAndArgument...)...)
 }
 
+// outputFile is a file to which processes append lines.
+type outputFile struct{ path string }
+
 // reports returns the rest of each line of output that begins with a keyword and a space.
-func (p *process) reports(t *testing.T, keyword string) []string {
+func (f outputFile) reports(t *testing.T, keyword string) []string {
 	t.Helper()
-	text, err := os.ReadFile(p.log)
+	text, err := os.ReadFile(f.path)
 	must(t, err)
 
 	var reports []string
@@ -42,10 +45,10 @@ func (p *process) reports(t *testing.T, keyword string) []string {
 }
 
 // awaitReports waits for at least n reports, and returns all.
-func (p *process) awaitReports(t *testing.T, keyword string, n int) (reports []string) {
+func (f outputFile) awaitReports(t *testing.T, keyword string, n int) (reports []string) {
 	t.Helper()
 	eventually(t, "lines with "+keyword, func() error {
-		if reports = p.reports(t, keyword); len(reports) < n {
+		if reports = f.reports(t, keyword); len(reports) < n {
 			return fmt.Errorf("got %d, want %d", len(reports), n)
 		}
 		return nil

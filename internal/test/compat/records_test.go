@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
+	"highlander/internal/alarm"
 	"highlander/internal/digest"
 	"highlander/internal/test/suite"
 	"highlander/store"
@@ -119,6 +122,10 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		digest.Unsteady: "failed recently", digest.NoStandby: "no standby", digest.RunHangs: "run hangs",
 		digest.RunFailed: "last run failed", digest.TickMissed: "last tick missed", digest.Overdue: "overdue",
 		digest.ClockAhead: "clock ahead", digest.Paused: "paused", digest.RunSlow: "run is slow",
+		digest.HolderSilent: "holder silent", digest.RanTwice: "ran twice", digest.HeldTwice: "held twice",
+		digest.BadRevision: "bad revision", digest.BadCrontab: "bad crontab", digest.EmptyCrontab: "empty crontab",
+		digest.CopiesDiffer: "copies differ", digest.WorkPaused: "new work paused", digest.RidingOut: "riding out",
+		digest.Unreachable: "unreachable", alarm.NoAnswer: "cluster does not answer",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)
@@ -129,6 +136,23 @@ func TestNamesOfProblemsStay(t *testing.T) {
 			t.Errorf("the severity %q is now %q", want, got)
 		}
 	}
+}
+
+// The command prints these types, but the fields appear only in states that take long to reach with
+// real processes. apidiff ignores their tags.
+func TestNamesOfRareFieldsStay(t *testing.T) {
+	now := time.Now()
+	text, err := json.Marshal(map[string]any{
+		"history": highlander.LeaseEnd{OverlapSince: now},
+		"failure": highlander.Failure{LongestRun: time.Second, Stuck: true},
+		"job":     cron.Status{PausedByCrontab: true, PausedAt: now, ResumedAt: now, CrontabPausedAt: now, CrontabResumedAt: now, Queued: true},
+	})
+	must(t, err)
+	must(t, hasFields(string(text),
+		"history.overlap_since string", "failure.longest_run_ns float64", "failure.stuck bool",
+		"job.paused_by_crontab bool", "job.paused_at string", "job.resumed_at string",
+		"job.crontab_paused_at string", "job.crontab_resumed_at string", "job.queued bool",
+	))
 }
 
 func openNode(t *testing.T, s store.Store) *store.Cluster {
