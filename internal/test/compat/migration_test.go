@@ -38,14 +38,14 @@ func forEachMigration(t *testing.T, first *release, test func(*testing.T, *migra
 
 func forEachMigrationOf(t *testing.T, olds []*release, test func(*testing.T, *migration)) {
 	runOn(t, olds, func(t *testing.T, old *release) {
-		for direction, releases := range map[string][2]*release{"upgrade": {old, current}, "rollback": {current, old}} {
+		runBothWays(t, old, func(t *testing.T, from, to *release) {
 			for _, kind := range migrationKinds {
-				t.Run(direction+"/"+kind, func(t *testing.T) {
+				t.Run(kind, func(t *testing.T) {
 					t.Parallel()
-					test(t, newMigration(t, kind, releases[0], releases[1]))
+					test(t, newMigration(t, kind, from, to))
 				})
 			}
-		}
+		})
 	})
 }
 

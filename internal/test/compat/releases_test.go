@@ -84,6 +84,21 @@ func forEachRelease(t *testing.T, first *release, test func(*testing.T, *release
 	runOn(t, slices.Concat(runnableSince(first), []*release{current}), test)
 }
 
+// forEachDirection runs a test for the upgrade from each runnable release since first, and for the
+// rollback to it.
+func forEachDirection(t *testing.T, first *release, test func(t *testing.T, from, to *release)) {
+	forEachPublished(t, first, func(t *testing.T, old *release) { runBothWays(t, old, test) })
+}
+
+func runBothWays(t *testing.T, old *release, test func(t *testing.T, from, to *release)) {
+	for direction, releases := range map[string][2]*release{"upgrade": {old, current}, "rollback": {current, old}} {
+		t.Run(direction, func(t *testing.T) {
+			t.Parallel()
+			test(t, releases[0], releases[1])
+		})
+	}
+}
+
 // runOn runs a parallel subtest for each release. It skips the test in the quick check, and if the
 // git history lacks a published release.
 func runOn(t *testing.T, releases []*release, test func(*testing.T, *release)) {

@@ -1,0 +1,88 @@
+//go:build unix
+
+package compat
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// One release reports a failure, and the other its recovery. In between, a node without the flags
+// ends the failure, so that the last node can know of it only from the record of messages.
+func TestRecordOfMessagesCarriesOver(t *testing.T) {
+	forEachDirection(t, v04, func(t *testing.T, from, to *release) {
+		const variables = `"$HIGHLANDER_ID|$HIGHLANDER_PROBLEM|$HIGHLANDER_SINCE"`
+		messages := outputFile{filepath.Join(t.TempDir(), "messages")}
+		must(t, os.WriteFile(messages.path, nil, 0o600))
+		redirect := "exec >>'" + messages.path + "'; "
+		hooks := []string{
+			"--on-failure", redirect + "echo failure " + variables,
+			"--on-recovery", redirect + "echo recovery " + variables + `; echo details "$HIGHLANDER_NODE $HIGHLANDER_MESSAGE"`,
+		}
+
+		dir := t.TempDir()
+		start := func(r *release, name, command string, flags ...string) (*process, string) {
+			cluster := withState(loneURL(name), dir)
+			args := append([]string{"cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay}, flags...)
+			node := r.start(t, append(args, "--", command)...)
+			r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.isOn(name) })
+			return node, cluster
+		}
+
+		node, cluster := start(from, "from", "false", hooks...)
+		from.request(t, cluster, "trigger")
+		failure := messages.awaitReports(t, "failure", 1)[0]
+		eventually(t, "the record of messages", func() error { return checkMessageIsStored(dir) })
+		node.stop(t, syscall.SIGTERM)
+
+		node, cluster = start(to, "between", "true")
+		to.request(t, cluster, "trigger")
+		to.awaitStatus(t, cluster, "the failure ends", func(s listedStatus) bool {
+			return s.hasFields("ids.failure.error string") && !s.hasFields("ids.failure.in_row float64")
+		})
+		node.stop(t, syscall.SIGTERM)
+
+		start(to, "to", "true", hooks...)
+		if recovery := messages.awaitReports(t, "recovery", 1)[0]; recovery != failure {
+			t.Errorf("the recovery has the variables %q, and the failure had %q", recovery, failure)
+		}
+		// A node that does not recognize the job in the record reports it as removed.
+		if details := messages.awaitReports(t, "details", 1)[0]; !strings.HasPrefix(details, "to#") || !strings.Contains(details, "recovered") {
+			t.Errorf("the recovery has the node and message %q", details)
+		}
+		if failures := messages.reports(t, "failure"); len(failures) != 1 {
+			t.Errorf("the failure is reported more than once: %q", failures)
+		}
+	})
+}
+
+// checkMessageIsStored checks that a state folder has a message about a failed run. No command shows that.
+func checkMessageIsStored(dir string) error {
+	files, err := filepath.Glob(filepath.Join(dir, "records", "highlander_internal_alarm_*.json"))
+	if err != nil || len(files) == 0 {
+		return errors.Join(errors.New("found no file"), err)
+	}
+	text, err := os.ReadFile(files[0])
+	if err != nil {
+		return err
+	}
+
+	var file struct {
+		Content struct {
+			Record struct{ Checkpoint struct{ Data []byte } }
+		}
+	}
+	if err := json.Unmarshal(text, &file); err != nil {
+		return err
+	}
+	if !bytes.Contains(file.Content.Record.Checkpoint.Data, []byte("last run failed")) {
+		return errors.New("it has no message")
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+//go:build unix
+
+package compat
+
+import (
+	"syscall"
+	"testing"
+)
+
+func TestTwoReleasesFormAQuorum(t *testing.T) {
+	forEachDirection(t, v04, func(t *testing.T, from, to *release) {
+		urls, dir := startEmbedded(t), t.TempDir()
+		const quorum = "&quorum=2"
+		first := from.startNode(t, withName(urls[0], "from")+quorum, dir)
+		to.startNode(t, withName(urls[1], "to")+quorum, dir)
+		to.awaitStatus(t, urls[1], "a holder and a standby", listedStatus.hasStandby)
+
+		first.freeze(t)
+		for _, r := range []*release{from, to} {
+			r.awaitStatus(t, urls[1], "the quorum is lost", func(s listedStatus) bool {
+				return len(s.Holders) == 0 && s.hasFields("pause.cause string", "missing.node string", "missing.silent_since string")
+			})
+		}
+	})
+}
+
+// To other nodes, a frozen holder looks like a holder that cannot reach the server.
+func TestRideOutOfTheOtherReleaseIsKnown(t *testing.T) {
+	forEachDirection(t, v04, func(t *testing.T, from, to *release) {
+		url := withName(startRedis(t)[0], "from") + "&ride-out=1h"
+		holder := from.startNode(t, url, t.TempDir())
+		to.awaitStatus(t, url, "a holder", func(s listedStatus) bool { return s.isOn("from") })
+
+		holder.freeze(t)
+		to.awaitStatus(t, url, "the holder is silent", func(s listedStatus) bool {
+			return s.hasFields("members.silent_since string", "members.rides_out_until string")
+		})
+	})
+}
+
+// freeze suspends the process, and kills it at the end of the test.
+func (p *process) freeze(t *testing.T) {
+	t.Helper()
+	must(t, p.cmd.Process.Signal(syscall.SIGSTOP))
+	t.Cleanup(func() { p.stop(t, syscall.SIGKILL) })
+}
