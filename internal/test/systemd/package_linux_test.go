@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// releasedCommit is 0.3, whose unit for a worker calls "highlander run".
-	releasedCommit = "1e96db5"
+	// The releases that the hosts start from. The unit of 0.3 calls "highlander run" instead of "serve".
+	commitOf03 = "1e96db5"
+	commitOf04 = "ebdf8e0b"
 
 	onRedis = "HIGHLANDER_CLUSTER=redis://127.0.0.1:6379?ttl=6s"
 
@@ -23,10 +24,11 @@ note start
 while :; do sleep 0.2; done`
 )
 
-// TestPackage follows two hosts from the released package through an upgrade to the removal.
+// TestPackage follows two hosts from the packages of two releases through an upgrade to the removal.
 func TestPackage(t *testing.T) {
 	dir := startHosts(t)
-	buildPackage(t, "git archive "+releasedCommit, "0.3.0", filepath.Join(dir, "shared", "released.deb"))
+	buildPackage(t, "git archive "+commitOf03, "0.3.0", filepath.Join(dir, "shared", "released-a.deb"))
+	buildPackage(t, "git archive "+commitOf04, "0.4.0", filepath.Join(dir, "shared", "released-b.deb"))
 	buildPackage(t, "git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T -",
 		"1.0.0", filepath.Join(dir, "shared", "current.deb"))
 
@@ -83,7 +85,7 @@ func logJournals(t *testing.T, hosts ...host) {
 func testUpgrade(_ *testing.T, a, b host) {
 	const units = "highlander@mailer highlander-cron@shop"
 	for _, h := range []host{a, b} {
-		h.run("dpkg --install /shared/released.deb")
+		h.run("dpkg --install /shared/released-" + h.name + ".deb")
 		h.write("/usr/local/bin/worker", worker)
 		h.write("/etc/highlander/mailer.env", onRedis, "COMMAND=/bin/sh /usr/local/bin/worker")
 		h.write("/etc/highlander/shop.env", onRedis)
