@@ -48,7 +48,10 @@ func (l Line) idIn(v Version) string {
 // commandIn returns the command of the line in a version of the crontab. An edit changes the release
 // folder, so only a part of a path tells which line it continues.
 func (l Line) commandIn(v Version) string {
-	if l.Edited && v == newVersion {
+	switch {
+	case !l.Edited: // in the old folder, an added line would resemble an edited line more than its edit does
+		return "/opt/tools/" + l.ID
+	case v == newVersion:
 		return "/srv/r2/" + l.ID + " >> log"
 	}
 	return "/srv/r1/" + l.ID
