@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 		runChild(dir)
 		return
 	}
-	suite.Parallel(4)
+	suite.Parallel(6)
 
 	var err error
 	if scratch, err = os.MkdirTemp("", "highlander-compat-*"); err != nil {
