@@ -67,7 +67,8 @@ func ExampleSupervise() {
 
 	tree := highlander.Supervise(highlander.OneForAll, highlander.Child{Name: "reader", Service: reader}, writer)
 	tree.MaxRestarts = 1
-	pipeline := highlander.Wrap(cluster, highlander.ChildSpec{ID: "pipeline", Service: tree})
+	backoff := highlander.WithBackoff(0) // so that the example ends; a program would pass 30*time.Second
+	pipeline := highlander.Wrap(cluster, highlander.ChildSpec{ID: "pipeline", Service: tree}, backoff)
 	fmt.Println(pipeline.Serve(context.Background()))
 	// Output:
 	// the reader fails
