@@ -22,6 +22,7 @@ var Rules = []Rule{
 	{"status says whether the work is being done, and why not", (*checker).checkStatus},
 	{"a standstill is reported once, and so is its end", (*checker).checkMessages},
 	{"a release proves itself", (*checker).checkRevisions},
+	{"children come and go", (*checker).checkAccount},
 }
 
 // Violation is a breach of a rule.

@@ -59,6 +59,9 @@ func Draw(seed uint64) Story {
 		d.useRevisions(&s)
 	}
 	s.Program.Messages = d.chance(40)
+	if s.Program.Crontab == nil && d.chance(15) {
+		d.addAccount(&s)
+	}
 	return s
 }
 

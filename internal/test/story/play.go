@@ -3,6 +3,7 @@ package story
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,6 +38,8 @@ type world struct {
 	pods     int            // how many replicas rollouts have started
 	marks    sync.Map       // see markOf
 	running  sync.WaitGroup // the supervisors, also those that are no longer listed
+
+	hasAccount atomic.Bool
 }
 
 func (w *world) play(s Story) *Journal {

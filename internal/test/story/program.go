@@ -14,6 +14,7 @@ type Program struct {
 	Workers []Worker
 	Jobs    []Job
 	Crontab *Crontab // may be nil
+	Account *Account // may be nil
 
 	Messages bool // the replicas have --on-failure and --on-recovery
 }

@@ -71,6 +71,9 @@ func (s *supervisor) runProcess(ctx context.Context) {
 	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Stopping: Never}
 	p.record(func(j *Journal) { j.Processes = append(j.Processes, p.Process) })
 	services := p.services(s.world.program)
+	if account := s.world.program.Account; account != nil {
+		services["accounts"] = p.followAccount(*account, &s.world.hasAccount)
+	}
 	s.current.Store(p)
 	defer s.current.Store(nil)
 

@@ -1,0 +1,75 @@
+package story
+
+import "slices"
+
+// forgetTime is how long a removed id may stay listed: see docs/reference/supervisors.md.
+const forgetTime = 5*second + handOverTime
+
+// checkAccount is the rule that added children run once, and removed children leave nothing behind.
+func (c *checker) checkAccount() {
+	for _, id := range []string{accountWorker.ID, accountJob.ID} {
+		for i, runs := 1, c.runs[id]; i < len(runs); i++ {
+			c.checkSuccession(runs[i-1], runs[i])
+			if r := runs[i]; r.isJob() && r.Tick <= runs[i-1].Tick {
+				c.failf(id, r.From, "tick %s follows tick %s", clock(r.Tick), clock(runs[i-1].Tick))
+			}
+		}
+	}
+
+	until := c.Quiet.To
+	for i, event := range slices.Backward(c.Story.Events) {
+		set, ok := event.Action.(SetAccount)
+		if !ok {
+			continue
+		}
+		if period := (Span{c.Events[i].To, until}); set.Exists {
+			c.checkAccountRuns(period)
+		} else {
+			c.checkAccountIsGone(accountWorker.ID, period)
+			c.checkAccountIsGone(accountJob.ID, period)
+		}
+		until = c.Events[i].From
+	}
+}
+
+// isUneventful reports whether no process has started, stopped or lacked the server during a span.
+func (c *checker) isUneventful(during Span) bool {
+	changes := func(p *Process) bool { return during.contains(p.From) || during.overlaps(Span{p.Stopping, p.To}) }
+	return c.isCalm(accountWorker.ID, during) && !slices.ContainsFunc(c.Processes, changes)
+}
+
+// checkAccountRuns looks at the last whole tick of a period in which the account has existed.
+func (c *checker) checkAccountRuns(period Span) {
+	tick := (period.To - handOverTime).Truncate(accountJob.Every)
+	if around := (Span{tick - 2*handOverTime, period.To}); !period.covers(around) || !c.isUneventful(around) {
+		return
+	}
+	if !slices.ContainsFunc(c.runs[accountWorker.ID], func(r *Run) bool { return r.contains(tick) }) {
+		c.failf(accountWorker.ID, tick, "it was added, and does not run")
+	}
+	if !slices.ContainsFunc(c.runs[accountJob.ID], func(r *Run) bool { return r.Tick == tick }) {
+		c.failf(accountJob.ID, tick, "it was added, and has not run this tick")
+	}
+}
+
+// checkAccountIsGone looks at a period in which all replicas have known that the account is deleted.
+func (c *checker) checkAccountIsGone(id string, period Span) {
+	forgotten := Span{period.From + forgetTime, period.To}
+	if forgotten.length() < 0 {
+		return
+	}
+	isOrderly := c.isUneventful(Span{period.From - accountPollInterval - ms, forgotten.From})
+
+	for _, r := range c.runs[id] {
+		if r.overlaps(forgotten) {
+			c.failf(id, r.From, "it runs after its removal")
+		} else if isOrderly && r.isJob() && forgotten.contains(r.Tick) {
+			c.failf(id, r.From, "it runs tick %s, from before its return", clock(r.Tick))
+		}
+	}
+	for _, s := range c.Snapshots {
+		if isOrderly && forgotten.contains(s.At) && s.Status(id).ID != "" {
+			c.failf(id, s.At, "all replicas have removed it, and it is still listed")
+		}
+	}
+}
