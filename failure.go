@@ -60,9 +60,9 @@ func newFailure(at time.Time, node, text string, evidence child.Evidence) Failur
 	return Failure{
 		Time:     at.UTC().Truncate(time.Millisecond),
 		Node:     node,
-		Error:    safeerr.Line(safeerr.HidePasswords(text), maxFailureErrorLen),
+		Error:    safeerr.Line(safeerr.ForStorage(text), maxFailureErrorLen),
 		ExitCode: evidence.ExitCode,
-		Output:   safeerr.Tail(safeerr.HidePasswords(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
+		Output:   safeerr.Tail(safeerr.ForStorage(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
 	}
 }
 

@@ -2,6 +2,8 @@ package highlander
 
 import (
 	"fmt"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +21,16 @@ func mustCount(t *testing.T, s *failureSeries, onNode, inRow, since int) {
 	}
 	if got := valueOf(s.last); s.onNode != onNode || got.InRow != want.InRow || !got.Since.Equal(want.Since) {
 		t.Fatalf("%d failures on this node and %d in all since %v; want %d and %d since %v", s.onNode, got.InRow, got.Since, onNode, inRow, want.Since)
+	}
+}
+
+func TestFailureHasNoPasswordOrQueryOfAURL(t *testing.T) {
+	address := "https://app:s3cret@shop/?key=" + strings.Repeat("s3cret", 200)
+	f := newIncident(second(1), "a", child.OutputError{Err: &url.Error{Op: "Get", URL: address, Err: errPaper}, Output: address})
+
+	const want = "https://app:xxxxx@shop/?xxxxx"
+	if f.Error != `Get "`+want+`": no paper` || f.Output != want {
+		t.Errorf("the failure is %+v", f.Failure)
 	}
 }
 

@@ -95,8 +95,12 @@ func (c *commandCheck) close() {
 	c.output.close()
 }
 
-// maxCheckOutput is how much of the end of a check's output is kept.
-const maxCheckOutput = 256
+const (
+	// maxCheckOutput is how much of the end of a check's output is read. It exceeds maxCheckLine,
+	// because a URL's secrets are recognized by what precedes them.
+	maxCheckOutput = 4096
+	maxCheckLine   = 256
+)
 
 // checkOutput is the pipe that takes the standard output and error of one check after another.
 type checkOutput struct{ r, w *os.File }
@@ -128,7 +132,7 @@ func (o *checkOutput) capture() (lastLine func() string) {
 	return func() string {
 		_, _ = o.w.Write(marker) // fails only after close, which ends the reading, too
 		text := strings.TrimSpace(strings.ToValidUTF8(string(<-captured), ""))
-		return cli.OneLine(safeerr.HidePasswords(text[strings.LastIndexByte(text, '\n')+1:]))
+		return cli.OneLine(safeerr.Tail(safeerr.ForStorage(text), 1, maxCheckLine))
 	}
 }
 
