@@ -27,7 +27,7 @@ func ExampleJoin() {
 	defer two.Close()
 
 	started := make(chan string)
-	worker := highlander.ServiceFunc(func(ctx context.Context) error {
+	worker := func(ctx context.Context) error {
 		lease, _ := highlander.FromContext(ctx)
 		name, _, _ := strings.Cut(lease.Node, "#") // without the random number
 		select {
@@ -36,13 +36,12 @@ func ExampleJoin() {
 		case <-ctx.Done():
 		}
 		return nil
-	})
-	spec := highlander.ChildSpec{ID: "worker", Service: worker}
+	}
 
 	var replicas sync.WaitGroup
 	serve := func(cluster *gossip.Cluster) (stop context.CancelFunc) {
 		ctx, stop := context.WithCancel(ctx)
-		replicas.Go(func() { highlander.Wrap(cluster, spec).Serve(ctx) })
+		replicas.Go(func() { _ = highlander.Serve(ctx, cluster, "worker", worker) })
 		return stop
 	}
 	stopOne := serve(one)

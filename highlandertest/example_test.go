@@ -48,7 +48,7 @@ func ExampleCluster_Partition() {
 	// whole: true <nil>
 }
 
-// A child wrapped on two nodes. Inside a synctest bubble, synctest.Wait is all
+// A child served on two nodes. Inside a synctest bubble, synctest.Wait is all
 // the waiting a test needs: when it returns, everybody has done what there was
 // to do.
 func ExampleNew() {
@@ -58,13 +58,13 @@ func ExampleNew() {
 		defer cancel()
 		c := highlandertest.New()
 		for _, name := range []string{"a", "b"} {
-			child := highlander.ServiceFunc(func(ctx context.Context) error {
+			child := func(ctx context.Context) error {
 				fmt.Println("starts on", name)
 				<-ctx.Done()
 				fmt.Println("stops on", name, "-", context.Cause(ctx))
 				return nil
-			})
-			go highlander.Wrap(c.Node(name), highlander.ChildSpec{ID: "worker", Service: child}).Serve(ctx)
+			}
+			go func() { _ = highlander.Serve(ctx, c.Node(name), "worker", child) }()
 			synctest.Wait()
 		}
 

@@ -41,7 +41,7 @@ func TestNextReplicaContinuesAtTheCursor(t *testing.T) {
 				}
 			}}
 			serving.Go(func() {
-				_ = highlander.Wrap(c.Node(name), highlander.ChildSpec{ID: "poller", Service: child}).Serve(ctx)
+				_ = highlander.Serve(ctx, c.Node(name), "poller", child.Serve)
 			})
 			synctest.Wait()
 		}
