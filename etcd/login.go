@@ -66,7 +66,7 @@ func isWithoutLogin(option grpc.CallOption) bool {
 // invoke sends a request with the current token. If etcd asks for a new token, it logs in and
 // repeats the request, which etcd has not executed.
 func (l *login) invoke(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if method == etcdserverpb.Auth_Authenticate_FullMethodName {
+	if _, isLogin := req.(*etcdserverpb.AuthenticateRequest); isLogin {
 		return send(ctx, method, req, reply, conn, opts...)
 	}
 	if slices.ContainsFunc(opts, isWithoutLogin) {
