@@ -4,7 +4,8 @@
 # make test-plain  without it, where it would see nothing or cost too much
 # make simulate    the simulations, with more seeds than in the quick check
 # make test-pods   the manifests in real pods
-# make soak        the long check: older releases, the .deb under systemd, many seeds, and labs of 1,000 faults
+# make test-oldest the library modules without the workspace; make test-oldest LIBRARIES=redis tests less
+# make soak        the long check: older releases and dependencies, the .deb under systemd, many seeds, and labs of 1,000 faults
 # make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
 # make tidy        go mod tidy in every module, and complete go.work.sum
@@ -29,6 +30,8 @@ NFPM := $(TOOLS)/nfpm-$(NFPM_VERSION)/bin/nfpm
 # The directories of the modules in go.work.
 MODULES = $(patsubst $(CURDIR)%,.%,$(realpath $(shell go list -m -f '{{.Dir}}')))
 PKG ?= $(addsuffix /...,$(MODULES))
+# The modules that programs import.
+LIBRARIES ?= . etcd kubernetes metrics mysql nats postgres redis
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 FAULTS ?= 1000
@@ -54,7 +57,7 @@ TIMEOUT := 20m
 TEST = go test -tags $(CHECK) -count=1 -timeout $(TIMEOUT) -vet=off
 RACE := CGO_ENABLED=1
 
-.PHONY: test test-ci test-race compile-race test-plain simulate test-pods soak lint vet tidy check-sums bench bench-pods dist
+.PHONY: test test-ci test-race compile-race test-plain simulate test-pods test-oldest soak lint vet tidy check-sums bench bench-pods dist
 
 test:
 	go test work
@@ -78,9 +81,23 @@ simulate:
 test-pods:
 	$(TEST) ./$(PODS)
 
+# Without the workspace, a module gets the versions of its own go.mod. A copy of that file points
+# at this checkout, since a published module requires the last release of the root module. The
+# tests in internal/test need the workspace, and more seeds would say nothing about a dependency.
+test-oldest: CHECK := ci
+test-oldest:
+	export GOWORK=off; root=$$(go list -m); copy=$$(mktemp -d); trap 'rm -r "$$copy"' EXIT; \
+	for module in $(LIBRARIES); do \
+		cd "$(CURDIR)/$$module"; \
+		cp go.mod go.sum "$$copy"; \
+		go mod edit -replace "$$root=$(CURDIR)" "$$copy/go.mod"; \
+		packages=$$(go list -modfile "$$copy/go.mod" ./... | grep -v /internal/test/); \
+		$(TEST) -modfile "$$copy/go.mod" $$packages; \
+	done
+
 soak: CHECK := soak
 soak: TIMEOUT := 0
-soak: vet test-ci
+soak: vet test-ci test-oldest
 	$(RACE) $(TEST) -race $(addprefix ./,$(CLIENT_GO))
 	$(TEST) . ./cron
 	$(TEST) ./$(SYSTEMD)

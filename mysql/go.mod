@@ -3,8 +3,8 @@ module highlander/mysql
 go 1.26.0
 
 require (
-	github.com/go-sql-driver/mysql v1.11.0
-	highlander v0.0.0-00010101000000-000000000000
+	github.com/go-sql-driver/mysql v1.10.2 // GHSA-9qjq-77h9-895w
+	highlander v0.0.0
 )
 
 require (

@@ -20,10 +20,12 @@ type EtcdMember struct {
 
 // StartEtcd starts a cluster, with more arguments if there are any, and returns when it has a
 // leader. Nothing has to be installed: Go builds the server, which is a tool of module
-// highlander/etcd. What is written survives a crash of the server, but not one of the machine,
+// highlander/examples. What is written survives a crash of the server, but not one of the machine,
 // unless there is "--unsafe-no-fsync=false".
 func StartEtcd(members int, args ...string) (*Etcd, error) {
-	program, err := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3").Output()
+	build := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3")
+	build.Env = append(build.Environ(), "GOWORK=auto") // even if the test runs without the workspace
+	program, err := build.Output()
 	if err != nil {
 		return nil, fmt.Errorf("build etcd: %w", err)
 	}
