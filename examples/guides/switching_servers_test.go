@@ -1,0 +1,109 @@
+package guides
+
+import (
+	"context"
+	"database/sql"
+	"sync/atomic"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/lib/pq"
+	goredis "github.com/redis/go-redis/v9"
+
+	"highlander"
+	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
+	"highlander/postgres"
+	"highlander/redis"
+	"highlander/store"
+)
+
+func TestSwitchOnPostgres(t *testing.T) {
+	servers.Need(t, "postgres")
+	server, err := servers.StartPostgres()
+	suite.Must(t, err)
+	t.Cleanup(func() { suite.Must(t, server.Close()) })
+
+	t.Run("sql.DB", func(t *testing.T) { checkSQLDB(t, server) })
+	t.Run("pgxpool", func(t *testing.T) { checkPgxPool(t, server) })
+	t.Run("tokens", func(t *testing.T) { checkTokens(t, server) }) // last, as it changes the password
+}
+
+func checkSQLDB(t *testing.T, server *servers.Postgres) {
+	connector, err := pq.NewConnector(server.URL())
+	suite.Must(t, err)
+	db := sql.OpenDB(connector)
+	defer func() { suite.Must(t, db.Close()) }()
+
+	checkReplicas(t, func() (*store.Cluster, error) {
+		cluster, err := postgres.NewDB(db, postgres.DefaultSchema)
+		return cluster, err
+	})
+	suite.Must(t, db.PingContext(t.Context()))
+}
+
+func checkPgxPool(t *testing.T, server *servers.Postgres) {
+	pool, err := pgxpool.New(t.Context(), server.URL())
+	suite.Must(t, err)
+	defer pool.Close()
+
+	checkReplicas(t, func() (*store.Cluster, error) {
+		cluster, err := postgres.New(pool, postgres.DefaultSchema)
+		return cluster, err
+	})
+	suite.Must(t, pool.Ping(t.Context()))
+}
+
+// checkTokens checks that a cluster reconnects after the token of its first login has expired.
+func checkTokens(t *testing.T, server *servers.Postgres) {
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	defer cancel()
+	admin, err := pgx.Connect(ctx, server.AdminURL())
+	suite.Must(t, err)
+	defer func() { suite.Must(t, admin.Close(ctx)) }()
+
+	var validToken atomic.Pointer[string]
+	newToken := func(context.Context) (string, error) { return *validToken.Load(), nil }
+	config, err := pgxpool.ParseConfig(server.URL())
+	suite.Must(t, err)
+
+	config.BeforeConnect = func(ctx context.Context, conn *pgx.ConnConfig) (err error) {
+		conn.Password, err = newToken(ctx)
+		return err
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	suite.Must(t, err)
+	defer pool.Close()
+	cluster, err := postgres.New(pool, postgres.DefaultSchema)
+	suite.Must(t, err)
+	defer func() { suite.Must(t, cluster.Close()) }()
+
+	for _, token := range []string{"first", "second"} {
+		validToken.Store(&token)
+		_, err = admin.Exec(ctx, "alter role "+servers.PostgresUser+" password '"+token+"'")
+		suite.Must(t, err)
+		_, err = admin.Exec(ctx, "select pg_terminate_backend(pid, $1) from pg_stat_activity where usename = $2",
+			suite.Timeout.Milliseconds(), servers.PostgresUser)
+		suite.Must(t, err)
+
+		if err := highlander.Run(ctx, cluster, token, func(context.Context) error { return nil }); err != nil {
+			t.Fatalf("with the %s token: %v", token, err)
+		}
+	}
+}
+
+func TestSwitchOnRedis(t *testing.T) {
+	servers.Need(t, "redis-server")
+	server, err := servers.StartRedis()
+	suite.Must(t, err)
+	defer func() { suite.Must(t, server.Close()) }()
+	client := goredis.NewClient(&goredis.Options{Addr: server.Addr})
+	defer func() { suite.Must(t, client.Close()) }()
+
+	checkReplicas(t, func() (*store.Cluster, error) {
+		cluster, err := redis.New(client, redis.DefaultPrefix)
+		return cluster, err
+	})
+	suite.Must(t, client.Ping(t.Context()).Err())
+}
