@@ -31,7 +31,7 @@ func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 	var joined atomic.Bool
 	isReady := func(all []highlander.Status) bool {
 		if reachCluster(all) {
-			joined.Store(true)
+			joined.CompareAndSwap(false, len(all) > 0) // an empty supervisor has not asked the cluster
 			return true
 		}
 		return joined.Load() && monitoring.RunsOwnServices(s)

@@ -160,3 +160,30 @@ func TestLivenessFailsWhileASupervisorWaitsForAStuckChild(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptySupervisorDoesNotCountAsHavingReachedTheCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		idle := highlander.ServiceFunc(func(ctx context.Context) error {
+			<-ctx.Done()
+			return nil
+		})
+		app := highlander.Supervise(highlander.OneForOne, idle)
+		probes := ui.HealthOfSupervisor(app)
+		go func() { _ = app.Serve(t.Context()) }()
+		readiness := func() int {
+			synctest.Wait()
+			answer := httptest.NewRecorder()
+			probes.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+			return answer.Code
+		}
+
+		empty := readiness()
+		closed := highlandertest.New().Node("a")
+		suite.Must(t, closed.Close())
+		relay := highlander.Wrap(closed, highlander.ChildSpec{ID: "relay", Service: idle}, highlander.WithLogger(suite.Logger()))
+		suite.Must(t, app.Add(highlander.Child{Service: relay, Restart: highlander.Temporary}))
+		if added := readiness(); empty != 200 || added != 503 {
+			t.Errorf("/readyz answers %d and then %d, want 200 and 503", empty, added)
+		}
+	})
+}
