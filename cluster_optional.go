@@ -191,7 +191,7 @@ const (
 	ReasonMoved     Reason = "moved"     // an operator or placement asked for another node
 	ReasonFailed    Reason = "failed"    // the child failed too often, or for good
 	ReasonUnhealthy Reason = "unhealthy" // the child failed its health checks
-	ReasonFinished  Reason = "finished"  // the child is done
+	ReasonFinished  Reason = "finished"  // the child is done, or was removed from its supervisor
 	ReasonDied      Reason = "died"      // the node crashed, froze or was cut off
 
 	ReasonDisconnected Reason = "disconnected" // the node went on running, but could not reach the server

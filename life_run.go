@@ -66,6 +66,7 @@ func (l *life) startChild() {
 		plainLog:    l.log,
 		overruns:    &overruns{},
 		report:      func(treeReport) {},
+		isRemoved:   l.above.isRemoved,
 		draining:    context.Background(),
 	}
 	l.tree = treeLink{overruns: below.overruns}

@@ -143,6 +143,9 @@ func (l *life) doneReason() Reason {
 
 // releasing releases the lease, and Serve returns.
 func (l *life) releasing() step {
+	if l.held.reason == "" && l.above.isRemoved() { // so that status reports no problem until the id is forgotten
+		l.held.reason = ReasonFinished
+	}
 	l.releaseLeaseWith(l.releaseBeforeReturn)
 	return nil
 }

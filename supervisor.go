@@ -140,10 +140,11 @@ func (s *Supervisor) Add(child Service) error {
 // Remove tells the child with a name to stop for good, with the cause [ErrShutdown], and returns when
 // it has stopped. The name of a singleton or job is its id, unless it has a [Child.Name]. If ctx ends
 // first, the error matches ctx.Err(), and the child is removed all the same. Remove fails if s has no
-// such child, or its strategy is not [OneForOne].
+// such child, or its strategy is not [OneForOne]. A child that removes itself must not wait for that:
+// call Remove in a goroutine.
 //
-// A singleton or job moves to a replica that still has it. If none takes it, a supervisor that is
-// being served has the cluster forget the id, in the background: see [Inspector].
+// A singleton or job moves to a replica that still has it. If its id has no holder five seconds later,
+// the cluster forgets the id: see [Inspector]. A job that is added again before that loses no tick.
 func (s *Supervisor) Remove(ctx context.Context, name string) error {
 	if err := s.remove(ctx, name); err != nil {
 		return fmt.Errorf("highlander: remove child %q: %w", name, err)
@@ -159,19 +160,24 @@ func (s *Supervisor) remove(ctx context.Context, name string) error {
 	if m == nil {
 		return errors.New("the supervisor has no child of that name")
 	}
+	if isClosed(m.removed) {
+		return nil
+	}
 
-	shutdown := m.shutdown()
-	for overrun := time.After(shutdown); !isClosed(m.removed); {
-		select {
-		case <-m.removed:
-		case <-ctx.Done():
-			return fmt.Errorf("it is still stopping: %w", ctx.Err())
-		case <-overrun:
-			scope := s.scope.Load()
+	scope, shutdown := s.scope.Load(), m.shutdown()
+	overrun := time.AfterFunc(shutdown, func() { // also if the caller has stopped waiting
+		if !isClosed(m.removed) {
 			logOverrun(scope.logger(), joinPath(scope.path, name), shutdown)
 		}
+	})
+
+	select {
+	case <-m.removed:
+		overrun.Stop()
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("it is still stopping: %w", ctx.Err())
 	}
-	return nil
 }
 
 // allowsChanges refuses the strategies under which children depend on each other.

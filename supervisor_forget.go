@@ -14,36 +14,30 @@ const (
 	// maxForgetCalls limits the concurrent calls of Forget, so that they do not crowd out renewals.
 	maxForgetCalls = 16
 
-	// forgetRetryPause follows a call of Forget that the cluster has not answered.
-	forgetRetryPause = time.Second
+	// forgetDelay precedes each call of Forget. A program replaces a job by removing and adding it, and
+	// a job that was forgotten in between would lose a tick.
+	forgetDelay = 5 * time.Second
 
-	// forgetGrace is how long a supervisor that has stopped waits for calls of Forget.
-	forgetGrace = time.Second
+	// lastForgetWithin is how long a supervisor that has stopped waits for calls of Forget.
+	lastForgetWithin = time.Second
 )
 
-// forgetPauses separate the calls of Forget for one id.
-var forgetPauses = []time.Duration{100 * time.Millisecond, 900 * time.Millisecond, 4 * time.Second}
-
-// forgetter has the cluster forget the ids of removed children, which status would otherwise report
-// as having no holder.
-//
-// No node knows whether it is the last one to remove an id. Each therefore asks, and the cluster
-// refuses while the id is held. Asking once is not enough: when replicas remove an id at the same
-// time, it may be on its way to a node that no longer wants it, and all of them are refused.
+// forgetter has the cluster forget the ids of removed children. No node knows whether it is the last
+// one to remove an id. Each therefore asks, and the cluster refuses while the id is held.
 type forgetter struct {
 	children *childList
 	calls    chan struct{} // has an element for each call of Forget
 	running  sync.WaitGroup
 
-	calling, repeating         context.Context // repeating ends first
-	stopCalling, stopRepeating context.CancelFunc
+	calling, delaying         context.Context // delaying ends first
+	stopCalling, stopDelaying context.CancelFunc
 }
 
 // newForgetter returns a forgetter that works until it is closed or ctx ends.
 func newForgetter(ctx context.Context, children *childList) *forgetter {
 	f := &forgetter{children: children, calls: make(chan struct{}, maxForgetCalls)}
 	f.calling, f.stopCalling = context.WithCancel(ctx)
-	f.repeating, f.stopRepeating = context.WithCancel(f.calling)
+	f.delaying, f.stopDelaying = context.WithCancel(f.calling)
 	return f
 }
 
@@ -59,20 +53,20 @@ func (f *forgetter) forgetAll(removed Service) {
 	})
 }
 
+// forget asks until the cluster has forgotten id, or has refused twice. The first answer after an outage
+// may name a holder that has yet to store its release.
 func (f *forgetter) forget(inspector Inspector, id string) {
-	for pauses := forgetPauses; !f.children.hasID(id); { // it may have been added again
-		err := f.call(inspector, id)
-		isAnswered := err == nil || errors.Is(err, ErrHeld) || errors.Is(err, ErrUnknownID)
-
-		pause := forgetRetryPause
-		switch {
-		case errors.Is(err, ErrClosed), errors.Is(err, errors.ErrUnsupported), isAnswered && len(pauses) == 0:
+	for refusals, isLast := 0, false; refusals < 2 && !isLast; {
+		isLast = !retry.Sleep(f.delaying, forgetDelay)
+		if f.children.hasID(id) { // it was added again
 			return
-		case isAnswered:
-			pause, pauses = pauses[0], pauses[1:]
 		}
-		if !retry.Sleep(f.repeating, pause) {
+
+		switch err := f.call(inspector, id); {
+		case err == nil, errors.Is(err, ErrUnknownID):
 			return
+		case errors.Is(err, ErrHeld), errors.Is(err, ErrClosed), errors.Is(err, errors.ErrUnsupported):
+			refusals++
 		}
 	}
 }
@@ -85,10 +79,10 @@ func (f *forgetter) call(inspector Inspector, id string) error {
 	return inspector.Forget(ctx, id)
 }
 
-// close repeats no call any more, and waits for those that are due.
+// close makes the remaining calls at once, and waits for them.
 func (f *forgetter) close() {
 	defer f.stopCalling()
-	defer time.AfterFunc(forgetGrace, f.stopCalling).Stop()
-	f.stopRepeating()
+	defer time.AfterFunc(lastForgetWithin, f.stopCalling).Stop()
+	f.stopDelaying()
 	f.running.Wait()
 }

@@ -21,7 +21,7 @@ var treeMu sync.Mutex
 // Invariants:
 //
 //   - A member that is being removed gets no new run, and stays listed until its runs have returned.
-//     So its name and ids are never used twice at a time, and probes see it if it hangs.
+//     So its name and ids are never used twice at a time.
 //   - Each subscription gets the changes in the order in which they were made.
 type childList struct {
 	byName  map[string]*member

@@ -116,7 +116,7 @@ func TestChildThatIsSlowToGoKeepsOnlyItsName(t *testing.T) {
 		keepServing(t, s)
 		synctest.Wait()
 
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		mustMatch(t, s.Remove(ctx, "slow"), context.DeadlineExceeded)
 		mustSay(t, s.Add(named("slow", untilStopped)), `highlander: add child "slow": a child of that name was removed, and has not stopped yet`)
@@ -218,6 +218,29 @@ func TestIDIsForgottenWhenAllReplicasHaveRemovedIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestJobThatIsReplacedAtItsTickRunsThatTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl, node := newTimeline(), highlandertest.New().Node("a")
+		job := func(name string) *cron.Scheduler {
+			return cron.Wrap(node, cron.Job{ID: "job", Schedule: "* * * * *", Run: func(context.Context) error {
+				tl.add("%s runs", name)
+				return nil
+			}})
+		}
+		s := oneForOne(highlander.Child{Name: "tenant", Service: oneForOne(job("old"))})
+		keepServing(t, s)
+		time.Sleep(59 * time.Second)
+
+		suite.Must(t, s.Remove(t.Context(), "tenant"))
+		if state := idStatus(t, node).State; state != highlander.IDFinished {
+			t.Errorf("the removed job is %s, which status reports as a problem", state)
+		}
+		time.Sleep(2 * time.Second)
+		suite.Must(t, s.Add(job("new")))
+		tl.mustBe(t, "1m1s new runs")
+	})
 }
 
 // BenchmarkAdd adds a child, waits for its start, and removes it.

@@ -349,6 +349,7 @@ func (s *supervision) startChild(c *slot) {
 	below.path, below.draining, below.singleton = c.path, c.draining, c.singleton
 
 	run := below.newRun(s.ctx)
+	below.isRemoved = func() bool { return !run.hasReturned() && (c.isRemoved() || s.scope.isRemoved()) }
 	if !s.children.beginRun(c.member, run) {
 		c.drain(nil)
 		return

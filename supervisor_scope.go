@@ -33,6 +33,9 @@ type scope struct {
 
 	run *childRun // of the child that has this scope; nil at the top of a program
 
+	// isRemoved reports whether the child is stopping because it, or a child above it, was removed.
+	isRemoved func() bool
+
 	// draining ends when a supervisor above is going to stop this child, before it is the child's
 	// turn. Singletons below stop then.
 	draining context.Context
@@ -84,6 +87,7 @@ var topScope = scope{
 	maxRestarts: DefaultMaxRestarts,
 	window:      DefaultWindow,
 	report:      func(treeReport) {},
+	isRemoved:   func() bool { return false },
 	draining:    context.Background(),
 	urgent:      context.Background(),
 }
