@@ -51,11 +51,11 @@ node and across restarts. It does not stop a run that is in progress. An embedde
 cluster without state folders forgets the pause when all nodes restart.
 
 If ID is the name of a crontab, all of its jobs are paused, including jobs that
-are added later. This requires a release later than 0.3 on all of its nodes.`,
+are added later. This requires release 0.4 or later on all of its nodes.`,
 		send: (*cron.Client).Pause,
 		done: "is paused",
 		ifForgotten: "the cluster reports no working state folder, and without one a restart of all nodes forgets the pause; " +
-			"check that each node has state=DIR in its gossip:// URL, room on that disk, and a release after 0.3",
+			"check that each node has state=DIR in its gossip:// URL, room on that disk, and release 0.4 or later",
 	}, {
 		name:  "resume",
 		short: "Resume a paused job or crontab",
