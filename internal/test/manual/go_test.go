@@ -27,6 +27,7 @@ var goSources = []string{
 	"examples/guides/*_test.go",
 	"examples/poller/main.go",
 	"examples/service/*.go",
+	"examples/tenants/main.go",
 	"examples/worker/main.go",
 	"kubernetes/clientgo/guide_test.go",
 }
