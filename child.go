@@ -231,9 +231,6 @@ func (r *childRun) endedCleanly() bool { return r.err == nil && !r.told }
 // healthyFor returns for how long a child that has returned did its work. Health checks take
 // time to give up on a child, and that time does not count.
 func (r *childRun) healthyFor() time.Duration {
-	if handOver, ok := errors.AsType[child.HandOverError](r.err); ok {
-		return handOver.HealthyFor
-	}
 	return r.healthyUntil(r.returnedAt)
 }
 

@@ -307,5 +307,4 @@ func (l *life) noteRun(run *childRun) {
 	if !failedBelow && run.unhealthy == nil {
 		l.held.update(func(s *failureSeries) { s.noteHealthy(healthyFor) })
 	}
-	l.demotion.NoteRun(healthyFor)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"highlander/internal/demotion"
 	"highlander/internal/lease"
 	"highlander/internal/monitoring"
 )
@@ -174,9 +175,9 @@ func (l *life) releaseLeaseWith(release func(timeout time.Duration) error) {
 func (l *life) demote() {
 	switch l.held.reason {
 	case ReasonMoved:
-		l.demotion.NoteMove(time.Now())
+		l.lastUntil = time.Now().Add(max(demotion.AfterMove, time.Until(l.lastUntil)))
 	case ReasonFailed, ReasonUnhealthy:
-		l.demotion.NoteFailure(time.Now(), l.held.goLastFor)
+		l.lastUntil = time.Now().Add(max(demotion.AfterFailure, l.held.goLastFor))
 	}
 }
 

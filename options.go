@@ -127,8 +127,7 @@ func WithMaxWait(d time.Duration) Option {
 // higher priority, unless that node has [WithPreempt].
 //
 // With any of the placement options, a node comes after all others for a minute when its child
-// was moved away, has failed too often or was unhealthy. That time doubles, up to a day, whenever
-// the node gets its turn again and the child fails again. A healthy run of an hour resets it.
+// was moved away, and for ten minutes when it has failed too often or was unhealthy.
 //
 // The placement options need a cluster that is a Placer, as all of this module are. On another
 // one, the error of Serve matches errors.ErrUnsupported.
@@ -202,7 +201,7 @@ func (s *Singleton) placement() Placement {
 	}
 
 	placement := options.Placement
-	placement.GoLastFor = max(0, time.Until(s.demotion.Until()))
+	placement.GoLastFor = max(0, time.Until(s.lastUntil))
 	if options.newest {
 		placement.Priority = processStart.UnixMilli()
 		if node, ok := s.cluster.(simulatedNode); ok {

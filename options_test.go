@@ -66,7 +66,7 @@ func TestPreemptionMovesTheChildBackAfterItsTime(t *testing.T) {
 	})
 }
 
-func TestPreemptingNodeWhoseChildNeverWorksStopsCausingMoves(t *testing.T) {
+func TestPreemptingNodeWhoseChildNeverWorksGoesLastForTenMinutes(t *testing.T) {
 	fails := func(context.Context) error { return errBoom }
 	for name, test := range map[string]struct {
 		child  highlander.ServiceFunc
@@ -83,11 +83,9 @@ func TestPreemptingNodeWhoseChildNeverWorksStopsCausingMoves(t *testing.T) {
 				supervise(t, c.Node("a"), "worker", counting(&starts))
 				synctest.Wait()
 				supervise(t, c.Node("b"), "worker", test.child, test.option, highlander.WithPriority(1), highlander.WithPreempt(time.Second))
-				time.Sleep(12 * time.Hour)
-				early := starts.Swap(0)
-				time.Sleep(12 * time.Hour)
-				if late := starts.Load(); early < 5 || early > 12 || late > 1 {
-					t.Errorf("the good child has started %d times in 12 hours, and %d times in the next 12", early, late)
+				time.Sleep(time.Hour)
+				if restarts := starts.Load() - 1; restarts != 6 {
+					t.Errorf("the good child has restarted %d times in an hour, want 6", restarts)
 				}
 			})
 		})

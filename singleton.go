@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"highlander/internal/async"
-	"highlander/internal/demotion"
 	"highlander/internal/lease"
 	"highlander/internal/retry"
 )
@@ -37,7 +36,7 @@ type Singleton struct {
 
 	// They outlive a call of Serve, as a supervisor calls it again after ErrTooManyRestarts.
 	lastSeries failureSeries // as of the end of the last lease
-	demotion   demotion.Demotion
+	lastUntil  time.Time     // this node goes last until then
 
 	mu        sync.Mutex // guards what follows
 	state     State

@@ -163,9 +163,6 @@ func (h *holder) collect(a *attempt) bool {
 			return true
 		}
 
-		if end.outcome == Succeeded {
-			h.healthyFor = time.Since(h.lease.Since)
-		}
 		h.endOwnAttempt(wallClock(), a.run, end)
 		if end.background == "" {
 			return true

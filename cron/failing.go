@@ -81,8 +81,7 @@ func (h *holder) handOver(ctx context.Context, heir string) error {
 		}
 	}
 	return child.HandOverError{
-		Err:        fmt.Errorf("%d ticks in a row have failed on this host", failed),
-		HealthyFor: h.healthyFor,
-		GoLastFor:  until.Sub(now),
+		Err:       fmt.Errorf("%d ticks in a row have failed on this host", failed),
+		GoLastFor: until.Sub(now),
 	}
 }

@@ -43,7 +43,6 @@ type holder struct {
 	attemptEnded  chan struct{}   // has an element after a send to an attempt.ends
 	takesTicks    bool            // as of the last step
 	attempted     bool            // during this lease
-	healthyFor    time.Duration   // from the start of the lease to the last run that has succeeded
 	joined        *cronline.Join  // the last one that was applied
 	savedEnds     endQueue
 	reportedAhead bool

@@ -61,12 +61,12 @@ func TestRetriesThatLastUntilTheNextTickDoNotKeepTheJob(t *testing.T) {
 	})
 }
 
-func TestPreferredHostThatFailsGetsFewerAndFewerTicks(t *testing.T) {
+func TestPreferredHostThatFailsGetsThreeOfSevenTicks(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.serve("a", Job{Run: failing}, highlander.WithPriority(1), highlander.WithPreempt(time.Second))
 		w.serve("b", Job{})
-		w.until("100h")
-		if got := w.status().Counts; got != (Counts{Failed: 15, Succeeded: 85}) {
+		w.until("21h")
+		if got := w.status().Counts; got != (Counts{Failed: 9, Succeeded: 12}) {
 			w.t.Errorf("counts %+v", got)
 		}
 	})

@@ -214,7 +214,7 @@ func (c *Cluster) preempt(holder *claim) *claim {
 
 	heir := nextInLine(waiting)
 	candidate := heir.candidate()
-	if !heir.chosen && !holder.pinned && candidate.MayPreempt(holder.holderRank()) && c.isDue(candidate.PreemptsAt(0)) {
+	if !heir.chosen && !holder.pinned && candidate.MayPreempt(holder.holderRank()) && c.isDue(candidate.PreemptsAt()) {
 		holder.moveTo(heir)
 	}
 	return heir

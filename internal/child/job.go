@@ -73,9 +73,8 @@ func (e AsideError) Unwrap() error { return e.Err }
 // HandOverError is the error of a Job whose runs keep failing on this node. The singleton releases
 // the lease to another node, without a restart or a back-off.
 type HandOverError struct {
-	Err        error
-	HealthyFor time.Duration // from the start of the Job to its last successful run
-	GoLastFor  time.Duration // how long other nodes need to show that they do better
+	Err       error
+	GoLastFor time.Duration // how long other nodes need to show that they do better
 }
 
 func (e HandOverError) Error() string { return e.Err.Error() }

@@ -47,32 +47,21 @@ func TestProbation(t *testing.T) {
 func TestInheritedDemotion(t *testing.T) {
 	const none = 0
 	for text, want := range map[string]time.Duration{
-		"9m a#1 failed":    10 * time.Minute,
-		"9m a#1 unhealthy": 10 * time.Minute,
+		"9m a#1 failed":    19 * time.Minute,
+		"9m a#1 unhealthy": 19 * time.Minute,
 		"9m a#1 stopped":   none,
 		"9m b#1 failed":    none,
 		"9m a#9 failed":    none, // its singleton knows
 		"11m a#1 failed":   none, // a neighbour on its host, not a predecessor
 
+		"5m a#1 failed, 7m b#1 moved, 9m a#2 failed": 19 * time.Minute,
+		"8m59s b#1 moved, 9m a#1 finished":           none,
+
 		"9m a#1 died":                            none,
-		"7m a#1 died, 8m b#1 moved, 9m a#2 died": none,
-		"8m b#1 died, 9m a#1 died":               10 * time.Minute,
-		"9m a#1 died, 11m b#1 failed":            10 * time.Minute,
+		"8m b#1 died, 9m a#1 died":               none,
+		"7m a#1 died, 8m b#1 moved, 9m a#2 died": 19 * time.Minute,
 
 		"7m b#1 moved, 8m a#1 died, 9m a#1 died, 9m1s a#1 stopped": none, // two outages
-
-		"9m a#1 finished":                     none,
-		"1m b#1 moved, 9m a#1 finished":       none, // it works in rounds
-		"8m59s b#1 moved, 9m a#1 finished":    10 * time.Minute,
-		"8m59s b#1 finished, 9m a#1 finished": 10 * time.Minute,
-
-		"8m b#1 moved, 9m a#1 failed, 11m c#1 failed": 73 * time.Minute,
-		"7m b#1 moved, 8m c#1 died, 9m a#1 died":      73 * time.Minute,
-		"1m b#1 moved, 9m a#1 failed, 11m b#1 failed": 10 * time.Minute, // an outage, long after the move
-
-		"5m a#1 failed, 7m b#1 moved, 9m a#2 failed":                                        11 * time.Minute,
-		"1m a#1 failed, 3m b#1 moved, 4m a#2 failed, 7m b#1 moved, 9m a#3 failed":           73 * time.Minute,
-		"9m a#1 failed, 9m1s b#1 failed, 9m2s a#2 failed, 9m3s b#2 failed, 9m4s a#3 failed": 10*time.Minute + 4*time.Second,
 	} {
 		until := InheritedDemotion(highlander.Placement{Priority: 1, PreemptAfter: time.Second}, "a#9", epoch.Add(10*time.Minute), history(t, text))
 		if want == none && !until.IsZero() || want != none && !until.Equal(epoch.Add(want)) {
@@ -82,8 +71,5 @@ func TestInheritedDemotion(t *testing.T) {
 
 	if until := InheritedDemotion(highlander.Placement{}, "a#9", epoch, history(t, "0s a#1 failed")); !until.IsZero() {
 		t.Errorf("a node without placement goes last until %v", until)
-	}
-	if until := InheritedDemotion(highlander.Placement{Priority: 1}, "a#9", epoch.Add(time.Minute), history(t, "0s a#1 finished, 3s a#2 finished")); !until.IsZero() {
-		t.Errorf("a one-shot command with a priority goes last until %v", until)
 	}
 }

@@ -21,11 +21,11 @@ const (
 	// maxQuietWait limits how long other nodes that come and go can put off the moves to a node.
 	maxQuietWait = 6 * QuietTime
 
-	// A node whose host has died within FlapMemory waits twice as long for each time before ids
-	// move to it, up to MaxFlaps times, which is 64 times as long. A host is the part of a node's
-	// name before "#". Processes that die together are one death: see CountDeaths.
+	// A node waits twice as long for its share for each death of its host within FlapMemory, up to
+	// maxFlaps. Going last does not protect spreading from a host that keeps dying, since it would
+	// take other ids each time. Processes that die together are one death: see CountDeaths.
 	FlapMemory = time.Hour
-	MaxFlaps   = 6
+	maxFlaps   = 6
 
 	// longestWait keeps the sums of times from overflowing.
 	longestWait = 365 * 24 * time.Hour
@@ -131,9 +131,8 @@ func (c Candidate[T]) MayPreempt(holder Rank) bool {
 	return c.PreemptAfter > 0 && c.Priority > holder.Priority
 }
 
-// PreemptsAt returns when the candidate has waited long enough to preempt. flaps is how often its
-// host has died recently.
-func (c Candidate[T]) PreemptsAt(flaps int) T { return c.settledAt(c.PreemptAfter, flaps) }
+// PreemptsAt returns when the candidate has waited long enough to preempt.
+func (c Candidate[T]) PreemptsAt() T { return c.settledAt(c.PreemptAfter) }
 
 // MayShare reports whether the id may move to the candidate if the loads are uneven, from SharesAt
 // on. next is the rank of the node that is next, which may be the candidate.
@@ -142,12 +141,13 @@ func (c Candidate[T]) MayShare(holder, next Rank) bool {
 	return c.Spread && holder.IsSpread() && c.Priority >= holder.Priority && !next.Outranks(own)
 }
 
-// SharesAt returns when the candidate has waited long enough to get its share.
+// SharesAt returns when the candidate has waited long enough to get its share. flaps is how often
+// its host has died recently.
 func (c Candidate[T]) SharesAt(nodesChangedAt T, flaps int) T {
 	quietAt := min(nodesChangedAt+T(QuietTime), c.ArrivedAt+T(maxQuietWait))
-	return max(quietAt, c.settledAt(QuietTime, flaps))
+	return max(quietAt, c.settledAt(QuietTime<<min(flaps, maxFlaps)))
 }
 
-func (c Candidate[T]) settledAt(wait time.Duration, flaps int) T {
-	return max(c.LastUntil(), c.ArrivedAt) + T(min(wait, longestWait)<<min(flaps, MaxFlaps))
+func (c Candidate[T]) settledAt(wait time.Duration) T {
+	return max(c.LastUntil(), c.ArrivedAt) + T(min(wait, longestWait))
 }

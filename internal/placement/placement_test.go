@@ -43,10 +43,10 @@ func TestWaits(t *testing.T) {
 	newcomer := Candidate[time.Duration]{WaitingSince: 100 * s, ArrivedAt: 100 * s}
 
 	for name, test := range map[string]struct{ got, want time.Duration }{
-		"preemption follows going last":   {c.PreemptsAt(0), 190 * s},
-		"two deaths":                      {c.PreemptsAt(2), 280 * s},
-		"many deaths":                     {c.PreemptsAt(99), 160*s + 64*30*s},
-		"no overflow":                     {endless.PreemptsAt(99), 100*s + 65*longestWait},
+		"preemption follows going last":   {c.PreemptsAt(), 190 * s},
+		"two deaths":                      {c.SharesAt(0, 2), 200 * s},
+		"many deaths":                     {c.SharesAt(0, 99), 160*s + 64*10*s},
+		"no overflow":                     {endless.PreemptsAt(), 100*s + 2*longestWait},
 		"a share follows the quiet time":  {newcomer.SharesAt(120*s, 0), 130 * s},
 		"other nodes cannot put it off":   {newcomer.SharesAt(500*s, 0), 160 * s},
 		"a share also follows going last": {c.SharesAt(0, 0), 170 * s},

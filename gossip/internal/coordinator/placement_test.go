@@ -224,7 +224,7 @@ func TestFlappingNodeStopsCausingMoves(t *testing.T) {
 
 func TestProcessesThatDieTogetherAreOneDeathOfTheirHost(t *testing.T) {
 	f := newFleet(t, 3)
-	f.spreadOver(1, []string{"id"})
+	f.spreadOver(1, []string{"x", "y"})
 	for range 4 { // a simulated host has one process at a time
 		p := f.add()
 		f.pass(sec)
@@ -232,7 +232,7 @@ func TestProcessesThatDieTogetherAreOneDeathOfTheirHost(t *testing.T) {
 		f.pass(sec)
 	}
 
-	f.acquire(f.add(), highlander.Placement{Priority: 1, PreemptAfter: 10 * sec}, "id")
+	f.acquire(f.add(), spread, "x", "y")
 	f.pass(18 * sec)
 	before := f.moves
 	if f.pass(4 * sec); before != 0 || f.moves != 1 {

@@ -152,7 +152,7 @@ func (n *Node) moveTarget(e *entry) (to *claim, preempts bool) {
 			n.isDue(n.candidate(c).LastUntil())
 		}
 	}
-	if c := n.candidate(next); c.MayPreempt(holder.holderRank()) && n.isDue(c.PreemptsAt(next.peer.flaps)) {
+	if c := n.candidate(next); c.MayPreempt(holder.holderRank()) && n.isDue(c.PreemptsAt()) {
 		return next, true
 	}
 

@@ -16,7 +16,7 @@ const (
 
 	// docs/reference/placement.md
 	goLastTime      = time.Minute
-	forgiveAfter    = time.Hour // a run of this length undoes the doubling of goLastTime
+	failedLastTime  = 10 * time.Minute
 	spreadQuietTime = 10 * time.Second
 	probationTime   = 5 * time.Minute
 	trialTime       = 10 * time.Second
@@ -74,18 +74,5 @@ func (c Cluster) survivableOutage(child Child) time.Duration {
 // reconnectTime is how long a node may take to work again after an outage, whatever the TTL.
 const reconnectTime = 2 * time.Second
 
-// flapFactor returns how many times as long a host waits for a move after some deaths.
-func flapFactor(deaths int) time.Duration {
-	if deaths > 2 {
-		return 64
-	}
-	return 1 << deaths
-}
-
-// inheritedGoLast returns for how long a new process goes last after some bad ends on its host.
-func inheritedGoLast(ends int) time.Duration {
-	if ends > 2 {
-		return 64 * time.Minute
-	}
-	return time.Duration(ends) * time.Minute
-}
+// flapFactor returns how many times as long a host waits for its share after some deaths.
+func flapFactor(deaths int) time.Duration { return 1 << min(deaths, 6) }

@@ -61,28 +61,21 @@ func (c *checker) rivals(child Child, r *Run, during Span) []*Process {
 // waitsSince returns the earliest time since which a process can have waited without going last.
 func (c *checker) waitsSince(child Child, p *Process, t time.Duration) time.Duration {
 	since := p.From
-	var penalty time.Duration
 	staysAfterFailures := slices.ContainsFunc(c.program.Workers, func(w Worker) bool { return w.ID == child.ID && w.TreeBackoff > 0 })
 	runs := c.runs[child.ID]
 	for i, r := range runs {
 		if r.Process != p || r.To > t || r.isJob() {
 			continue
 		}
-		if r.length() >= forgiveAfter {
-			penalty = 0
-		}
 
 		released := i+1 == len(runs) || runs[i+1].Token != r.Token
 		switch {
 		case r.LeaseLost || c.outageOf(p, Span{r.To, r.To}) != nil:
-			since, penalty = min(since, r.To), 0
+			since = min(since, r.To)
 		case r.Cause == highlander.ErrMoved:
 			since = r.To + goLastTime
 		case r.isFailure() && released && !staysAfterFailures:
-			if penalty == 0 || r.To > since {
-				penalty = max(2*penalty, goLastTime)
-			}
-			since = r.To + penalty
+			since = r.To + failedLastTime
 		}
 	}
 	return since
@@ -103,7 +96,7 @@ func (c *checker) isOutranked(child Child, p, holder *Process, during Span) bool
 
 // mayGoLast reports whether a process, or an earlier one of its host, may have given the id up.
 func (c *checker) mayGoLast(child Child, p *Process, during Span) bool {
-	if c.isTroubled(child.ID) || c.deathsOf(p.Host) > 0 {
+	if c.isTroubled(child.ID) || c.deathsOf(p.Host) >= 2 {
 		return true
 	}
 	return slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {

@@ -46,10 +46,15 @@ func (c *checker) lastDisturbance() time.Duration {
 
 // settleTime returns how long placement may take for its last move after a disturbance.
 func (c *checker) settleTime() time.Duration {
+	deaths := 0
+	for _, p := range c.Processes {
+		deaths = max(deaths, c.deathsOf(p.Host))
+	}
+
 	var wait, stop time.Duration
 	for _, child := range c.children {
 		if child.Placement.Spread {
-			wait = max(wait, spreadQuietTime)
+			wait = max(wait, spreadQuietTime*flapFactor(deaths))
 		}
 		for _, after := range child.Placement.Preempt {
 			wait = max(wait, after)
@@ -63,17 +68,14 @@ func (c *checker) settleTime() time.Duration {
 		return stop + handOverTime
 	}
 
-	deaths := 0
-	for _, p := range c.Processes {
-		deaths = max(deaths, c.deathsOf(p.Host))
-	}
-	if c.cluster.isServer() {
-		wait *= flapFactor(deaths)
+	goesLast := goLastTime
+	if deaths >= 2 {
+		goesLast = failedLastTime
 	}
 
 	// A node that has just lost an id goes last, then waits its time. The move that it asks for
 	// can make one more necessary.
-	return stop + max(goLastTime, inheritedGoLast(deaths)) + 2*(wait+stop+handOverTime)
+	return stop + goesLast + 2*(wait+stop+handOverTime)
 }
 
 // deathsOf returns how often the leases of a host may have ended as "died".

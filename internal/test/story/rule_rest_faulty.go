@@ -2,7 +2,6 @@ package story
 
 import (
 	"cmp"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -57,20 +56,24 @@ func (c *checker) checkFaulty(child Child, turn, idle time.Duration) {
 		return !child.isSoundOn(p) && life.contains(c.Quiet.From)
 	}))
 	c.checkFindsSoundNode(child, time.Duration(faulty+1)*(turn+yieldTime+handOverTime), idle)
-	c.checkReturnsBecomeRare(child, faulty)
+	c.checkReturnsAreRare(child, faulty)
 }
 
 func (c Child) isSoundOn(p *Process) bool { return c.Fault.on(p.Replica) == Healthy }
 
-// doublings returns how often goLastTime has to double to exceed d.
-func doublings(d time.Duration) int { return bits.Len64(uint64(d / goLastTime)) }
-
 // checkFindsSoundNode limits how long faulty nodes can keep a child from a sound one. In a round,
 // each of them has one turn.
 func (c *checker) checkFindsSoundNode(child Child, round, idle time.Duration) {
-	// They take turns until each goes last for longer than a round. At first, the sound node may
-	// go last too.
-	limit := c.cluster.ttl() + max(goLastTime, (failedTickLimit+1)*idle) + time.Duration(1+doublings(round))*round
+	if round > failedLastTime { // the first of them no longer goes last when the round ends
+		return
+	}
+
+	// At first, the sound node may go last too.
+	goesLast := goLastTime
+	if slices.ContainsFunc(c.survivors(child), func(p *Process) bool { return child.isSoundOn(p) && c.mayInherit(child, p) }) {
+		goesLast = failedLastTime
+	}
+	limit := c.cluster.ttl() + max(goesLast, (failedTickLimit+1)*idle) + round
 
 	since := Never // the start of the faulty runs that no sound one has followed yet
 	for _, r := range c.runs[child.ID] {
@@ -86,10 +89,17 @@ func (c *checker) checkFindsSoundNode(child Child, round, idle time.Duration) {
 	}
 }
 
-// checkReturnsBecomeRare limits how often faulty nodes take a child back from a sound one: each
-// goes last twice as long after each turn.
-func (c *checker) checkReturnsBecomeRare(child Child, faulty int) {
-	allowed := faulty * (1 + doublings(c.Quiet.length()))
+// mayInherit reports whether a process may go last because of other processes of its host.
+func (c *checker) mayInherit(child Child, p *Process) bool {
+	return c.deathsOf(p.Host) >= 2 || slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
+		return r.Process.Host == p.Host && r.isFailure()
+	})
+}
+
+// checkReturnsAreRare limits how often faulty nodes take a child back from a sound one: each
+// goes last for ten minutes after each turn.
+func (c *checker) checkReturnsAreRare(child Child, faulty int) {
+	allowed := faulty * (1 + int(c.Quiet.length()/failedLastTime))
 	returns := 0
 	runs := c.runs[child.ID]
 	for i := 1; i < len(runs); i++ {

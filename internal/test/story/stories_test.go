@@ -241,6 +241,20 @@ func TestJobLeavesTheHostOnWhichItFails(t *testing.T) {
 	})
 }
 
+// Ten minutes would be over long before the next tick.
+func TestDailyJobStaysAwayFromAPreferredHostForSeveralTicks(t *testing.T) {
+	const day = 24 * time.Hour
+	fault := Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}
+	placement := Placement{Priority: map[Host]int{"a": 1}, Preempt: map[Host]time.Duration{"a": 30 * second}}
+	playOn(t, []Kind{InMemory}, Story{
+		Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Placement: placement, Fault: fault}, Every: day, Takes: second}}},
+		Replicas: replicasOn("a", "b"),
+		Quiet:    8*day + minute,
+	}, func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "job", "aaabbbba")
+	})
+}
+
 func TestOtherReplicaOfABadHostGetsOneTick(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}
 	placement := Placement{Priority: map[Host]int{"a": 1}}
@@ -316,7 +330,7 @@ func TestUnhealthyRunsAddUpToABackoff(t *testing.T) {
 	})
 }
 
-func TestFailingNewReplicasPreemptEverMoreRarely(t *testing.T) {
+func TestFailingNewReplicasPreemptOnlyEveryTenMinutes(t *testing.T) {
 	placement := Placement{Newest: true, Preempt: map[Host]time.Duration{"b": 30 * second, "c": 30 * second}}
 	fault := Fault{Symptom: Fails, After: second, Version: newVersion}
 	playOn(t, []Kind{InMemory}, Story{
@@ -326,8 +340,8 @@ func TestFailingNewReplicasPreemptEverMoreRarely(t *testing.T) {
 		Quiet:    time.Hour,
 	}, func(t *testing.T, j *Journal) {
 		late := filter(j.Runs, func(r *Run) bool { return r.Process.Host == "a" && r.From > 30*minute })
-		if len(late) > 2 {
-			t.Errorf("the sound replica has restarted %d times in the second half hour, want at most 2", len(late))
+		if len(late) != 3 {
+			t.Errorf("the sound replica has restarted %d times in the second half hour, want 3", len(late))
 		}
 	})
 }

@@ -138,7 +138,7 @@ func (n *Node) preempt(id *idState) Instant {
 		return Never
 	}
 
-	at := max(c.PreemptsAt(n.flaps()), id.changedAt.Add(rankSettleTime))
+	at := max(c.PreemptsAt(), id.changedAt.Add(rankSettleTime))
 	value := id.idValue
 	value.askForPlacementMove()
 	return n.writeID(id, at, value)
@@ -159,7 +159,7 @@ func (n *Node) flaps() int {
 			continue
 		}
 		parsed[id.History] = true
-		count, successor := 0, ""
+		successor := ""
 		if id.holder != nil {
 			successor = id.holder.Node
 		}
@@ -167,13 +167,8 @@ func (n *Node) flaps() int {
 			isRecent := n.since.Sub(end.Time) < placement.FlapMemory
 			if end.Reason == highlander.ReasonDied && end.Node != successor && nodename.Host(end.Node) == host && isRecent {
 				deaths = append(deaths, end.Time.UnixNano())
-				count++
 			}
 			successor = end.Node
-		}
-		if count >= placement.RememberedTurns {
-			n.flapCount = placement.MaxFlaps
-			return n.flapCount
 		}
 	}
 	n.flapCount = placement.CountDeaths(deaths, MaxRenewInterval(n.config.TTL))

@@ -135,24 +135,24 @@ func TestHostThatKeepsDyingStopsPreemptingASingleID(t *testing.T) {
 		s.actors = s.actors[:1]
 		s.advance(ttl + time.Second)
 	}
-	if a.moves != placement.RememberedTurns {
+	if a.moves != 2 {
 		t.Errorf("x has moved to b %d times", a.moves)
 	}
 }
 
 func TestProcessesThatDieTogetherAreOneDeathOfTheirHost(t *testing.T) {
 	s := newScript(t)
-	preferred := highlander.Placement{Priority: 1, PreemptAfter: 5 * time.Second}
+	spread := highlander.Placement{Spread: true}
 	for i := range 4 {
-		s.start(fmt.Sprint("b#", i)).Acquire(Want{ID: fmt.Sprint("id-", i+1), Placement: preferred})
+		s.start(fmt.Sprint("b#", i)).Acquire(Want{ID: fmt.Sprint("id-", i+1), Placement: spread})
 	}
 	s.advance(time.Second)
-	a := s.startPlaced("a#1", highlander.Placement{}, 5)
+	a := s.startPlaced("a#1", spread, 5)
 	s.actors = []*actor{a}
 	s.advance(2 * ttl)
 
-	s.startPlaced("b#9", preferred, 1)
-	s.advance(2*preferred.PreemptAfter - 2*time.Second)
+	s.startPlaced("b#9", spread, 1)
+	s.advance(2*placement.QuietTime - 2*time.Second)
 	before := a.moves
 	if s.advance(3 * time.Second); before != 0 || a.moves != 1 {
 		t.Errorf("%d moves before twice the wait and %d after it, want 0 and 1", before, a.moves)
