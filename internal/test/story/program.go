@@ -73,6 +73,10 @@ type Worker struct {
 	// Revisions gives each replica its version as a revision. Only one worker may have that, and no crontab.
 	Revisions bool
 
+	// FaultEnds is how long after the start of each process the Fault is over; never if zero. The rules
+	// do not know it, so it is not drawn.
+	FaultEnds time.Duration
+
 	// TreeBackoff is its Child.Backoff in the innermost supervisor. It must have no health check.
 	TreeBackoff time.Duration
 }

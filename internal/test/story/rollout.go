@@ -95,8 +95,6 @@ func (p *process) underTrial(serve func(context.Context) error) func(context.Con
 	}
 }
 
-func (p *process) watchTrial(ctx context.Context) { p.trial.Watch(ctx) }
-
 // tryMark is the [revision.Mark] of one process.
 type tryMark struct {
 	isSet  *atomic.Bool // shared by the processes of a replica

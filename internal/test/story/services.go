@@ -41,7 +41,11 @@ func (p *process) wrapWorker(w Worker) highlander.Service {
 	serve := func(ctx context.Context) error {
 		run := p.beginRun(ctx, w.ID)
 		current.Store(run)
-		switch w.Fault.on(p.Replica) {
+		symptom := w.Fault.on(p.Replica)
+		if w.FaultEnds > 0 && run.From > p.From+w.FaultEnds {
+			symptom = Healthy
+		}
+		switch symptom {
 		case Fails:
 			return p.work(ctx, w.Child, run, w.Fault.After, errFault)
 		case Exits:

@@ -93,6 +93,18 @@ func TestAStalledReleaseLeavesTheOldProgramAloneAfterAMinute(t *testing.T) {
 	})
 }
 
+// As when its proxy starts later than the program.
+func TestAReleaseThatFailsOnlyAtFirstIsDelayedBySeconds(t *testing.T) {
+	s := rolloutOf(failsInNewVersion, nil, newVersion)
+	s.Program.Workers[0].FaultEnds = 3 * second
+	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
+		expectVersions(t, j, oldVersion, newVersion, oldVersion, newVersion)
+		if took := j.Events[0].length(); took > 22*second {
+			t.Errorf("the rollout took %v", took)
+		}
+	})
+}
+
 func TestAnOutageDoesNotPostponeATry(t *testing.T) {
 	s := rolloutOf(failsInNewVersion, nil)
 	s.Events = []Event{

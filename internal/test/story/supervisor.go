@@ -91,7 +91,7 @@ func (s *supervisor) runProcess(ctx context.Context) {
 	}
 
 	if p.trial != nil {
-		serving.Go(func() { p.watchTrial(ctx) })
+		serving.Go(func() { p.trial.Watch(ctx) })
 	}
 
 	<-ctx.Done()
