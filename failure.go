@@ -182,7 +182,7 @@ func (s *failureSeries) noteUnhealthy(i incident) { s.count(i) }
 // noteUnhealthyStopped completes noteUnhealthy, when the child has stopped while the lease lasts.
 func (s *failureSeries) noteUnhealthyStopped() { s.onNode++ }
 
-// noteUncounted shows a failure that leads to no restart, and leaves the counts as they are.
+// noteUncounted shows a failure that is no part of a crash loop, and leaves the counts as they are.
 func (s *failureSeries) noteUncounted(i incident) {
 	i.LongestRun = valueOf(s.last).LongestRun
 	s.record(i, s.inRow())

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander/internal/child"
@@ -128,6 +129,8 @@ type childLease struct {
 
 func (c childLease) SetStuck(err error) { c.held.setStuck(c.info.Node, err) }
 
+func (c childLease) SetTrial(isTry func() bool) { c.held.isTry.Store(&isTry) }
+
 // FromContext returns the lease that the child runs under, given the context
 // of its Serve or one derived from it. It reports false outside of a child. In
 // nested singletons it is the lease of the innermost.
@@ -160,6 +163,8 @@ type held struct {
 
 	reason    Reason        // why the child does not run, for the release; empty if it runs or was shut down
 	goLastFor time.Duration // after a failure, if the usual time is too short
+
+	isTry atomic.Pointer[func() bool] // see [child.Holder]; nil without a trial
 
 	mu        sync.Mutex // guards what follows, as a job reports its runs from its own goroutine
 	condition Condition  // as the cluster knows it

@@ -146,6 +146,10 @@ func (l *life) letOthersQueue(deadline time.Time) {
 // recordFailure passes a failure of the child to note, which is a method of the series. It returns
 // the failure as it is shown, and whether it begins a crash loop.
 func (l *life) recordFailure(err error, note func(*failureSeries, incident)) (_ Failure, beginsLoop bool) {
+	if isTry := l.held.isTry.Load(); isTry != nil && (*isTry)() {
+		note = (*failureSeries).noteUncounted
+	}
+
 	i := newIncident(time.Now(), l.node, err)
 	l.held.update(func(s *failureSeries) {
 		wasLoop := s.isCrashLoop()

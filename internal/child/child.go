@@ -40,6 +40,10 @@ type Elector interface {
 type Holder interface {
 	// SetStuck implements the function [SetStuck]. It may be called concurrently.
 	SetStuck(err error)
+
+	// SetTrial has the singleton ask isTry at each further failure during this lease. The failure of a
+	// try is shown, but does not count towards a crash loop, since the old release goes on working.
+	SetTrial(isTry func() bool)
 }
 
 type holderKey struct{}

@@ -99,16 +99,18 @@ func (c *candidate) followPeers(peers []Standing) {
 	}
 }
 
-// isOnTrial reports whether a revision has yet to pass, or a node that it replaces is there. That is a
-// node whose revision has passed earlier, or that has none.
-func (c *candidate) isOnTrial(s Standing) bool {
+// isOnTrial reports whether a revision has yet to pass, or a node that it replaces is there.
+func (c *candidate) isOnTrial(s Standing) bool { return !s.Passed || c.hasOldRelease(s) }
+
+// hasOldRelease reports whether another node has no revision, or a revision that has passed before s.
+func (c *candidate) hasOldRelease(s Standing) bool {
 	for _, other := range c.others {
-		passedEarlier := other.Passed && other.passedAt.Before(s.passedAt)
+		passedEarlier := other.Passed && (!s.Passed || other.passedAt.Before(s.passedAt))
 		if other.Revision == "" || (other.Revision != s.Revision && passedEarlier) {
 			return true
 		}
 	}
-	return !s.Passed
+	return false
 }
 
 // timeToPass returns how long the child has to run for a pass. It has to outlast a late failure, or each

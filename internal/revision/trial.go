@@ -167,7 +167,12 @@ func (t *Trial) runTime(now time.Time) time.Duration {
 // Run calls run, which runs the child once with ctx. The child has failed if it is stopped as
 // unhealthy, or ends by itself other than cleanly after a batch of work.
 func (t *Trial) Run(ctx context.Context, run func() (isClean bool)) {
-	t.update(func(_ *candidate, now time.Time) { t.runningSince = now })
+	var stepsIn bool // it runs although no try is due, because no other revision would
+	t.update(func(c *candidate, now time.Time) { t.runningSince, stepsIn = now, c.own.isPausing(now) })
+	if holder := child.HolderOf(ctx); holder != nil {
+		holder.SetTrial(func() bool { return !stepsIn && t.hasOldRelease() })
+	}
+
 	isClean := run()
 	t.update(func(c *candidate, now time.Time) {
 		lasted, wasStopped := t.runTime(now), ctx.Err() != nil
@@ -183,6 +188,12 @@ func (t *Trial) Run(ctx context.Context, run func() (isClean bool)) {
 			c.noteFailure(now, lasted)
 		}
 	})
+}
+
+func (t *Trial) hasOldRelease() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.candidate.hasOldRelease(t.candidate.own)
 }
 
 // Health returns the health check to use in place of health.

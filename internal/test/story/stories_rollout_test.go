@@ -137,7 +137,12 @@ func lateFailure(surge int, minReady time.Duration) Story {
 }
 
 func TestALateFailureTakesTheReadinessOfAllNewReplicas(t *testing.T) {
-	playOn(t, allKinds, lateFailure(2, 40*second), func(t *testing.T, j *Journal) {
+	s := lateFailure(2, 40*second)
+	s.Program.Messages = true
+	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
+		if len(j.Messages) > 0 {
+			t.Errorf("the tries are reported as %+v, although the old release works", *j.Messages[0])
+		}
 		expectSurvivors(t, j, oldVersion, 3)
 		expectTries(t, j, 3)
 	})
@@ -164,6 +169,9 @@ func TestAFailureAfterTheOldNodesAreGoneIsAnOrdinaryOne(t *testing.T) {
 	s.Quiet = minute
 	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
 		expectVersions(t, j, oldVersion, newVersion, newVersion, newVersion)
+		if f := last(j.Snapshots).Status("worker").Failure; f.InRow != 2 {
+			t.Errorf("status shows %+v, want two failures in a row", f)
+		}
 		expectSurvivors(t, j, newVersion, 3)
 	})
 }
