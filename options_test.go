@@ -92,7 +92,7 @@ func TestPreemptingNodeWhoseChildNeverWorksGoesLastForTenMinutes(t *testing.T) {
 	}
 }
 
-func TestPreferredNodeReturnsSoonAfterAnOutageOfAllChildren(t *testing.T) {
+func TestPreferredNodeReturnsTenMinutesAfterAnOutageOfAllChildren(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, end := highlandertest.New(), time.Now().Add(time.Hour)
 		child := func(ctx context.Context) error {
@@ -104,7 +104,7 @@ func TestPreferredNodeReturnsSoonAfterAnOutageOfAllChildren(t *testing.T) {
 		backoff := highlander.WithBackoff(30 * time.Second)
 		replica(t, c.Node("a"), child, backoff, quietly)
 		preferred := replica(t, c.Node("b"), child, backoff, quietly, highlander.WithPriority(1), highlander.WithPreempt(time.Second))
-		time.Sleep(time.Until(end) + 2*time.Minute)
+		time.Sleep(time.Until(end) + 11*time.Minute)
 		mustBeIn(t, preferred, highlander.Running)
 	})
 }
