@@ -43,6 +43,11 @@ var plantedFaults = []struct {
 	{"a token that does not grow", 1, "follows token", func(_ *Journal, worker, _ []*Run) {
 		worker[1].Token = worker[0].Token
 	}},
+	{"an added child that runs twice", 10, "while it runs on", func(j *Journal, worker, _ []*Run) {
+		added := *worker[0]
+		added.ID = accountWorker.ID
+		j.Runs = append(j.Runs, &added, &added)
+	}},
 	{"a tick twice", 1, "starts again", func(_ *Journal, _, job []*Run) {
 		job[1].Tick = job[0].Tick
 	}},
