@@ -9,7 +9,7 @@ ARG VERSION
 WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -o /highlander \
-	-ldflags "-s -w -X $(go list .)/internal/release.version=$VERSION" ./cmd/highlander
+	-ldflags "-s -w -X $(go list .)/internal/base/release.version=$VERSION" ./cmd/highlander
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

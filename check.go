@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"highlander/internal/retry"
-	"highlander/internal/safeerr"
+	"highlander/internal/base/retry"
+	"highlander/internal/base/safeerr"
 )
 
 // Defaults for fields of HealthCheck that are zero. They are those of Docker's HEALTHCHECK.

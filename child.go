@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
-	"highlander/internal/safeerr"
 )
 
 // Service is something that runs until its context ends. It has the shape of suture.Service.

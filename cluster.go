@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"highlander/internal/safeerr"
+	"highlander/internal/base/safeerr"
 )
 
 // Cluster is where leases come from: package gossip, a server, or the in-memory one

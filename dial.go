@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"runtime/debug"
 	"time"
 
-	"highlander/internal/async"
+	"highlander/internal/base/async"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
-	"highlander/internal/safeerr"
 )
 
 // EventKind says what happened to a singleton.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
 	"highlander/internal/monitoring"
-	"highlander/internal/safeerr"
 )
 
 // Failure is the last failure of a child, or of the runs of a scheduled job. It stays with the id

@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"time"
 
-	"highlander/internal/async"
-	"highlander/internal/retry"
+	"highlander/internal/base/async"
+	"highlander/internal/base/retry"
 )
 
 // life is one call of Serve, a state machine. Its states are the methods of type step. The

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/child"
 	"highlander/internal/monitoring"
-	"highlander/internal/retry"
 )
 
 // yieldTime is how long a node whose child has failed lets other nodes queue up first.

@@ -14,8 +14,8 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/base/retry"
 	"highlander/internal/monitoring"
-	"highlander/internal/retry"
 	"highlander/internal/test/suite"
 	"highlander/store/storetest"
 )

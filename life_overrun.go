@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
-	"highlander/internal/boottime"
 	"highlander/internal/child"
+	"highlander/internal/sys/boottime"
 )
 
 const (

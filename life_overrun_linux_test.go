@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 // Otherwise a busy machine would make a child overrun its time to stop in a test in virtual time.

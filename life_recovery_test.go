@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // script is a child whose runs fail after the given times, on whichever node. Later runs work.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/child"
-	"highlander/internal/retry"
 )
 
 // holderPollInterval is how often a node looks up the holder while its next step depends on it.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"highlander/internal/clusterurl"
-	"highlander/internal/driver"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/driver"
 )
 
 // Open returns this process's node in the cluster that a URL names. As with [database/sql], the

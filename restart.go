@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/child"
-	"highlander/internal/retry"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/async"
+	"highlander/internal/base/async"
+	"highlander/internal/base/retry"
 	"highlander/internal/lease"
-	"highlander/internal/retry"
 )
 
 // Singleton is the wrapper around a child on one node: it waits for the lease,

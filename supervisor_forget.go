@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/monitoring"
-	"highlander/internal/retry"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"highlander"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 )
 
 // TestSupervisorFollowsTheModel ends the workers of a random tree at random times, and adds and

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 )
 
 // supervision is one call of Supervisor.Serve. The goroutine of that call owns all fields.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/internal/test/servers"
 )
 

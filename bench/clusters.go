@@ -12,7 +12,7 @@ import (
 	"highlander/etcd"
 	"highlander/gossip"
 	"highlander/internal/fleet"
-	"highlander/internal/lifefile"
+	"highlander/internal/sys/lifefile"
 	"highlander/kubernetes"
 	"highlander/mysql"
 	"highlander/nats"

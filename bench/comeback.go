@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 const (

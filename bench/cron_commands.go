@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/fleet"
-	"highlander/internal/retry"
 )
 
 // manyCommands measures one "highlander cron" whose commands are all due at once.

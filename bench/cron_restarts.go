@@ -13,8 +13,8 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/base/retry"
 	"highlander/internal/fleet"
-	"highlander/internal/retry"
 )
 
 // Who serves a scheduled job.

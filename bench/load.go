@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"highlander"
+	"highlander/internal/base/retry"
 	"highlander/internal/fleet"
-	"highlander/internal/retry"
 	"highlander/store"
 )
 

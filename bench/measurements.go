@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/fleet"
-	"highlander/internal/retry"
 )
 
 // measurement is a row of the table of a cluster. Three nodes compete for ids.

@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"highlander"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 func init() { logging.Disable() } // go-redis logs every failed dial during an outage

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/retry"
 	"highlander/internal/fleet"
-	"highlander/internal/retry"
 )
 
 const deployReplicas = 5

@@ -13,7 +13,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/store"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/retry"
 	"highlander/internal/fleet"
-	"highlander/internal/retry"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/store"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/lease"
-	"highlander/internal/safeerr"
 )
 
 // attemptEnd is how one call of Job.Run has ended.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // inBackground returns a Run that succeeds at once, and leaves work behind that takes d.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
+	"highlander/internal/crontab/cronline"
 )
 
 var (

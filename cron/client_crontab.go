@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"highlander"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // annotations are what comments say about the job below them.

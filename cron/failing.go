@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"highlander/internal/base/nodename"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
-	"highlander/internal/nodename"
-	"highlander/internal/safeerr"
 )
 
 const (

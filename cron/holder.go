@@ -12,7 +12,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 const (

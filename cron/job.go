@@ -25,10 +25,10 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
+	"highlander/internal/base/retry"
 	"highlander/internal/child"
-	"highlander/internal/cronline"
-	"highlander/internal/retry"
+	"highlander/internal/crontab/cronline"
 )
 
 // Defaults for fields of Job that are zero.

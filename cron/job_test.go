@@ -13,8 +13,8 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/base/retry"
 	"highlander/internal/monitoring"
-	"highlander/internal/retry"
 )
 
 // world is a cluster in virtual time, which begins at midnight.

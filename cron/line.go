@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // This file has the job's side of its connection to a crontab: see [cronline.Line].

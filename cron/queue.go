@@ -3,7 +3,7 @@ package cron
 import (
 	"time"
 
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // The late runs of a named crontab start in the order of their ticks. Each job posts its turns to the

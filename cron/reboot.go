@@ -3,7 +3,7 @@ package cron
 import (
 	"time"
 
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // reboot is the schedule @reboot. Its kind is all that other code knows of it.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
-	"highlander/internal/retry"
-	"highlander/internal/safeerr"
+	"highlander/internal/base/retry"
+	"highlander/internal/base/safeerr"
+	"highlander/internal/crontab/cronline"
 )
 
 // A holder that loses its lease may know more than the saved state shows: that it never started

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
-	"highlander/internal/safeerr"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // Schedule says when a job is due. Parse returns one; so do the parsers of most cron libraries.

@@ -9,7 +9,7 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/test/suite"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/internal/child"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // service is a job as the child of its singleton. It outlives the job's leases on this node.

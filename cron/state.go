@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
-	"highlander/internal/cronline"
-	"highlander/internal/safeerr"
+	"highlander/internal/crontab/cronline"
 )
 
 // stateFormat is raised only for a change that older nodes must not work with. They keep fields

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"highlander"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 func newTestLedger(t *testing.T, job Job, now time.Time) *ledger {

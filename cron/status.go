@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // MaxResults is the length of the longest Status.Results.

@@ -1,8 +1,8 @@
 package etcd
 
 import (
-	"highlander/internal/driver"
-	"highlander/internal/driver/storedriver"
+	"highlander/internal/connect/driver"
+	"highlander/internal/stores/storedriver"
 )
 
 func init() { driver.Register(driver.Etcd, storedriver.Func(Open)) }

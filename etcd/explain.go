@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"highlander/internal/driver"
-	"highlander/internal/redial"
+	"highlander/internal/connect/driver"
+	"highlander/internal/connect/redial"
 )
 
 // explain adds to an error how an administrator can fix it.

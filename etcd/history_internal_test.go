@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 	"highlander/store"

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"highlander/internal/retry"
-	"highlander/internal/smallfile"
+	"highlander/internal/base/retry"
+	"highlander/internal/connect/smallfile"
 )
 
 // login authenticates the requests of a client. It replaces the authentication of clientv3,

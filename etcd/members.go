@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/grpc/connectivity"
 
-	"highlander/internal/redial"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
+	"highlander/internal/connect/redial"
 )
 
 const (

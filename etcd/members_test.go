@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"highlander/etcd"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/test/netproxy"
 	"highlander/internal/test/rotation"
 	"highlander/internal/test/suite"

@@ -11,8 +11,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

@@ -26,8 +26,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"highlander/internal/async"
-	"highlander/internal/redial"
+	"highlander/internal/base/async"
+	"highlander/internal/connect/redial"
 	"highlander/store"
 )
 

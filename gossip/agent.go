@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 // agent drives the coordinator.Node of this process. One goroutine owns the node, the

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 // check is a running attempt to greet a node that may be gone.

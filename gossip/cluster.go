@@ -30,12 +30,12 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
+	"highlander/internal/base/nodename"
+	"highlander/internal/base/release"
+	"highlander/internal/base/retry"
 	"highlander/internal/lease"
-	"highlander/internal/nodename"
 	"highlander/internal/placement"
-	"highlander/internal/release"
-	"highlander/internal/retry"
 )
 
 const closeTimeout = 500 * time.Millisecond // for the last messages on the links, and again for memberlist's

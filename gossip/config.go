@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/async"
-	"highlander/internal/nodename"
-	"highlander/internal/smallfile"
+	"highlander/internal/base/async"
+	"highlander/internal/base/nodename"
+	"highlander/internal/connect/smallfile"
 )
 
 const (

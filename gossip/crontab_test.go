@@ -7,7 +7,7 @@ import (
 
 	"highlander/cron"
 	"highlander/gossip"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/test/suite"
 )
 

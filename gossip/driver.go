@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 )
 
 func init() { driver.Register(driver.Gossip, urlDriver{}) }

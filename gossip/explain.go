@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 )
 
 // This file tells "highlander status" which nodes are silent, and what the others wait for.

@@ -10,7 +10,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/internal/test/suite"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"highlander/gossip/internal/coordinator"
 	"highlander/gossip/internal/statedir"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 )
 
 // lastWriteTimeout is how long Close waits for the state folder. Confirmed saves are there already.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/nodename"
-	"highlander/internal/release"
+	"highlander/internal/base/nodename"
+	"highlander/internal/base/release"
 )
 
 // Nodes state the format of their messages in greetings and in memberlist's metadata. So that any

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"highlander/gossip"
-	"highlander/internal/release"
+	"highlander/internal/base/release"
 )
 
 // incompatibleGreetings are lines that a node cannot understand, with what it says about each.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/nodename"
-	"highlander/internal/release"
+	"highlander/internal/base/nodename"
+	"highlander/internal/base/release"
 )
 
 const (

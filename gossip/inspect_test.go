@@ -12,7 +12,7 @@ import (
 	"highlander"
 	"highlander/gossip"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // awaitStatus waits until a node reports a status of id that is ok.

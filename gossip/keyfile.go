@@ -11,8 +11,8 @@ import (
 	"runtime"
 	"strings"
 
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 )
 
 // KeyEnv is the environment variable from which ParseURL takes the keys if the URL has no

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 )
 
 // sampleKey has '+', '/' and padding in base64.

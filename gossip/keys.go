@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // keyFileEvery is how often the key file is read. The file is small, so there is no need to

@@ -14,8 +14,8 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/nodename"
-	"highlander/internal/release"
+	"highlander/internal/base/nodename"
+	"highlander/internal/base/release"
 )
 
 func encode(t testing.TB, packets ...packet) []byte {

@@ -14,9 +14,9 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
+	"highlander/internal/base/release"
+	"highlander/internal/base/retry"
 	"highlander/internal/lease"
-	"highlander/internal/release"
-	"highlander/internal/retry"
 )
 
 // Only the coordinator knows the holders, so lookups go to it.

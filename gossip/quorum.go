@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 // maxStopWithin stands for a time to stop that has no limit. Sums with it do not overflow.

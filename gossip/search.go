@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/clusterurl"
+	"highlander/internal/connect/clusterurl"
 )
 
 // params are the parameters of a cluster URL, in the order of the documentation.

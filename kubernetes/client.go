@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/rest"
 
-	"highlander/internal/redial"
+	"highlander/internal/connect/redial"
 )
 
 const (

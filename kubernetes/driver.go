@@ -1,8 +1,8 @@
 package kubernetes
 
 import (
-	"highlander/internal/driver"
-	"highlander/internal/driver/storedriver"
+	"highlander/internal/connect/driver"
+	"highlander/internal/stores/storedriver"
 )
 
 func init() { driver.Register(driver.Kubernetes, storedriver.Func(Open)) }

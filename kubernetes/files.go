@@ -8,7 +8,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 )
 
 // kubeconfig is the configuration as kubectl finds it, or else that of the pod.

@@ -7,8 +7,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"highlander/internal/kubeapi"
-	"highlander/internal/redial"
+	"highlander/internal/connect/kubeapi"
+	"highlander/internal/connect/redial"
 )
 
 func init() { kubeapi.Open = openAPI }

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

@@ -25,7 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/klog/v2"
 
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 	"highlander/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/connrotation"
 
-	"highlander/internal/redial"
+	"highlander/internal/connect/redial"
 )
 
 const (

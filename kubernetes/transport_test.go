@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/test/netproxy"
 	"highlander/internal/test/rotation"
 	"highlander/internal/test/servers"

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"highlander/internal/clusterurl"
+	"highlander/internal/connect/clusterurl"
 )
 
 var errForm = errors.New("mysql://USER:PASSWORD@HOST:PORT/DATABASE or USER:PASSWORD@tcp(HOST:PORT)/DATABASE is allowed")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 )
 
 // Error numbers, which MySQL and MariaDB share.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"highlander/internal/retry"
-	"highlander/internal/smallfile"
-	"highlander/internal/sqlstore"
+	"highlander/internal/base/retry"
+	"highlander/internal/connect/smallfile"
+	"highlander/internal/stores/sqlstore"
 )
 
 const (

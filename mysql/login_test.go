@@ -11,7 +11,7 @@ import (
 
 	mysqldriver "github.com/go-sql-driver/mysql"
 
-	"highlander/internal/redial"
+	"highlander/internal/connect/redial"
 	"highlander/internal/test/servers"
 	"highlander/store"
 	"highlander/store/storetest"

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"time"
 
-	"highlander/internal/async"
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/base/async"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

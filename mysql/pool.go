@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/retry"
-	"highlander/internal/sqlstore"
+	"highlander/internal/base/retry"
+	"highlander/internal/stores/sqlstore"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/sqlstore"
+	"highlander/internal/stores/sqlstore"
 	"highlander/store"
 )
 

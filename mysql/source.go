@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/sqlstore"
+	"highlander/internal/stores/sqlstore"
 	"highlander/store"
 )
 

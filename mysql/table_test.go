@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 	"highlander/mysql"
 	"highlander/store"
 )

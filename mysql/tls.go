@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 )
 
 // tlsParams are the parameters for TLS. The driver has only tls=, and no way to name files.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/store"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"highlander/internal/redial"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
+	"highlander/internal/connect/redial"
 )
 
 const (

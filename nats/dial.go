@@ -16,7 +16,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"highlander/internal/redial"
+	"highlander/internal/connect/redial"
 )
 
 // dialer connects to one of the configured servers, or of those that they have advertised.

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"highlander/internal/driver"
-	"highlander/internal/redial"
+	"highlander/internal/connect/driver"
+	"highlander/internal/connect/redial"
 )
 
 var errNoAnswer = redial.Unreachable(errors.New("JetStream does not answer; its servers may be electing a leader, be out of disk space, or be down"))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 )
 
 // credentialFiles are the files that each connection reads, so that they can be renewed.

@@ -12,10 +12,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"highlander/internal/async"
-	"highlander/internal/clusterurl"
-	"highlander/internal/redial"
-	"highlander/internal/smallfile"
+	"highlander/internal/base/async"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/redial"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

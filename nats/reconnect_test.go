@@ -15,7 +15,7 @@ import (
 
 	client "github.com/nats-io/nats.go"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/test/netproxy"
 	"highlander/internal/test/rotation"
 	"highlander/internal/test/servers"

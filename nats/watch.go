@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/store"
 )
 

@@ -21,7 +21,7 @@ describe() {
 # build OS/ARCH FILE
 build() {
 	CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/} go build -trimpath -o "$2" \
-		-ldflags "-s -w -X $(go list .)/internal/release.version=$VERSION" ./cmd/highlander
+		-ldflags "-s -w -X $(go list .)/internal/base/release.version=$VERSION" ./cmd/highlander
 }
 
 export VERSION=${VERSION:-$(describe)}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"highlander/internal/sqlstore"
+	"highlander/internal/stores/sqlstore"
 )
 
 // read is table.read, but transfers only the rows that have changed if the cache has the others.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // When a process is killed, the kernel closes its connections, and the server notices

@@ -23,7 +23,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"highlander"
-	"highlander/internal/lifefile"
+	"highlander/internal/sys/lifefile"
 	"highlander/internal/test/netproxy"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"

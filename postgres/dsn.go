@@ -17,8 +17,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/lib/pq"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/internal/test/endpoint"
 	"highlander/internal/test/suite"
 	"highlander/postgres"

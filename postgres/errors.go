@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 )
 
 // SQLSTATE codes.

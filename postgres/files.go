@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgservicefile"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 )
 
 // fileParams name the files that pgx reads: in the connection string, else in the service, else in

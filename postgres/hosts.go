@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"highlander/internal/redial"
+	"highlander/internal/connect/redial"
 )
 
 // hostsOf returns all that pgx tries. It lists a host twice if that may be used with TLS and

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"highlander/internal/redial"
+	"highlander/internal/connect/redial"
 )
 
 // A step of a login that takes longer than its patience goes on, and a second login begins beside it.

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"highlander"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 	"highlander/internal/test/endpoint"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"

@@ -14,9 +14,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"highlander/internal/async"
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/base/async"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // isPostmaster reports whether the process that listens at the other end of a socket is the parent

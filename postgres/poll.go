@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/sqlstore"
+	"highlander/internal/stores/sqlstore"
 	"highlander/store"
 )
 

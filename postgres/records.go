@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"highlander/internal/sqlstore"
+	"highlander/internal/stores/sqlstore"
 	"highlander/store"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 )
 
 // secrets are the files that must not be copied to the disk. One that had to be converted is hidden

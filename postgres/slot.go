@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/sqlstore"
+	"highlander/internal/stores/sqlstore"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"highlander/internal/sqlstore"
+	"highlander/internal/stores/sqlstore"
 )
 
 // closeTimeout is how long Close waits for a driver that is blocked on a silent server.

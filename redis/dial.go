@@ -9,8 +9,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"highlander/internal/redial"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/redial"
+	"highlander/internal/connect/smallfile"
 )
 
 // credentials are a user, and a password or the path of a file that has it. All may be empty.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 )
 
 // commands are those that a user must be allowed to call.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // sentinelPollInterval is how often the Sentinels are asked whether the primary is still the same.

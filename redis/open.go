@@ -10,8 +10,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"highlander/internal/async"
-	"highlander/internal/smallfile"
+	"highlander/internal/base/async"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

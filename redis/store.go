@@ -20,7 +20,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"highlander/internal/redial"
+	"highlander/internal/connect/redial"
 	"highlander/store"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"highlander/internal/clusterurl"
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
 

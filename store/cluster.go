@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/async"
-	"highlander/internal/boottime"
+	"highlander/internal/base/async"
+	"highlander/internal/base/nodename"
 	"highlander/internal/lease"
-	"highlander/internal/nodename"
 	"highlander/internal/placement"
+	"highlander/internal/sys/boottime"
 	"highlander/store/internal/leasing"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/retry"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/lease"
-	"highlander/internal/retry"
-	"highlander/internal/safeerr"
 	"highlander/store/internal/leasing"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"highlander/internal/lifefile"
+	"highlander/internal/sys/lifefile"
 	"highlander/store/internal/leasing"
 )
 

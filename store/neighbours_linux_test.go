@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/boottime"
-	"highlander/internal/lifefile"
+	"highlander/internal/sys/boottime"
+	"highlander/internal/sys/lifefile"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"

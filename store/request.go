@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/store/internal/leasing"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/store/internal/leasing"
 )
 

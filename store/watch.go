@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/store/internal/leasing"
 )
 

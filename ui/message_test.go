@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 func TestHistoryForgetsAnIDThatNobodyRuns(t *testing.T) {

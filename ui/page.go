@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/base/retry"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/digest"
-	"highlander/internal/retry"
-	"highlander/internal/safeerr"
 )
 
 const (

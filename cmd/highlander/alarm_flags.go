@@ -7,7 +7,7 @@ import (
 
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/internal/alarm"
+	"highlander/internal/ops/alarm"
 )
 
 // alarmFlags name the commands that send messages.

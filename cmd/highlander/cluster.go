@@ -10,7 +10,7 @@ import (
 
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/target"
-	"highlander/internal/clusterurl"
+	"highlander/internal/connect/clusterurl"
 	"highlander/store"
 )
 

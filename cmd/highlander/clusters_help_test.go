@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 )
 
 func TestClustersHelpNamesEachSchemeAndFitsATerminal(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
 	"highlander/cron"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 )
 
 func newCronCommand() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cron"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/jobset"
 )
 
 func newCronNextCommand() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // cronRequestTimeout is long enough for a take-over.

@@ -18,10 +18,10 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/manpage"
 	"highlander/cmd/highlander/internal/target"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
+	"highlander/internal/base/release"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/fleet"
-	"highlander/internal/release"
-	"highlander/internal/safeerr"
 )
 
 func main() {

@@ -22,7 +22,7 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/endpoint"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 	"highlander/internal/child"
 	"highlander/store"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
 )
 
 const (

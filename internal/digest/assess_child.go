@@ -6,7 +6,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/monitoring"
 )
 

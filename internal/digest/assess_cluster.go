@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // clusterState is what a report says of the cluster as a whole. It explains the problems of ids.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"highlander"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/jobset"
 )
 
 // The warnings about the copies of a crontab show at once, and so also during a rollout. A delay

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/jobset"
 )
 
 func TestCopiesOfACrontab(t *testing.T) {

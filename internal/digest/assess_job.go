@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 const (

@@ -3,7 +3,7 @@ package digest
 import (
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 	"slices"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/cronline"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
 )
 
 func TestPausedCrontabIsOneLine(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // jobEvent is what has happened to a scheduled job, other than a change of its holder.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // Kind says what is wrong with an id, or with the cluster.

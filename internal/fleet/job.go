@@ -7,7 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // serveJob competes for a scheduled job whose runs take about a second, long enough for somebody

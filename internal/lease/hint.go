@@ -1,6 +1,6 @@
 package lease
 
-import "highlander/internal/safeerr"
+import "highlander/internal/base/safeerr"
 
 // Hinter is an optional interface of a cluster whose reports show a short text with each node.
 type Hinter interface {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/nodename"
 	"highlander/internal/demotion"
-	"highlander/internal/nodename"
 )
 
 // These rules read the history of an id, which has the newest end first.

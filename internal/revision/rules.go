@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/nodename"
 	"highlander/internal/monitoring"
-	"highlander/internal/nodename"
 )
 
 const (

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/retry"
 	"highlander/internal/child"
 	"highlander/internal/lease"
-	"highlander/internal/retry"
 )
 
 const (

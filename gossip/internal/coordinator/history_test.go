@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 )
 
 // shows checks the state of "id", and who ended its last leases why.

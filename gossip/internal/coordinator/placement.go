@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 	"highlander/internal/placement"
 )
 

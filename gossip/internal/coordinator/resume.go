@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 )
 
 // After a restart of all nodes, the first one that is back may have an old folder. Whatever a holder

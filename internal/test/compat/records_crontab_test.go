@@ -16,7 +16,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"

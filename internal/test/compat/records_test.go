@@ -12,8 +12,8 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/alarm"
 	"highlander/internal/digest"
+	"highlander/internal/ops/alarm"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"

@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // Config says what lab to build.

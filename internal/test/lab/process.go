@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // markEnv is an environment variable of all processes of a lab, by which the lab finds them.

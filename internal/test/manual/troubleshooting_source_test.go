@@ -43,8 +43,8 @@ var logCalls = map[string]logCall{
 
 // passedOn has the arguments with which a file logs a message that is found elsewhere.
 var passedOn = map[string]string{
-	"event.go":                    "line.level, line.text", // the literals of logLine
-	"internal/async/passwords.go": "r.Level, safeerr.HidePasswords(r.Message)",
+	"event.go":                         "line.level, line.text", // the literals of logLine
+	"internal/base/async/passwords.go": "r.Level, safeerr.HidePasswords(r.Message)",
 }
 
 var isWarningOrError = map[string]bool{"slog.LevelDebug": false, "slog.LevelInfo": false, "slog.LevelWarn": true, "slog.LevelError": true}

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 	"highlander/store"

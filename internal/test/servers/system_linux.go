@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // state returns the letter for what a process does, or gone. A process has stopped when all its

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 	"highlander/internal/test/suite"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/alarm"
 	"highlander/internal/monitoring"
+	"highlander/internal/ops/alarm"
 )
 
 // Message is one call of --on-failure or --on-recovery.

@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/alarm"
+	"highlander/internal/ops/alarm"
 )
 
 // sound has a worker that moves from a to b in a deploy, a job that runs every minute, and a

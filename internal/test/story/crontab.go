@@ -10,7 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/test/suite"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/alarm"
 	"highlander/internal/digest"
+	"highlander/internal/ops/alarm"
 )
 
 // The times of docs/reference/monitoring.md.

@@ -3,8 +3,8 @@ package story
 import (
 	"slices"
 
-	"highlander/internal/cronline"
-	"highlander/internal/jobset"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
 )
 
 // sourceIn returns the place and the command of a line in a version. Each version moves all lines.

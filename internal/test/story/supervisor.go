@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/jobset"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/revision"
 )
 

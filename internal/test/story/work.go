@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // expiryMargin is how long before the expiry of its lease a slow child returns.

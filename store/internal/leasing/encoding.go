@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"highlander"
-	"highlander/internal/release"
+	"highlander/internal/base/release"
 )
 
 // Encode returns what is to be stored.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/release"
 	"highlander/internal/placement"
-	"highlander/internal/release"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"highlander"
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 	"highlander/internal/placement"
 )
 

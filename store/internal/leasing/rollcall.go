@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/release"
+	"highlander/internal/base/release"
 )
 
 // A server that has lost writes may have lost the record of a lease that is still held. So a node

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"maps"
 
-	"highlander/internal/release"
+	"highlander/internal/base/release"
 )
 
 // session is what a node knows of a session.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 )
 
 // A report must show a node that has gone silent before its session expires, and when all nodes have

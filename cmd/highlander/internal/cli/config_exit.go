@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"strconv"
 
-	"highlander/internal/smallfile"
+	"highlander/internal/connect/smallfile"
 )
 
 // ConfigExitCodeEnv names the exit code for a bad setting, for a supervisor that should not start

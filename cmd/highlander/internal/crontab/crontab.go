@@ -17,9 +17,9 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cron"
-	"highlander/internal/cronline"
-	"highlander/internal/jobset"
-	"highlander/internal/safeerr"
+	"highlander/internal/base/safeerr"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cron"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 )
 
 // Job is a job that runs a command. It lacks Run and Logger.

@@ -14,7 +14,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )

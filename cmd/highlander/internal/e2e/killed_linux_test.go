@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // guardOf returns the guard of a highlander.

@@ -15,8 +15,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"highlander/cmd/highlander/internal/statusview"
-	"highlander/internal/lifefile"
-	"highlander/internal/proc"
+	"highlander/internal/sys/lifefile"
+	"highlander/internal/sys/proc"
 	"highlander/internal/test/servers"
 )
 

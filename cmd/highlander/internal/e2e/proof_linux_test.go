@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/lifefile"
-	"highlander/internal/proc"
+	"highlander/internal/sys/lifefile"
+	"highlander/internal/sys/proc"
 	"highlander/internal/test/suite"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"highlander/internal/lifefile"
+	"highlander/internal/sys/lifefile"
 	"highlander/internal/test/suite"
 )
 

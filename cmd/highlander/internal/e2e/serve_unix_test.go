@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 	"highlander/internal/test/suite"
 )
 

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 	"highlander/internal/test/suite"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"highlander/cmd/highlander/internal/statusview"
-	"highlander/internal/release"
+	"highlander/internal/base/release"
 	"highlander/internal/test/suite"
 )
 

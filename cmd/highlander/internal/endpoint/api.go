@@ -14,7 +14,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"highlander/internal/kubeapi"
+	"highlander/internal/connect/kubeapi"
 )
 
 // The objects of the API, with only the fields that are needed. Package k8s.io/api/core would add

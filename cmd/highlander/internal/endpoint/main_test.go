@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/rest"
 
-	"highlander/internal/kubeapi"
+	"highlander/internal/connect/kubeapi"
 	"highlander/internal/test/manual"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"

@@ -17,10 +17,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"highlander"
+	"highlander/internal/base/retry"
 	"highlander/internal/child"
-	"highlander/internal/kubeapi"
+	"highlander/internal/connect/kubeapi"
 	"highlander/internal/lease"
-	"highlander/internal/retry"
 )
 
 const (

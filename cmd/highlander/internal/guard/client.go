@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
-	"highlander/internal/lifefile"
+	"highlander/internal/sys/lifefile"
 )
 
 // errCannotStopUser refuses a command that the guard could start, but not stop.

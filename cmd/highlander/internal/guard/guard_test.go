@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
-	"highlander/internal/lifefile"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
+	"highlander/internal/sys/lifefile"
 	"highlander/store"
 )
 

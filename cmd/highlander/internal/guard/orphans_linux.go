@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // maySignalOthers reports whether this process may signal those of other users.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
 )
 
 // reapDelay gives package os/exec time to collect a child that it started, such as the

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 const (

@@ -3,7 +3,7 @@ package httpserver
 import (
 	"net/http"
 
-	"highlander/internal/safeerr"
+	"highlander/internal/base/safeerr"
 )
 
 // Require returns probes in which the one at path also fails while check returns an error.

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/boottime"
+	"highlander/internal/base/retry"
 	"highlander/internal/lease"
-	"highlander/internal/retry"
+	"highlander/internal/sys/boottime"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/internal/alarm"
-	"highlander/internal/retry"
+	"highlander/internal/base/retry"
+	"highlander/internal/ops/alarm"
 	"highlander/metrics"
 	"highlander/ui"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"highlander/internal/release"
+	"highlander/internal/base/release"
 )
 
 // Write writes the pages of root and of its visible commands and help topics.

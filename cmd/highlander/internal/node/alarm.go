@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/alarm"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 	"highlander/internal/monitoring"
+	"highlander/internal/ops/alarm"
 )
 
 // AlarmTimeout is how long the command of --on-failure or --on-recovery may take.

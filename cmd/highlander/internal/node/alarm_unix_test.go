@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/alarm"
+	"highlander/internal/ops/alarm"
 	"highlander/internal/test/suite"
 )
 

@@ -14,7 +14,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/safeerr"
+	"highlander/internal/base/safeerr"
 )
 
 // commandCheck runs a check command under a guard of its own. So nothing that a check forks

@@ -11,8 +11,8 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/internal/async"
-	"highlander/internal/retry"
+	"highlander/internal/base/async"
+	"highlander/internal/base/retry"
 )
 
 // stopAllowance is how much longer than --shutdown highlander may take to exit: for the kill,

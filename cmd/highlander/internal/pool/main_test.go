@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 	"highlander/internal/test/suite"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 )
 
 // output has the pipes of one run. A command that fills one waits until the sink takes more.

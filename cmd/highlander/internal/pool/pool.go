@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 )
 
 // maxBacklog is the number of ended runs whose output may wait for a reader that is stuck. Each

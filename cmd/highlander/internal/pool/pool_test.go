@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // backgrounds are ways to leave the script in $1 running, and to exit with 3.

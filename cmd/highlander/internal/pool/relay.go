@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/async"
+	"highlander/internal/base/async"
 )
 
 // Relay passes on the output of a command that runs again and again under one guard, and keeps the

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/internal/base/safeerr"
 	"highlander/internal/child"
-	"highlander/internal/safeerr"
 )
 
 func TestTailHasTheEndOfBothStreams(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/internal/lifefile"
-	"highlander/internal/nodename"
+	"highlander/internal/base/nodename"
 	"highlander/internal/revision"
+	"highlander/internal/sys/lifefile"
 )
 
 // startTrial has the command and its checks decide whether this node's revision passes. Without

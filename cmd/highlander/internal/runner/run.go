@@ -19,9 +19,9 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/pool"
-	"highlander/internal/alarm"
+	"highlander/internal/base/safeerr"
+	"highlander/internal/ops/alarm"
 	"highlander/internal/revision"
-	"highlander/internal/safeerr"
 	"highlander/metrics"
 	"highlander/ui"
 )

@@ -12,8 +12,8 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/internal/base/retry"
 	"highlander/internal/child"
-	"highlander/internal/retry"
 )
 
 // commandService is the child of "highlander serve" and "highlander run". It translates the end of

@@ -11,9 +11,9 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/digest"
-	"highlander/internal/jobset"
 )
 
 // JobList is what "highlander cron list" shows, and its JSON.

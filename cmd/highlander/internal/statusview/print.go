@@ -12,8 +12,8 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/internal/base/retry"
 	"highlander/internal/digest"
-	"highlander/internal/retry"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/digest"
 )
 

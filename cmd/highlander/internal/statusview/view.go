@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/cronline"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/digest"
-	"highlander/internal/jobset"
 	"highlander/internal/revision"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 )
 
 // These are tests of highlander.Open. They are here because this package imports every cluster.

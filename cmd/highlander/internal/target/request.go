@@ -8,9 +8,9 @@ import (
 
 	"highlander"
 	"highlander/gossip"
-	"highlander/internal/cronline"
-	"highlander/internal/nodename"
-	"highlander/internal/retry"
+	"highlander/internal/base/nodename"
+	"highlander/internal/base/retry"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/revision"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	_ "highlander/etcd"
-	"highlander/internal/driver"
+	"highlander/internal/connect/driver"
 	_ "highlander/kubernetes"
 	"highlander/mysql"
 	_ "highlander/nats"

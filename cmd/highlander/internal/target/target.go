@@ -13,9 +13,9 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/gossip"
-	"highlander/internal/clusterurl"
-	"highlander/internal/driver"
-	"highlander/internal/driver/storedriver"
+	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/driver"
+	"highlander/internal/stores/storedriver"
 	"highlander/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 // bootTimer is a timer on the boot clock: see timerfd_create(2). Unlike a Go timer, it counts the

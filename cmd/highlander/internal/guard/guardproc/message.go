@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 // Message goes through the pipes between highlander and the guard.

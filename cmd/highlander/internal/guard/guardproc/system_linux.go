@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"highlander/internal/boottime"
+	"highlander/internal/sys/boottime"
 )
 
 // now reads CLOCK_BOOTTIME, which is the same in all processes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"syscall"
 
-	"highlander/internal/proc"
+	"highlander/internal/sys/proc"
 )
 
 // tree is a command and all it forks, as the guard sees them: its children are the main

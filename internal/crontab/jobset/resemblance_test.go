@@ -1,0 +1,134 @@
+package jobset
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"highlander/cron"
+	"highlander/internal/crontab/cronline"
+)
+
+// releaseForms are commands in a release folder, which differ only in NAME.
+var releaseForms = []string{
+	"DIR/NAME",
+	"/srv/DIR/bin/NAME >> /srv/DIR/log/cron.log 2>&1",
+	"/srv/DIR/bin/shop NAME",
+	"cd /srv/DIR && php artisan run --task=NAME",
+	"php /srv/DIR/jobs/NAME.php",
+	`"$APP/DIR/locked" "$APP/DIR/NAME"`,
+}
+
+// releaseLines returns a crontab with a line for each name, which is also its Definition.
+func releaseLines(t *testing.T, form string, release int, names ...string) []Job {
+	var text strings.Builder
+	for _, name := range names {
+		text.WriteString("@hourly " + strings.NewReplacer("DIR", fmt.Sprint("r", release), "NAME", name).Replace(form) + "\n")
+	}
+	crontab, err := cron.ParseCrontab([]byte(text.String()), nil)
+	must(t, err)
+
+	var jobs []Job
+	for i, entry := range crontab.Entries {
+		job := hourly(entry.ID, 0)
+		job.Command, job.Source.Line, job.Definition = entry.Command, entry.Line, names[i]
+		jobs = append(jobs, job.inSet("shop"))
+	}
+	return jobs
+}
+
+// These remove from an origin what a release does not store.
+func storedToday(*cronline.Origin)  {}
+func storedBy04(o *cronline.Origin) { o.Parts = "" }
+func storedBy03(o *cronline.Origin) { o.Parts, o.Source = "", cronline.Source{} }
+
+// expectContinued requires that each line continues the line with its Definition, or none.
+func expectContinued(t *testing.T, stored func(*cronline.Origin), before, after []Job) {
+	t.Helper()
+	var removed []removedJob
+	ids := map[string]string{}
+	for _, job := range before {
+		r := removedJob{origin: job.origin, recent: true, status: cron.Status{Schedule: job.Schedule, Paused: true}}
+		r.ID, ids[job.Definition] = job.ID, job.ID
+		stored(&r.origin)
+		removed = append(removed, r)
+	}
+	slices.SortFunc(removed, func(a, b removedJob) int { return strings.Compare(a.ID, b.ID) }) // as in a report
+
+	found := predecessors(after, removed)
+	for _, job := range after {
+		var got string
+		if r := found[job.ID]; r != nil {
+			got = r.ID
+		}
+		if want := ids[job.Definition]; got != want {
+			t.Errorf("%s continues %q, want %q", job.Command, got, want)
+			return
+		}
+	}
+}
+
+func TestLinesAreContinuedInANewReleaseFolder(t *testing.T) {
+	names := []string{"send-invoices", "backup", "purge"}
+	rearranged := [][]string{
+		names,
+		{"added", "send-invoices", "backup", "purge"},
+		{"purge", "added", "backup", "send-invoices"},
+		{"purge", "backup"},
+	}
+	for name, test := range map[string]struct {
+		stored func(*cronline.Origin)
+		forms  []string
+		edits  [][]string
+	}{
+		"today":               {storedToday, releaseForms, rearranged},
+		"0.4, same order":     {storedBy04, releaseForms, [][]string{names, {"send-invoices", "backup", "purge", "added"}}},
+		"0.4, other programs": {storedBy04, releaseForms[:2], rearranged},
+		"0.3, other programs": {storedBy03, releaseForms[:2], rearranged},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for release := range 10 {
+				for _, form := range test.forms {
+					for _, edit := range test.edits {
+						expectContinued(t, test.stored, releaseLines(t, form, release, names...), releaseLines(t, form, release+1, edit...))
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestWordsOfEarlierReleasesAreCompared(t *testing.T) {
+	for _, stored := range []func(*cronline.Origin){storedBy03, storedBy04} {
+		const form = "php DIR/artisan NAME"
+		expectContinued(t, stored, releaseLines(t, form, 1, "mail", "purge"), releaseLines(t, form, 2, "added", "purge", "mail"))
+	}
+	const form = "php DIR/NAME.php"
+	expectContinued(t, storedBy03, releaseLines(t, form, 1, "mail", "purge"), releaseLines(t, form+" -v", 1, "added", "purge", "mail"))
+}
+
+func TestOrderOfTheFileDecidesATie(t *testing.T) {
+	const form = "java -jar NAME-DIR.jar"
+	names := []string{"mail", "backup", "purge", "sync", "index"}
+	expectContinued(t, storedToday, releaseLines(t, form, 1, names...), releaseLines(t, form, 2, names...))
+}
+
+func TestLineWithMoreArgumentsResemblesLess(t *testing.T) {
+	const form = "DIR/NAME"
+	expectContinued(t, storedToday, releaseLines(t, form, 1, "sync"), releaseLines(t, form, 2, "sync --all", "sync"))
+}
+
+func TestLineOfAnotherScheduleIsNotContinued(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := w.serve("a", old)
+		w.until("1h30m")
+		nightly := hourly("nightly", 0)
+		nightly.Schedule = "0 2 * * *" // the next tick of both lines
+		a.reload(nightly)
+		w.until("2h10m")
+		if got := w.status("shop/nightly").Counts; got != (cron.Counts{Succeeded: 1}) {
+			t.Errorf("the new line has %+v", got)
+		}
+	})
+}

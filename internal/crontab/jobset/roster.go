@@ -1,0 +1,72 @@
+package jobset
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"maps"
+	"slices"
+
+	"highlander"
+	"highlander/internal/crontab/cronline"
+)
+
+// roster is the checkpoint of a name: the jobs that belong to the active version, and whose states
+// say truly which ticks are still to be taken. Any other job is new or has returned.
+//
+// It is stored as the sorted keys, after [cronline.Header] and any [cronline.PauseMark].
+type roster map[jobKey]struct{}
+
+// jobKey is the beginning of the SHA-256 sum of an id.
+type jobKey [4]byte
+
+// MaxNamedJobs is how many jobs the checkpoint of a name has room for, rounded down.
+const MaxNamedJobs = (highlander.MaxCheckpointLen - len(cronline.Header+cronline.PauseMark)) / len(jobKey{}) / 100 * 100
+
+var errNotRoster = errors.New("the id has a checkpoint that is not a crontab's, or is of a newer release; use another id, or upgrade this node")
+
+func keyOf(id string) jobKey {
+	sum := sha256.Sum256([]byte(id))
+	return jobKey(sum[:])
+}
+
+func (r roster) add(id string) { r[keyOf(id)] = struct{}{} }
+
+func (r roster) has(id string) bool {
+	_, ok := r[keyOf(id)]
+	return ok
+}
+
+func (r roster) encode(paused bool) []byte {
+	data := []byte(cronline.Header)
+	if paused {
+		data = append(data, cronline.PauseMark...)
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(r), func(a, b jobKey) int { return bytes.Compare(a[:], b[:]) }) {
+		data = append(data, key[:]...)
+	}
+	return data
+}
+
+func decodeRoster(data []byte) (roster, error) {
+	keys, ok := bytes.CutPrefix(data, []byte(cronline.Header))
+	if len(data) > 0 && !ok || len(keys)%len(jobKey{}) != 0 {
+		return nil, errNotRoster
+	}
+
+	r := roster{}
+	for key := range slices.Chunk(bytes.TrimPrefix(keys, []byte(cronline.PauseMark)), len(jobKey{})) {
+		r[jobKey(key)] = struct{}{}
+	}
+	return r, nil
+}
+
+// IsCrontab reports whether a checkpoint is that of the name of a set.
+func IsCrontab(checkpoint []byte) bool { return cronline.IsCrontab(checkpoint) }
+
+// IsRemoved reports whether the job with an id is not in the active version of a named set, given
+// the checkpoint of the name. That is also so for a moment while a job joins.
+func IsRemoved(checkpoint []byte, id string) bool {
+	r, err := decodeRoster(checkpoint)
+	return err == nil && IsCrontab(checkpoint) && !r.has(id)
+}

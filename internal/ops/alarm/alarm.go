@@ -1,0 +1,109 @@
+// Package alarm decides when the commands of --on-failure and --on-recovery run. [digest.Assess] says
+// what the problems are; this package only times and reports them.
+//
+// The rules:
+//
+//   - An id is reported when it has had a problem that fails "status --strict" for [ReportAfter]. A
+//     crash loop or a failed run is reported at once, by its singleton: see [monitoring.WithAlarm].
+//   - A reported id is not reported again, whatever its problem turns into, until it has recovered: it
+//     has had no such problem for [recoverAfter].
+//   - Jobs that have the same kind of problem at the same time share one message, and one recovery.
+//   - One replica of a program reports: the one that has the program's hidden lease. That lease follows
+//     the holder, and its checkpoint tells the next replica what has been reported. While no replica
+//     can get the lease, the last one that had it goes on; if that one is gone, each replica that reaches
+//     the cluster does. A replica that has not reached the cluster since its start reports that itself.
+//
+// A ledger applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
+package alarm
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
+	"highlander/internal/digest"
+	"highlander/internal/lease"
+	"highlander/internal/monitoring"
+)
+
+const (
+	// ReportAfter is how long a problem must last. An ordinary fail-over takes less.
+	ReportAfter = 30 * time.Second
+
+	// recoverAfter is how long a problem must be gone. One may vanish for a moment in a hand-over.
+	recoverAfter = 10 * time.Second
+)
+
+// NoAnswer is the problem of a cluster that cannot be inspected.
+const NoAnswer digest.Kind = "cluster does not answer"
+
+// Program is the work that the replicas of one command line share.
+type Program struct {
+	// IDs has the id of a command, the name of a crontab, or the sorted ids of a crontab without a
+	// name. It must not be empty. The holder of the first id reports for all.
+	IDs []string
+
+	// NoRestart says that the child is not restarted, so its singleton reports each failure.
+	NoRestart bool
+
+	// GivesUp says that the process exits with an error if it does not reach its cluster in time. It
+	// sends no message for that: it would delay the exit, and no recovery could follow.
+	GivesUp bool
+}
+
+// OfCrontab returns the program of a crontab, whose name may be empty. Without a name, it is another
+// program whenever its ids change.
+func OfCrontab(name string, jobs []jobset.Job) Program {
+	if name != "" {
+		return Program{IDs: []string{name}}
+	}
+
+	var ids []string
+	for _, job := range jobs {
+		ids = append(ids, job.ID)
+	}
+	slices.Sort(ids)
+	return Program{IDs: ids}
+}
+
+// leaseID returns the id of the program's hidden lease.
+func (p Program) leaseID() string { return lease.HiddenID("alarm", strings.Join(p.IDs, "\n")) }
+
+// owns reports whether an id belongs to the program.
+func (p Program) owns(id highlander.IDStatus) bool {
+	if _, found := slices.BinarySearch(p.IDs, id.ID); found {
+		return true
+	}
+	name := p.IDs[0]
+	return strings.HasPrefix(id.ID, name+"/") && cronline.OriginOf(id.Checkpoint).Crontab == name
+}
+
+// reportedFailure returns the kind of failure that a singleton has reported for an id, until the
+// series of failures has ended. Otherwise it returns "".
+func (p Program) reportedFailure(id highlander.IDStatus) digest.Kind {
+	f := id.Failure
+	if f == nil || f.InRow == 0 {
+		return ""
+	}
+
+	wasReleased := len(id.History) > 0 && id.History[0].Reason == highlander.ReasonFailed
+	isFinal := p.NoRestart && (wasReleased || id.State == highlander.IDFinished)
+	if !isFinal && f.Tick.IsZero() && f.InRow < monitoring.CrashLoopFailures {
+		return ""
+	}
+	return kindOf(*f, isFinal)
+}
+
+// kindOf names a failure that a singleton reports.
+func kindOf(f highlander.Failure, isFinal bool) digest.Kind {
+	switch {
+	case isFinal:
+		return digest.Failed
+	case !f.Tick.IsZero():
+		return digest.RunFailed
+	}
+	return digest.CrashLoop
+}

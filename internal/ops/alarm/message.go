@@ -1,0 +1,133 @@
+package alarm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/base/safeerr"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/digest"
+	"highlander/internal/monitoring"
+)
+
+const (
+	// maxListed is how many problems a shared message spells out.
+	maxListed = 3
+
+	// maxErrorLen limits the error of a cluster that does not answer.
+	maxErrorLen = 300
+)
+
+// Message is one call of --on-failure or --on-recovery.
+type Message struct {
+	ID         string // the first one, if ids share the message
+	Kind       digest.Kind
+	IsRecovery bool   // it has the ID and Kind of the message that it ends
+	Text       string // for people
+
+	// Failure has the details. The fields that do not apply are zero.
+	Failure highlander.Failure
+}
+
+// OfFailure returns the message for a call of the function of [monitoring.WithAlarm].
+func OfFailure(ctx context.Context, id string, f highlander.Failure, isFinal bool) Message {
+	var source cronline.Source
+	if line, ok := cronline.LineOf[cron.Job](ctx); ok {
+		source = line.Spec().Origin.Source
+	}
+	return ofFailure(id, source, f, isFinal)
+}
+
+func ofFailure(id string, source cronline.Source, f highlander.Failure, isFinal bool) Message {
+	kind := kindOf(f, isFinal)
+	text := withSource(fmt.Sprintf("%s: %s on %s: %s", id, kind, digest.Host(f.Node), f.Error), source) + "\n" + f.Output
+	return Message{ID: id, Kind: kind, Text: strings.TrimSpace(text), Failure: f}
+}
+
+// ofDeaths returns the message for a crash loop in which the child takes its node with it.
+func ofDeaths(id highlander.IDStatus) Message {
+	deaths := id.History[:monitoring.CrashLoopFailures]
+	return ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, highlander.Failure{
+		Node:  deaths[0].Node,
+		Error: "its holders die or freeze, one after the other",
+		InRow: len(deaths),
+		Since: deaths[len(deaths)-1].Time,
+	}, false)
+}
+
+// ofStandstills returns one message for ids with the same kind of problem.
+func ofStandstills(ids []standstill) Message {
+	first := ids[0]
+	var lines []string
+	for _, s := range ids[:min(len(ids), maxListed)] {
+		lines = append(lines, withSource(s.problem.String(), s.problem.Source))
+	}
+	if others := len(ids) - maxListed; others > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", others))
+	}
+
+	p := first.problem
+	return Message{
+		ID:   first.id,
+		Kind: p.Kind,
+		Text: strings.TrimSpace(strings.Join(append(lines, p.Output), "\n")),
+
+		// Commands may skip all but the first failure in a row, as the manual suggests for frequent jobs.
+		Failure: highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, InRow: 1, Since: first.since},
+	}
+}
+
+// withSource adds a line of text that says which line of a crontab a job is, if it is one.
+func withSource(text string, source cronline.Source) string {
+	return strings.TrimSuffix(text+"\n"+source.Describe(), "\n")
+}
+
+// noAnswer returns the problem of a program whose cluster has returned an error.
+func noAnswer(id string, since time.Time, err error) digest.Problem {
+	detail := safeerr.Line(safeerr.HidePasswords(err.Error()), maxErrorLen)
+	return digest.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
+}
+
+// OfJoin returns the message for a node that has been trying to join its cluster since a time, and the
+// recovery for when it has joined.
+func OfJoin(id string, since time.Time) (failure, recovery Message) {
+	problem := noAnswer(id, since, errors.New("this node has not joined it yet; see its log"))
+	return ofStandstills([]standstill{{id: id, since: since, problem: problem}}),
+		ofRecovery(&incident{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{})
+}
+
+// ofRecovery returns the message for the end of an incident. last is the id that was the last to recover,
+// or the zero value if that is no longer listed.
+func ofRecovery(i *incident, last highlander.IDStatus) Message {
+	since := time.Unix(i.Since, 0)
+	problem := digest.Problem{Kind: i.Kind, Since: since}.Text()
+
+	var text string
+	switch isRemoved := last.ID == ""; {
+	case i.Kind == NoAnswer: // the work may have problems of its own
+		text = fmt.Sprintf("%s: cluster answers again (%s)", i.ID, digest.Problem{Kind: "no answer", Since: since}.Text())
+	case i.Count > 1 && isRemoved:
+		text = fmt.Sprintf("%s and %d more: recovered or removed (%s)", i.ID, i.Count-1, problem)
+	case i.Count > 1:
+		text = fmt.Sprintf("%s and %d more: recovered (%s)", i.ID, i.Count-1, problem)
+	case isRemoved:
+		text = fmt.Sprintf("%s: removed (%s)", i.ID, problem)
+	default:
+		text = withSource(fmt.Sprintf("%s: recovered (%s)", i.ID, problem), cronline.OriginOf(last.Checkpoint).Source)
+	}
+	return Message{ID: i.ID, Kind: i.Kind, IsRecovery: true, Text: text, Failure: highlander.Failure{Node: last.Holder.Node, Since: since}}
+}
+
+// lastNode returns the holder of an id, or its last holder, or "".
+func lastNode(id highlander.IDStatus) string {
+	if len(id.History) == 0 {
+		return id.Holder.Node
+	}
+	return cmp.Or(id.Holder.Node, id.History[0].Node)
+}

@@ -1,0 +1,102 @@
+package sqlstore_test
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"highlander/internal/stores/sqlstore"
+)
+
+// server is a connector whose logins take a while.
+type server struct {
+	driver.Connector
+	loginTime time.Duration
+}
+
+func (s server) Connect(context.Context) (driver.Conn, error) {
+	time.Sleep(s.loginTime)
+	return conn{}, nil
+}
+
+type conn struct{ driver.Conn }
+
+func (conn) Close() error { return nil }
+
+func openPool(t *testing.T, s server, size int) *sql.DB {
+	db := sql.OpenDB(s)
+	db.SetMaxOpenConns(size)
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+func borrow(t *testing.T, db *sql.DB) *sql.Conn {
+	t.Helper()
+	borrowed, err := sqlstore.Borrow(t.Context(), db)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return borrowed
+}
+
+// The pool serves 25 of 1,000 requests a second, so a single waiter would expect to wait for 40 s.
+func TestBorrowIsServedAheadOfABusyProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openPool(t, server{}, 5)
+		ctx, cancel := context.WithCancel(t.Context())
+		var requests sync.WaitGroup
+		for range 1000 {
+			requests.Go(func() {
+				for conn, err := db.Conn(ctx); err == nil; conn, err = db.Conn(ctx) {
+					time.Sleep(200 * time.Millisecond)
+					_ = conn.Close()
+				}
+			})
+		}
+		synctest.Wait()
+
+		const rounds = 20
+		start := time.Now()
+		for range rounds {
+			_ = borrow(t, db).Close()
+		}
+		if mean := time.Since(start) / rounds; mean > 2*time.Second {
+			t.Errorf("Borrow takes %v on average", mean)
+		}
+
+		cancel()
+		requests.Wait()
+		if n := db.Stats().InUse; n > 0 {
+			t.Errorf("%d connections were not returned", n)
+		}
+	})
+}
+
+func TestBorrowAddsNoWaitersWhileItLogsIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openPool(t, server{loginTime: time.Minute}, 1)
+		_ = borrow(t, db).Close()
+		if n := db.Stats().WaitCount; n > 0 {
+			t.Errorf("%d calls have waited for the pool", n)
+		}
+	})
+}
+
+func TestBorrowEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openPool(t, server{}, 1)
+		only := borrow(t, db)
+		defer func() { _ = only.Close() }()
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := sqlstore.Borrow(ctx, db); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Borrow returns %v", err)
+		}
+	})
+}
