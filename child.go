@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // Service is something that runs until its context ends. It has the shape of suture.Service.
@@ -86,20 +86,20 @@ type ChildSpec struct {
 // out once. The zero value is a plain service.
 type childKind struct {
 	supervisor *Supervisor   // the service, if it is a supervisor
-	job        child.Job     // nil unless the service is a job
-	killMargin time.Duration // zero unless the service is a [child.Killer]
-	isElector  bool          // the service is a [child.Elector]
+	job        hooks.Job     // nil unless the service is a job
+	killMargin time.Duration // zero unless the service is a [hooks.Killer]
+	isElector  bool          // the service is a [hooks.Elector]
 }
 
 func kindOf(service Service) childKind {
 	switch service := service.(type) {
 	case *Supervisor:
 		return childKind{supervisor: service}
-	case child.JobService:
+	case hooks.JobService:
 		return childKind{job: service.Job}
-	case child.Killer:
+	case hooks.Killer:
 		return childKind{killMargin: service.KillMargin()}
-	case child.Elector:
+	case hooks.Elector:
 		return childKind{isElector: true}
 	}
 	return childKind{}

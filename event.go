@@ -11,7 +11,7 @@ import (
 
 	"highlander/internal/base/async"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // EventKind says what happened to a singleton.
@@ -112,7 +112,7 @@ var schedulerLines = map[EventKind]logLine{
 	EventBackoff:  {slog.LevelWarn, "scheduler failed too often, backing off", "error"},
 }
 
-// electorLines replace lines of eventKinds for a [child.Elector], which starts and stops no program.
+// electorLines replace lines of eventKinds for a [hooks.Elector], which starts and stops no program.
 var electorLines = map[EventKind]logLine{
 	EventStarted:  {slog.LevelInfo, "preparing to lead", "error"},
 	EventStopping: {slog.LevelInfo, "stepping down", "cause"},
@@ -176,7 +176,7 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 // lineFor returns the log line of an event of this singleton.
 func (l *life) lineFor(kind EventKind, err error) logLine {
 	switch {
-	case kind == EventIneligible && errors.As(err, new(child.AsideError)):
+	case kind == EventIneligible && errors.As(err, new(hooks.AsideError)):
 		return logLine{slog.LevelInfo, "not waiting for the lease", "cause"}
 	case kind == EventDone && l.options.releaseWhenDone:
 		return logLine{slog.LevelInfo, "child is done on this node; the next node that gets the lease runs it again", "error"}

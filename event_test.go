@@ -12,7 +12,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // levels is a log handler that puts level and text on a timeline.
@@ -126,7 +126,7 @@ type idleJob struct{}
 
 func (idleJob) DrainTime() time.Duration { return 0 }
 
-func (idleJob) Serve(ctx context.Context, _ child.Control) error {
+func (idleJob) Serve(ctx context.Context, _ hooks.Control) error {
 	<-ctx.Done()
 	return nil
 }
@@ -137,7 +137,7 @@ func (elector) AnswersWhoLeads() {}
 
 func TestLogNamesNoChildWhereNoWorkStarts(t *testing.T) {
 	for want, service := range map[string]highlander.Service{
-		"scheduler started": child.JobService{Job: idleJob{}},
+		"scheduler started": hooks.JobService{Job: idleJob{}},
 		"preparing to lead": elector{untilTold(newTimeline(), 0)},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
-const ExitMargin = child.ExitMargin
+const ExitMargin = hooks.ExitMargin
 
 // SetExit replaces os.Exit in s.
 func (s *Singleton) SetExit(exit func(code int)) { s.exit = exit }

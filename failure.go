@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // Failure is the last failure of a child, or of the runs of a scheduled job. It stays with the id
@@ -53,10 +52,10 @@ type failureInheritor interface {
 const (
 	maxFailureErrorLen    = 240
 	maxFailureOutputLen   = 1000
-	maxFailureOutputLines = child.MaxOutputLines
+	maxFailureOutputLines = hooks.MaxOutputLines
 )
 
-func newFailure(at time.Time, node, text string, evidence child.Evidence) Failure {
+func newFailure(at time.Time, node, text string, evidence hooks.Evidence) Failure {
 	return Failure{
 		Time:     at.UTC().Truncate(time.Millisecond),
 		Node:     node,
@@ -74,11 +73,11 @@ type incident struct {
 
 // newIncident describes a failure of the child with err.
 func newIncident(at time.Time, node string, err error) incident {
-	return incident{newFailure(at, node, fmt.Sprint(err), child.EvidenceOf(err)), errors.Is(err, errReturned)}
+	return incident{newFailure(at, node, fmt.Sprint(err), hooks.EvidenceOf(err)), errors.Is(err, errReturned)}
 }
 
 // incidentOfRun describes a failed run of a job.
-func incidentOfRun(end child.RunEnd) incident {
+func incidentOfRun(end hooks.RunEnd) incident {
 	run := incident{Failure: newFailure(end.Time, end.Node, end.Error, end.Evidence)}
 	run.Tick = end.Tick.UTC()
 	return run
@@ -107,7 +106,7 @@ func decodeIncident(stored Failure) incident {
 //     include that number for the current run of the child.
 //   - A recovery lowers the counts, and keeps the last failure.
 //
-// Failures are consecutive until a run has clearly outlasted them: see [monitoring.RecoveryTime].
+// Failures are consecutive until a run has clearly outlasted them: see [hooks.RecoveryTime].
 type failureSeries struct {
 	last      *incident // nil if the id has never failed
 	displaced *incident // the one before the last failed run, in case that run's result is corrected
@@ -146,7 +145,7 @@ func (s *failureSeries) inRow() int {
 func (s *failureSeries) isFailing() bool { return s.onNode > 0 || s.inRow() > 0 }
 
 // isCrashLoop reports whether the child is in a crash loop.
-func (s *failureSeries) isCrashLoop() bool { return s.inRow() >= monitoring.CrashLoopFailures }
+func (s *failureSeries) isCrashLoop() bool { return s.inRow() >= hooks.CrashLoopFailures }
 
 // recoveryTime returns how long the child has to be healthy for the series to end.
 func (s *failureSeries) recoveryTime() time.Duration {
@@ -154,7 +153,7 @@ func (s *failureSeries) recoveryTime() time.Duration {
 	if longest == 0 && s.inRow() > 0 { // of release 0.3, whose series end after this time
 		return time.Minute
 	}
-	return monitoring.RecoveryTime(longest)
+	return hooks.RecoveryTime(longest)
 }
 
 // noteStart begins a run of the child. The failures of supervised children so far stay in the counts.
@@ -265,7 +264,7 @@ func (s *failureSeries) noteUnstuck() {
 }
 
 // noteRunEnd takes in the result of a run of a job.
-func (s *failureSeries) noteRunEnd(end child.RunEnd) {
+func (s *failureSeries) noteRunEnd(end hooks.RunEnd) {
 	last, failed := valueOf(s.last), end.Error != ""
 	run := incidentOfRun(end)
 
@@ -288,7 +287,7 @@ func (s *failureSeries) noteRunEnd(end child.RunEnd) {
 }
 
 // inherit replaces the series by one that the job had under another id.
-func (s *failureSeries) inherit(runs child.FailedRuns) {
+func (s *failureSeries) inherit(runs hooks.FailedRuns) {
 	last := incidentOfRun(runs.Last)
 	last.InRow, last.Since = runs.InRow, runs.Since
 	s.replace(last)

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 func paperAt(n int) incident { return newIncident(second(n), "a", errPaper) }
@@ -26,7 +26,7 @@ func mustCount(t *testing.T, s *failureSeries, onNode, inRow, since int) {
 
 func TestFailureHasNoPasswordOrQueryOfAURL(t *testing.T) {
 	address := "https://app:s3cret@shop/?key=" + strings.Repeat("s3cret", 200)
-	f := newIncident(second(1), "a", child.OutputError{Err: &url.Error{Op: "Get", URL: address, Err: errPaper}, Output: address})
+	f := newIncident(second(1), "a", hooks.OutputError{Err: &url.Error{Op: "Get", URL: address, Err: errPaper}, Output: address})
 
 	const want = "https://app:xxxxx@shop/?xxxxx"
 	if f.Error != `Get "`+want+`": no paper` || f.Output != want {
@@ -180,17 +180,17 @@ func TestBeingStuckIsNotCountedAndKeepsItsFirstTime(t *testing.T) {
 }
 
 func TestSeriesOfRuns(t *testing.T) {
-	run := func(tick, end int, text string) child.RunEnd {
-		return child.RunEnd{Tick: second(tick), Time: second(end), Error: text}
+	run := func(tick, end int, text string) hooks.RunEnd {
+		return hooks.RunEnd{Tick: second(tick), Time: second(end), Error: text}
 	}
-	corrected := func(end child.RunEnd) child.RunEnd {
+	corrected := func(end hooks.RunEnd) hooks.RunEnd {
 		end.Corrects = true
 		return end
 	}
 
 	// Each case follows the failures "first" and "second" of ticks 10 and 20.
 	for name, test := range map[string]struct {
-		end   child.RunEnd
+		end   hooks.RunEnd
 		inRow int
 		shown string
 	}{
@@ -204,7 +204,7 @@ func TestSeriesOfRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var s failureSeries
 			s.noteFailure(paperAt(1)) // of the job itself, so of another series
-			for _, end := range []child.RunEnd{run(10, 11, "first"), run(20, 21, "second"), test.end} {
+			for _, end := range []hooks.RunEnd{run(10, 11, "first"), run(20, 21, "second"), test.end} {
 				s.noteRunEnd(end)
 			}
 			mustCount(t, &s, 1, test.inRow, 11)

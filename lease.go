@@ -8,8 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/child"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // LeaseInfo describes the lease under which a child runs.
@@ -99,7 +98,7 @@ func (i LeaseInfo) checkpointer() (Checkpointer, error) {
 		return nil, fmt.Errorf("the context is not that of a child: %w", ErrNotHeld)
 	}
 	if i.ofJob {
-		if lease, ok := i.lease.(lease.JobCheckpointer); ok {
+		if lease, ok := i.lease.(hooks.JobCheckpointer); ok {
 			return jobCheckpoint{lease}, nil
 		}
 		return nil, fmt.Errorf("this cluster has no checkpoint for the runs of a job (its lease is a %T): %w", i.lease, errors.ErrUnsupported)
@@ -121,7 +120,7 @@ func (i LeaseInfo) Messages() <-chan string {
 	return nil
 }
 
-// childLease is the [child.Holder] in the context of a child.
+// childLease is the [hooks.Holder] in the context of a child.
 type childLease struct {
 	info LeaseInfo
 	held *held
@@ -135,12 +134,12 @@ func (c childLease) SetTrial(isTry func() bool) { c.held.isTry.Store(&isTry) }
 // of its Serve or one derived from it. It reports false outside of a child. In
 // nested singletons it is the lease of the innermost.
 func FromContext(ctx context.Context) (LeaseInfo, bool) {
-	c, ok := child.HolderOf(ctx).(childLease)
+	c, ok := hooks.HolderOf(ctx).(childLease)
 	return c.info, ok
 }
 
 // jobCheckpoint is the second checkpoint of a lease.
-type jobCheckpoint struct{ lease lease.JobCheckpointer }
+type jobCheckpoint struct{ lease hooks.JobCheckpointer }
 
 func (c jobCheckpoint) Save(ctx context.Context, data []byte) error {
 	return c.lease.SaveForJob(ctx, data)
@@ -148,7 +147,7 @@ func (c jobCheckpoint) Save(ctx context.Context, data []byte) error {
 
 func (c jobCheckpoint) Load(ctx context.Context) ([]byte, error) { return c.lease.LoadForJob(ctx) }
 
-// unpinnable stands in for a lease that is no [lease.Pinner].
+// unpinnable stands in for a lease that is no [hooks.Pinner].
 type unpinnable struct{}
 
 func (unpinnable) Pin() bool { return true }
@@ -164,7 +163,7 @@ type held struct {
 	reason    Reason        // why the child does not run, for the release; empty if it runs or was shut down
 	goLastFor time.Duration // after a failure, if the usual time is too short
 
-	isTry atomic.Pointer[func() bool] // see [child.Holder]; nil without a trial
+	isTry atomic.Pointer[func() bool] // see [hooks.Holder]; nil without a trial
 
 	mu        sync.Mutex // guards what follows, as a job reports its runs from its own goroutine
 	condition Condition  // as the cluster knows it
@@ -205,7 +204,7 @@ func (h *held) setStuck(node string, err error) {
 		h.update((*failureSeries).noteUnstuck)
 		return
 	}
-	failure := newFailure(time.Now(), node, fmt.Sprint(err), child.Evidence{})
+	failure := newFailure(time.Now(), node, fmt.Sprint(err), hooks.Evidence{})
 	h.update(func(s *failureSeries) { s.noteStuck(failure) })
 }
 

@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // yieldTime is how long a node whose child has failed lets other nodes queue up first.
@@ -18,7 +17,7 @@ const yieldTime = time.Second
 // failing decides where and when a child that has ended by itself runs again.
 func (l *life) failing() step {
 	run := l.forgetChild()
-	if check, ok := errors.AsType[child.IneligibleError](run.err); ok {
+	if check, ok := errors.AsType[hooks.IneligibleError](run.err); ok {
 		return l.withdraw(check.Err)
 	}
 
@@ -31,7 +30,7 @@ func (l *life) failing() step {
 		l.add(&l.failures.Exits)
 	}
 	l.emit(EventFailed, err)
-	if handOver, ok := errors.AsType[child.HandOverError](err); ok {
+	if handOver, ok := errors.AsType[hooks.HandOverError](err); ok {
 		return l.handingOver(handOver)
 	}
 
@@ -70,7 +69,7 @@ func (l *life) failing() step {
 // runs again. This node still has the lease.
 func (l *life) unhealthy() step {
 	err := l.child.unhealthy
-	l.reportFailure(child.WithOutput(fmt.Errorf("unhealthy: %w", err), l.spec.Service), (*failureSeries).noteUnhealthy)
+	l.reportFailure(hooks.WithOutput(fmt.Errorf("unhealthy: %w", err), l.spec.Service), (*failureSeries).noteUnhealthy)
 	return l.stopWithLease(ErrUnhealthy, func() step {
 		l.held.reason = ReasonUnhealthy
 		l.held.update((*failureSeries).noteUnhealthyStopped)
@@ -99,7 +98,7 @@ func (l *life) afterFailure(err error, v verdict, unhealthy bool) step {
 }
 
 // handingOver returns the state that releases the lease of a job whose runs keep failing here.
-func (l *life) handingOver(err child.HandOverError) step {
+func (l *life) handingOver(err hooks.HandOverError) step {
 	return func() step {
 		l.held.reason = ReasonFailed
 		l.held.goLastFor = err.GoLastFor
@@ -162,19 +161,19 @@ func (l *life) recordFailure(err error, note func(*failureSeries, incident)) (_ 
 // reportFailure is recordFailure, and raises the alarm when a crash loop begins.
 func (l *life) reportFailure(err error, note func(*failureSeries, incident)) {
 	if failure, beginsLoop := l.recordFailure(err, note); beginsLoop {
-		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
+		hooks.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
 	}
 }
 
 // reportRunEnd records the result of a run of a job, and raises the alarm if it is a new failure.
 // The goroutine of the job calls it.
-func (l *life) reportRunEnd(h *held, end child.RunEnd) {
+func (l *life) reportRunEnd(h *held, end hooks.RunEnd) {
 	var last incident
 	h.update(func(s *failureSeries) {
 		s.noteRunEnd(end)
 		last = valueOf(s.last)
 	})
 	if end.Error != "" && !end.Corrects {
-		monitoring.RaiseAlarm(l.ctx, l.spec.ID, last.Failure, false)
+		hooks.RaiseAlarm(l.ctx, l.spec.ID, last.Failure, false)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"highlander"
 	"highlander/highlandertest"
 	"highlander/internal/base/retry"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 	"highlander/store/storetest"
 )
@@ -33,7 +33,7 @@ type failingReplicas struct {
 func serveFailing(t *testing.T, nodes int, spec highlander.ChildSpec, opts ...highlander.Option) *failingReplicas {
 	r := &failingReplicas{t: t, cluster: highlandertest.New()}
 	r.viewer = r.cluster.Node("viewer").(highlander.Inspector)
-	ctx := monitoring.WithAlarm(t.Context(), func(_ context.Context, _ string, f highlander.Failure, _ bool) {
+	ctx := hooks.WithAlarm(t.Context(), func(_ context.Context, _ string, f highlander.Failure, _ bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.alarms = append(r.alarms, f)

@@ -6,14 +6,14 @@ import (
 	"log/slog"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 	"highlander/internal/sys/boottime"
 )
 
 const (
 	// exitGrace is how long the observer and the log can delay the exit of the process, once the
 	// child's time to stop is up. The rest of the margin is for the exit itself, on a busy machine.
-	exitGrace = child.ExitMargin / 2
+	exitGrace = hooks.ExitMargin / 2
 
 	// lookEvery is how often the clock is read while a lease may run out. Go's timers stand
 	// still while the machine is suspended, but leases run out all the same.
@@ -183,7 +183,7 @@ func (l *life) untilLook() time.Duration {
 // margin is how long before the end of the lease the process has to exit.
 func (l *life) margin() time.Duration {
 	if l.options.exitOnOverrun {
-		return child.ExitMargin
+		return hooks.ExitMargin
 	}
 	return 0
 }

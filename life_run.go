@@ -6,8 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"highlander/internal/child"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // starting starts the child, unless the lease or ctx has ended, or this node is not eligible.
@@ -41,9 +40,9 @@ func (l *life) starting() step {
 	return l.running
 }
 
-// isRidingOut reports whether the lease only outlasts an outage: see [lease.Rider].
+// isRidingOut reports whether the lease only outlasts an outage: see [hooks.Rider].
 func (l *life) isRidingOut() bool {
-	rider, ok := l.held.lease.(lease.Rider)
+	rider, ok := l.held.lease.(hooks.Rider)
 	return ok && rider.IsRidingOut()
 }
 
@@ -89,7 +88,7 @@ func (l *life) startChild() {
 	go run.serve(l.service())
 }
 
-// service returns what to call for one run of the child. A job gets its [child.Control], with the
+// service returns what to call for one run of the child. A job gets its [hooks.Control], with the
 // checkpoint of the id for its state. All who call [FromContext] in a job get the second checkpoint.
 func (l *life) service() Service {
 	job, h := l.kind.job, l.held
@@ -97,21 +96,21 @@ func (l *life) service() Service {
 		return l.spec.Service
 	}
 
-	control := child.Control{
+	control := hooks.Control{
 		State:            l.leaseInfo(),
 		Pinner:           unpinnable{},
 		IsLost:           func(string) bool { return false },
 		CheckEligibility: l.checkEligibilityForRun,
-		ReportRun:        func(end child.RunEnd) { l.reportRunEnd(h, end) },
-		InheritFailures:  func(runs child.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
+		ReportRun:        func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
+		InheritFailures:  func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
 	}
-	if pinner, ok := h.lease.(lease.Pinner); ok {
+	if pinner, ok := h.lease.(hooks.Pinner); ok {
 		control.Pinner = pinner
 	}
-	if returner, ok := h.lease.(lease.Returner); ok {
+	if returner, ok := h.lease.(hooks.Returner); ok {
 		control.WasForgotten = returner.WasForgotten()
 	}
-	if finder, ok := h.lease.(lease.LossFinder); ok {
+	if finder, ok := h.lease.(hooks.LossFinder); ok {
 		control.IsLost = finder.IsLost
 	}
 	return ServiceFunc(func(ctx context.Context) error { return job.Serve(ctx, control) })
@@ -126,7 +125,7 @@ func (l *life) leaseInfo() LeaseInfo {
 func (l *life) leaseContext() context.Context {
 	info := l.leaseInfo()
 	info.ofJob = l.kind.job != nil
-	return child.WithHolder(l.ctx, childLease{info, l.held})
+	return hooks.WithHolder(l.ctx, childLease{info, l.held})
 }
 
 // running waits until the child has returned or has to stop. If several things happen at once, the

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"highlander/internal/demotion"
-	"highlander/internal/lease"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // stopping stops the child because ctx ended. This node still has the lease.
@@ -126,7 +124,7 @@ func (l *life) noteDone(run *childRun) {
 		l.held.update((*failureSeries).noteRecovery)
 	case ReasonFailed:
 		failure, _ := l.recordFailure(run.err, (*failureSeries).noteFailure)
-		monitoring.RaiseAlarm(l.ctx, l.spec.ID, failure, true)
+		hooks.RaiseAlarm(l.ctx, l.spec.ID, failure, true)
 	}
 }
 
@@ -175,9 +173,9 @@ func (l *life) releaseLeaseWith(release func(timeout time.Duration) error) {
 func (l *life) demote() {
 	switch l.held.reason {
 	case ReasonMoved:
-		l.lastUntil = time.Now().Add(max(demotion.AfterMove, time.Until(l.lastUntil)))
+		l.lastUntil = time.Now().Add(max(hooks.DemotionAfterMove, time.Until(l.lastUntil)))
 	case ReasonFailed, ReasonUnhealthy:
-		l.lastUntil = time.Now().Add(max(demotion.AfterFailure, l.held.goLastFor))
+		l.lastUntil = time.Now().Add(max(hooks.DemotionAfterFailure, l.held.goLastFor))
 	}
 }
 
@@ -193,7 +191,7 @@ func (l *life) release(timeout time.Duration) error {
 // is up. The process may exit when Serve returns, and the result of the child would be lost.
 func (l *life) releaseBeforeReturn(timeout time.Duration) error {
 	err := l.release(timeout)
-	rider, ok := l.held.lease.(lease.Rider)
+	rider, ok := l.held.lease.(hooks.Rider)
 	if err == nil || !ok || l.ctx.Err() != nil {
 		return err
 	}

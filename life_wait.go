@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // holderPollInterval is how often a node looks up the holder while its next step depends on it.
@@ -78,7 +78,7 @@ func (l *life) waiting() step {
 	l.emit(EventWaiting, nil)
 	h := &held{moving: make(chan struct{}, 1)}
 	lease, err := l.acquire(h.askToMove)
-	var check child.IneligibleError
+	var check hooks.IneligibleError
 	switch {
 	case err == nil:
 	case l.ctx.Err() != nil:
@@ -153,7 +153,7 @@ func (l *life) waitLeft() (left time.Duration, limited bool) {
 	return max(0, *l.options.maxWait-time.Since(l.waitingSince)), true
 }
 
-// acquire waits for the lease. It leaves the queue with a [child.IneligibleError] when the
+// acquire waits for the lease. It leaves the queue with a [hooks.IneligibleError] when the
 // eligibility check fails, and with ErrHeld when the time of WithMaxWait is up.
 func (l *life) acquire(onMove func()) (Lease, error) {
 	ctx := l.ctx
@@ -198,7 +198,7 @@ func (l *life) watchWhileWaiting() (_ context.Context, stop func()) {
 func (l *life) watchEligibility(ctx context.Context) error {
 	for retry.Sleep(ctx, l.options.eligibility.Interval) {
 		if err := l.checkEligibility(ctx); err != nil {
-			return child.IneligibleError{Err: err}
+			return hooks.IneligibleError{Err: err}
 		}
 	}
 	return nil
@@ -229,7 +229,7 @@ func (s *Singleton) checkEligibilityForRun(ctx context.Context) error {
 		return nil
 	}
 	if err := s.eligibilityChecker.call(ctx); err != nil {
-		return child.IneligibleError{Err: err}
+		return hooks.IneligibleError{Err: err}
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -53,7 +53,7 @@ func (k childKind) isFinal(err error) bool {
 		_, done := err.(doneError) //nolint:errorlint // an escalation may wrap one
 		return done
 	}
-	return errors.As(err, new(child.FinalError))
+	return errors.As(err, new(hooks.FinalError))
 }
 
 // restartPolicy decides whether a child that has ended may be restarted in place. A singleton has

@@ -12,7 +12,7 @@ import (
 
 	"highlander/internal/base/async"
 	"highlander/internal/base/retry"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // Singleton is the wrapper around a child on one node: it waits for the lease,
@@ -206,7 +206,7 @@ func (s *Singleton) Move(ctx context.Context) error {
 	if !runs {
 		return notHere
 	}
-	if checker, ok := h.lease.(lease.MoveChecker); ok {
+	if checker, ok := h.lease.(hooks.MoveChecker); ok {
 		if err := checker.CheckMove(); err != nil {
 			return fmt.Errorf("highlander: move child %q: %w", s.spec.ID, err)
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // State says where a Singleton is in its life.
@@ -68,7 +68,7 @@ func (s *Singleton) Running() bool {
 	s.mu.Lock()
 	state, held := s.state, s.shown
 	s.mu.Unlock()
-	return state == Running && lease.IsHeld(held.lease)
+	return state == Running && hooks.IsHeld(held.lease)
 }
 
 // lookupWithin is how long Status waits for the cluster: less than the time-out of a

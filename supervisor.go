@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // Strategy says which children a [Supervisor] restarts when one of them fails.
@@ -60,7 +60,7 @@ type Supervisor struct {
 }
 
 // monitoredTree is an alias, so that the embedded field is not exported.
-type monitoredTree = monitoring.Tree
+type monitoredTree = hooks.Tree
 
 // Supervise returns a [Supervisor] of children, which are listed in the order in which they start.
 // Each is restarted whenever it returns, and has [DefaultShutdown] to stop; a [Child] changes that.
@@ -69,7 +69,7 @@ type monitoredTree = monitoring.Tree
 func Supervise(strategy Strategy, children ...Service) *Supervisor {
 	s := &Supervisor{strategy: strategy}
 	s.children.fill(newMembers(children), len(children) > 0 || strategy != OneForOne)
-	s.monitoredTree = monitoring.NewTree(s.servicesBelow, s.stuckChild, s.runsOwnServices, s.children.isDynamic)
+	s.monitoredTree = hooks.NewTree(s.servicesBelow, s.stuckChild, s.runsOwnServices, s.children.isDynamic)
 	return s
 }
 
@@ -188,7 +188,7 @@ func (s *Supervisor) allowsChanges() error {
 	return nil
 }
 
-// stuckChild implements [monitoring.StuckChild].
+// stuckChild implements [hooks.StuckChild].
 func (s *Supervisor) stuckChild() error {
 	if scope := s.scope.Load(); scope != nil {
 		return scope.overruns.stuck()
@@ -196,7 +196,7 @@ func (s *Supervisor) stuckChild() error {
 	return nil
 }
 
-// runsOwnServices implements [monitoring.RunsOwnServices].
+// runsOwnServices implements [hooks.RunsOwnServices].
 func (s *Supervisor) runsOwnServices() bool {
 	scope := s.scope.Load()
 	return scope != nil && scope.top != nil && !isClosed(scope.topStops) && scope.top.hasOwnServices()
@@ -212,11 +212,11 @@ func (s *Supervisor) hasOwnServices() bool {
 	})
 }
 
-// servicesBelow implements [monitoring.ServicesBelow].
-func (s *Supervisor) servicesBelow(yield func(monitoring.Service) bool) { s.walk(yield) }
+// servicesBelow implements [hooks.ServicesBelow].
+func (s *Supervisor) servicesBelow(yield func(hooks.Service) bool) { s.walk(yield) }
 
 // walk yields the services below s. It returns false as soon as yield does.
-func (s *Supervisor) walk(yield func(monitoring.Service) bool) bool {
+func (s *Supervisor) walk(yield func(hooks.Service) bool) bool {
 	for _, m := range s.children.members() {
 		if !walk(m.Service, yield) {
 			return false
@@ -225,7 +225,7 @@ func (s *Supervisor) walk(yield func(monitoring.Service) bool) bool {
 	return true
 }
 
-func walk(service Service, yield func(monitoring.Service) bool) bool {
+func walk(service Service, yield func(hooks.Service) bool) bool {
 	if isNil(service) {
 		return true
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // Child is a [Service] with settings for its [Supervisor]. Pass it to [Supervise] or
@@ -121,7 +121,7 @@ func newMember(service Service) *member {
 	case singletonOwner:
 		m.singleton = service.Singleton()
 	}
-	walk(m.Service, func(service monitoring.Service) bool {
+	walk(m.Service, func(service hooks.Service) bool {
 		switch service := service.(type) {
 		case *Singleton:
 			m.ownIDs = append(m.ownIDs, service.spec.ID)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -43,7 +43,7 @@ func newForgetter(ctx context.Context, children *childList) *forgetter {
 
 // forgetAll begins to forget the ids of the singletons within a service.
 func (f *forgetter) forgetAll(removed Service) {
-	walk(removed, func(service monitoring.Service) bool {
+	walk(removed, func(service hooks.Service) bool {
 		if s, ok := service.(*Singleton); ok {
 			if inspector, ok := s.cluster.(Inspector); ok {
 				f.running.Go(func() { f.forget(inspector, s.spec.ID) })

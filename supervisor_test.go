@@ -18,7 +18,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // stopsIn is a child that notes when and why it is told to stop, and returns cleanup later.
@@ -269,12 +269,12 @@ func TestServicesBelowListsEveryServiceBelow(t *testing.T) {
 	jobs := oneForOne(highlander.Child{Service: job})
 	app := oneForOne(nil, singleton, jobs)
 
-	want := []monitoring.Service{singleton, tree, leaf, jobs, job, job.Singleton()}
-	if got := slices.Collect(monitoring.ServicesBelow(app)); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+	want := []hooks.Service{singleton, tree, leaf, jobs, job, job.Singleton()}
+	if got := slices.Collect(hooks.ServicesBelow(app)); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
 		t.Errorf("it has %v, want %v", got, want)
 	}
-	for service := range monitoring.ServicesBelow(app) { // the runtime panics if it goes on after the break
-		if service == monitoring.Service(leaf) {
+	for service := range hooks.ServicesBelow(app) { // the runtime panics if it goes on after the break
+		if service == hooks.Service(leaf) {
 			break
 		}
 	}

@@ -11,9 +11,8 @@ import (
 
 	"highlander"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // attemptEnd is how one call of Job.Run has ended.
@@ -23,7 +22,7 @@ type attemptEnd struct {
 	cause      string
 	byOperator bool // the cause is [cronline.ErrStopped]
 	background Background
-	evidence   child.Evidence
+	evidence   hooks.Evidence
 }
 
 // attempt is one call of Job.Run, as its holder sees it.
@@ -73,7 +72,7 @@ func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 			cause:      safeerr.HidePasswords(cause),
 			byOperator: errors.Is(stopped, cronline.ErrStopped),
 			background: background,
-			evidence:   child.EvidenceOf(err),
+			evidence:   hooks.EvidenceOf(err),
 		})
 	}
 
@@ -107,7 +106,7 @@ func (p *plan) judge(stopped, err error) (outcome Outcome, cause string) {
 // startAttempt starts the attempt that has been saved. No other node will start it, so it starts
 // even during a shutdown.
 func (h *holder) startAttempt(ctx context.Context) error {
-	if !lease.IsHeld(h.lease) || h.runCtx.Err() != nil {
+	if !hooks.IsHeld(h.lease) || h.runCtx.Err() != nil {
 		return cmp.Or(h.leaveRun(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
 	}
 	if len(h.attempts) == 0 && !h.pin() {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // endBackground records how the background processes of an attempt have ended.
@@ -36,7 +36,7 @@ func (l *ledger) noteStoppedBackground(run entry, end attemptEnd) {
 	}
 
 	failure := fmt.Sprintf("%s: its background processes were stopped: %s", end.outcome, end.cause)
-	stopped := child.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(end.took), Node: run.Node, Error: failure}
+	stopped := hooks.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(end.took), Node: run.Node, Error: failure}
 	l.ended = append(l.ended, runEnd{RunEnd: stopped})
 	l.changed = true
 }

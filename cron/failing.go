@@ -7,7 +7,7 @@ import (
 
 	"highlander/internal/base/nodename"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -80,7 +80,7 @@ func (h *holder) handOver(ctx context.Context, heir string) error {
 			until = next
 		}
 	}
-	return child.HandOverError{
+	return hooks.HandOverError{
 		Err:       fmt.Errorf("%d ticks in a row have failed on this host", failed),
 		GoLastFor: until.Sub(now),
 	}

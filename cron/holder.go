@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 
 	// returnMargin is how long before its lease expires a holder has to return, so that
 	// highlander.WithExitOnOverrun does not end the process.
-	returnMargin = child.ExitMargin + 100*time.Millisecond
+	returnMargin = hooks.ExitMargin + 100*time.Millisecond
 )
 
 // holder serves a job during one lease. The goroutine of hold owns all fields.
@@ -33,7 +33,7 @@ type holder struct {
 	ledger
 	cluster highlander.Cluster
 	lease   highlander.LeaseInfo
-	control child.Control
+	control hooks.Control
 	line    cronline.Line[Job]
 	planFor func(cronline.Spec[Job]) *plan
 	latest  *atomic.Pointer[plan] // the last result of planFor, for the goroutine of drain
@@ -72,7 +72,7 @@ func (h *holder) hold(ctx context.Context) error {
 	if err == nil {
 		err = h.serve(ctx)
 	}
-	if errors.As(err, new(child.IneligibleError)) && len(h.attempts) > 0 {
+	if errors.As(err, new(hooks.IneligibleError)) && len(h.attempts) > 0 {
 		leave(highlander.ErrMoved) // the earlier runs get their time to drain
 		return cmp.Or(h.serve(ctx), err)
 	}
@@ -124,8 +124,8 @@ func (h *holder) load(ctx context.Context) error {
 		return err
 	case err != nil:
 		h.log.Error("job does not run: its id has a checkpoint that it cannot read; use another id, or discard the checkpoint with highlander cron reset", "error", err)
-		child.SetStuck(ctx, fmt.Errorf("its checkpoint cannot be read (%w); use another id, or highlander cron reset", err))
-		defer child.SetStuck(ctx, nil)
+		hooks.SetStuck(ctx, fmt.Errorf("its checkpoint cannot be read (%w); use another id, or highlander cron reset", err))
+		defer hooks.SetStuck(ctx, nil)
 		return h.awaitReset(ctx)
 	}
 

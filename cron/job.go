@@ -27,8 +27,8 @@ import (
 	"highlander"
 	"highlander/internal/base/async"
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 // Defaults for fields of Job that are zero.
@@ -142,7 +142,7 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 		s.courier = newCourier(c, job.ID)
 		service := &service{cluster: c, courier: s.courier}
 		service.latest.Store(s.plan)
-		spec.Service, spec.Shutdown = child.JobService{Job: service}, s.plan.Shutdown
+		spec.Service, spec.Shutdown = hooks.JobService{Job: service}, s.plan.Shutdown
 		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(retry.MaxChildBackoff)}
 		opts = append(defaults, opts...)
 	}
@@ -206,8 +206,8 @@ func newPlan(job Job) (*plan, error) {
 		return nil, fmt.Errorf("cron: job %q: %w", job.ID, err)
 	}
 
-	p.Drain = min(max(cmp.Or(job.Drain, DefaultDrain), 0), child.LongestDuration)
-	p.Shutdown = min(cmp.Or(job.Shutdown, highlander.DefaultShutdown), child.LongestDuration)
+	p.Drain = min(max(cmp.Or(job.Drain, DefaultDrain), 0), hooks.LongestDuration)
+	p.Shutdown = min(cmp.Or(job.Shutdown, highlander.DefaultShutdown), hooks.LongestDuration)
 	p.RetryDelay = cmp.Or(job.RetryDelay, DefaultRetryDelay)
 	p.Logger = async.Logger(cmp.Or(job.Logger, slog.Default()))
 	return p, nil

@@ -14,7 +14,7 @@ import (
 	"highlander"
 	"highlander/highlandertest"
 	"highlander/internal/base/retry"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // world is a cluster in virtual time, which begins at midnight.
@@ -59,7 +59,7 @@ func (w *world) serve(name string, job Job, opts ...highlander.Option) (stop fun
 }
 
 func (w *world) start(name string, serve func(context.Context, highlander.Cluster)) (stop func()) {
-	ctx, stop := context.WithCancel(monitoring.WithAlarm(w.t.Context(), w.noteAlarm))
+	ctx, stop := context.WithCancel(hooks.WithAlarm(w.t.Context(), w.noteAlarm))
 	node := w.open(name)
 	var serving sync.WaitGroup
 	serving.Go(func() { serve(ctx, node) })

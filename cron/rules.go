@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -370,7 +370,7 @@ func (l *ledger) noteEnd(run entry, corrects bool) {
 		return
 	}
 
-	end := child.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(run.end().took), Node: run.Node, Corrects: corrects}
+	end := hooks.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(run.end().took), Node: run.Node, Corrects: corrects}
 	if run.Outcome.IsFailure() {
 		end.Error, end.Evidence = run.describeFailure(), run.evidence
 	}

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"time"
 
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // runEnd is the result of a run, for the last failure of the id and for its alarm.
 type runEnd struct {
-	child.RunEnd
+	hooks.RunEnd
 
 	// guessedUntil is set if the run was recorded as interrupted because a tick was due, and its node
 	// still has until then to report what has become of it.
@@ -44,7 +44,7 @@ func (q endQueue) dueAt() time.Time {
 }
 
 // passOn removes the results that are due, and calls report with each.
-func (q *endQueue) passOn(now time.Time, report func(child.RunEnd)) {
+func (q *endQueue) passOn(now time.Time, report func(hooks.RunEnd)) {
 	for len(*q) > 0 && !now.Before(q.dueAt()) {
 		report((*q)[0].RunEnd)
 		*q = (*q)[1:]

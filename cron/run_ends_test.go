@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 // lastFailure returns the last failure of the job, or the zero value.
@@ -125,11 +125,11 @@ func TestFailedRunWhoseBackgroundIsStoppedIsOneFailure(t *testing.T) {
 func TestCertainFailureDoesNotWaitBehindAGuess(t *testing.T) {
 	now := at("2027-01-01T00:00:00Z")
 	var q endQueue
-	q.add(runEnd{child.RunEnd{Tick: now, Error: "guess"}, now.Add(reportWait)})
-	q.add(runEnd{RunEnd: child.RunEnd{Tick: now.Add(time.Second), Error: "certain"}})
+	q.add(runEnd{hooks.RunEnd{Tick: now, Error: "guess"}, now.Add(reportWait)})
+	q.add(runEnd{RunEnd: hooks.RunEnd{Tick: now.Add(time.Second), Error: "certain"}})
 
 	var got []string
-	q.passOn(now, func(end child.RunEnd) { got = append(got, end.Error) })
+	q.passOn(now, func(end hooks.RunEnd) { got = append(got, end.Error) })
 	if want := []string{"guess", "certain"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -138,7 +138,7 @@ func TestCertainFailureDoesNotWaitBehindAGuess(t *testing.T) {
 func TestPasswordsOfAFailedRunAreNotStored(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.serve("a", Job{Run: func(context.Context) error {
-			return child.OutputError{Err: errors.New("dial postgres://app:s3cret@db"), Output: "+ PGPASSWORD=s3cret psql"}
+			return hooks.OutputError{Err: errors.New("dial postgres://app:s3cret@db"), Output: "+ PGPASSWORD=s3cret psql"}
 		}})
 		w.until("1h10m")
 

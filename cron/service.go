@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 // service is a job as the child of its singleton. It outlives the job's leases on this node.
@@ -23,10 +23,10 @@ type service struct {
 	attemptedIn time.Time // the start of the last lease during which an attempt has started
 }
 
-var _ child.Job = (*service)(nil)
+var _ hooks.Job = (*service)(nil)
 
 // Serve serves the job during one lease. After an error it is called again, and loads what was saved.
-func (s *service) Serve(ctx context.Context, control child.Control) error {
+func (s *service) Serve(ctx context.Context, control hooks.Control) error {
 	h := s.newHolder(ctx, control)
 	s.courier.replace(parcel{}) // this holder applies the reports itself
 	err := h.hold(ctx)
@@ -40,7 +40,7 @@ func (s *service) Serve(ctx context.Context, control child.Control) error {
 }
 
 // newHolder returns a holder for the lease in ctx.
-func (s *service) newHolder(ctx context.Context, control child.Control) *holder {
+func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder {
 	lease, _ := highlander.FromContext(ctx)
 	line := lineOf(ctx)
 	p := s.planFor(line.Spec())
@@ -79,5 +79,5 @@ func (s *service) planFor(spec cronline.Spec[Job]) *plan {
 	return p
 }
 
-// DrainTime implements [child.Job].
+// DrainTime implements [hooks.Job].
 func (s *service) DrainTime() time.Duration { return s.latest.Load().Drain + lastSaveTimeout }

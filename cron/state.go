@@ -13,8 +13,8 @@ import (
 
 	"highlander"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 // stateFormat is raised only for a change that older nodes must not work with. They keep fields
@@ -90,7 +90,7 @@ type entry struct {
 	Background Background `json:"b,omitempty"`
 	Final      bool       `json:"x,omitempty"` // no attempt follows this one, while the run is open
 
-	evidence   child.Evidence // of the last attempt; only the node that has made it knows this
+	evidence   hooks.Evidence // of the last attempt; only the node that has made it knows this
 	byOperator bool           // an operator has stopped the last attempt; stored only as the text of Error
 	unknown    unknownFields
 }

@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 )
 
@@ -16,7 +16,7 @@ import (
 // ErrClosed, and the singleton would end.
 func TestLeaseIsGrantedBeforeItIsLost(t *testing.T) {
 	a := newAgent(&Cluster{log: slog.Default()}, coordinator.Peer{Name: "a"})
-	l := &clusterLease{agent: a, granted: make(chan struct{}), Ending: lease.NewEnding()}
+	l := &clusterLease{agent: a, granted: make(chan struct{}), Ending: hooks.NewEnding()}
 	a.leases[1] = l
 	claim := []coordinator.Claim{{Number: 1, ID: "id", Token: 7}}
 	a.carryOut(coordinator.Ready{Granted: claim, Lost: claim})

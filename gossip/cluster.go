@@ -34,7 +34,7 @@ import (
 	"highlander/internal/base/nodename"
 	"highlander/internal/base/release"
 	"highlander/internal/base/retry"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/placement"
 )
 
@@ -268,7 +268,7 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 		return nil, context.Cause(ctx)
 	}
 	opts.StopWithin = min(opts.StopWithin, maxStopWithin)
-	l := &clusterLease{agent: c.agent, granted: make(chan struct{}), Ending: lease.NewEnding(), onMove: opts.OnMove, stopWithin: opts.StopWithin}
+	l := &clusterLease{agent: c.agent, granted: make(chan struct{}), Ending: hooks.NewEnding(), onMove: opts.OnMove, stopWithin: opts.StopWithin}
 	if !c.agent.do(func() {
 		l.number = c.agent.node.AcquireWith(id, opts)
 		c.agent.leases[l.number] = l

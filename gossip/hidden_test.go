@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"highlander/gossip"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 )
 
 func TestHiddenIDIsNotListed(t *testing.T) {
 	t.Parallel()
-	c, id := newWorld(t).cluster(1)[0], lease.HiddenID("test", "mailer")
+	c, id := newWorld(t).cluster(1)[0], hooks.HiddenID("test", "mailer")
 	acquire(t, c, id)
 
 	_, err := c.Lookup(t.Context(), id)

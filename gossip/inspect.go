@@ -11,13 +11,13 @@ import (
 	"slices"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 var (
 	_ highlander.Inspector     = (*Cluster)(nil)
 	_ highlander.MessageSender = (*Cluster)(nil)
-	_ lease.Hinter             = (*Cluster)(nil)
+	_ hooks.Hinter             = (*Cluster)(nil)
 )
 
 // asker sends a question to the coordinator.
@@ -30,7 +30,7 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 }
 
 // SetHint replaces the highlander.Member.Hint of this node. It is for the command highlander.
-func (c *Cluster) SetHint(hint lease.Hint) {
+func (c *Cluster) SetHint(hint hooks.Hint) {
 	c.agent.post(func() { c.agent.node.SetHint(hint.Text()) })
 }
 
@@ -78,7 +78,7 @@ func inspect(ask asker) (highlander.Report, error) {
 			report.IDs = append(report.IDs, highlander.IDStatus{ID: h.ID, State: highlander.IDRunning, Holder: h})
 		}
 	}
-	report.IDs = slices.DeleteFunc(report.IDs, func(id highlander.IDStatus) bool { return lease.IsHidden(id.ID) })
+	report.IDs = slices.DeleteFunc(report.IDs, func(id highlander.IDStatus) bool { return hooks.IsHidden(id.ID) })
 	slices.SortFunc(report.IDs, func(a, b highlander.IDStatus) int { return cmp.Compare(a.ID, b.ID) })
 	return report, nil
 }

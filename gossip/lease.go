@@ -11,7 +11,7 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // messageBuffer is how many messages a lease keeps until they are received.
@@ -19,7 +19,7 @@ const messageBuffer = 8
 
 // clusterLease is a call of Acquire, and the lease that it returns.
 type clusterLease struct {
-	lease.Ending
+	hooks.Ending
 	agent   *agent
 	number  uint64 // of the claim; only the agent's goroutine uses it
 	token   atomic.Uint64
@@ -40,10 +40,10 @@ type clusterLease struct {
 var (
 	_ highlander.Lease           = (*clusterLease)(nil)
 	_ highlander.Checkpointer    = (*clusterLease)(nil)
-	_ lease.JobCheckpointer      = (*clusterLease)(nil)
+	_ hooks.JobCheckpointer      = (*clusterLease)(nil)
 	_ highlander.ConditionSetter = (*clusterLease)(nil)
 	_ highlander.MessageReceiver = (*clusterLease)(nil)
-	_ lease.Pinner               = (*clusterLease)(nil)
+	_ hooks.Pinner               = (*clusterLease)(nil)
 )
 
 // Token returns the fencing token.
@@ -79,16 +79,16 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
-// WasForgotten implements [lease.Returner].
+// WasForgotten implements [hooks.Returner].
 func (l *clusterLease) WasForgotten() bool { return l.wasForgotten }
 
-// Pin implements [lease.Pinner].
+// Pin implements [hooks.Pinner].
 func (l *clusterLease) Pin() bool {
 	var pinned bool
 	return l.agent.do(func() { pinned = l.agent.node.Pin(l.number) }) && pinned
 }
 
-// Unpin implements [lease.Pinner].
+// Unpin implements [hooks.Pinner].
 func (l *clusterLease) Unpin() { l.agent.post(func() { l.agent.node.Unpin(l.number) }) }
 
 // Messages implements highlander.MessageReceiver.
@@ -115,24 +115,24 @@ func (l *clusterLease) deliver(note coordinator.Note) {
 // Without a quorum, each side of a netsplit has its own checkpoint. The error matches
 // errors.ErrUnsupported if the coordinator runs a release without checkpoints.
 func (l *clusterLease) Save(ctx context.Context, data []byte) error {
-	return l.save(ctx, lease.MainSlot, data)
+	return l.save(ctx, hooks.MainSlot, data)
 }
 
 // Load implements highlander.Checkpointer, with the limits of Save.
-func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, lease.MainSlot) }
+func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [lease.JobCheckpointer], with the limits of Save. The error also matches
+// SaveForJob implements [hooks.JobCheckpointer], with the limits of Save. The error also matches
 // [errors.ErrUnsupported] if the coordinator runs release 0.2.
 func (l *clusterLease) SaveForJob(ctx context.Context, data []byte) error {
-	return l.save(ctx, lease.JobSlot, data)
+	return l.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [lease.JobCheckpointer], with the limits of SaveForJob.
+// LoadForJob implements [hooks.JobCheckpointer], with the limits of SaveForJob.
 func (l *clusterLease) LoadForJob(ctx context.Context) ([]byte, error) {
-	return l.load(ctx, lease.JobSlot)
+	return l.load(ctx, hooks.JobSlot)
 }
 
-func (l *clusterLease) save(ctx context.Context, slot lease.Slot, data []byte) error {
+func (l *clusterLease) save(ctx context.Context, slot hooks.Slot, data []byte) error {
 	if err := highlander.ValidateCheckpoint(data); err != nil {
 		return fmt.Errorf("save checkpoint: %w", err)
 	}
@@ -143,7 +143,7 @@ func (l *clusterLease) save(ctx context.Context, slot lease.Slot, data []byte) e
 	return nil
 }
 
-func (l *clusterLease) load(ctx context.Context, slot lease.Slot) ([]byte, error) {
+func (l *clusterLease) load(ctx context.Context, slot hooks.Slot) ([]byte, error) {
 	data, err := l.request(ctx, func() uint64 { return l.agent.node.Load(l.number, slot) })
 	if err != nil {
 		return nil, fmt.Errorf("load checkpoint: %w", err)

@@ -16,7 +16,7 @@ import (
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/base/release"
 	"highlander/internal/base/retry"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // Only the coordinator knows the holders, so lookups go to it.
@@ -267,7 +267,7 @@ func (a *agent) answer(q question) (found answer) {
 
 // listedHolders returns the holders of the ids that are not hidden.
 func (a answer) listedHolders() []highlander.Holder {
-	return slices.DeleteFunc(a.holders(), func(h highlander.Holder) bool { return lease.IsHidden(h.ID) })
+	return slices.DeleteFunc(a.holders(), func(h highlander.Holder) bool { return hooks.IsHidden(h.ID) })
 }
 
 func (a answer) holders() (all []highlander.Holder) {

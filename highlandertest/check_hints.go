@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // showHints changes the hints of a holder, its heir and a further standby. Then the oldest node
@@ -14,8 +14,8 @@ func showHints(s *script) {
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	need[highlander.Inspector](s, a)
 	want := map[string]string{}
-	set := func(node highlander.Cluster, hint lease.Hint) {
-		need[lease.Hinter](s, node).SetHint(hint)
+	set := func(node highlander.Cluster, hint hooks.Hint) {
+		need[hooks.Hinter](s, node).SetHint(hint)
 		want[node.Node()] = string(hint)
 	}
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // preemptionTime is enough for any cluster to ask for a move that is due. In a check that expects
@@ -56,7 +56,7 @@ func (s *script) needPolicy() {
 	s.t.Helper()
 	l := s.acquire(s.nodes[0], "policy")
 	s.release(l)
-	need[lease.Pinner](s, l.Lease)
+	need[hooks.Pinner](s, l.Lease)
 }
 
 // releaseAsFailed releases a lease whose child has failed too often.
@@ -103,9 +103,9 @@ func preemptOnlyAsNext(s *script) {
 
 func pinLease(s *script) {
 	a, b := s.nodes[0], s.nodes[1]
-	pin := func(id string) (placedLease, lease.Pinner) {
+	pin := func(id string) (placedLease, hooks.Pinner) {
 		l := s.acquirePlaced(a, id, highlander.Placement{})
-		pinner := need[lease.Pinner](s, l.Lease)
+		pinner := need[hooks.Pinner](s, l.Lease)
 		if !pinner.Pin() {
 			s.t.Fatal("Pin refuses a lease that nobody has asked for")
 		}

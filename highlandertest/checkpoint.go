@@ -5,28 +5,28 @@ import (
 	"errors"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
-var _ lease.JobCheckpointer = (*claim)(nil)
+var _ hooks.JobCheckpointer = (*claim)(nil)
 
 // Save implements highlander.Checkpointer.
 func (cl *claim) Save(ctx context.Context, data []byte) error {
-	return cl.save(ctx, lease.MainSlot, data)
+	return cl.save(ctx, hooks.MainSlot, data)
 }
 
 // Load implements highlander.Checkpointer.
-func (cl *claim) Load(ctx context.Context) ([]byte, error) { return cl.load(ctx, lease.MainSlot) }
+func (cl *claim) Load(ctx context.Context) ([]byte, error) { return cl.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [lease.JobCheckpointer].
+// SaveForJob implements [hooks.JobCheckpointer].
 func (cl *claim) SaveForJob(ctx context.Context, data []byte) error {
-	return cl.save(ctx, lease.JobSlot, data)
+	return cl.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [lease.JobCheckpointer].
-func (cl *claim) LoadForJob(ctx context.Context) ([]byte, error) { return cl.load(ctx, lease.JobSlot) }
+// LoadForJob implements [hooks.JobCheckpointer].
+func (cl *claim) LoadForJob(ctx context.Context) ([]byte, error) { return cl.load(ctx, hooks.JobSlot) }
 
-func (cl *claim) save(ctx context.Context, slot lease.Slot, data []byte) error {
+func (cl *claim) save(ctx context.Context, slot hooks.Slot, data []byte) error {
 	if err := highlander.ValidateCheckpoint(data); err != nil {
 		return err
 	}
@@ -36,13 +36,13 @@ func (cl *claim) save(ctx context.Context, slot lease.Slot, data []byte) error {
 	})
 }
 
-func (cl *claim) load(ctx context.Context, slot lease.Slot) (data []byte, err error) {
+func (cl *claim) load(ctx context.Context, slot hooks.Slot) (data []byte, err error) {
 	err = cl.useCheckpoint(ctx, func(r *record) { data = r.checkpoint(slot) })
 	return data, err
 }
 
 // checkpoint returns a copy of a checkpoint, or nil if it is empty.
-func (r *record) checkpoint(slot lease.Slot) []byte {
+func (r *record) checkpoint(slot hooks.Slot) []byte {
 	return append([]byte(nil), r.checkpoints[slot]...)
 }
 

@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/placement"
 )
 
 // claim is one Acquire: it waits, then holds, then has ended. It is also the
 // Lease that Acquire returns. Its fields are guarded by node.cluster.mu.
 type claim struct {
-	lease.Ending // finished when the claim has ended, or is about to
+	hooks.Ending // finished when the claim has ended, or is about to
 	node         *node
 	id           string
 	opts         highlander.AcquireOptions
@@ -46,7 +46,7 @@ var (
 	_ highlander.Checkpointer    = (*claim)(nil)
 	_ highlander.ConditionSetter = (*claim)(nil)
 	_ highlander.MessageReceiver = (*claim)(nil)
-	_ lease.Pinner               = (*claim)(nil)
+	_ hooks.Pinner               = (*claim)(nil)
 )
 
 // messageBuffer is how many messages wait for a holder.
@@ -133,7 +133,7 @@ func (cl *claim) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (cl *claim) InheritedFailure() *highlander.Failure { return cl.inheritedFailure }
 
-// WasForgotten implements [lease.Returner].
+// WasForgotten implements [hooks.Returner].
 func (cl *claim) WasForgotten() bool { return cl.wasForgotten }
 
 // Messages implements highlander.MessageReceiver.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/placement"
 )
 
@@ -41,7 +41,7 @@ var (
 	_ highlander.Placer        = (*node)(nil)
 	_ highlander.Mover         = (*node)(nil)
 	_ highlander.MemberLister  = (*node)(nil)
-	_ lease.Hinter             = (*node)(nil)
+	_ hooks.Hinter             = (*node)(nil)
 )
 
 // runs says whether the node was neither crashed nor closed.
@@ -67,7 +67,7 @@ func (n *node) Acquire(ctx context.Context, id string, opts highlander.AcquireOp
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	c, cl := n.cluster, &claim{Ending: lease.NewEnding(), node: n, id: id, opts: opts, granted: make(chan struct{}), queuedAt: time.Now()}
+	c, cl := n.cluster, &claim{Ending: hooks.NewEnding(), node: n, id: id, opts: opts, granted: make(chan struct{}), queuedAt: time.Now()}
 	c.mu.Lock()
 	if !n.closed {
 		c.claims[id] = append(c.claims[id], cl)
@@ -140,7 +140,7 @@ func (n *node) Holders(ctx context.Context) (holders []highlander.Holder, err er
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.cluster.claims)) {
-		if holder, err := n.lookup(id); err == nil && !lease.IsHidden(id) {
+		if holder, err := n.lookup(id); err == nil && !hooks.IsHidden(id) {
 			holders = append(holders, holder)
 		}
 	}
@@ -161,8 +161,8 @@ func (n *node) Members(ctx context.Context) ([]highlander.Member, error) {
 	return members, nil
 }
 
-// SetHint implements [lease.Hinter].
-func (n *node) SetHint(hint lease.Hint) {
+// SetHint implements [hooks.Hinter].
+func (n *node) SetHint(hint hooks.Hint) {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
 	n.hint = hint.Text()

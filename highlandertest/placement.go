@@ -108,7 +108,7 @@ func (c *Cluster) inheritDemotions(id string) {
 	}
 }
 
-// Pin implements [lease.Pinner].
+// Pin implements [hooks.Pinner].
 func (cl *claim) Pin() bool {
 	cl.node.cluster.mu.Lock()
 	defer cl.node.cluster.mu.Unlock()
@@ -116,7 +116,7 @@ func (cl *claim) Pin() bool {
 	return cl.pinned
 }
 
-// Unpin implements [lease.Pinner].
+// Unpin implements [hooks.Pinner].
 func (cl *claim) Unpin() {
 	cl.node.cluster.mu.Lock()
 	defer cl.node.cluster.mu.Unlock()

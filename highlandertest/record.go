@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // record is what one side of the network remembers of an id.
@@ -24,7 +24,7 @@ type record struct {
 
 	forgotten bool // and it has had no lease since
 
-	checkpoints [lease.NumSlots]string
+	checkpoints [hooks.NumSlots]string
 	usedBy      uint64 // the token of the last holder that has saved or loaded
 }
 
@@ -156,7 +156,7 @@ func (n *node) Inspect(ctx context.Context) (highlander.Report, error) {
 
 	report.Members = n.members()
 	for _, id := range slices.Sorted(maps.Keys(c.records)) {
-		if status, listed := n.statusOf(id); listed && !lease.IsHidden(id) {
+		if status, listed := n.statusOf(id); listed && !hooks.IsHidden(id) {
 			report.IDs = append(report.IDs, status)
 		}
 	}
@@ -168,7 +168,7 @@ func (n *node) statusOf(id string) (status highlander.IDStatus, listed bool) {
 	if r == nil {
 		return status, false
 	}
-	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.failures, Checkpoint: r.checkpoint(lease.MainSlot)}
+	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.failures, Checkpoint: r.checkpoint(hooks.MainSlot)}
 	if r.failure != nil && !r.failure.Time.IsZero() {
 		status.Failure = r.failure
 	}

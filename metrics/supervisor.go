@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // OfSupervisor returns the metrics of all singletons and scheduled jobs below s, also in nested
@@ -20,7 +20,7 @@ import (
 // The collector is then unchecked, in the terms of package prometheus, and cannot be unregistered.
 func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Collector {
 	var described []prometheus.Collector // a registry expects the same descriptions each time
-	if !monitoring.IsDynamic(s) {
+	if !hooks.IsDynamic(s) {
 		singletons, jobs := servicesOf(s)
 		described = []prometheus.Collector{Of(singletons...), OfJobs(c, jobs...)}
 	}
@@ -44,7 +44,7 @@ func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Col
 
 func servicesOf(s *highlander.Supervisor) (_ []*highlander.Singleton, jobs []*cron.Scheduler) {
 	singletons := map[string]*highlander.Singleton{} // an id that moves within the tree may be met twice
-	for service := range monitoring.ServicesBelow(s) {
+	for service := range hooks.ServicesBelow(s) {
 		switch service := service.(type) {
 		case *highlander.Singleton:
 			singletons[service.ID()] = service

@@ -5,32 +5,32 @@ import (
 	"fmt"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
-var _ lease.JobCheckpointer = (*clusterLease)(nil)
+var _ hooks.JobCheckpointer = (*clusterLease)(nil)
 
 // Save implements highlander.Checkpointer. A checkpoint is as durable as the server; where a
 // fail-over loses it, a surviving node puts back the newest one that it has seen.
 func (l *clusterLease) Save(ctx context.Context, data []byte) error {
-	return l.save(ctx, lease.MainSlot, data)
+	return l.save(ctx, hooks.MainSlot, data)
 }
 
 // Load implements highlander.Checkpointer.
-func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, lease.MainSlot) }
+func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [lease.JobCheckpointer].
+// SaveForJob implements [hooks.JobCheckpointer].
 func (l *clusterLease) SaveForJob(ctx context.Context, data []byte) error {
-	return l.save(ctx, lease.JobSlot, data)
+	return l.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [lease.JobCheckpointer].
+// LoadForJob implements [hooks.JobCheckpointer].
 func (l *clusterLease) LoadForJob(ctx context.Context) ([]byte, error) {
-	return l.load(ctx, lease.JobSlot)
+	return l.load(ctx, hooks.JobSlot)
 }
 
-func (l *clusterLease) save(ctx context.Context, slot lease.Slot, data []byte) error {
+func (l *clusterLease) save(ctx context.Context, slot hooks.Slot, data []byte) error {
 	if err := highlander.ValidateCheckpoint(data); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (l *clusterLease) save(ctx context.Context, slot lease.Slot, data []byte) e
 	return err
 }
 
-func (l *clusterLease) load(ctx context.Context, slot lease.Slot) ([]byte, error) {
+func (l *clusterLease) load(ctx context.Context, slot hooks.Slot) ([]byte, error) {
 	return l.operate(ctx, func() leasing.OperationID { return l.cluster.node.Load(l.claim, slot) })
 }
 

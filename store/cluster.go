@@ -14,7 +14,7 @@ import (
 	"highlander"
 	"highlander/internal/base/async"
 	"highlander/internal/base/nodename"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/placement"
 	"highlander/internal/sys/boottime"
 	"highlander/store/internal/leasing"
@@ -77,7 +77,7 @@ var (
 	_ highlander.Mover         = (*Cluster)(nil)
 	_ highlander.MemberLister  = (*Cluster)(nil)
 	_ highlander.MessageSender = (*Cluster)(nil)
-	_ lease.Hinter             = (*Cluster)(nil)
+	_ hooks.Hinter             = (*Cluster)(nil)
 )
 
 // New returns a node that keeps its leases in a store, which Close closes. An error

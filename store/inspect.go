@@ -10,7 +10,7 @@ import (
 	"highlander"
 	"highlander/internal/base/retry"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
@@ -45,7 +45,7 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 
 // SetHint replaces the highlander.Member.Hint of this node, which becomes a member if it is none yet.
 // It is for the command highlander.
-func (c *Cluster) SetHint(hint lease.Hint) {
+func (c *Cluster) SetHint(hint hooks.Hint) {
 	c.post(c.ctx, func() {
 		c.createLifeFile()
 		c.node.SetHint(hint.Text())

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
 // clusterLease is a call of Acquire, and once it is granted, its lease.
 type clusterLease struct {
-	lease.Ending
+	hooks.Ending
 	cluster *Cluster
 	claim   leasing.ClaimID
 	onMove  func()
@@ -38,11 +38,11 @@ var (
 	_ highlander.ConditionSetter = (*clusterLease)(nil)
 	_ highlander.Checkpointer    = (*clusterLease)(nil)
 	_ highlander.MessageReceiver = (*clusterLease)(nil)
-	_ lease.Pinner               = (*clusterLease)(nil)
-	_ lease.LossFinder           = (*clusterLease)(nil)
-	_ lease.MoveChecker          = (*clusterLease)(nil)
-	_ lease.Returner             = (*clusterLease)(nil)
-	_ lease.Rider                = (*clusterLease)(nil)
+	_ hooks.Pinner               = (*clusterLease)(nil)
+	_ hooks.LossFinder           = (*clusterLease)(nil)
+	_ hooks.MoveChecker          = (*clusterLease)(nil)
+	_ hooks.Returner             = (*clusterLease)(nil)
+	_ hooks.Rider                = (*clusterLease)(nil)
 )
 
 // messageBuffer is how many messages wait for a holder.
@@ -73,10 +73,10 @@ func (l *clusterLease) currentEnd() leasing.Instant {
 	return leasing.Instant(sessionEnd)
 }
 
-// IsRidingOut implements [lease.Rider].
+// IsRidingOut implements [hooks.Rider].
 func (l *clusterLease) IsRidingOut() bool { return l.cluster.ridingOut.Load() }
 
-// RideLeft implements [lease.Rider].
+// RideLeft implements [hooks.Rider].
 func (l *clusterLease) RideLeft() time.Duration {
 	var until leasing.Instant
 	if l.cluster.call(func() { until = l.cluster.node.RidesOutUntil() }) != nil {
@@ -94,29 +94,29 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
-// WasForgotten implements [lease.Returner].
+// WasForgotten implements [hooks.Returner].
 func (l *clusterLease) WasForgotten() bool { return l.wasForgotten }
 
-// Pin implements [lease.Pinner].
+// Pin implements [hooks.Pinner].
 func (l *clusterLease) Pin() bool {
 	var pinned bool
 	err := l.cluster.call(func() { pinned = l.cluster.node.Pin(l.claim) })
 	return err == nil && pinned
 }
 
-// Unpin implements [lease.Pinner].
+// Unpin implements [hooks.Pinner].
 func (l *clusterLease) Unpin() {
 	c := l.cluster
 	c.post(c.ctx, func() { c.node.Unpin(l.claim) })
 }
 
-// IsLost implements [lease.LossFinder].
+// IsLost implements [hooks.LossFinder].
 func (l *clusterLease) IsLost(id string) (isLost bool) {
 	_ = l.cluster.call(func() { isLost = !l.cluster.node.IsForgotten(id) }) // after an error, the lease has ended
 	return isLost
 }
 
-// CheckMove implements [lease.MoveChecker].
+// CheckMove implements [hooks.MoveChecker].
 func (l *clusterLease) CheckMove() error {
 	var refusal error
 	if l.cluster.call(func() { refusal = l.cluster.node.CheckMove() }) != nil {
@@ -199,7 +199,7 @@ func (c *Cluster) updateLeases(ready leasing.Ready) {
 
 	for _, grant := range ready.Granted {
 		l := c.leases[grant.Claim]
-		l.Ending = lease.NewEnding()
+		l.Ending = hooks.NewEnding()
 		l.inheritedFailure = grant.Failure
 		l.wasForgotten = grant.WasForgotten
 		l.token.Store(grant.Token)

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"highlander"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // HealthOfSupervisor is [HealthOfAll] for all singletons and scheduled jobs below s, also in nested
@@ -20,7 +20,7 @@ import (
 // cluster does not answer, until the program stops.
 func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 	singletons := func() (present []*highlander.Singleton) {
-		for service := range monitoring.ServicesBelow(s) {
+		for service := range hooks.ServicesBelow(s) {
 			if singleton, ok := service.(*highlander.Singleton); ok {
 				present = append(present, singleton)
 			}
@@ -34,9 +34,9 @@ func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 			joined.CompareAndSwap(false, len(all) > 0) // an empty supervisor has not asked the cluster
 			return true
 		}
-		return joined.Load() && monitoring.RunsOwnServices(s)
+		return joined.Load() && hooks.RunsOwnServices(s)
 	}
-	return healthOfAll(singletons, isReady, func() error { return monitoring.StuckChild(s) })
+	return healthOfAll(singletons, isReady, func() error { return hooks.StuckChild(s) })
 }
 
 // HealthOfAll is Health for several singletons, such as the jobs of a crontab. /healthz and

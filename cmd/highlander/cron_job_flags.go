@@ -19,7 +19,7 @@ import (
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // jobFlags are the flags that a comment in a crontab can also set for one job.
@@ -75,8 +75,8 @@ func (f *jobFlags) parse(set *pflag.FlagSet) (err error) {
 	if err := cmp.Or(checkNotNegative(set), f.checkValues(set)); err != nil {
 		return err
 	}
-	f.drain = min(f.drain, child.LongestDuration)
-	f.shutdown = min(f.shutdown, child.LongestDuration)
+	f.drain = min(f.drain, hooks.LongestDuration)
+	f.shutdown = min(f.shutdown, hooks.LongestDuration)
 
 	if set.Changed("zone") {
 		f.zoneGiven = true

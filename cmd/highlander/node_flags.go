@@ -23,7 +23,7 @@ import (
 	"highlander/cmd/highlander/internal/endpoint"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/async"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 	"highlander/store"
 )
 
@@ -134,7 +134,7 @@ func (f *placementFlags) parse(set *pflag.FlagSet) error {
 		if f.preemptAfter == 0 { // it could mean "at once" or "never"
 			return cli.UsageErrorf("--preempt-after 0s: it must be above zero; leave the flag out to turn preemption off")
 		}
-		f.options = append(f.options, highlander.WithPreempt(min(f.preemptAfter, child.LongestDuration)))
+		f.options = append(f.options, highlander.WithPreempt(min(f.preemptAfter, hooks.LongestDuration)))
 	}
 	if f.spread {
 		f.options = append(f.options, highlander.WithSpread())

@@ -16,7 +16,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 	"highlander/internal/revision"
 )
 
@@ -118,8 +118,8 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 		f.Restart = runner.RestartOnFailure
 	}
 	f.WaitLimited = cmd.Flags().Changed("wait")
-	f.Wait = min(f.Wait, child.LongestDuration)
-	f.shutdown = min(f.shutdown, child.LongestDuration)
+	f.Wait = min(f.Wait, hooks.LongestDuration)
+	f.shutdown = min(f.shutdown, hooks.LongestDuration)
 
 	err := cmp.Or(
 		checkSwallowedFlags(cmd),

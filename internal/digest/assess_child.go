@@ -7,7 +7,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -38,7 +38,7 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	switch deaths, f := DeathsInRow(id), ownFailure(id); {
 	case job.Kind != "":
 		return job
-	case !isJob && deaths >= monitoring.CrashLoopFailures && !hasOutlastedDeaths(id.Holder, id.History[:deaths], now): // a job records what deaths interrupt
+	case !isJob && deaths >= hooks.CrashLoopFailures && !hasOutlastedDeaths(id.Holder, id.History[:deaths], now): // a job records what deaths interrupt
 		return deathLoop(id.History[:deaths])
 	case f != nil && !isStale(f, id.Holder, now):
 		return withError(Problem{Kind: Unsteady, Since: f.Time, isEvent: true, Detail: "on " + Host(f.Node)}, f)
@@ -100,7 +100,7 @@ func vacancy(id highlander.IDStatus) Problem {
 	if last.Node != "" {
 		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), predicate(last.Reason))
 	}
-	if deaths := DeathsInRow(id); deaths >= monitoring.CrashLoopFailures {
+	if deaths := DeathsInRow(id); deaths >= hooks.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
 	}
 	if f := id.Failure; f != nil && last.Reason == highlander.ReasonIneligible && f.Node == last.Node && f.Time.Sub(last.Time).Abs() < time.Second {
@@ -117,11 +117,11 @@ func vacancy(id highlander.IDStatus) Problem {
 func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 	if id.Failure != nil {
 		f := ownFailure(id)
-		return f != nil && f.InRow >= monitoring.CrashLoopFailures && !isStale(f, id.Holder, now)
+		return f != nil && f.InRow >= hooks.CrashLoopFailures && !isStale(f, id.Holder, now)
 	}
 
 	// The nodes are of release 0.2, and count only their own failures.
-	if id.Failures >= monitoring.CrashLoopFailures {
+	if id.Failures >= hooks.CrashLoopFailures {
 		return true
 	}
 	return id.Failures > 0 && len(id.History) >= 2 && isFailure(id.History[0]) && isFailure(id.History[1])
@@ -130,7 +130,7 @@ func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 // isStale reports whether a later holder should long have ended a series of failures. A holder of
 // release 0.2 never does.
 func isStale(f *highlander.Failure, holder highlander.Holder, now time.Time) bool {
-	return holder.Node != "" && holder.Node != f.Node && now.Sub(holder.Since) > monitoring.MaxRecoveryTime
+	return holder.Node != "" && holder.Node != f.Node && now.Sub(holder.Since) > hooks.MaxRecoveryTime
 }
 
 func crashLoop(id highlander.IDStatus) Problem {
@@ -144,7 +144,7 @@ func crashLoop(id highlander.IDStatus) Problem {
 	case f != nil:
 		p.Since = f.Since
 		p.Detail = fmt.Sprintf("failed %d times in a row, last on %s", f.InRow, Host(f.Node))
-	case id.Failures < monitoring.CrashLoopFailures:
+	case id.Failures < hooks.CrashLoopFailures:
 		p.Detail = fmt.Sprintf("failed on %s as on its last two holders", Host(node))
 	default:
 		p.Detail = fmt.Sprintf("failed %d times in a row on %s", id.Failures, Host(node))
@@ -174,7 +174,7 @@ func hasOutlastedDeaths(holder highlander.Holder, deaths []highlander.LeaseEnd, 
 	for i, earlier := range deaths[1:] {
 		run = min(run, deaths[i].Time.Sub(earlier.Time))
 	}
-	return now.Sub(holder.Since) >= monitoring.RecoveryTime(run)
+	return now.Sub(holder.Since) >= hooks.RecoveryTime(run)
 }
 
 func deathLoop(deaths []highlander.LeaseEnd) Problem {

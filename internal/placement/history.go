@@ -6,7 +6,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/nodename"
-	"highlander/internal/demotion"
+	"highlander/internal/hooks"
 )
 
 // These rules read the history of an id, which has the newest end first.
@@ -66,7 +66,7 @@ func InheritedDemotion(p highlander.Placement, node string, started time.Time, h
 		switch {
 		case !isPredecessor:
 		case isFailure(end), isDeath(history, i) && hasDied:
-			until = end.Time.Add(demotion.AfterFailure)
+			until = end.Time.Add(hooks.DemotionAfterFailure)
 		case isDeath(history, i):
 			hasDied = true
 		}

@@ -7,7 +7,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/nodename"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -122,7 +122,7 @@ func (c *candidate) timeToPass() time.Duration {
 			lasted = max(lasted, s.lasted)
 		}
 	}
-	return max(TrialTime, monitoring.RecoveryTime(lasted))
+	return max(TrialTime, hooks.RecoveryTime(lasted))
 }
 
 // noteOutage records that the cluster has not answered. The delay begins again, as the other nodes may

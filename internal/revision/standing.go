@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // Standing is what a node tells the cluster about its revision. It travels as the node's hint, in the
@@ -56,7 +56,7 @@ func StandingOf(m highlander.Member) (_ Standing, found bool) {
 }
 
 // hint returns the hint of a node that has this standing.
-func (s Standing) hint() lease.Hint {
+func (s Standing) hint() hooks.Hint {
 	values := url.Values{"revision": {s.Revision}, "of": {s.idSum}}
 	for key, at := range map[string]time.Time{"passed": s.passedAt, "failed": s.FailedAt, "retry": s.RetryAt} {
 		if !at.IsZero() {
@@ -70,7 +70,7 @@ func (s Standing) hint() lease.Hint {
 	if s.Died {
 		values.Set("died", "true")
 	}
-	return lease.Hint(values.Encode())
+	return hooks.Hint(values.Encode())
 }
 
 // IsOf reports whether the node runs or waits for an id.

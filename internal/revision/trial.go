@@ -20,8 +20,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -47,7 +46,7 @@ type Cluster interface {
 	highlander.Cluster
 	highlander.Inspector
 	highlander.Mover
-	lease.Hinter
+	hooks.Hinter
 }
 
 // Mark shows to the next process of a host that this one has died during a try, as in an OOM kill of
@@ -169,7 +168,7 @@ func (t *Trial) runTime(now time.Time) time.Duration {
 func (t *Trial) Run(ctx context.Context, run func() (isClean bool)) {
 	var stepsIn bool // it runs although no try is due, because no other revision would
 	t.update(func(c *candidate, now time.Time) { t.runningSince, stepsIn = now, c.own.isPausing(now) })
-	if holder := child.HolderOf(ctx); holder != nil {
+	if holder := hooks.HolderOf(ctx); holder != nil {
 		holder.SetTrial(func() bool { return !stepsIn && t.hasOldRelease() })
 	}
 
@@ -222,7 +221,7 @@ func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
 		t.update(func(c *candidate, now time.Time) {
 			t.isIneligible = err != nil
 			if why := c.whyStandAside(now); why != nil && err == nil {
-				err = child.AsideError{Err: why}
+				err = hooks.AsideError{Err: why}
 			}
 			t.isWaiting = err == nil
 		})

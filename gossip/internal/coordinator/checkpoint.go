@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // Every Load and Save goes through the coordinator, which serves only the holder on its list, and
@@ -22,7 +22,7 @@ type Request struct {
 	Claim uint64
 	Token uint64 // of the lease, as its holder knows it
 	Save  bool
-	slot  lease.Slot // not sent: the field of the Message implies it
+	slot  hooks.Slot // not sent: the field of the Message implies it
 	Data  []byte
 }
 
@@ -43,7 +43,7 @@ type Result struct {
 // checkpointUse is the state of a lease of this node that has called Load or Save.
 type checkpointUse struct {
 	pending []Request
-	latest  [lease.NumSlots]ownCheckpoint
+	latest  [hooks.NumSlots]ownCheckpoint
 }
 
 // ownCheckpoint is what a lease saved last in a slot, or else loaded first.
@@ -60,12 +60,12 @@ type queuedRequest struct {
 }
 
 // Load asks for a checkpoint of a lease. It returns the Seq of the Result.
-func (n *Node) Load(number uint64, slot lease.Slot) uint64 {
+func (n *Node) Load(number uint64, slot hooks.Slot) uint64 {
 	return n.request(Request{Claim: number, slot: slot})
 }
 
 // Save replaces a checkpoint of a lease, and keeps data. It returns the Seq of the Result.
-func (n *Node) Save(number uint64, slot lease.Slot, data []byte) uint64 {
+func (n *Node) Save(number uint64, slot hooks.Slot, data []byte) uint64 {
 	return n.request(Request{Claim: number, Save: true, slot: slot, Data: data})
 }
 
@@ -122,7 +122,7 @@ func (n *Node) submit(r Request) {
 	case n.upstream == 0 || n.upstreamGeneration == unknownGeneration:
 	case n.upstreamGeneration == basic:
 		n.failUnsupported(r, "checkpoints")
-	case r.slot == lease.MainSlot:
+	case r.slot == hooks.MainSlot:
 		n.send(n.upstream, Message{Requests: []Request{r}})
 	case n.upstreamServesJobs:
 		n.send(n.upstream, Message{JobRequests: []Request{r}})
@@ -140,9 +140,9 @@ func (n *Node) failUnsupported(r Request, feature string) {
 
 // receiveRequests queues the requests in a message of a follower.
 func (n *Node) receiveRequests(p *peer, m Message) {
-	for slot, requests := range [...][]Request{lease.MainSlot: m.Requests, lease.JobSlot: m.JobRequests} {
+	for slot, requests := range [...][]Request{hooks.MainSlot: m.Requests, hooks.JobSlot: m.JobRequests} {
 		for _, r := range requests {
-			r.slot = lease.Slot(slot)
+			r.slot = hooks.Slot(slot)
 			n.queue = append(n.queue, queuedRequest{Request: r, from: p, stream: p.stream})
 		}
 	}
@@ -167,7 +167,7 @@ func (n *Node) restoreCheckpoint(number uint64) {
 	if use == nil {
 		return
 	}
-	for slot := range lease.NumSlots {
+	for slot := range hooks.NumSlots {
 		if own := use.latest[slot]; own.seq != 0 {
 			use.take(own.seq)
 			use.pending = slices.Insert(use.pending, 0, Request{Seq: own.seq, Claim: number, Save: true, slot: slot, Data: own.data})
@@ -178,9 +178,9 @@ func (n *Node) restoreCheckpoint(number uint64) {
 	// A coordinator of release 0.2 cannot serve the save of a job's checkpoint, but it replicates
 	// the record that the save would have produced.
 	isReplicaOnly := n.upstream != 0 && n.upstreamGeneration == extended && !n.upstreamServesJobs
-	if own := use.latest[lease.JobSlot]; own.seq != 0 && isReplicaOnly {
+	if own := use.latest[hooks.JobSlot]; own.seq != 0 && isReplicaOnly {
 		c := n.claims[number]
-		n.table.merge(checkpointRecord(c.ID, lease.JobSlot, Checkpoint{Token: c.Token, Seq: own.seq, Data: own.data}), 0)
+		n.table.merge(checkpointRecord(c.ID, hooks.JobSlot, Checkpoint{Token: c.Token, Seq: own.seq, Data: own.data}), 0)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 func (f *fleet) startSave(p *process, data string) (key callKey) {
@@ -48,10 +48,10 @@ func (f *fleet) loads(p *process, want string) {
 
 // inEachSlot runs a test for each checkpoint of "id", with a new fleet.
 func inEachSlot(t *testing.T, hosts int, test func(t *testing.T, f *fleet)) {
-	for slot, name := range [...]string{lease.MainSlot: "main", lease.JobSlot: "job"} {
+	for slot, name := range [...]string{hooks.MainSlot: "main", hooks.JobSlot: "job"} {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(t, hosts)
-			f.slot = lease.Slot(slot)
+			f.slot = hooks.Slot(slot)
 			test(t, f)
 		})
 	}

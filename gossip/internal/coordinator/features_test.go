@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // features adds placement and checkpoints to a run. Each holder loads both checkpoints, and then
@@ -35,7 +35,7 @@ type callKey struct {
 // call is a Load or a Save.
 type call struct {
 	id     string
-	slot   lease.Slot
+	slot   hooks.Slot
 	lease  *simLease
 	value  int // zero for a Load
 	at     time.Duration
@@ -81,7 +81,7 @@ func (f *features) handleReady(p *process, r Ready) {
 	}
 	for _, c := range r.Granted {
 		if l := p.wants[c.ID]; !p.basic && l != nil && l.granted == f.now {
-			for slot := range lease.NumSlots {
+			for slot := range hooks.NumSlots {
 				f.begin(p, call{id: c.ID, slot: slot, lease: l})
 			}
 		}
@@ -183,7 +183,7 @@ func (f *features) checkEnd() {
 
 	for _, id := range f.ids {
 		for _, p := range f.processes() {
-			for slot := range lease.NumSlots {
+			for slot := range hooks.NumSlots {
 				first, key := f.processes()[0], recordID(id, slot)
 				if r, other := p.node.table.get(key), first.node.table.get(key); !r.equal(other) {
 					f.violation("%s has the record %+v, and %s has %+v", p.name, r, first.name, other)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // fleet is a scenario with many ids. Its processes release an id when they are asked to, and then
@@ -20,7 +20,7 @@ type fleet struct {
 	moves      int
 	split      bool
 	stubborn   bool       // holders ignore requests to move
-	slot       lease.Slot // of saves and loads
+	slot       hooks.Slot // of saves and loads
 }
 
 func newFleet(t *testing.T, hosts int) *fleet {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // A node with a state folder writes each record that changes, and merges the folder's records into
@@ -155,7 +155,7 @@ func (n *Node) writeOwnSave(id string, done func(error)) {
 		if err == nil || n.folder.optional {
 			done(nil)
 		} else {
-			done(lease.DiskError{Err: err})
+			done(hooks.DiskError{Err: err})
 		}
 	}})
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // blip is the longest cut that starts no second child.
@@ -423,7 +423,7 @@ func TestSaveWithoutTheQuorumFailsWhenTheLeaseExpires(t *testing.T) {
 			s.onReady = func(_ *process, r Ready) { results = append(results, r.Results...) }
 			s.cutOff(c.side)
 			s.pass(c.after)
-			p.input(func() { p.node.Save(p.wants["id"].number, lease.MainSlot, []byte("late")) })
+			p.input(func() { p.node.Save(p.wants["id"].number, hooks.MainSlot, []byte("late")) })
 			s.pass(PeerTimeout + s.stopWithin + TickEvery)
 			if len(results) != 1 || !errors.Is(results[0].Err, highlander.ErrLeaseLost) {
 				t.Errorf("the save has the results %+v", results)
@@ -448,14 +448,14 @@ func TestNextHolderLoadsEverySaveThatWasConfirmedWithAQuorum(t *testing.T) {
 		}
 		for s.lapsedAt == 0 {
 			data := s.now.String()
-			holder.input(func() { saves[holder.node.Save(holder.wants["id"].number, lease.MainSlot, []byte(data))] = data })
+			holder.input(func() { saves[holder.node.Save(holder.wants["id"].number, hooks.MainSlot, []byte(data))] = data })
 			s.pass(sec / 2)
 		}
 
 		s.untilItRunsBeside(holder)
 		next := s.holders()[0]
 		loaded = "nothing"
-		next.input(func() { next.node.Load(next.wants["id"].number, lease.MainSlot) })
+		next.input(func() { next.node.Load(next.wants["id"].number, hooks.MainSlot) })
 		s.pass(sec)
 		if loaded != confirmed {
 			s.t.Errorf("the next holder has loaded %q, and %q was confirmed", loaded, confirmed)

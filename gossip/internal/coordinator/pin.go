@@ -3,7 +3,7 @@ package coordinator
 // The coordinator does not ask for the move of a pinned lease. If a request and a pin cross, the
 // holder ignores the request, and the coordinator withdraws it when it hears of the pin.
 
-// Pin implements lease.Pinner for a lease of this node.
+// Pin implements hooks.Pinner for a lease of this node.
 func (n *Node) Pin(number uint64) bool {
 	if n.claims[number].askedToMove {
 		return false
@@ -12,7 +12,7 @@ func (n *Node) Pin(number uint64) bool {
 	return true
 }
 
-// Unpin implements lease.Pinner for a lease of this node.
+// Unpin implements hooks.Pinner for a lease of this node.
 func (n *Node) Unpin(number uint64) { n.setPinned(number, false) }
 
 func (n *Node) setPinned(number uint64, pinned bool) {

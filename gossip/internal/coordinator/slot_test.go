@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // addWithoutJobs starts a node that the others take for one of release 0.2.
@@ -34,14 +34,14 @@ func TestJobCheckpointFailsUnderACoordinatorOfRelease02(t *testing.T) {
 	f.queue(b)
 	f.save(b, "state")
 
-	f.slot = lease.JobSlot
+	f.slot = hooks.JobSlot
 	f.failsAsUnsupported(f.startLoad(b))
 	f.failsAsUnsupported(f.startSave(b, "refused"))
 	old.kill()
 	f.pass(moment)
 	f.save(b, "cursor")
 
-	f.slot = lease.MainSlot
+	f.slot = hooks.MainSlot
 	f.loads(b, "state")
 }
 
@@ -51,17 +51,17 @@ func TestPendingJobSaveFailsWhenRelease02BecomesTheCoordinator(t *testing.T) {
 	f.queue(c)
 	f.save(c, "state")
 
-	f.slot = lease.JobSlot
+	f.slot = hooks.JobSlot
 	a.kill()
 	f.failsAsUnsupported(f.startSave(c, "cursor"))
 
-	f.slot = lease.MainSlot
+	f.slot = hooks.MainSlot
 	f.loads(c, "state")
 }
 
 func TestJobCheckpointOutlastsACoordinatorOfRelease02(t *testing.T) {
 	f := newFleet(t, 2)
-	f.slot = lease.JobSlot
+	f.slot = hooks.JobSlot
 	a, old := f.add(), f.addWithoutJobs()
 	f.queue(a)
 	f.save(a, "cursor")
@@ -78,7 +78,7 @@ func TestJobCheckpointOutlastsACoordinatorOfRelease02(t *testing.T) {
 // The other side has saved later, and with a higher token.
 func TestJobCheckpointOfTheSurvivorWinsWhenANetsplitHealsUnderRelease02(t *testing.T) {
 	f := newFleet(t, 4)
-	f.slot, f.split = lease.JobSlot, true
+	f.slot, f.split = hooks.JobSlot, true
 	a, old, c, d := f.add(), f.addWithoutJobs(), f.add(), f.add()
 	f.queue(c, d)
 	f.save(c, "kept")
@@ -100,7 +100,7 @@ func TestJobCheckpointOfTheSurvivorWinsWhenANetsplitHealsUnderRelease02(t *testi
 func TestHolderGetsATokenAboveThatOfAForeignJobCheckpoint(t *testing.T) {
 	n, s, token := withHolder(t)
 	foreign := token + 1000
-	n.Receive(s, Message{Records: []Record{checkpointRecord("id", lease.JobSlot, Checkpoint{Token: foreign})}})
+	n.Receive(s, Message{Records: []Record{checkpointRecord("id", hooks.JobSlot, Checkpoint{Token: foreign})}})
 	n.Ready()
 	if renewed := n.holderOf("id").Token; renewed <= foreign {
 		t.Errorf("the holder has token %d, and the checkpoint %d", renewed, foreign)
@@ -109,7 +109,7 @@ func TestHolderGetsATokenAboveThatOfAForeignJobCheckpoint(t *testing.T) {
 
 func TestLoadOfAMissingJobCheckpointStoresNothing(t *testing.T) {
 	f := newFleet(t, 1)
-	f.slot = lease.JobSlot
+	f.slot = hooks.JobSlot
 	a := f.add()
 	f.queue(a)
 	f.loads(a, "")
@@ -130,7 +130,7 @@ func TestJobCheckpointIsEvictedWithItsID(t *testing.T) {
 	table.merge(Record{ID: "held", Last: LastLease{Node: "a", Stamp: 1}}, 0)
 	kept := map[string]bool{"recent": true, "claimed": true, "held": true, "old": false, "unknown": false}
 	for id := range kept {
-		table.merge(checkpointRecord(id, lease.JobSlot, Checkpoint{Token: 1}), 0)
+		table.merge(checkpointRecord(id, hooks.JobSlot, Checkpoint{Token: 1}), 0)
 	}
 
 	table.evict(func(id string) bool { return id == "claimed" })
@@ -147,14 +147,14 @@ func TestJobCheckpointIsEvictedWithItsID(t *testing.T) {
 // Release 0.2 evicts the idle records with the lowest changedAt, and lists those that have an End.
 func TestRecordOfAJobCheckpointSuitsRelease02(t *testing.T) {
 	f := newFleet(t, 2)
-	f.slot = lease.JobSlot
+	f.slot = hooks.JobSlot
 	a := f.add()
 	f.queue(a)
 	f.save(a, "cursor")
 	a.node.roundAt = never
 
 	b := f.add()
-	r := b.node.table.get(recordID("id", lease.JobSlot))
+	r := b.node.table.get(recordID("id", hooks.JobSlot))
 	if r.changedAt() <= b.node.Clock() || r.isOpen() || len(r.Ends) > 0 || highlander.ValidateID(r.ID) == nil {
 		t.Errorf("a new node gets the record %+v", r)
 	}

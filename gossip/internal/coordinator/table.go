@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // MaxIdleIDs is how many ids without a holder a node remembers. Beyond that it drops those that
@@ -49,7 +49,7 @@ func (t *table) get(id string) Record {
 
 // topToken returns the highest token that has saved a checkpoint of an id, or zero.
 func (t *table) topToken(id string) (token uint64) {
-	for slot := range lease.NumSlots {
+	for slot := range hooks.NumSlots {
 		if r := t.checkpoints[recordID(id, slot)]; r != nil {
 			token = max(token, r.Checkpoint.Token)
 		}
@@ -127,7 +127,7 @@ func (t *table) evict(isClaimed func(id string) bool) {
 	for _, r := range t.rows {
 		switch id, slot := parseRecordID(r.ID); {
 		case r.isOpen() || isClaimed(id):
-		case slot == lease.MainSlot:
+		case slot == hooks.MainSlot:
 			idle = append(idle, idleID{id, r.changedAt()})
 		case t.rows[id] == nil: // only the job's checkpoint is known, so the id counts as the oldest
 			idle = append(idle, idleID{id: id})
@@ -146,7 +146,7 @@ func (t *table) evict(isClaimed func(id string) bool) {
 
 // drop removes the records of an id.
 func (t *table) drop(id string) {
-	for slot := range lease.NumSlots {
+	for slot := range hooks.NumSlots {
 		if r := t.rows[recordID(id, slot)]; r != nil {
 			delete(t.rows, r.ID)
 			delete(t.checkpoints, r.ID)

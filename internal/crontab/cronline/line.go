@@ -7,8 +7,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"highlander/internal/child"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // Line ties a scheduled job to the set of jobs that serves it, such as a crontab. The set puts it
@@ -18,7 +17,7 @@ import (
 type Line[J any] interface {
 	// Pinner is pinned while the job has a run that is expected to end. Until then, placement does
 	// not move the set, and a job that is removed from the set is not stopped.
-	lease.Pinner
+	hooks.Pinner
 
 	// Spec returns what the set asks of the job now. It may be called concurrently.
 	Spec() Spec[J]
@@ -87,7 +86,7 @@ type Join struct {
 	Key    Key
 
 	// Failing is nil unless the runs under that id were failing.
-	Failing *child.FailedRuns
+	Failing *hooks.FailedRuns
 
 	// Continues is true if this node has served the line until now, so that this is not a take-over.
 	Continues bool

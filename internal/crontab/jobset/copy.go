@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // Copy is what a node tells the cluster about its copy of a crontab. It travels as the node's hint,
@@ -43,7 +43,7 @@ func copyOf(name string, jobs []Job) Copy {
 
 // Hint returns the hint of a node that has this copy. Crontabs without a name are not compared, so
 // such a copy has a hint only if it is bad or empty.
-func (c Copy) Hint() lease.Hint {
+func (c Copy) Hint() hooks.Hint {
 	if c.Name == "" && !c.Bad && c.Jobs > 0 {
 		return ""
 	}
@@ -51,7 +51,7 @@ func (c Copy) Hint() lease.Hint {
 	if c.Bad {
 		values.Set("bad", "true")
 	}
-	return lease.Hint(values.Encode())
+	return hooks.Hint(values.Encode())
 }
 
 // CopyOn returns the copy of a crontab that a member of a report has, if it tells of one.
@@ -66,7 +66,7 @@ func CopyOn(m highlander.Member) (_ Copy, found bool) {
 
 // publishCopy tells the cluster which copy this node has. The caller holds s.mu.
 func (s *Set) publishCopy() {
-	if hinter, ok := s.cluster.(lease.Hinter); ok {
+	if hinter, ok := s.cluster.(hooks.Hinter); ok {
 		c := copyOf(s.Name, s.jobs)
 		c.Bad = s.reloadErr != nil // the error itself may quote the file
 		hinter.SetHint(c.Hint())

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/child"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // No other node waits for a job of a named set, so a job cannot get away from a bad disk by itself.
@@ -23,7 +22,7 @@ type diskErrors chan error
 
 // observe is the observer of the jobs' singletons.
 func (d diskErrors) observe(e highlander.Event) {
-	if e.Kind != highlander.EventBackoff || !errors.As(e.Err, new(lease.DiskError)) {
+	if e.Kind != highlander.EventBackoff || !errors.As(e.Err, new(hooks.DiskError)) {
 		return
 	}
 	select {
@@ -39,7 +38,7 @@ func (h *nameHolder) leaveBadDisk(ctx context.Context, cause error) error {
 		return nil
 	}
 	h.set.handedOverAt = time.Now()
-	return child.HandOverError{Err: cause}
+	return hooks.HandOverError{Err: cause}
 }
 
 func (h *nameHolder) anotherNodeWaits(ctx context.Context) bool {

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
-var errDisk = lease.DiskError{Err: errors.New("no space left on device")}
+var errDisk = hooks.DiskError{Err: errors.New("no space left on device")}
 
 func TestOnlyABackOffBecauseOfTheDiskMovesTheSet(t *testing.T) {
 	d := make(diskErrors, 1)

@@ -9,7 +9,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // group is the lines that this node serves during one lease of the set's name or, without a name,
@@ -31,7 +31,7 @@ type group struct {
 
 // setLease is the lease of a whole set. Its jobs take ticks only while it is held.
 type setLease interface {
-	lease.Pinner
+	hooks.Pinner
 	isHeld() bool
 }
 

@@ -11,9 +11,8 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -33,7 +32,7 @@ const (
 )
 
 func (s *Set) wrapName() *highlander.Singleton {
-	spec := highlander.ChildSpec{ID: s.Name, Service: child.JobService{Job: nameService{s}}, Shutdown: closeTime}
+	spec := highlander.ChildSpec{ID: s.Name, Service: hooks.JobService{Job: nameService{s}}, Shutdown: closeTime}
 	options := []highlander.Option{highlander.WithLogger(s.Logger), highlander.WithBackoff(retry.MaxChildBackoff)}
 	return highlander.Wrap(s.cluster, spec, append(options, s.Options...)...)
 }
@@ -41,11 +40,11 @@ func (s *Set) wrapName() *highlander.Singleton {
 // nameService is the child of the name's singleton.
 type nameService struct{ set *Set }
 
-// DrainTime implements [child.Job].
+// DrainTime implements [hooks.Job].
 func (nameService) DrainTime() time.Duration { return leaveTime }
 
 // Serve serves the jobs during one lease of the name.
-func (n nameService) Serve(ctx context.Context, control child.Control) error {
+func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	inspector, ok := n.set.cluster.(highlander.Inspector)
 	if !ok {
 		return fmt.Errorf("%w: a named crontab needs a cluster that is a highlander.Inspector", errors.ErrUnsupported)
@@ -73,17 +72,17 @@ func (n nameService) Serve(ctx context.Context, control child.Control) error {
 
 // nameLease is the setLease of a named set.
 type nameLease struct {
-	lease.Pinner
+	hooks.Pinner
 	lease highlander.LeaseInfo
 }
 
-func (n nameLease) isHeld() bool { return lease.IsHeld(n.lease) }
+func (n nameLease) isHeld() bool { return hooks.IsHeld(n.lease) }
 
 // nameHolder serves the jobs during one lease of the name. The goroutine of hold owns its fields.
 type nameHolder struct {
 	*group
 	inspector highlander.Inspector
-	state     child.Checkpointer
+	state     hooks.Checkpointer
 	isLost    func(id string) bool
 	log       *slog.Logger
 	badDisk   diskErrors
@@ -118,7 +117,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	h.paused.Store(h.savedPause)
 
 	defer func() { h.end(context.Cause(ctx)) }()
-	child.SetStuck(ctx, h.set.reloadError())
+	hooks.SetStuck(ctx, h.set.reloadError())
 	err = h.activateLatest(ctx)
 	retireAt := time.Now()
 	for err == nil {
@@ -126,7 +125,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case <-h.set.updated:
 			err, retireAt = h.activateLatest(ctx), time.Now()
 		case <-h.set.reloaded:
-			child.SetStuck(ctx, h.set.reloadError())
+			hooks.SetStuck(ctx, h.set.reloadError())
 		case <-h.changed:
 			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isHandedOver(job.ID) }) {
 				err, retireAt = h.activate(ctx), time.Now()

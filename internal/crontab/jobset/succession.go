@@ -8,8 +8,8 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 // An edited line is a job with a new id, which knows nothing of the old one's ticks. So a job that
@@ -184,9 +184,9 @@ func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 
 	run, _ := r.status.LastRun() // it is saved before the failure is updated
 	if f := r.Failure; f != nil && f.InRow > 0 && !f.Tick.IsZero() && run.Outcome != cron.Succeeded {
-		evidence := child.Evidence{ExitCode: f.ExitCode, Output: f.Output}
-		end := child.RunEnd{Tick: f.Tick, Time: f.Time, Node: f.Node, Error: f.Error, Evidence: evidence}
-		join.Failing = &child.FailedRuns{Last: end, InRow: f.InRow, Since: f.Since}
+		evidence := hooks.Evidence{ExitCode: f.ExitCode, Output: f.Output}
+		end := hooks.RunEnd{Tick: f.Tick, Time: f.Time, Node: f.Node, Error: f.Error, Evidence: evidence}
+		join.Failing = &hooks.FailedRuns{Last: end, InRow: f.InRow, Since: f.Since}
 	}
 	return join
 }

@@ -4,7 +4,7 @@
 // The rules:
 //
 //   - An id is reported when it has had a problem that fails "status --strict" for [ReportAfter]. A
-//     crash loop or a failed run is reported at once, by its singleton: see [monitoring.WithAlarm].
+//     crash loop or a failed run is reported at once, by its singleton: see [hooks.WithAlarm].
 //   - A reported id is not reported again, whatever its problem turns into, until it has recovered: it
 //     has had no such problem for [recoverAfter].
 //   - Jobs that have the same kind of problem at the same time share one message, and one recovery.
@@ -25,8 +25,7 @@ import (
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
 	"highlander/internal/digest"
-	"highlander/internal/lease"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -70,7 +69,7 @@ func OfCrontab(name string, jobs []jobset.Job) Program {
 }
 
 // leaseID returns the id of the program's hidden lease.
-func (p Program) leaseID() string { return lease.HiddenID("alarm", strings.Join(p.IDs, "\n")) }
+func (p Program) leaseID() string { return hooks.HiddenID("alarm", strings.Join(p.IDs, "\n")) }
 
 // owns reports whether an id belongs to the program.
 func (p Program) owns(id highlander.IDStatus) bool {
@@ -91,7 +90,7 @@ func (p Program) reportedFailure(id highlander.IDStatus) digest.Kind {
 
 	wasReleased := len(id.History) > 0 && id.History[0].Reason == highlander.ReasonFailed
 	isFinal := p.NoRestart && (wasReleased || id.State == highlander.IDFinished)
-	if !isFinal && f.Tick.IsZero() && f.InRow < monitoring.CrashLoopFailures {
+	if !isFinal && f.Tick.IsZero() && f.InRow < hooks.CrashLoopFailures {
 		return ""
 	}
 	return kindOf(*f, isFinal)

@@ -8,7 +8,7 @@ import (
 	"highlander"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/digest"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 // maxOpenPerKind is how many incidents of one kind may be open. Further ids join the latest without
@@ -175,7 +175,7 @@ func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messag
 func (l *ledger) reportDeaths(a digest.Assessment) (messages []Message) {
 	for _, id := range a.IDs {
 		p, _ := a.ProblemOf(id.ID)
-		if p.Kind != digest.CrashLoop || digest.DeathsInRow(id) < monitoring.CrashLoopFailures || l.isOpen(keyOf(id)) {
+		if p.Kind != digest.CrashLoop || digest.DeathsInRow(id) < hooks.CrashLoopFailures || l.isOpen(keyOf(id)) {
 			continue
 		}
 		if m := ofDeaths(id); l.add(m.ID, m.Kind, m.Failure.Since, keyOf(id)) {

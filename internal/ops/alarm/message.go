@@ -13,7 +13,7 @@ import (
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/digest"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -35,7 +35,7 @@ type Message struct {
 	Failure highlander.Failure
 }
 
-// OfFailure returns the message for a call of the function of [monitoring.WithAlarm].
+// OfFailure returns the message for a call of the function of [hooks.WithAlarm].
 func OfFailure(ctx context.Context, id string, f highlander.Failure, isFinal bool) Message {
 	var source cronline.Source
 	if line, ok := cronline.LineOf[cron.Job](ctx); ok {
@@ -52,7 +52,7 @@ func ofFailure(id string, source cronline.Source, f highlander.Failure, isFinal 
 
 // ofDeaths returns the message for a crash loop in which the child takes its node with it.
 func ofDeaths(id highlander.IDStatus) Message {
-	deaths := id.History[:monitoring.CrashLoopFailures]
+	deaths := id.History[:hooks.CrashLoopFailures]
 	return ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, highlander.Failure{
 		Node:  deaths[0].Node,
 		Error: "its holders die or freeze, one after the other",

@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/internal/digest"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -169,7 +169,7 @@ func (w *Watcher) round(ctx context.Context) {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		if w.lease != nil && lease.IsHeld(w.lease) { // as with ride-out
+		if w.lease != nil && hooks.IsHeld(w.lease) { // as with ride-out
 			err = fmt.Errorf("%w; the work may still be running", err)
 		}
 		messages = w.ledger.observeError(time.Now(), err)
@@ -192,7 +192,7 @@ func (w *Watcher) inspect(ctx context.Context) (highlander.Report, error) {
 // checkpointer returns the checkpoint of the lease, if this node has that.
 func (w *Watcher) checkpointer() (highlander.Checkpointer, bool) {
 	c, ok := w.lease.(highlander.Checkpointer)
-	return c, ok && lease.IsHeld(w.lease)
+	return c, ok && hooks.IsHeld(w.lease)
 }
 
 // load reads the checkpoint once for each lease. After an error, the next round tries again.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
 )
 
@@ -50,7 +50,7 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 		running.Go(func() { watcher.Run(watching) })
 	}
 
-	ctx = monitoring.WithAlarm(ctx, func(ctx context.Context, id string, f highlander.Failure, isFinal bool) {
+	ctx = hooks.WithAlarm(ctx, func(ctx context.Context, id string, f highlander.Failure, isFinal bool) {
 		m := alarm.OfFailure(ctx, id, f, isFinal)
 		send(m, true)
 		for _, watcher := range watchers {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/revision"
 	"highlander/internal/test/suite"
 )
@@ -70,7 +70,7 @@ type readinessRecorder struct {
 	process *process
 }
 
-func (r readinessRecorder) SetHint(hint lease.Hint) {
+func (r readinessRecorder) SetHint(hint hooks.Hint) {
 	r.Cluster.SetHint(hint)
 	standing, _ := revision.StandingOf(highlander.Member{Hint: hint.Text()})
 	p := r.process

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // A checkpoint is a record of its own, with the data and the token of its last writer. Before a
@@ -23,27 +23,27 @@ import (
 // errRestored is the error of a Save whose data descends from a Load that found the record lost.
 var errRestored = errors.New("the server had lost the checkpoint, and another node has restored it since it was loaded; load it again")
 
-// jobSuffix ends the key of the checkpoint in [lease.JobSlot]. The second word of an id's key is a
+// jobSuffix ends the key of the checkpoint in [hooks.JobSlot]. The second word of an id's key is a
 // hash, so this is never the key of another id's checkpoint. Release 0.2 keeps and restores the
 // record as the checkpoint of an id that has no record, and that it therefore does not list.
 const jobSuffix = "/job"
 
 // checkpointKey returns the key of a checkpoint, given the key of its id.
-func checkpointKey(idKey string, slot lease.Slot) string {
+func checkpointKey(idKey string, slot hooks.Slot) string {
 	key := checkpointPrefix + strings.TrimPrefix(idKey, idPrefix)
-	if slot == lease.JobSlot {
+	if slot == hooks.JobSlot {
 		key += jobSuffix
 	}
 	return key
 }
 
 // parseCheckpointKey is the inverse of checkpointKey.
-func parseCheckpointKey(key string) (idKey string, slot lease.Slot) {
+func parseCheckpointKey(key string) (idKey string, slot hooks.Slot) {
 	name, isJob := strings.CutSuffix(strings.TrimPrefix(key, checkpointPrefix), jobSuffix)
 	if isJob {
-		return idPrefix + name, lease.JobSlot
+		return idPrefix + name, hooks.JobSlot
 	}
-	return idPrefix + name, lease.MainSlot
+	return idPrefix + name, hooks.MainSlot
 }
 
 // checkpointValue is what is stored of a checkpoint. The first release parses every record that
@@ -119,7 +119,7 @@ type Completion struct {
 	Err       error
 }
 
-func (n *Node) checkpointOf(id *idState, slot lease.Slot) *checkpoint {
+func (n *Node) checkpointOf(id *idState, slot hooks.Slot) *checkpoint {
 	if id.checkpoints[slot] == nil {
 		id.checkpoints[slot] = &checkpoint{stored: newStored(checkpointKey(id.key, slot), n.now)}
 	}
@@ -152,16 +152,16 @@ func (n *Node) handleCheckpointChange(r Record) {
 }
 
 // Save starts to save a checkpoint of a granted claim. Ready.Completed reports the result.
-func (n *Node) Save(number ClaimID, slot lease.Slot, data []byte) OperationID {
+func (n *Node) Save(number ClaimID, slot hooks.Slot, data []byte) OperationID {
 	return n.startOperation(number, slot, &operation{isSave: true, data: base64.StdEncoding.EncodeToString(data)})
 }
 
 // Load starts to load a checkpoint of a granted claim. Ready.Completed reports the result.
-func (n *Node) Load(number ClaimID, slot lease.Slot) OperationID {
+func (n *Node) Load(number ClaimID, slot hooks.Slot) OperationID {
 	return n.startOperation(number, slot, &operation{})
 }
 
-func (n *Node) startOperation(number ClaimID, slot lease.Slot, op *operation) OperationID {
+func (n *Node) startOperation(number ClaimID, slot hooks.Slot, op *operation) OperationID {
 	n.lastOperation++
 	op.number = n.lastOperation
 	op.claim = n.claims[number]

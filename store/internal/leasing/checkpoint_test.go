@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // result lets time pass, and returns the result of an operation.
@@ -21,11 +21,11 @@ func (a *actor) result(op OperationID) Completion {
 	return done
 }
 
-func (a *actor) save(slot lease.Slot, data string) OperationID {
+func (a *actor) save(slot hooks.Slot, data string) OperationID {
 	return a.Save(a.x().lease.number, slot, []byte(data))
 }
 
-func (a *actor) load(slot lease.Slot) string {
+func (a *actor) load(slot hooks.Slot) string {
 	a.script.Helper()
 	done := a.result(a.Load(a.x().lease.number, slot))
 	if done.Err != nil {
@@ -35,13 +35,13 @@ func (a *actor) load(slot lease.Slot) string {
 }
 
 // inEachSlot runs a test for each checkpoint of the id x, with the key of its record.
-func inEachSlot(t *testing.T, test func(t *testing.T, slot lease.Slot, key string)) {
-	t.Run("main", func(t *testing.T) { test(t, lease.MainSlot, "checkpoint/x") })
-	t.Run("job", func(t *testing.T) { test(t, lease.JobSlot, "checkpoint/x/job") })
+func inEachSlot(t *testing.T, test func(t *testing.T, slot hooks.Slot, key string)) {
+	t.Run("main", func(t *testing.T) { test(t, hooks.MainSlot, "checkpoint/x") })
+	t.Run("job", func(t *testing.T) { test(t, hooks.JobSlot, "checkpoint/x/job") })
 }
 
 func TestDelayedSaveFailsOnceTheNextHolderHasLoaded(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, _ string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, _ string) {
 		s, a, b := begin(t)
 		a.result(a.save(slot, "first"))
 		a.loses = everything
@@ -65,7 +65,7 @@ func TestDelayedSaveFailsOnceTheNextHolderHasLoaded(t *testing.T) {
 }
 
 func TestHolderThatSeesAHigherWriterGivesUp(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, key string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s, a, _ := begin(t)
 		s.edit(key, `{"writer":9000000000000,"number":1}`)
 		s.advance(soon)
@@ -76,7 +76,7 @@ func TestHolderThatSeesAHigherWriterGivesUp(t *testing.T) {
 }
 
 func TestStandbyRestoresACheckpointThatTheServerHasLost(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, key string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s, a, b := begin(t)
 		a.result(a.save(slot, "old"))
 		backup := s.records[key]
@@ -97,7 +97,7 @@ func TestStandbyRestoresACheckpointThatTheServerHasLost(t *testing.T) {
 }
 
 func TestUnreadableCheckpointIsAnErrorAndNotEmpty(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, key string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s := newScript(t)
 		s.edit(key, `{"writer":1,"data":"*"}`)
 		a := s.start("a")
@@ -119,7 +119,7 @@ func TestChildWithoutACheckpointWritesNone(t *testing.T) {
 }
 
 func TestTokenIsAboveTheWriterOfACheckpointWhoseIDWasDeleted(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, key string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s := newScript(t)
 		s.edit(key, `{"writer":9000000000000,"number":1,"data":"b2xk"}`) // its clock was ahead
 		a := s.start("a")
@@ -132,7 +132,7 @@ func TestTokenIsAboveTheWriterOfACheckpointWhoseIDWasDeleted(t *testing.T) {
 }
 
 func TestStandbyRestoresACheckpointThatIsMissingFromANewWatch(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, key string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s, a, b := begin(t)
 		a.result(a.save(slot, "kept"))
 		want := s.value(key)
@@ -148,8 +148,8 @@ func TestStandbyRestoresACheckpointThatIsMissingFromANewWatch(t *testing.T) {
 func TestPendingSaveDoesNotDelayTheOtherSlot(t *testing.T) {
 	s, a, _ := begin(t)
 	a.loses = func(r Record) bool { return r.key == "checkpoint/x/job" }
-	pending := a.save(lease.JobSlot, "cursor")
-	a.result(a.save(lease.MainSlot, "state"))
+	pending := a.save(hooks.JobSlot, "cursor")
+	a.result(a.save(hooks.MainSlot, "state"))
 
 	a.Abandon(a.x().lease.number, pending)
 	a.loses = nil
@@ -157,14 +157,14 @@ func TestPendingSaveDoesNotDelayTheOtherSlot(t *testing.T) {
 	if _, stored := s.records["checkpoint/x/job"]; stored {
 		t.Error("the abandoned save was repeated")
 	}
-	if got := a.load(lease.MainSlot); got != "state" {
+	if got := a.load(hooks.MainSlot); got != "state" {
 		t.Errorf("a loads %q", got)
 	}
 }
 
 func TestCheckpointKeysAreUnambiguous(t *testing.T) {
 	for _, id := range []string{"x", "job", "x/job", "job/job", strings.Repeat("x", highlander.MaxIDLen)} {
-		for slot := range lease.NumSlots {
+		for slot := range hooks.NumSlots {
 			key := checkpointKey(idKey(id), slot)
 			if gotKey, gotSlot := parseCheckpointKey(key); gotKey != idKey(id) || gotSlot != slot || len(key) > 200 {
 				t.Errorf("%s, for slot %d of %q, is read as slot %d of %s", key, slot, id, gotSlot, gotKey)
@@ -197,7 +197,7 @@ func (s *script) restartEmpty() (early *actor, reconnect func()) {
 }
 
 func TestSavedDataOutranksWhatDescendsFromNothing(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, _ string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, _ string) {
 		s, a, _ := begin(t)
 		a.result(a.save(slot, "paused"))
 		early, reconnect := s.restartEmpty()
@@ -218,7 +218,7 @@ func TestSavedDataOutranksWhatDescendsFromNothing(t *testing.T) {
 }
 
 func TestCheckpointWithoutAnOriginOutranksNothing(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, key string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s, _, _ := begin(t)
 		s.edit(key, `{"writer":5,"number":1,"data":"b2xk"}`) // as release 0.2 writes it
 		s.advance(soon)
@@ -232,7 +232,7 @@ func TestCheckpointWithoutAnOriginOutranksNothing(t *testing.T) {
 }
 
 func TestEmptyCheckpointIsNotRestoredOverSavedData(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, _ string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, _ string) {
 		s, a, _ := begin(t)
 		a.load(slot)
 		early, reconnect := s.restartEmpty()
@@ -245,7 +245,7 @@ func TestEmptyCheckpointIsNotRestoredOverSavedData(t *testing.T) {
 }
 
 func TestEmptySaveClearsACheckpointForNodesThatMissedIt(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, _ string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, _ string) {
 		s, a, b := begin(t)
 		a.result(a.save(slot, "old"))
 		b.watchHangs = true
@@ -262,7 +262,7 @@ func TestEmptySaveClearsACheckpointForNodesThatMissedIt(t *testing.T) {
 
 // Release 0.2 restores its own copy if the writer or the number of a record goes down.
 func TestRestoreKeepsTheWriterAndTheNumber(t *testing.T) {
-	inEachSlot(t, func(t *testing.T, slot lease.Slot, key string) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s, a, _ := begin(t)
 		a.result(a.save(slot, "old"))
 		want := s.records[key].checkpoint
@@ -289,18 +289,18 @@ func TestObserverDoesNotKeepADeletedCheckpoint(t *testing.T) {
 	a := s.start("a")
 	a.wants()
 	s.advance(time.Second)
-	a.result(a.save(lease.MainSlot, "new"))
-	if got := string(observer.x().checkpoints[lease.MainSlot].newest.bytes()); got != "new" {
+	a.result(a.save(hooks.MainSlot, "new"))
+	if got := string(observer.x().checkpoints[hooks.MainSlot].newest.bytes()); got != "new" {
 		t.Errorf("the observer shows %q", got)
 	}
 }
 
 func TestFirstSaveIsRestoredOverARecordThatHasLostIt(t *testing.T) {
 	s, a, b := begin(t)
-	a.load(lease.MainSlot)
+	a.load(hooks.MainSlot)
 	blank := s.records["checkpoint/x"]
 	b.watchHangs = true
-	a.result(a.save(lease.MainSlot, "first"))
+	a.result(a.save(hooks.MainSlot, "first"))
 	a.childReturns()
 	s.advance(soon)
 
@@ -309,12 +309,12 @@ func TestFirstSaveIsRestoredOverARecordThatHasLostIt(t *testing.T) {
 	b.watch(false)
 	b.watchHangs = false
 	s.advance(time.Second)
-	b.load(lease.MainSlot)
-	b.result(b.save(lease.MainSlot, "from nothing"))
+	b.load(hooks.MainSlot)
+	b.result(b.save(hooks.MainSlot, "from nothing"))
 
 	a.frozen = false
 	s.advance(time.Second)
-	if data := b.load(lease.MainSlot); data != "first" {
+	if data := b.load(hooks.MainSlot); data != "first" {
 		t.Errorf("the holder loads %q", data)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // idState is what a node knows of an id, with its own claims for it.
@@ -30,7 +30,7 @@ type idState struct {
 	loadTurnKnown bool
 	askedToMove   bool // the last write of this node asks the holder to move
 
-	checkpoints [lease.NumSlots]*checkpoint // nil if there is none, and nobody here has asked for it
+	checkpoints [hooks.NumSlots]*checkpoint // nil if there is none, and nobody here has asked for it
 
 	// For the agenda.
 	changed   bool

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // firstLeaseTime is longer than it takes to acquire an id whose record has just been created.
@@ -49,7 +49,7 @@ func (n *Node) Inspect(last LastWrite) Inspection {
 		inspection.pause, isRefused = highlander.Pause{Cause: "the server refuses writes: " + last.Refusal}, true
 	}
 	for _, id := range n.ids {
-		if n.isListed(id) && !lease.IsHidden(id.name) {
+		if n.isListed(id) && !hooks.IsHidden(id.name) {
 			inspection.ids = append(inspection.ids, n.inspectID(id, isRefused))
 		}
 	}
@@ -77,7 +77,7 @@ func (n *Node) inspectID(id *idState, isRefused bool) inspectedID {
 		history: id.History,
 		failure: id.Failure,
 	}
-	if c := id.checkpoints[lease.MainSlot]; c != nil {
+	if c := id.checkpoints[hooks.MainSlot]; c != nil {
 		inspected.checkpoint = c.newest
 	}
 	switch {

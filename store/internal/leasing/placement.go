@@ -92,7 +92,7 @@ func (n *Node) CheckMove() error {
 	return nil
 }
 
-// Pin implements lease.Pinner for a granted claim.
+// Pin implements hooks.Pinner for a granted claim.
 func (n *Node) Pin(number ClaimID) bool {
 	c := n.claims[number]
 	if c == nil || c.id.lease != c {
@@ -105,7 +105,7 @@ func (n *Node) Pin(number ClaimID) bool {
 	return c.pinned
 }
 
-// Unpin implements lease.Pinner for a granted claim.
+// Unpin implements hooks.Pinner for a granted claim.
 func (n *Node) Unpin(number ClaimID) {
 	if c := n.claims[number]; c != nil {
 		c.pinned = false

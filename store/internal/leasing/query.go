@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // Holder returns the holder of an id, if it has one.
@@ -20,7 +20,7 @@ func (n *Node) Holder(id string) (highlander.Holder, bool) {
 func (n *Node) Holders() []highlander.Holder {
 	var holders []highlander.Holder
 	for _, id := range n.ids {
-		if holder, ok := n.holderOf(id); ok && !lease.IsHidden(id.name) {
+		if holder, ok := n.holderOf(id); ok && !hooks.IsHidden(id.name) {
 			holders = append(holders, holder)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // switchOver tells all nodes that the server may have lost writes.
@@ -139,7 +139,7 @@ func TestNodeDoesNotAnswerBeforeItsRecordsAreRestored(t *testing.T) {
 func TestNodeDoesNotAnswerBeforeItsCheckpointIsRestored(t *testing.T) {
 	s, a, b := begin(t)
 	b.watchHangs = true
-	a.result(a.save(lease.MainSlot, "tick 7"))
+	a.result(a.save(hooks.MainSlot, "tick 7"))
 	a.childReturns()
 	s.advance(soon)
 
@@ -152,7 +152,7 @@ func TestNodeDoesNotAnswerBeforeItsCheckpointIsRestored(t *testing.T) {
 
 	a.loses = nil
 	s.advance(3 * time.Second)
-	if data := b.load(lease.MainSlot); data != "tick 7" {
+	if data := b.load(hooks.MainSlot); data != "tick 7" {
 		t.Errorf("the next holder loads %q", data)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // checkpointChecker checks the promise of checkpoints in a world. Each save has a number of its
@@ -28,7 +28,7 @@ type checkpointChecker struct {
 
 type slotOfClaim struct {
 	claim *claim
-	slot  lease.Slot
+	slot  hooks.Slot
 }
 
 type keyOnNode struct {
@@ -38,7 +38,7 @@ type keyOnNode struct {
 
 type slotOfID struct {
 	id   string
-	slot lease.Slot
+	slot hooks.Slot
 }
 
 // save is ordered by the token of its lease, then by its number.
@@ -58,7 +58,7 @@ type call struct {
 
 type checkpointCall struct {
 	claim   *claim
-	slot    lease.Slot
+	slot    hooks.Slot
 	save    save // zero for a Load
 	atLeast save // the last confirmed save when the call began
 }
@@ -75,7 +75,7 @@ func (w *world) useCheckpoint(p *process, c *claim, maySave bool) {
 		if p.claims[c.number] == nil {
 			return
 		}
-		slot := lease.Slot(w.IntN(int(lease.NumSlots)))
+		slot := hooks.Slot(w.IntN(int(hooks.NumSlots)))
 		started := checkpointCall{claim: c, slot: slot, atLeast: k.confirmed[slotOfID{c.ID, slot}]}
 		var op OperationID
 		root, hasLoaded := k.loadedRoot[slotOfClaim{c, slot}]

@@ -18,9 +18,8 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
 	"highlander/internal/connect/kubeapi"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -83,7 +82,7 @@ type term struct {
 
 // termLease is the part of [highlander.LeaseInfo] that a term needs.
 type termLease interface {
-	lease.Lifetime
+	hooks.Lifetime
 	Token() uint64
 }
 
@@ -165,7 +164,7 @@ func (p *Publisher) while(ctx context.Context, node string, held termLease, heal
 	})
 
 	work(ctx)
-	if !lease.IsHeld(held) {
+	if !hooks.IsHeld(held) {
 		end(errLeaseEnded)
 	}
 	end(nil)
@@ -240,7 +239,7 @@ func (p *Publisher) repeat(ctx context.Context, interval time.Duration, t *term)
 		if ctx.Err() == nil && !errors.Is(err, errLeaseEnded) {
 			p.report(err, t)
 			if t != nil {
-				child.SetStuck(t.ctx, p.Err())
+				hooks.SetStuck(t.ctx, p.Err())
 			}
 		}
 

@@ -8,7 +8,7 @@ import (
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 )
 
 // This file has the rules by which holders share a slice. Every write is conditional on the version
@@ -40,7 +40,7 @@ func (p *Publisher) publish(t *term, wanted endpointSlice) error {
 	var problem error
 	written, err := p.update(t.ctx, wanted.Name, func(stored endpointSlice) *endpointSlice {
 		problem = nil
-		if !lease.IsHeld(t.lease) { // after the read: whoever wrote that version came before this lease
+		if !hooks.IsHeld(t.lease) { // after the read: whoever wrote that version came before this lease
 			problem = errLeaseEnded
 			return nil
 		}

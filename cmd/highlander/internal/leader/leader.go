@@ -18,7 +18,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
-	"highlander/internal/lease"
+	"highlander/internal/hooks"
 	"highlander/internal/sys/boottime"
 )
 
@@ -61,7 +61,7 @@ type Elector struct {
 	promised time.Duration   // the end of the last yes, by the same clock
 }
 
-// AnswersWhoLeads implements child.Elector.
+// AnswersWhoLeads implements hooks.Elector.
 func (*Elector) AnswersWhoLeads() {}
 
 // Serve says yes for as long as the rules allow. It implements [highlander.Service].
@@ -103,7 +103,7 @@ func (e *Elector) serveTerm(ctx context.Context, info highlander.LeaseInfo) erro
 	<-ctx.Done()
 
 	e.awaitLastYes()
-	if marked && lease.IsHeld(info) && !errors.Is(context.Cause(ctx), errFrozen) { // else another node may say yes
+	if marked && hooks.IsHeld(info) && !errors.Is(context.Cause(ctx), errFrozen) { // else another node may say yes
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 		defer cancel()
 		_ = info.Save(ctx, []byte(silent)) // without it, the next holder waits
@@ -198,7 +198,7 @@ func (e *Elector) validAt(now time.Duration) (highlander.LeaseInfo, time.Duratio
 		return highlander.LeaseInfo{}, 0
 	}
 	info, _ := highlander.FromContext(e.leading)
-	if !lease.IsHeld(info) {
+	if !hooks.IsHeld(info) {
 		return info, 0
 	}
 	return info, max(0, min(MaxYes, e.deadline-now)).Truncate(time.Millisecond)

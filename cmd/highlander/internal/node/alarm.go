@@ -13,7 +13,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/async"
-	"highlander/internal/monitoring"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
 )
 
@@ -89,7 +89,7 @@ func (a *Alarm) Context(ctx context.Context) context.Context {
 	if a.cfg.OnFailure == nil {
 		return ctx
 	}
-	return monitoring.WithAlarm(ctx, func(ctx context.Context, id string, failure highlander.Failure, final bool) {
+	return hooks.WithAlarm(ctx, func(ctx context.Context, id string, failure highlander.Failure, final bool) {
 		m := alarm.OfFailure(ctx, id, failure, final)
 		a.send(m)
 		if watcher := a.watcher.Load(); watcher != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // tailSize is more than a cluster keeps of a run's output, so the line that it cuts is rarely shown.
@@ -43,7 +43,7 @@ func (t *Tail) String() string {
 	}
 
 	first, last := nonBlankLines(stdout), nonBlankLines(stderr)
-	room := child.MaxOutputLines - min(len(first), child.MaxOutputLines/2)
+	room := hooks.MaxOutputLines - min(len(first), hooks.MaxOutputLines/2)
 	return strings.Join(append(first, last[max(0, len(last)-room):]...), "\n")
 }
 

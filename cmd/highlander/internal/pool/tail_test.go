@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 func TestTailHasTheEndOfBothStreams(t *testing.T) {
@@ -23,7 +23,7 @@ func TestTailHasTheEndOfBothStreams(t *testing.T) {
 		stdout, stderr := tail.writers()
 		_, _ = io.WriteString(stderr, test.stderr) // these never fail
 		_, _ = io.WriteString(stdout, test.stdout)
-		if got := strings.ReplaceAll(safeerr.Tail(tail.String(), child.MaxOutputLines, 1000), "\n", " "); got != test.want {
+		if got := strings.ReplaceAll(safeerr.Tail(tail.String(), hooks.MaxOutputLines, 1000), "\n", " "); got != test.want {
 			t.Errorf("the lines are %q, want %q", got, test.want)
 		}
 	}

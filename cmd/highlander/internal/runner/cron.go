@@ -21,9 +21,9 @@ import (
 	"highlander/cmd/highlander/internal/pool"
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/child"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
 	"highlander/metrics"
 	"highlander/ui"
@@ -207,7 +207,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		if err == nil && ctx.Err() == nil { // a run that was told to stop has not succeeded
 			return nil
 		}
-		return child.OutputError{Err: err, Output: safeerr.HidePasswords(tail.String(), n.cluster.URL())}
+		return hooks.OutputError{Err: err, Output: safeerr.HidePasswords(tail.String(), n.cluster.URL())}
 	}
 
 	judge, inBackground := newExitJudge(), false

@@ -13,7 +13,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/retry"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 // commandService is the child of "highlander serve" and "highlander run". It translates the end of
@@ -63,15 +63,15 @@ func (s *commandService) Serve(ctx context.Context) error {
 	}
 
 	if refused {
-		err = child.FinalError{Err: err}
+		err = hooks.FinalError{Err: err}
 	}
-	return child.WithOutput(err, s)
+	return hooks.WithOutput(err, s)
 }
 
-// Evidence implements child.Printer.
-func (s *commandService) Evidence() child.Evidence { return child.Evidence{Output: s.output()} }
+// Evidence implements hooks.Printer.
+func (s *commandService) Evidence() hooks.Evidence { return hooks.Evidence{Output: s.output()} }
 
-// KillMargin implements child.Killer.
+// KillMargin implements hooks.Killer.
 func (s *commandService) KillMargin() time.Duration { return node.KillMargin }
 
 // isDone reports whether a command that ended by itself is not to run again.
@@ -117,7 +117,7 @@ func (s *commandService) result(exit guard.Exit, failure, err, cause error) erro
 	case exit.Code == 0 || s.restart == RestartNo && shutDown:
 		return nil
 	case s.restart == RestartNo:
-		return child.FinalError{Err: failure}
+		return hooks.FinalError{Err: failure}
 	}
 	return failure
 }

@@ -13,7 +13,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/child"
+	"highlander/internal/hooks"
 )
 
 func TestResultOfACommand(t *testing.T) {
@@ -73,7 +73,7 @@ func TestExitWithZeroIsAFailureOnlyIfAWorkerExitsAtOnce(t *testing.T) {
 				}
 				return guard.Exit{BeforeDeadline: true}, nil
 			}
-			if err := s.Serve(ctx); (err != nil) != test.fails || test.fails && child.EvidenceOf(err).Output != "why" {
+			if err := s.Serve(ctx); (err != nil) != test.fails || test.fails && hooks.EvidenceOf(err).Output != "why" {
 				t.Errorf("%s: the error is %v", name, err)
 			}
 		})

@@ -1,6 +1,4 @@
-// Package monitoring has what singletons and supervisors show to the command and to packages ui and
-// metrics, beyond the public API.
-package monitoring
+package hooks
 
 import "context"
 

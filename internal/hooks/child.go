@@ -1,6 +1,4 @@
-// Package child has what a child tells its singleton beyond the public API. The children that use it
-// are scheduled jobs, the names of crontabs, and commands.
-package child
+package hooks
 
 import (
 	"context"

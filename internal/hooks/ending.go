@@ -1,6 +1,4 @@
-// Package lease has what the leases of all clusters share beyond the public API: their optional
-// interfaces for scheduled jobs, and how they end.
-package lease
+package hooks
 
 import "context"
 

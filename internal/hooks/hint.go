@@ -1,4 +1,4 @@
-package lease
+package hooks
 
 import "highlander/internal/base/safeerr"
 

@@ -1,11 +1,9 @@
-package child
+package hooks
 
 import (
 	"context"
 	"errors"
 	"time"
-
-	"highlander/internal/lease"
 )
 
 // Job is a child that does its work in runs, and is idle between them. It keeps its state in the
@@ -30,12 +28,12 @@ func (JobService) Serve(context.Context) error {
 // Control is what a singleton gives a Job beyond the LeaseInfo.
 type Control struct {
 	State Checkpointer // the checkpoint of the id
-	lease.Pinner
+	Pinner
 
-	// WasForgotten says that this is the first lease since the id was forgotten: see [lease.Returner].
+	// WasForgotten says that this is the first lease since the id was forgotten: see [Returner].
 	WasForgotten bool
 
-	// IsLost reports whether the server has lost the record of an id: see [lease.LossFinder]. It is
+	// IsLost reports whether the server has lost the record of an id: see [LossFinder]. It is
 	// always false on a cluster without a server.
 	IsLost func(id string) bool
 

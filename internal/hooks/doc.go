@@ -1,0 +1,11 @@
+// Package hooks has the private channels between Highlander's own packages: the types that two of
+// them must share, and that should not become public API.
+//
+//   - A child to its singleton: [Job], [Holder], and errors such as [FinalError]. These children are
+//     scheduled jobs, the names of crontabs, and commands.
+//   - A cluster to a singleton: optional interfaces of a lease, such as [Pinner], and what all
+//     clusters implement in the same way, such as [Ending] and [HiddenID].
+//   - Singletons and supervisors to the command, ui and metrics: [Tree] and [WithAlarm].
+//
+// The root package imports hooks, so hooks cannot name its types.
+package hooks
