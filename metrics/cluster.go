@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 var (
@@ -36,13 +36,13 @@ func OfCluster(c highlander.Cluster) prometheus.Collector {
 		}
 		if inspector, ok := c.(highlander.Inspector); ok {
 			report, _ := inspector.Inspect(ctx) // it is empty after an error
-			collectProblems(digest.Assess(report, time.Now()), metrics)
+			collectProblems(problems.Assess(report, time.Now()), metrics)
 		}
 	}
 	return &collector{describe, collect}
 }
 
-func collectProblems(assessment digest.Assessment, metrics chan<- prometheus.Metric) {
+func collectProblems(assessment problems.Assessment, metrics chan<- prometheus.Metric) {
 	for _, p := range assessment.Problems {
 		if p.Count == 0 { // it concerns the cluster, and no id
 			metrics <- prometheus.MustNewConstMetric(problemDesc, prometheus.GaugeValue, 1, "", string(p.Kind), string(p.Severity))

@@ -10,7 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // OfJobs returns the metrics of scheduled jobs; cron_alerts.yaml has rules for them. Register
@@ -103,9 +103,9 @@ func collectJob(job jobStatus, metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(ticks, counter, float64(count), string(outcome))
 	}
 
-	assessed := assessedJob{Status: status, has: map[digest.Kind]bool{}}
+	assessed := assessedJob{Status: status, has: map[problems.Kind]bool{}}
 	assessed.lastRun, assessed.hasRun = status.LastRun()
-	for _, problem := range digest.JobProblems(job.id, status, time.Now()) {
+	for _, problem := range problems.JobProblems(job.id, status, time.Now()) {
 		assessed.has[problem.Kind] = true
 	}
 	jobFamilies.collect(job.id.ID, assessed, metrics)
@@ -114,7 +114,7 @@ func collectJob(job jobStatus, metrics chan<- prometheus.Metric) {
 // assessedJob is a job at the time of a scrape.
 type assessedJob struct {
 	cron.Status
-	has     map[digest.Kind]bool // its problems
+	has     map[problems.Kind]bool // its problems
 	lastRun cron.Result
 	hasRun  bool
 }
@@ -125,11 +125,11 @@ var jobFamilies = families[assessedJob]{
 	{gauge, "cron_running", "1 if a run is going or waits for a retry, else 0.",
 		func(j assessedJob) (float64, bool) { return oneIf(j.Running != nil), true }},
 	{gauge, "cron_clock_ahead", "1 if the job's last tick is more than a minute in the future, else 0.",
-		func(j assessedJob) (float64, bool) { return oneIf(j.has[digest.ClockAhead]), true }},
+		func(j assessedJob) (float64, bool) { return oneIf(j.has[problems.ClockAhead]), true }},
 	{gauge, "cron_due_timestamp_seconds", "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused or queued.",
 		func(j assessedJob) (float64, bool) { return float64(j.Due().Unix()), !j.Due().IsZero() && !j.Queued }},
 	{gauge, "cron_last_run_failed", "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.",
-		func(j assessedJob) (float64, bool) { return oneIf(j.has[digest.RunFailed]), j.hasRun }},
+		func(j assessedJob) (float64, bool) { return oneIf(j.has[problems.RunFailed]), j.hasRun }},
 	{gauge, "cron_last_run_duration_seconds", "How long the last run took.",
 		func(j assessedJob) (float64, bool) { return j.lastRun.Duration.Seconds(), j.hasRun }},
 }

@@ -7,17 +7,17 @@ import (
 	"strings"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
-// twoHolders is the one problem that [digest.Assess] cannot see: a report has one holder for each
+// twoHolders is the one problem that [problems.Assess] cannot see: a report has one holder for each
 // id, and only a source that asks both sides of a netsplit shows more.
-const twoHolders digest.Kind = "two holders"
+const twoHolders problems.Kind = "two holders"
 
 // fail records that the cluster cannot be asked.
 func (m *message) fail(err error) {
 	m.Error = err.Error()
-	m.Severity, m.Headline = digest.Error, "The cluster does not answer."
+	m.Severity, m.Headline = problems.Error, "The cluster does not answer."
 }
 
 // assess sets the problems of all rows, and the headline.
@@ -29,9 +29,9 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 	for _, r := range m.IDs {
 		report.IDs = append(report.IDs, r.statusToAssess(sightings[r.ID]))
 	}
-	assessment := digest.Assess(report, m.Seen)
+	assessment := problems.Assess(report, m.Seen)
 
-	var doubled []digest.Problem
+	var doubled []problems.Problem
 	for _, r := range m.IDs {
 		problem, _ := assessment.ProblemOf(r.ID)
 		if holders := sightings[r.ID].holders; len(holders) > 1 {
@@ -45,7 +45,7 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 	switch {
 	case len(doubled) > 0:
 		m.putFirst(doubled)
-	case m.Severity == digest.OK && slices.ContainsFunc(m.IDs, func(r *row) bool { return r.State == "" }):
+	case m.Severity == problems.OK && slices.ContainsFunc(m.IDs, func(r *row) bool { return r.State == "" }):
 		m.Headline = "Every id has a holder." // the source does not say whether the children fail
 	}
 }
@@ -67,28 +67,28 @@ func (r *row) statusToAssess(s sighting) highlander.IDStatus {
 	return status
 }
 
-func twoHoldersProblem(holders []highlander.Holder) digest.Problem {
+func twoHoldersProblem(holders []highlander.Holder) problems.Problem {
 	var hosts []string
 	for _, h := range holders {
-		hosts = append(hosts, digest.Host(h.Node))
+		hosts = append(hosts, problems.Host(h.Node))
 	}
 	latest := slices.MaxFunc(holders, func(a, b highlander.Holder) int { return a.Since.Compare(b.Since) })
-	return digest.Problem{
-		Kind: twoHolders, Severity: digest.Error, Subject: latest.ID, Count: 1,
+	return problems.Problem{
+		Kind: twoHolders, Severity: problems.Error, Subject: latest.ID, Count: 1,
 		Since: latest.Since, Detail: "on " + strings.Join(hosts, " and "),
 	}
 }
 
 // putFirst puts the ids with two holders before all other problems.
-func (m *message) putFirst(doubled []digest.Problem) {
+func (m *message) putFirst(doubled []problems.Problem) {
 	which := fmt.Sprintf("%s: %s", doubled[0].Subject, twoHolders)
 	if len(doubled) > 1 {
 		which += fmt.Sprintf(", and %d more", len(doubled)-1)
 	}
 
 	headline := fmt.Sprintf("Work is being done twice (%s).", which)
-	if m.Severity == digest.Error {
+	if m.Severity == problems.Error {
 		headline += " " + m.Headline
 	}
-	m.Severity, m.Headline, m.Problems = digest.Error, headline, append(doubled, m.Problems...)
+	m.Severity, m.Headline, m.Problems = problems.Error, headline, append(doubled, m.Problems...)
 }

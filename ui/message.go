@@ -9,7 +9,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // message is the answer of /api/state: what a cluster looks like, and has looked like for a while.
@@ -23,14 +23,14 @@ type message struct {
 	Moves      bool `json:"moves"`       // ids can be moved
 	JobControl bool `json:"job_control"` // jobs can be run, stopped, paused and resumed
 
-	Severity digest.Severity  `json:"severity"`
-	Headline string           `json:"headline"`
-	Problems []digest.Problem `json:"problems"` // the most urgent first
-	Nodes    []Node           `json:"nodes"`
-	IDs      []*row           `json:"ids"`
-	News     []digest.Item    `json:"news"` // the latest first
+	Severity problems.Severity  `json:"severity"`
+	Headline string             `json:"headline"`
+	Problems []problems.Problem `json:"problems"` // the most urgent first
+	Nodes    []Node             `json:"nodes"`
+	IDs      []*row             `json:"ids"`
+	News     []problems.Item    `json:"news"` // the latest first
 
-	news digest.News
+	news problems.News
 
 	// remembers is set once the cluster has listed the end of a lease. An embedded cluster whose
 	// coordinator is of the first release lists only holders, so an id that leaves its list has
@@ -46,10 +46,10 @@ type row struct {
 	timeline
 
 	// Its most urgent problem, if it has one.
-	Problem       digest.Kind     `json:"problem,omitempty"`
-	Severity      digest.Severity `json:"severity,omitempty"`
-	ProblemSince  time.Time       `json:"problem_since,omitzero"`
-	ProblemDetail string          `json:"problem_detail,omitempty"`
+	Problem       problems.Kind     `json:"problem,omitempty"`
+	Severity      problems.Severity `json:"severity,omitempty"`
+	ProblemSince  time.Time         `json:"problem_since,omitzero"`
+	ProblemDetail string            `json:"problem_detail,omitempty"`
 
 	// The rest comes from View.IDs.
 	State        highlander.IDState    `json:"state,omitempty"`
@@ -100,7 +100,7 @@ func (m *message) take(now time.Time, v View) {
 	sightings := sightingsOf(v)
 	m.addRows(sightings)
 
-	var changes, ofJobs []digest.Change
+	var changes, ofJobs []problems.Change
 	for _, r := range m.IDs {
 		s, found := sightings[r.ID]
 		if m.remembers && r.State != "" && !found { // it was forgotten
@@ -110,13 +110,13 @@ func (m *message) take(now time.Time, v View) {
 		s.time = now
 		changes = append(changes, m.updateRow(r, s)...)
 		if r.Job != nil {
-			ofJobs = append(ofJobs, digest.JobChanges(r.ID, *r.Job, r.Failure)...)
+			ofJobs = append(ofJobs, problems.JobChanges(r.ID, *r.Job, r.Failure)...)
 		}
 	}
 	m.IDs = slices.DeleteFunc(m.IDs, func(r *row) bool { return len(r.Spans) == 0 && r.State == "" })
 
 	m.news.Add(changes)
-	m.News = digest.WithJobChanges(m.news.Items(), ofJobs)
+	m.News = problems.WithJobChanges(m.news.Items(), ofJobs)
 	m.Seen = now
 	m.assess(sightings, v)
 }
@@ -136,7 +136,7 @@ func (m *message) addRows(sightings map[string]sighting) {
 }
 
 // updateRow takes over a sighting, and returns the changes that are news.
-func (m *message) updateRow(r *row, s sighting) []digest.Change {
+func (m *message) updateRow(r *row, s sighting) []problems.Change {
 	diff := compareHistories(r.History, s.status.History)
 	recorded := m.recordedChanges(r, s, diff)
 	moved := r.follow(m.Seen, s, diff)
@@ -149,7 +149,7 @@ func (m *message) updateRow(r *row, s sighting) []digest.Change {
 	case len(recorded) > 0 && len(s.holders) <= 1:
 		return recorded
 	case moved && !m.Seen.IsZero():
-		return []digest.Change{m.observedChange(r, s)}
+		return []problems.Change{m.observedChange(r, s)}
 	}
 	return nil
 }

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // recordedChanges returns the changes that the history of a sighting adds to that of its row. Each
 // end of a lease has one line, so it removes those lines from the news that they replace.
-func (m *message) recordedChanges(r *row, s sighting, diff historyDiff) []digest.Change {
+func (m *message) recordedChanges(r *row, s sighting, diff historyDiff) []problems.Change {
 	var outdated []highlander.LeaseEnd
 	for _, c := range diff.corrected {
 		outdated = append(outdated, c.guess)
@@ -24,12 +24,12 @@ func (m *message) recordedChanges(r *row, s sighting, diff historyDiff) []digest
 		m.news.Remove(r.ID, end)
 		known = slices.DeleteFunc(slices.Clone(known), func(e highlander.LeaseEnd) bool { return e == end })
 	}
-	return digest.Changes(s.status, known)
+	return problems.Changes(s.status, known)
 }
 
 // observedChange describes a change of holder from the spans of an id.
-func (m *message) observedChange(r *row, s sighting) digest.Change {
-	c := digest.Change{ID: r.ID, Time: s.time}
+func (m *message) observedChange(r *row, s sighting) problems.Change {
+	c := problems.Change{ID: r.ID, Time: s.time}
 	running, latest := r.running(), r.Spans[len(r.Spans)-1]
 	switch len(running) {
 	case 0:
@@ -57,7 +57,7 @@ func (m *message) observedChange(r *row, s sighting) digest.Change {
 // cause says why a node has lost an id.
 func (m *message) cause(r *row, node string) string {
 	if len(r.History) > 0 && r.History[0].Node == node {
-		return digest.Cause(r.History[0])
+		return problems.Cause(r.History[0])
 	}
 	i := slices.IndexFunc(m.Nodes, func(n Node) bool { return n.Node == node })
 	if i < 0 {

@@ -13,7 +13,7 @@ import (
 	"highlander/cron"
 	"highlander/internal/base/retry"
 	"highlander/internal/base/safeerr"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 const (
@@ -67,7 +67,7 @@ func New(source Source, o Options) *Page {
 		Moves:      o.Move != nil,
 		JobControl: o.Jobs != nil,
 		// An empty list is not null.
-		Problems: []digest.Problem{}, Nodes: []Node{}, IDs: []*row{}, News: []digest.Item{},
+		Problems: []problems.Problem{}, Nodes: []Node{}, IDs: []*row{}, News: []problems.Item{},
 	}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	files, _ := fs.Sub(static, "static") // it cannot fail: the directory is embedded

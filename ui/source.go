@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // Source tells what a cluster looks like now. Each browser that has the page open asks it up to
@@ -38,7 +38,7 @@ type Node struct {
 
 // ViewOf returns the view of a report.
 func ViewOf(report highlander.Report) View {
-	v := View{Nodes: nodesOf(report.Members), IDs: digest.Assess(report, time.Now()).IDs, Pause: report.Pause, Missing: report.Missing}
+	v := View{Nodes: nodesOf(report.Members), IDs: problems.Assess(report, time.Now()).IDs, Pause: report.Pause, Missing: report.Missing}
 	for _, id := range v.IDs {
 		if id.Holder.Node != "" {
 			v.Holders = append(v.Holders, id.Holder)

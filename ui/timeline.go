@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 const remembered = 10 * time.Minute // how far a timeline goes back
@@ -52,7 +52,7 @@ func (t *timeline) follow(seen time.Time, s sighting, diff historyDiff) (moved b
 	for _, end := range diff.added {
 		t.closeGap(seen) // a lease has come and gone since then
 		if end.Reason != highlander.ReasonFinished {
-			t.Gaps = append(t.Gaps, gap{From: end.Time, Cause: digest.Cause(end)})
+			t.Gaps = append(t.Gaps, gap{From: end.Time, Cause: problems.Cause(end)})
 		}
 	}
 	if len(s.holders) == 0 && s.status.State != highlander.IDFinished && t.openGap() == nil {
@@ -118,7 +118,7 @@ func (t *timeline) correct(c correction) {
 		return
 	}
 	g := &t.Gaps[i]
-	g.Cause = digest.Cause(c.actual)
+	g.Cause = problems.Cause(c.actual)
 	if !g.Until.IsZero() && c.actual.Time.After(g.Until) { // the node has noticed the loss late
 		return
 	}

@@ -17,7 +17,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/runner"
 	"highlander/internal/hooks"
-	"highlander/internal/revision"
+	"highlander/internal/ops/rollout"
 )
 
 func newRunCommand() *cobra.Command {
@@ -94,7 +94,7 @@ func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
 	f.alarm.add(set, "a crash loop begins, when the command fails with --restart no")
 	set.BoolVar(&f.PrivateOutput, "private-output", defaults.PrivateOutput, "do not store the last output of a failed command in the cluster, where anyone who can read its status sees it; the command then writes directly to highlander's output")
 	f.placement.add(set)
-	set.StringVar(&f.Revision, "revision", "", "the `NAME` of this release, such as a pod's pod-template-hash; a new revision takes the id at once, and /readyz fails until its command has run for "+revision.TrialTime.String()+" and is healthy, and again if it fails while old nodes are left")
+	set.StringVar(&f.Revision, "revision", "", "the `NAME` of this release, such as a pod's pod-template-hash; a new revision takes the id at once, and /readyz fails until its command has run for "+rollout.TrialTime.String()+" and is healthy, and again if it fails while old nodes are left")
 
 	set.StringVar(&f.Events, "events", "", eventsUsage)
 	set.StringVar(&f.http, "http", "", httpUsage)
@@ -167,8 +167,8 @@ func (f *runFlags) checkRevision(cmd *cobra.Command) error {
 	isForbidden := func(r rune) bool { return r <= ' ' || r > '~' }
 	switch {
 	case !cmd.Flags().Changed("revision"):
-	case f.Revision == "" || len(f.Revision) > revision.MaxLen || strings.ContainsFunc(f.Revision, isForbidden):
-		return cli.UsageErrorf("--revision %.110q: 1 to %d ASCII characters without spaces are allowed", f.Revision, revision.MaxLen)
+	case f.Revision == "" || len(f.Revision) > rollout.MaxLen || strings.ContainsFunc(f.Revision, isForbidden):
+		return cli.UsageErrorf("--revision %.110q: 1 to %d ASCII characters without spaces are allowed", f.Revision, rollout.MaxLen)
 	case f.Restart == runner.RestartAlways:
 	case cmd.Name() == "run":
 		return cli.UsageErrorf("--revision is for a worker, not for --restart %s; use \"highlander serve\"", f.Restart)

@@ -1,4 +1,4 @@
-// Package alarm decides when the commands of --on-failure and --on-recovery run. [digest.Assess] says
+// Package alarm decides when the commands of --on-failure and --on-recovery run. [problems.Assess] says
 // what the problems are; this package only times and reports them.
 //
 // The rules:
@@ -24,8 +24,8 @@ import (
 	"highlander"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/digest"
 	"highlander/internal/hooks"
+	"highlander/internal/ops/problems"
 )
 
 const (
@@ -37,7 +37,7 @@ const (
 )
 
 // NoAnswer is the problem of a cluster that cannot be inspected.
-const NoAnswer digest.Kind = "cluster does not answer"
+const NoAnswer problems.Kind = "cluster does not answer"
 
 // Program is the work that the replicas of one command line share.
 type Program struct {
@@ -82,7 +82,7 @@ func (p Program) owns(id highlander.IDStatus) bool {
 
 // reportedFailure returns the kind of failure that a singleton has reported for an id, until the
 // series of failures has ended. Otherwise it returns "".
-func (p Program) reportedFailure(id highlander.IDStatus) digest.Kind {
+func (p Program) reportedFailure(id highlander.IDStatus) problems.Kind {
 	f := id.Failure
 	if f == nil || f.InRow == 0 {
 		return ""
@@ -97,12 +97,12 @@ func (p Program) reportedFailure(id highlander.IDStatus) digest.Kind {
 }
 
 // kindOf names a failure that a singleton reports.
-func kindOf(f highlander.Failure, isFinal bool) digest.Kind {
+func kindOf(f highlander.Failure, isFinal bool) problems.Kind {
 	switch {
 	case isFinal:
-		return digest.Failed
+		return problems.Failed
 	case !f.Tick.IsZero():
-		return digest.RunFailed
+		return problems.RunFailed
 	}
-	return digest.CrashLoop
+	return problems.CrashLoop
 }

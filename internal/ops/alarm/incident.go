@@ -8,17 +8,17 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // incident is a message whose recovery is outstanding. The checkpoint of the hidden lease is a JSON
 // array of them.
 type incident struct {
-	ID    string      `json:"id"`
-	Kind  digest.Kind `json:"kind"`
-	Since int64       `json:"since"` // in Unix seconds
-	Count int         `json:"count"` // of the ids that have shared it
-	Keys  keys        `json:"keys"`  // of the ids that have not recovered
+	ID    string        `json:"id"`
+	Kind  problems.Kind `json:"kind"`
+	Since int64         `json:"since"` // in Unix seconds
+	Count int           `json:"count"` // of the ids that have shared it
+	Keys  keys          `json:"keys"`  // of the ids that have not recovered
 
 	isStored bool // the next holder of the lease knows of it
 }

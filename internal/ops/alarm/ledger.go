@@ -7,8 +7,8 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/digest"
 	"highlander/internal/hooks"
+	"highlander/internal/ops/problems"
 )
 
 // maxOpenPerKind is how many incidents of one kind may be open. Further ids join the latest without
@@ -52,7 +52,7 @@ type standstill struct {
 	id      string
 	node    string    // its holder, or the last one
 	since   time.Time // as the problem says, or else as observed
-	problem digest.Problem
+	problem problems.Problem
 }
 
 func newLedger(p Program, self string) *ledger {
@@ -113,7 +113,7 @@ func (l *ledger) observeSent(m Message) {
 // observe takes in a report of the whole cluster.
 func (l *ledger) observe(now time.Time, report highlander.Report) []Message {
 	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !l.program.owns(id) })
-	assessment := digest.Assess(report, now)
+	assessment := problems.Assess(report, now)
 
 	var messages []Message
 	switch {
@@ -156,7 +156,7 @@ func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messag
 		// A run may have failed, and the next one succeeded, between two reports.
 		kind := l.program.reportedFailure(id)
 		if last, known := before[id.ID]; known && f.Time.After(last) && !f.Tick.IsZero() {
-			kind = digest.RunFailed
+			kind = problems.RunFailed
 			delete(l.passingSince, k)
 		}
 		if kind == "" || l.isOpen(k) {
@@ -164,7 +164,7 @@ func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messag
 		}
 		since := cmp.Or(f.Since, f.Time)
 		if isNew := l.add(id.ID, kind, since, k); isNew && l.isFirst && now.Sub(since) >= ReportAfter {
-			messages = append(messages, ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, *f, kind == digest.Failed))
+			messages = append(messages, ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, *f, kind == problems.Failed))
 		}
 	}
 	return messages
@@ -172,10 +172,10 @@ func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messag
 
 // reportDeaths reports a crash loop of dying nodes at once. No singleton sees it, and this node may
 // not live for [ReportAfter].
-func (l *ledger) reportDeaths(a digest.Assessment) (messages []Message) {
+func (l *ledger) reportDeaths(a problems.Assessment) (messages []Message) {
 	for _, id := range a.IDs {
 		p, _ := a.ProblemOf(id.ID)
-		if p.Kind != digest.CrashLoop || digest.DeathsInRow(id) < hooks.CrashLoopFailures || l.isOpen(keyOf(id)) {
+		if p.Kind != problems.CrashLoop || problems.DeathsInRow(id) < hooks.CrashLoopFailures || l.isOpen(keyOf(id)) {
 			continue
 		}
 		if m := ofDeaths(id); l.add(m.ID, m.Kind, m.Failure.Since, keyOf(id)) {
@@ -187,15 +187,15 @@ func (l *ledger) reportDeaths(a digest.Assessment) (messages []Message) {
 
 // reportStandstills reports each problem that has lasted, together with the others of its kind. A
 // failed run is left to its singleton, which has reported it unless an operator has stopped it.
-func (l *ledger) reportStandstills(now time.Time, a digest.Assessment) (messages []Message) {
-	var due []digest.Kind
-	byKind := map[digest.Kind][]standstill{}
+func (l *ledger) reportStandstills(now time.Time, a problems.Assessment) (messages []Message) {
+	var due []problems.Kind
+	byKind := map[problems.Kind][]standstill{}
 	before := l.failingSince
 	l.failingSince = map[key]time.Time{}
 	for _, id := range a.IDs {
 		k := keyOf(id)
 		p, _ := a.ProblemOf(id.ID)
-		if p.Severity != digest.Error || p.Kind == digest.RunFailed || l.isOpen(k) {
+		if p.Severity != problems.Error || p.Kind == problems.RunFailed || l.isOpen(k) {
 			continue
 		}
 
@@ -226,7 +226,7 @@ func (l *ledger) report(ids []standstill) []Message {
 }
 
 // add puts ids into an incident, and reports whether that is a new one.
-func (l *ledger) add(id string, kind digest.Kind, since time.Time, keys ...key) (isNew bool) {
+func (l *ledger) add(id string, kind problems.Kind, since time.Time, keys ...key) (isNew bool) {
 	alike := slices.DeleteFunc(slices.Clone(l.open), func(i *incident) bool { return i.Kind != kind })
 	if isNew = len(alike) < maxOpenPerKind; isNew {
 		i := &incident{ID: id, Kind: kind, Since: since.Unix()}
@@ -243,13 +243,13 @@ func (l *ledger) add(id string, kind digest.Kind, since time.Time, keys ...key) 
 }
 
 // reportRecoveries closes the incidents whose ids have all recovered, or are no longer listed.
-func (l *ledger) reportRecoveries(now time.Time, a digest.Assessment) (messages []Message) {
+func (l *ledger) reportRecoveries(now time.Time, a problems.Assessment) (messages []Message) {
 	listed := make(map[key]highlander.IDStatus, len(a.IDs))
 	isFailing := map[key]bool{}
 	for _, id := range a.IDs {
 		k := keyOf(id)
 		listed[k] = id
-		if p, _ := a.ProblemOf(id.ID); p.Severity == digest.Error || l.program.reportedFailure(id) != "" {
+		if p, _ := a.ProblemOf(id.ID); p.Severity == problems.Error || l.program.reportedFailure(id) != "" {
 			isFailing[k] = true
 		}
 	}

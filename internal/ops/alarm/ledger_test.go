@@ -11,7 +11,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // bench feeds a ledger that is in charge with a report in each round.
@@ -237,7 +237,7 @@ func TestOutageIsOneIncidentAndHidesPasswords(t *testing.T) {
 func TestUnreadableCheckpointKeepsTheOwnIncidents(t *testing.T) {
 	for _, checkpoint := range []string{"", "{", "[null]", `[{"keys":"?"}]`} {
 		b := newBench(t, "mailer")
-		b.add("mailer", digest.NoHolder, b.now, keyOf(b.ids["mailer"]))
+		b.add("mailer", problems.NoHolder, b.now, keyOf(b.ids["mailer"]))
 		b.markStored(b.open)
 		b.load([]byte(checkpoint))
 		b.expect(time.Minute, "mailer: recovered")
@@ -316,7 +316,7 @@ func TestRunThatAnOperatorHasStoppedIsNotReported(t *testing.T) {
 	job := b.ids["job"]
 	job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2001-01-01T00:00:00Z","results":[{"t":1000,"o":%q,"a":1,"e":%q}]}`, cron.Interrupted, cronline.ErrStopped)
 	b.ids["job"] = job
-	if p, _ := digest.Assess(highlander.Report{IDs: []highlander.IDStatus{job}}, b.now).ProblemOf("job"); p.Kind != digest.RunFailed {
+	if p, _ := problems.Assess(highlander.Report{IDs: []highlander.IDStatus{job}}, b.now).ProblemOf("job"); p.Kind != problems.RunFailed {
 		t.Fatalf("the problem is %v", p)
 	}
 	b.expect(time.Minute)

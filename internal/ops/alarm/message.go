@@ -12,8 +12,8 @@ import (
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/digest"
 	"highlander/internal/hooks"
+	"highlander/internal/ops/problems"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 // Message is one call of --on-failure or --on-recovery.
 type Message struct {
 	ID         string // the first one, if ids share the message
-	Kind       digest.Kind
+	Kind       problems.Kind
 	IsRecovery bool   // it has the ID and Kind of the message that it ends
 	Text       string // for people
 
@@ -46,7 +46,7 @@ func OfFailure(ctx context.Context, id string, f highlander.Failure, isFinal boo
 
 func ofFailure(id string, source cronline.Source, f highlander.Failure, isFinal bool) Message {
 	kind := kindOf(f, isFinal)
-	text := withSource(fmt.Sprintf("%s: %s on %s: %s", id, kind, digest.Host(f.Node), f.Error), source) + "\n" + f.Output
+	text := withSource(fmt.Sprintf("%s: %s on %s: %s", id, kind, problems.Host(f.Node), f.Error), source) + "\n" + f.Output
 	return Message{ID: id, Kind: kind, Text: strings.TrimSpace(text), Failure: f}
 }
 
@@ -89,9 +89,9 @@ func withSource(text string, source cronline.Source) string {
 }
 
 // noAnswer returns the problem of a program whose cluster has returned an error.
-func noAnswer(id string, since time.Time, err error) digest.Problem {
+func noAnswer(id string, since time.Time, err error) problems.Problem {
 	detail := safeerr.Line(safeerr.HidePasswords(err.Error()), maxErrorLen)
-	return digest.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
+	return problems.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
 }
 
 // OfJoin returns the message for a node that has been trying to join its cluster since a time, and the
@@ -106,12 +106,12 @@ func OfJoin(id string, since time.Time) (failure, recovery Message) {
 // or the zero value if that is no longer listed.
 func ofRecovery(i *incident, last highlander.IDStatus) Message {
 	since := time.Unix(i.Since, 0)
-	problem := digest.Problem{Kind: i.Kind, Since: since}.Text()
+	problem := problems.Problem{Kind: i.Kind, Since: since}.Text()
 
 	var text string
 	switch isRemoved := last.ID == ""; {
 	case i.Kind == NoAnswer: // the work may have problems of its own
-		text = fmt.Sprintf("%s: cluster answers again (%s)", i.ID, digest.Problem{Kind: "no answer", Since: since}.Text())
+		text = fmt.Sprintf("%s: cluster answers again (%s)", i.ID, problems.Problem{Kind: "no answer", Since: since}.Text())
 	case i.Count > 1 && isRemoved:
 		text = fmt.Sprintf("%s and %d more: recovered or removed (%s)", i.ID, i.Count-1, problem)
 	case i.Count > 1:

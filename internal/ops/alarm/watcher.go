@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/digest"
 	"highlander/internal/hooks"
+	"highlander/internal/ops/problems"
 )
 
 const (
@@ -61,7 +61,7 @@ func (w *Watcher) Wake() { notify(w.woken) }
 // NoteSent tells the watcher that a singleton of this node has sent a message of [OfFailure]. It does not
 // block, and may be called concurrently.
 func (w *Watcher) NoteSent(m Message) {
-	if m.Kind != digest.CrashLoop || m.ID != w.program.IDs[0] { // a job stores its failures after an outage
+	if m.Kind != problems.CrashLoop || m.ID != w.program.IDs[0] { // a job stores its failures after an outage
 		return
 	}
 	select {

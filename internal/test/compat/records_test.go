@@ -12,8 +12,8 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/digest"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -117,21 +117,21 @@ func TestNamesOfEventsAndStatesStay(t *testing.T) {
 
 // The names appear in JSON, in the labels of highlander_problem, and in HIGHLANDER_PROBLEM.
 func TestNamesOfProblemsStay(t *testing.T) {
-	for got, want := range map[digest.Kind]string{
-		digest.NoHolder: "no holder", digest.CrashLoop: "crash loop", digest.Stuck: "stuck", digest.Failed: "failed",
-		digest.Unsteady: "failed recently", digest.NoStandby: "no standby", digest.RunHangs: "run hangs",
-		digest.RunFailed: "last run failed", digest.TickMissed: "last tick missed", digest.Overdue: "overdue",
-		digest.ClockAhead: "clock ahead", digest.Paused: "paused", digest.RunSlow: "run is slow",
-		digest.HolderSilent: "holder silent", digest.RanTwice: "ran twice", digest.HeldTwice: "held twice",
-		digest.BadRevision: "bad revision", digest.BadCrontab: "bad crontab", digest.EmptyCrontab: "empty crontab",
-		digest.CopiesDiffer: "copies differ", digest.WorkPaused: "new work paused", digest.RidingOut: "riding out",
-		digest.Unreachable: "unreachable", alarm.NoAnswer: "cluster does not answer",
+	for got, want := range map[problems.Kind]string{
+		problems.NoHolder: "no holder", problems.CrashLoop: "crash loop", problems.Stuck: "stuck", problems.Failed: "failed",
+		problems.Unsteady: "failed recently", problems.NoStandby: "no standby", problems.RunHangs: "run hangs",
+		problems.RunFailed: "last run failed", problems.TickMissed: "last tick missed", problems.Overdue: "overdue",
+		problems.ClockAhead: "clock ahead", problems.Paused: "paused", problems.RunSlow: "run is slow",
+		problems.HolderSilent: "holder silent", problems.RanTwice: "ran twice", problems.HeldTwice: "held twice",
+		problems.BadRevision: "bad revision", problems.BadCrontab: "bad crontab", problems.EmptyCrontab: "empty crontab",
+		problems.CopiesDiffer: "copies differ", problems.WorkPaused: "new work paused", problems.RidingOut: "riding out",
+		problems.Unreachable: "unreachable", alarm.NoAnswer: "cluster does not answer",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)
 		}
 	}
-	for got, want := range map[digest.Severity]string{digest.OK: "ok", digest.Warning: "warning", digest.Error: "error"} {
+	for got, want := range map[problems.Severity]string{problems.OK: "ok", problems.Warning: "warning", problems.Error: "error"} {
 		if string(got) != want {
 			t.Errorf("the severity %q is now %q", want, got)
 		}

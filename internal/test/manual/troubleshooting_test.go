@@ -49,10 +49,10 @@ func TestTroubleshootingHasEachProblem(t *testing.T) {
 	}
 }
 
-// problemKinds returns the values that a file declares as a digest.Kind.
+// problemKinds returns the values that a file declares as a problems.Kind.
 func (f *sourceFile) problemKinds() (kinds []string) {
 	kindType := "digest.Kind"
-	if f.Name.Name == "digest" {
+	if f.Name.Name == "problems" {
 		kindType = "Kind"
 	}
 	for node := range ast.Preorder(f.File) {

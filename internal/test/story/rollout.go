@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/internal/hooks"
-	"highlander/internal/revision"
+	"highlander/internal/ops/rollout"
 	"highlander/internal/test/suite"
 )
 
@@ -59,20 +59,20 @@ func (s *supervisor) isReadyFor(d time.Duration) (isReady bool) {
 func (v Version) revision() string { return fmt.Sprint("v", int(v)) }
 
 // newTrial gives the process the revision of its version, as --revision does.
-func (p *process) newTrial(w Worker) *revision.Trial {
-	cluster := readinessRecorder{p.node.(revision.Cluster), p}
-	return revision.New(cluster, w.ID, p.Version.revision(), p.tryMark, suite.Logger())
+func (p *process) newTrial(w Worker) *rollout.Trial {
+	cluster := readinessRecorder{p.node.(rollout.Cluster), p}
+	return rollout.New(cluster, w.ID, p.Version.revision(), p.tryMark, suite.Logger())
 }
 
 // readinessRecorder records the readiness that a process announces to its cluster.
 type readinessRecorder struct {
-	revision.Cluster
+	rollout.Cluster
 	process *process
 }
 
 func (r readinessRecorder) SetHint(hint hooks.Hint) {
 	r.Cluster.SetHint(hint)
-	standing, _ := revision.StandingOf(highlander.Member{Hint: hint.Text()})
+	standing, _ := rollout.StandingOf(highlander.Member{Hint: hint.Text()})
 	p := r.process
 	p.record(func(*Journal) {
 		switch wasReady := p.isReady(Span{Never, Never}); {
@@ -95,7 +95,7 @@ func (p *process) underTrial(serve func(context.Context) error) func(context.Con
 	}
 }
 
-// tryMark is the [revision.Mark] of one process.
+// tryMark is the [rollout.Mark] of one process.
 type tryMark struct {
 	isSet  *atomic.Bool // shared by the processes of a replica
 	killed *atomic.Bool // a process that is killed runs on for a moment, and must leave no trace

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // lateAfter is the delay from which a run counts as late: see docs/reference/ticks.md.
@@ -68,11 +68,11 @@ func (c *checker) turnOf(line Line, tick, deadline time.Duration, available avai
 
 // checkNoneOverdue requires that no job with a holder is overdue: it is paused, or waits for its turn.
 func (c *checker) checkNoneOverdue(s Snapshot) {
-	assessment := digest.Assess(s.Report, epoch.Add(s.At))
+	assessment := problems.Assess(s.Report, epoch.Add(s.At))
 	for _, id := range s.IDs {
 		p, _ := assessment.ProblemOf(id.ID)
 		isSettled := id.Holder.Since.Sub(epoch) < s.At-handOverTime && c.isCalm(id.ID, Span{s.At, s.At})
-		if strings.HasPrefix(id.ID, crontabName) && p.Kind == digest.Overdue && isSettled {
+		if strings.HasPrefix(id.ID, crontabName) && p.Kind == problems.Overdue && isSettled {
 			c.failf(id.ID, s.At, "it is served, but status shows %q", p.Text())
 		}
 	}

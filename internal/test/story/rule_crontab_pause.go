@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // pausesOf returns the spans from the return of each pause of an id to the start of the next resume.
@@ -54,9 +54,9 @@ func (c *checker) checkPauseShown(s Snapshot) {
 	}
 
 	isShown, jobsShown := false, 0
-	for _, p := range digest.Assess(s.Report, epoch.Add(s.At)).Problems {
+	for _, p := range problems.Assess(s.Report, epoch.Add(s.At)).Problems {
 		switch {
-		case p.Kind != digest.Paused:
+		case p.Kind != problems.Paused:
 		case p.Subject == crontabName:
 			isShown = true
 		case strings.Contains(p.Subject, crontabName+"/"), strings.Contains(p.Subject, crontabName+", lines"):

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/digest"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/ops/problems"
 )
 
 // The times of docs/reference/monitoring.md.
@@ -173,9 +173,9 @@ func (c *checker) checkHangsAreReported(job Job) {
 // long been working by then.
 func (c *checker) checkEndIsReported(id string) {
 	end := last(c.Snapshots)
-	problem, _ := digest.Assess(end.Report, epoch.Add(end.At)).ProblemOf(id)
+	problem, _ := problems.Assess(end.Report, epoch.Add(end.At)).ProblemOf(id)
 	failure := end.Status(id).Failure
-	if problem.Severity == digest.Error || (failure != nil && failure.InRow > 0) || !c.hasLongWorked(id, end.At) {
+	if problem.Severity == problems.Error || (failure != nil && failure.InRow > 0) || !c.hasLongWorked(id, end.At) {
 		return
 	}
 
@@ -192,7 +192,7 @@ func (c *checker) checkEndIsReported(id string) {
 // watch was changing hands. The docs state that limit.
 func (c *checker) endedUnwatched(m *Message) bool {
 	succeededSoon := func(r *Run) bool { return r.Ending == Returned && Span{m.At, m.At + messageDelay}.contains(r.To) }
-	return m.Kind == digest.RunFailed && !c.isWatched(m.ID, Span{m.At - messageDelay, m.At}) && slices.ContainsFunc(c.runs[m.ID], succeededSoon)
+	return m.Kind == problems.RunFailed && !c.isWatched(m.ID, Span{m.At - messageDelay, m.At}) && slices.ContainsFunc(c.runs[m.ID], succeededSoon)
 }
 
 // hasLongWorked reports whether a problem of an id must have been over for long enough at t.

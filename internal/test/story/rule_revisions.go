@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // checkRevisions is the rule that a release proves itself: a good one moves the work once, and a
@@ -118,7 +118,7 @@ func (c *checker) checkRevisionStatus(w Worker) {
 		if !c.isCalm(w.ID, Span{at, at}) {
 			continue
 		}
-		problem, _ := digest.Assess(snapshot.Report, epoch.Add(at)).ProblemOf(w.ID)
+		problem, _ := problems.Assess(snapshot.Report, epoch.Add(at)).ProblemOf(w.ID)
 		hasFailedOn := func(p *Process) bool {
 			return slices.ContainsFunc(c.runs[w.ID], func(r *Run) bool {
 				isUnreadySince := slices.ContainsFunc(p.Unready, func(s Span) bool { return s.covers(Span{r.To, at}) })
@@ -127,8 +127,8 @@ func (c *checker) checkRevisionStatus(w Worker) {
 		}
 
 		for _, p := range c.Processes {
-			isNamed := problem.Kind == digest.BadRevision && strings.HasPrefix(problem.Detail, p.Version.revision()+" ")
-			if p.Stopping > at && hasFailedOn(p) && !isNamed && problem.Severity != digest.Error {
+			isNamed := problem.Kind == problems.BadRevision && strings.HasPrefix(problem.Detail, p.Version.revision()+" ")
+			if p.Stopping > at && hasFailedOn(p) && !isNamed && problem.Severity != problems.Error {
 				c.failf(w.ID, at, "its revision has failed on %v, but status shows %q", p, problem.Text())
 			}
 		}
@@ -136,7 +136,7 @@ func (c *checker) checkRevisionStatus(w Worker) {
 		isUnready := func(p *Process) bool {
 			return !p.isReady(Span{at - handOverTime, at}) && p.extended(handOverTime).contains(at)
 		}
-		if problem.Kind == digest.BadRevision && !slices.ContainsFunc(c.Processes, isUnready) {
+		if problem.Kind == problems.BadRevision && !slices.ContainsFunc(c.Processes, isUnready) {
 			c.failf(w.ID, at, "all replicas are ready, but status shows %q", problem.Text())
 		}
 	}

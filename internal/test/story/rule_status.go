@@ -7,23 +7,23 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // status is what "highlander status" says about one id in one snapshot.
 type status struct {
 	highlander.IDStatus
 	at      time.Duration
-	problem digest.Problem // zero if there is none
+	problem problems.Problem // zero if there is none
 }
 
-func (s status) isError() bool { return s.problem.Severity == digest.Error }
+func (s status) isError() bool { return s.problem.Severity == problems.Error }
 
 // checkStatus is the rule that work which is not being done is a problem, work which is being done
 // is none, and the cause that is named is the real one.
 func (c *checker) checkStatus() {
 	for _, snapshot := range c.Snapshots {
-		assessment := digest.Assess(snapshot.Report, epoch.Add(snapshot.At))
+		assessment := problems.Assess(snapshot.Report, epoch.Add(snapshot.At))
 		statusOf := func(id string) status {
 			problem, _ := assessment.ProblemOf(id)
 			return status{snapshot.Status(id), snapshot.At, problem}
@@ -83,7 +83,7 @@ func (c *checker) checkWorkerStatus(w Worker, s status) {
 		c.failf(w.ID, s.at, "it keeps failing, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case w.failsRarely() && s.Failure != nil && s.Failure.InRow > 1:
 		c.failf(w.ID, s.at, "it fails rarely, but status shows %+v", *s.Failure)
-	case c.isSound(w, runs, s) && (s.isError() || s.problem.Kind == digest.Unsteady):
+	case c.isSound(w, runs, s) && (s.isError() || s.problem.Kind == problems.Unsteady):
 		c.failf(w.ID, s.at, "it has worked since %s, but status shows %q", clock(latest.From), s.problem.Text())
 	}
 }

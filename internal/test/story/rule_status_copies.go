@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // checkCopies requires that the status of the crontab's name is true to the files of the running
@@ -21,21 +21,21 @@ func (c *checker) checkCopies(s status) {
 	active := c.program.Crontab.idsIn(holder.copyAt(s.at).Version) // an edited line has another id
 	differs := func(p *Process) bool { return !slices.Equal(c.program.Crontab.idsIn(p.copyAt(s.at).Version), active) }
 
-	want, named := []digest.Kind{"", digest.NoStandby}, []*Process(nil)
+	want, named := []problems.Kind{"", problems.NoStandby}, []*Process(nil)
 	switch {
 	case slices.Contains(bad, holder):
-		want, named = []digest.Kind{digest.Stuck}, []*Process{holder}
+		want, named = []problems.Kind{problems.Stuck}, []*Process{holder}
 	case len(bad) > 0:
-		want, named = []digest.Kind{digest.BadCrontab}, bad
+		want, named = []problems.Kind{problems.BadCrontab}, bad
 	case len(active) == 0:
-		want, named = []digest.Kind{digest.EmptyCrontab}, []*Process{holder}
+		want, named = []problems.Kind{problems.EmptyCrontab}, []*Process{holder}
 	case slices.ContainsFunc(running, differs):
-		want, named = []digest.Kind{digest.CopiesDiffer}, running
+		want, named = []problems.Kind{problems.CopiesDiffer}, running
 	}
 
 	words := strings.FieldsFunc(s.problem.Detail, func(r rune) bool { return strings.ContainsRune(" ,;:", r) })
-	isOmitted := func(p *Process) bool { return !slices.Contains(words, digest.Host(p.Node)) }
-	moreUrgent := []digest.Kind{digest.CrashLoop, digest.HeldTwice, digest.Unsteady, digest.Paused}
+	isOmitted := func(p *Process) bool { return !slices.Contains(words, problems.Host(p.Node)) }
+	moreUrgent := []problems.Kind{problems.CrashLoop, problems.HeldTwice, problems.Unsteady, problems.Paused}
 	if !slices.Contains(moreUrgent, s.problem.Kind) && (!slices.Contains(want, s.problem.Kind) || slices.ContainsFunc(named, isOmitted)) {
 		c.failf(crontabName, s.at, "the copies of the crontab call for %q on %v, but status shows %q", want[0], named, s.problem.Text())
 	}
@@ -56,5 +56,5 @@ func (c *checker) steadyProcesses(s status) (running []*Process, isSteady bool) 
 // isStuckOnBadCopy reports whether the status of the crontab's name shows that the file of its holder is bad.
 func (c *checker) isStuckOnBadCopy(s status) bool {
 	hasBadCopy := func(p *Process) bool { return p.Node == s.Holder.Node && p.copyAt(s.at).Bad }
-	return s.ID == crontabName && s.problem.Kind == digest.Stuck && slices.ContainsFunc(c.Processes, hasBadCopy)
+	return s.ID == crontabName && s.problem.Kind == problems.Stuck && slices.ContainsFunc(c.Processes, hasBadCopy)
 }

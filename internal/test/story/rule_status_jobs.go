@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"highlander/cron"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 func (c *checker) checkJobStatus(job Job, s status) {
@@ -21,17 +21,17 @@ func (c *checker) checkJobStatus(job Job, s status) {
 	switch {
 	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() || s.Failure == nil || s.Failure.Tick.Sub(epoch) != r.Tick):
 		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
-	case r.To > s.at && r.From < s.at-(hangsAfterTicks+1)*job.Every && !wasPaused && s.problem.Kind != digest.RunHangs:
+	case r.To > s.at && r.From < s.at-(hangsAfterTicks+1)*job.Every && !wasPaused && s.problem.Kind != problems.RunHangs:
 		c.failf(job.ID, s.at, "its run has hung since %s, but status shows %q", clock(r.From), s.problem.Text())
 	case hasEnded && nextTick < s.at-overdueAfter-noticeTime && !wasPaused && !s.isError():
 		c.failf(job.ID, s.at, "tick %s has not run, but status shows %q", clock(nextTick), s.problem.Text())
 	case hasEnded && r.Ending == Returned && nextTick > s.at && s.Holder.Node != "" && s.isError() && !c.mayBeDeathLoop(job.ID, s.at):
 		c.failf(job.ID, s.at, "its last run has succeeded, but status shows %q", s.problem.Text())
-	case s.problem.Kind == digest.RunHangs && (hasEnded || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
+	case s.problem.Kind == problems.RunHangs && (hasEnded || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
 		c.failf(job.ID, s.at, "no run hangs, but status shows %q", s.problem.Text())
-	case isSlow(job, runs, s.at) && s.problem.Kind != digest.RunSlow && !s.isError():
+	case isSlow(job, runs, s.at) && s.problem.Kind != problems.RunSlow && !s.isError():
 		c.failf(job.ID, s.at, "its run has been slow since %s, but status shows %q", clock(r.From), s.problem.Text())
-	case s.problem.Kind == digest.RunSlow && (hasEnded || s.at-r.From < max(minSlowRun, slowFactor*job.Takes)-noticeTime):
+	case s.problem.Kind == problems.RunSlow && (hasEnded || s.at-r.From < max(minSlowRun, slowFactor*job.Takes)-noticeTime):
 		c.failf(job.ID, s.at, "no run is slow, but status shows %q", s.problem.Text())
 	}
 }
@@ -60,8 +60,8 @@ func (c *checker) checkCrontabStatus(s status) {
 
 	job, _ := cron.DecodeStatus(s.Checkpoint) // the name is no job
 	run, _ := job.LastRun()
-	isCutShort := s.problem.Kind == digest.RunFailed && run.Outcome == cron.Interrupted
-	isSlow := s.problem.Kind == digest.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)
+	isCutShort := s.problem.Kind == problems.RunFailed && run.Outcome == cron.Interrupted
+	isSlow := s.problem.Kind == problems.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)
 	if !isCutShort && !isSlow && !c.isStuckOnBadCopy(s) {
 		c.failf(s.ID, s.at, "the crontab is served, but status shows %q", s.problem.Text())
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 func TestStatusFollowsTheCopiesOfACrontab(t *testing.T) {
@@ -22,12 +22,12 @@ func TestStatusFollowsTheCopiesOfACrontab(t *testing.T) {
 		Quiet: minute,
 	}
 	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
-		var got []digest.Kind
+		var got []problems.Kind
 		for _, snapshot := range j.Snapshots {
-			problem, _ := digest.Assess(snapshot.Report, epoch.Add(snapshot.At)).ProblemOf(crontabName)
+			problem, _ := problems.Assess(snapshot.Report, epoch.Add(snapshot.At)).ProblemOf(crontabName)
 			got = append(got, problem.Kind)
 		}
-		if want := []digest.Kind{"", digest.CopiesDiffer, digest.BadCrontab, "", digest.Stuck, digest.EmptyCrontab, ""}; !slices.Equal(got, want) {
+		if want := []problems.Kind{"", problems.CopiesDiffer, problems.BadCrontab, "", problems.Stuck, problems.EmptyCrontab, ""}; !slices.Equal(got, want) {
 			t.Errorf("the problems are %q, want %q", got, want)
 		}
 	})

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // expectMessages compares the messages of a story, each as "id: kind" or "id: recovered from kind".
@@ -29,7 +29,7 @@ func expectMessages(want ...string) func(*testing.T, *Journal) {
 	}
 }
 
-func expectOneIncident(id string, kind digest.Kind) func(*testing.T, *Journal) {
+func expectOneIncident(id string, kind problems.Kind) func(*testing.T, *Journal) {
 	return expectMessages(fmt.Sprintf("%s: %s", id, kind), fmt.Sprintf("%s: recovered from %s", id, kind))
 }
 
@@ -69,7 +69,7 @@ func TestLastHolderReportsAnOutageOnce(t *testing.T) {
 func TestCrashLoopIsReportedOnceAndItsEndAfterTheDeploy(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: 10 * ms, Version: oldVersion}
 	program := Program{Workers: []Worker{{Child: Child{ID: "mailer", Fault: fault}, Backoff: minute}}}
-	playOn(t, allKinds, incidentOf(program, mendingDeploy), expectOneIncident("mailer", digest.CrashLoop))
+	playOn(t, allKinds, incidentOf(program, mendingDeploy), expectOneIncident("mailer", problems.CrashLoop))
 }
 
 func TestNewReplicaReportsTheEndAfterAllOldOnesHaveLeft(t *testing.T) {
@@ -80,7 +80,7 @@ func TestNewReplicaReportsTheEndAfterAllOldOnesHaveLeft(t *testing.T) {
 		Event{After: second, Action: Leave{}},
 		Event{After: 5 * second, Action: Join{"d", newVersion}},
 	)
-	playOn(t, allKinds, s, expectOneIncident("mailer", digest.NoHolder))
+	playOn(t, allKinds, s, expectOneIncident("mailer", problems.NoHolder))
 }
 
 func TestHungJobIsReportedOnce(t *testing.T) {
@@ -89,7 +89,7 @@ func TestHungJobIsReportedOnce(t *testing.T) {
 	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
 		// The deploy interrupts the run, which is reported like any other interruption.
 		j.Messages = filter(j.Messages, func(m *Message) bool { return !m.IsImmediate })
-		expectOneIncident("sync", digest.RunHangs)(t, j)
+		expectOneIncident("sync", problems.RunHangs)(t, j)
 	})
 }
 
@@ -135,7 +135,7 @@ func TestFailureOfALineOutlastsItsIDs(t *testing.T) {
 		s.Cluster.Kind, s.Quiet = kind, 4*minute
 		j := Play(t, s)
 
-		if expectOneIncident("shop/backup-v1", digest.RunFailed)(t, j); t.Failed() {
+		if expectOneIncident("shop/backup-v1", problems.RunFailed)(t, j); t.Failed() {
 			t.Fatal(j)
 		}
 		if recovery := j.Messages[1]; recovery.At < 10*minute || !strings.HasSuffix(recovery.Text, " >> log") {

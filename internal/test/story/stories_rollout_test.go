@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // rolloutOf returns the story of three replicas whose worker has a fault, and is rolled out to each
@@ -49,12 +49,12 @@ func expectSurvivors(t *testing.T, j *Journal, version Version, count int) {
 	}
 }
 
-func assessmentOf(s Snapshot) digest.Assessment { return digest.Assess(s.Report, epoch.Add(s.At)) }
+func assessmentOf(s Snapshot) problems.Assessment { return problems.Assess(s.Report, epoch.Add(s.At)) }
 
 func TestAGoodReleaseMovesTheWorkOnce(t *testing.T) {
 	playOn(t, allKinds, rolloutOf(Fault{}, nil, newVersion), func(t *testing.T, j *Journal) {
 		expectVersions(t, j, oldVersion, newVersion)
-		if a := assessmentOf(last(j.Snapshots)); a.Severity() != digest.OK {
+		if a := assessmentOf(last(j.Snapshots)); a.Severity() != problems.OK {
 			t.Error(a.Problems)
 		}
 	})
@@ -67,7 +67,7 @@ func TestABadReleaseStallsUntilItIsRolledBack(t *testing.T) {
 		if text := stalled.Text(); !strings.Contains(text, "bad revision, v2 failed on pod1") || !strings.Contains(text, errFault.Error()) {
 			t.Errorf("status shows %q", text)
 		}
-		if a := assessmentOf(last(j.Snapshots)); a.Severity() != digest.OK {
+		if a := assessmentOf(last(j.Snapshots)); a.Severity() != problems.OK {
 			t.Error(a.Problems)
 		}
 	})

@@ -3,14 +3,14 @@ package story
 import (
 	"testing"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // mustShow checks the problem of an id in the last snapshot.
-func mustShow(t *testing.T, j *Journal, id string, want digest.Kind) {
+func mustShow(t *testing.T, j *Journal, id string, want problems.Kind) {
 	t.Helper()
 	s := last(j.Snapshots)
-	if got, _ := digest.Assess(s.Report, epoch.Add(s.At)).ProblemOf(id); got.Kind != want {
+	if got, _ := problems.Assess(s.Report, epoch.Add(s.At)).ProblemOf(id); got.Kind != want {
 		t.Errorf("status shows %q for %s, want %q", got.Text(), id, want)
 	}
 }
@@ -25,8 +25,8 @@ func TestWorkerThatTimesOutAgainAndAgainIsInACrashLoop(t *testing.T) {
 		Quiet:    35 * minute,
 	}
 	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) {
-		mustShow(t, j, "slow", digest.CrashLoop)
-		mustShow(t, j, "rare", digest.Unsteady)
+		mustShow(t, j, "slow", problems.CrashLoop)
+		mustShow(t, j, "rare", problems.Unsteady)
 	})
 }
 
@@ -41,7 +41,7 @@ func TestHourlyJobThatHangsAfterADeployIsSlow(t *testing.T) {
 		Quiet:    40 * minute,
 	}
 	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) {
-		mustShow(t, j, "backup", digest.RunSlow)
+		mustShow(t, j, "backup", problems.RunSlow)
 		mustShow(t, j, "report", "")
 	})
 }

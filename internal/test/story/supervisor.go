@@ -11,7 +11,7 @@ import (
 	"highlander"
 	"highlander/internal/base/retry"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/revision"
+	"highlander/internal/ops/rollout"
 )
 
 // restartDelay is how long a supervisor waits before it replaces a process, like RestartSec of systemd.
@@ -32,8 +32,8 @@ type process struct {
 	*Process // guarded by the recorder
 	recorder *recorder
 	node     node
-	crontab  *jobset.Set     // nil if the program has none
-	trial    *revision.Trial // nil unless a worker has Revisions
+	crontab  *jobset.Set    // nil if the program has none
+	trial    *rollout.Trial // nil unless a worker has Revisions
 	tryMark  tryMark
 	crash    func()
 	killed   atomic.Bool

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // awaitProblemLine waits until the most urgent problem of the cluster has a text, and returns its line.
@@ -18,7 +18,7 @@ func (d *deployment) awaitProblemLine(host, text string) (line string) {
 	d.t.Helper()
 	pollUntil(d.t, "the problem "+text, func() bool {
 		report, err := d.inspect(host)
-		problems := digest.Assess(report, time.Now()).Problems
+		problems := problems.Assess(report, time.Now()).Problems
 		if err != nil || len(problems) == 0 {
 			return false
 		}

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"highlander/cron"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 	"highlander/internal/test/manual"
 	"highlander/internal/test/suite"
 )
@@ -100,7 +100,7 @@ func TestOnFailureTellsOfAChildThatKillsItsNodes(t *testing.T) {
 		node.stdout.next("hello runs on")
 		if deaths == 3 {
 			node.stderr.next("--on-failure has run")
-			d.awaitProblem("a", "hello", digest.CrashLoop)
+			d.awaitProblem("a", "hello", problems.CrashLoop)
 		}
 		if deaths < 4 {
 			node.signal(syscall.SIGKILL)

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 	"highlander/internal/test/manual"
 	"highlander/internal/test/suite"
 )
@@ -95,7 +95,7 @@ func TestOutsideMonitorIsPingedWhileTheWorkIsBeingDone(t *testing.T) {
 	}
 
 	node := startNode(t, d.url("a"), forever)
-	d.awaitProblem("a", "hello", digest.NoStandby)
+	d.awaitProblem("a", "hello", problems.NoStandby)
 	tick(0)
 	node.signal(syscall.SIGTERM)
 	node.await(node.ended, "the node to end")
@@ -158,7 +158,7 @@ func TestEachStandstillSendsOneMessageAndOneRecovery(t *testing.T) {
 			}
 			r.deploy(worker...)
 			r.awaitProblem("a", "mailer", "")
-			holder := digest.Host(r.awaitID("a", "the id", func(highlander.IDStatus) bool { return true }).Holder.Node)
+			holder := problems.Host(r.awaitID("a", "the id", func(highlander.IDStatus) bool { return true }).Holder.Node)
 			time.Sleep(10 * time.Second) // the watch follows the holder
 
 			if r.server != nil {

@@ -14,15 +14,15 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/statusview"
 	"highlander/cron"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
 )
 
 // awaitProblem waits until an id has a problem of a kind, or none if that is empty.
-func (d *deployment) awaitProblem(host, id string, kind digest.Kind) {
+func (d *deployment) awaitProblem(host, id string, kind problems.Kind) {
 	d.t.Helper()
 	d.await(host, fmt.Sprintf("the problem %q", kind), func(ids []highlander.IDStatus) bool {
-		problem, _ := digest.Assess(highlander.Report{IDs: ids}, time.Now()).ProblemOf(id)
+		problem, _ := problems.Assess(highlander.Report{IDs: ids}, time.Now()).ProblemOf(id)
 		return len(ids) > 0 && problem.Kind == kind
 	})
 }
@@ -55,7 +55,7 @@ func TestFailureOfAJobIsAProblemAndOutlastsItsResult(t *testing.T) {
 
 		var v statusview.View
 		must(t, json.Unmarshal([]byte(awaitOutput(t, d.statusArgs("a", "--json"), 0)), &v))
-		if f := v.IDs[0].Failure; f.ExitCode != 3 || f.InRow != 0 || v.Severity != digest.Warning {
+		if f := v.IDs[0].Failure; f.ExitCode != 3 || f.InRow != 0 || v.Severity != problems.Warning {
 			t.Errorf("the severity is %s, and the failure %+v", v.Severity, *f)
 		}
 	})
@@ -77,7 +77,7 @@ func TestRunThatHangsIsAProblem(t *testing.T) {
 	t.Parallel()
 	d := deployEmbedded(t)
 	d.startCron("a", "--id", "sync", "--schedule", "@every 1s", "--drain", "0s", "--", "sleep", "1000")
-	d.awaitProblem("a", "sync", digest.RunHangs)
+	d.awaitProblem("a", "sync", problems.RunHangs)
 	d.awaitStatus("a", 1, "sync: run hangs since ", "on a; ticks skipped for it: ")
 	awaitOutput(t, d.statusArgs("a", "--check", "sync"), 1, "sync: held by a#", "; run hangs since ")
 }
@@ -91,7 +91,7 @@ func TestOverlappingRunsThatHangAreAProblem(t *testing.T) {
 
 	must(t, os.WriteFile(broken, nil, 0o600))
 	d.await("a", "the pile of runs", func(ids []highlander.IDStatus) bool {
-		problem, _ := digest.Assess(highlander.Report{IDs: ids}, time.Now()).ProblemOf("sync")
+		problem, _ := problems.Assess(highlander.Report{IDs: ids}, time.Now()).ProblemOf("sync")
 		return strings.Contains(problem.Detail, "on a; no run has ended since")
 	})
 	d.awaitStatus("a", 1, "sync: run hangs since ")
@@ -102,14 +102,14 @@ func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
 	d := deployEmbedded(t)
 	crontab := writeFile(t, "crontab", "@yearly true\n", 0o600)
 	d.startCron("a", "--id", "shop", "--file", crontab)
-	d.awaitProblem("a", "shop", digest.NoStandby)
+	d.awaitProblem("a", "shop", problems.NoStandby)
 
 	must(t, os.WriteFile(crontab, []byte("@yearly true\n61 * * * * new\n* 25 * * * other\n"), 0o600))
-	d.awaitProblem("a", "shop", digest.Stuck)
+	d.awaitProblem("a", "shop", problems.Stuck)
 	d.awaitStatus("a", 1, "shop: stuck since ", "the crontab was not reloaded", "line 2: ", "61", "(and 1 more)\n")
 
 	must(t, os.WriteFile(crontab, []byte("@yearly true\n"), 0o600))
-	d.awaitProblem("a", "shop", digest.NoStandby)
+	d.awaitProblem("a", "shop", problems.NoStandby)
 }
 
 func TestCheckOfACrontabCoversItsJobs(t *testing.T) {
@@ -127,7 +127,7 @@ func TestCrashLoopIsOneSeriesAcrossProcesses(t *testing.T) {
 	suite.Quick(t)
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		d.startCron("keeper", "--id", "other", "--schedule", "@yearly", "--", "true")
-		d.awaitProblem("keeper", "other", digest.NoStandby)
+		d.awaitProblem("keeper", "other", problems.NoStandby)
 
 		alarms := filepath.Join(t.TempDir(), "alarms")
 		hook := `echo "$HIGHLANDER_PROBLEM $HIGHLANDER_EXIT_CODE $HIGHLANDER_FAILURES" >>` + alarms

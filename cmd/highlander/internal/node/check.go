@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/revision"
+	"highlander/internal/ops/rollout"
 )
 
 // CheckConfig says which health and eligibility checks a node runs.
@@ -96,7 +96,7 @@ func (c *Checks) RequireHealth() {
 }
 
 // ReportTo has the checks decide the trial of this node's revision, too.
-func (c *Checks) ReportTo(trial *revision.Trial) {
+func (c *Checks) ReportTo(trial *rollout.Trial) {
 	// These replace the earlier options.
 	c.options = append(c.options, highlander.WithEligibility(trial.Eligibility(c.onlyIf)))
 	if c.health.Check != nil {

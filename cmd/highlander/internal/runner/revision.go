@@ -11,7 +11,7 @@ import (
 	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/nodename"
-	"highlander/internal/revision"
+	"highlander/internal/ops/rollout"
 	"highlander/internal/sys/lifefile"
 )
 
@@ -21,13 +21,13 @@ func (r *runner) startTrial(joined highlander.Cluster, service *commandService, 
 	if r.cfg.Revision == "" {
 		return nil
 	}
-	cluster, ok := joined.(revision.Cluster)
+	cluster, ok := joined.(rollout.Cluster)
 	if !ok {
 		return fmt.Errorf("--revision: the cluster (%T) does not support it", joined)
 	}
 
 	mark := &tryMark{name: strings.Join([]string{"try", r.clusterURL, nodename.Host(cluster.Node()), r.cfg.ID, r.cfg.Revision}, "\n")}
-	r.trial = revision.New(cluster, r.cfg.ID, r.cfg.Revision, mark, r.log)
+	r.trial = rollout.New(cluster, r.cfg.ID, r.cfg.Revision, mark, r.log)
 	checks.ReportTo(r.trial)
 	run := service.run
 	service.run = func(ctx context.Context) (exit guard.Exit, err error) {
@@ -49,7 +49,7 @@ func (r *runner) requireTrial(probes http.Handler) http.Handler {
 	return httpserver.Require(probes, "/readyz", r.trial.Err)
 }
 
-// tryMark is a life file as a [revision.Mark]. The containers of a pod share the directory of those
+// tryMark is a life file as a [rollout.Mark]. The containers of a pod share the directory of those
 // files, so the mark outlasts a restart of the container.
 type tryMark struct {
 	name string

@@ -21,7 +21,7 @@ import (
 	"highlander/cmd/highlander/internal/pool"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/ops/alarm"
-	"highlander/internal/revision"
+	"highlander/internal/ops/rollout"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -119,7 +119,7 @@ type runner struct {
 	stop context.CancelCauseFunc // stops the command and ends the run; a *cli.ExitError as the cause is its result
 
 	health func(context.Context) error // set by serve; nil without a health check
-	trial  *revision.Trial             // set by serve; nil without --revision
+	trial  *rollout.Trial              // set by serve; nil without --revision
 
 	signalled atomic.Bool // a signal has stopped the run
 }

@@ -13,7 +13,7 @@ import (
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // JobList is what "highlander cron list" shows, and its JSON.
@@ -21,7 +21,7 @@ type JobList struct {
 	Jobs []Job `json:"jobs"`
 
 	// CrontabProblems are those of the files that the jobs come from.
-	CrontabProblems []digest.Problem `json:"crontab_problems,omitempty"`
+	CrontabProblems []problems.Problem `json:"crontab_problems,omitempty"`
 
 	now time.Time
 }
@@ -32,7 +32,7 @@ type Job struct {
 	Holder string `json:"holder,omitempty"`
 	Error  string `json:"error,omitempty"` // why Status is nil
 	*cron.Status
-	Problem     digest.Kind         `json:"problem,omitempty"`
+	Problem     problems.Kind       `json:"problem,omitempty"`
 	LastFailure *highlander.Failure `json:"last_failure,omitempty"`
 
 	origin       cronline.Origin
@@ -44,7 +44,7 @@ type Job struct {
 // Without ids, it returns all jobs.
 func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 	list := JobList{Jobs: []Job{}, now: now}
-	assessment := digest.Assess(report, now)
+	assessment := problems.Assess(report, now)
 	list.CrontabProblems = assessment.CrontabProblems(ids)
 	for _, id := range report.IDs {
 		status, err := cron.DecodeStatus(id.Checkpoint)
@@ -116,14 +116,14 @@ func (l JobList) formatCrontabProblems() string {
 	return text + "\n"
 }
 
-// state says what the job is doing, and names the problem that [digest.Assess] has found. It makes
+// state says what the job is doing, and names the problem that [problems.Assess] has found. It makes
 // no judgement of its own.
 func (j Job) state(now time.Time) string {
 	state := []string{j.activity(now)}
 	if len(j.Earlier) > 0 {
 		state = append(state, fmt.Sprintf("%d runs at once", len(j.Earlier)+1))
 	}
-	if j.Paused && j.Problem != digest.Paused {
+	if j.Paused && j.Problem != problems.Paused {
 		state = append(state, j.pauseText())
 	}
 	if j.removed {
@@ -135,7 +135,7 @@ func (j Job) state(now time.Time) string {
 // activity describes the open runs of the job. It is empty between runs.
 func (j Job) activity(now time.Time) string {
 	switch {
-	case j.Holder == "" && j.Problem != digest.NoHolder: // as while it follows its crontab to another node
+	case j.Holder == "" && j.Problem != problems.NoHolder: // as while it follows its crontab to another node
 		return "not held"
 	case j.Holder != "" && j.Running == nil && j.Queued:
 		return "queued behind late runs"
@@ -150,11 +150,11 @@ func (j Job) activity(now time.Time) string {
 
 func (j Job) problemText(now time.Time) string {
 	switch j.Problem {
-	case digest.Overdue:
+	case problems.Overdue:
 		return fmt.Sprintf("%s by %v", j.Problem, now.Sub(j.problemSince).Round(time.Second))
-	case digest.Paused:
+	case problems.Paused:
 		return j.pauseText()
-	case digest.ClockAhead:
+	case problems.ClockAhead:
 		return fmt.Sprintf(`%s; see "highlander cron reset"`, j.Problem)
 	}
 	return string(j.Problem)

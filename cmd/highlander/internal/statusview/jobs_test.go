@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 var noon = time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -42,22 +42,22 @@ func TestJobListShowsTheProblemsOfStatus(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		id      highlander.IDStatus
-		problem digest.Kind
+		problem problems.Kind
 		state   string
 	}{
 		"on time":                    {storedJob(0, m), "", "waiting"},
 		"a run outlasts two ticks":   {outlasting(2), "", "running for 3m0s"},
-		"a run outlasts three ticks": {outlasting(3), digest.RunHangs, "running for 4m0s, run hangs"},
-		"a tick has not started":     {storedJob(-3*m, -2*m), digest.Overdue, "overdue by 2m0s"},
-		"no holder":                  {vacant, digest.NoHolder, "no holder"},
-		"no standby":                 {alone, digest.NoStandby, "no standby"},
+		"a run outlasts three ticks": {outlasting(3), problems.RunHangs, "running for 4m0s, run hangs"},
+		"a tick has not started":     {storedJob(-3*m, -2*m), problems.Overdue, "overdue by 2m0s"},
+		"no holder":                  {vacant, problems.NoHolder, "no holder"},
+		"no standby":                 {alone, problems.NoStandby, "no standby"},
 		"the clocks differ a little": {storedJob(m/2, m), "", "waiting"},
-		"a clock was far ahead":      {storedJob(9*m, 10*m), digest.ClockAhead, `clock ahead; see "highlander cron reset"`},
-		"paused":                     {storedJob(0, m, `"paused":true`), digest.Paused, "paused"},
-		"paused with its crontab":    {storedJob(0, m, `"paused":true,"by_crontab":true`), digest.Paused, "paused with its crontab"},
-		"paused after a failure":     {storedJob(0, m, `"paused":true`, failed), digest.RunFailed, "paused, last run failed"},
-		"stuck":                      {stuck, digest.Stuck, "stuck"},
-		"damaged":                    {damaged, digest.Stuck, "stuck, the job's state is damaged: an open run is null"},
+		"a clock was far ahead":      {storedJob(9*m, 10*m), problems.ClockAhead, `clock ahead; see "highlander cron reset"`},
+		"paused":                     {storedJob(0, m, `"paused":true`), problems.Paused, "paused"},
+		"paused with its crontab":    {storedJob(0, m, `"paused":true,"by_crontab":true`), problems.Paused, "paused with its crontab"},
+		"paused after a failure":     {storedJob(0, m, `"paused":true`, failed), problems.RunFailed, "paused, last run failed"},
+		"stuck":                      {stuck, problems.Stuck, "stuck"},
+		"damaged":                    {damaged, problems.Stuck, "stuck, the job's state is damaged: an open run is null"},
 	} {
 		report := highlander.Report{IDs: []highlander.IDStatus{c.id}}
 		list := NewJobList(report, nil, noon)

@@ -13,7 +13,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/base/retry"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 const (
@@ -40,14 +40,14 @@ func Print(ctx context.Context, c Cluster, out io.Writer, asJSON, strict bool) e
 	if _, err := io.WriteString(out, text); err != nil {
 		return err
 	}
-	if strict && severity == digest.Error {
+	if strict && severity == problems.Error {
 		return &cli.ExitError{Code: cli.ExitFailure}
 	}
 	return nil
 }
 
 // statusText returns what the cluster looks like now, as a line of JSON or as tables.
-func statusText(ctx context.Context, c Cluster, asJSON bool) (string, digest.Severity, error) {
+func statusText(ctx context.Context, c Cluster, asJSON bool) (string, problems.Severity, error) {
 	report, err := c.Inspect(ctx)
 	if err != nil {
 		return "", "", err
@@ -122,7 +122,7 @@ func PrintCheck(ctx context.Context, c Cluster, out io.Writer, id string, asJSON
 	}
 	failed := status.Holder.Node == ""
 	if strict {
-		failed = status.Severity == digest.Error
+		failed = status.Severity == problems.Error
 	}
 	if failed {
 		return &cli.ExitError{Code: cli.ExitFailure}

@@ -12,7 +12,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/digest"
+	"highlander/internal/ops/problems"
 )
 
 // How much news, and how many past failures, the tables have. The JSON has more.
@@ -96,7 +96,7 @@ func (v View) failureTable() table {
 	t := table{{"LAST FAILURES"}}
 	for _, id := range ids[:min(len(ids), maxFailures)] {
 		f := id.Failure
-		t = append(t, []string{fmt.Sprintf("%s  %s on %s: %s", localTime(f.Time), id.ID, digest.Host(f.Node), f.Error)})
+		t = append(t, []string{fmt.Sprintf("%s  %s on %s: %s", localTime(f.Time), id.ID, problems.Host(f.Node), f.Error)})
 		t = append(t, sourceRow(id.Source)...)
 		t = append(t, quoteOutput(f.Output)...)
 	}
@@ -223,9 +223,9 @@ func (id ID) priorities() string {
 		return ""
 	}
 	if id.Holder.Next == "" {
-		return digest.Priority(id.Priority)
+		return problems.Priority(id.Priority)
 	}
-	return digest.Priority(id.Priority) + ", next " + digest.Priority(id.NextPriority)
+	return problems.Priority(id.Priority) + ", next " + problems.Priority(id.NextPriority)
 }
 
 // state is empty for an id that runs and has no problem.
@@ -233,8 +233,8 @@ func (id ID) state() string {
 	switch {
 	case id.State == highlander.IDFinished && id.Problem == "":
 		return string(id.State)
-	case id.Problem == digest.NoHolder && len(id.History) > 0 && id.History[0].Node != "":
-		return fmt.Sprintf("%s (%s on %s)", id.Problem, id.History[0].Reason, digest.Host(id.History[0].Node))
+	case id.Problem == problems.NoHolder && len(id.History) > 0 && id.History[0].Node != "":
+		return fmt.Sprintf("%s (%s on %s)", id.Problem, id.History[0].Reason, problems.Host(id.History[0].Node))
 	}
 	return string(id.Problem)
 }

@@ -12,8 +12,8 @@ import (
 	"highlander"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/digest"
-	"highlander/internal/revision"
+	"highlander/internal/ops/problems"
+	"highlander/internal/ops/rollout"
 )
 
 // View is what status shows, and its JSON.
@@ -21,11 +21,11 @@ type View struct {
 	Server      string              `json:"server,omitempty"`      // gossip has none
 	Coordinator string              `json:"coordinator,omitempty"` // gossip: the node that gives out the ids
 	Expect      int                 `json:"expect,omitempty"`      // gossip: how many members there should be
-	Severity    digest.Severity     `json:"severity"`              // of the worst problem
+	Severity    problems.Severity   `json:"severity"`              // of the worst problem
 	Headline    string              `json:"headline"`
-	Problems    []digest.Problem    `json:"problems"`
+	Problems    []problems.Problem  `json:"problems"`
 	Pause       highlander.Pause    `json:"pause,omitzero"`
-	News        []digest.Item       `json:"news"`
+	News        []problems.Item     `json:"news"`
 	Members     []Member            `json:"members"`
 	Missing     []highlander.Member `json:"missing,omitempty"`
 	Holders     []Holder            `json:"holders"`
@@ -56,7 +56,7 @@ const (
 )
 
 func revisionOf(m highlander.Member) Revision {
-	switch s, found := revision.StandingOf(m); {
+	switch s, found := rollout.StandingOf(m); {
 	case !found:
 		return Revision{}
 	case s.Passed:
@@ -85,25 +85,25 @@ type Holder struct {
 // ID is the state of one id.
 type ID struct {
 	highlander.IDStatus
-	Holder   Holder          `json:"holder,omitzero"`
-	Problem  digest.Kind     `json:"problem,omitempty"`
-	Severity digest.Severity `json:"severity"`
+	Holder   Holder            `json:"holder,omitzero"`
+	Problem  problems.Kind     `json:"problem,omitempty"`
+	Severity problems.Severity `json:"severity"`
 	cronline.Source
 
-	problem digest.Problem
+	problem problems.Problem
 	origin  cronline.Origin
 }
 
 // New returns the view of a report. The caller sets Server, or Coordinator and Expect.
 func New(report highlander.Report, now time.Time) View {
-	assessment := digest.Assess(report, now)
+	assessment := problems.Assess(report, now)
 	v := View{
 		Severity: assessment.Severity(),
 		Headline: assessment.Headline(),
 		Problems: assessment.Problems,
 		Pause:    report.Pause,
 		Missing:  report.Missing,
-		News:     digest.NewsOf(report.IDs),
+		News:     problems.NewsOf(report.IDs),
 		// An empty list is not null.
 		Members: []Member{}, Holders: []Holder{}, IDs: []ID{},
 	}
@@ -136,11 +136,11 @@ func (v View) Find(id string) (ID, bool) {
 // WithJobs returns the view of an id in which the name of a crontab has the problem of a job
 // whose work is not being done, if it has no such problem itself.
 func (v View) WithJobs(id ID) ID {
-	if !jobset.IsCrontab(id.Checkpoint) || id.Severity == digest.Error {
+	if !jobset.IsCrontab(id.Checkpoint) || id.Severity == problems.Error {
 		return id
 	}
 	for _, job := range v.IDs {
-		if strings.HasPrefix(job.ID, jobset.JobID(id.ID, "")) && job.Severity == digest.Error {
+		if strings.HasPrefix(job.ID, jobset.JobID(id.ID, "")) && job.Severity == problems.Error {
 			id.Problem, id.Severity, id.problem = job.Problem, job.Severity, job.problem
 			break
 		}
@@ -148,8 +148,8 @@ func (v View) WithJobs(id ID) ID {
 	return id
 }
 
-func newID(status highlander.IDStatus, problem digest.Problem) ID {
-	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, digest.OK), problem: problem}
+func newID(status highlander.IDStatus, problem problems.Problem) ID {
+	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, problems.OK), problem: problem}
 	id.origin = cronline.OriginOf(status.Checkpoint)
 	id.Source = id.origin.Source
 	if status.Holder.Node != "" {

@@ -11,7 +11,7 @@ import (
 	"highlander/internal/base/nodename"
 	"highlander/internal/base/retry"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/revision"
+	"highlander/internal/ops/rollout"
 )
 
 const (
@@ -58,7 +58,7 @@ func checkRevision(report highlander.Report, id, to string) (refusal error) {
 		if to == "" || !nodename.Is(m.Node, to) || !m.SilentSince.IsZero() {
 			continue
 		}
-		why := revision.WhyAside(report, id, m, time.Now())
+		why := rollout.WhyAside(report, id, m, time.Now())
 		if why == nil {
 			return nil
 		}

@@ -1,6 +1,6 @@
-// Package digest puts a highlander.Report into words, for "highlander status", the page and the
+// Package problems puts a highlander.Report into words, for "highlander status", the page and the
 // metrics: what is wrong now, and what has happened. Many ids with the same story share one line.
-package digest
+package problems
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package revision
+package rollout
 
 import (
 	"crypto/sha256"

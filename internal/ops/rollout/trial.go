@@ -1,4 +1,4 @@
-// Package revision has a new release prove itself before the old one is removed.
+// Package rollout has a new release prove itself before the old one is removed.
 //
 // A revision passes when the child has run for [TrialTime] on one of its nodes, and passes its health
 // check. Until then, no node of the revision is ready, and the oldest asks for the id. The trial lasts
@@ -7,7 +7,7 @@
 //
 // All this is placement, built from an eligibility check, moves and the hints of nodes. It never takes
 // a lease, so a hint that is missing or late costs a move at most.
-package revision
+package rollout
 
 import (
 	"cmp"
