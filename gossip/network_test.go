@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"highlander/gossip"
-	"highlander/internal/netsplit"
+	"highlander/internal/fleet"
 )
 
 // faultyTransport passes everything on to another transport, except for its faults.
@@ -20,7 +20,7 @@ import (
 // direction, call Cut at one end and DropReplies at the other. All methods may be called
 // concurrently.
 type faultyTransport struct {
-	*netsplit.Network
+	*fleet.Network
 	port *gossip.Port
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	send func([]byte, string) error
@@ -44,7 +44,7 @@ type noise struct {
 
 // newFaultyTransport returns a transport without faults.
 func newFaultyTransport(port *gossip.Port) *faultyTransport {
-	t := &faultyTransport{Network: netsplit.New(port), port: port, dial: port.Dial, send: port.Send, redirects: map[string]string{}, streams: map[*stream]struct{}{}}
+	t := &faultyTransport{Network: fleet.NewNetwork(port), port: port, dial: port.Dial, send: port.Send, redirects: map[string]string{}, streams: map[*stream]struct{}{}}
 	port.Dial, port.Send = t.dialWithFaults, t.sendWithNoise
 	return t
 }

@@ -15,7 +15,6 @@ import (
 
 	"highlander"
 	"highlander/gossip"
-	"highlander/internal/netsplit"
 )
 
 // nodeMode is the only argument of a process that is a node. It reads a Setup and then
@@ -101,8 +100,8 @@ func fail(err error) {
 }
 
 type node struct {
-	network *netsplit.Network // of an embedded cluster
-	events  chan Event        // for one goroutine that writes them: the stacks of thousands of children stay small
+	network *Network   // of an embedded cluster
+	events  chan Event // for one goroutine that writes them: the stacks of thousands of children stay small
 }
 
 func (n *node) write() {
@@ -186,7 +185,7 @@ func (n *node) join(ctx context.Context, open Server, s Setup) (highlander.Clust
 	if err != nil {
 		return nil, err
 	}
-	n.network = netsplit.New(port)
+	n.network = NewNetwork(port)
 	config := gossip.Config{Name: s.Name, Label: s.Label, Port: port, Join: s.Join, Patience: patience, Logger: quiet}
 	if len(s.Join) == 0 {
 		config.Expect = 1

@@ -1,5 +1,4 @@
-// Package netsplit cuts a node of an embedded cluster off from others, without any privilege.
-package netsplit
+package fleet
 
 import (
 	"context"
@@ -10,8 +9,8 @@ import (
 	"highlander/gossip"
 )
 
-// Network passes everything that a node sends on, except to addresses that are cut off. For a
-// netsplit, call Cut at both ends.
+// Network cuts a node of an embedded cluster off from others, without any privilege. It forwards
+// what the node sends, except to addresses that are cut off. For a netsplit, call Cut at both ends.
 type Network struct {
 	cut  atomic.Pointer[cut]
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -23,8 +22,8 @@ type cut struct {
 	over  chan struct{} // closed by the next Cut
 }
 
-// New returns the network of a node that is about to use port. It cuts nothing off yet.
-func New(port *gossip.Port) *Network {
+// NewNetwork returns the network of a node that is about to use port. It cuts nothing off yet.
+func NewNetwork(port *gossip.Port) *Network {
 	n := &Network{dial: port.Dial}
 	n.cut.Store(&cut{over: make(chan struct{})})
 	send := port.Send
