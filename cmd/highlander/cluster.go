@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/target"
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/internal/connect/clusterurl"
 	"highlander/store"
 )

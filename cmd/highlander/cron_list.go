@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"highlander/cmd/highlander/internal/statusview"
-	"highlander/cmd/highlander/internal/target"
+	"highlander/cmd/highlander/internal/cli/statusview"
+	"highlander/cmd/highlander/internal/cli/target"
 )
 
 func newCronListCommand() *cobra.Command {

@@ -10,7 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/target"
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 )

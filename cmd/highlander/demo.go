@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"highlander/cmd/highlander/internal/demo"
+	"highlander/cmd/highlander/internal/cli/demo"
 )
 
 func newDemoCommand() *cobra.Command {

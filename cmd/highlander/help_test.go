@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/manpage"
+	"highlander/cmd/highlander/internal/cli/manpage"
 )
 
 func TestEachCommandHasHelpWithAnExample(t *testing.T) {

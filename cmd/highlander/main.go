@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/cli/manpage"
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/manpage"
-	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/base/async"
 	"highlander/internal/base/release"
 	"highlander/internal/base/safeerr"

@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/target"
+	"highlander/cmd/highlander/internal/cli/target"
 )
 
 // This file has the subcommands that send the cluster a request about an id.

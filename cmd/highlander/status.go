@@ -7,8 +7,8 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/statusview"
-	"highlander/cmd/highlander/internal/target"
+	"highlander/cmd/highlander/internal/cli/statusview"
+	"highlander/cmd/highlander/internal/cli/target"
 )
 
 func newStatusCommand() *cobra.Command {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cmd/highlander/internal/httpserver"
-	"highlander/cmd/highlander/internal/target"
 	"highlander/cron"
 	"highlander/ui"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/target"
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cron"
 	"highlander/internal/base/nodename"
 	"highlander/internal/test/servers"

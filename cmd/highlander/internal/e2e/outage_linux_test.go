@@ -14,7 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"highlander/cmd/highlander/internal/statusview"
+	"highlander/cmd/highlander/internal/cli/statusview"
 	"highlander/internal/sys/lifefile"
 	"highlander/internal/sys/proc"
 	"highlander/internal/test/servers"

@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/target"
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/statusview"
+	"highlander/cmd/highlander/internal/cli/statusview"
 	"highlander/cron"
 	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/cmd/highlander/internal/target"
 	"highlander/internal/test/suite"
 )
 

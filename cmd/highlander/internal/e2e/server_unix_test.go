@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/cmd/highlander/internal/statusview"
+	"highlander/cmd/highlander/internal/cli/statusview"
 	"highlander/internal/test/suite"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"highlander/cmd/highlander/internal/statusview"
+	"highlander/cmd/highlander/internal/cli/statusview"
 	"highlander/internal/base/release"
 	"highlander/internal/test/suite"
 )

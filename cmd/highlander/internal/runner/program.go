@@ -10,9 +10,9 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/guard/pool"
 	"highlander/cmd/highlander/internal/host"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/cmd/highlander/internal/pool"
 )
 
 // program runs the user's command under a guard, one run at a time, and never beyond its
