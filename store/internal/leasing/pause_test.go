@@ -57,8 +57,7 @@ func TestPausesAreReportedWithTheirEnd(t *testing.T) {
 
 func TestTTLOfLongAgoLengthensNoPause(t *testing.T) {
 	s, a, _ := begin(t)
-	long := s.start("long")
-	long.config.TTL = 2 * time.Minute
+	long := s.startWith(Config{Name: "long", Key: "long", TTL: 2 * time.Minute})
 	long.wants()
 	s.advance(time.Second)
 	long.Close()
@@ -72,8 +71,7 @@ func TestTTLOfLongAgoLengthensNoPause(t *testing.T) {
 
 func TestTTLOfADeletedSessionStillCounts(t *testing.T) {
 	s := newScript(t)
-	a, b := s.start("a"), s.start("b")
-	a.config.TTL = 3 * ttl
+	a, b := s.startWith(Config{Name: "a", Key: "a", TTL: 3 * ttl}), s.start("b")
 	a.wants()
 	s.advance(time.Second)
 	b.wants()

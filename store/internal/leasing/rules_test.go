@@ -122,8 +122,7 @@ func TestLostWriteIsRepeated(t *testing.T) {
 
 func TestNodeMayBeSilentForItsOwnTTL(t *testing.T) {
 	s := newScript(t)
-	a, b := s.start("a"), s.start("b")
-	b.config.TTL, b.longestTTL = ttl/2, ttl/2
+	a, b := s.start("a"), s.startWith(Config{Name: "b", Key: "b", TTL: ttl / 2})
 	a.wants()
 	s.advance(time.Second)
 	b.wants()
@@ -135,8 +134,7 @@ func TestNodeMayBeSilentForItsOwnTTL(t *testing.T) {
 
 func TestLongTTLOfOneNodeDelaysNoOther(t *testing.T) {
 	s, a, _ := begin(t)
-	c := s.start("c")
-	c.config.TTL = 10 * ttl
+	c := s.startWith(Config{Name: "c", Key: "c", TTL: 10 * ttl})
 	c.wants()
 	s.advance(time.Second)
 	a.frozen = true

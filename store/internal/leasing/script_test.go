@@ -19,6 +19,7 @@ type script struct {
 	writes  int // that were stored
 	refused int // writes of records that had changed before
 	actors  []*actor
+	trace   *trace
 
 	allowsTwo bool // children at once
 
@@ -51,7 +52,11 @@ type actor struct {
 	unreadable []Unreadable
 }
 
-func newScript(t *testing.T) *script { return &script{T: t, records: map[string]Record{}} }
+func newScript(t *testing.T) *script {
+	s := &script{T: t, records: map[string]Record{}, trace: newTrace()}
+	t.Cleanup(func() { s.trace.finish(t.Name()) })
+	return s
+}
 
 func (s *script) start(name string) *actor {
 	return s.startWith(Config{Name: name, Key: name, TTL: ttl})
@@ -69,6 +74,7 @@ func (a *actor) clock() Instant { return Instant(a.script.now + a.script.now*a.p
 
 func (a *actor) watch(forgot bool) {
 	all := slices.Collect(maps.Values(a.script.records))
+	sortBy(all, Record.Key)
 	a.watches++
 	a.news = []func(){func() {
 		a.HandleChanges(Changes{All: true, Forgot: forgot, Records: all, Delay: a.delay, Process: a.config.Name})
@@ -174,7 +180,8 @@ func (a *actor) step() []Record {
 		}
 		a.news = nil
 	}
-	do := a.Ready()
+	do := sorted(a.Ready())
+	a.script.trace.step(a.config.Name, a.clock(), a.Node, do)
 	for _, done := range do.Completed {
 		a.completed[done.Operation] = done
 	}

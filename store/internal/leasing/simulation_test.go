@@ -2,6 +2,7 @@ package leasing
 
 import (
 	"flag"
+	"fmt"
 	"runtime"
 	"slices"
 	"strings"
@@ -58,6 +59,7 @@ func simulate(profile string, seed uint64, tell func(string)) *world {
 		w.breaks("somebody runs it", "an id was not held for ", w.recovery)
 	}
 	w.checkStoredCheckpoints()
+	w.trace.finish(fmt.Sprint(profile, "/", seed))
 	return w
 }
 

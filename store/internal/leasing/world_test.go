@@ -43,7 +43,8 @@ type faults struct {
 type world struct {
 	faults
 	*rand.Rand
-	tell func(string) // gets a line for each thing that happens; nil for nobody
+	tell  func(string) // gets a line for each thing that happens; nil for nobody
+	trace *trace
 
 	now, calm time.Duration // true time; when the faults end
 	events    events
@@ -117,7 +118,7 @@ func (p *process) has(id string, t time.Duration) bool {
 
 // newWorld returns a world whose faults end at calm.
 func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration) *world {
-	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm,
+	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm, trace: newTrace(),
 		records: map[string]Record{}, newest: map[string]Record{}, top: map[string]uint64{}, blind: map[string]uint64{}}
 	for i := range ids {
 		w.ids = append(w.ids, strconv.Itoa(i+1))
@@ -211,11 +212,9 @@ func (w *world) placement() highlander.Placement {
 
 // step has p decide, and does what it wants.
 func (w *world) step(p *process) {
-	do := p.Ready()
+	do := sorted(p.Ready())
+	w.trace.step(p.name, p.clock(w.now), p.Node, do)
 	w.checkFullScan(p, do)
-	slices.SortFunc(do.Writes, func(a, b Record) int { return cmp.Or(cmp.Compare(a.Urgency(), b.Urgency()), cmp.Compare(a.key, b.key)) })
-	slices.SortFunc(do.Granted, func(a, b Lease) int { return cmp.Compare(a.Claim, b.Claim) })
-	slices.SortFunc(do.Lost, func(a, b Loss) int { return cmp.Compare(a.Claim, b.Claim) })
 	for _, l := range do.Updated {
 		p.leases[p.claims[l.Claim].ID].end = l.End
 	}
