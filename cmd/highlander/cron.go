@@ -16,7 +16,6 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/cmd/highlander/internal/runner"
 	"highlander/cron"
 	"highlander/internal/base/async"
 )
@@ -75,7 +74,7 @@ them.`,
 				cfg.Log.Warn("this node has no state folder: a restart of all nodes forgets the record of the jobs, with pauses and missed ticks",
 					"remedy", "add state=DIR to the gossip:// URL")
 			}
-			return runner.Cron(cmd.Context(), cfg, flags.config(cmd.ErrOrStderr()))
+			return node.Cron(cmd.Context(), cfg, flags.config(cmd.ErrOrStderr()))
 		})
 	}
 	cmd.AddCommand(newCronNextCommand(), newCronListCommand())
@@ -250,8 +249,8 @@ func (f *cronFlags) logJobs(log *slog.Logger) {
 }
 
 // config returns what the node runs. The jobs of a crontab log their output to stderr.
-func (f *cronFlags) config(stderr io.Writer) runner.CronConfig {
-	cfg := runner.CronConfig{Jobs: f.jobs, Crontab: f.tab, Content: f.content, Placement: f.placement.options}
+func (f *cronFlags) config(stderr io.Writer) node.CronConfig {
+	cfg := node.CronConfig{Jobs: f.jobs, Crontab: f.tab, Content: f.content, Placement: f.placement.options}
 	if f.tab != nil {
 		// The log of the node would drop lines when it falls behind.
 		cfg.Output = async.AtOnce(slog.New(f.log.newHandler(stderr, slog.LevelInfo)))

@@ -15,7 +15,6 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
-	"highlander/cmd/highlander/internal/runner"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/rollout"
 )
@@ -35,7 +34,7 @@ For a command that should always run, use "highlander serve".
 		Example: `  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup
   highlander run --id migrate --restart no --stop-exit-code 143 -- ./migrate`,
 	}
-	addRunFlags(cmd, runner.Config{Restart: runner.RestartOnFailure, PrivateOutput: true})
+	addRunFlags(cmd, node.RunConfig{Restart: node.RestartOnFailure, PrivateOutput: true})
 	return cmd
 }
 
@@ -58,7 +57,7 @@ in an embedded cluster within ` + node.FrozenAfter(node.DefaultPatience).String(
 // runFlags is the command line of "highlander run" and "highlander serve".
 type runFlags struct {
 	nodeFlags
-	runner.Config // completed by parse
+	node.RunConfig // completed by parse
 
 	whenDone   string
 	shutdown   time.Duration
@@ -68,8 +67,8 @@ type runFlags struct {
 }
 
 // addRunFlags makes cmd run a command. The subcommands run and serve differ only in their defaults.
-func addRunFlags(cmd *cobra.Command, defaults runner.Config) {
-	f := &runFlags{Config: defaults}
+func addRunFlags(cmd *cobra.Command, defaults node.RunConfig) {
+	f := &runFlags{RunConfig: defaults}
 	cmd.RunE = f.run
 	set := cmd.Flags()
 	set.SetInterspersed(false) // the flags of COMMAND are its own
@@ -109,13 +108,13 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if err := f.parse(cmd, args); err != nil {
 		return err
 	}
-	return f.withNode(cmd, func(cfg node.Config) error { return runner.Run(cmd.Context(), cfg, f.Config) })
+	return f.withNode(cmd, func(cfg node.Config) error { return node.Run(cmd.Context(), cfg, f.RunConfig) })
 }
 
 // parse validates the flags and the command. Its errors are usage errors.
 func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 	if f.whenDone == "hold" && !cmd.Flags().Changed("restart") { // a command that always restarts is never done
-		f.Restart = runner.RestartOnFailure
+		f.Restart = node.RestartOnFailure
 	}
 	f.WaitLimited = cmd.Flags().Changed("wait")
 	f.Wait = min(f.Wait, hooks.LongestDuration)
@@ -147,7 +146,7 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 
 func (f *runFlags) checkValues(cmd *cobra.Command) error {
 	switch {
-	case f.Restart != runner.RestartOnFailure && f.Restart != runner.RestartAlways && f.Restart != runner.RestartNo:
+	case f.Restart != node.RestartOnFailure && f.Restart != node.RestartAlways && f.Restart != node.RestartNo:
 		return cli.UsageErrorf("--restart %q: on-failure, always and no are allowed", f.Restart)
 	case f.whenDone != "exit" && f.whenDone != "hold":
 		return cli.UsageErrorf("--when-done %q: exit and hold are allowed", f.whenDone)
@@ -169,7 +168,7 @@ func (f *runFlags) checkRevision(cmd *cobra.Command) error {
 	case !cmd.Flags().Changed("revision"):
 	case f.Revision == "" || len(f.Revision) > rollout.MaxLen || strings.ContainsFunc(f.Revision, isForbidden):
 		return cli.UsageErrorf("--revision %.110q: 1 to %d ASCII characters without spaces are allowed", f.Revision, rollout.MaxLen)
-	case f.Restart == runner.RestartAlways:
+	case f.Restart == node.RestartAlways:
 	case cmd.Name() == "run":
 		return cli.UsageErrorf("--revision is for a worker, not for --restart %s; use \"highlander serve\"", f.Restart)
 	case cmd.Flags().Changed("restart"):

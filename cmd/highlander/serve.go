@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"highlander/cmd/highlander/internal/runner"
+	"highlander/cmd/highlander/internal/node"
 )
 
 const (
@@ -36,6 +36,6 @@ For a command that is meant to end, use "highlander run".
   highlander serve --id mailer --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
   highlander serve --id web --stop-signal QUIT --health-url http://localhost/ -- nginx -g 'daemon off;'`,
 	}
-	addRunFlags(cmd, runner.Config{Restart: runner.RestartAlways, Backoff: serveBackoff, MinRunTime: serveMinRunTime})
+	addRunFlags(cmd, node.RunConfig{Restart: node.RestartAlways, Backoff: serveBackoff, MinRunTime: serveMinRunTime})
 	return cmd
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/cli/target"
-	"highlander/cmd/highlander/internal/httpserver"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/ui"
 )
@@ -46,12 +46,12 @@ localhost.`,
 				return ui.ViewOf(report), err
 			}, options)
 			defer page.Close()
-			ln, err := httpserver.Listen(ctx, *addr)
+			ln, err := node.ListenHTTP(ctx, *addr)
 			if err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "http://%s/\n", ln.Addr())
-			return httpserver.Serve(ctx, ln, page)
+			return node.ServeHTTP(ctx, ln, page)
 		})
 	}
 	return cmd

@@ -12,7 +12,6 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/httpserver"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/retry"
 	"highlander/internal/ops/alarm"
@@ -150,7 +149,7 @@ func (s *sidecar) status() highlander.Status {
 
 // probes returns the probes of run, in which /holder passes only while the answer is yes.
 func (s *sidecar) probes(singleton *highlander.Singleton) http.Handler {
-	return httpserver.Require(ui.Health(singleton), "/holder", func() error {
+	return node.RequireInProbe(ui.Health(singleton), "/holder", func() error {
 		if !s.elector.Leads() {
 			return errors.New("this node does not lead")
 		}

@@ -1,6 +1,11 @@
-// Package node is what "highlander serve", "run", "cron" and "elect" have in common: a member of a
-// cluster that handles signals, reports to systemd, reaps orphans, serves its pages and runs the user's
-// checks. Each subcommand passes its own [SignalPolicy].
+// Package node is a process of the command that is a member of a cluster.
+//
+// A [Node] is what "highlander serve", "run", "cron" and "elect" have in common: it handles signals,
+// reports to systemd, reaps orphans, serves the HTTP port and runs the user's checks. Each subcommand
+// passes its own [SignalPolicy].
+//
+// [Run] runs the one command of "serve" or "run" on a node, and [Cron] runs the jobs of "cron". They
+// turn the exits of commands into failures and exit codes.
 package node
 
 import (
@@ -15,7 +20,6 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/httpserver"
 )
 
 // Config is the part of a command line that every node has.
@@ -69,7 +73,7 @@ type Node struct {
 	cfg     Config
 	signals *signalHandler
 	joined  highlander.Cluster // nil before Join
-	pages   *httpserver.Pages  // nil without a listener
+	pages   *Pages             // nil without a listener
 
 	hasJoined chan struct{} // closed when Join has succeeded
 
@@ -104,15 +108,15 @@ func (n *Node) servePages(ctx context.Context) error {
 	if n.cfg.HTTP == "" {
 		return nil
 	}
-	ln, err := httpserver.Listen(ctx, n.cfg.HTTP)
+	ln, err := ListenHTTP(ctx, n.cfg.HTTP)
 	if err != nil {
 		return err
 	}
 
-	n.pages = &httpserver.Pages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
+	n.pages = &Pages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
 	n.cfg.Log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
-		if err := httpserver.Serve(ctx, ln, n.pages); err != nil {
+		if err := ServeHTTP(ctx, ln, n.pages); err != nil {
 			n.cfg.Log.Error("the page of the cluster is not served any more", "error", err)
 		}
 	})
@@ -144,7 +148,7 @@ func (n *Node) SetPages(health http.Handler, own ...prometheus.Collector) {
 		return
 	}
 	if n.cfg.Service != nil {
-		health = httpserver.Require(health, "/readyz", n.cfg.Service.Err)
+		health = RequireInProbe(health, "/readyz", n.cfg.Service.Err)
 	}
 	n.pages.Set(n.joined, health, own...)
 }

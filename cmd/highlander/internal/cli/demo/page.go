@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/httpserver"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/internal/fleet"
 	"highlander/ui"
@@ -48,7 +48,7 @@ var errNoNodeAnswers = errors.New("wake or heal a node first")
 
 // PlayOnPage serves the page until ctx ends.
 func PlayOnPage(ctx context.Context, addr string, out io.Writer) error {
-	ln, err := httpserver.Listen(ctx, addr)
+	ln, err := node.ListenHTTP(ctx, addr)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func PlayOnPage(ctx context.Context, addr string, out io.Writer) error {
 	page := ui.New(s.look, ui.Options{Title: "There can be only one", Jobs: jobs, Act: s.act})
 	defer page.Close()
 	fmt.Fprintf(out, "Open http://%s/ and kill something. Ctrl-C ends it.\n", ln.Addr())
-	return httpserver.Serve(ctx, ln, page)
+	return node.ServeHTTP(ctx, ln, page)
 }
 
 // begin starts the nodes, and has each run one of the ids.

@@ -1,4 +1,4 @@
-package runner
+package node
 
 import (
 	"context"
@@ -18,7 +18,6 @@ import (
 	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/guard/pool"
-	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab/cronline"
@@ -44,7 +43,7 @@ type CronConfig struct {
 }
 
 // Cron starts a node, and serves the jobs until a signal.
-func Cron(ctx context.Context, nodeCfg node.Config, cfg CronConfig) error {
+func Cron(ctx context.Context, nodeCfg Config, cfg CronConfig) error {
 	n := &cronNode{cfg: cfg, cluster: nodeCfg.Cluster, log: nodeCfg.Log, reloads: make(chan struct{}, 1)}
 	return n.run(ctx, nodeCfg)
 }
@@ -52,17 +51,17 @@ func Cron(ctx context.Context, nodeCfg node.Config, cfg CronConfig) error {
 // cronNode is one execution of "highlander cron".
 type cronNode struct {
 	cfg     CronConfig
-	cluster node.Cluster
+	cluster Cluster
 	log     *slog.Logger
 	reloads chan struct{} // has an element while a reload is pending
 
 	// Set by run.
-	node *node.Node
+	node *Node
 	kill context.Context // ends at the second signal
 
 	// Set by serve.
 	guards *pool.Pool
-	alarms *node.Alarm
+	alarms *Alarm
 	set    *jobset.Set
 
 	// Set by update.
@@ -71,7 +70,7 @@ type cronNode struct {
 }
 
 // run starts the node, and serves until a signal.
-func (n *cronNode) run(ctx context.Context, nodeCfg node.Config) error {
+func (n *cronNode) run(ctx context.Context, nodeCfg Config) error {
 	serving, stop := context.WithCancel(ctx)
 	defer stop()
 	killing, kill := context.WithCancel(ctx)
@@ -79,7 +78,7 @@ func (n *cronNode) run(ctx context.Context, nodeCfg node.Config) error {
 	n.kill = killing
 
 	var err error
-	if n.node, err = node.Start(ctx, nodeCfg, n.signalPolicy(stop, kill)); err != nil {
+	if n.node, err = Start(ctx, nodeCfg, n.signalPolicy(stop, kill)); err != nil {
 		return err
 	}
 	defer n.node.Close()
@@ -87,8 +86,8 @@ func (n *cronNode) run(ctx context.Context, nodeCfg node.Config) error {
 }
 
 // signalPolicy calls stop at the first signal and kill at the second, and reloads at SIGUSR2.
-func (n *cronNode) signalPolicy(stop, kill context.CancelFunc) node.SignalPolicy {
-	return node.SignalPolicy{
+func (n *cronNode) signalPolicy(stop, kill context.CancelFunc) SignalPolicy {
+	return SignalPolicy{
 		Stop: func(sig os.Signal) {
 			stop()
 			n.log.Info("stopping at a signal", "signal", sig.String())
@@ -221,7 +220,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 			if n.kill.Err() != nil {
 				return time.Now()
 			}
-			return node.Deadline(lease.Expires(), n.cluster.Patience())
+			return Deadline(lease.Expires(), n.cluster.Patience())
 		},
 		Background: func(exit guard.Exit) {
 			inBackground = true
@@ -255,5 +254,5 @@ func jobEnviron(j crontab.Job, lease highlander.LeaseInfo, tick time.Time) []str
 			return !slices.Contains([]string{"PATH", "TZ", "LANG", "LANGUAGE"}, name) && !strings.HasPrefix(name, "LC_")
 		})
 	}
-	return node.EnvironFrom(inherited, lease, append(slices.Clip(j.Env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
+	return EnvironFrom(inherited, lease, append(slices.Clip(j.Env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
 }

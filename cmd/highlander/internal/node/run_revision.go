@@ -1,4 +1,4 @@
-package runner
+package node
 
 import (
 	"context"
@@ -8,8 +8,6 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/httpserver"
-	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/nodename"
 	"highlander/internal/ops/rollout"
 	"highlander/internal/sys/lifefile"
@@ -17,7 +15,7 @@ import (
 
 // startTrial has the command and its checks decide whether this node's revision passes. Without
 // --revision it does nothing.
-func (r *runner) startTrial(joined highlander.Cluster, service *commandService, checks *node.Checks) error {
+func (r *runner) startTrial(joined highlander.Cluster, service *commandService, checks *Checks) error {
 	if r.cfg.Revision == "" {
 		return nil
 	}
@@ -46,7 +44,7 @@ func (r *runner) requireTrial(probes http.Handler) http.Handler {
 	if r.trial == nil {
 		return probes
 	}
-	return httpserver.Require(probes, "/readyz", r.trial.Err)
+	return RequireInProbe(probes, "/readyz", r.trial.Err)
 }
 
 // tryMark is a life file as a [rollout.Mark]. The containers of a pod share the directory of those

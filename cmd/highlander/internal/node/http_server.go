@@ -1,6 +1,4 @@
-// Package httpserver serves the HTTP port of the command: its address, its limits, and the
-// pages of a node.
-package httpserver
+package node
 
 import (
 	"context"
@@ -29,12 +27,12 @@ const (
 	idleTimeout   = 2 * time.Minute
 )
 
-// Listen opens the port of --http.
-func Listen(ctx context.Context, value string) (net.Listener, error) {
+// ListenHTTP opens the port of --http.
+func ListenHTTP(ctx context.Context, value string) (net.Listener, error) {
 	if strings.Contains(value, "@") { // the error does not show the value, which may have a password
 		return nil, cli.UsageErrorf("--http has a user name, but there is no login; an address such as 127.0.0.1:7980 is allowed")
 	}
-	addr, err := ParseAddress(value)
+	addr, err := ParseHTTPAddress(value)
 	if err != nil {
 		return nil, cli.UsageErrorf("--http %q: %w; an address such as 7980, 127.0.0.1:7980 or :7980 is allowed", value, err)
 	}
@@ -45,9 +43,9 @@ func Listen(ctx context.Context, value string) (net.Listener, error) {
 	return ln, nil
 }
 
-// ParseAddress returns HOST:PORT for a port, a host, both, or an http:// URL. A port alone
+// ParseHTTPAddress returns HOST:PORT for a port, a host, both, or an http:// URL. A port alone
 // means loopback, so that no page is public by accident.
-func ParseAddress(value string) (string, error) {
+func ParseHTTPAddress(value string) (string, error) {
 	addr := strings.Trim(value, " \t\r\n\"'")
 	scheme, rest, isURL := strings.Cut(addr, "://")
 	if isURL {
@@ -86,8 +84,8 @@ func ParseAddress(value string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// Serve serves until ctx ends.
-func Serve(ctx context.Context, ln net.Listener, h http.Handler) error {
+// ServeHTTP serves until ctx ends.
+func ServeHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
 	addr, isTCP := ln.Addr().(*net.TCPAddr)
 	server := &http.Server{
 		Handler:           limitBody(refuseRebinding(h, isTCP && addr.IP.IsLoopback())),

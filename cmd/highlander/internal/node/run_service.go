@@ -1,4 +1,4 @@
-package runner
+package node
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/retry"
 	"highlander/internal/hooks"
 )
@@ -23,7 +22,7 @@ type commandService struct {
 	output     func() string                             // returns the end of the output of the latest run
 	input      *guard.Input
 	restart    RestartPolicy
-	minRunTime time.Duration           // as in [Config]
+	minRunTime time.Duration           // as in [RunConfig]
 	stop       context.CancelCauseFunc // ends highlander, with a *cli.ExitError
 	log        *slog.Logger
 
@@ -46,10 +45,10 @@ func (s *commandService) Serve(ctx context.Context) error {
 	case errors.Is(err, guard.ErrDeadline) && ctx.Err() == nil:
 		lease, _ := highlander.FromContext(ctx)
 		s.log.Warn("highlander was frozen, and the command has ended", "id", lease.ID)
-		retry.Sleep(ctx, node.WaitAfterFreeze)
+		retry.Sleep(ctx, WaitAfterFreeze)
 	case err == nil && (exit.Code != 0 || s.restart == RestartAlways):
 		// If highlander gets a signal, too, the command was shut down and has not failed.
-		retry.Sleep(ctx, node.SignalWithin)
+		retry.Sleep(ctx, SignalWithin)
 	}
 
 	cause := context.Cause(ctx)
@@ -72,7 +71,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 func (s *commandService) Evidence() hooks.Evidence { return hooks.Evidence{Output: s.output()} }
 
 // KillMargin implements hooks.Killer.
-func (s *commandService) KillMargin() time.Duration { return node.KillMargin }
+func (s *commandService) KillMargin() time.Duration { return KillMargin }
 
 // isDone reports whether a command that ended by itself is not to run again.
 func (s *commandService) isDone(exit guard.Exit) bool {

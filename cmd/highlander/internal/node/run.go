@@ -1,6 +1,4 @@
-// Package runner runs the user's commands on a node: the one command of "highlander serve" or
-// "highlander run", and the jobs of "highlander cron". It turns their exits into failures and exit codes.
-package runner
+package node
 
 import (
 	"cmp"
@@ -18,7 +16,6 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/guard/pool"
-	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/rollout"
@@ -40,8 +37,8 @@ const (
 	RestartNo        RestartPolicy = "no"
 )
 
-// Config says what [Run] runs, and when. The help of "highlander serve" describes the fields.
-type Config struct {
+// RunConfig says what [Run] runs, and when. The help of "highlander serve" describes the fields.
+type RunConfig struct {
 	ID      string
 	Command guard.Command
 
@@ -60,14 +57,14 @@ type Config struct {
 	ConflictExitCode int
 	StopExitCode     int
 
-	Checks    node.CheckConfig
+	Checks    CheckConfig
 	Placement []highlander.Option
 	Revision  string
 	Events    string // the path of a file, or empty
 }
 
 // childSpec returns the specification of the child that runs the command.
-func (c *Config) childSpec(service highlander.Service) highlander.ChildSpec {
+func (c *RunConfig) childSpec(service highlander.Service) highlander.ChildSpec {
 	// Transient also serves --restart no: a command that was killed with its guard did not
 	// end by itself and is run again, which Temporary would not do.
 	restart := highlander.Transient
@@ -78,13 +75,13 @@ func (c *Config) childSpec(service highlander.Service) highlander.ChildSpec {
 		ID:          c.ID,
 		Service:     service,
 		Restart:     restart,
-		Shutdown:    c.Command.Shutdown + node.KillMargin,
+		Shutdown:    c.Command.Shutdown + KillMargin,
 		MaxRestarts: cmp.Or(c.MaxRestarts, -1), // zero would be the default
 	}
 }
 
 // options returns the options that follow from c alone.
-func (c *Config) options() []highlander.Option {
+func (c *RunConfig) options() []highlander.Option {
 	opts := append([]highlander.Option{highlander.WithBackoff(c.Backoff)}, c.Placement...)
 	if c.WaitLimited {
 		opts = append(opts, highlander.WithMaxWait(c.Wait))
@@ -97,7 +94,7 @@ func (c *Config) options() []highlander.Option {
 
 // Run starts a node, and runs the command whenever the node holds the id. It returns after a signal,
 // or when the command has ended for good. It may be called once in a process.
-func Run(ctx context.Context, nodeCfg node.Config, cfg Config) (err error) {
+func Run(ctx context.Context, nodeCfg Config, cfg RunConfig) (err error) {
 	r := &runner{cfg: cfg, clusterURL: nodeCfg.Cluster.URL(), log: nodeCfg.Log, program: newProgram(cfg.Command, nodeCfg.Cluster.Patience(), nodeCfg.Log)}
 	if !cfg.PrivateOutput {
 		if r.program.output, err = pool.StartRelay(os.Stdout, os.Stderr); err != nil {
@@ -109,13 +106,13 @@ func Run(ctx context.Context, nodeCfg node.Config, cfg Config) (err error) {
 
 // runner is one execution of "highlander serve" or "highlander run".
 type runner struct {
-	cfg        Config
+	cfg        RunConfig
 	clusterURL string
 	log        *slog.Logger
 	program    *program
 
 	// Set by run.
-	node *node.Node
+	node *Node
 	stop context.CancelCauseFunc // stops the command and ends the run; a *cli.ExitError as the cause is its result
 
 	health func(context.Context) error // set by serve; nil without a health check
@@ -125,7 +122,7 @@ type runner struct {
 }
 
 // run starts the node, and serves until a signal or the end of the command.
-func (r *runner) run(ctx context.Context, nodeCfg node.Config) (err error) {
+func (r *runner) run(ctx context.Context, nodeCfg Config) (err error) {
 	serving, stop := context.WithCancelCause(ctx)
 	r.stop = stop
 	defer stop(nil)
@@ -133,7 +130,7 @@ func (r *runner) run(ctx context.Context, nodeCfg node.Config) (err error) {
 	aborting, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 
-	if r.node, err = node.Start(ctx, nodeCfg, r.signalPolicy(abort)); err != nil {
+	if r.node, err = Start(ctx, nodeCfg, r.signalPolicy(abort)); err != nil {
 		r.program.output.Close(ctx)
 		return err
 	}
@@ -171,9 +168,9 @@ func (r *runner) finishOutput(ctx context.Context) error {
 
 // signalPolicy stops the command at the first signal, and forwards the signals that are the
 // command's own. A second signal kills the command, and calls abort.
-func (r *runner) signalPolicy(abort context.CancelCauseFunc) node.SignalPolicy {
+func (r *runner) signalPolicy(abort context.CancelCauseFunc) SignalPolicy {
 	log := r.log.With("id", r.cfg.ID)
-	return node.SignalPolicy{
+	return SignalPolicy{
 		Stop: func(sig os.Signal) {
 			r.signalled.Store(true)
 			r.stop(nil)
@@ -225,7 +222,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 	defer r.program.close()
-	checks, err := node.StartChecks(r.cfg.Checks, r.cfg.Command.Dir, highlander.LeaseInfo{ID: r.cfg.ID, Node: cluster.Node()})
+	checks, err := StartChecks(r.cfg.Checks, r.cfg.Command.Dir, highlander.LeaseInfo{ID: r.cfg.ID, Node: cluster.Node()})
 	if err != nil {
 		return err
 	}
@@ -279,16 +276,16 @@ func (r *runner) giveUpOnCluster() {
 }
 
 func (r *runner) eventObserver() (func(highlander.Event), error) {
-	var file *node.EventFile
+	var file *EventFile
 	if r.cfg.Events != "" {
 		var err error
-		if file, err = node.OpenEventFile(r.cfg.Events, r.log); err != nil {
+		if file, err = OpenEventFile(r.cfg.Events, r.log); err != nil {
 			return nil, err
 		}
 	}
 	return func(e highlander.Event) {
 		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
-			r.node.Systemd.Report(true, node.DescribeRunning(e.ID))
+			r.node.Systemd.Report(true, DescribeRunning(e.ID))
 		}
 		if file != nil {
 			file.Write(e)

@@ -1,4 +1,4 @@
-package httpserver
+package node
 
 import (
 	"net/http"
@@ -6,8 +6,8 @@ import (
 	"highlander/internal/base/safeerr"
 )
 
-// Require returns probes in which the one at path also fails while check returns an error.
-func Require(probes http.Handler, path string, check func() error) http.Handler {
+// RequireInProbe returns probes in which the one at path also fails while check returns an error.
+func RequireInProbe(probes http.Handler, path string, check func() error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == path {
 			if err := check(); err != nil {

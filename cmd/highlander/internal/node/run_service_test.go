@@ -1,4 +1,4 @@
-package runner
+package node
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package runner
+package node
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/guard/pool"
 	"highlander/cmd/highlander/internal/host"
-	"highlander/cmd/highlander/internal/node"
 )
 
 // program runs the user's command under a guard, one run at a time, and never beyond its
@@ -48,12 +47,12 @@ func (p *program) close() { p.guard.Close() }
 func (p *program) run(ctx context.Context) (guard.Exit, error) {
 	lease, _ := highlander.FromContext(ctx)
 	command := p.command
-	command.Env = node.Environ(lease, p.output.Environ()...)
+	command.Env = Environ(lease, p.output.Environ()...)
 	p.output.BeginRun()
 
 	p.running.Store(true)
 	defer p.running.Store(false)
-	return p.guard.Run(ctx, command, func() time.Time { return node.Deadline(lease.Expires(), p.patience) })
+	return p.guard.Run(ctx, command, func() time.Time { return Deadline(lease.Expires(), p.patience) })
 }
 
 // signal sends sig to the command, if one runs. It may be called concurrently.
