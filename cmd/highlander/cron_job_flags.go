@@ -16,7 +16,6 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/host"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/internal/hooks"
@@ -172,7 +171,7 @@ func (f *jobFlags) newJob() crontab.Job {
 // parseZone reads the value of --zone. Its errors are usage errors.
 func parseZone(name string) (zone *time.Location, err error) {
 	if name = strings.TrimSpace(name); strings.EqualFold(name, "local") {
-		zone, err = host.Zone()
+		zone, err = crontab.HostZone()
 	} else {
 		zone, err = cron.LoadZone(name)
 	}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/cmd/highlander/internal/host"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 )
@@ -65,7 +64,7 @@ func (j *Job) setUser(entry cron.Entry) error {
 	if entry.User == "" {
 		return nil
 	}
-	user, err := host.LookupUser(entry.User)
+	user, err := LookupUser(entry.User)
 	if err != nil {
 		return fmt.Errorf("user %.40q: %w; create the user, or give --system=false if the file has no user column", entry.User, err)
 	}
@@ -114,11 +113,11 @@ func dependsOnZone(job Job) bool { return !KindOf(job).IgnoresZone }
 
 // defaultZoneWarnings returns a warning if cron would not use UTC on this host.
 func defaultZoneWarnings() []string {
-	zone, err := host.Zone()
+	zone, err := HostZone()
 	switch {
 	case err != nil:
 		return []string{fmt.Sprintf("schedules are in UTC, which may not be the time zone of this host (%v); choose a zone with --zone", err)}
-	case host.IsUTC(zone):
+	case IsUTC(zone):
 		return nil
 	}
 	return []string{fmt.Sprintf("schedules are in UTC, but the time zone of this host is %s; give --zone local to follow it as cron does, or --zone UTC", zone)}

@@ -11,7 +11,6 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/guard/pool"
-	"highlander/cmd/highlander/internal/host"
 )
 
 // program runs the user's command under a guard, one run at a time, and never beyond its
@@ -66,7 +65,7 @@ func (p *program) signal(sig syscall.Signal) {
 // exitJudge turns the exit of one run of a command into an error. Make it before the run.
 type exitJudge struct{ oomKillsBefore int }
 
-func newExitJudge() exitJudge { return exitJudge{host.OOMKills()} }
+func newExitJudge() exitJudge { return exitJudge{oomKills()} }
 
 // errorOf returns nil if the command has succeeded, and otherwise an error that matches its exit.
 func (j exitJudge) errorOf(exit guard.Exit) error {
@@ -74,7 +73,7 @@ func (j exitJudge) errorOf(exit guard.Exit) error {
 	switch {
 	case exit.Code == 0:
 		return nil
-	case exit.Code == killed && host.OOMKills() > j.oomKillsBefore:
+	case exit.Code == killed && oomKills() > j.oomKillsBefore:
 		return oomError{exit}
 	}
 	return exit

@@ -1,4 +1,4 @@
-package host
+package node
 
 import (
 	"io/fs"
@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// OOMKills returns how many processes in the cgroup of this process the kernel has killed for lack of
+// oomKills returns how many processes in the cgroup of this process the kernel has killed for lack of
 // memory. It returns zero if the cgroup does not show that.
-func OOMKills() int { return oomKills(os.DirFS("/")) }
+func oomKills() int { return readOOMKills(os.DirFS("/")) }
 
-func oomKills(root fs.FS) int {
+func readOOMKills(root fs.FS) int {
 	own, _ := fs.ReadFile(root, "proc/self/cgroup") // other systems have none
 	mount, file, dir := "sys/fs/cgroup", "memory.events", ""
 	for line := range strings.Lines(string(own)) {

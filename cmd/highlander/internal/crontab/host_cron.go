@@ -1,4 +1,4 @@
-package host
+package crontab
 
 import (
 	"os"

@@ -1,6 +1,4 @@
-// Package host looks up what a crontab refers to on this machine: its time zone, its users, its
-// programs and its cron daemon.
-package host
+package crontab
 
 import (
 	"cmp"
@@ -14,9 +12,9 @@ import (
 	"time"
 )
 
-// Zone returns the time zone that TZ or /etc/localtime sets. Unlike [time.Local], it has its IANA
+// HostZone returns the time zone that TZ or /etc/localtime sets. Unlike [time.Local], it has its IANA
 // name if that can be found, and a setting that cannot be read is an error instead of UTC.
-func Zone() (*time.Location, error) {
+func HostZone() (*time.Location, error) {
 	tz, isSet := os.LookupEnv("TZ")
 	if !isSet {
 		return systemZone("/etc")

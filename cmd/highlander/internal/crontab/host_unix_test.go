@@ -1,6 +1,6 @@
 //go:build unix
 
-package host
+package crontab
 
 import (
 	"encoding/binary"
@@ -71,7 +71,7 @@ func TestZoneOfTZ(t *testing.T) {
 		"/dev/zero":      "/dev/zero is not a zone file",
 	} {
 		t.Setenv("TZ", tz)
-		zone, err := Zone()
+		zone, err := HostZone()
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(zone, " ", IsUTC(zone))

@@ -1,4 +1,4 @@
-package host
+package node
 
 import (
 	"testing"
@@ -19,7 +19,7 @@ func TestOOMKillsAreReadFromTheOwnCgroup(t *testing.T) {
 		"the count of another unit": {"0::/a\n", "b/memory.events", v2, 0},
 	} {
 		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(c.own)}, "sys/fs/cgroup/" + c.file: {Data: []byte(c.events)}}
-		if got := oomKills(root); got != c.want {
+		if got := readOOMKills(root); got != c.want {
 			t.Errorf("%s: %d kills, want %d", name, got, c.want)
 		}
 	}
