@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/endpoint"
-	"highlander/cmd/highlander/internal/leader"
+	"highlander/cmd/highlander/internal/elect"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/node/endpoint"
 	"highlander/store"
 )
 
@@ -26,7 +26,7 @@ func newElectCommand() *cobra.Command {
 
   {"id":"web","leader":true,"node":"a#1","holder":"a#1","token":"7","valid_ms":1000}
 
-A yes is valid for valid_ms (at most ` + leader.MaxYes.String() + `), counted from when the request was sent.
+A yes is valid for valid_ms (at most ` + elect.MaxYes.String() + `), counted from when the request was sent.
 Ask again before that time is up, and treat an error as a no. No other node
 answers yes during that time, even if this node is killed or frozen. There are
 three exceptions, against which you need the token: a netsplit of an embedded
@@ -57,7 +57,7 @@ or misconfigured.`,
 		if err := flags.parse(cmd, args); err != nil {
 			return err
 		}
-		return flags.withNode(cmd, func(cfg node.Config) error { return leader.Run(cmd.Context(), cfg, flags.config()) })
+		return flags.withNode(cmd, func(cfg node.Config) error { return elect.Run(cmd.Context(), cfg, flags.config()) })
 	}
 	return cmd
 }
@@ -122,6 +122,6 @@ func (f *electFlags) checkPurpose(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-func (f *electFlags) config() leader.Config {
-	return leader.Config{ID: f.id, Checks: f.checks.CheckConfig, Placement: f.placement.options, Events: f.events}
+func (f *electFlags) config() elect.Config {
+	return elect.Config{ID: f.id, Checks: f.checks.CheckConfig, Placement: f.placement.options, Events: f.events}
 }

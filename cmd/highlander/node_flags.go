@@ -20,8 +20,8 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/endpoint"
 	"highlander/cmd/highlander/internal/node"
+	"highlander/cmd/highlander/internal/node/endpoint"
 	"highlander/internal/base/async"
 	"highlander/internal/hooks"
 	"highlander/store"

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/cmd/highlander/internal/leader"
+	"highlander/cmd/highlander/internal/elect"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/test/manual"
 	"highlander/internal/test/suite"
@@ -55,7 +55,7 @@ func httpGet(t *testing.T, addr, path string) (*http.Response, string) {
 	return response, string(body)
 }
 
-func (r *replica) ask() (answer leader.Answer) {
+func (r *replica) ask() (answer elect.Answer) {
 	r.t.Helper()
 	sent := time.Now()
 	_, body := httpGet(r.t, r.addr, "/leader")
@@ -227,7 +227,7 @@ func TestElectSaysNoAfterAFreeze(t *testing.T) {
 	for _, conn := range conns {
 		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		must(t, err)
-		var answer leader.Answer
+		var answer elect.Answer
 		must(t, json.NewDecoder(response.Body).Decode(&answer))
 		_ = response.Body.Close()
 		if token, _ := strconv.ParseUint(answer.Token, 10, 64); answer.Leader && token <= second.token {

@@ -1,4 +1,4 @@
-// Package leader answers "am I the leader?" for a program that highlander does not run.
+// Package elect answers "am I the leader?" for a program that highlander does not run.
 //
 // Nothing can stop that program, so each yes is a promise for a limited time, which counts from
 // when the program sent its request. Three rules keep the promises of two nodes apart:
@@ -7,7 +7,7 @@
 //  2. A holder releases its lease only when its last yes has run out.
 //  3. A new holder waits for [MaxYes] before its first yes, unless the checkpoint says that rule 2
 //     was followed. The lease of a killed node may be handed over at once, while its program lives.
-package leader
+package elect
 
 import (
 	"context"
