@@ -19,70 +19,96 @@ type agenda struct {
 	renewing map[time.Duration]int
 }
 
-// markChanged has the next Ready decide about an id.
-func (n *Node) markChanged(id *idState) {
+// agendaEntry is the place of one id on the agenda. Only the agenda changes it.
+type agendaEntry struct {
+	changed   bool // the id is in agenda.changed, exactly once
+	deadline  Instant
+	heapIndex int // in agenda.deadlines, or notScheduled
+}
+
+// mark has the next Ready decide about an id.
+func (a *agenda) mark(id *idState) {
 	if !id.changed {
 		id.changed = true
-		n.agenda.changed = append(n.agenda.changed, id)
+		a.changed = append(a.changed, id)
 	}
 }
 
-// markAllChanged is for rare events that concern every id.
-func (n *Node) markAllChanged() {
-	for _, id := range n.ids {
-		n.markChanged(id)
+// markAll is for rare events that concern every id.
+func (a *agenda) markAll(ids map[string]*idState) {
+	for _, id := range ids {
+		a.mark(id)
 	}
 }
 
-// markScheduled marks the ids that may be waiting for their turn, when the set of nodes changes.
-func (n *Node) markScheduled() {
-	for _, id := range n.agenda.deadlines {
-		n.markChanged(id)
+// markScheduled marks all ids that have a deadline. It may be a turn to write, and turns change with
+// the set of nodes.
+func (a *agenda) markScheduled() {
+	for _, id := range a.deadlines {
+		a.mark(id)
 	}
 }
 
 // markNaming marks the ids that name a session as their holder or heir.
-func (n *Node) markNaming(s *session) {
+func (a *agenda) markNaming(s *session) {
 	for id := range s.namedBy {
-		n.markChanged(id)
+		a.mark(id)
 	}
 }
 
-func (n *Node) markAfterRenewal() {
-	for _, id := range n.agenda.afterRenewal {
-		n.markChanged(id)
+// markDue marks the ids whose deadline has come.
+func (a *agenda) markDue(now Instant) {
+	for len(a.deadlines) > 0 && a.deadlines[0].deadline <= now {
+		a.mark(heap.Pop(&a.deadlines).(*idState))
 	}
-	n.agenda.afterRenewal = nil
+}
+
+// awaitRenewal has an id marked when the next renewal is confirmed.
+func (a *agenda) awaitRenewal(id *idState) { a.afterRenewal = append(a.afterRenewal, id) }
+
+func (a *agenda) noteRenewal() {
+	for _, id := range a.afterRenewal {
+		a.mark(id)
+	}
+	a.afterRenewal = nil
+}
+
+// takeMarked returns the marked ids, and clears the marks.
+func (a *agenda) takeMarked() []*idState {
+	marked := a.changed
+	a.changed = nil
+	for _, id := range marked {
+		id.changed = false
+	}
+	return marked
+}
+
+func (a *agenda) nextDeadline() Instant {
+	if len(a.deadlines) == 0 {
+		return Never
+	}
+	return a.deadlines[0].deadline
 }
 
 // decideIDs decides about the ids that have changed or fallen due, and returns the next deadline.
 func (n *Node) decideIDs() Instant {
-	a := &n.agenda
-	for len(a.deadlines) > 0 && a.deadlines[0].deadline <= n.now {
-		n.markChanged(heap.Pop(&a.deadlines).(*idState))
-	}
+	n.agenda.markDue(n.now)
 	if n.firstStopAt() <= n.now {
-		n.markAllChanged()
+		n.agenda.markAll(n.ids)
+	}
+	for _, id := range n.agenda.takeMarked() {
+		n.agenda.schedule(id, n.decide(id))
 	}
 
-	for _, id := range a.changed {
-		id.changed = false
-		a.schedule(id, n.decide(id))
-	}
-	a.changed = nil
-
-	n.leasesEnd = n.sessionEnd()
-	if len(a.deadlines) == 0 {
-		return n.firstStopAt()
-	}
-	return min(n.firstStopAt(), a.deadlines[0].deadline)
+	n.leasesEnd = n.validity.end()
+	return min(n.firstStopAt(), n.agenda.nextDeadline())
 }
 
 // firstStopAt returns when the first child has to be told to stop, unless the session is renewed.
 func (n *Node) firstStopAt() Instant {
 	first := Never
 	for stopWithin := range n.agenda.renewing {
-		first = min(first, stopAt(n.sessionEnd(), stopWithin))
+		first = min(first, stopAt(n.validity.end(), stopWithin))
 	}
 	return first
 }

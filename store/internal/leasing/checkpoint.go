@@ -146,9 +146,9 @@ func (n *Node) handleCheckpointChange(r Record) {
 	c.update(r, n.now)
 	c.checkpointValue = r.checkpoint
 	if r.revision != "" && r.unreadable == nil {
-		c.observe(r.checkpoint, n.self != nil) // a node without a session writes nothing
+		c.observe(r.checkpoint, n.own.current != nil) // a node without a session writes nothing
 	}
-	n.markChanged(id)
+	n.agenda.mark(id)
 }
 
 // Save starts to save a checkpoint of a granted claim. Ready.Completed reports the result.
@@ -173,7 +173,7 @@ func (n *Node) startOperation(number ClaimID, slot hooks.Slot, op *operation) Op
 	id := op.claim.id
 	c := n.checkpointOf(id, slot)
 	c.operations = append(c.operations, op)
-	n.markChanged(id)
+	n.agenda.mark(id)
 	return op.number
 }
 
@@ -189,7 +189,7 @@ func (n *Node) Abandon(number ClaimID, abandoned OperationID) {
 			c.operations = slices.DeleteFunc(c.operations, func(op *operation) bool { return op.number == abandoned })
 		}
 	}
-	n.markChanged(holder.id)
+	n.agenda.mark(holder.id)
 }
 
 // updateCheckpoint updates each slot of an id that is in use.

@@ -45,7 +45,7 @@ type claim struct {
 
 // Acquire makes a claim, which waits until Ready grants it.
 func (n *Node) Acquire(want Want) ClaimID {
-	if n.self == nil {
+	if n.own.current == nil {
 		n.beginSession()
 	}
 
@@ -59,7 +59,7 @@ func (n *Node) Acquire(want Want) ClaimID {
 		n.spreading.wanted = true
 		n.markSpreadChanged()
 	}
-	n.markChanged(id)
+	n.agenda.mark(id)
 	return c.number
 }
 
@@ -73,7 +73,7 @@ func (n *Node) Release(number ClaimID) {
 	delete(n.claims, number)
 
 	id := c.id
-	n.markChanged(id)
+	n.agenda.mark(id)
 	if i := slices.Index(id.waiting, c); i >= 0 {
 		id.waiting = slices.Delete(id.waiting, i, i+1)
 		return
@@ -82,7 +82,7 @@ func (n *Node) Release(number ClaimID) {
 		n.endLease(id)
 	}
 	if !c.stopping {
-		n.ride.releases[number] = true
+		n.validity.awaitRelease(number)
 	}
 	id.releasing = append(id.releasing, c)
 }
@@ -105,10 +105,10 @@ func (n *Node) endLease(id *idState) {
 		n.setLeaseEnd(c, n.leaseEnd(c))
 		id.lease = nil
 		if !c.stopping {
-			c.extended = n.isExtended()
+			c.extended = n.validity.isExtended()
 		}
 		id.ended = &endedLease{token: c.token, at: n.now, lostAt: c.lostAt, began: c.began, end: n.ownEnd(c), condition: c.condition, extended: c.extended}
-		if c.stopping || n.isServerAway() { // another node may have recorded its own guess
+		if c.stopping || n.validity.isServerAway(n.now) { // another node may have recorded its own guess
 			id.lost = id.ended
 		}
 		n.failedMoves.NoteEnd(c.Placement, id.ended.end, id.History.ends, n.now)
@@ -152,7 +152,7 @@ func (n *Node) updateLease(id *idState) Instant {
 		return n.renewLease(id)
 	}
 
-	if id.holder != n.self && id.Token > max(c.token, id.usedToken) {
+	if id.holder != n.own.current && id.Token > max(c.token, id.usedToken) {
 		n.loseLease(c, n.leaseEnd(c), true)
 		return n.awaitStop(id)
 	}
@@ -183,16 +183,16 @@ func (n *Node) renewLease(id *idState) Instant {
 	n.deliverMessage(id)
 	next := n.deliverMove(id)
 
-	if n.now >= stopAt(n.sessionEnd(), c.StopWithin) {
-		c.cutOff = n.isCutOff(n.sessionEnd(), c)
-		n.loseLease(c, n.sessionEnd(), false)
+	if n.now >= stopAt(n.validity.end(), c.StopWithin) {
+		c.cutOff = n.isCutOff(n.validity.end(), c)
+		n.loseLease(c, n.validity.end(), false)
 	}
 	return next
 }
 
 func (n *Node) loseLease(c *claim, end Instant, conflict bool) {
 	n.setLeaseEnd(c, end)
-	c.stopping, c.lostAt, c.extended = true, n.now, n.isExtended()
+	c.stopping, c.lostAt, c.extended = true, n.now, n.validity.isExtended()
 
 	// The next child may be running already. After riding out that is expected, and this one gets its
 	// time to stop.
@@ -208,7 +208,7 @@ func (n *Node) loseLease(c *claim, end Instant, conflict bool) {
 // awaitStop lets a child that was told to stop keep the id until it has returned, unless its
 // lease has run out and the record names another holder.
 func (n *Node) awaitStop(id *idState) Instant {
-	if id.holder == n.self {
+	if id.holder == n.own.current {
 		return Never
 	}
 	if end := id.lease.end; n.now < end {
@@ -221,10 +221,10 @@ func (n *Node) awaitStop(id *idState) Instant {
 // confirmReleases reports the released claims whose lease the record no longer shows.
 func (n *Node) confirmReleases(id *idState) {
 	id.releasing = slices.DeleteFunc(id.releasing, func(c *claim) bool {
-		if n.isOwn(id.holder) && id.Token <= c.token {
+		if n.own.includes(id.holder) && id.Token <= c.token {
 			return false
 		}
-		delete(n.ride.releases, c.number)
+		n.validity.confirmRelease(c.number)
 		n.ready.Released = append(n.ready.Released, c.number)
 		return true
 	})

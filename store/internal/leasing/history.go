@@ -88,7 +88,7 @@ func (n *Node) SetCondition(number ClaimID, condition highlander.Condition) {
 	if c := n.claims[number]; c != nil && c.condition != condition {
 		c.condition = condition
 		c.conditionAt = n.now
-		n.markChanged(c.id)
+		n.agenda.mark(c.id)
 	}
 }
 

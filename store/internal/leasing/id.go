@@ -32,10 +32,7 @@ type idState struct {
 
 	checkpoints [hooks.NumSlots]*checkpoint // nil if there is none, and nobody here has asked for it
 
-	// For the agenda.
-	changed   bool
-	deadline  Instant
-	heapIndex int
+	agendaEntry
 }
 
 // endedLease is what the release of a lease adds to the record.
@@ -52,7 +49,7 @@ type endedLease struct {
 func (n *Node) idState(key string) *idState {
 	id := n.ids[key]
 	if id == nil {
-		id = &idState{stored: newStored(key, n.now), deadline: Never, heapIndex: notScheduled}
+		id = &idState{stored: newStored(key, n.now), agendaEntry: agendaEntry{deadline: Never, heapIndex: notScheduled}}
 		n.ids[key] = id
 	}
 	return id
@@ -92,7 +89,7 @@ func (n *Node) handleIDChange(id *idState, r Record, forgot bool) {
 	if id.ended != nil && id.Token > id.ended.token {
 		id.ended = nil
 	}
-	n.markChanged(id)
+	n.agenda.mark(id)
 }
 
 // countSpread adds to the number of spread ids that the holder of an id has.
@@ -112,7 +109,7 @@ func (n *Node) linkSessions(id *idState) {
 	former := id.holder
 	id.holder = n.linkSession(id, id.Holder)
 	if s := id.holder; s != nil {
-		if s.held++; s.held == 1 && n.synced {
+		if s.held++; s.held == 1 && n.watch.synced {
 			s.holdingSince = n.now
 		}
 	}
@@ -132,7 +129,9 @@ func (n *Node) linkSession(id *idState, key string) *session {
 }
 
 // isNamedHolder reports whether the record of an id is intact and names this node as its holder.
-func (n *Node) isNamedHolder(id *idState) bool { return id.holder == n.self && id.unreadable == nil }
+func (n *Node) isNamedHolder(id *idState) bool {
+	return id.holder == n.own.current && id.unreadable == nil
+}
 
 // isIdle reports whether the record says that its holder runs no child.
 func (id *idState) isIdle() bool { return id.Idle.Token != 0 && id.Idle.Token == id.Token }

@@ -26,41 +26,24 @@ type Config struct {
 
 // Node is the protocol state of one process.
 type Node struct {
-	config      Config
-	now         Instant
-	clockZero   time.Time                 // the time of day at Instant 0
+	config Config
+	clock
 	startedAt   time.Time                 // of this node, by the time of day
-	process     string                    // Changes.Process
 	tokenFloor  uint64                    // every new lease has a higher token
 	longestTTL  time.Duration             // of all nodes: an unknown node may hold a lease for so long
 	retiredTTLs map[time.Duration]Instant // until when the TTLs of former sessions count
 	closing     bool
 
-	// The session of this node.
-	self           *session  // nil before the first Acquire or SetHint
-	sessionCount   int       // sessions so far
-	since          time.Time // when self began
-	sessionBeganAt Instant
-	flapCount      int                // caches flaps; negative if it is not known yet
-	beat           uint64             // of the last renewal sent
-	sentAt         map[uint64]Instant // by beat, the renewals that the watch has not reported yet
-	awaitingSince  Instant            // see awaitsRenewal
-	renewedAt      Instant            // when the newest renewal that the watch has reported was sent
-	latency        latency            // of the last renewals
-	leasesEnd      Instant            // the last Ready.LeasesEnd
-	ride           ride
-	hint           string // highlander.Member.Hint
-	sentHint       string // in the last renewal sent
+	own      ownSession
+	validity validity
+	pace     pace
+	watch    watch
 
-	// The watch.
-	synced         bool // it has reported all records
-	lastEventAt    Instant
-	watchStartedAt Instant
-	watchTimeout   time.Duration // how long it may be silent
-	watchDelay     time.Duration // Changes.Delay
-	pausedUntil    Instant       // before that, no lease begins and no silent session expires
-	rollCall       *rollCall     // nil unless this node waits for answers
-	calledAt       Instant       // when it last saw a roll call begin, on any node
+	flapCount   int       // caches flaps; negative if it is not known yet
+	leasesEnd   Instant   // the last Ready.LeasesEnd
+	pausedUntil Instant   // before that, no lease begins and no silent session expires
+	rollCall    *rollCall // nil unless this node waits for answers
+	calledAt    Instant   // when it last saw a roll call begin, on any node
 
 	sessions      map[string]*session
 	deaths        map[string]Death // of the peers, as this host has proved them
@@ -146,18 +129,20 @@ type Unreadable struct {
 func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
 	return &Node{
-		config:       config,
-		now:          now,
-		clockZero:    timeOfDay.Add(-now.Sub(0)),
-		startedAt:    timeOfDay,
-		longestTTL:   config.TTL,
-		lastEventAt:  now,
-		watchTimeout: idleWatchTimeout(config.TTL),
-		sessions:     map[string]*session{},
-		deaths:       map[string]Death{},
-		retiredTTLs:  map[time.Duration]Instant{},
-		ids:          map[string]*idState{},
-		claims:       map[ClaimID]*claim{},
+		config:      config,
+		clock:       clock{now: now, zero: timeOfDay.Add(-now.Sub(0))},
+		startedAt:   timeOfDay,
+		longestTTL:  config.TTL,
+		own:         ownSession{config: config},
+		validity:    validity{ttl: config.TTL, rideOut: config.RideOut},
+		pace:        pace{ttl: config.TTL, holderInterval: config.RenewInterval},
+		recovery:    recovery{ttl: config.TTL},
+		watch:       newWatch(config.TTL, now),
+		sessions:    map[string]*session{},
+		deaths:      map[string]Death{},
+		retiredTTLs: map[time.Duration]Instant{},
+		ids:         map[string]*idState{},
+		claims:      map[ClaimID]*claim{},
 	}
 }
 
@@ -165,7 +150,7 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 func (n *Node) Advance(now Instant) { n.now = now }
 
 // HasSession reports whether Acquire or SetHint was ever called. Until then the node writes nothing.
-func (n *Node) HasSession() bool { return n.self != nil }
+func (n *Node) HasSession() bool { return n.own.current != nil }
 
 // IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
 func (n *Node) IsHolding() bool { return len(n.agenda.renewing) > 0 }
@@ -177,14 +162,14 @@ func (n *Node) Close() {
 		id.waiting = nil
 		n.endLease(id)
 	}
-	n.markAllChanged()
+	n.agenda.markAll(n.ids)
 }
 
 // Ready applies the rules to whatever has changed or fallen due, and returns what to do.
 func (n *Node) Ready() Ready {
 	next := n.finishRollCall()
 
-	if n.synced && n.self != nil {
+	if n.watch.synced && n.own.current != nil {
 		next = min(next, n.rideOut())
 		n.replaceOwnSession()
 		n.forgetDeletedSessions()
@@ -204,9 +189,16 @@ func (n *Node) Ready() Ready {
 	return ready
 }
 
-// timeOfDay returns what is stored as the time of a change.
-func (n *Node) timeOfDay() time.Time { return n.timeOfDayAt(n.now) }
+// clock is the current time on both of a node's scales. Leases are timed in instants. The time of day
+// is for what is stored or shown.
+type clock struct {
+	now  Instant
+	zero time.Time // the time of day at Instant 0
+}
 
-func (n *Node) timeOfDayAt(t Instant) time.Time {
-	return n.clockZero.Add(t.Sub(0)).UTC().Truncate(time.Millisecond)
+// timeOfDay returns what is stored as the time of a change.
+func (c clock) timeOfDay() time.Time { return c.timeOfDayAt(c.now) }
+
+func (c clock) timeOfDayAt(t Instant) time.Time {
+	return c.zero.Add(t.Sub(0)).UTC().Truncate(time.Millisecond)
 }

@@ -2,10 +2,6 @@ package leasing
 
 import "time"
 
-// Some servers commit one write after the other. If that takes 100 ms, a few holders are enough to
-// build a queue, in which renewals are repeated and finally come too late. So a node measures how
-// long its renewals take, and writes less often while they are slow.
-
 const (
 	// fastLatency is the longest time that a renewal takes on a server that counts as fast.
 	fastLatency = 100 * time.Millisecond
@@ -14,59 +10,69 @@ const (
 	intervalPerLatency = 10
 )
 
-// latency holds how long the watch took to report the last two renewals.
-type latency [2]time.Duration
+// pace decides how often this node writes, and how long it waits for the server.
+//
+// Some servers commit one write after the other. If that takes 100 ms, a few holders are enough to
+// build a queue, in which renewals are repeated and finally come too late. So a node measures how
+// long its renewals take, and writes less often while they are slow.
+type pace struct {
+	ttl            time.Duration
+	holderInterval time.Duration // Config.RenewInterval
 
-func (l *latency) add(d time.Duration) { l[0], l[1] = d, l[0] }
+	// How long the watch took to report the last two renewals, of this session or an earlier one.
+	last, previous time.Duration
+}
 
-func (l *latency) last() time.Duration { return l[0] }
+func (p *pace) noteRenewal(latency time.Duration) { p.last, p.previous = latency, p.last }
 
-// ifSlow returns the latency of a slow server, and zero for a fast one. A single slow renewal
-// does not count: it may have met an outage, and the child must survive the next one as well.
-func (l *latency) ifSlow() time.Duration {
-	if d := min(l[0], l[1]); d > fastLatency {
+// slowLatency returns the latency of a slow server, and zero for a fast server. A single slow renewal
+// does not count: it may have met an outage, and the child must survive the next outage as well.
+func (p *pace) slowLatency() time.Duration {
+	if d := min(p.last, p.previous); d > fastLatency {
 		return d
 	}
 	return 0
 }
 
-// renewInterval returns the time between two renewals. Only a holder gains from a short one.
-func (n *Node) renewInterval() time.Duration {
-	interval := MaxRenewInterval(n.config.TTL)
-	if n.IsHolding() || (n.self != nil && n.self.holdsAny()) {
-		interval = n.config.RenewInterval
+// renewInterval returns the time between two renewals. Only a holder gains from a short interval.
+func (p *pace) renewInterval(isHolder bool) time.Duration {
+	if isHolder {
+		return p.slowedDown(p.holderInterval)
 	}
-	return n.slowedDown(interval)
+	return p.slowedDown(MaxRenewInterval(p.ttl))
 }
 
 // slowedDown lengthens the time between two renewals while the server is slow.
-func (n *Node) slowedDown(interval time.Duration) time.Duration {
-	return max(interval, min(intervalPerLatency*n.latency.ifSlow(), slowestRenewInterval(n.config.TTL)))
+func (p *pace) slowedDown(interval time.Duration) time.Duration {
+	return max(interval, min(intervalPerLatency*p.slowLatency(), slowestRenewInterval(p.ttl)))
 }
 
 // statedInterval returns sessionValue.Interval. It has only two values, since on Kubernetes each value
 // of a session becomes a time series.
-func (n *Node) statedInterval() time.Duration {
-	if n.slowedDown(n.config.RenewInterval) > n.config.RenewInterval {
+func (p *pace) statedInterval() time.Duration {
+	if p.slowedDown(p.holderInterval) > p.holderInterval {
 		return 0
 	}
-	return n.config.RenewInterval
+	return p.holderInterval
 }
+
+// renewsAsHolder reports whether a child runs here, or a record names this node as its holder.
+func (n *Node) renewsAsHolder() bool { return n.IsHolding() || n.own.current.holdsAny() }
 
 // renewalDueAt returns when to send the next renewal.
 func (n *Node) renewalDueAt() Instant {
-	if n.hint != n.sentHint { // with a long TTL, status would be out of date for minutes
+	if n.own.hasUnsentHint() { // with a long TTL, status would be out of date for minutes
 		return n.now
 	}
 
-	interval := n.renewInterval()
-	if n.self.holdsAny() && n.self.Interval > 0 { // status relies on what the last renewal has stated
+	interval := n.pace.renewInterval(n.renewsAsHolder())
+	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status relies on what the last renewal has stated
 		interval = min(interval, n.config.RenewInterval)
 	}
 	if n.isCalled() {
-		interval = min(interval, n.slowedDown(n.answerInterval()))
+		interval = min(interval, n.pace.slowedDown(n.answerInterval()))
 	}
-	return n.renewedAt.Add(interval)
+	return n.validity.renewedAt.Add(interval)
 }
 
 // slowestRenewInterval is a little above MaxRenewInterval, which lets a full queue drain. It stays
@@ -74,30 +80,32 @@ func (n *Node) renewalDueAt() Instant {
 func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24 }
 
 // repeatInterval returns how long the watch may take to report a write before it is repeated.
-func (n *Node) repeatInterval() time.Duration {
-	expected := n.latency.ifSlow()
+func (p *pace) repeatInterval(isHolder bool) time.Duration {
+	expected := p.slowLatency()
 
-	// After so slow a renewal, the next one is sent at once. A fast server confirms it before
-	// another outage can begin, so one measurement is enough here.
-	if last := n.latency.last(); last >= max(n.renewInterval(), writeTimeout(n.config.TTL)) {
-		expected = last
+	// After a renewal that took longer than the interval, the next is sent at once. A fast server
+	// confirms it before another outage can begin, so one measurement is enough here.
+	if p.last >= max(p.renewInterval(isHolder), writeTimeout(p.ttl)) {
+		expected = p.last
 	}
-	return min(writeTimeout(n.config.TTL)+2*expected, idleWatchTimeout(n.config.TTL))
+	return min(writeTimeout(p.ttl)+2*expected, idleWatchTimeout(p.ttl))
 }
 
-// SwapTimeout returns how long the driver waits for the result of a write. A write that it gives
-// up loses its place in the server's queue, and often its connection.
-func (n *Node) SwapTimeout() time.Duration {
-	timeout := min(n.config.TTL/4, 5*time.Second)
-	if n.latency.last() > fastLatency {
-		return max(timeout, n.firstWatchTimeout())
+// SwapTimeout returns how long the driver waits for the result of a write.
+func (n *Node) SwapTimeout() time.Duration { return n.pace.swapTimeout() }
+
+// swapTimeout grows on a slow server, because a write that times out loses its place in the server's
+// queue, and often its connection.
+func (p *pace) swapTimeout() time.Duration {
+	timeout := min(p.ttl/4, 5*time.Second)
+	if p.last > fastLatency {
+		return max(timeout, p.firstWatchTimeout())
 	}
 	return timeout
 }
 
-// firstWatchTimeout returns how long a watch may take to report a renewal. The one that replaces it
-// gets longer. It does not grow with a long TTL, which would keep a node on a dead connection long
-// after the server is back.
-func (n *Node) firstWatchTimeout() time.Duration {
-	return min(idleWatchTimeout(n.config.TTL), maxFirstWatchTimeout+4*n.latency.last())
+// firstWatchTimeout returns how long a working watch may take to report a renewal. It does not grow
+// with a long TTL, which would keep a node on a dead connection long after the server is back.
+func (p *pace) firstWatchTimeout() time.Duration {
+	return min(idleWatchTimeout(p.ttl), maxFirstWatchTimeout+4*p.last)
 }

@@ -25,7 +25,7 @@ const (
 
 // candidate returns a waiting claim as the policy sees it.
 func (n *Node) candidate(c *claim) placement.Candidate[Instant] {
-	return placement.Candidate[Instant]{Placement: c.Placement, WaitingSince: c.since, ArrivedAt: n.sessionBeganAt, Inherited: c.inherited}
+	return placement.Candidate[Instant]{Placement: c.Placement, WaitingSince: c.since, ArrivedAt: n.own.beganAt, Inherited: c.inherited}
 }
 
 func (n *Node) rankOf(c *claim) placement.Rank { return n.candidate(c).Rank(n.now) }
@@ -71,8 +71,8 @@ func (n *Node) deliverMove(id *idState) Instant {
 	case n.now < pausedUntil:
 		return pausedUntil
 	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // only the heir may have noticed a loss
-	case n.isServerAway():
-		n.agenda.afterRenewal = append(n.agenda.afterRenewal, id)
+	case n.validity.isServerAway(n.now):
+		n.agenda.awaitRenewal(id)
 	default:
 		c.movedToken = id.Move
 		n.ready.Moved = append(n.ready.Moved, c.number)
@@ -82,7 +82,7 @@ func (n *Node) deliverMove(id *idState) Instant {
 
 // CheckMove returns an error if no node could take an id over now.
 func (n *Node) CheckMove() error {
-	if n.isServerAway() {
+	if n.validity.isServerAway(n.now) {
 		return errors.New("no node can take over: the server does not answer")
 	}
 	if pause := n.reportedPause(); pause.Cause != "" {
@@ -109,7 +109,7 @@ func (n *Node) Pin(number ClaimID) bool {
 func (n *Node) Unpin(number ClaimID) {
 	if c := n.claims[number]; c != nil {
 		c.pinned = false
-		n.markChanged(c.id)
+		n.agenda.mark(c.id)
 	}
 }
 
@@ -121,9 +121,9 @@ func (n *Node) compete(id *idState, notBefore Instant) Instant {
 		return n.becomeHeir(id, notBefore)
 	case id.isMovingByOrder():
 		return Never
-	case id.heir != n.self && n.rankOf(c).Outranks(id.HeirRank):
+	case id.heir != n.own.current && n.rankOf(c).Outranks(id.HeirRank):
 		return n.becomeHeir(id, notBefore)
-	case id.heir != n.self:
+	case id.heir != n.own.current:
 		return n.rankChangesAt(c)
 	case id.HeirRank != n.rankOf(c):
 		return n.becomeHeir(id, notBefore)
@@ -164,7 +164,7 @@ func (n *Node) flaps() int {
 			successor = id.holder.Node
 		}
 		for _, end := range id.History.ends() {
-			isRecent := n.since.Sub(end.Time) < placement.FlapMemory
+			isRecent := n.own.since.Sub(end.Time) < placement.FlapMemory
 			if end.Reason == highlander.ReasonDied && end.Node != successor && nodename.Host(end.Node) == host && isRecent {
 				deaths = append(deaths, end.Time.UnixNano())
 			}
@@ -177,7 +177,7 @@ func (n *Node) flaps() int {
 
 // headStart returns how long this node leaves a free id to better candidates, beyond its turn.
 func (n *Node) headStart(id *idState) time.Duration {
-	if id.heir == n.self {
+	if id.heir == n.own.current {
 		return 0
 	}
 	own := n.rankOf(id.waiting[0])

@@ -206,7 +206,7 @@ func TestRequestThatWaitsForAPinnedLeaseEndsWithItsHeir(t *testing.T) {
 func TestMoveDoesNotChooseAnEarlierSessionOfTheHolder(t *testing.T) {
 	s := newScript(t)
 	a := s.startPlaced("a", highlander.Placement{}, 1)
-	earlier := s.records[a.self.key]
+	earlier := s.records[a.own.current.key]
 	earlier.key, earlier.revision = SessionPrefix+"a-0", ""
 	s.put(earlier)
 	s.advance(soon)

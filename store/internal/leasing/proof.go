@@ -81,7 +81,7 @@ func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
 
 func (n *Node) isHeirOf(holder *session) bool {
 	for id := range holder.namedBy {
-		if id.holder == holder && id.heir == n.self {
+		if id.holder == holder && id.heir == n.own.current {
 			return true
 		}
 	}
@@ -91,17 +91,17 @@ func (n *Node) isHeirOf(holder *session) bool {
 // Neighbour returns the process whose death this node waits for, or "" if there is none. Each
 // node of the ring watches the next one whose death it can still prove.
 func (n *Node) Neighbour() string {
-	if n.self == nil || n.process == "" {
+	if n.own.current == nil || n.watch.process == "" {
 		return ""
 	}
 
 	ring := n.ring()
-	own := slices.Index(ring, n.self)
+	own := slices.Index(ring, n.own.current)
 	if own < 0 {
 		return ""
 	}
 	for _, s := range slices.Concat(ring[own+1:], ring[:own]) {
-		if s.Process != n.process && !s.over && !s.unproved {
+		if s.Process != n.watch.process && !s.over && !s.unproved {
 			return s.Process
 		}
 	}
@@ -118,7 +118,7 @@ func (n *Node) ring() []*session {
 	var named, others []*session
 	for _, s := range n.sessions {
 		switch {
-		case s != n.self && (s.Ended || s.Process == ""):
+		case s != n.own.current && (s.Ended || s.Process == ""):
 		case len(s.namedBy) > 0:
 			named = append(named, s)
 		default:

@@ -7,7 +7,7 @@ import "time"
 func (n *Node) reapSessions() Instant {
 	next := Never
 	for _, s := range n.sessions {
-		if s != n.self {
+		if s != n.own.current {
 			next = min(next, n.reap(s))
 		}
 	}
@@ -17,9 +17,9 @@ func (n *Node) reapSessions() Instant {
 // forgetDeletedSessions drops the sessions that are neither stored nor named.
 func (n *Node) forgetDeletedSessions() {
 	for _, s := range n.sessions {
-		if s != n.self && s.revision == "" && len(s.namedBy) == 0 && !s.isBeingWritten(n.now) {
+		if s != n.own.current && s.revision == "" && len(s.namedBy) == 0 && !s.isBeingWritten(n.now) {
 			delete(n.sessions, s.key)
-			n.markScheduled()
+			n.agenda.markScheduled()
 		}
 	}
 }

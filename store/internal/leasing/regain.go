@@ -11,26 +11,28 @@ import (
 
 // recovery is the end of the last outage, as the renewals of this node show it.
 type recovery struct {
+	ttl time.Duration
+
 	confirmedAt Instant       // the last renewal; zero before the first
 	at          Instant       // the first renewal after the outage; zero if there was none
 	steadyAt    Instant       // the first renewal since the start or the outage
 	lag         time.Duration // how much later another node may recover
 }
 
-func (r *recovery) noteRenewal(now Instant, ttl time.Duration) {
-	if _, isSteady := r.steadySince(now, ttl); !isSteady {
+func (r *recovery) noteRenewal(now Instant) {
+	if _, isSteady := r.steadySince(now); !isSteady {
 		r.steadyAt = now
 		if r.confirmedAt != 0 {
 			r.at = now
-			r.lag = max(MaxWatchRetry(ttl), RefusalPause(now.Sub(r.confirmedAt)))
+			r.lag = max(MaxWatchRetry(r.ttl), RefusalPause(now.Sub(r.confirmedAt)))
 		}
 	}
 	r.confirmedAt = now
 }
 
 // steadySince reports whether the renewals of this node are being confirmed, and since when.
-func (r *recovery) steadySince(now Instant, ttl time.Duration) (since Instant, isSteady bool) {
-	return r.steadyAt, r.confirmedAt != 0 && now.Sub(r.confirmedAt) <= ttl/2
+func (r *recovery) steadySince(now Instant) (since Instant, isSteady bool) {
+	return r.steadyAt, r.confirmedAt != 0 && now.Sub(r.confirmedAt) <= r.ttl/2
 }
 
 // wasLost reports whether the record still shows a lease that this node could not renew in time.
@@ -53,7 +55,7 @@ func (n *Node) defersRelease(id *idState) bool {
 
 	inOutage := n.recovery.confirmedAt < id.ended.lostAt
 	isPlaced := id.HolderRank != placement.Rank{} || id.HeirRank != placement.Rank{}
-	return inOutage || isPlaced && len(id.waiting) == 0 && n.renewedAt < id.ended.at
+	return inOutage || isPlaced && len(id.waiting) == 0 && n.validity.renewedAt < id.ended.at
 }
 
 // reconnectedAt returns by when all nodes should be back after an outage, or zero if that has passed.

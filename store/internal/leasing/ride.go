@@ -2,9 +2,6 @@ package leasing
 
 import "time"
 
-// With Config.RideOut, a node that cannot renew its session extends its leases by itself. This is
-// the one rule that gives up safety: if only this node is cut off, others take its ids as usual.
-
 const (
 	// rideStep is how far ahead a node that rides out an outage extends its leases. If it freezes,
 	// they end that much later, and the guard of a command kills it.
@@ -14,7 +11,9 @@ const (
 	rideInterval = rideStep / 6
 )
 
-// ride is the extension of a node's leases beyond the rule Valid.
+// ride is the extension of a node's leases beyond the rule Valid. With Config.RideOut, a node that
+// cannot renew its session extends its leases by itself. This is the one rule that gives up safety:
+// if only this node is cut off, others take its ids as usual.
 type ride struct {
 	end    Instant // of the leases; it has no effect once a renewal gives a later one
 	stopAt Instant // when the first child would have had to stop without the extension
@@ -25,40 +24,59 @@ type ride struct {
 }
 
 // isExtended reports whether the leases of this node last longer than its renewals justify.
-func (n *Node) isExtended() bool { return n.ride.end > n.validUntil() }
+func (v *validity) isExtended() bool { return v.ride.end > v.safeEnd() }
 
-// IsRidingOut reports whether a child runs here that would have been stopped without Config.RideOut.
-func (n *Node) IsRidingOut() bool { return n.isExtended() && n.IsHolding() && n.now >= n.ride.stopAt }
+// isRidingOut reports whether a child would have been told to stop by now, but for the extension.
+func (v *validity) isRidingOut(now Instant) bool { return v.isExtended() && now >= v.ride.stopAt }
 
-// RidesOutUntil returns when the children are told to stop, unless a renewal is confirmed before.
-func (n *Node) RidesOutUntil() Instant { return n.renewedAt.Add(n.config.RideOut) }
+func (v *validity) ridesOutUntil() Instant { return v.renewedAt.Add(v.rideOut) }
 
-// rideOut is the rule Ride out. It returns when to look again.
-func (n *Node) rideOut() Instant {
-	if n.config.RideOut == 0 || (!n.IsHolding() && len(n.ride.releases) == 0) {
+func (v *validity) awaitRelease(number ClaimID) { v.ride.releases[number] = true }
+
+func (v *validity) confirmRelease(number ClaimID) { delete(v.ride.releases, number) }
+
+// mayExtend reports whether riding out is enabled, and a lease or a release needs the session.
+func (v *validity) mayExtend(isHolding bool) bool {
+	return v.rideOut != 0 && (isHolding || len(v.ride.releases) > 0)
+}
+
+// extend is the rule Ride out. firstStop is when the first child has to be told to stop, as the leases
+// stand. It returns when to look again.
+func (v *validity) extend(firstStop, now Instant) Instant {
+	stop := min(firstStop, v.end())
+	since, awaits := v.awaitsRenewal()
+	if !awaits || now >= stop { // a deadline that has passed, as in a freeze, is never extended
 		return Never
 	}
-	if n.isExtended() && n.self.Ended {
-		n.abandonRide()
-		return Never
-	}
-
-	stop := min(n.firstStopAt(), n.sessionEnd())
-	since, awaits := n.awaitsRenewal()
-	if !awaits || n.now >= stop { // a deadline that has passed, as in a freeze, is never extended
-		return Never
-	}
-	if overdueAt := since.Add(writeTimeout(n.config.TTL)); n.now < overdueAt {
+	if overdueAt := since.Add(writeTimeout(v.ttl)); now < overdueAt {
 		return overdueAt
 	}
 
-	if later := min(n.now.Add(rideStep), n.RidesOutUntil()); later > stop {
-		if !n.isExtended() {
-			n.ride.stopAt = stop
+	if later := min(now.Add(rideStep), v.ridesOutUntil()); later > stop {
+		if !v.isExtended() {
+			v.ride.stopAt = stop
 		}
-		n.ride.end = n.sessionEnd().Add(later.Sub(stop))
+		v.ride.end = v.end().Add(later.Sub(stop))
 	}
-	return n.now.Add(rideInterval)
+	return now.Add(rideInterval)
+}
+
+// IsRidingOut reports whether a child runs here that would have been stopped without Config.RideOut.
+func (n *Node) IsRidingOut() bool { return n.IsHolding() && n.validity.isRidingOut(n.now) }
+
+// RidesOutUntil returns when the children are told to stop, unless a renewal is confirmed before.
+func (n *Node) RidesOutUntil() Instant { return n.validity.ridesOutUntil() }
+
+// rideOut extends the leases during an outage. It returns when to look again.
+func (n *Node) rideOut() Instant {
+	if !n.validity.mayExtend(n.IsHolding()) {
+		return Never
+	}
+	if n.validity.isExtended() && n.own.current.Ended {
+		n.abandonRide()
+		return Never
+	}
+	return n.validity.extend(n.firstStopAt(), n.now)
 }
 
 // abandonRide stops all children, as another node has expired the session under which they run.
@@ -66,7 +84,7 @@ func (n *Node) abandonRide() {
 	for _, id := range n.ids {
 		if c := id.lease; c != nil && !c.stopping {
 			n.loseLease(c, n.leaseEnd(c), true)
-			n.markChanged(id)
+			n.agenda.mark(id)
 		}
 	}
 }
@@ -82,7 +100,7 @@ func (n *Node) expiryOfSession(s *session) Instant {
 
 	// A node that rides out gets its TTL to reconnect after an outage that this node has shared.
 	// Otherwise the first one to reconnect would expire all others.
-	if since, isSteady := n.recovery.steadySince(n.now, n.config.TTL); isSteady {
+	if since, isSteady := n.recovery.steadySince(n.now); isSteady {
 		return min(expiry, max(s.changedAt, since).Add(n.timeout(s)))
 	}
 	return expiry

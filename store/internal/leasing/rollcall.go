@@ -67,7 +67,7 @@ func (n *Node) pauseForRollCall() {
 	n.rollCall.until = max(n.rollCall.until, n.now.Add(n.longestTTL))
 	n.pausedUntil = max(n.pausedUntil, n.rollCall.until)
 	n.ready.Paused = append(n.ready.Paused, Pause{Until: n.pausedUntil})
-	n.markAllChanged()
+	n.agenda.markAll(n.ids)
 }
 
 // await adds a session to those that have to answer. One that has ended holds no lease, and a node
@@ -91,7 +91,7 @@ func (r *rollCall) noteAnswer(s *session) {
 
 // checkAnswer is called when the watch has reported a session, whose last value was before.
 func (n *Node) checkAnswer(s *session, before sessionValue) {
-	if s != n.self && s.RollCall.Until != 0 && s.RollCall.Until != before.RollCall.Until {
+	if s != n.own.current && s.RollCall.Until != 0 && s.RollCall.Until != before.RollCall.Until {
 		n.calledAt = n.now
 	}
 
@@ -122,7 +122,7 @@ func (n *Node) finishRollCall() Instant {
 	case n.now >= call.until:
 	case len(call.awaited) == 0:
 		n.pausedUntil = n.now.Add(watchPause + n.longestDelay())
-		n.markAllChanged()
+		n.agenda.markAll(n.ids)
 	default:
 		return call.until
 	}
@@ -157,10 +157,10 @@ func (n *Node) isCalled() bool {
 // answerInterval returns the time between two renewals during a roll call. It grows, as a dead node
 // keeps a call open for a TTL.
 func (n *Node) answerInterval() time.Duration {
-	if n.self.RollCall != n.ownRollCall() { // status shows it
+	if n.own.current.RollCall != n.ownRollCall() { // status shows it
 		return firstAnswerInterval
 	}
-	return max(firstAnswerInterval, n.renewedAt.Sub(n.calledAt)/4)
+	return max(firstAnswerInterval, n.validity.renewedAt.Sub(n.calledAt)/4)
 }
 
 // answer returns the answer of this node to a roll call: the highest token that it knows, as the

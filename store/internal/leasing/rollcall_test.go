@@ -179,7 +179,7 @@ func TestTokenThatTheServerHasLostIsNotUndercut(t *testing.T) {
 	backup := maps.Clone(s.records)
 	b.watchHangs = true
 	b.Release(b.x().waiting[0].number)
-	a.clockZero = a.clockZero.Add(time.Hour)
+	a.Node.clock.zero = a.Node.clock.zero.Add(time.Hour)
 	a.Acquire(Want{ID: "y"})
 	s.advance(time.Second)
 	lost := a.idState(idKey("y")).lease

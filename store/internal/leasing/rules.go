@@ -29,7 +29,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 	}
 
 	// Other nodes would not know the session that the record names.
-	if n.self.revision == "" {
+	if n.own.current.revision == "" {
 		return Never
 	}
 	if id.revision == "" && len(id.waiting) > 0 {
@@ -40,7 +40,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 	if id.lease != nil {
 		return Never
 	}
-	if id.holder != n.self && len(id.waiting) == 0 {
+	if id.holder != n.own.current && len(id.waiting) == 0 {
 		return n.resignAsHeir(id)
 	}
 
@@ -53,7 +53,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 	if id.unreadable != nil {
 		return n.repair(id, pausedUntil)
 	}
-	if id.holder == n.self {
+	if id.holder == n.own.current {
 		return n.beginOrRelease(id)
 	}
 	if isGone(id.holder) {
@@ -74,15 +74,15 @@ func (n *Node) showIdle(id *idState) Instant {
 	if id.ended != nil && id.ended.token == id.Token {
 		value.Idle.End = id.ended.end
 	}
-	return n.writeID(id, max(id.changedAt, n.watchStartedAt).Add(idleDelay), value)
+	return n.writeID(id, max(id.changedAt, n.watch.startedAt).Add(idleDelay), value)
 }
 
 // showStandby tells status during a long pause that this node waits for an id that has no heir.
 func (n *Node) showStandby(id *idState) Instant {
-	if isGone(id.holder) || id.holder == n.self || !isGone(id.heir) || id.unreadable != nil {
+	if isGone(id.holder) || id.holder == n.own.current || !isGone(id.heir) || id.unreadable != nil {
 		return Never
 	}
-	return n.becomeHeir(id, max(id.changedAt, n.watchStartedAt).Add(idleDelay))
+	return n.becomeHeir(id, max(id.changedAt, n.watch.startedAt).Add(idleDelay))
 }
 
 // keep keeps the record of a lease that this node holds.
@@ -163,14 +163,14 @@ func (n *Node) becomeHeir(id *idState, notBefore Instant) Instant {
 
 func (n *Node) withOwnHeir(id *idState) idValue {
 	value := id.idValue
-	value.setHeir(n.self.key, id.waiting[0].Meta, n.rankOf(id.waiting[0]))
+	value.setHeir(n.own.current.key, id.waiting[0].Meta, n.rankOf(id.waiting[0]))
 	return value
 }
 
 // resignAsHeir makes room for another heir when nobody here waits any more. If an operator has
 // ordered a move, the holder is about to write the record, and this node will pass the id on.
 func (n *Node) resignAsHeir(id *idState) Instant {
-	if id.heir != n.self || id.isMovingByOrder() || n.closing {
+	if id.heir != n.own.current || id.isMovingByOrder() || n.closing {
 		return Never
 	}
 	value := id.idValue
@@ -181,7 +181,7 @@ func (n *Node) resignAsHeir(id *idState) Instant {
 // beginOrRelease decides about an id whose record names this node while no child runs here.
 func (n *Node) beginOrRelease(id *idState) Instant {
 	if n.defersRelease(id) {
-		n.agenda.afterRenewal = append(n.agenda.afterRenewal, id)
+		n.agenda.awaitRenewal(id)
 		return Never
 	}
 	if len(id.waiting) == 0 || id.Token <= id.usedToken {
@@ -201,8 +201,8 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 // any while this node rides out an outage.
 func (n *Node) begin(id *idState) Instant {
 	minRun := n.config.TTL / 8
-	if n.isExtended() || stopAt(n.sessionEnd(), id.waiting[0].StopWithin) < n.now.Add(minRun) {
-		n.agenda.afterRenewal = append(n.agenda.afterRenewal, id)
+	if n.validity.isExtended() || stopAt(n.validity.end(), id.waiting[0].StopWithin) < n.now.Add(minRun) {
+		n.agenda.awaitRenewal(id)
 		return Never
 	}
 
@@ -246,7 +246,7 @@ func (n *Node) vacated(id *idState) idValue {
 // heldBySelf returns the value of an id with a new token, for a claim of this node.
 func (n *Node) heldBySelf(id *idState, c *claim) idValue {
 	value := n.vacated(id)
-	value.Holder = n.self.key
+	value.Holder = n.own.current.key
 	value.Meta = c.Meta
 	value.HolderRank = placement.HolderRank(c.Placement, false)
 	return value

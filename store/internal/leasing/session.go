@@ -3,6 +3,7 @@ package leasing
 import (
 	"fmt"
 	"maps"
+	"time"
 
 	"highlander/internal/base/release"
 )
@@ -57,17 +58,17 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	}
 
 	if r.session.Ended != s.Ended || r.session.RollCall.Until != s.RollCall.Until {
-		n.markNaming(s)
+		n.agenda.markNaming(s)
 	}
 	if isLive := r.revision != "" && !r.session.Ended; isLive != s.isLive() {
 		n.spreading.nodesChangedAt = n.now
 		n.markSpreadChanged()
 	}
 	if r.session.Ended != s.Ended || r.session.Delay != s.Delay {
-		n.markScheduled()
+		n.agenda.markScheduled()
 	}
-	if s == n.self && s.revision == "" {
-		n.markAllChanged()
+	if s == n.own.current && s.revision == "" {
+		n.agenda.markAll(n.ids)
 	}
 
 	if isNewerFormat(r.unreadable) && !isNewerFormat(s.unreadable) {
@@ -76,8 +77,8 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 
 	peer, before := s.liveNode(), s.sessionValue
 	n.retireTTL(s, r)
-	s.endedEarlier = r.session.Ended && !n.synced
-	s.seenRenewed = n.synced
+	s.endedEarlier = r.session.Ended && !n.watch.synced
+	s.seenRenewed = n.watch.synced
 	s.update(r, n.now)
 	s.sessionValue = r.session
 	s.unproved = false
@@ -85,7 +86,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		n.ready.PeersChanged = true
 	}
 	n.checkAnswer(s, before)
-	if s == n.self {
+	if s == n.own.current {
 		n.confirmRenewal(r.session.Beat)
 	}
 }
@@ -104,42 +105,110 @@ func (n *Node) hasExpired(s *session, r Record) bool {
 	return true
 }
 
-// The session of this node.
+// ownSession is the identity of this node's session, and the content of its renewals.
+type ownSession struct {
+	config Config
 
-// isOwn reports whether a session is the current one of this node, or an earlier one that other nodes
-// still take for live.
-func (n *Node) isOwn(s *session) bool {
-	return s == n.self || (!isGone(s) && nodeKey(s.key) == n.config.Key)
+	current *session  // nil before the first Acquire or SetHint, and never afterwards
+	count   int       // of sessions so far; it ends the key, so no key is used twice
+	since   time.Time // when current began
+	beganAt Instant   // the same as an instant
+
+	beat     uint64 // of the last renewal sent; it grows within a session
+	hint     string // highlander.Member.Hint
+	sentHint string // in the last renewal sent
 }
+
+// nextKey returns the key for the next session.
+func (o *ownSession) nextKey() string { return fmt.Sprint(SessionPrefix, o.config.Key, "-", o.count+1) }
+
+// begin replaces the current session by s, whose key is from nextKey.
+func (o *ownSession) begin(s *session, clock clock) {
+	if o.current != nil {
+		o.current.markOver() // all its leases have run out, so nobody has to wait for its TTL
+	}
+	o.current = s
+	o.count++
+	o.since, o.beganAt = clock.timeOfDay(), clock.now
+	o.beat = 0
+}
+
+// includes reports whether a session is the current session of this node, or an earlier session that
+// other nodes still consider live.
+func (o *ownSession) includes(s *session) bool {
+	return s == o.current || (!isGone(s) && nodeKey(s.key) == o.config.Key)
+}
+
+func (o *ownSession) setHint(hint string) { o.hint = hint }
+
+func (o *ownSession) hasUnsentHint() bool { return o.hint != o.sentHint }
+
+func (o *ownSession) noteSent(renewal sessionValue) { o.beat, o.sentHint = renewal.Beat, renewal.Hint }
+
+// markOver notes that no child runs under the session any more.
+func (s *session) markOver() { s.over = true }
 
 // beginSession begins a new session. The first renewal writes its record.
 func (n *Node) beginSession() {
-	if n.self != nil {
-		n.self.over = true // all its leases have run out: nobody has to wait for a TTL
-	}
-	n.sessionCount++
-	n.self = n.session(fmt.Sprint(SessionPrefix, n.config.Key, "-", n.sessionCount))
-	n.since = n.timeOfDay()
-	n.sessionBeganAt = n.now
-	n.ready.PeersChanged = true
+	n.own.begin(n.session(n.own.nextKey()), n.clock)
+	n.validity.restart(n.now)
 	n.flapCount = -1
-	n.beat = 0
-	n.ride = ride{releases: map[ClaimID]bool{}}
-	n.sentAt = map[uint64]Instant{}
-	n.renewedAt = n.now.Add(-MaxRenewInterval(n.config.TTL))
-	n.markAllChanged()
+	n.agenda.markAll(n.ids)
+	n.ready.PeersChanged = true
 }
 
-// validUntil is the rule Valid: leases end 2 % before the TTL is over, for two clocks that are
-// each within 1 % of the true rate.
-func (n *Node) validUntil() Instant { return n.renewedAt.Add(n.config.TTL * 98 / 100) }
+// validity decides how long the leases of this node last: the rules Renew, Valid and Ride out.
+type validity struct {
+	ttl     time.Duration
+	rideOut time.Duration // Config.RideOut
 
-// sessionEnd returns when the leases that are renewed with the session end.
-func (n *Node) sessionEnd() Instant { return max(n.validUntil(), n.ride.end) }
+	// renewedAt is when the newest renewal that the watch has reported was sent. No other node can
+	// have seen that renewal earlier, so none expires the session before a TTL from then.
+	renewedAt Instant
+
+	sentAt        map[uint64]Instant // by beat, the renewals that the watch has not reported yet
+	awaitingSince Instant            // see awaitsRenewal
+	ride          ride
+}
+
+// restart begins a new session, whose first renewal is due at once.
+func (v *validity) restart(now Instant) {
+	v.renewedAt = now.Add(-MaxRenewInterval(v.ttl))
+	v.sentAt = map[uint64]Instant{}
+	v.ride = ride{releases: map[ClaimID]bool{}}
+}
+
+// noteSent is the rule Renew: the node notes its clock before it sends a renewal.
+func (v *validity) noteSent(beat uint64, now Instant) {
+	if len(v.sentAt) == 0 {
+		v.awaitingSince = now
+	}
+	v.sentAt[beat] = now
+}
+
+// confirm extends the leases, because the watch has reported a renewal. It ignores a beat that is not
+// outstanding, as in a record that was set back.
+func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok bool) {
+	sentAt, ok := v.sentAt[beat]
+	if !ok {
+		return 0, false
+	}
+	maps.DeleteFunc(v.sentAt, func(other uint64, _ Instant) bool { return other <= beat })
+	v.renewedAt = max(v.renewedAt, sentAt)
+	v.awaitingSince = now
+	return now.Sub(sentAt), true
+}
+
+// safeEnd is the rule Valid: leases end 2 % before the TTL is over, which allows for two clocks that
+// are each within 1 % of the true rate.
+func (v *validity) safeEnd() Instant { return v.renewedAt.Add(v.ttl * 98 / 100) }
+
+// end returns when the leases that are renewed with the session end.
+func (v *validity) end() Instant { return max(v.safeEnd(), v.ride.end) }
 
 // replaceOwnSession begins a new session if the last one has ended or run out.
 func (n *Node) replaceOwnSession() {
-	if !n.closing && (n.self.Ended || n.now >= n.sessionEnd()) {
+	if !n.closing && (n.own.current.Ended || n.now >= n.validity.end()) {
 		n.beginSession()
 	}
 }
@@ -148,94 +217,98 @@ func (n *Node) writeOwnSession() Instant {
 	if n.closing {
 		return n.endOwnSession()
 	}
-	return min(n.renew(), n.sessionEnd())
+	return min(n.renew(), n.validity.end())
 }
 
-// renew is the rule Renew: the node notes its clock before it sends a renewal.
+// renew sends a renewal if one is due, and returns when to look again.
 func (n *Node) renew() Instant {
-	if n.self.isBeingWritten(n.now) {
-		return n.self.retryAt
+	self := n.own.current
+	if self.isBeingWritten(n.now) {
+		return self.retryAt
 	}
 	if at := n.renewalDueAt(); n.now < at {
 		return at
 	}
 
-	value := n.nextRenewal()
+	value := n.own.nextRenewal(n.clock, &n.watch, n.pace.statedInterval())
 	if n.isCalled() {
 		value.RollCall, value.Answer = n.ownRollCall(), n.answer()
 	}
-	if len(n.sentAt) == 0 {
-		n.awaitingSince = n.now
-	}
-	n.beat, n.sentHint = value.Beat, value.Hint
-	n.sentAt[n.beat] = n.now
-	next, _ := n.write(&n.self.stored, n.now, Record{session: value})
+	n.own.noteSent(value)
+	n.validity.noteSent(value.Beat, n.now)
+	next, _ := n.write(&self.stored, n.now, Record{session: value})
 	return next
 }
 
 // awaitsRenewal reports whether the watch has yet to report a renewal, and since when it has
 // reported none.
-func (n *Node) awaitsRenewal() (since Instant, awaits bool) {
-	return n.awaitingSince, len(n.sentAt) > 0
+func (v *validity) awaitsRenewal() (since Instant, awaits bool) {
+	return v.awaitingSince, len(v.sentAt) > 0
 }
 
 // isServerAway reports whether this node has waited for seconds for a renewal, or rides out an outage.
-func (n *Node) isServerAway() bool {
-	since, awaits := n.awaitsRenewal()
-	return n.isExtended() || (awaits && n.now.Sub(since) >= minSilence)
+func (v *validity) isServerAway(now Instant) bool {
+	since, awaits := v.awaitsRenewal()
+	return v.isExtended() || (awaits && now.Sub(since) >= minSilence)
 }
 
-func (n *Node) nextRenewal() sessionValue {
+// nextRenewal returns the next value of the session's record, without its part in a roll call.
+func (o *ownSession) nextRenewal(clock clock, w *watch, interval time.Duration) sessionValue {
 	return sessionValue{
-		Node:     n.config.Name,
-		Process:  n.process,
-		Since:    n.since,
-		TTL:      n.config.TTL.Milliseconds(),
-		Beat:     max(n.beat+1, uint64(max(0, n.timeOfDay().UnixMilli()))),
+		Node:     o.config.Name,
+		Process:  w.process,
+		Since:    o.since,
+		TTL:      o.config.TTL.Milliseconds(),
+		Beat:     max(o.beat+1, uint64(max(0, clock.timeOfDay().UnixMilli()))),
 		Format:   release.Format,
 		Release:  release.Name(),
-		Delay:    n.watchDelay.Milliseconds(),
-		Interval: n.statedInterval().Milliseconds(),
-		RideOut:  n.config.RideOut.Milliseconds(),
-		Hint:     n.hint,
+		Delay:    w.delay.Milliseconds(),
+		Interval: interval.Milliseconds(),
+		RideOut:  o.config.RideOut.Milliseconds(),
+		Hint:     o.hint,
 	}
 }
 
 // SetHint replaces the hint that the renewals carry. It begins a session if there is none, as a node
 // that is ineligible from its start does not call Acquire.
 func (n *Node) SetHint(hint string) {
-	n.hint = hint
-	if n.self == nil {
+	n.own.setHint(hint)
+	if n.own.current == nil {
 		n.beginSession()
 	}
 }
 
-// confirmRenewal extends all leases, as the watch has reported a renewal.
+// confirmRenewal is called when the watch has reported the session of this node.
 func (n *Node) confirmRenewal(beat uint64) {
-	sentAt, ok := n.sentAt[beat]
+	latency, ok := n.validity.confirm(beat, n.now)
 	if !ok {
 		return
 	}
-	maps.DeleteFunc(n.sentAt, func(other uint64, _ Instant) bool { return other <= beat })
-	n.renewedAt = max(n.renewedAt, sentAt)
-	n.awaitingSince = n.now
-	n.latency.add(n.now.Sub(sentAt))
-	n.recovery.noteRenewal(n.now, n.config.TTL)
+	n.pace.noteRenewal(latency)
+	n.recovery.noteRenewal(n.now)
+	n.agenda.noteRenewal()
 	n.ready.Renewed = true
-	n.markAfterRenewal()
 }
 
 // HandleWriteError reports that a write has failed. While leases are running out, the node
 // retries its renewal soon.
 func (n *Node) HandleWriteError() {
 	if n.IsHolding() {
-		n.retryRenewalBy(n.now.Add(QuickRetry(n.config.TTL)))
+		n.own.retryBy(n.now.Add(QuickRetry(n.config.TTL)))
 	}
 }
 
-func (n *Node) retryRenewalBy(at Instant) {
-	if n.self != nil && n.self.retryAt != 0 {
-		n.self.retryAt = min(n.self.retryAt, at)
+// retryBy has an unconfirmed renewal repeated no later than at.
+func (o *ownSession) retryBy(at Instant) {
+	if o.current != nil {
+		o.current.retryBy(at)
+	}
+}
+
+// retryBy lets an unconfirmed write be repeated no later than at.
+func (s *stored) retryBy(at Instant) {
+	if s.retryAt != 0 {
+		s.retryAt = min(s.retryAt, at)
 	}
 }
 
@@ -243,18 +316,18 @@ func (n *Node) retryRenewalBy(at Instant) {
 // for a TTL. It does so even if the server lacks the session: others may know this node all the same,
 // and wait for its answer to a roll call.
 func (n *Node) endOwnSession() Instant {
-	isUnknown := n.self.revision == "" && n.recovery.confirmedAt == 0
-	if n.self.Ended || isUnknown {
+	isUnknown := n.own.current.revision == "" && n.recovery.confirmedAt == 0
+	if n.own.current.Ended || isUnknown {
 		n.ready.Closed = true
 		return Never
 	}
-	ended := n.nextRenewal()
+	ended := n.own.nextRenewal(n.clock, &n.watch, n.pace.statedInterval())
 	ended.Ended = true
 	ended.Closed = true
 	ended.RideOut = 0
 	if n.isCalled() {
 		ended.Answer = n.answer()
 	}
-	next, _ := n.write(&n.self.stored, n.now, Record{session: ended})
+	next, _ := n.write(&n.own.current.stored, n.now, Record{session: ended})
 	return next
 }

@@ -45,13 +45,13 @@ func (n *Node) silence(s *session) time.Duration {
 // isSilent reports whether a stored session has missed several renewals.
 func (n *Node) isSilent(s *session) bool {
 	ttl := n.timeout(s)
-	limit := max(minSilence, min(missedRenewals*n.intervalOf(s), ttl/2)) + n.watchDelay
+	limit := max(minSilence, min(missedRenewals*n.intervalOf(s), ttl/2)) + n.watch.delay
 	return n.silence(s) > min(limit, ttl)
 }
 
 // looksDead reports whether a session that has not ended can no longer have a child.
 func (n *Node) looksDead(s *session) bool {
-	if s.revision == "" || s == n.self {
+	if s.revision == "" || s == n.own.current {
 		return s.revision == ""
 	}
 	return n.silence(s) > max(n.timeout(s), rideOutOf(s))
@@ -69,7 +69,7 @@ func (n *Node) CanInspectIn() time.Duration {
 	var wait time.Duration
 	for _, s := range n.sessions {
 		if s.isLive() && n.isSilent(s) {
-			probe := min(n.intervalOf(s)+margin+n.watchDelay, maxProbeTime)
+			probe := min(n.intervalOf(s)+margin+n.watch.delay, maxProbeTime)
 			wait = max(wait, s.changedAt.Add(probe).Sub(n.now))
 		}
 	}

@@ -75,7 +75,7 @@ type census struct {
 // spread runs a round if one is due, and returns when the next one may be.
 func (n *Node) spread() Instant {
 	s := &n.spreading
-	if !s.wanted || n.closing || n.self.revision == "" {
+	if !s.wanted || n.closing || n.own.current.revision == "" {
 		return Never
 	}
 	if !s.changed && s.retryAt == 0 {
@@ -90,7 +90,7 @@ func (n *Node) spread() Instant {
 	}
 
 	// The jitter keeps nodes from acting on the same counts at the same moment.
-	jitter := time.Duration(mix(n.self.hash^uint64(n.now)) % uint64(roundInterval))
+	jitter := time.Duration(mix(n.own.current.hash^uint64(n.now)) % uint64(roundInterval))
 	s.earliestRound = n.now.Add(roundInterval/2 + jitter)
 	s.changed = false
 	s.retryAt = 0
@@ -121,15 +121,15 @@ func (n *Node) takeCensus() *census {
 
 		// A write of this node that the watch has not reported yet counts as done.
 		heir, moving := id.heir, id.isMoving()
-		writing := id.isBeingWritten(n.now) && id.holder != n.self
+		writing := id.isBeingWritten(n.now) && id.holder != n.own.current
 		if writing {
-			heir, moving = n.self, id.askedToMove
+			heir, moving = n.own.current, id.askedToMove
 			c.settlesAt = min(c.settlesAt, id.retryAt)
 		}
 
 		if moving && !isGone(heir) {
 			c.count(id, nil, heir)
-			if heir == n.self {
+			if heir == n.own.current {
 				c.incoming++
 				if !writing && id.wasBusy() && !id.isMovingByOrder() && len(id.waiting) > 0 {
 					c.stalled = append(c.stalled, id)
@@ -139,7 +139,7 @@ func (n *Node) takeCensus() *census {
 		}
 		c.count(id, nil, id.holder)
 		c.heirs[[2]*session{id.holder, heir}]++
-		if !writing && id.holder != n.self {
+		if !writing && id.holder != n.own.current {
 			n.addCandidate(c, id)
 		}
 	}
@@ -162,7 +162,9 @@ func (c *census) count(id *idState, from, to *session) {
 // sortCandidates puts ids into an order that differs for each node, so that nodes rarely write
 // the same record. It is the costly part of a round, and most rounds do not need it.
 func (n *Node) sortCandidates(ids []*idState) {
-	slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^n.self.hash), mix(b.hash^n.self.hash)) })
+	slices.SortFunc(ids, func(a, b *idState) int {
+		return cmp.Compare(mix(a.hash^n.own.current.hash), mix(b.hash^n.own.current.hash))
+	})
 }
 
 func (n *Node) addCandidate(c *census, id *idState) {
@@ -237,7 +239,7 @@ func (n *Node) requestMoves(c *census) (next Instant) {
 
 	for budget := -1; budget != 0 && c.incoming < maxMoves && len(holders) > 0; {
 		holder := slices.MaxFunc(holders, func(a, b *session) int { return cmp.Compare(c.load[a].Total, c.load[b].Total) })
-		if !placement.IsUneven(c.load[holder].Total - c.load[n.self].Total) {
+		if !placement.IsUneven(c.load[holder].Total - c.load[n.own.current].Total) {
 			break
 		}
 		late := !n.isResponsive(holder)
@@ -254,7 +256,7 @@ func (n *Node) requestMoves(c *census) (next Instant) {
 		}
 		id := c.candidates[holder][unseen[holder]]
 		unseen[holder]++
-		surplus := placement.Surplus(id.HolderRank, c.load[holder], c.load[n.self], failed)
+		surplus := placement.Surplus(id.HolderRank, c.load[holder], c.load[n.own.current], failed)
 		if !placement.IsUneven(surplus) {
 			continue
 		}
@@ -271,7 +273,7 @@ func (n *Node) requestMoves(c *census) (next Instant) {
 			budget = n.fairShare(surplus)
 		}
 		budget--
-		c.count(id, holder, n.self)
+		c.count(id, holder, n.own.current)
 		c.heirs[[2]*session{holder, id.heir}]--
 		c.incoming++
 		n.claimAsHeir(id, true)
@@ -287,7 +289,7 @@ func (n *Node) balanceHeirs(c *census) {
 		after := func(heir *session) int { return c.load[heir].Total + c.heirs[[2]*session{holder, heir}] }
 		uneven := false
 		for _, heir := range n.sessions {
-			uneven = uneven || !heir.Ended && c.heirs[[2]*session{holder, heir}] > 0 && placement.IsUneven(after(heir)-after(n.self))
+			uneven = uneven || !heir.Ended && c.heirs[[2]*session{holder, heir}] > 0 && placement.IsUneven(after(heir)-after(n.own.current))
 		}
 		if !uneven || left == 0 {
 			continue
@@ -299,17 +301,17 @@ func (n *Node) balanceHeirs(c *census) {
 			if budget == 0 || left == 0 {
 				break
 			}
-			if isGone(id.heir) || !placement.IsUneven(after(id.heir)-after(n.self)) || id.isBeingWritten(n.now) {
+			if isGone(id.heir) || !placement.IsUneven(after(id.heir)-after(n.own.current)) || id.isBeingWritten(n.now) {
 				continue
 			}
 
 			if budget < 0 {
-				budget = n.fairShare(after(id.heir) - after(n.self))
+				budget = n.fairShare(after(id.heir) - after(n.own.current))
 			}
 			budget--
 			left--
 			c.heirs[[2]*session{holder, id.heir}]--
-			c.heirs[[2]*session{holder, n.self}]++
+			c.heirs[[2]*session{holder, n.own.current}]++
 			n.claimAsHeir(id, false)
 		}
 	}
@@ -333,7 +335,7 @@ func (n *Node) loadTurn(id *idState) time.Duration {
 	}
 	var wait time.Duration
 	for _, s := range n.sessions {
-		if !s.Ended && s.spreadHeld*11 < n.self.spreadHeld*10 {
+		if !s.Ended && s.spreadHeld*11 < n.own.current.spreadHeld*10 {
 			wait += maxTurnWait
 		}
 	}

@@ -64,7 +64,7 @@ func delayOf(s *session) time.Duration {
 
 // longestDelay returns how long the slowest watch in the cluster may take to notice a change.
 func (n *Node) longestDelay() time.Duration {
-	delay := n.watchDelay
+	delay := n.watch.delay
 	for _, s := range n.sessions {
 		if !s.Ended {
 			delay = max(delay, delayOf(s))

@@ -11,7 +11,7 @@ func (n *Node) repair(id *idState, notBefore Instant) Instant {
 
 	// A holder of this format restores its record at once, and stops its child within a TTL if
 	// it cannot. Only a node that is named, or that has a newer format, may go on beyond that.
-	if id.holder != n.self && !isGone(id.holder) {
+	if id.holder != n.own.current && !isGone(id.holder) {
 		return Never
 	}
 	if n.hasNewerPeer() {

@@ -19,15 +19,14 @@ type Changes struct {
 
 // HandleChanges applies what the watch has reported.
 func (n *Node) HandleChanges(changes Changes) {
-	n.lastEventAt = n.now
-	n.watchTimeout = n.firstWatchTimeout()
+	n.watch.noteEvent(n.now, n.pace.firstWatchTimeout())
 
 	records := changes.Records
 	forgot := changes.Forgot
 	if changes.All {
 		records = n.withMissing(records)
 	}
-	if changes.All || n.watchDelay > 0 { // a watch that polls reports a restore as ordinary changes
+	if changes.All || n.watch.delay > 0 { // a watch that polls reports a restore as ordinary changes
 		forgot = forgot || n.hasLostWrites(records, changes.All)
 	}
 	if forgot {
@@ -60,14 +59,11 @@ func (n *Node) HandleChanges(changes Changes) {
 }
 
 func (n *Node) handleWatchStart(changes Changes) {
-	n.synced = true
-	n.watchStartedAt = n.now
-	n.watchDelay = changes.Delay
-	n.process = changes.Process
+	n.watch.noteStart(n.now, changes.Delay, changes.Process)
 	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
 	n.pausedUntil = max(n.pausedUntil, n.now.Add(watchPause+n.longestDelay()))
-	n.retryRenewalBy(n.now) // the server is back
-	n.markAllChanged()
+	n.own.retryBy(n.now) // the server is back
+	n.agenda.markAll(n.ids)
 }
 
 // hasLostWrites reports whether records show that the server has gone back in time. Among
@@ -116,25 +112,63 @@ func (n *Node) withMissing(records []Record) []Record {
 	return records
 }
 
-// checkWatch has a silent watch replaced, and returns when to check again.
-func (n *Node) checkWatch() Instant {
-	timeout := max(n.watchTimeout, idleWatchTimeout(n.config.TTL))
-	deadline := n.lastEventAt.Add(timeout)
+// watch is the state of the driver's watch. A connection can die without an error, so a watch that
+// stays silent is replaced.
+type watch struct {
+	ttl time.Duration
 
-	// Changes by other nodes do not show that the renewals of this one arrive.
-	if since, awaits := n.awaitsRenewal(); awaits && n.self.revision != "" {
-		if at := max(since, n.watchStartedAt).Add(n.watchTimeout); at < deadline {
-			timeout, deadline = n.watchTimeout, at
+	synced  bool          // some watch has reported all records; until then the node decides nothing
+	delay   time.Duration // Changes.Delay
+	process string        // Changes.Process
+
+	startedAt   Instant
+	lastEventAt Instant
+	timeout     time.Duration // how long it may take to report a renewal; at most the TTL
+}
+
+func newWatch(ttl time.Duration, now Instant) watch {
+	return watch{ttl: ttl, lastEventAt: now, timeout: idleWatchTimeout(ttl)}
+}
+
+// noteStart notes that a new watch has reported all records.
+func (w *watch) noteStart(now Instant, delay time.Duration, process string) {
+	w.synced = true
+	w.startedAt, w.delay, w.process = now, delay, process
+}
+
+// noteEvent notes that the watch works, and resets its timeout.
+func (w *watch) noteEvent(now Instant, timeout time.Duration) {
+	w.lastEventAt, w.timeout = now, timeout
+}
+
+// check returns when to check again, and the timeout that the watch has exceeded, or zero.
+// awaitingSince is since when it should have reported a renewal, or Never.
+func (w *watch) check(awaitingSince, now Instant) (next Instant, exceeded time.Duration) {
+	timeout := max(w.timeout, idleWatchTimeout(w.ttl))
+	deadline := w.lastEventAt.Add(timeout)
+
+	// Changes by other nodes do not show that this node's renewals arrive.
+	if awaitingSince != Never {
+		if at := max(awaitingSince, w.startedAt).Add(w.timeout); at < deadline {
+			timeout, deadline = w.timeout, at
 		}
 	}
-	if n.now < deadline {
-		return deadline
+	if now < deadline {
+		return deadline, 0
 	}
 
-	// A server that is too busy to start a watch in time needs longer for the next one.
-	n.ready.WatchTimedOut = timeout
-	n.watchTimeout = min(2*timeout, n.config.TTL)
-	n.lastEventAt = n.now
-	n.watchStartedAt = n.now
-	return n.now.Add(n.watchTimeout)
+	// The server may be too busy to start a watch in time, so the next watch gets longer.
+	w.timeout = min(2*timeout, w.ttl)
+	w.startedAt, w.lastEventAt = now, now
+	return now.Add(w.timeout), timeout
+}
+
+// checkWatch has a silent watch replaced, and returns when to check again.
+func (n *Node) checkWatch() (next Instant) {
+	since, awaits := n.validity.awaitsRenewal()
+	if !awaits || n.own.current.revision == "" {
+		since = Never
+	}
+	next, n.ready.WatchTimedOut = n.watch.check(since, n.now)
+	return next
 }

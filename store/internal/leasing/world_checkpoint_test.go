@@ -161,7 +161,7 @@ func (k *checkpointChecker) rootOf(data []byte) uint64 {
 
 // noteCheckpoint notes a record that the watch reports to p.
 func (w *world) noteCheckpoint(p *process, r Record) {
-	if w.wipe == 0 || r.checkpoint.Data == "" || p.self == nil {
+	if w.wipe == 0 || r.checkpoint.Data == "" || p.own.current == nil {
 		return
 	}
 	k, at := &w.checkpoints, keyOnNode{p, r.key}

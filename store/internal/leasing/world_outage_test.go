@@ -49,13 +49,13 @@ func (w *world) checkResumed(primary int) {
 func (w *world) checkRide(p *process, do Ready) {
 	for _, l := range p.leases {
 		if l.claim.id.lease == l.claim && !l.claim.stopping {
-			l.extended = p.isExtended()
+			l.extended = p.validity.isExtended()
 		}
 	}
 	if p.IsRidingOut() {
 		w.rides++
 	}
-	if len(do.Granted) > 0 && p.isExtended() {
+	if len(do.Granted) > 0 && p.validity.isExtended() {
 		w.breaks("nothing starts in an outage", p.name, " begins a lease")
 	}
 	if len(do.Lost) > 0 && w.rideOut > 0 && w.isOnlyRoutine() && p.clock(w.now) < p.RidesOutUntil() {

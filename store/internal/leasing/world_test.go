@@ -267,7 +267,7 @@ func (w *world) step(p *process) {
 // checkFullScan checks that a look at every id would decide nothing that Ready has not, and
 // nothing earlier.
 func (w *world) checkFullScan(p *process, do Ready) {
-	if !p.synced || p.self == nil {
+	if !p.Node.watch.synced || p.own.current == nil {
 		return
 	}
 	afterRenewal := p.agenda.afterRenewal
@@ -333,10 +333,10 @@ func (w *world) crashes(p *process) {
 // endSession is what a guard does when all that a program ran is gone. What the program
 // has sent may still arrive.
 func (w *world) endSession(p *process) {
-	if p.self == nil {
+	if p.own.current == nil {
 		return
 	}
-	if r := w.records[p.self.key]; !r.session.Ended {
+	if r := w.records[p.own.current.key]; !r.session.Ended {
 		r.session.Ended = true
 		w.send(p, r)
 		w.after(worldTTL/40, func() { w.endSession(p) })

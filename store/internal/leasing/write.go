@@ -41,7 +41,7 @@ func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written boo
 		return at, false
 	}
 
-	s.retryAt = n.now.Add(n.repeatInterval())
+	s.retryAt = n.now.Add(n.pace.repeatInterval(n.renewsAsHolder()))
 	r.key = s.key
 	r.revision = s.revision
 	n.ready.Writes = append(n.ready.Writes, r)
@@ -51,12 +51,12 @@ func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written boo
 // turn returns how long this node lets others write a record first. To avoid conflicts the heir
 // goes first, then the others, in an order that differs for each record and token.
 func (n *Node) turn(s *stored, heir *session, token uint64) time.Duration {
-	if heir == n.self {
+	if heir == n.own.current {
 		return 0
 	}
 
 	draw := func(other *session) uint64 { return mix(s.hash ^ other.hash ^ token) }
-	own := draw(n.self)
+	own := draw(n.own.current)
 	var wait time.Duration
 	for _, other := range n.sessions {
 		if !other.Ended && (other == heir || draw(other) < own) {
