@@ -209,6 +209,7 @@ func TestSimulationWithPlacementAndCheckpoints(t *testing.T) {
 			loads := 0
 			for seed := first; seed <= last; seed++ {
 				f := withFeatures(newRun(p, seed), seed)
+				f.startRecording(t)
 				if *oneSeed > 0 {
 					f.trace = &strings.Builder{}
 					t.Cleanup(func() { t.Log("\n" + f.trace.String()) })

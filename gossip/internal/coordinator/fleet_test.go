@@ -31,6 +31,7 @@ func newFleet(t *testing.T, hosts int) *fleet {
 	for _, h := range f.hosts {
 		h.skew = time.Hour // so the first node is the coordinator
 	}
+	f.startRecording(t)
 	f.hostNames = true
 	f.onReady = f.handleReady
 	f.pass(sec)
@@ -160,6 +161,7 @@ func (f *fleet) status(id string) (status highlander.IDStatus) {
 	f.t.Helper()
 	f.onCoordinator(func(n *Node) {
 		ids, _, _ := n.Inspect(0)
+		f.record(ids)
 		if i := slices.IndexFunc(ids, func(s highlander.IDStatus) bool { return s.ID == id }); i >= 0 {
 			status = ids[i]
 		}

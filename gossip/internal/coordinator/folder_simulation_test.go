@@ -134,6 +134,7 @@ func TestSimulationWithStateFolders(t *testing.T) {
 	afterAll := 0
 	for seed := first; seed <= last; seed++ {
 		s := newRestarts(seed)
+		s.startRecording(t)
 		if *oneSeed > 0 {
 			s.trace = &strings.Builder{}
 			t.Cleanup(func() { t.Log("\n" + s.trace.String()) })

@@ -24,7 +24,7 @@ type netsplit struct {
 
 func newNetsplit(t *testing.T, count, quorum int, seed uint64) *netsplit {
 	s := &netsplit{scenario: newScenario(t, count+1), stopsIn: stopWithin}
-	s.Rand = newWorld(seed, 0).Rand
+	s.setSeed(seed)
 	s.quorum, s.onLapse = quorum, s.stopChild
 	_, s.nodes = settledCluster(s.scenario, count)
 	return s

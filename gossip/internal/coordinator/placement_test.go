@@ -244,7 +244,7 @@ func TestProcessesThatDieTogetherAreOneDeathOfTheirHost(t *testing.T) {
 func TestPlacementComesToRest(t *testing.T) {
 	for seed := range max(*seeds/100, 3) {
 		f := newFleet(t, 5)
-		f.Rand = newWorld(seed, 0).Rand
+		f.setSeed(seed)
 		for range 8 {
 			if all := f.processes(); len(all) == len(f.hosts) || len(all) > 1 && f.IntN(4) == 0 {
 				all[f.IntN(len(all))].kill()

@@ -21,6 +21,7 @@ type scenario struct {
 
 func newScenario(t *testing.T, hosts int) *scenario {
 	s := &scenario{world: newWorld(1, hosts), t: t}
+	s.startRecording(t)
 	s.trace = &strings.Builder{}
 	t.Cleanup(func() {
 		if t.Failed() {

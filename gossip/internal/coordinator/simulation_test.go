@@ -536,6 +536,7 @@ func simulate(t *testing.T, p profile, seeds uint64) {
 	bad := 0
 	for seed := range seeds {
 		r := newRun(p, seed+1)
+		r.startRecording(t)
 		r.run()
 		if len(r.violations) > 0 {
 			if bad++; bad <= 3 {

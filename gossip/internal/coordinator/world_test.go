@@ -17,6 +17,7 @@ const ms = time.Millisecond
 // world simulates a network of hosts in virtual time. One seed determines all that happens.
 type world struct {
 	*rand.Rand
+	seed    uint64
 	now     time.Duration
 	events  events
 	count   int
@@ -26,6 +27,8 @@ type world struct {
 	starts  int        // of processes
 	running []*process // cache of processes; nil: it is out of date
 	trace   *strings.Builder
+
+	recorder *traceHash // nil without -trace-file
 
 	// Of the nodes that start from now on.
 	patience time.Duration
@@ -101,7 +104,8 @@ type end struct {
 }
 
 func newWorld(seed uint64, hosts int) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), patience: 3 * time.Second}
+	w := &world{patience: 3 * time.Second}
+	w.setSeed(seed)
 	for i := range hosts {
 		w.hosts = append(w.hosts, &host{number: i, on: true, skew: time.Hour + w.upTo(20*time.Second)})
 		w.cut = append(w.cut, make([]bool, hosts))
@@ -109,6 +113,8 @@ func newWorld(seed uint64, hosts int) *world {
 	w.after(0, w.detect)
 	return w
 }
+
+func (w *world) setSeed(seed uint64) { w.seed, w.Rand = seed, rand.New(rand.NewPCG(seed, 1)) }
 
 func (w *world) logf(format string, args ...any) {
 	if w.trace != nil {
@@ -231,6 +237,9 @@ func (p *process) input(f func()) {
 	f()
 	before := p.node.Coordinator()
 	r := p.node.Ready()
+	if p.w.recorder != nil {
+		p.recordTurn(r)
+	}
 	if now := p.node.Coordinator(); now != before {
 		p.w.logf("%s follows %s", p.name, now.Name)
 	}
