@@ -100,55 +100,6 @@ func (q *idQueue) moveTo(set map[string]bool, limit int) {
 	}
 }
 
-// Restore gives a new node the content of its folder, and makes it keep the folder up to date. If the
-// folder is optional, a save succeeds even if it cannot be written there.
-func (n *Node) Restore(state NodeState, records []Record, optional bool) {
-	stoppedAt := state.Clock
-	for _, r := range records {
-		n.table.merge(r, 0)
-		stoppedAt = max(stoppedAt, r.Last.Stamp, int64(r.Checkpoint.Token))
-		if len(r.Ends) > 0 {
-			stoppedAt = max(stoppedAt, r.Ends[0].Time)
-		}
-	}
-	n.hearClock(stoppedAt + 1) // tokens must not fall if the clock of the host was set back
-	for _, ref := range state.Others {
-		ref.ListedAt = stoppedAt
-		n.awaitFolder(ref)
-	}
-	if len(state.Others) == 0 {
-		n.self.stoppedLastAt = state.Clock
-	}
-
-	n.table.unwritten = &idQueue{has: map[string]bool{}}
-	n.folder = &folder{optional: optional, stoppedAt: stoppedAt, node: state, dueAt: never}
-}
-
-// IsDurable reports whether a member has a state folder. That of this node counts only while it can
-// be written.
-func (n *Node) IsDurable() bool {
-	return slices.ContainsFunc(n.peers, func(p *peer) bool {
-		if p == n.self {
-			return n.folder != nil && !n.folder.failing
-		}
-		return p.presence != gone && p.Folder != ""
-	})
-}
-
-// awaitWrite calls w.done when the record is on the disk, which is at once on a node without a folder.
-func (n *Node) awaitWrite(w folderWait) {
-	if n.folder == nil {
-		w.done(nil)
-		return
-	}
-	w.covered = !n.table.unwritten.has[w.id]
-	if w.covered && !n.folder.writing[w.id] {
-		w.done(nil)
-		return
-	}
-	n.folder.waits = append(n.folder.waits, w)
-}
-
 // writeOwnSave calls done when a save of this node is on its disk, or with the reason why it is not.
 func (n *Node) writeOwnSave(id string, done func(error)) {
 	n.awaitWrite(folderWait{id: id, until: never, done: func(err error) {
@@ -167,20 +118,6 @@ func (n *Node) writeCopy(id string, earlier Checkpoint, done func()) {
 	n.awaitWrite(folderWait{id: id, until: n.now + SlowWrite, shown: &earlier, done: func(error) { done() }})
 }
 
-// confirmWhenWritten answers the coordinator's request to confirm the save in a message.
-func (n *Node) confirmWhenWritten(m Message) {
-	var id string
-	if len(m.Records) > 0 {
-		id = m.Records[0].ID
-	}
-	s := n.upstream
-	n.awaitWrite(folderWait{id: id, until: n.now + SlowWrite, done: func(error) {
-		if n.upstream == s {
-			n.send(s, Message{Confirm: m.Confirm})
-		}
-	}})
-}
-
 // shownCheckpoint returns the checkpoint of a record for Inspect.
 func (n *Node) shownCheckpoint(r Record) Checkpoint {
 	if n.folder != nil {
@@ -191,31 +128,6 @@ func (n *Node) shownCheckpoint(r Record) Checkpoint {
 		}
 	}
 	return r.Checkpoint
-}
-
-// writeFolder ends the waits that are overdue, and starts the next Write.
-func (n *Node) writeFolder() {
-	f := n.folder
-	if f == nil {
-		return
-	}
-	f.endWaits(func(w folderWait) bool { return n.now >= w.until }, nil)
-
-	hasNewToken := len(n.ready.Granted) > 0 || int64(n.topToken) > f.node.Clock
-	f.nodeStale = f.nodeStale || hasNewToken || n.Clock()-f.node.Clock >= int64(noteTimeEvery)
-	if f.writing != nil {
-		return
-	}
-
-	isUpToDate := len(n.table.unwritten.has) == 0 && !f.nodeStale && slices.Equal(n.otherFolders(), f.node.Others)
-	if isUpToDate {
-		f.dueAt = never
-	} else if f.dueAt == never {
-		f.dueAt = n.now + backgroundDelay
-	}
-	if n.now >= f.dueAt || len(f.waits) > 0 {
-		n.ready.Write = n.nextWrite(backgroundBatch)
-	}
 }
 
 // nextWrite returns the records that saves wait for, and up to limit others.
@@ -250,20 +162,6 @@ func (n *Node) nextWrite(limit int) *Write {
 	return w
 }
 
-// Written reports the result of the last Write.
-func (n *Node) Written(result WriteResult) {
-	f := n.folder
-	for _, id := range slices.Sorted(maps.Keys(result.Records)) {
-		n.table.unwritten.add(id)
-	}
-	f.writing = nil
-	f.failing = len(result.Records) > 0 || result.Node != nil
-	if f.failing {
-		f.nodeStale, f.dueAt = true, n.now+writeRetry
-	}
-	f.endWaits(func(w folderWait) bool { return w.covered }, result.Records)
-}
-
 // endWaits ends some of the waits, each with the error of its record.
 func (f *folder) endWaits(isOver func(folderWait) bool, errs map[string]error) {
 	var over []folderWait
@@ -276,21 +174,6 @@ func (f *folder) endWaits(isOver func(folderWait) bool, errs map[string]error) {
 	for _, w := range over {
 		w.done(errs[w.id])
 	}
-}
-
-// LastWrite returns all that the folder of a node that ends still lacks, with the ends of its
-// leases. It follows the Write that is under way. Call it after Leave, on a node with a folder.
-func (n *Node) LastWrite() Write {
-	for _, c := range n.allClaims() {
-		if c.Token != 0 {
-			n.table.merge(n.releaseRecord(n.self.Name, c), 0)
-		}
-	}
-	for id := range n.folder.writing { // it may fail
-		n.table.unwritten.add(id)
-	}
-	n.folder.nodeStale = true
-	return *n.nextWrite(len(n.table.unwritten.has))
 }
 
 // isOnlyRestored reports whether this node has nothing but its folder to judge by. It may still be

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"highlander"
@@ -10,44 +9,6 @@ import (
 
 // The coordinator notes each lease and its end in the id's record. A holder notes the end of its
 // own lease, too, in case the coordinator dies before it has passed that on.
-
-// SetCondition sets how the child of a lease is doing.
-func (n *Node) SetCondition(number uint64, condition highlander.Condition) {
-	c, ok := n.claims[number]
-	if !ok || c.Condition == condition {
-		return
-	}
-	c.Condition = condition
-	n.changeCondition(c)
-}
-
-// changeCondition stores a claim of this node whose Condition or Pinned has changed, and tells the coordinator.
-func (n *Node) changeCondition(c Claim) {
-	n.claims[c.Number] = c
-
-	// Not as a whole claim: its token may be older than the one on the list.
-	update := Claim{Number: c.Number, Condition: c.Condition, Pinned: c.Pinned}
-	if n.coordinator == n.self {
-		n.updateCondition(n.self, update)
-	} else if n.upstream != 0 {
-		n.send(n.upstream, Message{Conditions: []Claim{update}})
-	}
-}
-
-func (n *Node) updateCondition(p *peer, update Claim) {
-	c := p.claims[update.Number]
-	if c == nil {
-		return
-	}
-	p.load.Remove(c.load())
-	c.Condition = update.Condition
-	p.load.Add(c.load())
-	if update.Pinned && !c.Pinned {
-		c.pins++
-	}
-	c.Pinned = update.Pinned
-	n.markChanged(n.ids[c.ID])
-}
 
 // releaseRecord returns the record of a lease that its holder has just released.
 func (n *Node) releaseRecord(node string, c Claim) Record {
@@ -89,18 +50,6 @@ func (n *Node) noteLease(c *claim) {
 	}
 }
 
-// updateRecord makes the record of an id agree with the list, which must be complete.
-func (n *Node) updateRecord(id string) {
-	holder := n.holderOf(id)
-	r := n.table.get(id)
-	if r.isOpen() && (holder == nil || holder.peer.Name != r.Last.Node || holder.Won != r.Last.Won) {
-		n.table.merge(Record{ID: id, Ends: []End{n.guessEnd(r.Last)}}, 0)
-	}
-	if holder != nil {
-		n.noteLease(holder)
-	}
-}
-
 // guessEnd returns the end of a lease that is no longer on the list, though no release was seen.
 func (n *Node) guessEnd(last LastLease) End {
 	end := End{Node: last.Node, Won: last.Won, Time: max(n.Clock(), last.Stamp), Reason: highlander.ReasonDied, Guessed: true}
@@ -129,37 +78,6 @@ func (n *Node) closeRecords() {
 		}
 		n.updatedUpTo = c.seq
 	}
-}
-
-// PageSize is how many ids one call of Inspect looks at, so that it does not hold up a hand-over.
-const PageSize = 1000
-
-// Inspect returns a page of the ids, in the order of their last change. after is zero for the first
-// page, and next is zero after the last one. An id that changes meanwhile is on a later page, too.
-// ok is as for Holders.
-func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok bool) {
-	if !n.hasCompleteList() {
-		return nil, 0, false
-	}
-
-	_, changes := n.table.split(after)
-	if len(changes) > PageSize {
-		changes = changes[:PageSize]
-		next = changes[PageSize-1].seq
-	}
-	for _, c := range changes {
-		if !c.isCurrent() {
-			continue
-		}
-		n.updateRecord(c.row.ID)
-		if status, listed := n.statusOf(c.row.ID); listed {
-			ids = append(ids, status)
-		}
-	}
-	if next == 0 {
-		n.sendRecords() // what has been reported should outlive this node
-	}
-	return ids, next, true
 }
 
 func (n *Node) statusOf(id string) (status highlander.IDStatus, listed bool) {
@@ -199,28 +117,4 @@ func (n *Node) historyOf(id string) (history []highlander.LeaseEnd) {
 		}
 	}
 	return history
-}
-
-func (e End) public() highlander.LeaseEnd {
-	end := highlander.LeaseEnd{Time: time.Unix(0, e.Time), Node: e.Node, Reason: e.Reason}
-	if e.OverlapSince != 0 {
-		end.OverlapSince = time.Unix(0, e.OverlapSince)
-	}
-	return end
-}
-
-// Forget retires an id that has no holder. Call it only when Holders is ok.
-func (n *Node) Forget(id string) error {
-	if holder := n.holderOf(id); holder != nil {
-		return fmt.Errorf("%w by %s", highlander.ErrHeld, holder.peer.Name)
-	}
-
-	n.updateRecord(id)
-	r := n.table.get(id)
-	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
-		return highlander.ErrUnknownID
-	}
-	n.table.merge(Record{ID: id, ForgottenAt: max(n.Clock(), r.changedAt())}, 0)
-	n.sendRecords()
-	return nil
 }

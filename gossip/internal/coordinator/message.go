@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 // Peer is a node as the others know it.
@@ -95,4 +96,48 @@ type Message struct {
 type Hello struct {
 	From  Peer
 	Group string // the coordinator whose list the sender was on last; empty: the sender is new or was frozen
+}
+
+// Hint is a highlander.Member.Hint on its way to the coordinator, which alone keeps those of other
+// nodes. It is a struct because gob would not transmit a pointer to an empty string.
+type Hint struct{ Text string }
+
+// Note is a message of highlander.MessageSender on its way to a lease.
+type Note struct {
+	Claim uint64
+	Text  string
+	Nonce uint32 // the same if the sender has repeated its request
+}
+
+// Request is a Load or a Save on its way to the coordinator. It may be repeated.
+type Request struct {
+	Seq   uint64 // grows with each request of a node
+	Claim uint64
+	Token uint64 // of the lease, as its holder knows it
+	Save  bool
+	slot  hooks.Slot // not sent: the field of the Message implies it
+	Data  []byte
+}
+
+// Reply says that a request has succeeded.
+type Reply struct {
+	Seq        uint64
+	Claim      uint64
+	Checkpoint Checkpoint // that was loaded; without Data after a save
+}
+
+// generation says what the other end of a stream understands.
+type generation int
+
+const (
+	unknownGeneration generation = iota // it has not said so yet
+	basic                               // only claims and moves
+	extended                            // also records, requests and notes
+)
+
+func generationOf(m Message) generation {
+	if m.Extended {
+		return extended
+	}
+	return basic
 }

@@ -21,20 +21,6 @@ type absence struct {
 	followed  bool          // it was on this node's list, so this node knows all its leases
 }
 
-// giveUpSilent gives up a peer that has not answered in time.
-func (n *Node) giveUpSilent(p *peer) {
-	followed := n.coordinator == n.self && p.group == n.self.Name
-	n.giveUp(p)
-
-	contactAt := max(p.answeredAt, p.lastMessageAt, p.arrivedAt)
-	if i := slices.IndexFunc(n.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
-		n.missing[i].contactAt, n.missing[i].followed = contactAt, followed // another node has named it since
-		return
-	}
-	among := len(n.Members()) + len(n.unreplaced()) + 1
-	n.missing = append(n.missing, absence{Peer: p.Peer, givenUpAt: n.now, contactAt: contactAt, followed: followed, among: among})
-}
-
 // notePresent handles a peer that is there. If it has the address of a missing node, the process
 // of that node has ended.
 func (n *Node) notePresent(p *peer) {
@@ -67,14 +53,6 @@ func (n *Node) checkSide() {
 		// When a netsplit heals, the nodes come back one by one, and the holder may be the last.
 		n.smallerUntil = min(n.smallerUntil, n.now+n.peerTimeout)
 	}
-}
-
-// grantsNothing reports whether the side of this node may begin no lease at all.
-func (n *Node) grantsNothing() bool { return n.now < n.smallerUntil || !n.hasQuorum() }
-
-// mayGrant reports whether the claim next may get a free id now.
-func (n *Node) mayGrant(next *claim) bool {
-	return !n.grantsNothing() && n.now >= n.stoppedBy(next)
 }
 
 // deferGrant makes retryGrants look at a free id.

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -12,8 +11,6 @@ import (
 )
 
 // This file applies the policy of package placement to the coordinator's list.
-
-const never = time.Duration(math.MaxInt64)
 
 // next returns the claim that gets the id next, or nil. It skips the claims of peer except and of
 // slow peers. If to is not empty, it considers only the claims of the node of that name.
@@ -49,9 +46,6 @@ func (n *Node) candidate(c *claim) placement.Candidate[time.Duration] {
 		Inherited:    n.localTime(max(c.inherited, c.Since)),
 	}
 }
-
-// localTime converts a time of the cluster into one that compares with Node.now.
-func (n *Node) localTime(clock int64) time.Duration { return time.Duration(clock - n.offset) }
 
 func (n *Node) rankOf(c *claim) placement.Rank { return n.candidate(c).Rank(n.now) }
 
@@ -100,36 +94,6 @@ func (p *peer) expectedLoad() placement.Load {
 	load := p.load
 	load.Add(p.movingLoad)
 	return load
-}
-
-// death is the end of a node that did not leave in good order.
-type death struct {
-	host string
-	at   time.Duration
-}
-
-// noteArrival handles a peer that is new, or back after it was gone.
-func (n *Node) noteArrival(p *peer) {
-	p.arrivedAt = n.now
-	p.left = false
-	n.nodesChangedAt = n.now
-
-	var deaths []time.Duration
-	for _, d := range n.deaths {
-		if d.host == nodename.Host(p.Name) && n.now-d.at < placement.FlapMemory {
-			deaths = append(deaths, d.at)
-		}
-	}
-	p.flaps = placement.CountDeaths(deaths, 0)
-}
-
-// noteDeparture handles a peer that is gone.
-func (n *Node) noteDeparture(p *peer) {
-	n.deaths = slices.DeleteFunc(n.deaths, func(d death) bool { return n.now-d.at >= placement.FlapMemory })
-	if !p.left {
-		n.deaths = append(n.deaths, death{nodename.Host(p.Name), n.now})
-	}
-	n.nodesChangedAt = n.now
 }
 
 func byLoad(p, q *peer) int { return cmp.Compare(p.expectedLoad().Total, q.expectedLoad().Total) }

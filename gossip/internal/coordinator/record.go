@@ -129,3 +129,16 @@ func (r Record) changedAt() int64 {
 
 // weight is the cost of sending the record, in units of about 256 bytes.
 func (r Record) weight() int { return 1 + len(r.Checkpoint.Data)/256 }
+
+// isUnreleasedBy reports whether the last lease is that of node, which has not reported its end.
+func (r Record) isUnreleasedBy(node string) bool {
+	return r.Last.Node == node && !slices.ContainsFunc(r.Ends, func(e End) bool { return e.isOf(node, r.Last.Won) && !e.Guessed })
+}
+
+func (e End) public() highlander.LeaseEnd {
+	end := highlander.LeaseEnd{Time: time.Unix(0, e.Time), Node: e.Node, Reason: e.Reason}
+	if e.OverlapSince != 0 {
+		end.OverlapSince = time.Unix(0, e.OverlapSince)
+	}
+	return end
+}

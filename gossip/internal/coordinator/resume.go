@@ -1,10 +1,8 @@
 package coordinator
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"highlander/internal/base/nodename"
@@ -17,45 +15,6 @@ import (
 
 // FolderWait is how long after a node's start Load and Save wait for the folders that it lists.
 const FolderWait = 30 * time.Second
-
-// FolderIDs identifies a state folder: its last IDs, the newest first, separated by spaces. A folder
-// gets a new ID at each start of its node, so a copy differs from its original from then on. Other
-// folders list the ID that they have seen, and any folder that has had this ID ends their wait.
-type FolderIDs string
-
-// maxFolderIDs is how many IDs a folder remembers. A node that has missed more starts of another
-// node does not recognize that node's folder, and may wait in vain.
-const maxFolderIDs = 8
-
-// With returns the IDs after a start.
-func (f FolderIDs) With(id string) FolderIDs {
-	ids := append([]string{id}, strings.Fields(string(f))...)
-	return FolderIDs(strings.Join(ids[:min(len(ids), maxFolderIDs)], " "))
-}
-
-// Current returns the newest ID.
-func (f FolderIDs) Current() string {
-	id, _, _ := strings.Cut(string(f), " ")
-	return id
-}
-
-// Has reports whether the folder has, or has had, an ID.
-func (f FolderIDs) Has(id string) bool { return slices.Contains(strings.Fields(string(f)), id) }
-
-// FolderRef names the state folder of another node.
-type FolderRef struct {
-	ID string // one of its FolderIDs
-
-	// For people.
-	Host string
-	Path string `json:",omitempty"`
-
-	// ListedAt is, for an awaited folder, when the newest folder that lists it was last written.
-	ListedAt int64 `json:"-"`
-}
-
-// String returns HOST:PATH. A host may have several folders.
-func (r FolderRef) String() string { return strings.TrimSuffix(r.Host+":"+r.Path, ":") }
 
 // resumption is what a cluster waits for before it uses its checkpoints.
 type resumption struct {
@@ -92,22 +51,6 @@ func (n *Node) hearResumption(m Message, hasUploaded bool) {
 	}
 }
 
-// reloadOutdated is called before the records of a follower are merged. A folder that returns after
-// the wait may have a newer checkpoint than a holder has loaded. That holder is asked to release its
-// lease, so that the next one loads the newer checkpoint before any save replaces it.
-func (n *Node) reloadOutdated(from *peer, m Message) {
-	if isLate := n.resumption.done && from.Folder != "" && !m.Resumed; !isLate {
-		return
-	}
-	for _, r := range m.Records {
-		id, _ := parseRecordID(r.ID)
-		holder, isNewer := n.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
-		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token { // a higher token is from a netsplit
-			n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
-		}
-	}
-}
-
 // resume ends the wait for good: the cluster runs, and its checkpoints count.
 func (n *Node) resume() {
 	n.resumption.done = true
@@ -138,18 +81,6 @@ func (n *Node) missingFolders() (missing []FolderRef) {
 	return slices.DeleteFunc(missing, func(ref FolderRef) bool { return ref.ListedAt < stoppedLastAt })
 }
 
-// tryToResume reports whether the coordinator may serve requests. All members must have uploaded
-// their checkpoints.
-func (n *Node) tryToResume() bool {
-	if len(n.missingFolders()) == 0 {
-		n.resume()
-	} else if !n.resumption.reported {
-		n.resumption.reported = true
-		n.ready.MissingFolders, _ = n.MissingFolders()
-	}
-	return n.resumption.done
-}
-
 // otherFolders returns the folders that may have a checkpoint which this node lacks. A node that has
 // left in good order has passed its checkpoints on. One that has died counts until it is forgotten,
 // since this node may be about to die of the same cause.
@@ -166,12 +97,4 @@ func (n *Node) otherFolders() []FolderRef {
 		}
 	}
 	return sortedFolders(slices.DeleteFunc(folders, func(ref FolderRef) bool { return n.self.Folder.Has(ref.ID) }))
-}
-
-// sortedFolders sorts folders in place, and drops repetitions.
-func sortedFolders(folders []FolderRef) []FolderRef {
-	slices.SortFunc(folders, func(a, b FolderRef) int {
-		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.Host, b.Host))
-	})
-	return slices.CompactFunc(folders, func(a, b FolderRef) bool { return a.ID == b.ID })
 }

@@ -1,63 +1,12 @@
 package coordinator
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
 	"highlander"
 	"highlander/internal/hooks"
 )
-
-// Every Load and Save goes through the coordinator, which serves only the holder on its list, and
-// only after all followers have uploaded their checkpoints. confirm.go says when a save is confirmed.
-
-// uploadBatch is how many checkpoints one message carries.
-const uploadBatch = 256
-
-// Request is a Load or a Save on its way to the coordinator. It may be repeated.
-type Request struct {
-	Seq   uint64 // grows with each request of a node
-	Claim uint64
-	Token uint64 // of the lease, as its holder knows it
-	Save  bool
-	slot  hooks.Slot // not sent: the field of the Message implies it
-	Data  []byte
-}
-
-// Reply says that a request has succeeded.
-type Reply struct {
-	Seq        uint64
-	Claim      uint64
-	Checkpoint Checkpoint // that was loaded; without Data after a save
-}
-
-// Result is the outcome of a Load or a Save.
-type Result struct {
-	Seq  uint64
-	Data []byte // that was loaded; it must not be modified
-	Err  error
-}
-
-// checkpointUse is the state of a lease of this node that has called Load or Save.
-type checkpointUse struct {
-	pending []Request
-	latest  [hooks.NumSlots]ownCheckpoint
-}
-
-// ownCheckpoint is what a lease saved last in a slot, or else loaded first.
-type ownCheckpoint struct {
-	seq  uint64 // of that request; zero if there was none
-	data []byte
-}
-
-// queuedRequest is a request that the coordinator has not served yet.
-type queuedRequest struct {
-	Request
-	from   *peer
-	stream Stream
-}
 
 // Load asks for a checkpoint of a lease. It returns the Seq of the Result.
 func (n *Node) Load(number uint64, slot hooks.Slot) uint64 {
@@ -74,22 +23,6 @@ func (n *Node) Cancel(number, seq uint64) {
 	if use := n.uses[number]; use != nil {
 		use.take(seq)
 	}
-}
-
-// find returns a pending request.
-func (u *checkpointUse) find(seq uint64) (r Request, found bool) {
-	i := slices.IndexFunc(u.pending, func(r Request) bool { return r.Seq == seq })
-	if i < 0 {
-		return r, false
-	}
-	return u.pending[i], true
-}
-
-// take removes a request from the pending ones, and reports whether it was among them.
-func (u *checkpointUse) take(seq uint64) bool {
-	before := len(u.pending)
-	u.pending = slices.DeleteFunc(u.pending, func(r Request) bool { return r.Seq == seq })
-	return len(u.pending) < before
 }
 
 func (n *Node) request(r Request) uint64 {
@@ -128,23 +61,6 @@ func (n *Node) submit(r Request) {
 		n.send(n.upstream, Message{JobRequests: []Request{r}})
 	default:
 		n.failUnsupported(r, "checkpoints for scheduled jobs")
-	}
-}
-
-// failUnsupported ends a request that needs a feature which the coordinator lacks.
-func (n *Node) failUnsupported(r Request, feature string) {
-	n.Cancel(r.Claim, r.Seq)
-	err := fmt.Errorf("%w: the coordinator %s runs a release without %s; upgrade all nodes", errors.ErrUnsupported, n.coordinator.Name, feature)
-	n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: err})
-}
-
-// receiveRequests queues the requests in a message of a follower.
-func (n *Node) receiveRequests(p *peer, m Message) {
-	for slot, requests := range [...][]Request{hooks.MainSlot: m.Requests, hooks.JobSlot: m.JobRequests} {
-		for _, r := range requests {
-			r.slot = hooks.Slot(slot)
-			n.queue = append(n.queue, queuedRequest{Request: r, from: p, stream: p.stream})
-		}
 	}
 }
 
@@ -231,25 +147,6 @@ func (n *Node) receiveReply(reply Reply) {
 	})
 }
 
-// HasCheckpoints reports whether a new node has copied the checkpoints of its coordinator, so that
-// the other nodes may stop. It is true if there is no node to copy them from.
-func (n *Node) HasCheckpoints() bool {
-	return n.coordinator == n.self || n.upstreamGeneration == basic || n.upstreamUploaded
-}
-
-// uploadCheckpoints sends all checkpoints that this node has to a new coordinator, or to a new node.
-func (n *Node) uploadCheckpoints(s Stream) {
-	for ids := range slices.Chunk(slices.Sorted(maps.Keys(n.table.checkpoints)), uploadBatch) {
-		records := make([]Record, len(ids))
-		for i, id := range ids {
-			owner, slot := parseRecordID(id)
-			records[i] = checkpointRecord(owner, slot, n.table.get(id).Checkpoint)
-		}
-		n.send(s, Message{Records: records})
-	}
-	n.send(s, Message{Uploaded: true, Awaited: n.awaitedFolders(), StoppedLastAt: n.self.stoppedLastAt})
-}
-
 // serveRequests serves the queued requests, if the coordinator knows all leases and checkpoints.
 // Without its quorum it serves none: a Load might miss a save of the other side.
 func (n *Node) serveRequests() {
@@ -259,8 +156,16 @@ func (n *Node) serveRequests() {
 	n.queue = slices.DeleteFunc(n.queue, n.serve)
 }
 
-func (p *peer) owesUpload() bool {
-	return p.presence != gone && p.generation == extended && !p.uploaded
+// tryToResume reports whether the coordinator may serve requests. All members must have uploaded
+// their checkpoints.
+func (n *Node) tryToResume() bool {
+	if len(n.missingFolders()) == 0 {
+		n.resume()
+	} else if !n.resumption.reported {
+		n.resumption.reported = true
+		n.ready.MissingFolders, _ = n.MissingFolders()
+	}
+	return n.resumption.done
 }
 
 // serve serves or drops a request. It returns false if the request has to wait.
@@ -287,5 +192,74 @@ func (n *Node) reply(to *peer, reply Reply) {
 		n.receiveReply(reply)
 	} else {
 		n.send(to.stream, Message{Replies: []Reply{reply}})
+	}
+}
+
+// beginSave stores the save of a holder, and passes it to the standbys of its id.
+func (n *Node) beginSave(q queuedRequest, holder *claim) {
+	save := &unconfirmedSave{queuedRequest: q, record: recordID(holder.ID, q.slot), storedBy: map[string]bool{q.from.Name: true}, askedAt: n.now}
+	n.saveCount++
+	number := n.saveCount
+	n.unconfirmed[number] = save
+
+	earlier := n.table.get(save.record).Checkpoint
+	n.table.merge(checkpointRecord(holder.ID, q.slot, Checkpoint{Token: q.Token, Seq: q.Seq, Data: q.Data}), 0)
+
+	further := n.copiesNeeded() - 1 // besides those of the holder and the coordinator
+	if q.from != n.self {
+		further--
+	}
+	switch standbys := n.standbysOf(holder); {
+	case further <= 0:
+		n.copyTo(standbys, save.record, nil)
+	case further <= len(standbys):
+		n.askToStore(number, standbys)
+	default:
+		n.askToStore(number, n.replicas())
+	}
+	n.writeCopy(save.record, earlier, func() { n.noteStored(number, n.self) })
+}
+
+// copyTo sends a record to followers, without waiting for the next round.
+func (n *Node) copyTo(followers []*peer, id string, confirm []uint64) {
+	for _, p := range followers {
+		n.send(p.stream, Message{Records: []Record{n.table.get(id)}, Confirm: confirm})
+	}
+}
+
+// askToStore sends a save to those of some followers that lack it. Each answers when it has stored it.
+func (n *Node) askToStore(number uint64, followers []*peer) {
+	save := n.unconfirmed[number]
+	save.askedAt = n.now
+	n.copyTo(slices.DeleteFunc(followers, func(p *peer) bool { return save.storedBy[p.Name] }), save.record, []uint64{number})
+}
+
+// noteStored notes that a node has a save.
+func (n *Node) noteStored(number uint64, p *peer) {
+	if save := n.unconfirmed[number]; save != nil {
+		save.storedBy[p.Name] = true
+		n.confirmIfStored(number)
+	}
+}
+
+// confirmIfStored answers a save if enough nodes have it, and reports whether it has.
+func (n *Node) confirmIfStored(number uint64) bool {
+	save := n.unconfirmed[number]
+	if len(save.storedBy) < n.copiesNeeded() {
+		return false
+	}
+	delete(n.unconfirmed, number)
+	if save.stream == save.from.stream { // else the holder repeats the request
+		n.reply(save.from, Reply{Seq: save.Seq, Claim: save.Claim, Checkpoint: Checkpoint{Token: save.Token, Seq: save.Seq}})
+	}
+	return true
+}
+
+// retryConfirmations looks at the saves that have waited for long. Fewer nodes may be needed by now.
+func (n *Node) retryConfirmations() {
+	for _, number := range slices.Sorted(maps.Keys(n.unconfirmed)) {
+		if n.now-n.unconfirmed[number].askedAt >= confirmRetry && !n.confirmIfStored(number) {
+			n.askToStore(number, n.replicas())
+		}
 	}
 }

@@ -1,0 +1,244 @@
+package coordinator
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"highlander"
+)
+
+// updateRecord makes the record of an id agree with the list, which must be complete.
+func (n *Node) updateRecord(id string) {
+	holder := n.holderOf(id)
+	r := n.table.get(id)
+	if r.isOpen() && (holder == nil || holder.peer.Name != r.Last.Node || holder.Won != r.Last.Won) {
+		n.table.merge(Record{ID: id, Ends: []End{n.guessEnd(r.Last)}}, 0)
+	}
+	if holder != nil {
+		n.noteLease(holder)
+	}
+}
+
+// Forget retires an id that has no holder. Call it only when Holders is ok.
+func (n *Node) Forget(id string) error {
+	if holder := n.holderOf(id); holder != nil {
+		return fmt.Errorf("%w by %s", highlander.ErrHeld, holder.peer.Name)
+	}
+
+	n.updateRecord(id)
+	r := n.table.get(id)
+	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
+		return highlander.ErrUnknownID
+	}
+	n.table.merge(Record{ID: id, ForgottenAt: max(n.Clock(), r.changedAt())}, 0)
+	n.sendRecords()
+	return nil
+}
+
+// sendRecords sends the next records on all streams.
+func (n *Node) sendRecords() {
+	if n.coordinator != n.self {
+		if n.upstream != 0 && n.upstreamGeneration == extended {
+			n.sendFeed(n.upstream, &n.upstreamFeed, max(sendBudget/len(n.peers), minSendBudget))
+		}
+		return
+	}
+
+	followers := n.replicas()
+	for _, p := range followers {
+		n.sendFeed(p.stream, &p.feed, max(sendBudget/len(followers), minSendBudget))
+	}
+}
+
+func (n *Node) sendFeed(s Stream, f *feed, budget int) {
+	if !f.started {
+		*f = feed{started: true, sent: n.table.seq, backfill: n.table.seq}
+	}
+
+	var records []Record
+	add := func(c change) {
+		if c.isCurrent() && c.row.from != s {
+			records = append(records, c.row.Record)
+			budget -= c.row.weight()
+		}
+	}
+	_, changes := n.table.split(f.sent)
+	for _, c := range changes {
+		if budget <= 0 {
+			break
+		}
+		add(c)
+		f.sent = c.seq
+	}
+	changes, _ = n.table.split(f.backfill)
+	for _, c := range slices.Backward(changes) {
+		if budget <= 0 {
+			break
+		}
+		add(c)
+		f.backfill = c.seq - 1
+	}
+
+	if len(records) > 0 {
+		n.send(s, Message{Records: records})
+	}
+}
+
+// uploadCheckpoints sends all checkpoints that this node has to a new coordinator, or to a new node.
+func (n *Node) uploadCheckpoints(s Stream) {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(n.table.checkpoints)), uploadBatch) {
+		records := make([]Record, len(ids))
+		for i, id := range ids {
+			owner, slot := parseRecordID(id)
+			records[i] = checkpointRecord(owner, slot, n.table.get(id).Checkpoint)
+		}
+		n.send(s, Message{Records: records})
+	}
+	n.send(s, Message{Uploaded: true, Awaited: n.awaitedFolders(), StoppedLastAt: n.self.stoppedLastAt})
+}
+
+// receiveRecords merges records that have arrived on a stream.
+func (n *Node) receiveRecords(s Stream, records []Record) {
+	for _, r := range records {
+		n.table.merge(r, s)
+		id, _ := parseRecordID(r.ID)
+		if e := n.ids[id]; e != nil && e.holder() != nil && e.holder().Token < r.Checkpoint.Token {
+			n.markChanged(e) // the holder needs a higher token
+		}
+	}
+}
+
+// reloadOutdated is called before the records of a follower are merged. A folder that returns after
+// the wait may have a newer checkpoint than a holder has loaded. That holder is asked to release its
+// lease, so that the next one loads the newer checkpoint before any save replaces it.
+func (n *Node) reloadOutdated(from *peer, m Message) {
+	if isLate := n.resumption.done && from.Folder != "" && !m.Resumed; !isLate {
+		return
+	}
+	for _, r := range m.Records {
+		id, _ := parseRecordID(r.ID)
+		holder, isNewer := n.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
+		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token { // a higher token is from a netsplit
+			n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
+		}
+	}
+}
+
+// Leave returns the last messages of a node that ends: the records that the next coordinator
+// lacks. Do not use the node afterwards.
+func (n *Node) Leave() []Send {
+	if n.coordinator != n.self && n.upstream != 0 && n.upstreamGeneration == extended {
+		n.sendFeed(n.upstream, &n.upstreamFeed, leaveBudget)
+	}
+	if followers := n.replicas(); n.coordinator == n.self && len(followers) > 0 {
+		n.sendFeed(followers[0].stream, &followers[0].feed, leaveBudget)
+	}
+	return n.ready.Send
+}
+
+// Restore gives a new node the content of its folder, and makes it keep the folder up to date. If the
+// folder is optional, a save succeeds even if it cannot be written there.
+func (n *Node) Restore(state NodeState, records []Record, optional bool) {
+	stoppedAt := state.Clock
+	for _, r := range records {
+		n.table.merge(r, 0)
+		stoppedAt = max(stoppedAt, r.Last.Stamp, int64(r.Checkpoint.Token))
+		if len(r.Ends) > 0 {
+			stoppedAt = max(stoppedAt, r.Ends[0].Time)
+		}
+	}
+	n.hearClock(stoppedAt + 1) // tokens must not fall if the clock of the host was set back
+	for _, ref := range state.Others {
+		ref.ListedAt = stoppedAt
+		n.awaitFolder(ref)
+	}
+	if len(state.Others) == 0 {
+		n.self.stoppedLastAt = state.Clock
+	}
+
+	n.table.unwritten = &idQueue{has: map[string]bool{}}
+	n.folder = &folder{optional: optional, stoppedAt: stoppedAt, node: state, dueAt: never}
+}
+
+// awaitWrite calls w.done when the record is on the disk, which is at once on a node without a folder.
+func (n *Node) awaitWrite(w folderWait) {
+	if n.folder == nil {
+		w.done(nil)
+		return
+	}
+	w.covered = !n.table.unwritten.has[w.id]
+	if w.covered && !n.folder.writing[w.id] {
+		w.done(nil)
+		return
+	}
+	n.folder.waits = append(n.folder.waits, w)
+}
+
+// confirmWhenWritten answers the coordinator's request to confirm the save in a message.
+func (n *Node) confirmWhenWritten(m Message) {
+	var id string
+	if len(m.Records) > 0 {
+		id = m.Records[0].ID
+	}
+	s := n.upstream
+	n.awaitWrite(folderWait{id: id, until: n.now + SlowWrite, done: func(error) {
+		if n.upstream == s {
+			n.send(s, Message{Confirm: m.Confirm})
+		}
+	}})
+}
+
+// writeFolder ends the waits that are overdue, and starts the next Write.
+func (n *Node) writeFolder() {
+	f := n.folder
+	if f == nil {
+		return
+	}
+	f.endWaits(func(w folderWait) bool { return n.now >= w.until }, nil)
+
+	hasNewToken := len(n.ready.Granted) > 0 || int64(n.topToken) > f.node.Clock
+	f.nodeStale = f.nodeStale || hasNewToken || n.Clock()-f.node.Clock >= int64(noteTimeEvery)
+	if f.writing != nil {
+		return
+	}
+
+	isUpToDate := len(n.table.unwritten.has) == 0 && !f.nodeStale && slices.Equal(n.otherFolders(), f.node.Others)
+	if isUpToDate {
+		f.dueAt = never
+	} else if f.dueAt == never {
+		f.dueAt = n.now + backgroundDelay
+	}
+	if n.now >= f.dueAt || len(f.waits) > 0 {
+		n.ready.Write = n.nextWrite(backgroundBatch)
+	}
+}
+
+// Written reports the result of the last Write.
+func (n *Node) Written(result WriteResult) {
+	f := n.folder
+	for _, id := range slices.Sorted(maps.Keys(result.Records)) {
+		n.table.unwritten.add(id)
+	}
+	f.writing = nil
+	f.failing = len(result.Records) > 0 || result.Node != nil
+	if f.failing {
+		f.nodeStale, f.dueAt = true, n.now+writeRetry
+	}
+	f.endWaits(func(w folderWait) bool { return w.covered }, result.Records)
+}
+
+// LastWrite returns all that the folder of a node that ends still lacks, with the ends of its
+// leases. It follows the Write that is under way. Call it after Leave, on a node with a folder.
+func (n *Node) LastWrite() Write {
+	for _, c := range n.allClaims() {
+		if c.Token != 0 {
+			n.table.merge(n.releaseRecord(n.self.Name, c), 0)
+		}
+	}
+	for id := range n.folder.writing { // it may fail
+		n.table.unwritten.add(id)
+	}
+	n.folder.nodeStale = true
+	return *n.nextWrite(len(n.table.unwritten.has))
+}

@@ -1,0 +1,254 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"highlander"
+)
+
+// Coordinator returns the oldest node that is there.
+func (n *Node) Coordinator() Peer { return n.coordinator.Peer }
+
+// Upstream returns the stream to the coordinator, or zero if there is none.
+func (n *Node) Upstream() Stream { return n.upstream }
+
+// Members returns the nodes that are there, this one too, without those that only other nodes
+// have named, unless they have turned out to be slow.
+func (n *Node) Members() (all []Peer) {
+	for _, p := range n.peers {
+		if p.presence != gone && (p.presence != rumored || p.slow) {
+			all = append(all, p.Peer)
+		}
+	}
+	return all
+}
+
+// HasEnded says whether a node is gone because its process has ended.
+func (n *Node) HasEnded(name string) bool {
+	p := n.find(name)
+	return p != nil && p.ended
+}
+
+// Hints returns the hints that the coordinator knows to be current, by the name of the node.
+func (n *Node) Hints() map[string]string {
+	hints := map[string]string{}
+	for _, p := range n.peers {
+		if p.claimsKnown && p.hint != "" {
+			hints[p.Name] = p.hint
+		}
+	}
+	return hints
+}
+
+// IsStarved says whether this node has been starved or has stalled in the last few seconds.
+func (n *Node) IsStarved() bool { return n.now-n.starvedAt <= n.peerTimeout }
+
+// PatienceWith returns how long this node waits for q when q is slow. A node that announces no
+// patience most likely runs an earlier release of the same program, and gets that of this node.
+func (n *Node) PatienceWith(q Peer) time.Duration { return cmp.Or(q.Patience, n.self.Patience) }
+
+// SlowPeers returns the names of the nodes that are slow, or have been within their patience.
+func (n *Node) SlowPeers() (names []string) {
+	for _, p := range n.peers {
+		if n.wasSlow(p) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// StreamGrace returns for how much longer than usual a stream may be silent. It is zero unless one
+// of its ends is slow: a slow node takes very long to open another stream.
+func (n *Node) StreamGrace(s Stream) time.Duration {
+	p := n.streams[s]
+	if s == n.upstream {
+		p = n.coordinator
+	}
+
+	var grace time.Duration
+	if n.IsStarved() {
+		grace = n.self.Patience
+	}
+	if p != nil && n.wasSlow(p) {
+		grace = max(grace, n.PatienceWith(p.Peer))
+	}
+	return grace
+}
+
+// LeasesLapseAt returns when the leases of this node lapse, unless it reaches its quorum again
+// before. It is only valid for a node with a quorum above 1.
+func (n *Node) LeasesLapseAt() time.Duration { return n.quorum.until }
+
+// HasCheckpoints reports whether a new node has copied the checkpoints of its coordinator, so that
+// the other nodes may stop. It is true if there is no node to copy them from.
+func (n *Node) HasCheckpoints() bool {
+	return n.coordinator == n.self || n.upstreamGeneration == basic || n.upstreamUploaded
+}
+
+// IsDurable reports whether a member has a state folder. That of this node counts only while it can
+// be written.
+func (n *Node) IsDurable() bool {
+	return slices.ContainsFunc(n.peers, func(p *peer) bool {
+		if p == n.self {
+			return n.folder != nil && !n.folder.failing
+		}
+		return p.presence != gone && p.Folder != ""
+	})
+}
+
+// Holder is a lease on the coordinator's list.
+type Holder struct {
+	Claim
+	Node string
+	Next string // the node that gets the id next; empty: none waits
+}
+
+// Holders returns the lease of an id, or all leases if id is empty. ok is false if this node
+// is not the coordinator, or if some peers have not sent their claims yet.
+func (n *Node) Holders(id string) (holders []Holder, ok bool) {
+	if !n.hasCompleteList() {
+		return nil, false
+	}
+	if id != "" {
+		if e := n.ids[id]; e != nil {
+			holders = n.lease(e)
+		}
+		return holders, true
+	}
+	for _, e := range n.ids {
+		holders = append(holders, n.lease(e)...)
+	}
+	return holders, true
+}
+
+// PageSize is how many ids one call of Inspect looks at, so that it does not hold up a hand-over.
+const PageSize = 1000
+
+// Inspect returns a page of the ids, in the order of their last change. after is zero for the first
+// page, and next is zero after the last one. An id that changes meanwhile is on a later page, too.
+// ok is as for Holders.
+func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok bool) {
+	if !n.hasCompleteList() {
+		return nil, 0, false
+	}
+
+	_, changes := n.table.split(after)
+	if len(changes) > PageSize {
+		changes = changes[:PageSize]
+		next = changes[PageSize-1].seq
+	}
+	for _, c := range changes {
+		if !c.isCurrent() {
+			continue
+		}
+		n.updateRecord(c.row.ID)
+		if status, listed := n.statusOf(c.row.ID); listed {
+			ids = append(ids, status)
+		}
+	}
+	if next == 0 {
+		n.sendRecords() // what has been reported should outlive this node
+	}
+	return ids, next, true
+}
+
+// WaitCause says why a node begins no new lease.
+type WaitCause int
+
+// The causes of a Wait.
+const (
+	NoWait         WaitCause = iota
+	BelowQuorum              // it reaches fewer nodes than its quorum
+	SmallerSide              // it has lost more nodes than it still has
+	HolderStopping           // a missing node may still run the child of a free id; other ids are granted
+)
+
+// Wait is the reason why free ids are not granted.
+type Wait struct {
+	Cause   WaitCause
+	Until   time.Time // when it ends at the latest; zero with BelowQuorum
+	Reached int       // with BelowQuorum, how many nodes this one reaches, itself included
+}
+
+// SideWait returns why the side of this node may begin no lease at all.
+func (n *Node) SideWait() Wait {
+	switch {
+	case !n.hasQuorum():
+		return Wait{Cause: BelowQuorum, Reached: n.quorum.reached}
+	case n.now < n.smallerUntil:
+		return Wait{Cause: SmallerSide, Until: n.timeOf(n.smallerUntil)}
+	}
+	return Wait{}
+}
+
+// Wait returns why the coordinator does not grant some free ids. It looks at all of those.
+func (n *Node) Wait() Wait {
+	if wait := n.SideWait(); wait.Cause != NoWait {
+		return wait
+	}
+
+	until := longAgo
+	for _, e := range n.deferred {
+		if next := n.next(e, "", nil); next != nil && e.holder() == nil {
+			until = max(until, n.stoppedBy(next))
+		}
+	}
+	if until <= n.now {
+		return Wait{}
+	}
+	return Wait{Cause: HolderStopping, Until: n.timeOf(until)}
+}
+
+// SilentPeer is a node that is slow, or missing and not replaced.
+type SilentPeer struct {
+	Peer
+	Since time.Time
+}
+
+// SilentPeers returns the nodes that do not answer, and have not ended as far as this node knows.
+func (n *Node) SilentPeers() (silent []SilentPeer) {
+	// Two followers may have had no contact for long, while memberlist has watched them.
+	since := func(contactAt, noticedAt time.Duration) time.Time {
+		return n.timeOf(max(contactAt, noticedAt-n.peerTimeout))
+	}
+	for _, a := range n.unreplaced() {
+		silent = append(silent, SilentPeer{a.Peer, since(a.contactAt, a.givenUpAt)})
+	}
+	for _, p := range n.peers {
+		if p.slowReported {
+			silent = append(silent, SilentPeer{p.Peer, since(p.lastMessageAt, p.heard)})
+		}
+	}
+	return silent
+}
+
+// Awaited returns the names of the nodes whose silence may keep a lookup from being answered.
+func (n *Node) Awaited() (names []string) {
+	for _, p := range n.peers {
+		owesClaims := n.coordinator == n.self && p.presence != gone && !p.claimsKnown
+		if owesClaims || p.slow {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) == 0 && n.coordinator != n.self {
+		return []string{n.coordinator.Name}
+	}
+	return names
+}
+
+// MissingFolders returns the names of the state folders that a Load or Save is waiting for, and until
+// when at the latest.
+func (n *Node) MissingFolders() (names []string, until time.Time) {
+	missing := n.missingFolders()
+	if len(n.queue) == 0 || len(missing) == 0 {
+		return nil, time.Time{}
+	}
+	last := longAgo
+	for _, ref := range missing {
+		names, last = append(names, ref.String()), max(last, n.resumption.awaited[ref.ID].until)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), n.timeOf(last)
+}

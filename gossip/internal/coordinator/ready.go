@@ -1,0 +1,42 @@
+package coordinator
+
+// Ready is what the driver has to do. Messages of one stream keep their order.
+type Ready struct {
+	Dial    []Dial
+	Send    []Send
+	Close   []Stream
+	Check   []Peer   // nodes that may be gone: greet them, and report the answer with Heard or Ended
+	Ping    []Peer   // report an answer with Answered
+	Slow    []Peer   // nodes that have stopped answering, and that this node now waits for
+	Granted []Claim  // leases of this node that are new or have a new token
+	Lost    []Claim  // leases that this node has lost to another node
+	Lapsed  []Claim  // leases whose children must stop, as this node has lost its quorum; release them afterwards
+	Moved   []Claim  // leases that this node is asked to release, so that another node gets them
+	Results []Result // of Load and Save
+	Notes   []Note   // for leases of this node
+
+	Write          *Write   // to the state folder
+	MissingFolders []string // the state folders that Load and Save now wait for
+}
+
+// Dial is a stream to be opened. Call Closed when it ends or cannot be opened.
+type Dial struct {
+	Stream Stream
+	To     Peer
+}
+
+// Send is a message to be sent, when the stream is open.
+type Send struct {
+	Stream  Stream
+	Message Message
+}
+
+// Result is the outcome of a Load or a Save.
+type Result struct {
+	Seq  uint64
+	Data []byte // that was loaded; it must not be modified
+	Err  error
+}
+
+// hasOnlyClaims relies on the fact that only a Hello carries claims beside something else.
+func (m Message) hasOnlyClaims() bool { return len(m.Claims) > 0 && m.Hello == nil }
