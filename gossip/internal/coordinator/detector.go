@@ -11,13 +11,13 @@ import (
 // stallAfter is the longest pause between two turns of the driver that is no stall.
 func (n *Node) stallAfter() time.Duration { return n.peerTimeout / 4 }
 
-func (n *Node) wasSlow(p *peer) bool { return n.now-p.slowAt <= n.PatienceWith(p.Peer) }
+func (n *Node) wasSlow(p *peer) bool { return n.clock.now-p.slowAt <= n.PatienceWith(p.Peer) }
 
 // updateSlow notes whether p is slow.
 func (n *Node) updateSlow(p *peer) {
-	slow := n.isChecked(p) && n.isAccepting(p) && n.now-p.heard > n.peerTimeout/4
+	slow := n.isChecked(p) && n.isAccepting(p) && n.clock.now-p.heard > n.peerTimeout/4
 	if slow {
-		p.slowAt = n.now
+		p.slowAt = n.clock.now
 	}
 	if slow && !p.slowReported && !n.IsStarved() { // to a starved node, all others look slow
 		p.slowReported = true
@@ -32,7 +32,7 @@ func (n *Node) updateSlow(p *peer) {
 	p.slow = slow
 }
 
-func (n *Node) isAccepting(p *peer) bool { return n.now-p.acceptedAt <= n.peerTimeout/4 }
+func (n *Node) isAccepting(p *peer) bool { return n.clock.now-p.acceptedAt <= n.peerTimeout/4 }
 
 // isOverdue says whether p has taken too long to answer or to send its claims.
 func (n *Node) isOverdue(p *peer) bool {
@@ -53,7 +53,7 @@ func (n *Node) isOverdue(p *peer) bool {
 	if n.IsStarved() || n.isAccepting(p) {
 		answerTimeout = max(answerTimeout, patience-n.silenceBeforeHeard(p))
 	}
-	return n.now-p.heard > answerTimeout || n.now-p.dueSince > claimsTimeout
+	return n.clock.now-p.heard > answerTimeout || n.clock.now-p.dueSince > claimsTimeout
 }
 
 // silenceBeforeHeard returns how long p had been silent at p.heard. That is zero, unless it is

@@ -115,7 +115,7 @@ func (n *Node) writeOwnSave(id string, done func(error)) {
 // failure is no reason to fail the save, since the holder writes it, too. Until then, Inspect shows
 // the earlier checkpoint: "cron pause" takes what Inspect shows for saved.
 func (n *Node) writeCopy(id string, earlier Checkpoint, done func()) {
-	n.awaitWrite(folderWait{id: id, until: n.now + SlowWrite, shown: &earlier, done: func(error) { done() }})
+	n.awaitWrite(folderWait{id: id, until: n.clock.now + SlowWrite, shown: &earlier, done: func(error) { done() }})
 }
 
 // shownCheckpoint returns the checkpoint of a record for Inspect.

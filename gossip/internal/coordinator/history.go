@@ -21,7 +21,7 @@ func (n *Node) noteRelease(c *claim, condition highlander.Condition) {
 	c.Condition = condition
 	n.noteLease(c)
 	end := highlander.LeaseEnd{Time: time.Unix(0, n.Clock()), Reason: condition.Reason}
-	c.peer.failedMoves.NoteEnd(c.Placement, end, func() []highlander.LeaseEnd { return n.historyOf(c.ID) }, n.now)
+	c.peer.failedMoves.NoteEnd(c.Placement, end, func() []highlander.LeaseEnd { return n.historyOf(c.ID) }, n.clock.now)
 	n.table.merge(n.releaseRecord(c.peer.Name, c.Claim), 0)
 }
 
@@ -57,7 +57,7 @@ func (n *Node) guessEnd(last LastLease) End {
 	if p == nil {
 		end.Time = n.lastKnownAlive(last)
 	} else if p.presence == gone {
-		end.Time = max(n.offset+int64(cmp.Or(p.lastMessageAt, p.since)), last.Stamp)
+		end.Time = max(n.clock.offset+int64(cmp.Or(p.lastMessageAt, p.since)), last.Stamp)
 	}
 	if p != nil && (p.presence != gone || p.left) || last.Condition.Reason == highlander.ReasonFinished {
 		end.Reason = cmp.Or(last.Condition.Reason, highlander.ReasonStopped)

@@ -27,13 +27,13 @@ type death struct {
 
 // noteArrival handles a peer that is new, or back after it was gone.
 func (n *Node) noteArrival(p *peer) {
-	p.arrivedAt = n.now
+	p.arrivedAt = n.clock.now
 	p.left = false
-	n.nodesChangedAt = n.now
+	n.nodesChangedAt = n.clock.now
 
 	var deaths []time.Duration
 	for _, d := range n.deaths {
-		if d.host == nodename.Host(p.Name) && n.now-d.at < placement.FlapMemory {
+		if d.host == nodename.Host(p.Name) && n.clock.now-d.at < placement.FlapMemory {
 			deaths = append(deaths, d.at)
 		}
 	}
@@ -42,11 +42,11 @@ func (n *Node) noteArrival(p *peer) {
 
 // noteDeparture handles a peer that is gone.
 func (n *Node) noteDeparture(p *peer) {
-	n.deaths = slices.DeleteFunc(n.deaths, func(d death) bool { return n.now-d.at >= placement.FlapMemory })
+	n.deaths = slices.DeleteFunc(n.deaths, func(d death) bool { return n.clock.now-d.at >= placement.FlapMemory })
 	if !p.left {
-		n.deaths = append(n.deaths, death{nodename.Host(p.Name), n.now})
+		n.deaths = append(n.deaths, death{nodename.Host(p.Name), n.clock.now})
 	}
-	n.nodesChangedAt = n.now
+	n.nodesChangedAt = n.clock.now
 }
 
 // peerFor returns the peer for q, and adds it if it is new. A peer that is gone stays gone:
@@ -58,7 +58,7 @@ func (n *Node) peerFor(q Peer) *peer {
 		p.Folder, p.FolderPath = cmp.Or(p.Folder, q.Folder), cmp.Or(p.FolderPath, q.FolderPath)
 		return p
 	}
-	p := &peer{Peer: q, since: n.now, heard: n.now, dueSince: n.now, slowAt: longAgo, acceptedAt: longAgo, claims: map[uint64]*claim{}}
+	p := &peer{Peer: q, since: n.clock.now, heard: n.clock.now, dueSince: n.clock.now, slowAt: longAgo, acceptedAt: longAgo, claims: map[uint64]*claim{}}
 	p.answeredAt, p.pingedAt = longAgo, longAgo
 	i, _ := slices.BinarySearchFunc(n.peers, p, func(a, b *peer) int { return byAge(a.Peer, b.Peer) })
 	n.peers = slices.Insert(n.peers, i, p)
@@ -71,7 +71,7 @@ func (n *Node) setPresence(p *peer, to presence) {
 		n.noteArrival(p)
 	}
 	if p.presence != to {
-		p.presence, p.since, p.heard, p.ended = to, n.now, n.now, false
+		p.presence, p.since, p.heard, p.ended = to, n.clock.now, n.clock.now, false
 	}
 	if to == met || to == listed {
 		n.notePresent(p)

@@ -39,8 +39,8 @@ func (n *Node) smallerSideWait() time.Duration { return n.peerTimeout * 15 / 2 }
 
 // checkSide finds out whether this node has lately lost more nodes than it still has.
 func (n *Node) checkSide() {
-	n.missing = slices.DeleteFunc(n.missing, func(a absence) bool { return n.now-a.givenUpAt > MissFor })
-	first := slices.IndexFunc(n.missing, func(a absence) bool { return n.now-a.givenUpAt < n.smallerSideWait() })
+	n.missing = slices.DeleteFunc(n.missing, func(a absence) bool { return n.clock.now-a.givenUpAt > MissFor })
+	first := slices.IndexFunc(n.missing, func(a absence) bool { return n.clock.now-a.givenUpAt < n.smallerSideWait() })
 	if first < 0 {
 		n.smallerUntil = longAgo
 		return
@@ -51,7 +51,7 @@ func (n *Node) checkSide() {
 		n.smallerUntil = lost[excess-1].givenUpAt + n.smallerSideWait()
 	} else {
 		// When a netsplit heals, the nodes come back one by one, and the holder may be the last.
-		n.smallerUntil = min(n.smallerUntil, n.now+n.peerTimeout)
+		n.smallerUntil = min(n.smallerUntil, n.clock.now+n.peerTimeout)
 	}
 }
 
@@ -66,10 +66,10 @@ func (n *Node) deferGrant(e *entry) {
 // retryGrants marks the deferred ids that no longer have to wait. There may be many, so it looks
 // at them only once a tick.
 func (n *Node) retryGrants() {
-	if len(n.deferred) == 0 || n.now-n.retriedAt < TickEvery/2 || n.grantsNothing() {
+	if len(n.deferred) == 0 || n.clock.now-n.retriedAt < TickEvery/2 || n.grantsNothing() {
 		return
 	}
-	n.retriedAt = n.now
+	n.retriedAt = n.clock.now
 	n.deferred = slices.DeleteFunc(n.deferred, func(e *entry) bool {
 		if next := n.next(e, "", nil); next != nil && e.holder() == nil {
 			if !n.mayGrant(next) {

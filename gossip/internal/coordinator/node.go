@@ -36,8 +36,6 @@ type Node struct {
 	peers       []*peer // all known nodes, this one too, the oldest first
 	coordinator *peer
 	peerTimeout time.Duration
-	now         time.Duration // by a clock that goes on while the machine is suspended
-	offset      int64         // the cluster's time minus now; the fastest node sets it
 	starvedAt   time.Duration // when this process was last starved, or woke from a stall
 
 	// Members that this node cannot understand, with the time until which it waits for each.
@@ -89,15 +87,17 @@ type Node struct {
 
 	streamCount Stream
 	ready       Ready
-	sends       map[Stream]int // index in ready.Send of the last message for each stream
+
+	clock  clock
+	outbox outbox
 }
 
 // New returns a node that knows no other node. now is the time at which self was born, on
 // a clock that goes on while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
 	n := &Node{
-		peerTimeout: peerTimeout, now: now, offset: self.Born - int64(now), starvedAt: longAgo, unreadable: map[string]time.Duration{},
-		claims: map[uint64]Claim{}, streams: map[Stream]*peer{}, ids: map[string]*entry{}, sends: map[Stream]int{},
+		peerTimeout: peerTimeout, clock: clock{now: now, offset: self.Born - int64(now)}, starvedAt: longAgo, unreadable: map[string]time.Duration{},
+		claims: map[uint64]Claim{}, streams: map[Stream]*peer{}, ids: map[string]*entry{}, outbox: newOutbox(),
 		table: newTable(), uses: map[uint64]*checkpointUse{}, unconfirmed: map[uint64]*unconfirmedSave{},
 		rebalancer:   rebalancer{surplus: map[*peer][]*entry{}},
 		smallerUntil: longAgo, quorum: quorumState{reached: 1, expiries: map[uint64]time.Duration{}},
@@ -110,17 +110,17 @@ func New(self Peer, now, peerTimeout time.Duration) *Node {
 }
 
 // Clock returns the time of the cluster, in nanoseconds since 1970.
-func (n *Node) Clock() int64 { return n.offset + int64(n.now) }
+func (n *Node) Clock() int64 { return n.clock.cluster() }
 
 // Advance sets the time. Call it before every other input.
-func (n *Node) Advance(now time.Duration) { n.now = now }
+func (n *Node) Advance(now time.Duration) { n.clock.advance(now) }
 
 // Ready returns what the driver has to do now.
 func (n *Node) Ready() Ready {
 	n.checkPeers()
 	n.checkSide()
 	n.checkQuorum()
-	maps.DeleteFunc(n.unreadable, func(_ string, until time.Duration) bool { return until < n.now })
+	maps.DeleteFunc(n.unreadable, func(_ string, until time.Duration) bool { return until < n.clock.now })
 	n.followOldest()
 	if n.coordinator == n.self {
 		n.decide()
@@ -129,8 +129,8 @@ func (n *Node) Ready() Ready {
 	n.round()
 	n.writeFolder()
 	r := n.ready
+	r.Send = n.outbox.take()
 	n.ready = Ready{}
-	clear(n.sends)
 	return r
 }
 
@@ -143,11 +143,11 @@ func (n *Node) allClaims() []Claim {
 // round does the background work, once a tick. It gives way to other work, as that may be a
 // hand-over.
 func (n *Node) round() {
-	busy := len(n.ready.Send) > 0 || len(n.ready.Granted) > 0
-	if n.now < n.roundAt || busy && n.now < n.roundAt+maxRoundDelay {
+	busy := len(n.outbox.sends) > 0 || len(n.ready.Granted) > 0
+	if n.clock.now < n.roundAt || busy && n.clock.now < n.roundAt+maxRoundDelay {
 		return
 	}
-	n.roundAt = n.now + TickEvery - 10*time.Millisecond // a tick may come a little early
+	n.roundAt = n.clock.now + TickEvery - 10*time.Millisecond // a tick may come a little early
 
 	if n.hasCompleteList() {
 		n.closeRecords()
@@ -159,18 +159,12 @@ func (n *Node) round() {
 	n.table.compact()
 }
 
-// send adds a message to ready. Claims for the same stream are put into one message.
+// send adds the fields that every message has, and queues the message for the next Ready.
 func (n *Node) send(s Stream, m Message) {
 	m.Clock = n.Clock()
 	m.Extended = true
 	m.Resumed = n.resumption.done
-	if i, ok := n.sends[s]; ok && m.hasOnlyClaims() && n.ready.Send[i].Message.hasOnlyClaims() {
-		last := &n.ready.Send[i].Message
-		last.Claims = append(last.Claims, m.Claims...)
-		return
-	}
-	n.sends[s] = len(n.ready.Send)
-	n.ready.Send = append(n.ready.Send, Send{s, m})
+	n.outbox.add(s, m)
 }
 
 func (n *Node) close(s Stream) { n.ready.Close = append(n.ready.Close, s) }

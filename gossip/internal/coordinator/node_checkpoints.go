@@ -197,7 +197,7 @@ func (n *Node) reply(to *peer, reply Reply) {
 
 // beginSave stores the save of a holder, and passes it to the standbys of its id.
 func (n *Node) beginSave(q queuedRequest, holder *claim) {
-	save := &unconfirmedSave{queuedRequest: q, record: recordID(holder.ID, q.slot), storedBy: map[string]bool{q.from.Name: true}, askedAt: n.now}
+	save := &unconfirmedSave{queuedRequest: q, record: recordID(holder.ID, q.slot), storedBy: map[string]bool{q.from.Name: true}, askedAt: n.clock.now}
 	n.saveCount++
 	number := n.saveCount
 	n.unconfirmed[number] = save
@@ -230,7 +230,7 @@ func (n *Node) copyTo(followers []*peer, id string, confirm []uint64) {
 // askToStore sends a save to those of some followers that lack it. Each answers when it has stored it.
 func (n *Node) askToStore(number uint64, followers []*peer) {
 	save := n.unconfirmed[number]
-	save.askedAt = n.now
+	save.askedAt = n.clock.now
 	n.copyTo(slices.DeleteFunc(followers, func(p *peer) bool { return save.storedBy[p.Name] }), save.record, []uint64{number})
 }
 
@@ -258,7 +258,7 @@ func (n *Node) confirmIfStored(number uint64) bool {
 // retryConfirmations looks at the saves that have waited for long. Fewer nodes may be needed by now.
 func (n *Node) retryConfirmations() {
 	for _, number := range slices.Sorted(maps.Keys(n.unconfirmed)) {
-		if n.now-n.unconfirmed[number].askedAt >= confirmRetry && !n.confirmIfStored(number) {
+		if n.clock.now-n.unconfirmed[number].askedAt >= confirmRetry && !n.confirmIfStored(number) {
 			n.askToStore(number, n.replicas())
 		}
 	}

@@ -138,11 +138,11 @@ func (n *Node) chooseHolder(e *entry, sizes map[string]int) {
 }
 
 // grantsNothing reports whether the side of this node may begin no lease at all.
-func (n *Node) grantsNothing() bool { return n.now < n.smallerUntil || !n.hasQuorum() }
+func (n *Node) grantsNothing() bool { return n.clock.now < n.smallerUntil || !n.hasQuorum() }
 
 // mayGrant reports whether the claim next may get a free id now.
 func (n *Node) mayGrant(next *claim) bool {
-	return !n.grantsNothing() && n.now >= n.stoppedBy(next)
+	return !n.grantsNothing() && n.clock.now >= n.stoppedBy(next)
 }
 
 // stoppedBy returns the time by which all missing nodes must have stopped the child of a free id,

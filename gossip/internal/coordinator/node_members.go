@@ -51,7 +51,7 @@ func (n *Node) SetAddr(addr string) {
 // Failed reports that memberlist takes a node for dead.
 func (n *Node) Failed(name string) {
 	if _, ok := n.unreadable[name]; ok { // there is no way to check it
-		n.unreadable[name] = n.now + n.self.Patience
+		n.unreadable[name] = n.clock.now + n.self.Patience
 	}
 	if p := n.find(name); p != nil && p.presence != gone {
 		n.setPresence(p, failed)
@@ -78,24 +78,24 @@ func (n *Node) Left(name string) {
 
 // Heard reports a greeting or an answer from node q.
 func (n *Node) Heard(q Peer, clock int64) {
-	n.hearClock(clock)
+	n.clock.catchUp(clock)
 	p := n.peerFor(q)
 	n.setAddr(p, q.Addr)
 	n.heardFrom(p)
-	p.answeredAt = n.now
+	p.answeredAt = n.clock.now
 }
 
 func (n *Node) heardFrom(p *peer) {
 	if p.presence == gone || p.presence == rumored {
 		n.setPresence(p, met)
 	}
-	p.heard = n.now
+	p.heard = n.clock.now
 }
 
 // Answered reports that a node has answered a ping.
 func (n *Node) Answered(name string) {
 	if p := n.find(name); p != nil {
-		p.answeredAt = n.now
+		p.answeredAt = n.clock.now
 	}
 }
 
@@ -103,13 +103,13 @@ func (n *Node) Answered(name string) {
 // answered yet. The driver repeats the report for as long as that connection is open.
 func (n *Node) Accepted(name string) {
 	if p := n.find(name); p != nil {
-		p.acceptedAt = n.now
+		p.acceptedAt = n.clock.now
 	}
 }
 
 // Starved reports that this process lacks CPU time or file descriptors, so that the silence
 // of other nodes proves little. The driver repeats the report while that lasts.
-func (n *Node) Starved() { n.starvedAt = n.now }
+func (n *Node) Starved() { n.starvedAt = n.clock.now }
 
 // Idled reports how long the driver has not run. After a stall, other nodes may have taken over
 // the leases of this one, so it belongs to no group until it knows that they have not.
@@ -127,8 +127,8 @@ func (n *Node) Idled(pause time.Duration) {
 	// time would never give up a dead one.
 	excused := pause - n.stallAfter()
 	for _, p := range n.peers {
-		p.heard = min(p.heard+excused, n.now)
-		p.dueSince = min(p.dueSince+excused, n.now)
+		p.heard = min(p.heard+excused, n.clock.now)
+		p.dueSince = min(p.dueSince+excused, n.clock.now)
 	}
 
 	// The streams are kept, and the other ends have to show that they have kept them, too.
@@ -147,7 +147,7 @@ func (n *Node) startOver() {
 	n.self.group = ""
 	n.disconnect()
 	for _, p := range n.peers {
-		p.heard, p.dueSince = n.now, n.now // nobody could answer meanwhile
+		p.heard, p.dueSince = n.clock.now, n.clock.now // nobody could answer meanwhile
 	}
 	n.askAllForClaims()
 }
@@ -156,14 +156,14 @@ func (n *Node) startOver() {
 func (n *Node) checkPeers() {
 	for _, p := range slices.Clone(n.peers) {
 		if n.coordinator != n.self || p.claimsKnown || p.presence == gone {
-			p.dueSince = n.now
+			p.dueSince = n.clock.now
 		}
 		n.updateSlow(p)
 		switch {
-		case p.presence == gone && n.now-p.since > forgetAfter:
+		case p.presence == gone && n.clock.now-p.since > forgetAfter:
 			n.peers = slices.DeleteFunc(n.peers, func(q *peer) bool { return q == p })
 		case !n.isChecked(p):
-			p.heard = n.now
+			p.heard = n.clock.now
 		case n.isOverdue(p):
 			n.giveUpSilent(p)
 			n.askAllForClaims() // a netsplit may have cut off other peers, too
@@ -175,8 +175,8 @@ func (n *Node) checkPeers() {
 
 // check has the driver greet p, once a tick at most.
 func (n *Node) check(p *peer) {
-	if p.checkedAt == 0 || n.now-p.checkedAt >= TickEvery {
-		p.checkedAt = n.now
+	if p.checkedAt == 0 || n.clock.now-p.checkedAt >= TickEvery {
+		p.checkedAt = n.clock.now
 		n.ready.Check = append(n.ready.Check, p.Peer)
 	}
 }
@@ -192,7 +192,7 @@ func (n *Node) giveUpSilent(p *peer) {
 		return
 	}
 	among := len(n.Members()) + len(n.unreplaced()) + 1
-	n.missing = append(n.missing, absence{Peer: p.Peer, givenUpAt: n.now, contactAt: contactAt, followed: followed, among: among})
+	n.missing = append(n.missing, absence{Peer: p.Peer, givenUpAt: n.clock.now, contactAt: contactAt, followed: followed, among: among})
 }
 
 func (n *Node) giveUp(p *peer) {
@@ -213,7 +213,7 @@ func (n *Node) checkQuorum() {
 		return
 	}
 	q := &n.quorum
-	if q.lasting && n.now >= q.until {
+	if q.lasting && n.clock.now >= q.until {
 		q.lasting = false
 		for _, c := range n.allClaims() {
 			n.lapseWithoutQuorum(c)
@@ -232,7 +232,7 @@ func (n *Node) checkQuorum() {
 		}
 		n.ping(p)
 		// A slow node counts: its machine accepts the check, so it is on this side.
-		if at := max(p.answeredAt, p.acceptedAt); n.now-at < n.peerTimeout {
+		if at := max(p.answeredAt, p.acceptedAt); n.clock.now-at < n.peerTimeout {
 			reachedAt = append(reachedAt, at)
 		}
 	}
@@ -243,7 +243,7 @@ func (n *Node) checkQuorum() {
 	slices.Sort(reachedAt)
 	q.until = max(q.until, reachedAt[q.reached-n.self.Quorum]+n.peerTimeout)
 	if !q.lasting {
-		q.lasting, q.since = true, n.now
+		q.lasting, q.since = true, n.clock.now
 	}
 	n.submitWithheld()
 }

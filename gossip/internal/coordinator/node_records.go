@@ -134,7 +134,7 @@ func (n *Node) Leave() []Send {
 	if followers := n.replicas(); n.coordinator == n.self && len(followers) > 0 {
 		n.sendFeed(followers[0].stream, &followers[0].feed, leaveBudget)
 	}
-	return n.ready.Send
+	return n.outbox.sends
 }
 
 // Restore gives a new node the content of its folder, and makes it keep the folder up to date. If the
@@ -148,7 +148,7 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 			stoppedAt = max(stoppedAt, r.Ends[0].Time)
 		}
 	}
-	n.hearClock(stoppedAt + 1) // tokens must not fall if the clock of the host was set back
+	n.clock.catchUp(stoppedAt + 1) // tokens must not fall if the clock of the host was set back
 	for _, ref := range state.Others {
 		ref.ListedAt = stoppedAt
 		n.awaitFolder(ref)
@@ -182,7 +182,7 @@ func (n *Node) confirmWhenWritten(m Message) {
 		id = m.Records[0].ID
 	}
 	s := n.upstream
-	n.awaitWrite(folderWait{id: id, until: n.now + SlowWrite, done: func(error) {
+	n.awaitWrite(folderWait{id: id, until: n.clock.now + SlowWrite, done: func(error) {
 		if n.upstream == s {
 			n.send(s, Message{Confirm: m.Confirm})
 		}
@@ -195,7 +195,7 @@ func (n *Node) writeFolder() {
 	if f == nil {
 		return
 	}
-	f.endWaits(func(w folderWait) bool { return n.now >= w.until }, nil)
+	f.endWaits(func(w folderWait) bool { return n.clock.now >= w.until }, nil)
 
 	hasNewToken := len(n.ready.Granted) > 0 || int64(n.topToken) > f.node.Clock
 	f.nodeStale = f.nodeStale || hasNewToken || n.Clock()-f.node.Clock >= int64(noteTimeEvery)
@@ -207,9 +207,9 @@ func (n *Node) writeFolder() {
 	if isUpToDate {
 		f.dueAt = never
 	} else if f.dueAt == never {
-		f.dueAt = n.now + backgroundDelay
+		f.dueAt = n.clock.now + backgroundDelay
 	}
-	if n.now >= f.dueAt || len(f.waits) > 0 {
+	if n.clock.now >= f.dueAt || len(f.waits) > 0 {
 		n.ready.Write = n.nextWrite(backgroundBatch)
 	}
 }
@@ -223,7 +223,7 @@ func (n *Node) Written(result WriteResult) {
 	f.writing = nil
 	f.failing = len(result.Records) > 0 || result.Node != nil
 	if f.failing {
-		f.nodeStale, f.dueAt = true, n.now+writeRetry
+		f.nodeStale, f.dueAt = true, n.clock.now+writeRetry
 	}
 	f.endWaits(func(w folderWait) bool { return w.covered }, result.Records)
 }

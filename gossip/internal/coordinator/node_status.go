@@ -43,7 +43,7 @@ func (n *Node) Hints() map[string]string {
 }
 
 // IsStarved says whether this node has been starved or has stalled in the last few seconds.
-func (n *Node) IsStarved() bool { return n.now-n.starvedAt <= n.peerTimeout }
+func (n *Node) IsStarved() bool { return n.clock.now-n.starvedAt <= n.peerTimeout }
 
 // PatienceWith returns how long this node waits for q when q is slow. A node that announces no
 // patience most likely runs an earlier release of the same program, and gets that of this node.
@@ -177,8 +177,8 @@ func (n *Node) SideWait() Wait {
 	switch {
 	case !n.hasQuorum():
 		return Wait{Cause: BelowQuorum, Reached: n.quorum.reached}
-	case n.now < n.smallerUntil:
-		return Wait{Cause: SmallerSide, Until: n.timeOf(n.smallerUntil)}
+	case n.clock.now < n.smallerUntil:
+		return Wait{Cause: SmallerSide, Until: n.clock.display(n.smallerUntil)}
 	}
 	return Wait{}
 }
@@ -195,10 +195,10 @@ func (n *Node) Wait() Wait {
 			until = max(until, n.stoppedBy(next))
 		}
 	}
-	if until <= n.now {
+	if until <= n.clock.now {
 		return Wait{}
 	}
-	return Wait{Cause: HolderStopping, Until: n.timeOf(until)}
+	return Wait{Cause: HolderStopping, Until: n.clock.display(until)}
 }
 
 // SilentPeer is a node that is slow, or missing and not replaced.
@@ -211,7 +211,7 @@ type SilentPeer struct {
 func (n *Node) SilentPeers() (silent []SilentPeer) {
 	// Two followers may have had no contact for long, while memberlist has watched them.
 	since := func(contactAt, noticedAt time.Duration) time.Time {
-		return n.timeOf(max(contactAt, noticedAt-n.peerTimeout))
+		return n.clock.display(max(contactAt, noticedAt-n.peerTimeout))
 	}
 	for _, a := range n.unreplaced() {
 		silent = append(silent, SilentPeer{a.Peer, since(a.contactAt, a.givenUpAt)})
@@ -250,5 +250,5 @@ func (n *Node) MissingFolders() (names []string, until time.Time) {
 		names, last = append(names, ref.String()), max(last, n.resumption.awaited[ref.ID].until)
 	}
 	slices.Sort(names)
-	return slices.Compact(names), n.timeOf(last)
+	return slices.Compact(names), n.clock.display(last)
 }

@@ -30,14 +30,14 @@ func (n *Node) Receive(s Stream, m Message) {
 	if !accepted && (s != n.upstream || s == 0) {
 		return
 	}
-	n.hearClock(m.Clock)
+	n.clock.catchUp(m.Clock)
 	for _, q := range m.Peers {
 		if p := n.peerFor(q); m.Hello != nil && m.Hello.Group != "" && m.Hello.Group != n.self.group {
 			n.mayHaveLeft(p)
 		}
 	}
 	if s == n.upstream {
-		n.coordinator.lastMessageAt = n.now
+		n.coordinator.lastMessageAt = n.clock.now
 	}
 	switch {
 	case s == n.upstream && n.backlog != nil:
@@ -69,9 +69,9 @@ func (n *Node) followOldest() {
 			n.resubmitAll()
 		}
 	}
-	if n.coordinator != n.self && n.upstream == 0 && (n.answered || n.now-n.dialed >= TickEvery) {
+	if n.coordinator != n.self && n.upstream == 0 && (n.answered || n.clock.now-n.dialed >= TickEvery) {
 		n.streamCount++
-		n.upstream, n.answered, n.dialed = n.streamCount, false, n.now
+		n.upstream, n.answered, n.dialed = n.streamCount, false, n.clock.now
 		n.upstreamGeneration = unknownGeneration
 		n.upstreamFeed = feed{}
 		n.upstreamUploaded = false
@@ -104,7 +104,7 @@ func (n *Node) sayHello() {
 func (n *Node) possibleHolders() []Peer {
 	peers := n.Members()
 	for _, a := range n.missing {
-		if n.needsQuorum() && n.now-a.givenUpAt < forgetAfter/2 { // a coordinator that knew it still does
+		if n.needsQuorum() && n.clock.now-a.givenUpAt < forgetAfter/2 { // a coordinator that knew it still does
 			peers = append(peers, a.Peer)
 		}
 	}
@@ -177,7 +177,7 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	h := m.Hello
 	p := n.peerFor(h.From)
 	n.heardFrom(p)
-	p.lastMessageAt = n.now
+	p.lastMessageAt = n.clock.now
 	group := h.Group
 	switch {
 	case group == "" && p.stream != 0:
@@ -221,8 +221,8 @@ func (n *Node) answerHello(p *peer, isNew bool) {
 
 // receiveFromFollower handles a message, other than a Hello, on the stream of p.
 func (n *Node) receiveFromFollower(p *peer, m Message) {
-	p.heard = n.now
-	p.lastMessageAt = n.now
+	p.heard = n.clock.now
+	p.lastMessageAt = n.clock.now
 	for _, c := range m.Claims {
 		n.updateClaim(p, c)
 	}
@@ -263,7 +263,7 @@ func (n *Node) askAllForClaims() {
 
 func (n *Node) askForClaims(p *peer) {
 	if !p.slow { // else its patience would begin again
-		p.heard = n.now
+		p.heard = n.clock.now
 	}
 	p.claimsKnown = false
 	p.requests++

@@ -85,5 +85,5 @@ func (n *Node) isChecked(p *peer) bool {
 		return p.presence < listed || !n.answered
 	}
 	// memberlist does not tell a newcomer of a slow node, which it takes for dead.
-	return p.presence < listed && n.now-p.since > n.peerTimeout
+	return p.presence < listed && n.clock.now-p.since > n.peerTimeout
 }

@@ -41,13 +41,13 @@ func (n *Node) isBefore(e *entry, a, b *claim) bool {
 func (n *Node) candidate(c *claim) placement.Candidate[time.Duration] {
 	return placement.Candidate[time.Duration]{
 		Placement:    c.Placement,
-		WaitingSince: n.localTime(c.Since),
+		WaitingSince: n.clock.toLocal(c.Since),
 		ArrivedAt:    c.peer.arrivedAt,
-		Inherited:    n.localTime(max(c.inherited, c.Since)),
+		Inherited:    n.clock.toLocal(max(c.inherited, c.Since)),
 	}
 }
 
-func (n *Node) rankOf(c *claim) placement.Rank { return n.candidate(c).Rank(n.now) }
+func (n *Node) rankOf(c *claim) placement.Rank { return n.candidate(c).Rank(n.clock.now) }
 
 func (c *claim) holderRank() placement.Rank {
 	return placement.HolderRank(c.Placement, c.countsFrom != 0)

@@ -36,9 +36,9 @@ func (n *Node) hasQuorum() bool { return !n.needsQuorum() || n.quorum.reached >=
 // ping asks p for an answer twice a second. If none comes, it also checks p, which finds a slow
 // node, and one that can only be reached through a third.
 func (n *Node) ping(p *peer) {
-	silence := n.now - p.answeredAt
-	if silence >= n.peerTimeout/8 && n.now-p.pingedAt >= n.peerTimeout/16 {
-		p.pingedAt = n.now
+	silence := n.clock.now - p.answeredAt
+	if silence >= n.peerTimeout/8 && n.clock.now-p.pingedAt >= n.peerTimeout/16 {
+		p.pingedAt = n.clock.now
 		n.ready.Ping = append(n.ready.Ping, p.Peer)
 	}
 	if silence > n.peerTimeout/4 {
@@ -53,7 +53,7 @@ func (n *Node) hasLapsed(number uint64) bool {
 
 func (n *Node) hasExpired(number uint64) bool {
 	expiry, lapsed := n.quorum.expiries[number]
-	return lapsed && n.now >= expiry
+	return lapsed && n.clock.now >= expiry
 }
 
 // withholdWithoutQuorum keeps a new claim from the coordinator while this node lacks its quorum. A
@@ -83,5 +83,5 @@ func (n *Node) wasHeldHereAfter(r Record, at time.Duration) bool {
 		return false
 	}
 	end := r.Ends[0]
-	return n.localTime(end.Time) > at && (!end.Guessed || n.HasEnded(end.Node))
+	return n.clock.toLocal(end.Time) > at && (!end.Guessed || n.HasEnded(end.Node))
 }

@@ -38,5 +38,32 @@ type Result struct {
 	Err  error
 }
 
+// outbox collects the messages for the next Ready.
+type outbox struct {
+	sends []Send
+	last  map[Stream]int // the index in sends of the last message for each stream
+}
+
+func newOutbox() outbox { return outbox{last: map[Stream]int{}} }
+
+// add queues a message. Consecutive claims for one stream are joined into one message.
+func (o *outbox) add(s Stream, m Message) {
+	if i, ok := o.last[s]; ok && m.hasOnlyClaims() && o.sends[i].Message.hasOnlyClaims() {
+		last := &o.sends[i].Message
+		last.Claims = append(last.Claims, m.Claims...)
+		return
+	}
+	o.last[s] = len(o.sends)
+	o.sends = append(o.sends, Send{s, m})
+}
+
+// take returns the messages and empties the outbox.
+func (o *outbox) take() []Send {
+	sends := o.sends
+	o.sends = nil
+	clear(o.last)
+	return sends
+}
+
 // hasOnlyClaims relies on the fact that only a Hello carries claims beside something else.
 func (m Message) hasOnlyClaims() bool { return len(m.Claims) > 0 && m.Hello == nil }

@@ -59,7 +59,7 @@ func (n *Node) place() {
 	r.moves = slices.DeleteFunc(r.moves, n.settleMove)
 
 	idle := len(r.unscanned) == 0 && len(r.preempted) == 0 && len(r.surplus) == 0
-	if idle && n.now >= r.passAt {
+	if idle && n.clock.now >= r.passAt {
 		r.unscanned = r.entries
 		r.entries = nil
 		r.passAt = never
@@ -95,7 +95,7 @@ func (n *Node) scan(e *entry) {
 	}
 	r.entries = append(r.entries, e)
 
-	if holder := e.holder(); holder != nil && holder.countsFrom != 0 && n.isDue(n.localTime(holder.countsFrom)) {
+	if holder := e.holder(); holder != nil && holder.countsFrom != 0 && n.isDue(n.clock.toLocal(holder.countsFrom)) {
 		n.setProbation(holder, 0)
 		r.passAt = 0 // the ids that were scanned before have met other loads
 	}
@@ -165,7 +165,7 @@ func (n *Node) moveTarget(e *entry) (to *claim, preempts bool) {
 
 // hasRoom reports whether the loads call for the move of a lease to a peer.
 func (n *Node) hasRoom(to *peer, holder *claim) bool {
-	failed, fallsAt := to.failedMoves.Load(n.now)
+	failed, fallsAt := to.failedMoves.Load(n.clock.now)
 	if failed > 0 {
 		n.isDue(fallsAt)
 	}
@@ -174,15 +174,15 @@ func (n *Node) hasRoom(to *peer, holder *claim) bool {
 
 // isDue reports whether a time has come, and otherwise schedules a pass for it.
 func (n *Node) isDue(at time.Duration) bool {
-	if at > n.now {
+	if at > n.clock.now {
 		n.rebalancer.passAt = min(n.rebalancer.passAt, at)
 	}
-	return at <= n.now
+	return at <= n.clock.now
 }
 
 func (n *Node) startMove(e *entry, to *claim) {
 	holder := e.holder()
-	m := move{entry: e, won: holder.Won, pins: holder.pins, from: holder.peer, to: to.peer, load: holder.load(), askedAt: n.now}
+	m := move{entry: e, won: holder.Won, pins: holder.pins, from: holder.peer, to: to.peer, load: holder.load(), askedAt: n.clock.now}
 	m.from.movingLoad.Remove(m.load)
 	m.to.movingLoad.Add(m.load)
 	n.rebalancer.moves = append(n.rebalancer.moves, m)
@@ -196,7 +196,7 @@ func (n *Node) startMove(e *entry, to *claim) {
 func (n *Node) settleMove(m move) bool {
 	holder := m.entry.holder()
 	if holder != nil && holder.peer == m.from && holder.Won == m.won {
-		if holder.pins == m.pins && n.now-m.askedAt < moveTimeout {
+		if holder.pins == m.pins && n.clock.now-m.askedAt < moveTimeout {
 			return false
 		}
 		if m.entry.movesTo == m.to.Name {

@@ -34,7 +34,7 @@ func (n *Node) awaitFolder(ref FolderRef) {
 	}
 	a, ok := n.resumption.awaited[ref.ID]
 	if !ok {
-		a = awaitedFolder{FolderRef: ref, until: n.now + FolderWait}
+		a = awaitedFolder{FolderRef: ref, until: n.clock.now + FolderWait}
 	}
 	a.ListedAt = max(a.ListedAt, ref.ListedAt)
 	n.resumption.awaited[ref.ID] = a
@@ -59,7 +59,7 @@ func (n *Node) resume() {
 
 // awaitedFolders returns the folders whose time is not up, including those that are back.
 func (n *Node) awaitedFolders() (folders []FolderRef) {
-	maps.DeleteFunc(n.resumption.awaited, func(_ string, a awaitedFolder) bool { return n.now >= a.until })
+	maps.DeleteFunc(n.resumption.awaited, func(_ string, a awaitedFolder) bool { return n.clock.now >= a.until })
 	for _, a := range n.resumption.awaited {
 		folders = append(folders, a.FolderRef)
 	}

@@ -183,7 +183,7 @@ func (w *world) heartbeat(p *process) {
 	}
 	if !p.frozen {
 		for _, s := range slices.Sorted(maps.Keys(p.ends)) {
-			if e, m := p.ends[s], (Message{Clock: p.node.offset + int64(w.now)}); len(e.queue) == 0 && e.other.stream != 0 {
+			if e, m := p.ends[s], (Message{Clock: p.node.clock.offset + int64(w.now)}); len(e.queue) == 0 && e.other.stream != 0 {
 				e.deliver(func(q *process, s Stream) { q.node.Receive(s, m) })
 			}
 		}
