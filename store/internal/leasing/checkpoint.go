@@ -287,7 +287,7 @@ func (n *Node) restoreCheckpoint(id *idState, c *checkpoint) Instant {
 	// Against a record of a later origin there are no turns: each save of its holder would postpone them.
 	at := n.now
 	if c.isOlderThan(c.newest) {
-		at = c.changedAt.Add(n.turn(&c.stored, id.holder, 0))
+		at = c.changedAt.Add(n.sessions.turn(&c.stored, n.own.current, id.holder, 0))
 	}
 	next, _ := n.write(&c.stored, at, Record{checkpoint: c.newest})
 	return next

@@ -156,16 +156,16 @@ func (n *Node) unreleasedEnd(id *idState) highlander.LeaseEnd {
 		end.Reason = highlander.ReasonFinished
 	case id.holder.Closed:
 		end.Reason = highlander.ReasonStopped
-	case n.hasLiveSession(id.holder.Node):
+	case n.liveness().hasLiveSession(id.holder.Node):
 		end.Reason = highlander.ReasonDisconnected
 	}
 	return end
 }
 
 // hasLiveSession reports whether a node is known to be running.
-func (n *Node) hasLiveSession(node string) bool {
-	for _, s := range n.sessions {
-		if s.Node == node && !s.over && n.isAlive(s) {
+func (l liveness) hasLiveSession(node string) bool {
+	for _, s := range l.sessions.byKey {
+		if s.Node == node && !s.over && l.isAlive(s) {
 			return true
 		}
 	}

@@ -67,7 +67,7 @@ func (n *Node) handleIDChange(id *idState, r Record, forgot bool) {
 	if (r.id.Holder != id.Holder || r.id.Token != id.Token) && r.id.Token <= id.topToken {
 		id.usedToken = id.topToken
 		if isCreated := id.revision == "" && r.id.Token == firstToken; !forgot && !isCreated {
-			id.pausedUntil = n.now.Add(n.longestTTL)
+			id.pausedUntil = n.now.Add(n.sessions.longestTTL())
 		}
 	}
 
@@ -123,7 +123,7 @@ func (n *Node) linkSession(id *idState, key string) *session {
 	if key == "" {
 		return nil
 	}
-	s := n.session(key)
+	s := n.sessions.get(key, n.now)
 	s.namedBy[id] = struct{}{}
 	return s
 }

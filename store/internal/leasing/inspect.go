@@ -38,8 +38,8 @@ type LastWrite struct {
 
 // Inspect returns the members, and the ids that highlander.Inspector lists.
 func (n *Node) Inspect(last LastWrite) Inspection {
-	inspection := Inspection{ids: make([]inspectedID, 0, len(n.ids)), pause: n.reportedPause()}
-	inspection.members, inspection.missing = n.reportedMembers()
+	inspection := Inspection{ids: make([]inspectedID, 0, len(n.ids)), pause: n.liveness().reportedPause()}
+	inspection.members, inspection.missing = n.liveness().reportedMembers()
 	isRefused := false
 	switch {
 	case last.Refusal == "" || !n.AreAllSilent():
@@ -61,7 +61,7 @@ func (n *Node) isListed(id *idState) bool {
 	case id.revision == "" || id.name == "":
 		return false
 	case id.Forgotten:
-		return n.isAlive(id.holder)
+		return n.liveness().isAlive(id.holder)
 	case id.holder != nil || id.Token != firstToken || id.History != "":
 		return true
 	}
@@ -86,7 +86,7 @@ func (n *Node) inspectID(id *idState, isRefused bool) inspectedID {
 		if id.Idle.End.Node != "" {
 			inspected.status.History = []highlander.LeaseEnd{id.Idle.End}
 		}
-	case n.isAlive(id.holder):
+	case n.liveness().isAlive(id.holder):
 		n.describeHolder(id, &inspected.status)
 	default:
 		end := n.unreleasedEnd(id)
@@ -134,7 +134,7 @@ func (n *Node) describeHolder(id *idState, status *highlander.IDStatus) {
 	}
 	status.Holder, _ = n.holderOf(id)
 	status.Priority = id.HolderRank.Priority
-	if n.isAlive(id.heir) {
+	if n.liveness().isAlive(id.heir) {
 		status.NextPriority = id.HeirRank.Priority
 	} else {
 		status.Holder.Next = ""
@@ -153,7 +153,7 @@ func (n *Node) RequestForget(name string, previous Request) (Request, error) {
 	if id == nil {
 		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
 	}
-	if n.isAlive(id.holder) {
+	if n.liveness().isAlive(id.holder) {
 		return Request{}, fmt.Errorf("forget %q: %w by %s", name, highlander.ErrHeld, id.holder.Node)
 	}
 	if !n.isListed(id) && !previous.isAttempt() {

@@ -28,25 +28,21 @@ type Config struct {
 type Node struct {
 	config Config
 	clock
-	startedAt   time.Time                 // of this node, by the time of day
-	tokenFloor  uint64                    // every new lease has a higher token
-	longestTTL  time.Duration             // of all nodes: an unknown node may hold a lease for so long
-	retiredTTLs map[time.Duration]Instant // until when the TTLs of former sessions count
-	closing     bool
+	startedAt  time.Time // of this node, by the time of day
+	tokenFloor uint64    // every new lease has a higher token
+	closing    bool
 
 	own      ownSession
 	validity validity
 	pace     pace
 	watch    watch
 
-	flapCount   int       // caches flaps; negative if it is not known yet
-	leasesEnd   Instant   // the last Ready.LeasesEnd
-	pausedUntil Instant   // before that, no lease begins and no silent session expires
-	rollCall    *rollCall // nil unless this node waits for answers
-	calledAt    Instant   // when it last saw a roll call begin, on any node
+	flapCount int     // caches flaps; negative if it is not known yet
+	leasesEnd Instant // the last Ready.LeasesEnd
+	pause     pause
 
-	sessions      map[string]*session
-	deaths        map[string]Death // of the peers, as this host has proved them
+	sessions      sessionTable
+	deaths        provedDeaths
 	ids           map[string]*idState
 	claims        map[ClaimID]*claim
 	lastClaim     ClaimID
@@ -129,20 +125,19 @@ type Unreadable struct {
 func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
 	return &Node{
-		config:      config,
-		clock:       clock{now: now, zero: timeOfDay.Add(-now.Sub(0))},
-		startedAt:   timeOfDay,
-		longestTTL:  config.TTL,
-		own:         ownSession{config: config},
-		validity:    validity{ttl: config.TTL, rideOut: config.RideOut},
-		pace:        pace{ttl: config.TTL, holderInterval: config.RenewInterval},
-		recovery:    recovery{ttl: config.TTL},
-		watch:       newWatch(config.TTL, now),
-		sessions:    map[string]*session{},
-		deaths:      map[string]Death{},
-		retiredTTLs: map[time.Duration]Instant{},
-		ids:         map[string]*idState{},
-		claims:      map[ClaimID]*claim{},
+		config:    config,
+		clock:     clock{now: now, zero: timeOfDay.Add(-now.Sub(0))},
+		startedAt: timeOfDay,
+		own:       ownSession{config: config},
+		validity:  validity{ttl: config.TTL, rideOut: config.RideOut},
+		pace:      pace{ttl: config.TTL, holderInterval: config.RenewInterval},
+		recovery:  recovery{ttl: config.TTL},
+		watch:     newWatch(config.TTL, now),
+		pause:     pause{ownKey: config.Key},
+		sessions:  newSessionTable(config.Name, config.TTL),
+		deaths:    provedDeaths{},
+		ids:       map[string]*idState{},
+		claims:    map[ClaimID]*claim{},
 	}
 }
 

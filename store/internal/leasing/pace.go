@@ -69,8 +69,8 @@ func (n *Node) renewalDueAt() Instant {
 	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status relies on what the last renewal has stated
 		interval = min(interval, n.config.RenewInterval)
 	}
-	if n.isCalled() {
-		interval = min(interval, n.pace.slowedDown(n.answerInterval()))
+	if n.pause.isCalled(&n.sessions) {
+		interval = min(interval, n.pace.slowedDown(n.pause.answerInterval(n.own.current, n.validity.renewedAt, n.clock)))
 	}
 	return n.validity.renewedAt.Add(interval)
 }

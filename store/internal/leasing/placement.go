@@ -66,7 +66,7 @@ func (id *idState) isMovingByOrder() bool { return id.isMoving() && id.Placed !=
 func (n *Node) deliverMove(id *idState) Instant {
 	c := id.lease
 	isDue := id.isMovingByOrder() || (id.isMoving() && !c.pinned && !isGone(id.heir))
-	switch pausedUntil := max(n.pausedUntil, id.pausedUntil); {
+	switch pausedUntil := max(n.pause.until, id.pausedUntil); {
 	case !isDue || id.Move == c.movedToken:
 	case n.now < pausedUntil:
 		return pausedUntil
@@ -85,7 +85,7 @@ func (n *Node) CheckMove() error {
 	if n.validity.isServerAway(n.now) {
 		return errors.New("no node can take over: the server does not answer")
 	}
-	if pause := n.reportedPause(); pause.Cause != "" {
+	if pause := n.liveness().reportedPause(); pause.Cause != "" {
 		left := max(time.Second, pause.Until.Sub(n.timeOfDay()).Round(time.Second))
 		return fmt.Errorf("no node can take over: new leases are paused for up to %v, as %s", left, pause.Cause)
 	}

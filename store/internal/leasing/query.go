@@ -40,9 +40,11 @@ func (n *Node) holderOf(id *idState) (highlander.Holder, bool) {
 }
 
 // Members returns the nodes that have a live session, sorted by name.
-func (n *Node) Members() []highlander.Member {
+func (n *Node) Members() []highlander.Member { return n.sessions.members() }
+
+func (t *sessionTable) members() []highlander.Member {
 	var members []highlander.Member
-	for _, s := range n.sessions {
+	for _, s := range t.byKey {
 		if s.Node != "" && s.isLive() {
 			members = append(members, s.member())
 		}

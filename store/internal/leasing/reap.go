@@ -2,107 +2,153 @@ package leasing
 
 import "time"
 
-// reapSessions applies the rules for the sessions of other nodes, and for earlier ones of this
-// node. It returns when to look again.
+// reapSessions applies the rules to all sessions but this node's current session. It returns when to
+// look again.
 func (n *Node) reapSessions() Instant {
+	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, pausedUntil: n.pause.until}
+	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)
+
 	next := Never
-	for _, s := range n.sessions {
+	for _, s := range n.sessions.byKey {
 		if s != n.own.current {
-			next = min(next, n.reap(s))
+			next = min(next, n.writeSession(s, r.decide(s)))
 		}
 	}
 	return next
 }
 
-// forgetDeletedSessions drops the sessions that are neither stored nor named.
+// writeSession carries out a plan for a session, and returns when to decide again.
+func (n *Node) writeSession(s *session, p plan[sessionValue]) Instant {
+	if !p.writes {
+		return p.at
+	}
+	next, _ := n.write(&s.stored, p.at, Record{session: p.value})
+	return next
+}
+
 func (n *Node) forgetDeletedSessions() {
-	for _, s := range n.sessions {
-		if s != n.own.current && s.revision == "" && len(s.namedBy) == 0 && !s.isBeingWritten(n.now) {
-			delete(n.sessions, s.key)
-			n.agenda.markScheduled()
+	if n.sessions.forgetDeleted(n.own.current, n.now) {
+		n.agenda.markScheduled()
+	}
+}
+
+// forgetDeleted drops the sessions that are no longer on record, and reports whether there were any.
+func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
+	for _, s := range t.byKey {
+		if s != self && !s.isOnRecord() && !s.isBeingWritten(now) {
+			delete(t.byKey, s.key)
+			found = true
 		}
 	}
+	return found
 }
 
-func (n *Node) reap(s *session) Instant {
+// reaper decides, at one moment, when to expire and delete the sessions of other nodes and the earlier
+// sessions of this node. It changes nothing.
+type reaper struct {
+	clock
+	sessions    *sessionTable
+	self        *session
+	pausedUntil Instant // a silent session does not expire before: the server may have lost its renewals
+
+	isSteady    bool // the renewals of this node are being confirmed
+	steadySince Instant
+}
+
+func (r *reaper) decide(s *session) plan[sessionValue] {
 	switch {
-	case s.isBeingWritten(n.now):
-		return s.retryAt
+	case s.isBeingWritten(r.now):
+		return waitUntil[sessionValue](s.retryAt)
 	case isNewerFormat(s.unreadable): // this node cannot know what ends such a session
-		return Never
+		return waitUntil[sessionValue](Never)
 	case s.revision == "":
-		return n.recreateSession(s)
+		return r.recreate(s)
 	case s.Ended:
-		return n.deleteSession(s)
+		return r.delete(s)
 	default:
-		return n.expireSession(s)
+		return r.expire(s)
 	}
 }
 
-// recreateSession is the rule Missing. Somebody may have deleted the record of a live session.
-func (n *Node) recreateSession(s *session) Instant {
-	return n.writeSession(s, s.changedAt, sessionValue{Beat: 1, TTL: n.longestTTL.Milliseconds()})
+// recreate is the rule Missing. Somebody may have deleted the record of a live session.
+func (r *reaper) recreate(s *session) plan[sessionValue] {
+	return r.writeInTurn(s, s.changedAt, sessionValue{Beat: 1, TTL: r.sessions.longestTTL().Milliseconds()})
 }
 
-// expireSession is the rule Expire.
-func (n *Node) expireSession(s *session) Instant {
-	at := max(n.pausedUntil, n.expiryOfSession(s))
+// expire is the rule Expire.
+func (r *reaper) expire(s *session) plan[sessionValue] {
 	ended := s.sessionValue
 	ended.Ended, ended.Closed = true, s.death.Closed
-	if s.RideOut != 0 && (s.over || !s.holdsAny()) { // no child goes on
+	if s.over || !s.holdsAny() { // no child can be riding out an outage
 		ended.RideOut = 0
 	}
-	if s.over {
-		at = s.changedAt
-	}
 	ended.noteDeathAt(s.death.At)
-	if s.endAt != 0 { // most nodes have no proof, so they get no turn
-		next, _ := n.write(&s.stored, s.endAt, Record{session: ended})
-		return next
+
+	switch {
+	case s.endAt != 0: // only the nodes of its host have this proof, and they have their own turns
+		return writeAt(s.endAt, ended)
+	case s.over:
+		return r.writeInTurn(s, s.changedAt, ended)
+	default:
+		return r.writeInTurn(s, max(r.pausedUntil, r.expiry(s)), ended)
 	}
-	return n.writeSession(s, at, ended)
 }
 
-// deleteSession deletes an ended session that no id names, once every node has seen it end.
-func (n *Node) deleteSession(s *session) Instant {
-	if len(s.namedBy) > 0 {
-		return Never
+// expiry returns when a session may be expired, unless it is renewed before.
+func (r *reaper) expiry(s *session) Instant {
+	timeout := r.sessions.timeout(s)
+	expiry := s.changedAt.Add(timeout + rideOutOf(s))
+
+	// A node that rides out gets its TTL to reconnect after an outage that this node has shared.
+	// Otherwise the first node to reconnect would expire all others.
+	if r.isSteady {
+		return min(expiry, max(s.changedAt, r.steadySince).Add(timeout))
 	}
-	if at := s.changedAt.Add(rideOutOf(s)); n.now < at && n.rideLeft(s) > 0 { // status names its node
-		return min(at, n.now.Add(n.rideLeft(s)))
+	return expiry
+}
+
+// delete deletes an ended session that no id names, once every node has seen it end.
+func (r *reaper) delete(s *session) plan[sessionValue] {
+	if len(s.namedBy) > 0 {
+		return waitUntil[sessionValue](Never)
 	}
 
-	// Nodes that each live for less than a TTL would leave their sessions behind for ever.
-	if s.endedEarlier && !n.mayBeAwaited(s) {
-		next, _ := n.write(&s.stored, n.pausedUntil, Record{})
-		return next
+	// While its children may be riding out an outage, status needs the record to list the node as missing.
+	if at := s.changedAt.Add(rideOutOf(s)); r.now < at && s.rideLeft(r.clock) > 0 {
+		return waitUntil[sessionValue](min(at, r.now.Add(s.rideLeft(r.clock))))
 	}
-	return n.writeSession(s, max(n.pausedUntil, s.changedAt.Add(n.timeout(s))), sessionValue{})
+
+	// If every node waited for a TTL, nodes that each live for less would leave their sessions behind
+	// for ever.
+	if s.endedEarlier && !r.mayBeAwaited(s) {
+		return writeAt(r.pausedUntil, sessionValue{})
+	}
+	return r.writeInTurn(s, max(r.pausedUntil, s.changedAt.Add(r.sessions.timeout(s))), sessionValue{})
 }
 
 // mayBeAwaited reports whether a node that has yet to reconnect may need to see an ended session for
 // its roll call. After a loss of records, only an answer shows that there may be such nodes.
-func (n *Node) mayBeAwaited(s *session) bool {
-	age := n.timeOfDay().Sub(s.lastRenewal())
-	if s.Answer != 0 && age < n.timeout(s) {
+func (r *reaper) mayBeAwaited(s *session) bool {
+	age := r.timeOfDay().Sub(s.lastRenewal())
+	if s.Answer != 0 && age < r.sessions.timeout(s) {
 		return true
 	}
-	return age < MaxTTL && len(n.Peers()) > 0
+	return age < MaxTTL && len(r.sessions.peers()) > 0
 }
 
-// writeSession writes a session when it is this node's turn after the instant from.
-func (n *Node) writeSession(s *session, from Instant, value sessionValue) Instant {
-	if n.now < from {
-		return from
+// writeInTurn writes a session when it is this node's turn after the instant from.
+func (r *reaper) writeInTurn(s *session, from Instant, value sessionValue) plan[sessionValue] {
+	if r.now < from {
+		return waitUntil[sessionValue](from)
 	}
-	next, _ := n.write(&s.stored, from.Add(n.turn(&s.stored, nil, 0)), Record{session: value})
-	return next
+	return writeAt(from.Add(r.sessions.turn(&s.stored, r.self, nil, 0)), value)
 }
 
 // Ended returns the record with its session ended, if it is a live session of the named node,
 // which has just died.
 func (r Record) Ended(node string, now time.Time) (Record, bool) {
-	if !r.isSession() || r.session.Node != node || r.session.Ended || isNewerFormat(r.unreadable) {
+	isOfNode := r.isSession() && r.session.Node == node
+	if !isOfNode || r.session.Ended || isNewerFormat(r.unreadable) {
 		return Record{}, false
 	}
 	r.session.Ended = true

@@ -49,7 +49,7 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: no other node waits for it", name)
 	}
 	if to != "" {
-		heir := n.latestSession(to, id.holder)
+		heir := n.sessions.latestOf(to, id.holder)
 		if heir == nil {
 			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q", name, to)
 		}
@@ -60,11 +60,11 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 	return id.request(value)
 }
 
-// latestSession returns the session of the latest start of the named node, but none of the
-// holder's node, which may have two after an outage; nil if there is none.
-func (n *Node) latestSession(name string, holder *session) (latest *session) {
-	for _, s := range n.sessions {
-		if s.Node == holder.Node || s.revision == "" || s.Ended || !nodename.Is(s.Node, name) {
+// latestOf returns the newest live session of the named node, or nil. It skips the holder's node,
+// which may have a second session after an outage.
+func (t *sessionTable) latestOf(name string, holder *session) (latest *session) {
+	for _, s := range t.byKey {
+		if s.Node == holder.Node || !s.isLive() || !nodename.Is(s.Node, name) {
 			continue
 		}
 		if latest == nil || s.Since.After(latest.Since) {

@@ -94,20 +94,8 @@ func rideOutOf(s *session) time.Duration {
 	return time.Duration(min(max(s.RideOut, 0), MaxRideOut.Milliseconds())) * time.Millisecond
 }
 
-// expiryOfSession returns when a session may be expired, unless it is renewed before.
-func (n *Node) expiryOfSession(s *session) Instant {
-	expiry := s.changedAt.Add(n.timeout(s) + rideOutOf(s))
-
-	// A node that rides out gets its TTL to reconnect after an outage that this node has shared.
-	// Otherwise the first one to reconnect would expire all others.
-	if since, isSteady := n.recovery.steadySince(n.now); isSteady {
-		return min(expiry, max(s.changedAt, since).Add(n.timeout(s)))
-	}
-	return expiry
-}
-
 // rideLeft returns for how long the children of a silent or expired session may go on, by the time
 // of day. It is for status only.
-func (n *Node) rideLeft(s *session) time.Duration {
-	return min(rideOutOf(s), s.lastRenewal().Add(rideOutOf(s)).Sub(n.timeOfDay()))
+func (s *session) rideLeft(clock clock) time.Duration {
+	return min(rideOutOf(s), s.lastRenewal().Add(rideOutOf(s)).Sub(clock.timeOfDay()))
 }

@@ -160,7 +160,7 @@ func TestNodeDoesNotAnswerBeforeItsCheckpointIsRestored(t *testing.T) {
 func TestOneRenewalIsNoAnswer(t *testing.T) {
 	s, a, _ := loseLease(t)
 	a.watchHangs = true // it still sees the old server, on which its lease is on record
-	a.beginRollCall()
+	a.pause.beginRollCall(&a.sessions, a.now)
 	a.pauseForRollCall()
 	s.advance(2 * ttl)
 	s.expect("b")

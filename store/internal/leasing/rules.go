@@ -45,7 +45,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 	}
 
 	// Pause and Doubt: the last holder may still restore its record.
-	pausedUntil := max(n.pausedUntil, id.pausedUntil)
+	pausedUntil := max(n.pause.until, id.pausedUntil)
 	if n.now < pausedUntil {
 		return min(pausedUntil, n.showIdle(id), n.showStandby(id))
 	}
@@ -218,7 +218,7 @@ func (n *Node) release(id *idState) Instant {
 	value := n.vacated(id)
 	regains := len(id.waiting) > 0 && id.regains(n.rankOf(id.waiting[0]))
 	switch {
-	case n.isResponsive(id.heir) && !regains:
+	case n.sessions.isResponsive(id.heir, n.now) && !regains:
 		value.Holder = id.heir.key
 		value.Meta = id.HeirMeta
 		value.HolderRank = id.HeirRank
@@ -281,5 +281,5 @@ func (n *Node) turnFor(id *idState, notBefore Instant) Instant {
 	if id.holder != nil {
 		from = max(from, id.holder.changedAt)
 	}
-	return from.Add(n.turn(&id.stored, id.heir, id.Token))
+	return from.Add(n.sessions.turn(&id.stored, n.own.current, id.heir, id.Token))
 }

@@ -196,8 +196,8 @@ func TestNodeThatAcquiresNothingForgetsDeletedSessions(t *testing.T) {
 	n.HandleChanges(Changes{All: true, Records: []Record{r}})
 	n.HandleChanges(Changes{Records: []Record{{key: r.key}}})
 	n.Ready()
-	if len(n.sessions) > 0 {
-		t.Errorf("it remembers %d sessions", len(n.sessions))
+	if len(n.sessions.byKey) > 0 {
+		t.Errorf("it remembers %d sessions", len(n.sessions.byKey))
 	}
 }
 

@@ -12,17 +12,37 @@ import (
 type session struct {
 	stored
 	sessionValue
+	seenRenewed  bool // this node has seen it change
+	endedEarlier bool // it had ended when this node first saw it
+
+	// These follow from the records of the ids: see idState.link.
 	namedBy      map[*idState]struct{} // the ids that name it as their holder or heir
 	held         int                   // how many of them name it as their holder
+	spreadHeld   int                   // how many of the held ids are spread
 	holdingSince Instant               // when this node saw it get its first id; zero if it had one from the start
-	spreadHeld   int                   // how many spread ids it holds
-	seenRenewed  bool                  // this node has seen it change
-	over         bool                  // its process is dead, or this node has replaced it: nobody waits for its TTL
-	endAt        Instant               // when this node ends it, as its host has proved its death; zero otherwise
-	death        Death                 // zero unless it was proved
-	endedEarlier bool                  // it had ended when this node first saw it
-	unproved     bool                  // the death of its process could not be proved, and it has not been renewed since
+
+	// What this node knows of its process.
+	over     bool    // the process is dead, or this node has replaced the session; never reset
+	death    Death   // zero unless it was proved
+	endAt    Instant // when this node ends it, as its host has proved the death; zero otherwise
+	unproved bool    // a wait for the death has failed, and the session has not been renewed since
 }
+
+// noteProof notes the result of waiting for the death of the session's process.
+func (s *session) noteProof(proved bool, at time.Time) {
+	if proved && !s.over {
+		s.over, s.death = true, Death{At: at}
+	}
+	s.unproved = !proved
+}
+
+// noteDeath notes a death that this host has proved, and when this node is to end the session.
+func (s *session) noteDeath(death Death, endAt Instant) {
+	s.over, s.death, s.endAt = true, death, endAt
+}
+
+// isOnRecord reports whether the session is stored, or the record of an id names it.
+func (s *session) isOnRecord() bool { return s.revision != "" || len(s.namedBy) > 0 }
 
 // isGone reports whether a session is nil, for nobody, or has ended.
 func isGone(s *session) bool { return s == nil || s.Ended }
@@ -33,71 +53,94 @@ func (s *session) isLive() bool { return s.revision != "" && !s.Ended }
 // holdsAny reports whether an id names the session as its holder.
 func (s *session) holdsAny() bool { return s.held > 0 }
 
-// isResponsive reports whether a session is renewed on time. One that has missed a renewal may
-// be dead.
-func (n *Node) isResponsive(s *session) bool {
-	return !isGone(s) && n.now < s.changedAt.Add(n.timeout(s)/2)
+// sessionTable has the sessions of all nodes, including this node's.
+type sessionTable struct {
+	ownNode string // Config.Name
+
+	// byKey also has the sessions that an id names and the server lacks. So the holder and the heir of
+	// an id are always in the table, and sessions can be compared as pointers.
+	byKey map[string]*session
+
+	ttls ttlTracker
 }
 
-// session returns the session of a key. An unknown session is added, as it may be alive.
-func (n *Node) session(key string) *session {
-	s := n.sessions[key]
+func newSessionTable(ownNode string, ttl time.Duration) sessionTable {
+	return sessionTable{ownNode: ownNode, byKey: map[string]*session{}, ttls: newTTLTracker(ttl)}
+}
+
+// get returns the session of a key. An unknown session is added, as it may be alive.
+func (t *sessionTable) get(key string, now Instant) *session {
+	s := t.byKey[key]
 	if s == nil {
-		s = &session{stored: newStored(key, n.now), namedBy: map[*idState]struct{}{}}
-		n.sessions[key] = s
+		s = &session{stored: newStored(key, now), namedBy: map[*idState]struct{}{}}
+		t.byKey[key] = s
 	}
 	return s
+}
+
+// apply updates a session from its record. synced is false for the first records that this node reads.
+func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
+	t.ttls.noteChange(s.sessionValue, r.session, now)
+	s.endedEarlier = r.session.Ended && !synced
+	s.seenRenewed = synced
+	s.update(r, now)
+	s.sessionValue = r.session
+	s.unproved = false
+}
+
+// isResponsive reports whether a session is renewed on time. A node that has missed a renewal may
+// be dead.
+func (t *sessionTable) isResponsive(s *session, now Instant) bool {
+	return !isGone(s) && now < s.changedAt.Add(t.timeout(s)/2)
 }
 
 func (n *Node) handleSessionChange(s *session, r Record) {
 	if r.revision == s.revision {
 		return
 	}
-	if n.hasExpired(s, r) {
+	if n.sessions.confirmsExpiry(s, r) {
 		n.ready.Expired = append(n.ready.Expired, Expiry{Node: r.session.Node, Dead: s.over, SilentFor: n.now.Sub(s.changedAt)})
 	}
-
-	if r.session.Ended != s.Ended || r.session.RollCall.Until != s.RollCall.Until {
-		n.agenda.markNaming(s)
-	}
-	if isLive := r.revision != "" && !r.session.Ended; isLive != s.isLive() {
-		n.spreading.nodesChangedAt = n.now
-		n.markSpreadChanged()
-	}
-	if r.session.Ended != s.Ended || r.session.Delay != s.Delay {
-		n.agenda.markScheduled()
-	}
-	if s == n.own.current && s.revision == "" {
-		n.agenda.markAll(n.ids)
-	}
-
 	if isNewerFormat(r.unreadable) && !isNewerFormat(s.unreadable) {
 		n.ready.Unreadable = append(n.ready.Unreadable, Unreadable{Key: s.key, Release: r.session.Release, Err: r.unreadable})
 	}
 
-	peer, before := s.liveNode(), s.sessionValue
-	n.retireTTL(s, r)
-	s.endedEarlier = r.session.Ended && !n.watch.synced
-	s.seenRenewed = n.watch.synced
-	s.update(r, n.now)
-	s.sessionValue = r.session
-	s.unproved = false
-	if s.liveNode() != peer || s.RollCall.Awaits != before.RollCall.Awaits {
+	before, isOwn := *s, s == n.own.current
+	n.sessions.apply(s, r, n.watch.synced, n.now)
+
+	if s.Ended != before.Ended || s.RollCall.Until != before.RollCall.Until {
+		n.agenda.markNaming(s)
+	}
+	if s.Ended != before.Ended || s.Delay != before.Delay {
+		n.agenda.markScheduled()
+	}
+	if isOwn && before.revision == "" { // no id is taken until the session is stored
+		n.agenda.markAll(n.ids)
+	}
+	if s.isLive() != before.isLive() {
+		n.spreading.nodesChangedAt = n.now
+		n.markSpreadChanged()
+	}
+	if s.liveNode() != before.liveNode() || s.RollCall.Awaits != before.RollCall.Awaits {
 		n.ready.PeersChanged = true
 	}
-	n.checkAnswer(s, before)
-	if s == n.own.current {
-		n.confirmRenewal(r.session.Beat)
+
+	answer := n.pause.observe(s, before.sessionValue, isOwn, n.now)
+	n.tokenFloor = max(n.tokenFloor, answer)
+	if isOwn {
+		n.confirmRenewal(s.Beat)
 	}
 }
 
-// hasExpired reports whether r shows that this node has ended the session of another node,
-// which has not begun a new one since.
-func (n *Node) hasExpired(s *session, r Record) bool {
-	if s.Ended || s.retryAt == 0 || !r.session.Ended || s.Node == n.config.Name {
+// confirmsExpiry reports whether r shows that this node has ended the session s of another node,
+// which has not begun a new session since.
+func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
+	endsNow := !s.Ended && r.session.Ended
+	wasWrittenHere := s.retryAt != 0
+	if !endsNow || !wasWrittenHere || s.Node == t.ownNode {
 		return false
 	}
-	for _, other := range n.sessions {
+	for _, other := range t.byKey {
 		if other != s && other.Node == s.Node && !other.Ended {
 			return false
 		}
@@ -150,7 +193,7 @@ func (s *session) markOver() { s.over = true }
 
 // beginSession begins a new session. The first renewal writes its record.
 func (n *Node) beginSession() {
-	n.own.begin(n.session(n.own.nextKey()), n.clock)
+	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
 	n.validity.restart(n.now)
 	n.flapCount = -1
 	n.agenda.markAll(n.ids)
@@ -231,13 +274,12 @@ func (n *Node) renew() Instant {
 	}
 
 	value := n.own.nextRenewal(n.clock, &n.watch, n.pace.statedInterval())
-	if n.isCalled() {
-		value.RollCall, value.Answer = n.ownRollCall(), n.answer()
+	if n.pause.isCalled(&n.sessions) {
+		value.RollCall, value.Answer = n.pause.shownRollCall(n.clock), n.answer()
 	}
 	n.own.noteSent(value)
 	n.validity.noteSent(value.Beat, n.now)
-	next, _ := n.write(&self.stored, n.now, Record{session: value})
-	return next
+	return n.writeSession(self, writeAt(n.now, value))
 }
 
 // awaitsRenewal reports whether the watch has yet to report a renewal, and since when it has
@@ -325,9 +367,8 @@ func (n *Node) endOwnSession() Instant {
 	ended.Ended = true
 	ended.Closed = true
 	ended.RideOut = 0
-	if n.isCalled() {
+	if n.pause.isCalled(&n.sessions) {
 		ended.Answer = n.answer()
 	}
-	next, _ := n.write(&n.own.current.stored, n.now, Record{session: ended})
-	return next
+	return n.writeSession(n.own.current, writeAt(n.now, ended))
 }

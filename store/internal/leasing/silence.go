@@ -8,11 +8,6 @@ import (
 	"highlander/internal/base/nodename"
 )
 
-// A report must show a node that has gone silent before its session expires, and when all nodes have
-// died, nobody expires their sessions at all. So a report also judges by the time of the last
-// renewal. That compares two clocks, so it is never used for a lease, and a node first watches the
-// session for as long as a renewal takes.
-
 const (
 	// A node is silent once it has missed so many renewals, but not before minSilence.
 	missedRenewals = 3
@@ -22,66 +17,91 @@ const (
 	maxProbeTime = 3500 * time.Millisecond
 )
 
-// intervalOf returns how soon a session will be renewed. Releases up to 0.3 do not state that. A new
-// holder gets a moment for its first renewal.
-func (n *Node) intervalOf(s *session) time.Duration {
-	longest := slowestRenewInterval(n.timeout(s))
-	isNewHolder := s.holdingSince != 0 && n.now.Sub(s.holdingSince) < minSilence
-	if !s.holdsAny() || isNewHolder || s.Interval <= 0 || s.Interval > longest.Milliseconds() {
+// liveness judges, at one moment, which nodes are alive. It is for reports and the history, and
+// changes nothing.
+//
+// A report must show a node that has gone silent before its session expires, and when all nodes have
+// died, nobody expires their sessions at all. So liveness also judges by the time of the last
+// renewal. That compares two clocks, so it is never used for a lease, and a node first watches the
+// session for as long as a renewal takes.
+type liveness struct {
+	clock
+	sessions   *sessionTable
+	self       *session // nil if this node has no session
+	watchDelay time.Duration
+}
+
+func (n *Node) liveness() liveness {
+	return liveness{clock: n.clock, sessions: &n.sessions, self: n.own.current, watchDelay: n.watch.delay}
+}
+
+// CanInspectIn returns how long this node has to go on watching before Inspect can tell a silent
+// node from a node whose clock is behind.
+func (n *Node) CanInspectIn() time.Duration { return n.liveness().probeTimeLeft() }
+
+// AreAllSilent reports whether there are sessions, and none is being renewed. Either all nodes have
+// died, or the server refuses writes.
+func (n *Node) AreAllSilent() bool { return n.liveness().areAllSilent() }
+
+// intervalOf returns how soon a session will be renewed. The interval that it states applies only
+// while it holds an id, and a new holder gets a moment for its first renewal.
+func (l liveness) intervalOf(s *session) time.Duration {
+	longest := slowestRenewInterval(l.sessions.timeout(s))
+	isStated := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 state none
+	isNewHolder := s.holdingSince != 0 && l.now.Sub(s.holdingSince) < minSilence
+	if !isStated || !s.holdsAny() || isNewHolder {
 		return longest
 	}
 	return time.Duration(s.Interval) * time.Millisecond
 }
 
 // silence returns for how long a stored session has not been renewed.
-func (n *Node) silence(s *session) time.Duration {
-	watched := n.now.Sub(s.changedAt)
+func (l liveness) silence(s *session) time.Duration {
+	watched := l.now.Sub(s.changedAt)
 	if s.seenRenewed || s.unreadable != nil {
 		return watched
 	}
-	return max(watched, n.timeOfDay().Sub(s.lastRenewal()))
+	return max(watched, l.timeOfDay().Sub(s.lastRenewal()))
 }
 
 // isSilent reports whether a stored session has missed several renewals.
-func (n *Node) isSilent(s *session) bool {
-	ttl := n.timeout(s)
-	limit := max(minSilence, min(missedRenewals*n.intervalOf(s), ttl/2)) + n.watch.delay
-	return n.silence(s) > min(limit, ttl)
+func (l liveness) isSilent(s *session) bool {
+	ttl := l.sessions.timeout(s)
+	limit := max(minSilence, min(missedRenewals*l.intervalOf(s), ttl/2)) + l.watchDelay
+	return l.silence(s) > min(limit, ttl)
 }
 
 // looksDead reports whether a session that has not ended can no longer have a child.
-func (n *Node) looksDead(s *session) bool {
-	if s.revision == "" || s == n.own.current {
+func (l liveness) looksDead(s *session) bool {
+	if s.revision == "" || s == l.self {
 		return s.revision == ""
 	}
-	return n.silence(s) > max(n.timeout(s), rideOutOf(s))
+	return l.silence(s) > max(l.sessions.timeout(s), rideOutOf(s))
 }
 
-func (n *Node) isAlive(s *session) bool { return !isGone(s) && !n.looksDead(s) }
+func (l liveness) isAlive(s *session) bool { return !isGone(s) && !l.looksDead(s) }
 
 // isRenewing reports whether the node of a session renews it.
-func (n *Node) isRenewing(s *session) bool { return n.isAlive(s) && !n.isSilent(s) }
+func (l liveness) isRenewing(s *session) bool { return l.isAlive(s) && !l.isSilent(s) }
 
-// CanInspectIn returns how long this node has to go on watching before Inspect can tell a silent
-// session from one whose clock is behind.
-func (n *Node) CanInspectIn() time.Duration {
+// probeTimeLeft returns how long it takes until each session that looks silent has been watched for
+// one renewal interval.
+func (l liveness) probeTimeLeft() time.Duration {
 	const margin = 500 * time.Millisecond // for a renewal that is on its way
 	var wait time.Duration
-	for _, s := range n.sessions {
-		if s.isLive() && n.isSilent(s) {
-			probe := min(n.intervalOf(s)+margin+n.watch.delay, maxProbeTime)
-			wait = max(wait, s.changedAt.Add(probe).Sub(n.now))
+	for _, s := range l.sessions.byKey {
+		if s.isLive() && l.isSilent(s) {
+			probe := min(l.intervalOf(s)+margin+l.watchDelay, maxProbeTime)
+			wait = max(wait, s.changedAt.Add(probe).Sub(l.now))
 		}
 	}
 	return wait
 }
 
-// AreAllSilent reports whether there are sessions, and none is being renewed. Either all nodes have
-// died, or the server refuses writes.
-func (n *Node) AreAllSilent() bool {
+func (l liveness) areAllSilent() bool {
 	found := false
-	for _, s := range n.sessions {
-		if n.isRenewing(s) {
+	for _, s := range l.sessions.byKey {
+		if l.isRenewing(s) {
 			return false
 		}
 		found = found || s.isLive()
@@ -101,22 +121,23 @@ func (n *Node) TestWrite() (_ Record, found bool) {
 
 // reportedMembers returns the nodes that may run a child, each by its latest session. Those whose
 // session was expired while they ride out an outage are missing.
-func (n *Node) reportedMembers() (members, missing []highlander.Member) {
+func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	latest := map[string]*session{}
-	for _, s := range n.sessions {
+	for _, s := range l.sessions.byKey {
 		if other := latest[s.Node]; s.revision != "" && (other == nil || s.Since.After(other.Since)) {
 			latest[s.Node] = s
 		}
 	}
 
 	for node, s := range latest {
-		ridesOut := !n.isRenewing(s) && n.rideLeft(s) > 0 && (s.Ended || s.holdsAny())
-		if node == "" || (!n.isAlive(s) && !ridesOut) {
+		mayHaveChild := s.Ended || s.holdsAny() // the ids of an expired session have other holders by now
+		ridesOut := mayHaveChild && !l.isRenewing(s) && s.rideLeft(l.clock) > 0
+		if node == "" || (!l.isAlive(s) && !ridesOut) {
 			continue
 		}
 		member := s.member()
 		member.Hint = s.Hint
-		if !n.isRenewing(s) {
+		if !l.isRenewing(s) {
 			member.SilentSince = s.lastRenewal()
 		}
 		if ridesOut {
@@ -132,10 +153,10 @@ func (n *Node) reportedMembers() (members, missing []highlander.Member) {
 }
 
 // reportedPause returns the pause that lasts longest among those that the sessions show.
-func (n *Node) reportedPause() highlander.Pause {
+func (l liveness) reportedPause() highlander.Pause {
 	var call rollCallValue
-	for _, s := range n.sessions {
-		if n.isRenewing(s) && s.RollCall.Until > call.Until {
+	for _, s := range l.sessions.byKey {
+		if l.isRenewing(s) && s.RollCall.Until > call.Until {
 			call = s.RollCall
 		}
 	}

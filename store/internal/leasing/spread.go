@@ -81,7 +81,7 @@ func (n *Node) spread() Instant {
 	if !s.changed && s.retryAt == 0 {
 		return Never
 	}
-	due := max(s.earliestRound, n.pausedUntil)
+	due := max(s.earliestRound, n.pause.until)
 	if !s.changed {
 		due = max(due, s.retryAt)
 	}
@@ -183,7 +183,7 @@ func (n *Node) addCandidate(c *census, id *idState) {
 
 // fairShare returns how much of a difference this node evens out in one round. Other nodes act on
 // the same counts, so it leaves the rest for later rounds.
-func (n *Node) fairShare(difference int) int { return max(1, difference/(2*len(n.sessions))) }
+func (n *Node) fairShare(difference int) int { return max(1, difference/(2*len(n.sessions.byKey))) }
 
 // holders returns the nodes that hold candidates, in a fixed order.
 func (c *census) holders() []*session {
@@ -242,7 +242,7 @@ func (n *Node) requestMoves(c *census) (next Instant) {
 		if !placement.IsUneven(c.load[holder].Total - c.load[n.own.current].Total) {
 			break
 		}
-		late := !n.isResponsive(holder)
+		late := !n.sessions.isResponsive(holder, n.now)
 		if late {
 			next = min(next, n.now.Add(lateHolderWait))
 		}
@@ -288,7 +288,7 @@ func (n *Node) balanceHeirs(c *census) {
 	for _, holder := range c.holders() {
 		after := func(heir *session) int { return c.load[heir].Total + c.heirs[[2]*session{holder, heir}] }
 		uneven := false
-		for _, heir := range n.sessions {
+		for _, heir := range n.sessions.byKey {
 			uneven = uneven || !heir.Ended && c.heirs[[2]*session{holder, heir}] > 0 && placement.IsUneven(after(heir)-after(n.own.current))
 		}
 		if !uneven || left == 0 {
@@ -334,7 +334,7 @@ func (n *Node) loadTurn(id *idState) time.Duration {
 		return id.loadTurn
 	}
 	var wait time.Duration
-	for _, s := range n.sessions {
+	for _, s := range n.sessions.byKey {
 		if !s.Ended && s.spreadHeld*11 < n.own.current.spreadHeld*10 {
 			wait += maxTurnWait
 		}

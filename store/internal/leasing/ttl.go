@@ -2,10 +2,6 @@ package leasing
 
 import "time"
 
-// A node waits for the longest TTL in the cluster wherever it cannot tell who holds a lease.
-// Only the TTLs of nodes that may still hold one count: a node that had a long TTL last month
-// must not lengthen today's pauses.
-
 // ttlOf returns the TTL that a session states, or zero if it states none.
 func ttlOf(value sessionValue) time.Duration {
 	if value.TTL < MinTTL.Milliseconds() {
@@ -14,47 +10,67 @@ func ttlOf(value sessionValue) time.Duration {
 	return time.Duration(min(value.TTL, MaxTTL.Milliseconds())) * time.Millisecond
 }
 
-// retireTTL lets the TTL of a live session count for a while after its record r has ended,
+// ttlTracker finds the longest TTL in the cluster. A node waits that long wherever it cannot tell who
+// holds a lease. Only the TTLs of nodes that may still hold a lease count: a node that had a long TTL
+// last month must not lengthen today's pauses.
+type ttlTracker struct {
+	own     time.Duration
+	longest time.Duration             // as of the last update; at least own
+	retired map[time.Duration]Instant // until when the TTLs of former sessions count; all are above own
+}
+
+func newTTLTracker(own time.Duration) ttlTracker {
+	return ttlTracker{own: own, longest: own, retired: map[time.Duration]Instant{}}
+}
+
+// noteChange lets the TTL of a live session count for a while after its record has ended,
 // disappeared or lost its TTL.
-func (n *Node) retireTTL(s *session, r Record) {
-	ttl := ttlOf(s.sessionValue)
-	if s.Ended || ttl <= n.config.TTL || !r.session.Ended && ttlOf(r.session) >= ttl {
+func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
+	ttl := ttlOf(before)
+	isStillStated := !after.Ended && ttlOf(after) >= ttl
+	if before.Ended || ttl <= t.own || isStillStated {
 		return
 	}
 
-	// A session that has disappeared may still hold leases. One that has ended holds none, but
-	// its node may be about to begin another.
-	until := n.now.Add(ttl)
-	if r.session.Ended {
-		until = n.now.Add(n.config.TTL)
+	// A session that has disappeared may still hold leases. An ended session holds none, but its
+	// node may be about to begin another.
+	until := now.Add(ttl)
+	if after.Ended {
+		until = now.Add(t.own)
 	}
-	n.retiredTTLs[ttl] = max(n.retiredTTLs[ttl], until)
+	t.retired[ttl] = max(t.retired[ttl], until)
 }
 
-// updateLongestTTL sets longestTTL from the sessions that count now.
-func (n *Node) updateLongestTTL() {
-	n.longestTTL = n.config.TTL
-	for _, s := range n.sessions {
+// update sets longest from the TTLs that count now.
+func (t *ttlTracker) update(sessions map[string]*session, now Instant) {
+	t.longest = t.own
+	for _, s := range sessions {
 		if !s.Ended {
-			n.longestTTL = max(n.longestTTL, ttlOf(s.sessionValue))
+			t.longest = max(t.longest, ttlOf(s.sessionValue))
 		}
 	}
-	for ttl, until := range n.retiredTTLs {
-		if until <= n.now {
-			delete(n.retiredTTLs, ttl)
+	for ttl, until := range t.retired {
+		if until <= now {
+			delete(t.retired, ttl)
 		} else {
-			n.longestTTL = max(n.longestTTL, ttl)
+			t.longest = max(t.longest, ttl)
 		}
 	}
 }
+
+// updateLongestTTL is called after each batch of records was applied.
+func (t *sessionTable) updateLongestTTL(now Instant) { t.ttls.update(t.byKey, now) }
+
+// longestTTL returns for how long an unknown node may hold a lease.
+func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
 
 // timeout returns how long a session may go without a renewal: its own TTL, or the longest TTL if
 // its own is unknown.
-func (n *Node) timeout(s *session) time.Duration {
+func (t *sessionTable) timeout(s *session) time.Duration {
 	if ttl := ttlOf(s.sessionValue); ttl > 0 {
 		return ttl
 	}
-	return n.longestTTL
+	return t.longestTTL()
 }
 
 // delayOf returns how long the node of a session may take to notice a change.
@@ -62,13 +78,18 @@ func delayOf(s *session) time.Duration {
 	return time.Duration(min(max(s.Delay, 0), ttlOf(s.sessionValue).Milliseconds())) * time.Millisecond
 }
 
-// longestDelay returns how long the slowest watch in the cluster may take to notice a change.
-func (n *Node) longestDelay() time.Duration {
-	delay := n.watch.delay
-	for _, s := range n.sessions {
+// longestDelay returns how long the slowest watch of a live session may take to notice a change.
+func (t *sessionTable) longestDelay() (delay time.Duration) {
+	for _, s := range t.byKey {
 		if !s.Ended {
 			delay = max(delay, delayOf(s))
 		}
 	}
 	return delay
+}
+
+// watchPauseEnd is the rule Pause. It returns by when every holder can have noticed that its record
+// is missing now, and restored it.
+func (n *Node) watchPauseEnd() Instant {
+	return n.now.Add(watchPause + max(n.watch.delay, n.sessions.longestDelay()))
 }

@@ -14,18 +14,18 @@ func (n *Node) repair(id *idState, notBefore Instant) Instant {
 	if id.holder != n.own.current && !isGone(id.holder) {
 		return Never
 	}
-	if n.hasNewerPeer() {
+	if n.sessions.hasNewerFormat(n.now) {
 		return n.now.Add(n.config.TTL) // sessions that are silent now may be so for good
 	}
 
-	notBefore = max(notBefore, id.changedAt.Add(n.longestTTL))
+	notBefore = max(notBefore, id.changedAt.Add(n.sessions.longestTTL()))
 	return n.writeID(id, n.turnFor(id, notBefore), n.vacated(id))
 }
 
-// hasNewerPeer reports whether a node with a newer format is renewing its session.
-func (n *Node) hasNewerPeer() bool {
-	for _, s := range n.sessions {
-		if isNewerFormat(s.unreadable) && n.now < s.changedAt.Add(n.timeout(s)) {
+// hasNewerFormat reports whether a node with a newer format is renewing its session.
+func (t *sessionTable) hasNewerFormat(now Instant) bool {
+	for _, s := range t.byKey {
+		if isNewerFormat(s.unreadable) && now < s.changedAt.Add(t.timeout(s)) {
 			return true
 		}
 	}
@@ -41,7 +41,7 @@ func (n *Node) reportWait(id *idState) {
 	switch {
 	case id.unreadable != nil:
 		n.ready.Unreadable = append(n.ready.Unreadable, Unreadable{Key: id.key, Err: id.unreadable})
-	case id.pausedUntil > max(n.now, n.pausedUntil) && isGone(id.holder):
+	case id.pausedUntil > max(n.now, n.pause.until) && isGone(id.holder):
 		n.ready.Paused = append(n.ready.Paused, Pause{ID: id.name, Until: id.pausedUntil})
 	default:
 		return

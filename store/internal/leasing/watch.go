@@ -30,17 +30,17 @@ func (n *Node) HandleChanges(changes Changes) {
 		forgot = forgot || n.hasLostWrites(records, changes.All)
 	}
 	if forgot {
-		n.beginRollCall()
+		n.pause.beginRollCall(&n.sessions, n.now)
 	}
 
 	// Sessions come first: their TTLs decide how long an id is paused. Records under other
 	// prefixes belong to other releases.
 	for _, r := range records {
 		if r.isSession() {
-			n.handleSessionChange(n.session(r.key), r)
+			n.handleSessionChange(n.sessions.get(r.key, n.now), r)
 		}
 	}
-	n.updateLongestTTL()
+	n.sessions.updateLongestTTL(n.now)
 	for _, r := range records {
 		if r.isID() {
 			n.handleIDChange(n.idState(r.key), r, forgot)
@@ -61,7 +61,7 @@ func (n *Node) HandleChanges(changes Changes) {
 func (n *Node) handleWatchStart(changes Changes) {
 	n.watch.noteStart(n.now, changes.Delay, changes.Process)
 	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
-	n.pausedUntil = max(n.pausedUntil, n.now.Add(watchPause+n.longestDelay()))
+	n.pause.extend(n.watchPauseEnd())
 	n.own.retryBy(n.now) // the server is back
 	n.agenda.markAll(n.ids)
 }
@@ -80,7 +80,7 @@ func (n *Node) isOutdated(r Record) bool {
 	if r.revision == "" || r.unreadable != nil { // perhaps deleted or edited, and not lost
 		return false
 	}
-	if s := n.sessions[r.key]; s != nil {
+	if s := n.sessions.byKey[r.key]; s != nil {
 		// A store may keep the beat of a live session elsewhere, and so lose it when the session ends.
 		return r.session.Beat != 0 && r.session.Beat < s.Beat
 	}
@@ -94,7 +94,7 @@ func (n *Node) withMissing(records []Record) []Record {
 	for _, r := range records {
 		present[r.key] = true
 	}
-	for key := range n.sessions {
+	for key := range n.sessions.byKey {
 		if !present[key] {
 			records = append(records, Record{key: key})
 		}

@@ -38,8 +38,8 @@ func (w *world) checkResumed(primary int) {
 		return
 	}
 	for _, p := range w.nodes {
-		if p.HasSession() && p.rollCall != nil {
-			w.breaks("the pause ends with the roll call", p.name, " still awaits ", p.rollCall.awaited)
+		if p.HasSession() && p.pause.rollCall != nil {
+			w.breaks("the pause ends with the roll call", p.name, " still awaits ", p.pause.rollCall.awaited)
 		}
 	}
 }

@@ -50,15 +50,15 @@ func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written boo
 
 // turn returns how long this node lets others write a record first. To avoid conflicts the heir
 // goes first, then the others, in an order that differs for each record and token.
-func (n *Node) turn(s *stored, heir *session, token uint64) time.Duration {
-	if heir == n.own.current {
+func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.Duration {
+	if heir == self {
 		return 0
 	}
 
 	draw := func(other *session) uint64 { return mix(s.hash ^ other.hash ^ token) }
-	own := draw(n.own.current)
+	own := draw(self)
 	var wait time.Duration
-	for _, other := range n.sessions {
+	for _, other := range t.byKey {
 		if !other.Ended && (other == heir || draw(other) < own) {
 			if wait += turnTime; wait >= maxTurnWait {
 				break
@@ -70,3 +70,17 @@ func (n *Node) turn(s *stored, heir *session, token uint64) time.Duration {
 	}
 	return wait
 }
+
+// plan is what a rule has decided about a record: to write a value, or only to be asked again. Rules
+// return plans, and Node carries them out. A plan for later is not kept: the rule is asked again then.
+type plan[T recordValue] struct {
+	at     Instant // Never if only a change of the state can give the rule something to do
+	writes bool
+	value  T
+}
+
+func writeAt[T recordValue](at Instant, value T) plan[T] {
+	return plan[T]{at: at, writes: true, value: value}
+}
+
+func waitUntil[T recordValue](at Instant) plan[T] { return plan[T]{at: at} }
