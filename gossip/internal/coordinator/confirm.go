@@ -21,14 +21,14 @@ type unconfirmedSave struct {
 // copiesNeeded returns how many nodes must have a save. It does not wait for nodes that a cluster
 // lacks: a node may be alone, and those of release 0.1 store nothing.
 func (n *Node) copiesNeeded() int {
-	needed := max(2, n.self.Quorum)
+	needed := max(2, n.members.self.Quorum)
 	if !n.hasQuorum() {
 		return needed
 	}
 
 	able := 1
-	for _, p := range n.peers {
-		if p != n.self && p.presence != gone && p.generation == extended {
+	for _, p := range n.members.peers {
+		if p != n.members.self && p.presence != gone && p.follower.generation == extended {
 			able++
 		}
 	}

@@ -38,7 +38,7 @@ func (w *world) withDisks(delay time.Duration) []*disk {
 		d.settle(w)
 		d.starts++
 		d.ids = d.ids.With(fmt.Sprint("folder", p.host.number, "-", d.starts))
-		p.node.self.Folder = d.ids
+		p.node.members.self.Folder = d.ids
 		var records []Record
 		for _, id := range slices.Sorted(maps.Keys(d.records)) {
 			records = append(records, d.records[id])

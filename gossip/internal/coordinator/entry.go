@@ -34,7 +34,7 @@ func (e *entry) holder() *claim {
 	return nil
 }
 
-func isUnsettledHolder(c *claim) bool { return c.Token != 0 && !c.peer.claimsKnown }
+func isUnsettledHolder(c *claim) bool { return c.Token != 0 && !c.peer.follower.claimsKnown }
 
 func compareAge(a, b *claim) int {
 	return cmp.Or(cmp.Compare(a.Since, b.Since), byAge(a.peer.Peer, b.peer.Peer), cmp.Compare(a.Number, b.Number))

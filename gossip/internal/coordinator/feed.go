@@ -23,15 +23,3 @@ type feed struct {
 	sent     uint64 // later changes are still to be sent
 	backfill uint64 // so are the changes up to this one, which precede the stream
 }
-
-// replicas returns the followers that can take records now, the oldest first.
-func (n *Node) replicas() (followers []*peer) {
-	for _, p := range n.peers {
-		if p.isReplica() {
-			followers = append(followers, p)
-		}
-	}
-	return followers
-}
-
-func (p *peer) isReplica() bool { return p.stream != 0 && p.generation == extended && !p.slow }

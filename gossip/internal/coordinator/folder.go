@@ -178,7 +178,9 @@ func (f *folder) endWaits(isOver func(folderWait) bool, errs map[string]error) {
 
 // isOnlyRestored reports whether this node has nothing but its folder to judge by. It may still be
 // looking for its cluster, in which the leases in the folder go on.
-func (n *Node) isOnlyRestored() bool { return n.folder != nil && n.last == 0 && !n.hasFollowers() }
+func (n *Node) isOnlyRestored() bool {
+	return n.folder != nil && n.last == 0 && !n.members.hasFollowers()
+}
 
 // lastKnownAlive returns when a lease of an unknown node was last known to last. For a lease from
 // the folder, that is when this node stopped: a later time would replace what others have seen since.

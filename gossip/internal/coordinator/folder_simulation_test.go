@@ -82,7 +82,7 @@ func (s *restarts) down(h *host, longest time.Duration) {
 	s.after(10*ms+s.fault(longest), func() { s.boot(h) })
 }
 
-func (s *restarts) startedAt(p *process) time.Duration { return p.node.self.arrivedAt }
+func (s *restarts) startedAt(p *process) time.Duration { return p.node.members.self.arrivedAt }
 
 func (s *restarts) handleReady(p *process, r Ready) {
 	for _, c := range r.Granted {

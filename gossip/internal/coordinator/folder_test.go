@@ -240,7 +240,7 @@ func stopInTurn(t *testing.T) *fleet {
 	nodes := []*process{f.boot(0), f.boot(1), f.boot(2)}
 	f.queue(nodes...)
 	for i, p := range nodes {
-		f.save(p, p.node.self.Addr)
+		f.save(p, p.node.members.self.Addr)
 		f.stop(p, disks[i])
 		f.pass(sec)
 	}

@@ -53,11 +53,11 @@ func (n *Node) noteLease(c *claim) {
 // guessEnd returns the end of a lease that is no longer on the list, though no release was seen.
 func (n *Node) guessEnd(last LastLease) End {
 	end := End{Node: last.Node, Won: last.Won, Time: max(n.Clock(), last.Stamp), Reason: highlander.ReasonDied, Guessed: true}
-	p := n.find(last.Node)
+	p := n.members.find(last.Node)
 	if p == nil {
 		end.Time = n.lastKnownAlive(last)
 	} else if p.presence == gone {
-		end.Time = max(n.clock.offset+int64(cmp.Or(p.lastMessageAt, p.since)), last.Stamp)
+		end.Time = max(n.clock.offset+int64(cmp.Or(p.contact.lastMessageAt, p.since)), last.Stamp)
 	}
 	if p != nil && (p.presence != gone || p.left) || last.Condition.Reason == highlander.ReasonFinished {
 		end.Reason = cmp.Or(last.Condition.Reason, highlander.ReasonStopped)

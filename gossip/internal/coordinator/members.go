@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -9,6 +10,22 @@ import (
 	"highlander/internal/placement"
 )
 
+// members is the set of known nodes, and the choice of the coordinator among them.
+type members struct {
+	peers       []*peer // sorted by age, the oldest first
+	self        *peer   // in peers, and never gone
+	coordinator *peer   // the oldest peer that was not gone at the last call of elect
+
+	// The nodes whose description this node cannot parse, with the time until which it waits for
+	// each. Such a node may hold any id.
+	unreadable map[string]time.Duration
+
+	// For placement, which moves no ids while nodes come and go.
+	changedAt time.Duration // the last arrival or departure
+	deaths    []death       // within placement.FlapMemory
+}
+
+// presence is the evidence that a node is alive.
 type presence int
 
 const (
@@ -19,68 +36,177 @@ const (
 	gone                    // its process has ended, or does not answer
 )
 
-// death is the end of a node that did not leave in good order.
+// death is the end of a node that did not shut down cleanly.
 type death struct {
 	host string
 	at   time.Duration
 }
 
-// noteArrival handles a peer that is new, or back after it was gone.
-func (n *Node) noteArrival(p *peer) {
-	p.arrivedAt = n.clock.now
+func newMembers(self Peer, now time.Duration) members {
+	m := members{unreadable: map[string]time.Duration{}}
+	m.self = m.markListed(self, now)
+	m.coordinator = m.self
+	return m
+}
+
+// find returns the peer with a name, or nil.
+func (m *members) find(name string) *peer {
+	if i := slices.IndexFunc(m.peers, func(p *peer) bool { return p.Name == name }); i >= 0 {
+		return m.peers[i]
+	}
+	return nil
+}
+
+// learn returns the peer for q, and adds it if it is new. A peer that is gone stays gone, because
+// the message that names it may be old.
+func (m *members) learn(q Peer, now time.Duration) *peer {
+	if p := m.find(q.Name); p != nil {
+		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
+		p.Quorum = cmp.Or(p.Quorum, q.Quorum)
+		p.Folder, p.FolderPath = cmp.Or(p.Folder, q.Folder), cmp.Or(p.FolderPath, q.FolderPath)
+		return p
+	}
+	p := newPeer(q, now)
+	i, _ := slices.BinarySearchFunc(m.peers, p, func(a, b *peer) int { return byAge(a.Peer, b.Peer) })
+	m.peers = slices.Insert(m.peers, i, p)
+	m.noteArrival(p, now)
+	return p
+}
+
+func (m *members) setAddr(p *peer, addr string) (changed bool) {
+	changed = p.Addr != addr
+	p.Addr = addr
+	return changed
+}
+
+func (m *members) setPresence(p *peer, to presence, now time.Duration) {
+	if p.presence == to {
+		return
+	}
+	if p.presence == gone {
+		m.noteArrival(p, now)
+	}
+	p.presence, p.since, p.ended = to, now, false
+	p.contact.resetAnswerTimer(now)
+}
+
+// noteArrival handles a peer that is new, or has returned after being gone.
+func (m *members) noteArrival(p *peer, now time.Duration) {
+	p.arrivedAt = now
 	p.left = false
-	n.nodesChangedAt = n.clock.now
+	m.changedAt = now
 
 	var deaths []time.Duration
-	for _, d := range n.deaths {
-		if d.host == nodename.Host(p.Name) && n.clock.now-d.at < placement.FlapMemory {
+	for _, d := range m.deaths {
+		if d.host == nodename.Host(p.Name) && now-d.at < placement.FlapMemory {
 			deaths = append(deaths, d.at)
 		}
 	}
 	p.flaps = placement.CountDeaths(deaths, 0)
 }
 
-// noteDeparture handles a peer that is gone.
-func (n *Node) noteDeparture(p *peer) {
-	n.deaths = slices.DeleteFunc(n.deaths, func(d death) bool { return n.clock.now-d.at >= placement.FlapMemory })
-	if !p.left {
-		n.deaths = append(n.deaths, death{nodename.Host(p.Name), n.clock.now})
-	}
-	n.nodesChangedAt = n.clock.now
-}
-
-// peerFor returns the peer for q, and adds it if it is new. A peer that is gone stays gone:
-// messages that name it may be old.
-func (n *Node) peerFor(q Peer) *peer {
-	if p := n.find(q.Name); p != nil {
-		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
-		p.Quorum = cmp.Or(p.Quorum, q.Quorum)
-		p.Folder, p.FolderPath = cmp.Or(p.Folder, q.Folder), cmp.Or(p.FolderPath, q.FolderPath)
-		return p
-	}
-	p := &peer{Peer: q, since: n.clock.now, heard: n.clock.now, dueSince: n.clock.now, slowAt: longAgo, acceptedAt: longAgo, claims: map[uint64]*claim{}}
-	p.answeredAt, p.pingedAt = longAgo, longAgo
-	i, _ := slices.BinarySearchFunc(n.peers, p, func(a, b *peer) int { return byAge(a.Peer, b.Peer) })
-	n.peers = slices.Insert(n.peers, i, p)
-	n.noteArrival(p)
+// markListed notes that memberlist reports a node alive, and returns its peer.
+func (m *members) markListed(q Peer, now time.Duration) *peer {
+	delete(m.unreadable, q.Name)
+	p := m.learn(q, now)
+	m.setPresence(p, listed, now)
 	return p
 }
 
-func (n *Node) setPresence(p *peer, to presence) {
-	if p.presence == gone && to != gone {
-		n.noteArrival(p)
+func (m *members) markUnreadable(name string) { m.unreadable[name] = never }
+
+// markFailed notes that memberlist reports a node dead.
+func (m *members) markFailed(name string, now time.Duration) {
+	// An unreadable node cannot be checked, so it is assumed to be slow.
+	if m.isUnreadable(name) {
+		m.unreadable[name] = now + m.self.Patience
 	}
-	if p.presence != to {
-		p.presence, p.since, p.heard, p.ended = to, n.clock.now, n.clock.now, false
-	}
-	if to == met || to == listed {
-		n.notePresent(p)
+	if p := m.find(name); p != nil && p.presence != gone {
+		m.setPresence(p, failed, now)
 	}
 }
 
-func (n *Node) find(name string) *peer {
-	if i := slices.IndexFunc(n.peers, func(p *peer) bool { return p.Name == name }); i >= 0 {
-		return n.peers[i]
+// markLeft notes that a node has shut down cleanly, so that its end does not count as a death.
+func (m *members) markLeft(name string) {
+	if p := m.find(name); p != nil && p != m.self {
+		p.left = true
 	}
-	return nil
+}
+
+// markEnded notes that the process of a node has ended. It returns the peer if that was present
+// until now, and otherwise nil.
+func (m *members) markEnded(name string, now time.Duration) *peer {
+	delete(m.unreadable, name)
+	p := m.find(name)
+	if p == nil || p == m.self || p.presence == gone {
+		return nil
+	}
+	m.markGone(p, now)
+	p.ended = true
+	return p
+}
+
+// markGone notes that a peer has ended or timed out.
+func (m *members) markGone(p *peer, now time.Duration) {
+	m.setPresence(p, gone, now)
+	m.changedAt = now
+	m.deaths = slices.DeleteFunc(m.deaths, func(d death) bool { return now-d.at >= placement.FlapMemory })
+	if !p.left {
+		m.deaths = append(m.deaths, death{nodename.Host(p.Name), now})
+	}
+}
+
+// expire forgets the peers that have been gone for forgetAfter, and the unreadable nodes whose
+// wait is over.
+func (m *members) expire(now time.Duration) {
+	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p.presence == gone && now-p.since > forgetAfter })
+	maps.DeleteFunc(m.unreadable, func(_ string, until time.Duration) bool { return until < now })
+}
+
+// elect makes the oldest node that is present the coordinator, and returns the previous coordinator.
+func (m *members) elect() (previous *peer) {
+	previous = m.coordinator
+	m.coordinator = m.peers[slices.IndexFunc(m.peers, func(p *peer) bool { return p.presence != gone })]
+	return previous
+}
+
+func (m *members) isCoordinator() bool { return m.coordinator == m.self }
+
+func (m *members) isUnreadable(name string) bool {
+	_, ok := m.unreadable[name]
+	return ok
+}
+
+func (m *members) hasEnded(name string) bool {
+	p := m.find(name)
+	return p != nil && p.ended
+}
+
+// present implements Node.Members.
+func (m *members) present() (all []Peer) {
+	for _, p := range m.peers {
+		if p.presence != gone && (p.presence != rumored || p.contact.slow) {
+			all = append(all, p.Peer)
+		}
+	}
+	return all
+}
+
+// awaitsClaims reports whether this node is the coordinator and lacks the claims of p.
+func (m *members) awaitsClaims(p *peer) bool {
+	return m.isCoordinator() && p.presence != gone && !p.follower.claimsKnown
+}
+
+func (m *members) hasFollowers() bool {
+	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.follower.isConnected() })
+}
+
+// replicas returns the followers that can take records now, the oldest first.
+func (m *members) replicas() (replicas []*peer) {
+	for _, p := range m.peers {
+		if p.isReplica() {
+			replicas = append(replicas, p)
+		}
+	}
+	return replicas
 }

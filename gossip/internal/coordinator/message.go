@@ -87,7 +87,7 @@ type Message struct {
 
 	// A node of release 0.3 ignores these.
 	Awaited       []FolderRef // with Uploaded: the folders that the sender waits for
-	StoppedLastAt int64       // with Uploaded: peer.stoppedLastAt of the sender
+	StoppedLastAt int64       // with Uploaded: peer.follower.stoppedLastAt of the sender
 	Resumed       bool        // the cluster uses its checkpoints, so no folder is waited for
 	Hint          *Hint       // to the coordinator: with a Hello, then each change
 }

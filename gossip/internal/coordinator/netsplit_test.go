@@ -341,7 +341,7 @@ func TestOnlyTheIDsOfAMissingNodeWaitForIt(t *testing.T) {
 
 func TestIDsOfAMissingNodeMoveWhenItHasEnded(t *testing.T) {
 	for name, end := range map[string]func(s *netsplit){
-		"its port refuses":          func(s *netsplit) { s.nodes[0].gone(s.nodes[2].node.self.Peer) },
+		"its port refuses":          func(s *netsplit) { s.nodes[0].gone(s.nodes[2].node.members.self.Peer) },
 		"another node has its port": func(s *netsplit) { s.node(s.nodes[0]) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -32,14 +32,7 @@ type Stream uint64
 
 // Node is the protocol state of one process.
 type Node struct {
-	self        *peer
-	peers       []*peer // all known nodes, this one too, the oldest first
-	coordinator *peer
 	peerTimeout time.Duration
-	starvedAt   time.Duration // when this process was last starved, or woke from a stall
-
-	// Members that this node cannot understand, with the time until which it waits for each.
-	unreadable map[string]time.Duration
 
 	// Netsplits.
 	missing      []absence     // in the order in which they were given up
@@ -49,24 +42,13 @@ type Node struct {
 	retriedAt    time.Duration // when retryGrants last looked at them
 
 	// This node and its coordinator.
-	claims   map[uint64]Claim
-	last     uint64        // number of the newest claim
-	upstream Stream        // to the coordinator; zero: there is none
-	answered bool          // the coordinator has sent something on upstream
-	dialed   time.Duration // when upstream was dialed
-	backlog  *backlog      // nil, except right after a stall
-
-	upstreamGeneration generation
-	upstreamFeed       feed
-	upstreamUploaded   bool // the coordinator has sent the checkpoints that a new node needs
-	upstreamServesJobs bool // Message.ServesJobs; valid once upstreamGeneration is known
+	claims map[uint64]Claim
+	last   uint64 // number of the newest claim
 
 	// The coordinator's list.
-	streams   map[Stream]*peer  // opened by other nodes; nil: no Hello was received yet
-	ids       map[string]*entry // ids that a node wants or has
-	changed   []*entry          // ids whose holder must be chosen again
-	newcomers []Peer            // have said Hello since the last mergeGroups
-	topToken  uint64            // the highest token so far
+	ids      map[string]*entry // ids that a node wants or has
+	changed  []*entry          // ids whose holder must be chosen again
+	topToken uint64            // the highest token so far
 
 	// History and checkpoints.
 	table       table
@@ -81,31 +63,35 @@ type Node struct {
 	resumption  resumption
 
 	// Placement.
-	rebalancer     rebalancer
-	nodesChangedAt time.Duration
-	deaths         []death // within placement.FlapMemory
+	rebalancer rebalancer
 
-	streamCount Stream
-	ready       Ready
+	lastStream Stream
+	ready      Ready
 
 	clock  clock
 	outbox outbox
+
+	members   members
+	detector  detector
+	groups    groups
+	upstream  upstream
+	followers followers
 }
 
 // New returns a node that knows no other node. now is the time at which self was born, on
 // a clock that goes on while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
 	n := &Node{
-		peerTimeout: peerTimeout, clock: clock{now: now, offset: self.Born - int64(now)}, starvedAt: longAgo, unreadable: map[string]time.Duration{},
-		claims: map[uint64]Claim{}, streams: map[Stream]*peer{}, ids: map[string]*entry{}, outbox: newOutbox(),
+		peerTimeout: peerTimeout, clock: clock{now: now, offset: self.Born - int64(now)},
+		members: newMembers(self, now), detector: newDetector(peerTimeout, self.Patience),
+		claims: map[uint64]Claim{}, followers: newFollowers(), ids: map[string]*entry{}, outbox: newOutbox(),
 		table: newTable(), uses: map[uint64]*checkpointUse{}, unconfirmed: map[uint64]*unconfirmedSave{},
 		rebalancer:   rebalancer{surplus: map[*peer][]*entry{}},
 		smallerUntil: longAgo, quorum: quorumState{reached: 1, expiries: map[uint64]time.Duration{}},
 	}
 	n.resumption.awaited = map[string]awaitedFolder{}
-	n.self = n.peerFor(self)
-	n.self.presence, n.self.claimsKnown = listed, true
-	n.coordinator = n.self
+	n.groups = groups{self: n.members.self}
+	n.followers.attachSelf(n.members.self)
 	return n
 }
 
@@ -120,9 +106,8 @@ func (n *Node) Ready() Ready {
 	n.checkPeers()
 	n.checkSide()
 	n.checkQuorum()
-	maps.DeleteFunc(n.unreadable, func(_ string, until time.Duration) bool { return until < n.clock.now })
 	n.followOldest()
-	if n.coordinator == n.self {
+	if n.members.isCoordinator() {
 		n.decide()
 		n.serveRequests()
 	}
@@ -167,4 +152,9 @@ func (n *Node) send(s Stream, m Message) {
 	n.outbox.add(s, m)
 }
 
-func (n *Node) close(s Stream) { n.ready.Close = append(n.ready.Close, s) }
+// close has the driver close a stream, unless s is zero.
+func (n *Node) close(s Stream) {
+	if s != 0 {
+		n.ready.Close = append(n.ready.Close, s)
+	}
+}

@@ -50,15 +50,15 @@ func (n *Node) request(r Request) uint64 {
 func (n *Node) submit(r Request) {
 	r.Token = n.claims[r.Claim].Token
 	switch {
-	case n.coordinator == n.self:
-		n.queue = append(n.queue, queuedRequest{Request: r, from: n.self})
-	case n.upstream == 0 || n.upstreamGeneration == unknownGeneration:
-	case n.upstreamGeneration == basic:
+	case n.members.isCoordinator():
+		n.queue = append(n.queue, queuedRequest{Request: r, from: n.members.self})
+	case n.upstream.stream == 0 || n.upstream.generation == unknownGeneration:
+	case n.upstream.generation == basic:
 		n.failUnsupported(r, "checkpoints")
 	case r.slot == hooks.MainSlot:
-		n.send(n.upstream, Message{Requests: []Request{r}})
-	case n.upstreamServesJobs:
-		n.send(n.upstream, Message{JobRequests: []Request{r}})
+		n.send(n.upstream.stream, Message{Requests: []Request{r}})
+	case n.upstream.servesJobs:
+		n.send(n.upstream.stream, Message{JobRequests: []Request{r}})
 	default:
 		n.failUnsupported(r, "checkpoints for scheduled jobs")
 	}
@@ -93,7 +93,7 @@ func (n *Node) restoreCheckpoint(number uint64) {
 
 	// A coordinator of release 0.2 cannot serve the save of a job's checkpoint, but it replicates
 	// the record that the save would have produced.
-	isReplicaOnly := n.upstream != 0 && n.upstreamGeneration == extended && !n.upstreamServesJobs
+	isReplicaOnly := n.upstream.takesRecords() && !n.upstream.servesJobs
 	if own := use.latest[hooks.JobSlot]; own.seq != 0 && isReplicaOnly {
 		c := n.claims[number]
 		n.table.merge(checkpointRecord(c.ID, hooks.JobSlot, Checkpoint{Token: c.Token, Seq: own.seq, Data: own.data}), 0)
@@ -131,7 +131,7 @@ func (n *Node) receiveReply(reply Reply) {
 	}
 	record := checkpointRecord(n.claims[r.Claim].ID, r.slot, checkpoint)
 	if checkpoint.Token != 0 {
-		n.table.mergeQuietly(record, n.upstream)
+		n.table.mergeQuietly(record, n.upstream.stream)
 	}
 	if !r.Save {
 		use.take(r.Seq)
@@ -150,7 +150,7 @@ func (n *Node) receiveReply(reply Reply) {
 // serveRequests serves the queued requests, if the coordinator knows all leases and checkpoints.
 // Without its quorum it serves none: a Load might miss a save of the other side.
 func (n *Node) serveRequests() {
-	if len(n.queue) == 0 || !n.hasQuorum() || !n.hasCompleteList() || slices.ContainsFunc(n.peers, (*peer).owesUpload) || !n.tryToResume() {
+	if len(n.queue) == 0 || !n.hasQuorum() || !n.hasCompleteList() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) || !n.tryToResume() {
 		return
 	}
 	n.queue = slices.DeleteFunc(n.queue, n.serve)
@@ -172,7 +172,7 @@ func (n *Node) tryToResume() bool {
 func (n *Node) serve(q queuedRequest) (done bool) {
 	// The lease is over; or its holder repeats the request on a new stream or with a new token.
 	c := q.from.claims[q.Claim]
-	if c == nil || c.Token == 0 || q.stream != q.from.stream || q.Token < c.Token {
+	if c == nil || c.Token == 0 || q.stream != q.from.follower.stream || q.Token < c.Token {
 		return true
 	}
 	if slices.ContainsFunc(n.ids[c.ID].claims, isUnsettledHolder) {
@@ -188,10 +188,10 @@ func (n *Node) serve(q queuedRequest) (done bool) {
 }
 
 func (n *Node) reply(to *peer, reply Reply) {
-	if to == n.self {
+	if to == n.members.self {
 		n.receiveReply(reply)
 	} else {
-		n.send(to.stream, Message{Replies: []Reply{reply}})
+		n.send(to.follower.stream, Message{Replies: []Reply{reply}})
 	}
 }
 
@@ -206,7 +206,7 @@ func (n *Node) beginSave(q queuedRequest, holder *claim) {
 	n.table.merge(checkpointRecord(holder.ID, q.slot, Checkpoint{Token: q.Token, Seq: q.Seq, Data: q.Data}), 0)
 
 	further := n.copiesNeeded() - 1 // besides those of the holder and the coordinator
-	if q.from != n.self {
+	if q.from != n.members.self {
 		further--
 	}
 	switch standbys := n.standbysOf(holder); {
@@ -215,15 +215,15 @@ func (n *Node) beginSave(q queuedRequest, holder *claim) {
 	case further <= len(standbys):
 		n.askToStore(number, standbys)
 	default:
-		n.askToStore(number, n.replicas())
+		n.askToStore(number, n.members.replicas())
 	}
-	n.writeCopy(save.record, earlier, func() { n.noteStored(number, n.self) })
+	n.writeCopy(save.record, earlier, func() { n.noteStored(number, n.members.self) })
 }
 
 // copyTo sends a record to followers, without waiting for the next round.
 func (n *Node) copyTo(followers []*peer, id string, confirm []uint64) {
 	for _, p := range followers {
-		n.send(p.stream, Message{Records: []Record{n.table.get(id)}, Confirm: confirm})
+		n.send(p.follower.stream, Message{Records: []Record{n.table.get(id)}, Confirm: confirm})
 	}
 }
 
@@ -249,7 +249,7 @@ func (n *Node) confirmIfStored(number uint64) bool {
 		return false
 	}
 	delete(n.unconfirmed, number)
-	if save.stream == save.from.stream { // else the holder repeats the request
+	if save.stream == save.from.follower.stream { // else the holder repeats the request
 		n.reply(save.from, Reply{Seq: save.Seq, Claim: save.Claim, Checkpoint: Checkpoint{Token: save.Token, Seq: save.Seq}})
 	}
 	return true
@@ -259,7 +259,7 @@ func (n *Node) confirmIfStored(number uint64) bool {
 func (n *Node) retryConfirmations() {
 	for _, number := range slices.Sorted(maps.Keys(n.unconfirmed)) {
 		if n.clock.now-n.unconfirmed[number].askedAt >= confirmRetry && !n.confirmIfStored(number) {
-			n.askToStore(number, n.replicas())
+			n.askToStore(number, n.members.replicas())
 		}
 	}
 }

@@ -30,8 +30,8 @@ func (n *Node) Release(number uint64) {
 		c.Condition.Reason = cmp.Or(c.Condition.Reason, highlander.ReasonNoQuorum)
 		delete(n.quorum.expiries, number)
 	}
-	if c.Token != 0 && n.coordinator != n.self {
-		n.table.mergeQuietly(n.releaseRecord(n.self.Name, c), n.upstream)
+	if c.Token != 0 && !n.members.isCoordinator() {
+		n.table.mergeQuietly(n.releaseRecord(n.members.self.Name, c), n.upstream.stream)
 	}
 	n.failRequests(number, highlander.ErrLeaseLost)
 	c.Over = true
@@ -45,10 +45,10 @@ func (n *Node) change(c Claim) {
 	if c.withheld {
 		return
 	}
-	if n.coordinator == n.self {
-		n.updateClaim(n.self, c)
-	} else if n.upstream != 0 {
-		n.send(n.upstream, Message{Claims: []Claim{c}})
+	if n.members.isCoordinator() {
+		n.updateClaim(n.members.self, c)
+	} else if n.upstream.isOpen() {
+		n.send(n.upstream.stream, Message{Claims: []Claim{c}})
 	}
 }
 
@@ -87,10 +87,10 @@ func (n *Node) changeCondition(c Claim) {
 
 	// Not as a whole claim: its token may be older than the one on the list.
 	update := Claim{Number: c.Number, Condition: c.Condition, Pinned: c.Pinned}
-	if n.coordinator == n.self {
-		n.updateCondition(n.self, update)
-	} else if n.upstream != 0 {
-		n.send(n.upstream, Message{Conditions: []Claim{update}})
+	if n.members.isCoordinator() {
+		n.updateCondition(n.members.self, update)
+	} else if n.upstream.isOpen() {
+		n.send(n.upstream.stream, Message{Conditions: []Claim{update}})
 	}
 }
 

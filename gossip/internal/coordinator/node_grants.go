@@ -12,13 +12,11 @@ import (
 )
 
 // setClaims replaces all claims of p.
-func (n *Node) setClaims(p *peer, group string, claims []Claim) {
-	n.forgetClaims(p)
-	p.claimsKnown, p.group = true, group
+func (n *Node) setClaims(p *peer, claims []Claim) {
+	n.removeAll(p)
 	for _, c := range claims {
 		n.updateClaim(p, c)
 	}
-	n.newcomers = append(n.newcomers, p.Peer)
 }
 
 // updateClaim puts a claim of p on the list, or removes it if it is over.
@@ -65,21 +63,21 @@ func (n *Node) updateCondition(p *peer, update Claim) {
 // hasCompleteList reports whether this node is the coordinator, knows all leases, and has decided
 // about all changes.
 func (n *Node) hasCompleteList() bool {
-	if n.coordinator != n.self || len(n.changed) > 0 {
+	if !n.members.isCoordinator() || len(n.changed) > 0 {
 		return false
 	}
-	_, complete := n.groupSizes()
+	_, complete := n.groups.sizes(&n.members)
 	return complete
 }
 
 // decide chooses the holders of all ids that have changed. It does nothing until the list
 // is complete.
 func (n *Node) decide() {
-	sizes, complete := n.groupSizes()
+	sizes, complete := n.groups.sizes(&n.members)
 	if !complete {
 		return
 	}
-	if len(n.newcomers) > 0 {
+	if n.groups.hasNewcomers() {
 		n.renewTokens(sizes)
 	}
 	n.retryGrants()
@@ -88,8 +86,17 @@ func (n *Node) decide() {
 		n.chooseHolder(n.changed[i], sizes)
 	}
 	n.changed = n.changed[:0]
-	if len(n.newcomers) > 0 {
+	if n.groups.hasNewcomers() {
 		n.mergeGroups()
+	}
+}
+
+func (n *Node) mergeGroups() {
+	announcement := n.groups.merge(n.members.peers)
+	for _, p := range n.members.peers {
+		if p.follower.isConnected() {
+			n.send(p.follower.stream, announcement)
+		}
 	}
 }
 
@@ -176,7 +183,7 @@ func (n *Node) grant(c *claim) {
 	c.peer.load.Remove(c.load())
 	c.Token, c.renew = n.topToken, false
 	c.peer.load.Add(c.load())
-	n.self.group = n.self.Name
+	n.groups.lead()
 	r := n.table.get(c.ID)
 	inherited := highlander.Condition{Failure: r.Last.Condition.Failure}
 	n.sendClaim(c.peer, Claim{Number: c.Number, Token: c.Token, Won: c.Won, Condition: inherited, WasForgotten: r.isForgotten()})
@@ -184,10 +191,10 @@ func (n *Node) grant(c *claim) {
 
 // sendClaim tells a peer what the coordinator has decided about its claim.
 func (n *Node) sendClaim(p *peer, c Claim) {
-	if p == n.self {
+	if p == n.members.self {
 		n.applyDecision(c)
 	} else {
-		n.send(p.stream, Message{Claims: []Claim{c}})
+		n.send(p.follower.stream, Message{Claims: []Claim{c}})
 	}
 }
 
@@ -205,7 +212,7 @@ func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 	switch {
 	case holder.Won != won:
 		return ""
-	case !holder.peer.claimsKnown:
+	case !holder.peer.follower.claimsKnown:
 		return "its holder does not answer"
 	case next == nil && to == "":
 		return "no other node waits for it"
@@ -226,12 +233,12 @@ func (n *Node) SendNote(id, text string, nonce uint32) error {
 
 	note := Note{Claim: holder.Number, Text: text, Nonce: nonce}
 	switch p := holder.peer; {
-	case p == n.self:
+	case p == n.members.self:
 		n.ready.Notes = append(n.ready.Notes, note)
-	case p.generation != extended:
+	case p.follower.generation != extended:
 		return fmt.Errorf("%w: the holder %s runs a release without messages", errors.ErrUnsupported, p.Name)
-	case p.stream != 0: // else the holder is slow, and the message is lost
-		n.send(p.stream, Message{Notes: []Note{note}})
+	case p.follower.isConnected(): // else the holder is slow, and the message is lost
+		n.send(p.follower.stream, Message{Notes: []Note{note}})
 	}
 	return nil
 }

@@ -2,191 +2,163 @@ package coordinator
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"highlander"
 )
 
-// Listed reports that memberlist takes a node for alive.
+// Listed reports that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
-	delete(n.unreadable, q.Name)
-	p := n.peerFor(q)
-	n.setPresence(p, listed)
+	p := n.members.markListed(q, n.clock.now)
+	n.notePresent(p)
 	n.setAddr(p, q.Addr)
 }
 
-// ListedUnreadable reports that memberlist takes a node for alive whose description this node
-// cannot understand. It may hold any id, so none is given away while it is there.
-func (n *Node) ListedUnreadable(name string) { n.unreadable[name] = math.MaxInt64 }
+// ListedUnreadable reports that memberlist considers a node alive whose description this node
+// cannot parse. That node may hold any id, so no id is granted while it is listed.
+func (n *Node) ListedUnreadable(name string) { n.members.markUnreadable(name) }
 
 // AddrChanged reports the address of a node, which may have changed.
 func (n *Node) AddrChanged(q Peer) {
-	if _, ok := n.unreadable[q.Name]; ok {
+	if n.members.isUnreadable(q.Name) {
 		n.Listed(q)
 	}
-	if p := n.find(q.Name); p != nil {
+	if p := n.members.find(q.Name); p != nil {
 		n.setAddr(p, q.Addr)
 	}
 }
 
-// setAddr notes where a node is now. A stream to its old address is dead.
+// setAddr notes the address of a peer. A stream to its old address is dead.
 func (n *Node) setAddr(p *peer, addr string) {
-	if p.Addr == addr {
-		return
-	}
-	p.Addr = addr
-	if p == n.coordinator {
+	if changed := n.members.setAddr(p, addr); changed && p == n.members.coordinator {
 		n.disconnect()
 	}
 }
 
 // SetAddr changes the address at which others reach this node.
 func (n *Node) SetAddr(addr string) {
-	n.self.Addr = addr
+	n.members.setAddr(n.members.self, addr)
 	n.disconnect()
 }
 
-// Failed reports that memberlist takes a node for dead.
-func (n *Node) Failed(name string) {
-	if _, ok := n.unreadable[name]; ok { // there is no way to check it
-		n.unreadable[name] = n.clock.now + n.self.Patience
-	}
-	if p := n.find(name); p != nil && p.presence != gone {
-		n.setPresence(p, failed)
-	}
-}
+// Failed reports that memberlist considers a node dead.
+func (n *Node) Failed(name string) { n.members.markFailed(name, n.clock.now) }
 
 // Ended reports that the process of a node has ended.
 func (n *Node) Ended(name string) {
-	delete(n.unreadable, name)
 	n.missing = slices.DeleteFunc(n.missing, func(a absence) bool { return a.Name == name })
-	if p := n.find(name); p != nil && p != n.self && p.presence != gone {
-		n.giveUp(p)
-		p.ended = true
+	if p := n.members.markEnded(name, n.clock.now); p != nil {
+		n.dropPeer(p)
 	}
 }
 
-// Left reports that a node has ended its leases and its process in good order.
+// Left reports that a node has ended its leases and shut down cleanly.
 func (n *Node) Left(name string) {
-	if p := n.find(name); p != nil && p != n.self {
-		p.left = true
-	}
+	n.members.markLeft(name)
 	n.Ended(name)
 }
 
 // Heard reports a greeting or an answer from node q.
 func (n *Node) Heard(q Peer, clock int64) {
 	n.clock.catchUp(clock)
-	p := n.peerFor(q)
+	p := n.members.learn(q, n.clock.now)
 	n.setAddr(p, q.Addr)
 	n.heardFrom(p)
-	p.answeredAt = n.clock.now
+	p.contact.noteAnswer(n.clock.now)
 }
 
 func (n *Node) heardFrom(p *peer) {
 	if p.presence == gone || p.presence == rumored {
-		n.setPresence(p, met)
+		n.members.setPresence(p, met, n.clock.now)
+		n.notePresent(p)
 	}
-	p.heard = n.clock.now
+	p.contact.resetAnswerTimer(n.clock.now)
 }
 
 // Answered reports that a node has answered a ping.
 func (n *Node) Answered(name string) {
-	if p := n.find(name); p != nil {
-		p.answeredAt = n.clock.now
+	if p := n.members.find(name); p != nil {
+		p.contact.noteAnswer(n.clock.now)
 	}
 }
 
 // Accepted reports that the machine of a node has accepted a check, which the node has not
 // answered yet. The driver repeats the report for as long as that connection is open.
 func (n *Node) Accepted(name string) {
-	if p := n.find(name); p != nil {
-		p.acceptedAt = n.clock.now
+	if p := n.members.find(name); p != nil {
+		p.contact.noteAccepted(n.clock.now)
 	}
 }
 
 // Starved reports that this process lacks CPU time or file descriptors, so that the silence
 // of other nodes proves little. The driver repeats the report while that lasts.
-func (n *Node) Starved() { n.starvedAt = n.clock.now }
+func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
 
 // Idled reports how long the driver has not run. After a stall, other nodes may have taken over
 // the leases of this one, so it belongs to no group until it knows that they have not.
 func (n *Node) Idled(pause time.Duration) {
-	if pause <= n.stallAfter() {
-		return
-	}
-	n.Starved()
-	if pause >= n.self.Patience {
-		n.startOver()
-		return
-	}
-
-	// Nobody could answer meanwhile. A little of the pause counts, or a node that stalls all the
-	// time would never give up a dead one.
-	excused := pause - n.stallAfter()
-	for _, p := range n.peers {
-		p.heard = min(p.heard+excused, n.clock.now)
-		p.dueSince = min(p.dueSince+excused, n.clock.now)
-	}
-
-	// The streams are kept, and the other ends have to show that they have kept them, too.
-	if n.upstream != 0 && n.backlog == nil {
-		n.backlog = &backlog{until: n.Clock(), group: n.self.group}
-	}
-	n.self.group = ""
-	// Asking again before all have answered would let a node that stalls all the time never decide.
-	if !slices.ContainsFunc(n.peers, func(p *peer) bool { return p.requests > 0 && p.stream != 0 && !p.slow }) {
+	switch n.detector.notePause(pause, n.members.peers, n.clock.now) {
+	case shortStall:
+		// The streams stay open, and the other ends have to show that they have kept them, too.
+		n.upstream.startBacklog(n.Clock(), n.groups.own())
+		n.groups.remove(n.members.self)
+		// A coordinator that keeps stalling would never decide if it asked again before all answers.
+		if !slices.ContainsFunc(n.members.peers, (*peer).owesHello) {
+			n.askAllForClaims()
+		}
+	case longStall:
+		// The other nodes have timed this node out, so all claims are sent again.
+		n.groups.remove(n.members.self)
+		n.disconnect()
 		n.askAllForClaims()
 	}
 }
 
-// startOver handles a stall that has outlasted the patience of the others: all claims are sent again.
-func (n *Node) startOver() {
-	n.self.group = ""
-	n.disconnect()
-	for _, p := range n.peers {
-		p.heard, p.dueSince = n.clock.now, n.clock.now // nobody could answer meanwhile
-	}
-	n.askAllForClaims()
-}
-
-// checkPeers starts the checks that are due, and gives up the peers that take too long to answer.
+// checkPeers starts the checks that are due, and acts on the verdicts of the detector.
 func (n *Node) checkPeers() {
-	for _, p := range slices.Clone(n.peers) {
-		if n.coordinator != n.self || p.claimsKnown || p.presence == gone {
-			p.dueSince = n.clock.now
+	now := n.clock.now
+	for _, p := range n.members.peers {
+		if !n.members.awaitsClaims(p) {
+			p.contact.resetClaimsTimer(now)
 		}
-		n.updateSlow(p)
+
+		mustCheck := n.detector.mustCheck(p, &n.members, n.upstream.answered, now)
+		report, recovered := n.detector.updateSlow(p, mustCheck, now)
+		if report {
+			n.ready.Slow = append(n.ready.Slow, p.Peer)
+		}
+		if recovered {
+			n.reconsider(p) // its claims were skipped while it was slow
+		}
+
 		switch {
-		case p.presence == gone && n.clock.now-p.since > forgetAfter:
-			n.peers = slices.DeleteFunc(n.peers, func(q *peer) bool { return q == p })
-		case !n.isChecked(p):
-			p.heard = n.clock.now
-		case n.isOverdue(p):
-			n.giveUpSilent(p)
+		case !mustCheck:
+			p.contact.resetAnswerTimer(now)
+		case n.detector.hasTimedOut(p, &n.members, now):
+			n.timeOut(p)
 			n.askAllForClaims() // a netsplit may have cut off other peers, too
 		default:
 			n.check(p)
 		}
 	}
+	n.members.expire(now)
 }
 
 // check has the driver greet p, once a tick at most.
 func (n *Node) check(p *peer) {
-	if p.checkedAt == 0 || n.clock.now-p.checkedAt >= TickEvery {
-		p.checkedAt = n.clock.now
+	if p.contact.tryCheck(n.clock.now) {
 		n.ready.Check = append(n.ready.Check, p.Peer)
 	}
 }
 
-// giveUpSilent gives up a peer that has not answered in time.
-func (n *Node) giveUpSilent(p *peer) {
-	followed := n.coordinator == n.self && p.group == n.self.Name
-	n.giveUp(p)
+// timeOut gives up a peer that has not answered in time.
+func (n *Node) timeOut(p *peer) {
+	followed := n.members.isCoordinator() && p.group == n.members.self.Name
+	n.members.markGone(p, n.clock.now)
+	n.dropPeer(p)
 
-	contactAt := max(p.answeredAt, p.lastMessageAt, p.arrivedAt)
+	contactAt := max(p.contact.answeredAt, p.contact.lastMessageAt, p.arrivedAt)
 	if i := slices.IndexFunc(n.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
 		n.missing[i].contactAt, n.missing[i].followed = contactAt, followed // another node has named it since
 		return
@@ -195,15 +167,11 @@ func (n *Node) giveUpSilent(p *peer) {
 	n.missing = append(n.missing, absence{Peer: p.Peer, givenUpAt: n.clock.now, contactAt: contactAt, followed: followed, among: among})
 }
 
-func (n *Node) giveUp(p *peer) {
-	n.setPresence(p, gone)
-	n.noteDeparture(p)
-	p.group = ""
-	if p.stream != 0 {
-		n.close(p.stream)
-		delete(n.streams, p.stream)
-	}
-	n.forgetClaims(p)
+// dropPeer removes the group, the stream and the claims of a peer that is gone.
+func (n *Node) dropPeer(p *peer) {
+	n.groups.remove(p)
+	n.close(n.followers.detach(p))
+	n.removeAll(p)
 }
 
 // checkQuorum pings the other nodes, counts those that answer, and lets the leases lapse if they
@@ -226,13 +194,13 @@ func (n *Node) checkQuorum() {
 	}
 
 	var reachedAt []time.Duration
-	for _, p := range n.peers {
-		if p == n.self || p.presence == gone {
+	for _, p := range n.members.peers {
+		if p == n.members.self || p.presence == gone {
 			continue
 		}
-		n.ping(p)
+		n.probe(p)
 		// A slow node counts: its machine accepts the check, so it is on this side.
-		if at := max(p.answeredAt, p.acceptedAt); n.clock.now-at < n.peerTimeout {
+		if at := max(p.contact.answeredAt, p.contact.acceptedAt); n.clock.now-at < n.peerTimeout {
 			reachedAt = append(reachedAt, at)
 		}
 	}
@@ -241,9 +209,19 @@ func (n *Node) checkQuorum() {
 	}
 
 	slices.Sort(reachedAt)
-	q.until = max(q.until, reachedAt[q.reached-n.self.Quorum]+n.peerTimeout)
+	q.until = max(q.until, reachedAt[q.reached-n.members.self.Quorum]+n.peerTimeout)
 	if !q.lasting {
 		q.lasting, q.since = true, n.clock.now
 	}
 	n.submitWithheld()
+}
+
+func (n *Node) probe(p *peer) {
+	ping, check := n.detector.probe(p, n.clock.now)
+	if ping {
+		n.ready.Ping = append(n.ready.Ping, p.Peer)
+	}
+	if check {
+		n.check(p)
+	}
 }

@@ -38,16 +38,16 @@ func (n *Node) Forget(id string) error {
 
 // sendRecords sends the next records on all streams.
 func (n *Node) sendRecords() {
-	if n.coordinator != n.self {
-		if n.upstream != 0 && n.upstreamGeneration == extended {
-			n.sendFeed(n.upstream, &n.upstreamFeed, max(sendBudget/len(n.peers), minSendBudget))
+	if !n.members.isCoordinator() {
+		if n.upstream.takesRecords() {
+			n.sendFeed(n.upstream.stream, &n.upstream.feed, max(sendBudget/len(n.members.peers), minSendBudget))
 		}
 		return
 	}
 
-	followers := n.replicas()
+	followers := n.members.replicas()
 	for _, p := range followers {
-		n.sendFeed(p.stream, &p.feed, max(sendBudget/len(followers), minSendBudget))
+		n.sendFeed(p.follower.stream, &p.follower.feed, max(sendBudget/len(followers), minSendBudget))
 	}
 }
 
@@ -95,7 +95,7 @@ func (n *Node) uploadCheckpoints(s Stream) {
 		}
 		n.send(s, Message{Records: records})
 	}
-	n.send(s, Message{Uploaded: true, Awaited: n.awaitedFolders(), StoppedLastAt: n.self.stoppedLastAt})
+	n.send(s, Message{Uploaded: true, Awaited: n.awaitedFolders(), StoppedLastAt: n.members.self.follower.stoppedLastAt})
 }
 
 // receiveRecords merges records that have arrived on a stream.
@@ -128,11 +128,11 @@ func (n *Node) reloadOutdated(from *peer, m Message) {
 // Leave returns the last messages of a node that ends: the records that the next coordinator
 // lacks. Do not use the node afterwards.
 func (n *Node) Leave() []Send {
-	if n.coordinator != n.self && n.upstream != 0 && n.upstreamGeneration == extended {
-		n.sendFeed(n.upstream, &n.upstreamFeed, leaveBudget)
+	if !n.members.isCoordinator() && n.upstream.takesRecords() {
+		n.sendFeed(n.upstream.stream, &n.upstream.feed, leaveBudget)
 	}
-	if followers := n.replicas(); n.coordinator == n.self && len(followers) > 0 {
-		n.sendFeed(followers[0].stream, &followers[0].feed, leaveBudget)
+	if followers := n.members.replicas(); n.members.isCoordinator() && len(followers) > 0 {
+		n.sendFeed(followers[0].follower.stream, &followers[0].follower.feed, leaveBudget)
 	}
 	return n.outbox.sends
 }
@@ -154,7 +154,7 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 		n.awaitFolder(ref)
 	}
 	if len(state.Others) == 0 {
-		n.self.stoppedLastAt = state.Clock
+		n.members.self.follower.noteStoppedLast(state.Clock)
 	}
 
 	n.table.unwritten = &idQueue{has: map[string]bool{}}
@@ -181,9 +181,9 @@ func (n *Node) confirmWhenWritten(m Message) {
 	if len(m.Records) > 0 {
 		id = m.Records[0].ID
 	}
-	s := n.upstream
+	s := n.upstream.stream
 	n.awaitWrite(folderWait{id: id, until: n.clock.now + SlowWrite, done: func(error) {
-		if n.upstream == s {
+		if n.upstream.stream == s {
 			n.send(s, Message{Confirm: m.Confirm})
 		}
 	}})
@@ -233,7 +233,7 @@ func (n *Node) Written(result WriteResult) {
 func (n *Node) LastWrite() Write {
 	for _, c := range n.allClaims() {
 		if c.Token != 0 {
-			n.table.merge(n.releaseRecord(n.self.Name, c), 0)
+			n.table.merge(n.releaseRecord(n.members.self.Name, c), 0)
 		}
 	}
 	for id := range n.folder.writing { // it may fail

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -9,50 +8,40 @@ import (
 )
 
 // Coordinator returns the oldest node that is there.
-func (n *Node) Coordinator() Peer { return n.coordinator.Peer }
+func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
 
 // Upstream returns the stream to the coordinator, or zero if there is none.
-func (n *Node) Upstream() Stream { return n.upstream }
+func (n *Node) Upstream() Stream { return n.upstream.stream }
 
-// Members returns the nodes that are there, this one too, without those that only other nodes
-// have named, unless they have turned out to be slow.
-func (n *Node) Members() (all []Peer) {
-	for _, p := range n.peers {
-		if p.presence != gone && (p.presence != rumored || p.slow) {
-			all = append(all, p.Peer)
-		}
-	}
-	return all
-}
+// Members returns the nodes that are present, including this node. A node that is only known from
+// the messages of other nodes is left out, unless it has turned out to be slow.
+func (n *Node) Members() []Peer { return n.members.present() }
 
 // HasEnded says whether a node is gone because its process has ended.
-func (n *Node) HasEnded(name string) bool {
-	p := n.find(name)
-	return p != nil && p.ended
-}
+func (n *Node) HasEnded(name string) bool { return n.members.hasEnded(name) }
 
 // Hints returns the hints that the coordinator knows to be current, by the name of the node.
 func (n *Node) Hints() map[string]string {
 	hints := map[string]string{}
-	for _, p := range n.peers {
-		if p.claimsKnown && p.hint != "" {
-			hints[p.Name] = p.hint
+	for _, p := range n.members.peers {
+		if p.follower.claimsKnown && p.follower.hint != "" {
+			hints[p.Name] = p.follower.hint
 		}
 	}
 	return hints
 }
 
 // IsStarved says whether this node has been starved or has stalled in the last few seconds.
-func (n *Node) IsStarved() bool { return n.clock.now-n.starvedAt <= n.peerTimeout }
+func (n *Node) IsStarved() bool { return n.detector.isStarved(n.clock.now) }
 
 // PatienceWith returns how long this node waits for q when q is slow. A node that announces no
 // patience most likely runs an earlier release of the same program, and gets that of this node.
-func (n *Node) PatienceWith(q Peer) time.Duration { return cmp.Or(q.Patience, n.self.Patience) }
+func (n *Node) PatienceWith(q Peer) time.Duration { return n.detector.patienceWith(q) }
 
 // SlowPeers returns the names of the nodes that are slow, or have been within their patience.
 func (n *Node) SlowPeers() (names []string) {
-	for _, p := range n.peers {
-		if n.wasSlow(p) {
+	for _, p := range n.members.peers {
+		if n.detector.wasSlow(p, n.clock.now) {
 			names = append(names, p.Name)
 		}
 	}
@@ -62,19 +51,11 @@ func (n *Node) SlowPeers() (names []string) {
 // StreamGrace returns for how much longer than usual a stream may be silent. It is zero unless one
 // of its ends is slow: a slow node takes very long to open another stream.
 func (n *Node) StreamGrace(s Stream) time.Duration {
-	p := n.streams[s]
-	if s == n.upstream {
-		p = n.coordinator
+	p := n.followers.byStream[s]
+	if s == n.upstream.stream {
+		p = n.members.coordinator
 	}
-
-	var grace time.Duration
-	if n.IsStarved() {
-		grace = n.self.Patience
-	}
-	if p != nil && n.wasSlow(p) {
-		grace = max(grace, n.PatienceWith(p.Peer))
-	}
-	return grace
+	return n.detector.streamGrace(p, n.clock.now)
 }
 
 // LeasesLapseAt returns when the leases of this node lapse, unless it reaches its quorum again
@@ -84,14 +65,14 @@ func (n *Node) LeasesLapseAt() time.Duration { return n.quorum.until }
 // HasCheckpoints reports whether a new node has copied the checkpoints of its coordinator, so that
 // the other nodes may stop. It is true if there is no node to copy them from.
 func (n *Node) HasCheckpoints() bool {
-	return n.coordinator == n.self || n.upstreamGeneration == basic || n.upstreamUploaded
+	return n.members.isCoordinator() || n.upstream.generation == basic || n.upstream.uploaded
 }
 
 // IsDurable reports whether a member has a state folder. That of this node counts only while it can
 // be written.
 func (n *Node) IsDurable() bool {
-	return slices.ContainsFunc(n.peers, func(p *peer) bool {
-		if p == n.self {
+	return slices.ContainsFunc(n.members.peers, func(p *peer) bool {
+		if p == n.members.self {
 			return n.folder != nil && !n.folder.failing
 		}
 		return p.presence != gone && p.Folder != ""
@@ -216,9 +197,9 @@ func (n *Node) SilentPeers() (silent []SilentPeer) {
 	for _, a := range n.unreplaced() {
 		silent = append(silent, SilentPeer{a.Peer, since(a.contactAt, a.givenUpAt)})
 	}
-	for _, p := range n.peers {
-		if p.slowReported {
-			silent = append(silent, SilentPeer{p.Peer, since(p.lastMessageAt, p.heard)})
+	for _, p := range n.members.peers {
+		if p.contact.slowReported {
+			silent = append(silent, SilentPeer{p.Peer, since(p.contact.lastMessageAt, p.contact.heardAt)})
 		}
 	}
 	return silent
@@ -226,14 +207,13 @@ func (n *Node) SilentPeers() (silent []SilentPeer) {
 
 // Awaited returns the names of the nodes whose silence may keep a lookup from being answered.
 func (n *Node) Awaited() (names []string) {
-	for _, p := range n.peers {
-		owesClaims := n.coordinator == n.self && p.presence != gone && !p.claimsKnown
-		if owesClaims || p.slow {
+	for _, p := range n.members.peers {
+		if n.members.awaitsClaims(p) || p.contact.slow {
 			names = append(names, p.Name)
 		}
 	}
-	if len(names) == 0 && n.coordinator != n.self {
-		return []string{n.coordinator.Name}
+	if len(names) == 0 && !n.members.isCoordinator() {
+		return []string{n.members.coordinator.Name}
 	}
 	return names
 }

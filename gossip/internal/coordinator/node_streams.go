@@ -7,96 +7,99 @@ import (
 
 // Accept returns the number of a stream that another node has opened.
 func (n *Node) Accept() Stream {
-	n.streamCount++
-	n.streams[n.streamCount] = nil
-	return n.streamCount
+	n.lastStream++
+	n.followers.accept(n.lastStream)
+	return n.lastStream
 }
 
 // Closed reports that a stream has ended, or could not be opened.
 func (n *Node) Closed(s Stream) {
-	if s == n.upstream {
-		n.upstream, n.backlog = 0, nil
-		return
+	if s == n.upstream.stream {
+		n.upstream.noteClosed()
+	} else {
+		n.followers.noteClosed(s) // the follower may only be slow, so its claims stay on the list
 	}
-	if p := n.streams[s]; p != nil {
-		p.detach() // its claims stay on the list, in case it is slow
-	}
-	delete(n.streams, s)
 }
 
 // Receive handles a message. It ignores messages on a stream that this node has closed.
 func (n *Node) Receive(s Stream, m Message) {
-	p, accepted := n.streams[s]
-	if !accepted && (s != n.upstream || s == 0) {
+	from, isAccepted := n.followers.byStream[s]
+	isUpstream := n.upstream.isOpen() && s == n.upstream.stream
+	if !isAccepted && !isUpstream {
 		return
 	}
+
 	n.clock.catchUp(m.Clock)
 	for _, q := range m.Peers {
-		if p := n.peerFor(q); m.Hello != nil && m.Hello.Group != "" && m.Hello.Group != n.self.group {
+		p := n.members.learn(q, n.clock.now)
+		if n.groups.isForeign(m.Hello) {
 			n.mayHaveLeft(p)
 		}
 	}
-	if s == n.upstream {
-		n.coordinator.lastMessageAt = n.clock.now
-	}
 	switch {
-	case s == n.upstream && n.backlog != nil:
-		n.answered = true
-		n.heardFrom(n.coordinator)
-		n.receiveAfterStall(m)
-	case s == n.upstream:
-		n.receiveFromCoordinator(m)
+	case isUpstream:
+		n.receiveUpstream(m)
 	case m.Hello != nil:
 		n.receiveHello(s, m)
-	case p != nil:
-		n.receiveFromFollower(p, m)
+	case from != nil:
+		n.receiveFromFollower(from, m)
 	}
-	n.receiveHint(s, m)
+	if p := n.followers.byStream[s]; p != nil && m.Hint != nil {
+		p.follower.setHint(m.Hint.Text)
+	}
 }
 
 // followOldest makes the oldest node the coordinator, and dials it if there is no stream.
 func (n *Node) followOldest() {
-	oldest := n.peers[slices.IndexFunc(n.peers, func(p *peer) bool { return p.presence != gone })]
-	if oldest != n.coordinator {
+	if previous := n.members.elect(); previous != n.members.coordinator {
 		n.disconnect()
-		if n.coordinator == n.self {
+		n.upstream.resetDialTimer()
+		if previous == n.members.self {
 			n.stopCoordinating()
-		}
-		n.coordinator, n.dialed = oldest, 0
-		if oldest == n.self {
-			n.setClaims(n.self, n.self.group, n.allClaims())
-			n.updatedUpTo = 0
-			n.resubmitAll()
+		} else if n.members.isCoordinator() {
+			n.startCoordinating()
 		}
 	}
-	if n.coordinator != n.self && n.upstream == 0 && (n.answered || n.clock.now-n.dialed >= TickEvery) {
-		n.streamCount++
-		n.upstream, n.answered, n.dialed = n.streamCount, false, n.clock.now
-		n.upstreamGeneration = unknownGeneration
-		n.upstreamFeed = feed{}
-		n.upstreamUploaded = false
-		n.ready.Dial = append(n.ready.Dial, Dial{n.upstream, oldest.Peer})
+	if !n.members.isCoordinator() && n.upstream.shouldDial(n.clock.now) {
+		n.lastStream++
+		n.upstream.open(n.lastStream, n.clock.now)
+		n.ready.Dial = append(n.ready.Dial, Dial{n.lastStream, n.Coordinator()})
 		n.sayHello()
 	}
 }
 
+// startCoordinating puts this node on its own list, as a Hello does for a follower.
+func (n *Node) startCoordinating() {
+	self := n.members.self
+	n.groups.addNewcomer(self)
+	n.followers.attachSelf(self)
+	n.setClaims(self, n.allClaims())
+	n.updatedUpTo = 0
+	n.resubmitAll()
+}
+
 // stopCoordinating takes this node off its own list. The others stay until their streams end.
 func (n *Node) stopCoordinating() {
-	n.forgetClaims(n.self)
-	maps.DeleteFunc(n.unconfirmed, func(_ uint64, save *unconfirmedSave) bool { return save.from == n.self })
-	n.queue = slices.DeleteFunc(n.queue, func(q queuedRequest) bool { return q.from == n.self })
+	n.followers.detach(n.members.self)
+	n.removeAll(n.members.self)
+	maps.DeleteFunc(n.unconfirmed, func(_ uint64, save *unconfirmedSave) bool { return save.from == n.members.self })
+	n.queue = slices.DeleteFunc(n.queue, func(q queuedRequest) bool { return q.from == n.members.self })
 }
 
 // disconnect closes the stream to the coordinator, which then waits for the claims of this node.
 func (n *Node) disconnect() {
-	if n.upstream != 0 {
-		n.close(n.upstream)
-	}
-	n.upstream, n.backlog = 0, nil
+	n.close(n.upstream.stream)
+	n.upstream.noteClosed()
 }
 
 func (n *Node) sayHello() {
-	n.send(n.upstream, Message{Hello: &Hello{n.self.Peer, n.self.group}, Claims: n.allClaims(), Peers: n.possibleHolders(), Hint: &Hint{n.self.hint}})
+	self := n.members.self
+	n.send(n.upstream.stream, Message{
+		Hello:  &Hello{self.Peer, n.groups.own()},
+		Claims: n.allClaims(),
+		Peers:  n.possibleHolders(),
+		Hint:   &Hint{self.follower.hint},
+	})
 }
 
 // possibleHolders returns the nodes that a coordinator has to know of: the members and, with a
@@ -113,36 +116,32 @@ func (n *Node) possibleHolders() []Peer {
 
 // SetHint replaces the hint of this node.
 func (n *Node) SetHint(text string) {
-	if text == n.self.hint {
-		return
-	}
-	n.self.hint = text
-	if n.upstream != 0 { // otherwise the next Hello carries it
-		n.send(n.upstream, Message{Hint: &Hint{text}})
+	changed := n.members.self.follower.setHint(text)
+	if changed && n.upstream.isOpen() { // without a stream, the next Hello carries the hint
+		n.send(n.upstream.stream, Message{Hint: &Hint{text}})
 	}
 }
 
-// receiveAfterStall holds back a message from the coordinator, or handles the whole backlog.
-func (n *Node) receiveAfterStall(m Message) {
-	b := n.backlog
-	b.messages = append(b.messages, m)
-	if m.Clock < b.until {
-		return
-	}
+// receiveUpstream passes a message from the coordinator through the backlog, if there is one.
+func (n *Node) receiveUpstream(m Message) {
+	n.upstream.noteAnswer()
+	n.heardFrom(n.members.coordinator)
+	n.members.coordinator.contact.noteMessage(n.clock.now)
 
-	n.backlog = nil
-	n.self.group = b.group
-	for _, m := range b.messages {
+	if n.upstream.backlog == nil {
 		n.receiveFromCoordinator(m)
+	} else if b := n.upstream.addToBacklog(m); b != nil {
+		n.groups.join(b.group)
+		for _, m := range b.messages {
+			n.receiveFromCoordinator(m)
+		}
 	}
 }
 
 // receiveFromCoordinator handles a message from the coordinator.
 func (n *Node) receiveFromCoordinator(m Message) {
-	n.answered = true
-	n.heardFrom(n.coordinator)
 	if m.Group != "" {
-		n.self.group = m.Group
+		n.groups.join(m.Group)
 	}
 	for _, c := range m.Claims {
 		n.applyDecision(c)
@@ -150,18 +149,18 @@ func (n *Node) receiveFromCoordinator(m Message) {
 	if m.Again {
 		n.sayHello()
 	}
-	if len(m.Peers) > 0 && n.upstreamGeneration == unknownGeneration { // the answer to the first Hello
-		n.upstreamGeneration = generationOf(m)
-		n.upstreamServesJobs = m.ServesJobs
+	if n.upstream.completeHandshake(m) {
 		if m.Extended {
-			n.uploadCheckpoints(n.upstream)
+			n.uploadCheckpoints(n.upstream.stream)
 		}
 		n.resubmitAll()
 	}
 
-	n.receiveRecords(n.upstream, m.Records)
-	n.upstreamUploaded = n.upstreamUploaded || m.Uploaded
-	n.hearResumption(m, n.upstreamUploaded)
+	n.receiveRecords(n.upstream.stream, m.Records)
+	if m.Uploaded {
+		n.upstream.noteUploaded()
+	}
+	n.hearResumption(m, n.upstream.uploaded)
 	if len(m.Confirm) > 0 {
 		n.confirmWhenWritten(m)
 	}
@@ -171,58 +170,42 @@ func (n *Node) receiveFromCoordinator(m Message) {
 	n.ready.Notes = append(n.ready.Notes, m.Notes...)
 }
 
-// receiveHello replaces the claims of the sender. If the sender was frozen so briefly that its
-// last stream is still open, the sender stays in its group.
+// receiveHello makes the sender a follower, and replaces its claims.
 func (n *Node) receiveHello(s Stream, m Message) {
-	h := m.Hello
-	p := n.peerFor(h.From)
+	p := n.members.learn(m.Hello.From, n.clock.now)
 	n.heardFrom(p)
-	p.lastMessageAt = n.clock.now
-	group := h.Group
-	switch {
-	case group == "" && p.stream != 0:
-		group = p.group
-	case group == n.self.Name && group != p.group:
-		group = "before " + group // it still follows this node, which has given it up; no node name has a space
+	p.contact.noteMessage(n.clock.now)
+	n.groups.admit(p, s, m.Hello.Group)
+
+	isNewStream := p.follower.stream != s
+	if isNewStream {
+		n.close(n.followers.detach(p))
 	}
-	if p.stream == s && h.Group == n.self.Name && n.self.group == "" {
-		n.self.group = n.self.Name // this node has stalled, and its followers have waited for it
-	}
-	if p.stream != 0 && p.stream != s {
-		n.close(p.stream)
-		delete(n.streams, p.stream)
-	}
-	isNew := p.stream != s && h.Group == "" && len(m.Claims) == 0
-	if p.stream != s {
-		p.requests = 0
-		p.resetStream(generationOf(m))
-	}
-	p.requests = max(p.requests-1, 0)
-	n.setClaims(p, group, m.Claims)
-	p.claimsKnown = p.requests == 0 // else these claims may be older than the last request
-	p.stream, n.streams[s] = s, p
-	n.answerHello(p, isNew)
+	n.followers.attach(p, s, generationOf(m))
+	n.setClaims(p, m.Claims)
+
+	isNewNode := isNewStream && m.Hello.Group == "" && len(m.Claims) == 0
+	n.answerHello(p, isNewNode)
 }
 
 // answerHello tells p who is there. A new node also gets all checkpoints at once: in a rolling
 // deploy, it may soon be the only node.
 func (n *Node) answerHello(p *peer, isNew bool) {
-	peers := []Peer{n.coordinator.Peer}
-	if n.coordinator == n.self {
+	peers := []Peer{n.members.coordinator.Peer}
+	if n.members.isCoordinator() {
 		peers = n.Members()
 	}
 
-	upload := isNew && p.generation == extended && len(n.table.checkpoints) > 0
-	n.send(p.stream, Message{Peers: peers, Uploaded: !upload, ServesJobs: true})
+	upload := isNew && p.follower.generation == extended && len(n.table.checkpoints) > 0
+	n.send(p.follower.stream, Message{Peers: peers, Uploaded: !upload, ServesJobs: true})
 	if upload {
-		n.uploadCheckpoints(p.stream)
+		n.uploadCheckpoints(p.follower.stream)
 	}
 }
 
 // receiveFromFollower handles a message, other than a Hello, on the stream of p.
 func (n *Node) receiveFromFollower(p *peer, m Message) {
-	p.heard = n.clock.now
-	p.lastMessageAt = n.clock.now
+	p.contact.noteMessage(n.clock.now)
 	for _, c := range m.Claims {
 		n.updateClaim(p, c)
 	}
@@ -231,10 +214,12 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 	}
 
 	n.reloadOutdated(p, m)
-	n.receiveRecords(p.stream, m.Records)
-	p.uploaded = p.uploaded || m.Uploaded
-	p.stoppedLastAt = max(p.stoppedLastAt, m.StoppedLastAt)
-	n.hearResumption(m, p.uploaded)
+	n.receiveRecords(p.follower.stream, m.Records)
+	if m.Uploaded {
+		p.follower.noteUploaded()
+	}
+	p.follower.noteStoppedLast(m.StoppedLastAt)
+	n.hearResumption(m, p.follower.uploaded)
 	n.receiveRequests(p, m)
 	for _, number := range m.Confirm {
 		n.noteStored(number, p)
@@ -246,26 +231,25 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 func (n *Node) mayHaveLeft(p *peer) {
 	switch {
 	case p.presence == gone:
-		n.setPresence(p, rumored)
-	case p.claimsKnown && p.stream != 0 && p.group == n.self.group:
+		n.members.setPresence(p, rumored, n.clock.now)
+	case p.follower.claimsKnown && p.follower.isConnected() && p.group == n.groups.own():
 		n.askForClaims(p)
 	}
 }
 
 // askAllForClaims makes all nodes that follow this one send their claims again.
 func (n *Node) askAllForClaims() {
-	for _, p := range n.peers {
-		if p.stream != 0 {
+	for _, p := range n.members.peers {
+		if p.follower.isConnected() {
 			n.askForClaims(p)
 		}
 	}
 }
 
 func (n *Node) askForClaims(p *peer) {
-	if !p.slow { // else its patience would begin again
-		p.heard = n.clock.now
+	if !p.contact.slow { // the patience with a slow peer must not start again
+		p.contact.resetAnswerTimer(n.clock.now)
 	}
-	p.claimsKnown = false
-	p.requests++
-	n.send(p.stream, Message{Again: true})
+	p.follower.expectHello()
+	n.send(p.follower.stream, Message{Again: true})
 }

@@ -21,7 +21,7 @@ func (n *Node) next(e *entry, to string, except *peer) *claim {
 // best returns the first of the eligible claims that wait, or nil.
 func (n *Node) best(e *entry, eligible func(*claim) bool) (best *claim) {
 	for _, c := range e.claims {
-		if c.Token == 0 && !c.peer.slow && eligible(c) && (best == nil || n.isBefore(e, c, best)) {
+		if c.Token == 0 && !c.peer.contact.slow && eligible(c) && (best == nil || n.isBefore(e, c, best)) {
 			best = c
 		}
 	}

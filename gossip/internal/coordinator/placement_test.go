@@ -261,7 +261,7 @@ func TestPlacementComesToRest(t *testing.T) {
 
 		var longest time.Duration
 		f.onCoordinator(func(n *Node) {
-			for _, p := range n.peers {
+			for _, p := range n.members.peers {
 				var goesLastFor time.Duration // after deaths of its host
 				for _, c := range p.claims {
 					goesLastFor = max(goesLastFor, n.candidate(c).LastUntil()-n.clock.now)

@@ -14,7 +14,7 @@ func (n *Node) receiveRequests(p *peer, m Message) {
 	for slot, requests := range [...][]Request{hooks.MainSlot: m.Requests, hooks.JobSlot: m.JobRequests} {
 		for _, r := range requests {
 			r.slot = hooks.Slot(slot)
-			n.queue = append(n.queue, queuedRequest{Request: r, from: p, stream: p.stream})
+			n.queue = append(n.queue, queuedRequest{Request: r, from: p, stream: p.follower.stream})
 		}
 	}
 }

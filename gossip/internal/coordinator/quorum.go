@@ -29,22 +29,9 @@ type quorumState struct {
 	hasWithheld bool                     // some claims may be withheld
 }
 
-func (n *Node) needsQuorum() bool { return n.self.Quorum > 1 }
+func (n *Node) needsQuorum() bool { return n.members.self.Quorum > 1 }
 
-func (n *Node) hasQuorum() bool { return !n.needsQuorum() || n.quorum.reached >= n.self.Quorum }
-
-// ping asks p for an answer twice a second. If none comes, it also checks p, which finds a slow
-// node, and one that can only be reached through a third.
-func (n *Node) ping(p *peer) {
-	silence := n.clock.now - p.answeredAt
-	if silence >= n.peerTimeout/8 && n.clock.now-p.pingedAt >= n.peerTimeout/16 {
-		p.pingedAt = n.clock.now
-		n.ready.Ping = append(n.ready.Ping, p.Peer)
-	}
-	if silence > n.peerTimeout/4 {
-		n.check(p)
-	}
-}
+func (n *Node) hasQuorum() bool { return !n.needsQuorum() || n.quorum.reached >= n.members.self.Quorum }
 
 func (n *Node) hasLapsed(number uint64) bool {
 	_, lapsed := n.quorum.expiries[number]

@@ -139,7 +139,7 @@ func (n *Node) takeCandidate() *entry {
 // the claims that have not waited long enough.
 func (n *Node) moveTarget(e *entry) (to *claim, preempts bool) {
 	holder := e.holder()
-	if holder == nil || holder.isFinished() || holder.Pinned || !holder.peer.claimsKnown || e.movesTo != "" {
+	if holder == nil || holder.isFinished() || holder.Pinned || !holder.peer.follower.claimsKnown || e.movesTo != "" {
 		return nil, false
 	}
 	next := n.next(e, "", holder.peer)
@@ -159,7 +159,7 @@ func (n *Node) moveTarget(e *entry) (to *claim, preempts bool) {
 	return n.best(e, func(c *claim) bool {
 		candidate := n.candidate(c)
 		return c.peer != holder.peer && candidate.MayShare(holder.holderRank(), n.rankOf(next)) &&
-			n.isDue(candidate.SharesAt(n.nodesChangedAt, c.peer.flaps)) && n.hasRoom(c.peer, holder)
+			n.isDue(candidate.SharesAt(n.members.changedAt, c.peer.flaps)) && n.hasRoom(c.peer, holder)
 	}), false
 }
 

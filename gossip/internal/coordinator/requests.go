@@ -45,10 +45,6 @@ func (u *checkpointUse) take(seq uint64) bool {
 // failUnsupported ends a request that needs a feature which the coordinator lacks.
 func (n *Node) failUnsupported(r Request, feature string) {
 	n.Cancel(r.Claim, r.Seq)
-	err := fmt.Errorf("%w: the coordinator %s runs a release without %s; upgrade all nodes", errors.ErrUnsupported, n.coordinator.Name, feature)
+	err := fmt.Errorf("%w: the coordinator %s runs a release without %s; upgrade all nodes", errors.ErrUnsupported, n.members.coordinator.Name, feature)
 	n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: err})
-}
-
-func (p *peer) owesUpload() bool {
-	return p.presence != gone && p.generation == extended && !p.uploaded
 }

@@ -70,11 +70,11 @@ func (n *Node) awaitedFolders() (folders []FolderRef) {
 func (n *Node) missingFolders() (missing []FolderRef) {
 	var stoppedLastAt int64
 	for _, ref := range n.awaitedFolders() {
-		i := slices.IndexFunc(n.peers, func(p *peer) bool { return p.presence != gone && p.Folder.Has(ref.ID) })
+		i := slices.IndexFunc(n.members.peers, func(p *peer) bool { return p.presence != gone && p.Folder.Has(ref.ID) })
 		if i < 0 {
 			missing = append(missing, ref)
 		} else {
-			stoppedLastAt = max(stoppedLastAt, n.peers[i].stoppedLastAt)
+			stoppedLastAt = max(stoppedLastAt, n.members.peers[i].follower.stoppedLastAt)
 		}
 	}
 	// The awaited node that stopped last has all that the nodes on an older list had.
@@ -87,14 +87,14 @@ func (n *Node) missingFolders() (missing []FolderRef) {
 func (n *Node) otherFolders() []FolderRef {
 	// A folder that is back is listed under its new ID, as it will forget the old one.
 	folders := slices.DeleteFunc(n.awaitedFolders(), func(ref FolderRef) bool {
-		return slices.ContainsFunc(n.peers, func(p *peer) bool { return p.Folder.Has(ref.ID) })
+		return slices.ContainsFunc(n.members.peers, func(p *peer) bool { return p.Folder.Has(ref.ID) })
 	})
-	for _, p := range n.peers {
+	for _, p := range n.members.peers {
 		if p.left {
 			folders = slices.DeleteFunc(folders, func(ref FolderRef) bool { return p.Folder.Has(ref.ID) })
 		} else if p.Folder != "" {
 			folders = append(folders, FolderRef{ID: p.Folder.Current(), Host: nodename.Host(p.Name), Path: p.FolderPath})
 		}
 	}
-	return sortedFolders(slices.DeleteFunc(folders, func(ref FolderRef) bool { return n.self.Folder.Has(ref.ID) }))
+	return sortedFolders(slices.DeleteFunc(folders, func(ref FolderRef) bool { return n.members.self.Folder.Has(ref.ID) }))
 }

@@ -186,7 +186,7 @@ func TestCoordinatorThatSleptTakesNothingFromTheOthers(t *testing.T) {
 	oldest := s.node()
 	other := s.node(oldest)
 	s.pass(moment)
-	if other.node.coordinator == other.node.self { // the clocks of hosts differ
+	if other.node.members.isCoordinator() { // the clocks of hosts differ
 		oldest, other = other, oldest
 	}
 	s.want(other)
@@ -341,7 +341,7 @@ func TestNodeThatAMoveNamesIsNext(t *testing.T) {
 		s.want(p)
 		s.pass(moment)
 	}
-	first := s.processes()[slices.IndexFunc(s.processes(), func(p *process) bool { return p.node.coordinator == p.node.self })]
+	first := s.processes()[slices.IndexFunc(s.processes(), func(p *process) bool { return p.node.members.isCoordinator() })]
 	won := int64(0)
 	first.input(func() {
 		holders, _ := first.node.Holders("id")

@@ -41,7 +41,7 @@ func (s *scenario) release(p *process) {
 
 // loseStream breaks the stream of a follower at both ends.
 func (s *scenario) loseStream(p *process) {
-	e := p.ends[p.node.upstream]
+	e := p.ends[p.node.upstream.stream]
 	e.broken()
 	e.other.broken()
 }

@@ -351,8 +351,8 @@ func (p *process) check(to Peer) {
 			if p.awaits[q.name]--; p.awaits[q.name] == 0 {
 				delete(p.awaits, q.name)
 			}
-			q.input(func() { q.node.Heard(p.node.self.Peer, p.node.Clock()) })
-			answer, clock := q.node.self.Peer, q.node.Clock()
+			q.input(func() { q.node.Heard(p.node.members.self.Peer, p.node.Clock()) })
+			answer, clock := q.node.members.self.Peer, q.node.Clock()
 			p.w.after(p.w.delay(), func() {
 				p.run(func() { p.input(func() { p.node.Heard(answer, clock) }) })
 			})
@@ -368,7 +368,7 @@ func (p *process) ping(to Peer) {
 	if q == nil || q.name != to.Name || q.frozen || !w.reach(p.host, q.host) || roundTrip > PeerTimeout/20 {
 		return
 	}
-	if sender := q.node.find(p.name); sender != nil && sender.presence != gone {
+	if sender := q.node.members.find(p.name); sender != nil && sender.presence != gone {
 		w.after(roundTrip, func() { p.run(func() { p.input(func() { p.node.Answered(q.name) }) }) })
 	}
 }
@@ -508,7 +508,7 @@ func (p *process) see(q *process) {
 	if p != q && !p.sees[q] {
 		p.sees[q] = true
 		p.w.logf("%s sees %s", p.name, q.name)
-		p.run(func() { p.input(func() { p.node.Listed(q.node.self.Peer) }) })
+		p.run(func() { p.input(func() { p.node.Listed(q.node.members.self.Peer) }) })
 	}
 }
 
@@ -524,7 +524,7 @@ func (p *process) miss(q *process) {
 // join introduces p to q and to all processes that q sees.
 func (p *process) join(q *process) {
 	p.w.logf("%s joins %s", p.name, q.name)
-	p.input(func() { p.node.Heard(q.node.self.Peer, q.node.Clock()) })
+	p.input(func() { p.node.Heard(q.node.members.self.Peer, q.node.Clock()) })
 	p.joined = true
 	p.see(q)
 	for _, o := range p.w.known(q) {
