@@ -87,7 +87,7 @@ type ChildSpec struct {
 type childKind struct {
 	supervisor *Supervisor   // the service, if it is a supervisor
 	job        hooks.Job     // nil unless the service is a job
-	killMargin time.Duration // zero unless the service is a [hooks.Killer]
+	killMargin time.Duration // zero unless the service is a [hooks.Command]
 	isElector  bool          // the service is a [hooks.Elector]
 }
 
@@ -97,7 +97,7 @@ func kindOf(service Service) childKind {
 		return childKind{supervisor: service}
 	case hooks.JobService:
 		return childKind{job: service.Job}
-	case hooks.Killer:
+	case hooks.Command:
 		return childKind{killMargin: service.KillMargin()}
 	case hooks.Elector:
 		return childKind{isElector: true}

@@ -98,7 +98,7 @@ func (i LeaseInfo) checkpointer() (Checkpointer, error) {
 		return nil, fmt.Errorf("the context is not that of a child: %w", ErrNotHeld)
 	}
 	if i.ofJob {
-		if lease, ok := i.lease.(hooks.JobCheckpointer); ok {
+		if lease, ok := i.lease.(hooks.JobLease); ok {
 			return jobCheckpoint{lease}, nil
 		}
 		return nil, fmt.Errorf("this cluster has no checkpoint for the runs of a job (its lease is a %T): %w", i.lease, errors.ErrUnsupported)
@@ -139,7 +139,7 @@ func FromContext(ctx context.Context) (LeaseInfo, bool) {
 }
 
 // jobCheckpoint is the second checkpoint of a lease.
-type jobCheckpoint struct{ lease hooks.JobCheckpointer }
+type jobCheckpoint struct{ lease hooks.JobLease }
 
 func (c jobCheckpoint) Save(ctx context.Context, data []byte) error {
 	return c.lease.SaveForJob(ctx, data)
@@ -147,7 +147,7 @@ func (c jobCheckpoint) Save(ctx context.Context, data []byte) error {
 
 func (c jobCheckpoint) Load(ctx context.Context) ([]byte, error) { return c.lease.LoadForJob(ctx) }
 
-// unpinnable stands in for a lease that is no [hooks.Pinner].
+// unpinnable stands in for a lease that is no [hooks.JobLease].
 type unpinnable struct{}
 
 func (unpinnable) Pin() bool { return true }

@@ -40,10 +40,10 @@ func (l *life) starting() step {
 	return l.running
 }
 
-// isRidingOut reports whether the lease only outlasts an outage: see [hooks.Rider].
+// isRidingOut reports whether the lease only outlasts an outage: see [hooks.ServerLease].
 func (l *life) isRidingOut() bool {
-	rider, ok := l.held.lease.(hooks.Rider)
-	return ok && rider.IsRidingOut()
+	lease, ok := l.held.lease.(hooks.ServerLease)
+	return ok && lease.IsRidingOut()
 }
 
 // treeLink connects one run of the child to the supervisors within it.
@@ -104,14 +104,12 @@ func (l *life) service() Service {
 		ReportRun:        func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
 		InheritFailures:  func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
 	}
-	if pinner, ok := h.lease.(hooks.Pinner); ok {
-		control.Pinner = pinner
+	if lease, ok := h.lease.(hooks.JobLease); ok {
+		control.Pinner = lease
+		control.WasForgotten = lease.WasForgotten()
 	}
-	if returner, ok := h.lease.(hooks.Returner); ok {
-		control.WasForgotten = returner.WasForgotten()
-	}
-	if finder, ok := h.lease.(hooks.LossFinder); ok {
-		control.IsLost = finder.IsLost
+	if lease, ok := h.lease.(hooks.ServerLease); ok {
+		control.IsLost = lease.IsLost
 	}
 	return ServiceFunc(func(ctx context.Context) error { return job.Serve(ctx, control) })
 }

@@ -191,11 +191,11 @@ func (l *life) release(timeout time.Duration) error {
 // is up. The process may exit when Serve returns, and the result of the child would be lost.
 func (l *life) releaseBeforeReturn(timeout time.Duration) error {
 	err := l.release(timeout)
-	rider, ok := l.held.lease.(hooks.Rider)
+	lease, ok := l.held.lease.(hooks.ServerLease)
 	if err == nil || !ok || l.ctx.Err() != nil {
 		return err
 	}
-	left := rider.RideLeft()
+	left := lease.RideLeft()
 	if left == 0 {
 		return err
 	}

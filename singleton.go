@@ -206,8 +206,8 @@ func (s *Singleton) Move(ctx context.Context) error {
 	if !runs {
 		return notHere
 	}
-	if checker, ok := h.lease.(hooks.MoveChecker); ok {
-		if err := checker.CheckMove(); err != nil {
+	if lease, ok := h.lease.(hooks.ServerLease); ok {
+		if err := lease.CheckMove(); err != nil {
 			return fmt.Errorf("highlander: move child %q: %w", s.spec.ID, err)
 		}
 	}

@@ -40,10 +40,9 @@ type clusterLease struct {
 var (
 	_ highlander.Lease           = (*clusterLease)(nil)
 	_ highlander.Checkpointer    = (*clusterLease)(nil)
-	_ hooks.JobCheckpointer      = (*clusterLease)(nil)
+	_ hooks.JobLease             = (*clusterLease)(nil)
 	_ highlander.ConditionSetter = (*clusterLease)(nil)
 	_ highlander.MessageReceiver = (*clusterLease)(nil)
-	_ hooks.Pinner               = (*clusterLease)(nil)
 )
 
 // Token returns the fencing token.
@@ -79,16 +78,16 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
-// WasForgotten implements [hooks.Returner].
+// WasForgotten implements [hooks.JobLease].
 func (l *clusterLease) WasForgotten() bool { return l.wasForgotten }
 
-// Pin implements [hooks.Pinner].
+// Pin implements [hooks.JobLease].
 func (l *clusterLease) Pin() bool {
 	var pinned bool
 	return l.agent.do(func() { pinned = l.agent.node.Pin(l.number) }) && pinned
 }
 
-// Unpin implements [hooks.Pinner].
+// Unpin implements [hooks.JobLease].
 func (l *clusterLease) Unpin() { l.agent.post(func() { l.agent.node.Unpin(l.number) }) }
 
 // Messages implements highlander.MessageReceiver.
@@ -121,13 +120,13 @@ func (l *clusterLease) Save(ctx context.Context, data []byte) error {
 // Load implements highlander.Checkpointer, with the limits of Save.
 func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [hooks.JobCheckpointer], with the limits of Save. The error also matches
+// SaveForJob implements [hooks.JobLease], with the limits of Save. The error also matches
 // [errors.ErrUnsupported] if the coordinator runs release 0.2.
 func (l *clusterLease) SaveForJob(ctx context.Context, data []byte) error {
 	return l.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [hooks.JobCheckpointer], with the limits of SaveForJob.
+// LoadForJob implements [hooks.JobLease], with the limits of SaveForJob.
 func (l *clusterLease) LoadForJob(ctx context.Context) ([]byte, error) {
 	return l.load(ctx, hooks.JobSlot)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // jobSlot presents the second checkpoint of a lease as a [highlander.Checkpointer].
-type jobSlot struct{ lease hooks.JobCheckpointer }
+type jobSlot struct{ lease hooks.JobLease }
 
 func (j jobSlot) Save(ctx context.Context, data []byte) error { return j.lease.SaveForJob(ctx, data) }
 
@@ -20,7 +20,7 @@ func (j jobSlot) Load(ctx context.Context) ([]byte, error) { return j.lease.Load
 // checkpointsOf returns both checkpoints of a lease, or skips the check.
 func (s *script) checkpointsOf(l highlander.Lease) (main, job highlander.Checkpointer) {
 	s.t.Helper()
-	return need[highlander.Checkpointer](s, l), jobSlot{need[hooks.JobCheckpointer](s, l)}
+	return need[highlander.Checkpointer](s, l), jobSlot{need[hooks.JobLease](s, l)}
 }
 
 func passJobCheckpoint(s *script) {

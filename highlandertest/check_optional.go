@@ -161,7 +161,7 @@ func inspect(s *script) {
 	s.seeStatus("id", notListed)
 	for _, want := range []bool{true, false} {
 		l := s.acquire(a, "id") // it checks that the token has grown
-		if returner, ok := l.Lease.(hooks.Returner); ok && returner.WasForgotten() != want {
+		if lease, ok := l.Lease.(hooks.JobLease); ok && lease.WasForgotten() != want {
 			s.t.Errorf("WasForgotten is %v; only the first lease after Forget must report it", !want)
 		}
 		s.release(l)

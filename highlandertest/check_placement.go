@@ -56,7 +56,7 @@ func (s *script) needPolicy() {
 	s.t.Helper()
 	l := s.acquire(s.nodes[0], "policy")
 	s.release(l)
-	need[hooks.Pinner](s, l.Lease)
+	need[hooks.JobLease](s, l.Lease)
 }
 
 // releaseAsFailed releases a lease whose child has failed too often.
@@ -105,7 +105,7 @@ func pinLease(s *script) {
 	a, b := s.nodes[0], s.nodes[1]
 	pin := func(id string) (placedLease, hooks.Pinner) {
 		l := s.acquirePlaced(a, id, highlander.Placement{})
-		pinner := need[hooks.Pinner](s, l.Lease)
+		pinner := need[hooks.JobLease](s, l.Lease)
 		if !pinner.Pin() {
 			s.t.Fatal("Pin refuses a lease that nobody has asked for")
 		}

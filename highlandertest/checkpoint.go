@@ -8,7 +8,7 @@ import (
 	"highlander/internal/hooks"
 )
 
-var _ hooks.JobCheckpointer = (*claim)(nil)
+var _ hooks.JobLease = (*claim)(nil)
 
 // Save implements highlander.Checkpointer.
 func (cl *claim) Save(ctx context.Context, data []byte) error {
@@ -18,12 +18,12 @@ func (cl *claim) Save(ctx context.Context, data []byte) error {
 // Load implements highlander.Checkpointer.
 func (cl *claim) Load(ctx context.Context) ([]byte, error) { return cl.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [hooks.JobCheckpointer].
+// SaveForJob implements [hooks.JobLease].
 func (cl *claim) SaveForJob(ctx context.Context, data []byte) error {
 	return cl.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [hooks.JobCheckpointer].
+// LoadForJob implements [hooks.JobLease].
 func (cl *claim) LoadForJob(ctx context.Context) ([]byte, error) { return cl.load(ctx, hooks.JobSlot) }
 
 func (cl *claim) save(ctx context.Context, slot hooks.Slot, data []byte) error {

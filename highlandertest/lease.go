@@ -46,7 +46,6 @@ var (
 	_ highlander.Checkpointer    = (*claim)(nil)
 	_ highlander.ConditionSetter = (*claim)(nil)
 	_ highlander.MessageReceiver = (*claim)(nil)
-	_ hooks.Pinner               = (*claim)(nil)
 )
 
 // messageBuffer is how many messages wait for a holder.
@@ -133,7 +132,7 @@ func (cl *claim) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (cl *claim) InheritedFailure() *highlander.Failure { return cl.inheritedFailure }
 
-// WasForgotten implements [hooks.Returner].
+// WasForgotten implements [hooks.JobLease].
 func (cl *claim) WasForgotten() bool { return cl.wasForgotten }
 
 // Messages implements highlander.MessageReceiver.

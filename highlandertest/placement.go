@@ -108,7 +108,7 @@ func (c *Cluster) inheritDemotions(id string) {
 	}
 }
 
-// Pin implements [hooks.Pinner].
+// Pin implements [hooks.JobLease].
 func (cl *claim) Pin() bool {
 	cl.node.cluster.mu.Lock()
 	defer cl.node.cluster.mu.Unlock()
@@ -116,7 +116,7 @@ func (cl *claim) Pin() bool {
 	return cl.pinned
 }
 
-// Unpin implements [hooks.Pinner].
+// Unpin implements [hooks.JobLease].
 func (cl *claim) Unpin() {
 	cl.node.cluster.mu.Lock()
 	defer cl.node.cluster.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"highlander/store/internal/leasing"
 )
 
-var _ hooks.JobCheckpointer = (*clusterLease)(nil)
+var _ hooks.JobLease = (*clusterLease)(nil)
 
 // Save implements highlander.Checkpointer. A checkpoint is as durable as the server; where a
 // fail-over loses it, a surviving node puts back the newest one that it has seen.
@@ -20,12 +20,12 @@ func (l *clusterLease) Save(ctx context.Context, data []byte) error {
 // Load implements highlander.Checkpointer.
 func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [hooks.JobCheckpointer].
+// SaveForJob implements [hooks.JobLease].
 func (l *clusterLease) SaveForJob(ctx context.Context, data []byte) error {
 	return l.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [hooks.JobCheckpointer].
+// LoadForJob implements [hooks.JobLease].
 func (l *clusterLease) LoadForJob(ctx context.Context) ([]byte, error) {
 	return l.load(ctx, hooks.JobSlot)
 }

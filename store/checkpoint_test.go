@@ -13,7 +13,7 @@ func TestJobCheckpointReachesTheNextHolderAndNoReport(t *testing.T) {
 		if err := first.(highlander.Checkpointer).Save(b.Context(), []byte("state")); err != nil {
 			b.Fatal(err)
 		}
-		if err := first.(hooks.JobCheckpointer).SaveForJob(b.Context(), []byte("cursor")); err != nil {
+		if err := first.(hooks.JobLease).SaveForJob(b.Context(), []byte("cursor")); err != nil {
 			b.Fatal(err)
 		}
 		b.release(first, highlander.Condition{})
@@ -22,7 +22,7 @@ func TestJobCheckpointReachesTheNextHolderAndNoReport(t *testing.T) {
 		if data, err := next.(highlander.Checkpointer).Load(b.Context()); err != nil || string(data) != "state" {
 			b.Errorf("Load returns %q, %v", data, err)
 		}
-		if data, err := next.(hooks.JobCheckpointer).LoadForJob(b.Context()); err != nil || string(data) != "cursor" {
+		if data, err := next.(hooks.JobLease).LoadForJob(b.Context()); err != nil || string(data) != "cursor" {
 			b.Errorf("LoadForJob returns %q, %v", data, err)
 		}
 		if ids := b.inspect().IDs; len(ids) != 1 || string(ids[0].Checkpoint) != "state" {

@@ -38,11 +38,7 @@ var (
 	_ highlander.ConditionSetter = (*clusterLease)(nil)
 	_ highlander.Checkpointer    = (*clusterLease)(nil)
 	_ highlander.MessageReceiver = (*clusterLease)(nil)
-	_ hooks.Pinner               = (*clusterLease)(nil)
-	_ hooks.LossFinder           = (*clusterLease)(nil)
-	_ hooks.MoveChecker          = (*clusterLease)(nil)
-	_ hooks.Returner             = (*clusterLease)(nil)
-	_ hooks.Rider                = (*clusterLease)(nil)
+	_ hooks.ServerLease          = (*clusterLease)(nil)
 )
 
 // messageBuffer is how many messages wait for a holder.
@@ -73,10 +69,10 @@ func (l *clusterLease) currentEnd() leasing.Instant {
 	return leasing.Instant(sessionEnd)
 }
 
-// IsRidingOut implements [hooks.Rider].
+// IsRidingOut implements [hooks.ServerLease].
 func (l *clusterLease) IsRidingOut() bool { return l.cluster.ridingOut.Load() }
 
-// RideLeft implements [hooks.Rider].
+// RideLeft implements [hooks.ServerLease].
 func (l *clusterLease) RideLeft() time.Duration {
 	var until leasing.Instant
 	if l.cluster.call(func() { until = l.cluster.node.RidesOutUntil() }) != nil {
@@ -94,29 +90,29 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
-// WasForgotten implements [hooks.Returner].
+// WasForgotten implements [hooks.JobLease].
 func (l *clusterLease) WasForgotten() bool { return l.wasForgotten }
 
-// Pin implements [hooks.Pinner].
+// Pin implements [hooks.JobLease].
 func (l *clusterLease) Pin() bool {
 	var pinned bool
 	err := l.cluster.call(func() { pinned = l.cluster.node.Pin(l.claim) })
 	return err == nil && pinned
 }
 
-// Unpin implements [hooks.Pinner].
+// Unpin implements [hooks.JobLease].
 func (l *clusterLease) Unpin() {
 	c := l.cluster
 	c.post(c.ctx, func() { c.node.Unpin(l.claim) })
 }
 
-// IsLost implements [hooks.LossFinder].
+// IsLost implements [hooks.ServerLease].
 func (l *clusterLease) IsLost(id string) (isLost bool) {
 	_ = l.cluster.call(func() { isLost = !l.cluster.node.IsForgotten(id) }) // after an error, the lease has ended
 	return isLost
 }
 
-// CheckMove implements [hooks.MoveChecker].
+// CheckMove implements [hooks.ServerLease].
 func (l *clusterLease) CheckMove() error {
 	var refusal error
 	if l.cluster.call(func() { refusal = l.cluster.node.CheckMove() }) != nil {

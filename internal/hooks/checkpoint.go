@@ -1,24 +1,5 @@
 package hooks
 
-import "context"
-
-// JobCheckpointer is an optional interface of a lease that has a second checkpoint. A scheduled job
-// keeps its state in the first checkpoint of its id, and leaves the second one to its runs.
-//
-// The contract is that of highlander.Checkpointer. The two checkpoints are independent and may be
-// used concurrently. No report shows the second one.
-//
-// A holder must use the first checkpoint before the second, because nodes of release 0.2 consider
-// only the first when they choose a token.
-type JobCheckpointer interface {
-	// SaveForJob replaces the second checkpoint, and returns when the cluster has confirmed that.
-	// After an error, the data may have been saved or not.
-	SaveForJob(ctx context.Context, data []byte) error
-
-	// LoadForJob returns the last confirmed SaveForJob or a later one, or nil if there is none.
-	LoadForJob(ctx context.Context) ([]byte, error)
-}
-
 // Slot selects one of the checkpoints of an id.
 type Slot uint8
 

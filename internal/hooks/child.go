@@ -21,10 +21,15 @@ type FinalError struct{ Err error }
 func (e FinalError) Error() string { return e.Err.Error() }
 func (e FinalError) Unwrap() error { return e.Err }
 
-// Killer is a Service that kills its work before its time to stop is up.
-type Killer interface {
-	// KillMargin returns the part of ChildSpec.Shutdown that is reserved for the kill.
+// Command is a Service that runs a process. Evidence has an internal type, so no program's own
+// service is a Command by accident.
+type Command interface {
+	// KillMargin returns the part of ChildSpec.Shutdown that is reserved for killing the process.
 	KillMargin() time.Duration
+
+	// Evidence returns the end of the output of the current run. The singleton needs it for an unhealthy
+	// child, which has returned no [OutputError]. It is called while Serve runs, and must not block.
+	Evidence() Evidence
 }
 
 // Elector is a Service that runs no work, and only answers that its node leads. Its singleton words

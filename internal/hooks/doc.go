@@ -3,7 +3,7 @@
 //
 //   - A child to its singleton: [Job], [Holder], and errors such as [FinalError]. These children are
 //     scheduled jobs, the names of crontabs, and commands.
-//   - A cluster to a singleton: optional interfaces of a lease, such as [Pinner], and what all
+//   - A cluster to a singleton: the optional interfaces [JobLease] and [ServerLease], and what all
 //     clusters implement in the same way, such as [Ending] and [HiddenID].
 //   - Singletons and supervisors to the command, ui and metrics: [Tree] and [WithAlarm].
 //

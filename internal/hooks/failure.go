@@ -20,18 +20,10 @@ func (e OutputError) Error() string {
 
 func (e OutputError) Unwrap() error { return e.Err }
 
-// Printer is a Service that keeps the end of what it prints. The singleton asks for it when the
-// child is unhealthy, and so has returned no [OutputError].
-type Printer interface {
-	// Evidence returns the end of the output of the current run. It is called while Serve runs, and
-	// must not block. Its result has an internal type, so no program's own service is a Printer.
-	Evidence() Evidence
-}
-
-// WithOutput adds the output of service to err, if service is a [Printer].
+// WithOutput adds the output of service to err, if service is a [Command].
 func WithOutput(err error, service any) error {
-	if printer, ok := service.(Printer); ok {
-		return OutputError{Err: err, Output: printer.Evidence().Output}
+	if command, ok := service.(Command); ok {
+		return OutputError{Err: err, Output: command.Evidence().Output}
 	}
 	return err
 }

@@ -1,6 +1,9 @@
 package hooks
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Lifetime is the part of highlander.LeaseInfo that says how long a lease lasts.
 type Lifetime interface {
@@ -20,7 +23,7 @@ func IsHeld(lease Lifetime) bool {
 	}
 }
 
-// Pinner is an optional interface of a lease that can be kept from moving for a time.
+// Pinner keeps a lease from moving for a time.
 type Pinner interface {
 	// Pin keeps placement from moving the lease until Unpin; an operator still can. It reports
 	// false, and does nothing, if the holder has been asked to move already.
@@ -30,30 +33,40 @@ type Pinner interface {
 	Unpin()
 }
 
-// LossFinder is an optional interface of a lease whose server may lose the records of ids.
-type LossFinder interface {
-	// IsLost reports whether an id that once had a holder, and is not listed, has lost its record.
-	// Otherwise an operator has had it forgotten.
-	IsLost(id string) bool
-}
+// JobLease is the optional interface of a lease for scheduled jobs. All of our clusters have it.
+//
+// It adds a second checkpoint: a job keeps its state in the first checkpoint of its id, and leaves
+// the second one to its runs. The contract is that of highlander.Checkpointer. The two checkpoints
+// are independent and may be used concurrently. No report shows the second one.
+//
+// A holder must use the first checkpoint before the second, because nodes of release 0.2 consider
+// only the first when they choose a token.
+type JobLease interface {
+	Pinner
 
-// Returner is an optional interface of a lease whose cluster can forget ids.
-type Returner interface {
+	// SaveForJob replaces the second checkpoint, and returns when the cluster has confirmed that.
+	// After an error, the data may have been saved or not.
+	SaveForJob(ctx context.Context, data []byte) error
+
+	// LoadForJob returns the last confirmed SaveForJob or a later one, or nil if there is none.
+	LoadForJob(ctx context.Context) ([]byte, error)
+
 	// WasForgotten reports whether this is the first lease since the id was forgotten. It is a hint,
 	// and false if the cluster does not know.
 	WasForgotten() bool
 }
 
-// MoveChecker is an optional interface of a lease whose cluster may pause new leases.
-type MoveChecker interface {
+// ServerLease is the optional interface of a lease on a server, which may be unavailable or lose writes.
+type ServerLease interface {
+	// IsLost reports whether an id that once had a holder, and is not listed, has lost its record.
+	// Otherwise an operator has had it forgotten.
+	IsLost(id string) bool
+
 	// CheckMove returns an error if no node could take the id over now.
 	CheckMove() error
-}
 
-// Rider is an optional interface of a lease that can outlast an outage of its server.
-type Rider interface {
-	// IsRidingOut reports whether the lease lasts only for that reason. Another node may then hold
-	// the id too, so the child may go on, but must not be started again.
+	// IsRidingOut reports whether the lease lasts only because its node rides out an outage. Another
+	// node may then hold the id too, so the child may go on, but must not be started again.
 	IsRidingOut() bool
 
 	// RideLeft returns for how much longer the node would ride out an outage. Until then it keeps

@@ -67,10 +67,10 @@ func (s *commandService) Serve(ctx context.Context) error {
 	return hooks.WithOutput(err, s)
 }
 
-// Evidence implements hooks.Printer.
+// Evidence implements hooks.Command.
 func (s *commandService) Evidence() hooks.Evidence { return hooks.Evidence{Output: s.output()} }
 
-// KillMargin implements hooks.Killer.
+// KillMargin implements hooks.Command.
 func (s *commandService) KillMargin() time.Duration { return KillMargin }
 
 // isDone reports whether a command that ended by itself is not to run again.
