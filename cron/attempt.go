@@ -39,13 +39,13 @@ type attempt struct {
 
 // startAttempt calls Job.Run in a goroutine, which calls wake after each send to attempt.ends.
 func (p *plan) startAttempt(ctx context.Context, run entry, wake func()) *attempt {
-	ctx, stop := context.WithCancelCause(context.WithValue(ctx, tickKey{}, run.Tick.time().In(p.Zone)))
+	ctx, stop := context.WithCancelCause(ctx)
 	ends := make(chan attemptEnd, 2)
 	returned := make(chan struct{})
 	go func() {
 		defer close(returned)
 		defer stop(nil) // ends goroutines that Run leaves behind
-		p.runOnce(ctx, func(end attemptEnd) {
+		p.runOnce(ctx, run.Tick.time(), func(end attemptEnd) {
 			ends <- end
 			wake()
 		})
@@ -54,7 +54,7 @@ func (p *plan) startAttempt(ctx context.Context, run entry, wake func()) *attemp
 }
 
 // runOnce calls Job.Run, and reports how it has ended.
-func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
+func (p *plan) runOnce(ctx context.Context, tick time.Time, report func(attemptEnd)) {
 	if p.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, ErrTimeout)
@@ -84,7 +84,10 @@ func (p *plan) runOnce(ctx context.Context, report func(attemptEnd)) {
 		}
 		end(err, "")
 	}()
-	err = p.Run(cronline.WithBackground(ctx, func(err error) { end(err, BackgroundRunning) }))
+	err = p.Run(cronline.WithAttempt(ctx, cronline.Attempt{
+		Tick:         tick.In(p.Zone),
+		OnBackground: func(err error) { end(err, BackgroundRunning) },
+	}))
 }
 
 // judge returns the outcome of an attempt that returned err. If it was told to stop, nil does

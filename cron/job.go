@@ -115,13 +115,10 @@ func (timeoutError) Error() string        { return "cron: the run has timed out"
 func (timeoutError) Is(target error) bool { return target == context.DeadlineExceeded }
 func (timeoutError) Timeout() bool        { return true }
 
-type tickKey struct{}
-
 // TickOf returns the planned time of a run in the job's zone, given its context. For a run that was
 // triggered by hand, that is the time of the trigger. Outside of a run it is zero.
 func TickOf(ctx context.Context) time.Time {
-	tick, _ := ctx.Value(tickKey{}).(time.Time)
-	return tick
+	return cronline.AttemptOf(ctx).Tick
 }
 
 // Scheduler is the wrapper around a job on one node. It is a highlander.Service.

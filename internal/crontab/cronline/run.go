@@ -1,6 +1,9 @@
 package cronline
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // ErrStopped is the cause with which a run is told to stop at an operator's request. Its text is
 // part of the stored format: see [MeansStopped].
@@ -16,11 +19,23 @@ func (stoppedError) Is(target error) bool { return target == context.Canceled }
 // stopped that run. Neither format has another field that says so.
 func MeansStopped(storedError string) bool { return storedError == ErrStopped.Error() }
 
-type backgroundKey struct{}
+// Attempt is what the context of one call of a job's function carries.
+type Attempt struct {
+	Tick         time.Time   // in the job's zone
+	OnBackground func(error) // implements [GoOnInBackground]
+}
 
-// WithBackground returns the context for one attempt of a job, in which [GoOnInBackground] calls report.
-func WithBackground(ctx context.Context, report func(error)) context.Context {
-	return context.WithValue(ctx, backgroundKey{}, report)
+type attemptKey struct{}
+
+// WithAttempt returns the context for one attempt of a job.
+func WithAttempt(ctx context.Context, a Attempt) context.Context {
+	return context.WithValue(ctx, attemptKey{}, a)
+}
+
+// AttemptOf returns the attempt that has ctx. Outside of a run it is zero.
+func AttemptOf(ctx context.Context) Attempt {
+	a, _ := ctx.Value(attemptKey{}).(Attempt)
+	return a
 }
 
 // GoOnInBackground makes err the result of the attempt that has ctx, although its function has not
@@ -29,7 +44,7 @@ func WithBackground(ctx context.Context, report func(error)) context.Context {
 //
 // GoOnInBackground does not block. Call it at most once, from the goroutine of the attempt.
 func GoOnInBackground(ctx context.Context, err error) {
-	if report, ok := ctx.Value(backgroundKey{}).(func(error)); ok {
+	if report := AttemptOf(ctx).OnBackground; report != nil {
 		report(err)
 	}
 }
