@@ -100,7 +100,7 @@ func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
 		log.Warn("check the crontab", "file", f.Path, "warning", warning)
 	}
 
-	if CronReads(f.Path) {
+	if cronReads(f.Path) {
 		log.Warn("this host's cron daemon runs the crontab, too; move the file elsewhere, or its jobs run more than once", "file", f.Path)
 	}
 	if f.Name == "" && slices.ContainsFunc(jobs, func(job Job) bool { return !job.NamedID }) {
@@ -190,14 +190,14 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 // checkProgram warns of a program that is not installed. It refuses one that is evidently a user
 // column which the text of the file did not reveal, as no run could succeed.
 func (b *jobBuilder) checkProgram(entry cron.Entry) error {
-	program, missing := MissingProgram(entry.Command, cmp.Or(entry.Getenv("PATH"), os.Getenv("PATH")))
+	program, missing := missingProgram(entry.Command, cmp.Or(entry.Getenv("PATH"), os.Getenv("PATH")))
 	if !missing {
 		return nil
 	}
 
 	warning := fmt.Sprintf("%.80q is not installed here, or is not executable", program)
 	if b.file.System == nil && entry.User == "" && mayBeUserColumn(entry.Command, program) {
-		if _, err := LookupUser(program); err == nil {
+		if _, err := lookupUser(program); err == nil {
 			return fmt.Errorf("%.40q is a user here, and not a program; say whether the file has a user column with --system or --system=false", program)
 		}
 		warning += "; if it is a user column, give --system"

@@ -10,10 +10,10 @@ import (
 // cronFile matches the files that the cron daemon runs. Debian's skips names with a dot.
 var cronFile = regexp.MustCompile(`^/etc/(crontab|cron\.d/[\w-]+)$|^/var/spool/cron/`)
 
-// CronReads reports whether a cron daemon is running on this machine, and runs a file.
-func CronReads(file string) bool { return cronReads("/", file) }
+// cronReads reports whether a cron daemon is running on this machine, and runs a file.
+func cronReads(file string) bool { return cronReadsBelow("/", file) }
 
-func cronReads(root, file string) bool {
+func cronReadsBelow(root, file string) bool {
 	file, _ = filepath.Abs(file) // after an error, it does not match
 	if !cronFile.MatchString(file) {
 		return false

@@ -21,12 +21,12 @@ func TestCronReads(t *testing.T) {
 	}
 
 	write("run/crond.pid", "42\n")
-	if cronReads(root, "/etc/crontab") {
+	if cronReadsBelow(root, "/etc/crontab") {
 		t.Error("a daemon that has ended counts")
 	}
 	write("proc/42/comm", "cron\n")
 	for file, want := range map[string]bool{"/etc/crontab": true, "/etc/cron.d/shop": true, "/etc/cron.d/shop.off": false, "/etc/shop.crontab": false} {
-		if got := cronReads(root, file); got != want {
+		if got := cronReadsBelow(root, file); got != want {
 			t.Errorf("%s: %t", file, got)
 		}
 	}

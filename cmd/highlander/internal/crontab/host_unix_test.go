@@ -49,11 +49,11 @@ func TestSystemZoneHasItsRealName(t *testing.T) {
 		}
 		writeFile(t, filepath.Join(etc, "localtime"), zoneFile(c.hours))
 
-		if zone, err := systemZone(etc); err != nil || zone.String() != c.want || IsUTC(zone) != (c.hours == 0) {
+		if zone, err := systemZone(etc); err != nil || zone.String() != c.want || isUTC(zone) != (c.hours == 0) {
 			t.Errorf("%+v: zone %v, error %v", c, zone, err)
 		}
 	}
-	if zone, err := systemZone(t.TempDir()); err != nil || !IsUTC(zone) {
+	if zone, err := systemZone(t.TempDir()); err != nil || !isUTC(zone) {
 		t.Errorf("without files: zone %v, error %v", zone, err)
 	}
 }
@@ -74,7 +74,7 @@ func TestZoneOfTZ(t *testing.T) {
 		zone, err := HostZone()
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprint(zone, " ", IsUTC(zone))
+			got = fmt.Sprint(zone, " ", isUTC(zone))
 		}
 		if got != want {
 			t.Errorf("TZ=%s: %s, want %s", tz, got, want)
@@ -88,13 +88,13 @@ func TestUserOfANameService(t *testing.T) {
 	writeFile(t, filepath.Join(bin, "id"), "#!/bin/sh\necho 7002 7003\n")
 	t.Setenv("PATH", bin)
 
-	if user, err := LookupUser("ldap-user"); err != nil || fmt.Sprint(user) != "{7001 7002 [7002 7003] /home/l}" {
+	if user, err := lookupUser("ldap-user"); err != nil || fmt.Sprint(user) != "{7001 7002 [7002 7003] /home/l}" {
 		t.Errorf("user %v, error %v", user, err)
 	}
-	if _, err := LookupUser("7001"); !errors.Is(err, errUnknownUser) {
+	if _, err := lookupUser("7001"); !errors.Is(err, errUnknownUser) {
 		t.Errorf("a number gives the error %v", err)
 	}
-	if user, err := LookupUser("root"); err != nil || user.UID != 0 || !slices.Contains(user.Groups, user.GID) {
+	if user, err := lookupUser("root"); err != nil || user.UID != 0 || !slices.Contains(user.Groups, user.GID) {
 		t.Errorf("root is %v, error %v", user, err)
 	}
 }
@@ -118,7 +118,7 @@ func TestMissingProgram(t *testing.T) {
 		"/srv/*/report":                  false,
 		"2>&1 php":                       false,
 	} {
-		if program, missing := MissingProgram(command, bin); missing != want {
+		if program, missing := missingProgram(command, bin); missing != want {
 			t.Errorf("%q: program %q, missing: %v", command, program, missing)
 		}
 	}

@@ -20,8 +20,8 @@ type User struct {
 
 var errUnknownUser = errors.New("this host has no such user")
 
-// LookupUser returns the account with a name.
-func LookupUser(name string) (User, error) {
+// lookupUser returns the account with a name.
+func lookupUser(name string) (User, error) {
 	account, err := user.Lookup(name)
 	if err != nil {
 		return lookupInNameService(name)

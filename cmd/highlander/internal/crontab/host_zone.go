@@ -58,7 +58,7 @@ func readZone(path, hint string) (*time.Location, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if IsUTC(zone) {
+	if isUTC(zone) {
 		return time.UTC, nil
 	}
 
@@ -77,8 +77,8 @@ func nameInPath(path string) string {
 	return strings.TrimPrefix(name, "posix/")
 }
 
-// IsUTC reports whether the clocks of a zone show UTC throughout the next year.
-func IsUTC(zone *time.Location) bool { return haveSameOffsets(zone, time.UTC) }
+// isUTC reports whether the clocks of a zone show UTC throughout the next year.
+func isUTC(zone *time.Location) bool { return haveSameOffsets(zone, time.UTC) }
 
 func haveSameOffsets(a, b *time.Location) bool {
 	now := time.Now()

@@ -64,7 +64,7 @@ func (j *Job) setUser(entry cron.Entry) error {
 	if entry.User == "" {
 		return nil
 	}
-	user, err := LookupUser(entry.User)
+	user, err := lookupUser(entry.User)
 	if err != nil {
 		return fmt.Errorf("user %.40q: %w; create the user, or give --system=false if the file has no user column", entry.User, err)
 	}
@@ -117,7 +117,7 @@ func defaultZoneWarnings() []string {
 	switch {
 	case err != nil:
 		return []string{fmt.Sprintf("schedules are in UTC, which may not be the time zone of this host (%v); choose a zone with --zone", err)}
-	case IsUTC(zone):
+	case isUTC(zone):
 		return nil
 	}
 	return []string{fmt.Sprintf("schedules are in UTC, but the time zone of this host is %s; give --zone local to follow it as cron does, or --zone UTC", zone)}

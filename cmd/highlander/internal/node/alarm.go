@@ -200,7 +200,7 @@ func alarmEnviron(m alarm.Message) []string {
 	}
 
 	f := m.Failure
-	env := Environ(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
+	env := leaseEnviron(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
 		"HIGHLANDER_PROBLEM="+string(m.Kind),
 		"HIGHLANDER_ERROR="+f.Error,
 		"HIGHLANDER_EXIT_CODE="+formatNumber(f.ExitCode),

@@ -61,7 +61,7 @@ func (c *commandCheck) run(ctx context.Context) error {
 		lease = c.standby
 	}
 
-	exit, said, err := c.runWith(ctx, Environ(lease))
+	exit, said, err := c.runWith(ctx, leaseEnviron(lease))
 	switch {
 	case err != nil:
 		return err

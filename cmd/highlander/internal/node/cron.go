@@ -254,5 +254,5 @@ func jobEnviron(j crontab.Job, lease highlander.LeaseInfo, tick time.Time) []str
 			return !slices.Contains([]string{"PATH", "TZ", "LANG", "LANGUAGE"}, name) && !strings.HasPrefix(name, "LC_")
 		})
 	}
-	return EnvironFrom(inherited, lease, append(slices.Clip(j.Env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
+	return leaseEnvironFrom(inherited, lease, append(slices.Clip(j.Env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
 }

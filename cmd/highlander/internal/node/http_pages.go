@@ -14,9 +14,9 @@ import (
 	"highlander/ui"
 )
 
-// Pages is the handler of a node: the page of the cluster, the node's probes and its metrics.
+// httpPages is the handler of a node: the page of the cluster, the node's probes and its metrics.
 // The zero value answers that the node is joining. Its methods may be called concurrently.
-type Pages struct {
+type httpPages struct {
 	// Cluster is the name of the cluster on the page.
 	Cluster string
 
@@ -33,7 +33,7 @@ type routes struct {
 
 // Set replaces what is served, and closes the earlier page. Health answers the probes, and own
 // are the metrics of this node.
-func (p *Pages) Set(cluster highlander.Cluster, health http.Handler, own ...prometheus.Collector) {
+func (p *httpPages) Set(cluster highlander.Cluster, health http.Handler, own ...prometheus.Collector) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(own...)
 	registry.MustRegister(metrics.OfCluster(cluster), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -53,14 +53,14 @@ func (p *Pages) Set(cluster highlander.Cluster, health http.Handler, own ...prom
 }
 
 // Close stops the page from querying the cluster. Probes and metrics are still answered.
-func (p *Pages) Close() {
+func (p *httpPages) Close() {
 	if r := p.current.Load(); r != nil {
 		r.page.Close()
 	}
 }
 
 // ServeHTTP implements [http.Handler].
-func (p *Pages) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+func (p *httpPages) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if p.Leader != nil && req.Method == http.MethodGet && req.URL.Path == "/leader" {
 		p.Leader.ServeHTTP(w, req)
 		return

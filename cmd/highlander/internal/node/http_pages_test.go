@@ -20,7 +20,7 @@ func get(h http.Handler, path string) *httptest.ResponseRecorder {
 
 func TestJoiningNodeIsAliveButNotReady(t *testing.T) {
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 503, "/holder": 503, "/": 503} {
-		if got := get(new(Pages), path).Code; got != want {
+		if got := get(new(httpPages), path).Code; got != want {
 			t.Errorf("%s answers %d, want %d", path, got, want)
 		}
 	}
@@ -31,7 +31,7 @@ func TestSetReplacesProbesAndMetricsAndClosesThePage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := highlandertest.New().Node("a")
 		defer func() { _ = cluster.Close() }()
-		var pages Pages
+		var pages httpPages
 		defer pages.Close()
 
 		pages.Set(cluster, http.NotFoundHandler(), prometheus.NewGauge(prometheus.GaugeOpts{Name: "earlier_job"}))

@@ -32,7 +32,7 @@ func ListenHTTP(ctx context.Context, value string) (net.Listener, error) {
 	if strings.Contains(value, "@") { // the error does not show the value, which may have a password
 		return nil, cli.UsageErrorf("--http has a user name, but there is no login; an address such as 127.0.0.1:7980 is allowed")
 	}
-	addr, err := ParseHTTPAddress(value)
+	addr, err := parseHTTPAddress(value)
 	if err != nil {
 		return nil, cli.UsageErrorf("--http %q: %w; an address such as 7980, 127.0.0.1:7980 or :7980 is allowed", value, err)
 	}
@@ -43,9 +43,9 @@ func ListenHTTP(ctx context.Context, value string) (net.Listener, error) {
 	return ln, nil
 }
 
-// ParseHTTPAddress returns HOST:PORT for a port, a host, both, or an http:// URL. A port alone
+// parseHTTPAddress returns HOST:PORT for a port, a host, both, or an http:// URL. A port alone
 // means loopback, so that no page is public by accident.
-func ParseHTTPAddress(value string) (string, error) {
+func parseHTTPAddress(value string) (string, error) {
 	addr := strings.Trim(value, " \t\r\n\"'")
 	scheme, rest, isURL := strings.Cut(addr, "://")
 	if isURL {

@@ -44,7 +44,7 @@ func TestOrdinaryFormsOfAnHTTPAddress(t *testing.T) {
 		"[::1]:7980":     {"[::1]", "[::1]:7980", "http://[::1]:7980"},
 	} {
 		for _, form := range forms {
-			if got, err := ParseHTTPAddress(form); got != want || err != nil {
+			if got, err := parseHTTPAddress(form); got != want || err != nil {
 				t.Errorf("%q gives %q, %v; want %q", form, got, err, want)
 			}
 		}

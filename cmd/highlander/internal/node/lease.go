@@ -53,14 +53,14 @@ func FrozenAfter(patience time.Duration) time.Duration {
 	return max(patience, DefaultPatience) - patienceMargin
 }
 
-// Environ returns the environment of a command that runs under a lease, with more variables. It
+// leaseEnviron returns the environment of a command that runs under a lease, with more variables. It
 // lacks the key of the cluster.
-func Environ(lease highlander.LeaseInfo, more ...string) []string {
-	return EnvironFrom(os.Environ(), lease, more...)
+func leaseEnviron(lease highlander.LeaseInfo, more ...string) []string {
+	return leaseEnvironFrom(os.Environ(), lease, more...)
 }
 
-// EnvironFrom is [Environ] for a command that inherits only the given variables. It modifies inherited.
-func EnvironFrom(inherited []string, lease highlander.LeaseInfo, more ...string) []string {
+// leaseEnvironFrom is [leaseEnviron] for a command that inherits only the given variables. It modifies inherited.
+func leaseEnvironFrom(inherited []string, lease highlander.LeaseInfo, more ...string) []string {
 	isKey := func(variable string) bool { return strings.HasPrefix(variable, gossip.KeyEnv+"=") }
 	env := append(append(slices.DeleteFunc(inherited, isKey), more...),
 		"HIGHLANDER_ID="+lease.ID,

@@ -73,7 +73,7 @@ type Node struct {
 	cfg     Config
 	signals *signalHandler
 	joined  highlander.Cluster // nil before Join
-	pages   *Pages             // nil without a listener
+	pages   *httpPages         // nil without a listener
 
 	hasJoined chan struct{} // closed when Join has succeeded
 
@@ -113,7 +113,7 @@ func (n *Node) servePages(ctx context.Context) error {
 		return err
 	}
 
-	n.pages = &Pages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
+	n.pages = &httpPages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
 	n.cfg.Log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
 		if err := ServeHTTP(ctx, ln, n.pages); err != nil {

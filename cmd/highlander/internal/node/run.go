@@ -285,7 +285,7 @@ func (r *runner) eventObserver() (func(highlander.Event), error) {
 	}
 	return func(e highlander.Event) {
 		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
-			r.node.Systemd.Report(true, DescribeRunning(e.ID))
+			r.node.Systemd.Report(true, describeRunning(e.ID))
 		}
 		if file != nil {
 			file.Write(e)

@@ -46,7 +46,7 @@ func (p *program) close() { p.guard.Close() }
 func (p *program) run(ctx context.Context) (guard.Exit, error) {
 	lease, _ := highlander.FromContext(ctx)
 	command := p.command
-	command.Env = Environ(lease, p.output.Environ()...)
+	command.Env = leaseEnviron(lease, p.output.Environ()...)
 	p.output.BeginRun()
 
 	p.running.Store(true)

@@ -93,7 +93,7 @@ func holderLogger(log *slog.Logger) func(highlander.Status) {
 func describeStatus(status highlander.Status, cluster Cluster) string {
 	switch {
 	case status.State == highlander.Running:
-		return DescribeRunning(status.ID)
+		return describeRunning(status.ID)
 	case status.State == highlander.Stopping, status.State == highlander.Idle:
 		return "stopping " + status.ID
 	case status.State == highlander.Done:
@@ -131,8 +131,8 @@ func describeSilence(cluster Cluster) string {
 	return "waiting for the cluster to answer"
 }
 
-// DescribeRunning returns the status line of a node that runs id.
-func DescribeRunning(id string) string { return "running " + id }
+// describeRunning returns the status line of a node that runs id.
+func describeRunning(id string) string { return "running " + id }
 
 func heldElsewhere(status highlander.Status) bool {
 	return status.Holder.Node != "" && status.Holder.Node != status.Node
