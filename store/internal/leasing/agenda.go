@@ -11,12 +11,8 @@ type agenda struct {
 	changed   []*idState   // decide now
 	deadlines deadlineHeap // decide at idState.deadline
 
-	// afterRenewal has the ids whose lease is too short to begin before the next renewal.
+	// afterRenewal has the ids that wait for a confirmed renewal, to begin, release or move a lease.
 	afterRenewal []*idState
-
-	// renewing counts the leases that end with the session, by how long their child takes to
-	// stop. A renewal moves all their deadlines at once.
-	renewing map[time.Duration]int
 }
 
 // agendaEntry is the place of one id on the agenda. Only the agenda changes it.
@@ -35,7 +31,7 @@ func (a *agenda) mark(id *idState) {
 }
 
 // markAll is for rare events that concern every id.
-func (a *agenda) markAll(ids map[string]*idState) {
+func (a *agenda) markAll(ids idTable) {
 	for _, id := range ids {
 		a.mark(id)
 	}
@@ -93,33 +89,29 @@ func (a *agenda) nextDeadline() Instant {
 // decideIDs decides about the ids that have changed or fallen due, and returns the next deadline.
 func (n *Node) decideIDs() Instant {
 	n.agenda.markDue(n.now)
-	if n.firstStopAt() <= n.now {
+	if n.claims.firstStopAt(n.validity.end()) <= n.now {
 		n.agenda.markAll(n.ids)
 	}
 	for _, id := range n.agenda.takeMarked() {
 		n.agenda.schedule(id, n.decide(id))
 	}
 
-	n.leasesEnd = n.validity.end()
-	return min(n.firstStopAt(), n.agenda.nextDeadline())
+	n.claims.setSharedEnd(n.validity.end())
+	return min(n.claims.firstStopAt(n.validity.end()), n.agenda.nextDeadline())
 }
 
-// firstStopAt returns when the first child has to be told to stop, unless the session is renewed.
-func (n *Node) firstStopAt() Instant {
+// firstStopAt returns when the first child has to be told to stop, if the session ends at end.
+func (t *claimTable) firstStopAt(end Instant) Instant {
 	first := Never
-	for stopWithin := range n.agenda.renewing {
-		first = min(first, stopAt(n.validity.end(), stopWithin))
+	for stopWithin := range t.renewing {
+		first = min(first, stopAt(end, stopWithin))
 	}
 	return first
 }
 
-// countRenewing adds to the number of leases that end with the session.
-func (a *agenda) countRenewing(stopWithin time.Duration, delta int) {
-	if a.renewing == nil {
-		a.renewing = map[time.Duration]int{}
-	}
-	if a.renewing[stopWithin] += delta; a.renewing[stopWithin] == 0 {
-		delete(a.renewing, stopWithin)
+func (t *claimTable) countRenewing(stopWithin time.Duration, delta int) {
+	if t.renewing[stopWithin] += delta; t.renewing[stopWithin] == 0 {
+		delete(t.renewing, stopWithin)
 	}
 }
 

@@ -1,11 +1,13 @@
 package leasing
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"highlander"
 	"highlander/internal/hooks"
@@ -72,8 +74,8 @@ func (v checkpointValue) isOlderThan(other checkpointValue) bool {
 type checkpoint struct {
 	stored
 	checkpointValue
-	newest     checkpointValue // that this node has seen: see observe
-	operations []*operation    // in the order of their calls
+	newest     checkpointValue // that this node has seen; its Writer and Number never go back
+	operations []*operation    // in the order of their calls; only the first is under way
 
 	loadedBy     *claim // made the last Load
 	loadedOrigin uint64 // of the data that it got
@@ -119,9 +121,10 @@ type Completion struct {
 	Err       error
 }
 
-func (n *Node) checkpointOf(id *idState, slot hooks.Slot) *checkpoint {
+// checkpoint returns the checkpoint in a slot, and adds it if it is unknown.
+func (id *idState) checkpoint(slot hooks.Slot, now Instant) *checkpoint {
 	if id.checkpoints[slot] == nil {
-		id.checkpoints[slot] = &checkpoint{stored: newStored(checkpointKey(id.key, slot), n.now)}
+		id.checkpoints[slot] = &checkpoint{stored: newStored(checkpointKey(id.key, slot), now)}
 	}
 	return id.checkpoints[slot]
 }
@@ -138,17 +141,26 @@ func (id *idState) topWriter() (token uint64) {
 
 func (n *Node) handleCheckpointChange(r Record) {
 	key, slot := parseCheckpointKey(r.key)
-	id := n.idState(key)
-	c := n.checkpointOf(id, slot)
-	if r.revision == c.revision {
-		return
+	id := n.ids.get(key, n.now)
+	if c := id.checkpoint(slot, n.now); r.revision != c.revision {
+		c.apply(r, n.HasSession(), n.now)
+		n.agenda.mark(id)
 	}
-	c.update(r, n.now)
+}
+
+// apply updates a checkpoint from its record. mayRestore is false on a node that writes nothing.
+func (c *checkpoint) apply(r Record, mayRestore bool, now Instant) {
+	c.update(r, now)
 	c.checkpointValue = r.checkpoint
 	if r.revision != "" && r.unreadable == nil {
-		c.observe(r.checkpoint, n.own.current != nil) // a node without a session writes nothing
+		c.observe(r.checkpoint, mayRestore)
 	}
-	n.agenda.mark(id)
+}
+
+func (c *checkpoint) start(op *operation) { c.operations = append(c.operations, op) }
+
+func (c *checkpoint) abandon(number OperationID) {
+	c.operations = slices.DeleteFunc(c.operations, func(op *operation) bool { return op.number == number })
 }
 
 // Save starts to save a checkpoint of a granted claim. Ready.Completed reports the result.
@@ -164,15 +176,14 @@ func (n *Node) Load(number ClaimID, slot hooks.Slot) OperationID {
 func (n *Node) startOperation(number ClaimID, slot hooks.Slot, op *operation) OperationID {
 	n.lastOperation++
 	op.number = n.lastOperation
-	op.claim = n.claims[number]
+	op.claim = n.claims.byNumber[number]
 	if op.claim == nil {
 		n.ready.Completed = append(n.ready.Completed, Completion{Operation: op.number, Err: highlander.ErrLeaseLost})
 		return op.number
 	}
 
 	id := op.claim.id
-	c := n.checkpointOf(id, slot)
-	c.operations = append(c.operations, op)
+	id.checkpoint(slot, n.now).start(op)
 	n.agenda.mark(id)
 	return op.number
 }
@@ -180,115 +191,122 @@ func (n *Node) startOperation(number ClaimID, slot hooks.Slot, op *operation) Op
 // Abandon drops an operation whose caller has given up. A Save may still take effect, but not
 // after a later one.
 func (n *Node) Abandon(number ClaimID, abandoned OperationID) {
-	holder := n.claims[number]
+	holder := n.claims.byNumber[number]
 	if holder == nil {
 		return
 	}
 	for _, c := range holder.id.checkpoints {
 		if c != nil {
-			c.operations = slices.DeleteFunc(c.operations, func(op *operation) bool { return op.number == abandoned })
+			c.abandon(abandoned)
 		}
 	}
 	n.agenda.mark(holder.id)
 }
 
-// updateCheckpoint updates each slot of an id that is in use.
-func (n *Node) updateCheckpoint(id *idState) Instant {
+// updateCheckpoints completes, continues or restores each checkpoint of an id.
+func (n *Node) updateCheckpoints(id *idState) Instant {
 	next := Never
 	for _, c := range id.checkpoints {
-		if c != nil {
-			next = min(next, n.updateSlot(id, c))
+		if c == nil {
+			continue
+		}
+		n.ready.Completed = c.complete(n.ready.Completed, n.now)
+
+		switch {
+		case len(c.operations) > 0:
+			retryAt, _ := n.write(&c.stored, n.now, Record{checkpoint: c.nextValue()})
+			next = min(next, retryAt, id.lease.expiry())
+		case c.isLost():
+			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0)
+			retryAt, _ := n.write(&c.stored, c.restoreAt(turn, n.now), Record{checkpoint: c.newest})
+			next = min(next, retryAt)
 		}
 	}
 	return next
 }
 
-// updateSlot completes the operations on a checkpoint, in order, and restores it if the server has
-// lost it.
-func (n *Node) updateSlot(id *idState, c *checkpoint) Instant {
+// complete removes the operations that have failed or that the watch has confirmed, in order, and
+// appends their results to done. If any remain, the first belongs to the id's lease and needs a write.
+func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	for len(c.operations) > 0 {
 		op := c.operations[0]
-		done := Completion{Operation: op.number, Err: n.refuseOperation(id, c, op)}
-		if done.Err == nil {
-			if next, pending := n.advanceOperation(c, op); pending {
-				return min(next, n.expiryOf(op.claim))
-			}
-			if !op.isSave {
-				done.Data = c.newest.bytes()
-				c.loadedBy, c.loadedOrigin = op.claim, c.newest.Origin
-			}
+		result := Completion{Operation: op.number, Err: c.refusal(op, now)}
+		switch {
+		case result.Err != nil:
+		case !c.confirms(op):
+			return done
+		case !op.isSave:
+			result.Data = c.newest.bytes()
+			c.loadedBy, c.loadedOrigin = op.claim, c.newest.Origin
 		}
 		c.operations = slices.Delete(c.operations, 0, 1)
-		n.ready.Completed = append(n.ready.Completed, done)
+		done = append(done, result)
 	}
-	return n.restoreCheckpoint(id, c)
+	return done
 }
 
-// expiryOf returns when a lease that is not renewed with the session expires.
-func (n *Node) expiryOf(c *claim) Instant {
-	if c.end == 0 {
-		return Never
-	}
-	return c.end
-}
+// expiry returns the end of a lease, or Never while it is renewed with the session.
+func (c *claim) expiry() Instant { return cmp.Or(c.end, Never) }
 
-func (n *Node) refuseOperation(id *idState, c *checkpoint, op *operation) error {
-	switch {
-	case id.lease != op.claim, n.now >= n.expiryOf(op.claim):
+// refusal returns why an operation has to fail, or nil.
+func (c *checkpoint) refusal(op *operation, now Instant) error {
+	switch holder := op.claim; {
+	case holder.id.lease != holder, now >= holder.expiry():
 		return highlander.ErrLeaseLost
-	case c.newest.Writer > op.claim.token:
+	case c.newest.Writer > holder.token:
 		return highlander.ErrConflict
 	case c.unreadable != nil && (c.newest.Writer == 0 || isNewerFormat(c.unreadable)):
 		return fmt.Errorf("the record %s cannot be read: %w; delete it to start without a checkpoint", c.key, c.unreadable)
-	case op.isSave && c.loadedBy == op.claim && c.loadedOrigin != c.newest.Origin:
+	case op.isSave && c.loadedBy == holder && c.loadedOrigin != c.newest.Origin:
 		return errRestored
 	}
 	return nil
 }
 
-// advanceOperation writes what an operation needs next. It is pending until the watch shows that.
-func (n *Node) advanceOperation(c *checkpoint, op *operation) (next Instant, pending bool) {
-	holder := op.claim
-	value := c.newest
-	switch {
+// confirms reports whether the stored record has all that an operation has to write.
+func (c *checkpoint) confirms(op *operation) bool {
+	return c.newest.Writer == op.claim.token && !c.lacksSave(op) && c.checkpointValue == c.newest
+}
+
+func (c *checkpoint) lacksSave(op *operation) bool {
+	return op.isSave && (op.save == 0 || c.newest.Number < op.save)
+}
+
+// nextValue returns what the first operation has to write next: the holder's token, then the data of
+// a save. If the server has lost either, it is the newest value again.
+func (c *checkpoint) nextValue() checkpointValue {
+	op, value := c.operations[0], c.newest
+	switch holder := op.claim; {
 	case value.Writer != holder.token: // shut out earlier holders
 		if value.isBlank() { // start from nothing
 			value.Origin = holder.token
 		}
 		value.Writer = holder.token
 		value.Number = 0
-	case op.isSave && (op.save == 0 || value.Number < op.save):
+	case c.lacksSave(op):
 		if op.save == 0 {
-			holder.saves++
-			op.save = holder.saves
+			op.save = holder.nextSave()
 		}
 		value.Number = op.save
 		value.Data = op.data
-	case value == c.checkpointValue:
-		return Never, false
 	}
-
-	next, _ = n.write(&c.stored, n.now, Record{checkpoint: value})
-	return next, true
+	return value
 }
 
-// isLost reports whether this node has seen data that the server no longer has. c may be nil.
+// isLost reports whether this node has seen data that the server no longer has, after a fail-over or
+// a manual edit. c may be nil.
 func (c *checkpoint) isLost() bool {
-	return c != nil && !isNewerFormat(c.unreadable) && (c.isOlderThan(c.newest) || c.Origin > c.newest.Origin)
+	if c == nil || isNewerFormat(c.unreadable) {
+		return false
+	}
+	return c.isOlderThan(c.newest) || c.Origin > c.newest.Origin
 }
 
-// restoreCheckpoint puts back the newest checkpoint that this node has seen, after a fail-over or
-// a manual edit.
-func (n *Node) restoreCheckpoint(id *idState, c *checkpoint) Instant {
-	if !c.isLost() {
-		return Never
-	}
-
-	// Against a record of a later origin there are no turns: each save of its holder would postpone them.
-	at := n.now
+// restoreAt returns when this node writes a lost checkpoint back. Against a record of a later origin
+// it does not wait for its turn, which each save of that record's holder would postpone.
+func (c *checkpoint) restoreAt(turn time.Duration, now Instant) Instant {
 	if c.isOlderThan(c.newest) {
-		at = c.changedAt.Add(n.sessions.turn(&c.stored, n.own.current, id.holder, 0))
+		return c.changedAt.Add(turn)
 	}
-	next, _ := n.write(&c.stored, at, Record{checkpoint: c.newest})
-	return next
+	return now
 }

@@ -85,65 +85,75 @@ func (h history) replacedBy(ends []highlander.LeaseEnd) history {
 
 // SetCondition sets how the child of a lease is doing.
 func (n *Node) SetCondition(number ClaimID, condition highlander.Condition) {
-	if c := n.claims[number]; c != nil && c.condition != condition {
-		c.condition = condition
-		c.conditionAt = n.now
+	if c := n.claims.byNumber[number]; c != nil && c.condition != condition {
+		c.setCondition(condition, n.now)
 		n.agenda.mark(c.id)
 	}
 }
 
-// ownEnd returns the end of a lease of this node.
-func (n *Node) ownEnd(c *claim) highlander.LeaseEnd {
-	end := highlander.LeaseEnd{Time: n.timeOfDay(), Node: n.config.Name, Reason: c.condition.Reason}
-	switch {
-	case end.Reason != "":
-	case c.cutOff:
-		end.Reason = highlander.ReasonDisconnected
-	case c.stopping: // it was frozen, or another node has taken it for dead
-		end.Reason = highlander.ReasonDied
-	default:
-		end.Reason = highlander.ReasonStopped
-	}
-	return end
+func (c *claim) setCondition(condition highlander.Condition, now Instant) {
+	c.condition, c.conditionAt = condition, now
 }
 
-// isCutOff reports whether a lease that ends at end is being lost for want of the server. A node that
-// was frozen notices the loss late.
-func (n *Node) isCutOff(end Instant, c *claim) bool {
-	const maxDelay = time.Second
-	return n.now.Sub(stopAt(end, c.StopWithin)) < maxDelay
+// endReason returns why the lease has ended, for the history.
+func (c *claim) endReason() highlander.Reason {
+	switch {
+	case c.condition.Reason != "":
+		return c.condition.Reason
+	case c.cutOff:
+		return highlander.ReasonDisconnected
+	case c.stopping: // this node was frozen, or another node has taken it for dead
+		return highlander.ReasonDied
+	default:
+		return highlander.ReasonStopped
+	}
 }
 
 func isLoss(end highlander.LeaseEnd) bool {
 	return end.Reason == highlander.ReasonDied || end.Reason == highlander.ReasonDisconnected
 }
 
-// amendHistory corrects the history once the record no longer shows a lease that this node has
-// lost. It waits for a quiet moment, so as not to hold up the next holder.
+// amendHistory stores this node's account of a lease that it has lost. It waits for a quiet moment,
+// so as not to hold up the next holder.
 func (n *Node) amendHistory(id *idState) Instant {
-	switch {
-	case id.lost == nil || id.revision == "" || id.unreadable != nil:
-		return Never
-	case id.holder != nil && (id.Token == id.lost.token || id.holder.Ended): // the next holder adds an end
+	amended, isDue := id.amendedHistory()
+	if !isDue {
 		return Never
 	}
+	value := id.idValue
+	value.History = amended
+	next, _ := n.write(&id.stored, id.changedAt.Add(conditionDelay), Record{id: value})
+	return next
+}
 
-	if lost := id.lost; lost.extended && id.holder != nil && id.Since.Before(lost.end.Time) && lost.end.OverlapSince.IsZero() {
+// amendedHistory returns the history with this node's account of its lost lease, once the record no
+// longer shows that lease. It drops the account when it is stored, or cannot be.
+func (id *idState) amendedHistory() (_ history, isDue bool) {
+	lost := id.lost
+	switch {
+	case lost == nil || id.revision == "" || id.unreadable != nil:
+		return "", false
+	case id.holder != nil && (id.Token == lost.token || id.holder.Ended): // the next holder adds an end
+		return "", false
+	}
+
+	hasOverlapped := lost.extended && id.holder != nil && id.Since.Before(lost.end.Time)
+	if hasOverlapped && lost.end.OverlapSince.IsZero() {
 		lost.end.OverlapSince = id.Since
 	}
 	value := id.idValue
-	if value.History = id.History.amended(id.lost); value.History == id.History || id.Forgotten || value.fitted() != value {
+	value.History = id.History.amended(lost)
+	if value.History == id.History || id.Forgotten || value.fitted() != value {
 		id.lost = nil
-		return Never
+		return "", false
 	}
-	next, _ := n.write(&id.stored, id.changedAt.Add(conditionDelay), Record{id: value})
-	return next
+	return value.History, true
 }
 
 // unreleasedEnd returns the end of a lease whose holder is gone and has not released it. That
 // also happens in a clean shutdown: a session may end before a release is stored, or just as the
 // id is handed to it.
-func (n *Node) unreleasedEnd(id *idState) highlander.LeaseEnd {
+func (id *idState) unreleasedEnd(l liveness) highlander.LeaseEnd {
 	if id.isIdle() && id.Idle.End.Node != "" {
 		return id.Idle.End
 	}
@@ -156,7 +166,7 @@ func (n *Node) unreleasedEnd(id *idState) highlander.LeaseEnd {
 		end.Reason = highlander.ReasonFinished
 	case id.holder.Closed:
 		end.Reason = highlander.ReasonStopped
-	case n.liveness().hasLiveSession(id.holder.Node):
+	case l.hasLiveSession(id.holder.Node):
 		end.Reason = highlander.ReasonDisconnected
 	}
 	return end

@@ -37,40 +37,43 @@ type LastWrite struct {
 }
 
 // Inspect returns the members, and the ids that highlander.Inspector lists.
-func (n *Node) Inspect(last LastWrite) Inspection {
-	inspection := Inspection{ids: make([]inspectedID, 0, len(n.ids)), pause: n.liveness().reportedPause()}
-	inspection.members, inspection.missing = n.liveness().reportedMembers()
+func (n *Node) Inspect(last LastWrite) Inspection { return inspect(n.ids, n.liveness(), last) }
+
+func inspect(ids idTable, l liveness, last LastWrite) Inspection {
+	inspection := Inspection{ids: make([]inspectedID, 0, len(ids)), pause: l.reportedPause()}
+	inspection.members, inspection.missing = l.reportedMembers()
 	isRefused := false
 	switch {
-	case last.Refusal == "" || !n.AreAllSilent():
+	case last.Refusal == "" || !l.areAllSilent():
 	case last.Denied:
 		inspection.pause = highlander.Pause{Cause: "no node renews: all have died, or the server refuses their writes"}
 	default:
 		inspection.pause, isRefused = highlander.Pause{Cause: "the server refuses writes: " + last.Refusal}, true
 	}
-	for _, id := range n.ids {
-		if n.isListed(id) && !hooks.IsHidden(id.name) {
-			inspection.ids = append(inspection.ids, n.inspectID(id, isRefused))
+	for _, id := range ids {
+		if id.isListed(l) && !hooks.IsHidden(id.name) {
+			inspection.ids = append(inspection.ids, id.inspect(l, isRefused))
 		}
 	}
 	return inspection
 }
 
-func (n *Node) isListed(id *idState) bool {
+func (id *idState) isListed(l liveness) bool {
 	switch {
 	case id.revision == "" || id.name == "":
 		return false
 	case id.Forgotten:
-		return n.liveness().isAlive(id.holder)
+		return l.isAlive(id.holder)
 	case id.holder != nil || id.Token != firstToken || id.History != "":
 		return true
 	}
 
-	// It is wanted, and was never held. That lasts, if the server has lost its data and leases are paused.
-	return n.timeOfDay().Sub(id.Since) > firstLeaseTime
+	// The id was never held. Normally its first lease is about to begin, but after the server has lost
+	// its data, the id may wait through a long pause.
+	return l.timeOfDay().Sub(id.Since) > firstLeaseTime
 }
 
-func (n *Node) inspectID(id *idState, isRefused bool) inspectedID {
+func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
 	inspected := inspectedID{
 		status:  highlander.IDStatus{ID: id.name, State: highlander.IDVacant, Failures: id.Failures},
 		since:   id.Since,
@@ -86,10 +89,10 @@ func (n *Node) inspectID(id *idState, isRefused bool) inspectedID {
 		if id.Idle.End.Node != "" {
 			inspected.status.History = []highlander.LeaseEnd{id.Idle.End}
 		}
-	case n.liveness().isAlive(id.holder):
-		n.describeHolder(id, &inspected.status)
+	case l.isAlive(id.holder):
+		id.describeHolder(l, &inspected.status)
 	default:
-		end := n.unreleasedEnd(id)
+		end := id.unreleasedEnd(l)
 		if isRefused && end.Reason == highlander.ReasonDied { // the server is why it has stopped renewing
 			end.Reason = highlander.ReasonDisconnected
 		}
@@ -127,14 +130,14 @@ func (id inspectedID) parse() highlander.IDStatus {
 	return status
 }
 
-func (n *Node) describeHolder(id *idState, status *highlander.IDStatus) {
+func (id *idState) describeHolder(l liveness, status *highlander.IDStatus) {
 	status.State = highlander.IDRunning
 	if id.Finished {
 		status.State = highlander.IDFinished
 	}
-	status.Holder, _ = n.holderOf(id)
+	status.Holder, _ = id.reportedHolder()
 	status.Priority = id.HolderRank.Priority
-	if n.liveness().isAlive(id.heir) {
+	if l.isAlive(id.heir) {
 		status.NextPriority = id.HeirRank.Priority
 	} else {
 		status.Holder.Next = ""
@@ -143,20 +146,21 @@ func (n *Node) describeHolder(id *idState, status *highlander.IDStatus) {
 
 // IsForgotten reports whether the record of an id says that it was retired.
 func (n *Node) IsForgotten(name string) bool {
-	id := n.ids[idKey(name)]
+	id := n.ids.find(name)
 	return id != nil && id.Forgotten
 }
 
 // RequestForget returns the request that retires an id. Its record stays, for the token.
 func (n *Node) RequestForget(name string, previous Request) (Request, error) {
-	id := n.ids[idKey(name)]
+	id := n.ids.find(name)
 	if id == nil {
 		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
 	}
-	if n.liveness().isAlive(id.holder) {
+	l := n.liveness()
+	if l.isAlive(id.holder) {
 		return Request{}, fmt.Errorf("forget %q: %w by %s", name, highlander.ErrHeld, id.holder.Node)
 	}
-	if !n.isListed(id) && !previous.isAttempt() {
+	if !id.isListed(l) && !previous.isAttempt() {
 		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
 	}
 

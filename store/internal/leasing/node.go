@@ -37,15 +37,13 @@ type Node struct {
 	pace     pace
 	watch    watch
 
-	flapCount int     // caches flaps; negative if it is not known yet
-	leasesEnd Instant // the last Ready.LeasesEnd
+	flapCount int // caches flaps; negative if it is not known yet
 	pause     pause
 
 	sessions      sessionTable
 	deaths        provedDeaths
-	ids           map[string]*idState
-	claims        map[ClaimID]*claim
-	lastClaim     ClaimID
+	ids           idTable
+	claims        claimTable
 	lastOperation OperationID
 	spreading     spreading
 	recovery      recovery
@@ -136,8 +134,8 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 		pause:     pause{ownKey: config.Key},
 		sessions:  newSessionTable(config.Name, config.TTL),
 		deaths:    provedDeaths{},
-		ids:       map[string]*idState{},
-		claims:    map[ClaimID]*claim{},
+		ids:       idTable{},
+		claims:    newClaimTable(config.Name),
 	}
 }
 
@@ -148,13 +146,13 @@ func (n *Node) Advance(now Instant) { n.now = now }
 func (n *Node) HasSession() bool { return n.own.current != nil }
 
 // IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
-func (n *Node) IsHolding() bool { return len(n.agenda.renewing) > 0 }
+func (n *Node) IsHolding() bool { return n.claims.isHolding() }
 
 // Close releases all leases and ends the session. The caller has stopped all children.
 func (n *Node) Close() {
 	n.closing = true
 	for _, id := range n.ids {
-		id.waiting = nil
+		id.dropWaiting()
 		n.endLease(id)
 	}
 	n.agenda.markAll(n.ids)
@@ -178,7 +176,7 @@ func (n *Node) Ready() Ready {
 	next = min(next, n.checkWatch())
 
 	ready := n.ready
-	ready.LeasesEnd = n.leasesEnd
+	ready.LeasesEnd = n.claims.sharedEnd
 	ready.Next = next
 	n.ready = Ready{}
 	return ready

@@ -10,7 +10,7 @@ import (
 func startHolders(s *script, count int, apart time.Duration) (claims []*claim) {
 	for i := range count {
 		a := s.start(fmt.Sprint("n", i))
-		claims = append(claims, a.claims[a.Acquire(Want{ID: fmt.Sprint("id", i), StopWithin: 5 * time.Second})])
+		claims = append(claims, a.claims.byNumber[a.Acquire(Want{ID: fmt.Sprint("id", i), StopWithin: 5 * time.Second})])
 		s.advance(apart)
 	}
 	s.advance(2 * time.Second)

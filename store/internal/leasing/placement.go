@@ -50,7 +50,7 @@ func (n *Node) inheritDemotion(id *idState) {
 
 	until := placement.InheritedDemotion(c.Placement, n.config.Name, n.startedAt, id.History.ends())
 	if left := until.Sub(n.timeOfDay()); left > 0 {
-		c.inherited = max(c.inherited, n.now.Add(left))
+		c.goLastUntil(n.now.Add(left))
 	}
 }
 
@@ -61,20 +61,19 @@ func (id *idState) isMoving() bool { return id.Move == id.Token }
 // request of placement may have to wait for a pinned lease, and ends when the heir changes.
 func (id *idState) isMovingByOrder() bool { return id.isMoving() && id.Placed != id.Token }
 
-// deliverMove passes a request to move on to the holder, once, and not while the next lease could not
-// begin. It returns when to look again.
+// deliverMove passes a request to move on to the holder, once. It holds the request back while the
+// next lease could not begin, as no child would run meanwhile.
 func (n *Node) deliverMove(id *idState) Instant {
 	c := id.lease
-	isDue := id.isMovingByOrder() || (id.isMoving() && !c.pinned && !isGone(id.heir))
 	switch pausedUntil := max(n.pause.until, id.pausedUntil); {
-	case !isDue || id.Move == c.movedToken:
+	case !c.hasMoveDue():
 	case n.now < pausedUntil:
 		return pausedUntil
-	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // only the heir may have noticed a loss
+	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // the heir is paused by a loss that only it has noticed
 	case n.validity.isServerAway(n.now):
 		n.agenda.awaitRenewal(id)
 	default:
-		c.movedToken = id.Move
+		c.noteMoveDelivered()
 		n.ready.Moved = append(n.ready.Moved, c.number)
 	}
 	return Never
@@ -94,21 +93,20 @@ func (n *Node) CheckMove() error {
 
 // Pin implements hooks.Pinner for a granted claim.
 func (n *Node) Pin(number ClaimID) bool {
-	c := n.claims[number]
+	c := n.claims.byNumber[number]
 	if c == nil || c.id.lease != c {
 		return true // there is nothing left to move
 	}
-	if n.isNamedHolder(c.id) {
+	if c.id.namesHolder(n.own.current) {
 		n.deliverMove(c.id) // a request that has waited for the last run comes before the next one
 	}
-	c.pinned = c.movedToken == 0
-	return c.pinned
+	return c.pin()
 }
 
 // Unpin implements hooks.Pinner for a granted claim.
 func (n *Node) Unpin(number ClaimID) {
-	if c := n.claims[number]; c != nil {
-		c.pinned = false
+	if c := n.claims.byNumber[number]; c != nil {
+		c.unpin()
 		n.agenda.mark(c.id)
 	}
 }

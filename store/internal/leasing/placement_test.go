@@ -163,7 +163,7 @@ func TestSpreadTakesIdleIDsAndWaitsForPinnedOnes(t *testing.T) {
 	s, spread := newScript(t), highlander.Placement{Spread: true}
 	a := s.startPlaced("a", spread, 20)
 	var pinned []ClaimID
-	for number := range a.claims {
+	for number := range a.claims.byNumber {
 		if number > 8 && a.Pin(number) {
 			pinned = append(pinned, number)
 		}

@@ -10,17 +10,19 @@ import (
 
 // Holder returns the holder of an id, if it has one.
 func (n *Node) Holder(id string) (highlander.Holder, bool) {
-	if state := n.ids[idKey(id)]; state != nil {
-		return n.holderOf(state)
+	if state := n.ids.find(id); state != nil {
+		return state.reportedHolder()
 	}
 	return highlander.Holder{}, false
 }
 
 // Holders returns the holders of all ids, sorted by id.
-func (n *Node) Holders() []highlander.Holder {
+func (n *Node) Holders() []highlander.Holder { return n.ids.holders() }
+
+func (t idTable) holders() []highlander.Holder {
 	var holders []highlander.Holder
-	for _, id := range n.ids {
-		if holder, ok := n.holderOf(id); ok && !hooks.IsHidden(id.name) {
+	for _, id := range t {
+		if holder, ok := id.reportedHolder(); ok && !hooks.IsHidden(id.name) {
 			holders = append(holders, holder)
 		}
 	}
@@ -28,7 +30,7 @@ func (n *Node) Holders() []highlander.Holder {
 	return holders
 }
 
-func (n *Node) holderOf(id *idState) (highlander.Holder, bool) {
+func (id *idState) reportedHolder() (highlander.Holder, bool) {
 	if isGone(id.holder) || id.holder.revision == "" {
 		return highlander.Holder{}, false
 	}

@@ -32,7 +32,7 @@ func (id *idState) request(value idValue) (Request, error) {
 // RequestMove returns the request that moves an id to the node named to, or to its heir if to
 // is empty. The Token is set even with an error, if the id has a holder.
 func (n *Node) RequestMove(name, to string) (Request, error) {
-	id := n.ids[idKey(name)]
+	id := n.ids.find(name)
 	if id == nil || isGone(id.holder) {
 		return Request{}, fmt.Errorf("move %q: %w", name, highlander.ErrNotHeld)
 	}
@@ -89,7 +89,7 @@ type Message struct {
 // RequestMessage returns the request that passes a message to the holder of an id. The nonce is
 // random, and the same in each attempt.
 func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request) (Request, error) {
-	id := n.ids[idKey(name)]
+	id := n.ids.find(name)
 	if id == nil || isGone(id.holder) {
 		return Request{}, fmt.Errorf("send to %q: %w", name, highlander.ErrNotHeld)
 	}
@@ -105,10 +105,12 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 	return id.request(value)
 }
 
-// deliverMessage passes on a message that the holder has not seen yet.
-func (n *Node) deliverMessage(id *idState) {
-	if c := id.lease; id.Message.Text != "" && id.Message != c.lastMessage {
-		c.lastMessage = id.Message
-		n.ready.Messages = append(n.ready.Messages, Message{Claim: c.number, Text: id.Message.Text})
+// takeMessage returns the message in the record, if the child has not seen it yet.
+func (c *claim) takeMessage() (_ Message, isNew bool) {
+	m := c.id.Message
+	if m.Text == "" || m == c.lastMessage {
+		return Message{}, false
 	}
+	c.lastMessage = m
+	return Message{Claim: c.number, Text: m.Text}, true
 }

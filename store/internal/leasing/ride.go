@@ -76,14 +76,14 @@ func (n *Node) rideOut() Instant {
 		n.abandonRide()
 		return Never
 	}
-	return n.validity.extend(n.firstStopAt(), n.now)
+	return n.validity.extend(n.claims.firstStopAt(n.validity.end()), n.now)
 }
 
 // abandonRide stops all children, as another node has expired the session under which they run.
 func (n *Node) abandonRide() {
 	for _, id := range n.ids {
 		if c := id.lease; c != nil && !c.stopping {
-			n.loseLease(c, n.leaseEnd(c), true)
+			n.ready.Lost = append(n.ready.Lost, n.claims.concede(c, &n.validity, n.now))
 			n.agenda.mark(id)
 		}
 	}

@@ -129,7 +129,7 @@ func TestNoLeaseBeginsDuringARide(t *testing.T) {
 	s, a, b, _ := beginRiding(t)
 	a.loses, b.loses = func(r Record) bool { return r.isSession() }, everything
 	s.advance(ttl)
-	other := a.claims[a.Acquire(Want{ID: "y"})]
+	other := a.claims.byNumber[a.Acquire(Want{ID: "y"})]
 	s.advance(ttl)
 	if other.token != 0 {
 		t.Error("a lease has begun")

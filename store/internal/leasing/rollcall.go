@@ -192,7 +192,7 @@ func (p *pause) answerInterval(self *session, renewedAt Instant, clock clock) ti
 func (n *Node) answer() uint64 {
 	top := max(firstToken, n.tokenFloor)
 	for _, id := range n.ids {
-		if c := id.lease; c != nil && !n.isNamedHolder(id) && n.now < n.leaseEnd(c) {
+		if c := id.lease; c != nil && !id.namesHolder(n.own.current) && n.now < n.claims.leaseEnd(c) {
 			return 0
 		}
 		if slices.ContainsFunc(id.checkpoints[:], (*checkpoint).isLost) {

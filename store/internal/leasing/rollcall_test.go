@@ -182,13 +182,13 @@ func TestTokenThatTheServerHasLostIsNotUndercut(t *testing.T) {
 	a.Node.clock.zero = a.Node.clock.zero.Add(time.Hour)
 	a.Acquire(Want{ID: "y"})
 	s.advance(time.Second)
-	lost := a.idState(idKey("y")).lease
+	lost := a.ids.get(idKey("y"), a.now).lease
 	a.Release(lost.number)
 
 	s.records = backup
 	s.switchOver()
 	b.watchHangs = false
-	next := b.claims[b.Acquire(Want{ID: "y"})]
+	next := b.claims.byNumber[b.Acquire(Want{ID: "y"})]
 	s.advance(time.Second)
 	if next.token <= lost.token {
 		t.Errorf("token %d follows token %d", next.token, lost.token)

@@ -16,7 +16,7 @@ func (n *Node) decide(id *idState) Instant {
 	n.confirmReleases(id)
 	n.reportWait(id)
 	n.inheritDemotion(id)
-	return min(n.updateLease(id), n.updateRecord(id), n.amendHistory(id), n.updateCheckpoint(id))
+	return min(n.updateLease(id), n.updateRecord(id), n.amendHistory(id), n.updateCheckpoints(id))
 }
 
 // updateRecord makes the record of an id agree with the claims of this node.
@@ -65,7 +65,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 // showIdle tells status that this node runs no child, although the record names it until a pause
 // is over. Most pauses end before that is worth a write.
 func (n *Node) showIdle(id *idState) Instant {
-	if !n.isNamedHolder(id) || id.isIdle() {
+	if !id.namesHolder(n.own.current) || id.isIdle() {
 		return Never
 	}
 
@@ -93,7 +93,7 @@ func (n *Node) keep(id *idState) Instant {
 	}
 
 	// Doubt: somebody has deleted or damaged the record, or set it back.
-	if !n.isNamedHolder(id) {
+	if !id.namesHolder(n.own.current) {
 		return n.writeID(id, n.now, n.heldBySelf(id, c))
 	}
 
@@ -101,7 +101,7 @@ func (n *Node) keep(id *idState) Instant {
 	value := id.idValue
 	value.Idle = idleValue{}
 	value.Meta = c.Meta
-	value.HolderRank = placement.HolderRank(c.Placement, n.now < c.countsFrom)
+	value.HolderRank = placement.HolderRank(c.Placement, n.now < c.probationEnd)
 	if c.pinned && id.isMoving() && value.HolderRank.IsSpread() && !id.isMovingByOrder() {
 		value.Busy = id.Token
 	}
@@ -118,8 +118,8 @@ func (n *Node) keep(id *idState) Instant {
 	switch {
 	case value != id.idValue:
 		return n.writeID(id, at, value)
-	case n.now < c.countsFrom:
-		return c.countsFrom
+	case n.now < c.probationEnd:
+		return c.probationEnd
 	}
 	return Never
 }
@@ -151,7 +151,7 @@ func (n *Node) take(id *idState, notBefore Instant) Instant {
 		value.History = value.History.with(id.ended.end)
 		value.Failure = value.Failure.updated(id.ended.condition)
 	case id.holder != nil && !id.Forgotten:
-		value.History = value.History.with(n.unreleasedEnd(id))
+		value.History = value.History.with(id.unreleasedEnd(n.liveness()))
 	}
 	return n.writeID(id, at, value)
 }
@@ -206,14 +206,14 @@ func (n *Node) begin(id *idState) Instant {
 		return Never
 	}
 
-	n.beginLease(id)
+	n.ready.Granted = append(n.ready.Granted, n.claims.grant(id, n.now))
 	return n.decide(id)
 }
 
 // release is the rule Release: the id goes to its heir. This node never uses its token again,
 // though the record may still show it.
 func (n *Node) release(id *idState) Instant {
-	id.usedToken = id.topToken
+	id.useToken(id.topToken)
 
 	value := n.vacated(id)
 	regains := len(id.waiting) > 0 && id.regains(n.rankOf(id.waiting[0]))

@@ -84,17 +84,17 @@ func (a *actor) watch(forgot bool) {
 // wants has the node wait for x, with a child that stops within a second.
 func (a *actor) wants() *claim {
 	a.Advance(a.clock())
-	return a.claims[a.Acquire(Want{ID: "x", Meta: a.config.Name, StopWithin: time.Second})]
+	return a.claims.byNumber[a.Acquire(Want{ID: "x", Meta: a.config.Name, StopWithin: time.Second})]
 }
 
-func (a *actor) x() *idState { return a.idState(idKey("x")) }
+func (a *actor) x() *idState { return a.ids.get(idKey("x"), a.now) }
 
 // setStopWithin changes how long the running child takes to stop.
 func (a *actor) setStopWithin(d time.Duration) {
 	c := a.x().lease
-	a.agenda.countRenewing(c.StopWithin, -1)
+	a.claims.countRenewing(c.StopWithin, -1)
 	c.StopWithin = d
-	a.agenda.countRenewing(c.StopWithin, +1)
+	a.claims.countRenewing(c.StopWithin, +1)
 }
 
 // childReturns releases the lease.
@@ -211,7 +211,7 @@ func (a *actor) step() []Record {
 
 func (a *actor) move(claims []ClaimID) {
 	for _, number := range claims {
-		want := a.claims[number].Want
+		want := a.claims.byNumber[number].Want
 		a.Release(number)
 		a.Acquire(want)
 		a.moves++
@@ -231,7 +231,7 @@ func withoutHints(r Record) Record {
 func (s *script) running() string {
 	var nodes []string
 	for _, a := range s.actors {
-		if id := a.x(); id.lease != nil && a.clock() < a.leaseEnd(id.lease) {
+		if id := a.x(); id.lease != nil && a.clock() < a.claims.leaseEnd(id.lease) {
 			nodes = append(nodes, a.config.Name)
 		}
 	}

@@ -110,8 +110,11 @@ func (l liveness) areAllSilent() bool {
 }
 
 // TestWrite returns a write that changes nothing, to find out whether the server accepts any.
-func (n *Node) TestWrite() (_ Record, found bool) {
-	for _, id := range n.ids {
+func (n *Node) TestWrite() (_ Record, found bool) { return n.ids.anyRecord() }
+
+// anyRecord returns the record of some id that is stored and readable.
+func (t idTable) anyRecord() (_ Record, found bool) {
+	for _, id := range t {
 		if id.revision != "" && id.unreadable == nil {
 			return Record{key: id.key, revision: id.revision, id: id.idValue}, true
 		}

@@ -34,7 +34,7 @@ func (t *sessionTable) hasNewerFormat(now Instant) bool {
 
 // reportWait tells the driver, once, why an id that is wanted here has to wait.
 func (n *Node) reportWait(id *idState) {
-	if len(id.waiting) == 0 || id.lease != nil || id.waitReported {
+	if !id.isWaiting() || id.waitReported {
 		return
 	}
 
@@ -46,5 +46,7 @@ func (n *Node) reportWait(id *idState) {
 	default:
 		return
 	}
-	id.waitReported = true
+	id.noteWaitReported()
 }
+
+func (id *idState) noteWaitReported() { id.waitReported = true }

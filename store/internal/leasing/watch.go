@@ -24,10 +24,10 @@ func (n *Node) HandleChanges(changes Changes) {
 	records := changes.Records
 	forgot := changes.Forgot
 	if changes.All {
-		records = n.withMissing(records)
+		records = withMissing(records, &n.sessions, n.ids)
 	}
 	if changes.All || n.watch.delay > 0 { // a watch that polls reports a restore as ordinary changes
-		forgot = forgot || n.hasLostWrites(records, changes.All)
+		forgot = forgot || showLostWrites(records, changes.All, &n.sessions, n.ids)
 	}
 	if forgot {
 		n.pause.beginRollCall(&n.sessions, n.now)
@@ -43,7 +43,7 @@ func (n *Node) HandleChanges(changes Changes) {
 	n.sessions.updateLongestTTL(n.now)
 	for _, r := range records {
 		if r.isID() {
-			n.handleIDChange(n.idState(r.key), r, forgot)
+			n.handleIDChange(n.ids.get(r.key, n.now), r, forgot)
 		}
 		if r.isCheckpoint() {
 			n.handleCheckpointChange(r)
@@ -66,40 +66,41 @@ func (n *Node) handleWatchStart(changes Changes) {
 	n.agenda.markAll(n.ids)
 }
 
-// hasLostWrites reports whether records show that the server has gone back in time. Among
-// ordinary changes only sessions count: a holder mends an id that was set back by hand.
-func (n *Node) hasLostWrites(records []Record, all bool) bool {
+// showLostWrites reports whether records show that the server has gone back in time. Among ordinary
+// changes only sessions count: an id may have been set back by hand, and then its holder restores it.
+func showLostWrites(records []Record, all bool, sessions *sessionTable, ids idTable) bool {
 	return slices.ContainsFunc(records, func(r Record) bool {
-		return (all || r.isSession() && r.session.Node != "") && n.isOutdated(r)
+		isNodesSession := r.isSession() && r.session.Node != "" // a session that the rule Missing has created has no node
+		return (all || isNodesSession) && r.isOutdated(sessions, ids)
 	})
 }
 
 // isOutdated reports whether a record is older than the one that this node knows: the server
 // has lost writes, as after a restore from a backup.
-func (n *Node) isOutdated(r Record) bool {
+func (r Record) isOutdated(sessions *sessionTable, ids idTable) bool {
 	if r.revision == "" || r.unreadable != nil { // perhaps deleted or edited, and not lost
 		return false
 	}
-	if s := n.sessions.byKey[r.key]; s != nil {
+	if s := sessions.byKey[r.key]; s != nil {
 		// A store may keep the beat of a live session elsewhere, and so lose it when the session ends.
 		return r.session.Beat != 0 && r.session.Beat < s.Beat
 	}
-	id := n.ids[r.key]
+	id := ids[r.key]
 	return id != nil && r.id.Token < id.Token
 }
 
 // withMissing adds the records that this node knows and that are not stored any more.
-func (n *Node) withMissing(records []Record) []Record {
+func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record {
 	present := make(map[string]bool, len(records))
 	for _, r := range records {
 		present[r.key] = true
 	}
-	for key := range n.sessions.byKey {
+	for key := range sessions.byKey {
 		if !present[key] {
 			records = append(records, Record{key: key})
 		}
 	}
-	for key, id := range n.ids {
+	for key, id := range ids {
 		if !present[key] {
 			records = append(records, Record{key: key})
 		}

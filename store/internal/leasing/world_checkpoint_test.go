@@ -72,7 +72,7 @@ func (w *world) useCheckpoint(p *process, c *claim, maySave bool) {
 		k.roots, k.loadedRoot, k.oldestRoot = []uint64{0}, map[slotOfClaim]uint64{}, map[keyOnNode]uint64{}
 	}
 	w.input(p, w.upTo(2*time.Second), func() {
-		if p.claims[c.number] == nil {
+		if p.claims.byNumber[c.number] == nil {
 			return
 		}
 		slot := hooks.Slot(w.IntN(int(hooks.NumSlots)))

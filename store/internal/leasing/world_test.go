@@ -167,7 +167,7 @@ func (w *world) boot(host string, start int) *process {
 		}
 		w.every(worldTTL, p, func() {
 			w.input(p, 0, func() {
-				if waiting := p.idState(idKey(id)).waiting; len(waiting) < 3 && w.IntN(3) > 0 {
+				if waiting := p.ids.get(idKey(id), p.now).waiting; len(waiting) < 3 && w.IntN(3) > 0 {
 					w.acquire(p, id)
 				} else if len(waiting) > 0 {
 					p.Release(waiting[0].number)
@@ -216,17 +216,17 @@ func (w *world) step(p *process) {
 	w.trace.step(p.name, p.clock(w.now), p.Node, do)
 	w.checkFullScan(p, do)
 	for _, l := range do.Updated {
-		p.leases[p.claims[l.Claim].ID].end = l.End
+		p.leases[p.claims.byNumber[l.Claim].ID].end = l.End
 	}
 	var lost []*claim
 	for _, l := range do.Lost {
-		c := p.claims[l.Claim]
+		c := p.claims.byNumber[l.Claim]
 		p.leases[c.ID].end = c.end // also in a conflict, the child has until then to stop
 		lost = append(lost, c)
 	}
 	p.end = do.LeasesEnd
 	for _, l := range do.Granted {
-		w.granted(p, p.claims[l.Claim])
+		w.granted(p, p.claims.byNumber[l.Claim])
 	}
 	w.checkRide(p, do)
 	w.checkAlone(p)
@@ -235,7 +235,7 @@ func (w *world) step(p *process) {
 	}
 	for _, number := range do.Moved {
 		w.moves++
-		w.returns(p, p.claims[number], w.upTo(p.claims[number].StopWithin))
+		w.returns(p, p.claims.byNumber[number], w.upTo(p.claims.byNumber[number].StopWithin))
 	}
 	if w.freeze > 0 && w.IntN(2000) == 0 {
 		w.freezes(p) // it has decided, and has done nothing yet
@@ -428,7 +428,7 @@ func (w *world) heal() {
 		for _, p := range w.nodes {
 			if c := calls; !p.dead {
 				w.input(p, 0, func() {
-					state := p.idState(idKey(id))
+					state := p.ids.get(idKey(id), p.now)
 					for len(state.waiting) > c {
 						p.Release(state.waiting[0].number)
 					}
