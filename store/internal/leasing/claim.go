@@ -46,8 +46,6 @@ type claim struct {
 	extended bool // when it was lost or released, it lasted only because this node rode out an outage
 }
 
-func (c *claim) goLastUntil(until Instant) { c.inherited = max(c.inherited, until) }
-
 // pin fails if the child has been asked to move.
 func (c *claim) pin() bool {
 	c.pinned = c.movedToken == 0
@@ -125,8 +123,7 @@ func (n *Node) Acquire(want Want) ClaimID {
 		n.beginSession()
 	}
 	if want.Placement.Spread {
-		n.spreading.wanted = true
-		n.markSpreadChanged()
+		n.spreading.enable(n.now)
 	}
 
 	id := n.ids.getByName(want.ID, n.now)
@@ -167,7 +164,7 @@ func (t *claimTable) grant(id *idState, now Instant) Lease {
 func (n *Node) endLease(id *idState) {
 	if c := id.lease; c != nil {
 		end := n.claims.end(c, &n.validity, n.clock)
-		n.failedMoves.NoteEnd(c.Placement, end, id.History.ends, n.now)
+		n.spreading.noteLeaseEnd(c, end, n.now)
 	}
 }
 

@@ -91,7 +91,7 @@ func (n *Node) handleIDChange(id *idState, r Record, forgot bool) {
 		return
 	}
 	if concernsSpread(id.idValue, r.id) {
-		n.markSpreadChanged()
+		n.spreading.noteChange(n.now)
 	}
 	id.doubt(&r.id, forgot, n.now.Add(n.sessions.longestTTL()))
 	id.apply(r, &n.sessions, n.watch.synced, n.now)

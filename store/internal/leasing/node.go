@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/placement"
 )
 
 // Config describes a node.
@@ -24,32 +23,36 @@ type Config struct {
 	RideOut       time.Duration // how long its leases outlast an outage; zero for as long as the TTL allows
 }
 
-// Node is the protocol state of one process.
+// Node is the protocol state of one process. It passes each event to the parts that it concerns, and
+// collects their decisions in a Ready.
 type Node struct {
-	config Config
 	clock
-	startedAt  time.Time // of this node, by the time of day
-	tokenFloor uint64    // every new lease has a higher token
-	closing    bool
+	config    Config
+	startedAt time.Time // of this node, by the time of day
+	closing   bool
 
+	// The session of this node, and its connection.
 	own      ownSession
 	validity validity
 	pace     pace
+	recovery recovery
 	watch    watch
 
-	flapCount int // caches flaps; negative if it is not known yet
-	pause     pause
+	// What it knows of the cluster.
+	sessions   sessionTable
+	deaths     provedDeaths
+	ids        idTable
+	pause      pause
+	tokenFloor uint64 // every new lease has a higher token; never falls
 
-	sessions      sessionTable
-	deaths        provedDeaths
-	ids           idTable
+	// What its users want.
 	claims        claimTable
-	lastOperation OperationID
 	spreading     spreading
-	recovery      recovery
-	failedMoves   placement.FailedMoves[Instant]
-	agenda        agenda
-	ready         Ready
+	lastOperation OperationID
+
+	// What is to be done.
+	agenda agenda
+	ready  Ready
 }
 
 // Ready is what the driver has to do. It applies Updated and Lost before LeasesEnd, which must
@@ -123,19 +126,20 @@ type Unreadable struct {
 func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
 	return &Node{
-		config:    config,
 		clock:     clock{now: now, zero: timeOfDay.Add(-now.Sub(0))},
+		config:    config,
 		startedAt: timeOfDay,
 		own:       ownSession{config: config},
 		validity:  validity{ttl: config.TTL, rideOut: config.RideOut},
 		pace:      pace{ttl: config.TTL, holderInterval: config.RenewInterval},
 		recovery:  recovery{ttl: config.TTL},
 		watch:     newWatch(config.TTL, now),
-		pause:     pause{ownKey: config.Key},
 		sessions:  newSessionTable(config.Name, config.TTL),
 		deaths:    provedDeaths{},
 		ids:       idTable{},
+		pause:     pause{ownKey: config.Key},
 		claims:    newClaimTable(config.Name),
+		spreading: newSpreading(config.Name, config.TTL),
 	}
 }
 

@@ -11,9 +11,6 @@ import (
 	"highlander/internal/placement"
 )
 
-// Placement only chooses the heir and asks for moves, so it cannot cause two holders. Each
-// candidate compares itself with the rank that the record shows for the heir.
-
 const (
 	// heirHeadStart is how long other nodes leave a free id to an heir that placement has chosen.
 	heirHeadStart = time.Second
@@ -23,43 +20,60 @@ const (
 	rankSettleTime = time.Second
 )
 
-// candidate returns a waiting claim as the policy sees it.
-func (n *Node) candidate(c *claim) placement.Candidate[Instant] {
-	return placement.Candidate[Instant]{Placement: c.Placement, WaitingSince: c.since, ArrivedAt: n.own.beganAt, Inherited: c.inherited}
+// contender decides, at one moment, how this node competes for the ids that it waits for: whether to
+// become the heir, to ask for a move, and how long to leave a free id to others. It speaks for the
+// first waiting claim of an id, and compares its rank with the rank that the record shows for the heir.
+//
+// A contender never writes a holder into a record, so placement cannot cause two holders.
+type contender struct {
+	now       Instant
+	node      string // Config.Name
+	self      *session
+	arrivedAt Instant // when self began
+	sessions  *sessionTable
 }
 
-func (n *Node) rankOf(c *claim) placement.Rank { return n.candidate(c).Rank(n.now) }
+func (n *Node) contender() contender {
+	return contender{now: n.now, node: n.config.Name, self: n.own.current, arrivedAt: n.own.beganAt, sessions: &n.sessions}
+}
 
-func (n *Node) rankChangesAt(c *claim) Instant {
-	if n.rankOf(c).Last {
-		return n.candidate(c).LastUntil()
+// candidate returns the first waiting claim of an id as the policy sees it.
+func (c contender) candidate(id *idState) placement.Candidate[Instant] {
+	next := id.waiting[0]
+	return placement.Candidate[Instant]{Placement: next.Placement, WaitingSince: next.since, ArrivedAt: c.arrivedAt, Inherited: next.inherited}
+}
+
+func (c contender) rank(id *idState) placement.Rank { return c.candidate(id).Rank(c.now) }
+
+func (c contender) rankChangesAt(id *idState) Instant {
+	if c.rank(id).Last {
+		return c.candidate(id).LastUntil()
 	}
 	return Never
 }
 
-// inheritDemotion has the next claim for an id go last if the history shows failures of earlier
-// processes of this host. That lasts even if other failures push those out of the history.
-func (n *Node) inheritDemotion(id *idState) {
-	if len(id.waiting) == 0 {
-		return
-	}
-	c := id.waiting[0]
-	if c.Placement == (highlander.Placement{}) || !id.History.mentionsHostOf(n.config.Name) {
+// inheritDemotion has a waiting claim go last if the history shows failures of this host's earlier
+// processes. The claim remembers the demotion, because later ends push those failures out of the history.
+func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
+	if c.Placement == (highlander.Placement{}) || !c.id.History.mentionsHostOf(node) {
 		return
 	}
 
-	until := placement.InheritedDemotion(c.Placement, n.config.Name, n.startedAt, id.History.ends())
-	if left := until.Sub(n.timeOfDay()); left > 0 {
-		c.goLastUntil(n.now.Add(left))
+	until := placement.InheritedDemotion(c.Placement, node, startedAt, c.id.History.ends())
+	if left := until.Sub(clock.timeOfDay()); left > 0 {
+		c.inherited = max(c.inherited, clock.now.Add(left))
 	}
 }
 
 // isMoving reports whether the holder has been asked to release the id to its heir.
 func (id *idState) isMoving() bool { return id.Move == id.Token }
 
-// isMovingByOrder reports whether an operator has asked for that, and so has chosen the heir. A
-// request of placement may have to wait for a pinned lease, and ends when the heir changes.
+// isMovingByOrder reports whether an operator has asked for a move, and so has chosen the heir.
 func (id *idState) isMovingByOrder() bool { return id.isMoving() && id.Placed != id.Token }
+
+// isMovingByPlacement reports whether placement has asked for a move. Such a request may have to wait
+// for a pinned lease, and ends when the heir changes.
+func (id *idState) isMovingByPlacement() bool { return id.isMoving() && id.Placed == id.Token }
 
 // deliverMove passes a request to move on to the holder, once. It holds the request back while the
 // next lease could not begin, as no child would run meanwhile.
@@ -111,48 +125,55 @@ func (n *Node) Unpin(number ClaimID) {
 	}
 }
 
-// compete applies the rules for a node that waits while another one holds the id.
-func (n *Node) compete(id *idState, notBefore Instant) Instant {
-	c := id.waiting[0]
+// compete applies the rules for an id that another node holds.
+func (c contender) compete(id *idState, notBefore Instant) plan[idValue] {
 	switch {
 	case isGone(id.heir):
-		return n.becomeHeir(id, notBefore)
+		return c.becomeHeir(id, notBefore)
 	case id.isMovingByOrder():
-		return Never
-	case id.heir != n.own.current && n.rankOf(c).Outranks(id.HeirRank):
-		return n.becomeHeir(id, notBefore)
-	case id.heir != n.own.current:
-		return n.rankChangesAt(c)
-	case id.HeirRank != n.rankOf(c):
-		return n.becomeHeir(id, notBefore)
+		return waitUntil[idValue](Never)
+	case id.heir != c.self && c.rank(id).Outranks(id.HeirRank):
+		return c.becomeHeir(id, notBefore)
+	case id.heir != c.self:
+		return waitUntil[idValue](c.rankChangesAt(id))
+	case id.HeirRank != c.rank(id):
+		return c.becomeHeir(id, notBefore)
 	}
-	return min(n.rankChangesAt(c), n.preempt(id))
+	return c.preempt(id)
 }
 
 // preempt asks a holder with a lower priority to move, once the heir has waited long enough.
-func (n *Node) preempt(id *idState) Instant {
-	c := n.candidate(id.waiting[0])
-	if !c.MayPreempt(id.HolderRank) || id.Finished || id.isMoving() {
-		return Never
+func (c contender) preempt(id *idState) plan[idValue] {
+	p := waitUntil[idValue](c.rankChangesAt(id))
+	if own := c.candidate(id); own.MayPreempt(id.HolderRank) && !id.Finished && !id.isMoving() {
+		p.at = max(own.PreemptsAt(), id.changedAt.Add(rankSettleTime))
+		p.value = id.idValue
+		p.value.askForPlacementMove()
 	}
-
-	at := max(c.PreemptsAt(), id.changedAt.Add(rankSettleTime))
-	value := id.idValue
-	value.askForPlacementMove()
-	return n.writeID(id, at, value)
+	return p
 }
 
-// flaps returns how often this node's host counts as having died shortly before its current session
-// began. A lease that its node has lost and got back has caused no move, and does not count.
-func (n *Node) flaps() int {
-	if n.flapCount >= 0 {
-		return n.flapCount
+// flaps counts how often this node's host has died shortly before the current session began. Counting
+// parses the histories of all ids, so it happens once in a session, when a move first depends on it.
+type flaps struct {
+	host  string
+	ttl   time.Duration
+	since time.Time // when the session began
+
+	isCounted bool
+	deaths    int
+}
+
+func (f *flaps) reset(since time.Time) { f.since, f.isCounted = since, false }
+
+func (f *flaps) count(ids idTable) int {
+	if f.isCounted {
+		return f.deaths
 	}
 
-	host := nodename.Host(n.config.Name)
-	var deaths []int64
-	parsed := map[history]bool{} // ids that have moved together have the same
-	for _, id := range n.ids {
+	var times []int64
+	parsed := map[history]bool{} // ids that have moved together have the same history
+	for _, id := range ids {
 		if !strings.Contains(string(id.History), string(highlander.ReasonDied)) || parsed[id.History] {
 			continue
 		}
@@ -162,24 +183,27 @@ func (n *Node) flaps() int {
 			successor = id.holder.Node
 		}
 		for _, end := range id.History.ends() {
-			isRecent := n.own.since.Sub(end.Time) < placement.FlapMemory
-			if end.Reason == highlander.ReasonDied && end.Node != successor && nodename.Host(end.Node) == host && isRecent {
-				deaths = append(deaths, end.Time.UnixNano())
+			isDeathHere := end.Reason == highlander.ReasonDied && nodename.Host(end.Node) == f.host
+			causedMove := end.Node != successor // a node may lose a lease and get it back
+			isRecent := f.since.Sub(end.Time) < placement.FlapMemory
+			if isDeathHere && causedMove && isRecent {
+				times = append(times, end.Time.UnixNano())
 			}
 			successor = end.Node
 		}
 	}
-	n.flapCount = placement.CountDeaths(deaths, MaxRenewInterval(n.config.TTL))
-	return n.flapCount
+	f.deaths, f.isCounted = placement.CountDeaths(times, MaxRenewInterval(f.ttl)), true
+	return f.deaths
 }
 
 // headStart returns how long this node leaves a free id to better candidates, beyond its turn.
-func (n *Node) headStart(id *idState) time.Duration {
-	if id.heir == n.own.current {
+func (c contender) headStart(id *idState) time.Duration {
+	if id.heir == c.self {
 		return 0
 	}
-	own := n.rankOf(id.waiting[0])
-	if !isGone(id.heir) && (id.HeirRank.Outranks(own) || own.Spread && own == id.HeirRank) {
+	own := c.rank(id)
+	wasChosenByLoad := own.Spread && own == id.HeirRank
+	if !isGone(id.heir) && (id.HeirRank.Outranks(own) || wasChosenByLoad) {
 		return heirHeadStart
 	}
 	if own.Last {

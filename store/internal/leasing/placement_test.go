@@ -111,10 +111,10 @@ func TestRoundOfSpreadingDelaysNoHandOver(t *testing.T) {
 	b := s.startPlaced("b", spread, 1)
 	s.advance(ttl)
 
-	before := b.spreading
+	before := b.spreading.dueAt()
 	a.SetCondition(a.x().lease.number, highlander.Condition{Failures: 1})
 	s.advance(time.Second)
-	if b.spreading != before {
+	if b.spreading.dueAt() != before {
 		t.Error("a failure of a child has caused a round")
 	}
 

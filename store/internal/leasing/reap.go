@@ -19,11 +19,11 @@ func (n *Node) reapSessions() Instant {
 
 // writeSession carries out a plan for a session, and returns when to decide again.
 func (n *Node) writeSession(s *session, p plan[sessionValue]) Instant {
-	if !p.writes {
-		return p.at
+	if p.at == Never {
+		return p.recheckAt
 	}
 	next, _ := n.write(&s.stored, p.at, Record{session: p.value})
-	return next
+	return min(next, p.recheckAt)
 }
 
 func (n *Node) forgetDeletedSessions() {

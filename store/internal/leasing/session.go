@@ -118,8 +118,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		n.agenda.markAll(n.ids)
 	}
 	if s.isLive() != before.isLive() {
-		n.spreading.nodesChangedAt = n.now
-		n.markSpreadChanged()
+		n.spreading.noteNodesChanged(n.now)
 	}
 	if s.liveNode() != before.liveNode() || s.RollCall.Awaits != before.RollCall.Awaits {
 		n.ready.PeersChanged = true
@@ -195,7 +194,7 @@ func (s *session) markOver() { s.over = true }
 func (n *Node) beginSession() {
 	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
 	n.validity.restart(n.now)
-	n.flapCount = -1
+	n.spreading.noteNewSession(n.own.since)
 	n.agenda.markAll(n.ids)
 	n.ready.PeersChanged = true
 }

@@ -5,14 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"highlander"
+	"highlander/internal/base/nodename"
 	"highlander/internal/placement"
 )
-
-// Spreading needs to compare all ids, so it runs in rounds, and only while something has changed.
-// In each round a node looks at the ids that it waits for. It becomes the heir of some, so that
-// the ids of any node would spread evenly if that node died. After a quiet time it also asks for
-// moves from nodes that hold at least two more than it does. Each move makes the counts more even,
-// so the moves come to an end.
 
 const (
 	// roundInterval is the mean time between two rounds of a node.
@@ -33,21 +29,48 @@ const (
 	maxNewHeirs = 1000
 )
 
-// spreading is the state of the rounds.
+// spreading decides when a round runs, and keeps what outlasts a round. Spreading needs to compare all
+// ids, which is too costly for each event. So it runs in rounds, and only after something has changed.
 type spreading struct {
-	wanted         bool    // a claim of this node has asked for Placement.Spread
-	changed        bool    // since the last round
-	earliestRound  Instant // limits the rate
-	retryAt        Instant // a round is due then, even if nothing has changed; zero for never
+	ttl time.Duration
+
+	enabled       bool    // a claim of this node has asked for Placement.Spread; never reset
+	changed       bool    // since the last round
+	earliestRound Instant // limits the rate
+	retryAt       Instant // a round is due then, even if nothing has changed; may be Never
+
+	// Reasons for this node to ask for ids later, or for fewer.
 	nodesChangedAt Instant
+	flaps          flaps
+	failedMoves    placement.FailedMoves[Instant]
 }
 
-// markSpreadChanged has a round run soon.
-func (n *Node) markSpreadChanged() {
-	if s := &n.spreading; !s.changed {
+func newSpreading(node string, ttl time.Duration) spreading {
+	return spreading{ttl: ttl, retryAt: Never, flaps: flaps{host: nodename.Host(node), ttl: ttl}}
+}
+
+func (s *spreading) enable(now Instant) {
+	s.enabled = true
+	s.noteChange(now)
+}
+
+// noteChange has a round run soon.
+func (s *spreading) noteChange(now Instant) {
+	if !s.changed {
 		s.changed = true
-		s.earliestRound = max(s.earliestRound, n.now.Add(roundDelay))
+		s.earliestRound = max(s.earliestRound, now.Add(roundDelay))
 	}
+}
+
+func (s *spreading) noteNodesChanged(now Instant) {
+	s.nodesChangedAt = now
+	s.noteChange(now)
+}
+
+func (s *spreading) noteNewSession(since time.Time) { s.flaps.reset(since) }
+
+func (s *spreading) noteLeaseEnd(c *claim, end highlander.LeaseEnd, now Instant) {
+	s.failedMoves.NoteEnd(c.Placement, end, c.id.History.ends, now)
 }
 
 // concernsSpread reports whether a change of an id's record matters to a round.
@@ -61,281 +84,341 @@ func concernsSpread(before, after idValue) bool {
 	return before != after
 }
 
-// census is the state of all spread ids at the start of a round.
-type census struct {
-	load       map[*session]placement.Load // ids held, once the moves under way are done
-	heirs      map[[2]*session]int         // by holder and heir
-	candidates map[*session][]*idState     // by holder, the ids that this node waits for with an equal rank
-	incoming   int                         // moves to this node that are under way
-	stalled    []*idState                  // of those, the ones that wait for a pinned lease
-	awaitsFree bool                        // this node waits for an id that has no holder
-	settlesAt  Instant                     // when the next claim stops going last
+// round is one round of spreading, in which a node looks at the ids that it waits for. It becomes the
+// heir of some, so that the ids of any node would spread evenly if that node died. After a quiet time it
+// also asks for moves from nodes that hold at least two more than it does. Each move makes the counts
+// more even, so the moves come to an end.
+type round struct {
+	own contender
+
+	// sharesAt returns from when a claim of this node may get an id by a move.
+	sharesAt func(placement.Candidate[Instant]) Instant
+
+	// The counts of all spread ids. The round updates them as it decides.
+	load     map[*session]placement.Load // ids held, once the moves under way are done
+	heirs    map[succession]int
+	incoming int // moves to this node that are under way
+
+	candidates map[*session][]*idState // by holder, the ids that this node waits for with an equal rank
+	stalled    []*idState              // the incoming ids that wait for a pinned lease
+	awaitsFree bool                    // this node waits for an id that has no holder
+
+	// The result.
+	bids    []bid   // at most one for each id
+	retryAt Instant // when another round may decide more, though no record has changed
 }
 
-// spread runs a round if one is due, and returns when the next one may be.
+type succession struct{ holder, heir *session }
+
+// bid is the decision to write this node as the heir of an id.
+type bid struct {
+	id   *idState
+	move bool // also ask the holder to move
+}
+
+// spread runs a round if one is due, and returns when the next round may be due.
 func (n *Node) spread() Instant {
-	s := &n.spreading
-	if !s.wanted || n.closing || n.own.current.revision == "" {
+	if n.closing || n.own.current.revision == "" {
 		return Never
 	}
-	if !s.changed && s.retryAt == 0 {
-		return Never
-	}
-	due := max(s.earliestRound, n.pause.until)
-	if !s.changed {
-		due = max(due, s.retryAt)
-	}
-	if n.now < due {
-		return due
+	if at := max(n.spreading.dueAt(), n.pause.until); n.now < at {
+		return at
 	}
 
-	// The jitter keeps nodes from acting on the same counts at the same moment.
-	jitter := time.Duration(mix(n.own.current.hash^uint64(n.now)) % uint64(roundInterval))
-	s.earliestRound = n.now.Add(roundInterval/2 + jitter)
-	s.changed = false
-	s.retryAt = 0
-
-	writes := len(n.ready.Writes)
-	c := n.takeCensus()
-	n.replaceStalledMoves(c)
-	next := min(c.settlesAt, n.requestMoves(c))
-	n.balanceHeirs(c)
-	if len(n.ready.Writes) > writes { // they may be lost
-		next = min(next, n.now.Add(writeTimeout(n.config.TTL)))
-	}
-	if next != Never {
-		s.retryAt = next
+	own := n.contender()
+	bids, next := n.spreading.run(own, n.ids)
+	for _, b := range bids {
+		value := own.asHeir(b.id)
+		if b.move {
+			value.askForPlacementMove()
+		}
+		n.agenda.schedule(b.id, n.writeID(b.id, writeAt(n.now, value)))
 	}
 	return next
 }
 
-func (n *Node) takeCensus() *census {
-	c := &census{load: map[*session]placement.Load{}, heirs: map[[2]*session]int{}, candidates: map[*session][]*idState{}, settlesAt: Never}
-	for _, id := range n.ids {
-		if isGone(id.holder) && id.unreadable == nil && len(id.waiting) > 0 && id.waiting[0].Placement.Spread {
-			c.awaitsFree = true
-		}
-		if !id.HolderRank.IsSpread() || isGone(id.holder) || id.Finished {
-			continue
-		}
-
-		// A write of this node that the watch has not reported yet counts as done.
-		heir, moving := id.heir, id.isMoving()
-		writing := id.isBeingWritten(n.now) && id.holder != n.own.current
-		if writing {
-			heir, moving = n.own.current, id.askedToMove
-			c.settlesAt = min(c.settlesAt, id.retryAt)
-		}
-
-		if moving && !isGone(heir) {
-			c.count(id, nil, heir)
-			if heir == n.own.current {
-				c.incoming++
-				if !writing && id.wasBusy() && !id.isMovingByOrder() && len(id.waiting) > 0 {
-					c.stalled = append(c.stalled, id)
-				}
-			}
-			continue
-		}
-		c.count(id, nil, id.holder)
-		c.heirs[[2]*session{id.holder, heir}]++
-		if !writing && id.holder != n.own.current {
-			n.addCandidate(c, id)
-		}
+// dueAt returns when the next round is due, or Never.
+func (s *spreading) dueAt() Instant {
+	switch {
+	case !s.enabled:
+		return Never
+	case s.changed:
+		return s.earliestRound
+	default:
+		return max(s.earliestRound, s.retryAt)
 	}
-	return c
+}
+
+// run runs a round. It returns what to write, and when to run another if nothing changes.
+func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
+	r := newRound(own, func(c placement.Candidate[Instant]) Instant {
+		return c.SharesAt(s.nodesChangedAt, s.flaps.count(ids))
+	})
+	for _, id := range ids {
+		r.add(id)
+	}
+	r.replaceStalledMoves()
+	r.requestMoves(s.failedMoves.Load(own.now))
+	r.balanceHeirs()
+	if len(r.bids) > 0 { // the writes may be lost
+		r.retryBy(own.now.Add(writeTimeout(s.ttl)))
+	}
+
+	// The jitter keeps nodes from acting on the same counts at the same moment.
+	jitter := time.Duration(mix(own.self.hash^uint64(own.now)) % uint64(roundInterval))
+	s.earliestRound = own.now.Add(roundInterval/2 + jitter)
+	s.changed, s.retryAt = false, r.retryAt
+	return r.bids, r.retryAt
+}
+
+func newRound(own contender, sharesAt func(placement.Candidate[Instant]) Instant) *round {
+	return &round{
+		own:        own,
+		sharesAt:   sharesAt,
+		load:       map[*session]placement.Load{},
+		heirs:      map[succession]int{},
+		candidates: map[*session][]*idState{},
+		retryAt:    Never,
+	}
+}
+
+func (r *round) retryBy(at Instant) { r.retryAt = min(r.retryAt, at) }
+
+// add counts an id. All ids are added before the round decides anything.
+func (r *round) add(id *idState) {
+	if isGone(id.holder) {
+		if id.unreadable == nil && len(id.waiting) > 0 && id.waiting[0].Placement.Spread {
+			r.awaitsFree = true
+		}
+		return
+	}
+	if !id.HolderRank.IsSpread() || id.Finished {
+		return
+	}
+
+	// A write of this node that the watch has not reported yet counts as done.
+	self := r.own.self
+	heir, moving := id.heir, id.isMoving()
+	writing := id.isBeingWritten(r.own.now) && id.holder != self
+	if writing {
+		heir, moving = self, id.askedToMove
+		r.retryBy(id.retryAt)
+	}
+
+	if moving && !isGone(heir) {
+		r.count(id, nil, heir)
+		if heir == self {
+			r.incoming++
+			isStalled := id.wasBusy() && id.isMovingByPlacement()
+			if isStalled && !writing && len(id.waiting) > 0 {
+				r.stalled = append(r.stalled, id)
+			}
+		}
+		return
+	}
+	r.count(id, nil, id.holder)
+	r.heirs[succession{id.holder, heir}]++
+	if !writing && id.holder != self {
+		r.addCandidate(id)
+	}
 }
 
 // count adds an id to the load of one node, and removes it from the load of another unless that is nil.
-func (c *census) count(id *idState, from, to *session) {
-	load := c.load[to]
+func (r *round) count(id *idState, from, to *session) {
+	load := r.load[to]
 	load.Add(placement.LoadOf(id.HolderRank))
-	c.load[to] = load
+	r.load[to] = load
 
 	if from != nil {
-		load = c.load[from]
+		load = r.load[from]
 		load.Remove(placement.LoadOf(id.HolderRank))
-		c.load[from] = load
+		r.load[from] = load
 	}
 }
 
-// sortCandidates puts ids into an order that differs for each node, so that nodes rarely write
-// the same record. It is the costly part of a round, and most rounds do not need it.
-func (n *Node) sortCandidates(ids []*idState) {
-	slices.SortFunc(ids, func(a, b *idState) int {
-		return cmp.Compare(mix(a.hash^n.own.current.hash), mix(b.hash^n.own.current.hash))
-	})
+// shuffle puts ids into an order that differs for each node, so that nodes rarely write the same
+// record. It is the costly part of a round, and most rounds do not need it.
+func (r *round) shuffle(ids []*idState) {
+	seed := r.own.self.hash
+	slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^seed), mix(b.hash^seed)) })
 }
 
-func (n *Node) addCandidate(c *census, id *idState) {
-	if len(id.waiting) == 0 || id.lease != nil || id.unreadable != nil {
+func (r *round) addCandidate(id *idState) {
+	if !id.isWaiting() || id.unreadable != nil {
 		return
 	}
-	own := n.rankOf(id.waiting[0])
-	if own.Last {
-		c.settlesAt = min(c.settlesAt, n.rankChangesAt(id.waiting[0]))
+	rank := r.own.rank(id)
+	if rank.Last {
+		r.retryBy(r.own.rankChangesAt(id))
 		return
 	}
-	if own.Spread && (isGone(id.heir) || !id.HeirRank.Outranks(own)) {
-		c.candidates[id.holder] = append(c.candidates[id.holder], id)
+	if rank.Spread && (isGone(id.heir) || !id.HeirRank.Outranks(rank)) {
+		r.candidates[id.holder] = append(r.candidates[id.holder], id)
 	}
 }
 
 // fairShare returns how much of a difference this node evens out in one round. Other nodes act on
 // the same counts, so it leaves the rest for later rounds.
-func (n *Node) fairShare(difference int) int { return max(1, difference/(2*len(n.sessions.byKey))) }
+func (r *round) fairShare(difference int) int {
+	return max(1, difference/(2*len(r.own.sessions.byKey)))
+}
 
 // holders returns the nodes that hold candidates, in a fixed order.
-func (c *census) holders() []*session {
+func (r *round) holders() []*session {
 	var holders []*session
-	for holder := range c.candidates {
+	for holder := range r.candidates {
 		holders = append(holders, holder)
 	}
 	slices.SortFunc(holders, func(a, b *session) int { return cmp.Compare(a.key, b.key) })
 	return holders
 }
 
+// wasBusy reports whether the lease was pinned when spreading asked for the id.
 func (id *idState) wasBusy() bool { return id.Busy == id.Token }
 
-// replaceStalledMoves asks for other ids in place of those whose holder is busy with a run. If it
-// was busy with all of them, the request stands, and the id moves when the run has ended.
-func (n *Node) replaceStalledMoves(c *census) {
-	mayReplace := func(busy, id *idState) bool {
-		candidate := n.candidate(id.waiting[0])
-		return !id.wasBusy() && id.HolderRank.Probation == busy.HolderRank.Probation &&
-			candidate.MayShare(id.HolderRank, candidate.Rank(n.now)) && n.now >= candidate.SharesAt(n.spreading.nodesChangedAt, n.flaps())
+// movableAt returns from when this node may ask for a candidate, or Never.
+func (r *round) movableAt(id *idState) Instant {
+	c := r.own.candidate(id)
+	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) { // addCandidate has compared the claim with the heir
+		return Never
 	}
+	return r.sharesAt(c)
+}
 
-	n.sortCandidates(c.stalled)
-	for _, busy := range c.stalled {
-		others := c.candidates[busy.holder]
-		n.sortCandidates(others)
-		i := slices.IndexFunc(others, func(id *idState) bool { return mayReplace(busy, id) })
-		if i < 0 || n.candidate(busy.waiting[0]).MayPreempt(busy.HolderRank) {
+// replaceStalledMoves asks for other ids in place of those whose holder is busy with a run. If the
+// holder was busy with all its ids, the request stands, and the id moves when the run has ended.
+func (r *round) replaceStalledMoves() {
+	r.shuffle(r.stalled)
+	for _, busy := range r.stalled {
+		others := r.candidates[busy.holder]
+		r.shuffle(others)
+		i := slices.IndexFunc(others, func(id *idState) bool {
+			isSameLoad := id.HolderRank.Probation == busy.HolderRank.Probation
+			return !id.wasBusy() && isSameLoad && r.own.now >= r.movableAt(id)
+		})
+		if i < 0 || r.own.candidate(busy).MayPreempt(busy.HolderRank) {
 			continue
 		}
 
-		n.claimAsHeir(busy, false)
-		n.claimAsHeir(others[i], true)
-		c.candidates[busy.holder] = slices.Delete(others, i, i+1)
+		r.bids = append(r.bids, bid{id: busy}, bid{id: others[i], move: true})
+		r.candidates[busy.holder] = slices.Delete(others, i, i+1)
 	}
 }
 
-// requestMoves asks the nodes with the most ids for some of them. It returns when a move that is
-// not allowed yet will be.
-func (n *Node) requestMoves(c *census) (next Instant) {
-	// After an outage, this node may have fewer only because it is the last to get its ids back.
-	if c.awaitsFree {
-		return n.now.Add(lateHolderWait)
-	}
+// requestMoves asks the nodes with the most ids for some of them. Its arguments are the results of
+// placement.FailedMoves.Load.
+func (r *round) requestMoves(failed int, fallsAt Instant) {
+	self, now := r.own.self, r.own.now
 
-	next = Never
-	failed, fallsAt := n.failedMoves.Load(n.now)
+	// After an outage, this node may have fewer ids only because it is the last to get them back.
+	if r.awaitsFree {
+		r.retryBy(now.Add(lateHolderWait))
+		return
+	}
 	if failed > 0 {
-		next = fallsAt
+		r.retryBy(fallsAt)
 	}
-	holders := c.holders()
-	unseen := map[*session]int{} // by holder, the index of its next candidate
 
-	for budget := -1; budget != 0 && c.incoming < maxMoves && len(holders) > 0; {
-		holder := slices.MaxFunc(holders, func(a, b *session) int { return cmp.Compare(c.load[a].Total, c.load[b].Total) })
-		if !placement.IsUneven(c.load[holder].Total - c.load[n.own.current].Total) {
+	holders := r.holders()
+	unseen := map[*session]int{} // by holder, the index of its next candidate
+	for budget := -1; budget != 0 && r.incoming < maxMoves && len(holders) > 0; {
+		holder := slices.MaxFunc(holders, func(a, b *session) int { return cmp.Compare(r.load[a].Total, r.load[b].Total) })
+		if !placement.IsUneven(r.load[holder].Total - r.load[self].Total) {
 			break
 		}
-		late := !n.sessions.isResponsive(holder, n.now)
+		late := !r.own.sessions.isResponsive(holder, now)
 		if late {
-			next = min(next, n.now.Add(lateHolderWait))
+			r.retryBy(now.Add(lateHolderWait))
 		}
-		if late || unseen[holder] == len(c.candidates[holder]) {
+		if late || unseen[holder] == len(r.candidates[holder]) {
 			holders = slices.DeleteFunc(holders, func(s *session) bool { return s == holder })
 			continue
 		}
 
 		if unseen[holder] == 0 {
-			n.sortCandidates(c.candidates[holder])
+			r.shuffle(r.candidates[holder])
 		}
-		id := c.candidates[holder][unseen[holder]]
+		id := r.candidates[holder][unseen[holder]]
 		unseen[holder]++
-		surplus := placement.Surplus(id.HolderRank, c.load[holder], c.load[n.own.current], failed)
+		surplus := placement.Surplus(id.HolderRank, r.load[holder], r.load[self], failed)
 		if !placement.IsUneven(surplus) {
 			continue
 		}
-		candidate := n.candidate(id.waiting[0])
-		if !candidate.MayShare(id.HolderRank, candidate.Rank(n.now)) { // addCandidate has compared it with the heir
-			continue
-		}
-		if at := candidate.SharesAt(n.spreading.nodesChangedAt, n.flaps()); n.now < at {
-			next = min(next, at)
+		if at := r.movableAt(id); now < at {
+			r.retryBy(at)
 			continue
 		}
 
 		if budget < 0 {
-			budget = n.fairShare(surplus)
+			budget = r.fairShare(surplus)
 		}
 		budget--
-		c.count(id, holder, n.own.current)
-		c.heirs[[2]*session{holder, id.heir}]--
-		c.incoming++
-		n.claimAsHeir(id, true)
+		r.count(id, holder, self)
+		r.heirs[succession{holder, id.heir}]--
+		r.incoming++
+		r.bids = append(r.bids, bid{id: id, move: true})
 	}
-	return next
 }
 
 // balanceHeirs replaces heirs that would end up with at least two more ids than this node, if the
 // holder died.
-func (n *Node) balanceHeirs(c *census) {
+func (r *round) balanceHeirs() {
+	moves := r.bids // few: see maxMoves
 	left := maxNewHeirs
-	for _, holder := range c.holders() {
-		after := func(heir *session) int { return c.load[heir].Total + c.heirs[[2]*session{holder, heir}] }
-		uneven := false
-		for _, heir := range n.sessions.byKey {
-			uneven = uneven || !heir.Ended && c.heirs[[2]*session{holder, heir}] > 0 && placement.IsUneven(after(heir)-after(n.own.current))
-		}
-		if !uneven || left == 0 {
+	for _, holder := range r.holders() {
+		if left == 0 || !r.hasUnevenHeirs(holder) {
 			continue
 		}
 
-		n.sortCandidates(c.candidates[holder])
+		r.shuffle(r.candidates[holder])
 		budget := -1
-		for _, id := range c.candidates[holder] {
+		for _, id := range r.candidates[holder] {
 			if budget == 0 || left == 0 {
 				break
 			}
-			if isGone(id.heir) || !placement.IsUneven(after(id.heir)-after(n.own.current)) || id.isBeingWritten(n.now) {
+			surplus := r.heirSurplus(holder, id.heir)
+			if isGone(id.heir) || !placement.IsUneven(surplus) || slices.Contains(moves, bid{id: id, move: true}) {
 				continue
 			}
 
 			if budget < 0 {
-				budget = n.fairShare(after(id.heir) - after(n.own.current))
+				budget = r.fairShare(surplus)
 			}
 			budget--
 			left--
-			c.heirs[[2]*session{holder, id.heir}]--
-			c.heirs[[2]*session{holder, n.own.current}]++
-			n.claimAsHeir(id, false)
+			r.heirs[succession{holder, id.heir}]--
+			r.heirs[succession{holder, r.own.self}]++
+			r.bids = append(r.bids, bid{id: id})
 		}
 	}
 }
 
-// claimAsHeir writes this node as the heir of an id, and may ask for a move.
-func (n *Node) claimAsHeir(id *idState, move bool) {
-	value := n.withOwnHeir(id)
-	if move {
-		value.askForPlacementMove()
+func (r *round) hasUnevenHeirs(holder *session) bool {
+	for _, heir := range r.own.sessions.byKey {
+		isHeir := !heir.Ended && r.heirs[succession{holder, heir}] > 0
+		if isHeir && placement.IsUneven(r.heirSurplus(holder, heir)) {
+			return true
+		}
 	}
-	n.agenda.schedule(id, n.writeID(id, n.now, value))
+	return false
 }
 
-// loadTurn returns how long this node leaves a free spread id without an heir to nodes that hold
-// clearly fewer. Among nodes with about the same count the usual turns decide, which spreads a
-// burst of new ids at once. The counts are those of the moment at which the id became free.
-func (n *Node) loadTurn(id *idState) time.Duration {
+// heirSurplus returns how many more ids than this node an heir would hold if the holder died.
+func (r *round) heirSurplus(holder, heir *session) int {
+	after := func(s *session) int { return r.load[s].Total + r.heirs[succession{holder, s}] }
+	return after(heir) - after(r.own.self)
+}
+
+// turnByLoad returns how long this node leaves a free spread id without an heir to nodes that hold
+// clearly fewer ids. Among nodes with about the same count the usual turns decide, which spreads a
+// burst of new ids at once. The counts are taken once, when the id has become free.
+func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Duration {
 	if id.loadTurnKnown {
 		return id.loadTurn
 	}
 	var wait time.Duration
-	for _, s := range n.sessions.byKey {
-		if !s.Ended && s.spreadHeld*11 < n.own.current.spreadHeld*10 {
+	for _, s := range sessions.byKey {
+		if !s.Ended && s.spreadHeld*11 < self.spreadHeld*10 {
 			wait += maxTurnWait
 		}
 	}

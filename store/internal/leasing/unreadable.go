@@ -1,9 +1,8 @@
 package leasing
 
-// The rule Unreadable: a record that cannot be parsed never means that the id is free. A later
-// release may have written it, for a holder that is alive.
-
-// repair replaces the unreadable record of an id once nobody can hold a lease by it.
+// repair is the rule Unreadable. A record that cannot be parsed never means that the id is free: a
+// later release may have written it, for a holder that is alive. So the record is replaced only when
+// nobody can hold a lease by it.
 func (n *Node) repair(id *idState, notBefore Instant) Instant {
 	if isNewerFormat(id.unreadable) {
 		return Never
@@ -15,11 +14,11 @@ func (n *Node) repair(id *idState, notBefore Instant) Instant {
 		return Never
 	}
 	if n.sessions.hasNewerFormat(n.now) {
-		return n.now.Add(n.config.TTL) // sessions that are silent now may be so for good
+		return n.now.Add(n.config.TTL) // no event reports that such a node has gone silent
 	}
 
 	notBefore = max(notBefore, id.changedAt.Add(n.sessions.longestTTL()))
-	return n.writeID(id, n.turnFor(id, notBefore), n.vacated(id))
+	return n.writeID(id, writeAt(n.contender().turnFor(id, notBefore), n.holding().vacated(id)))
 }
 
 // hasNewerFormat reports whether a node with a newer format is renewing its session.

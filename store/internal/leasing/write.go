@@ -28,6 +28,8 @@ func (s *stored) update(r Record, now Instant) {
 	s.retryAt = 0
 }
 
+func (s *stored) noteWrite(retryAt Instant) { s.retryAt = retryAt }
+
 // isBeingWritten reports whether the watch may still report this node's last write.
 func (s *stored) isBeingWritten(now Instant) bool { return now < s.retryAt }
 
@@ -41,7 +43,7 @@ func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written boo
 		return at, false
 	}
 
-	s.retryAt = n.now.Add(n.pace.repeatInterval(n.renewsAsHolder()))
+	s.noteWrite(n.now.Add(n.pace.repeatInterval(n.renewsAsHolder())))
 	r.key = s.key
 	r.revision = s.revision
 	n.ready.Writes = append(n.ready.Writes, r)
@@ -71,16 +73,16 @@ func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.D
 	return wait
 }
 
-// plan is what a rule has decided about a record: to write a value, or only to be asked again. Rules
-// return plans, and Node carries them out. A plan for later is not kept: the rule is asked again then.
+// plan is what a rule has decided about a record. Rules return plans, and Node carries them out. A plan
+// for later is not kept: the rule is asked again then, and whenever its state changes.
 type plan[T recordValue] struct {
-	at     Instant // Never if only a change of the state can give the rule something to do
-	writes bool
-	value  T
+	value     T
+	at        Instant // when to write the value; Never if there is nothing to write
+	recheckAt Instant // when the passing of time may change the decision
 }
 
 func writeAt[T recordValue](at Instant, value T) plan[T] {
-	return plan[T]{at: at, writes: true, value: value}
+	return plan[T]{value: value, at: at, recheckAt: Never}
 }
 
-func waitUntil[T recordValue](at Instant) plan[T] { return plan[T]{at: at} }
+func waitUntil[T recordValue](at Instant) plan[T] { return plan[T]{at: Never, recheckAt: at} }
