@@ -403,8 +403,8 @@ func (l *ledger) pass(outcome Outcome, first time.Time, count int64) {
 	}
 }
 
-// markSaved logs the ticks that did not run only now: a holder that was frozen takes those of its
-// successor for missed, until its save fails.
+// markSaved logs missed ticks after the save, when they are certain. A holder that was frozen takes
+// its successor's ticks for missed, and only its failed save tells it otherwise.
 func (l *ledger) markSaved() {
 	for _, series := range l.passed {
 		attrs := []any{"tick", l.format(series.Tick.time()), "ticks", series.Ticks}

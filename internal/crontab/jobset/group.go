@@ -78,11 +78,11 @@ func (g *group) isOpen(id string) bool {
 	return l != nil && l.isOpen()
 }
 
-// isHandedOver reports whether the job with an id was served for a line with another id, and has
+// isReadyToRename reports whether the job with an id was served for a line with another id, and has
 // become idle.
-func (g *group) isHandedOver(id string) bool {
+func (g *group) isReadyToRename(id string) bool {
 	l := g.lines[id]
-	return l != nil && l.isHandedOver()
+	return l != nil && l.isReadyToRename()
 }
 
 // closeAllBut closes the lines of all other jobs, waits until they can take no further tick, and

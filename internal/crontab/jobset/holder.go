@@ -127,7 +127,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case <-h.set.reloaded:
 			hooks.SetStuck(ctx, h.set.reloadError())
 		case <-h.changed:
-			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isHandedOver(job.ID) }) {
+			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isReadyToRename(job.ID) }) {
 				err, retireAt = h.activate(ctx), time.Now()
 			} else {
 				err = h.save(ctx, h.roster())
@@ -209,7 +209,7 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		if former == nil {
 			return false
 		}
-		former.handedOver = h.isHandedOver(former.ID)
+		former.readyToRename = h.isReadyToRename(former.ID)
 		alias, ok := h.aliasOf(job, former)
 		if ok {
 			h.open(alias, nil)
@@ -230,7 +230,7 @@ func (h *nameHolder) activate(ctx context.Context) error {
 // aliasOf returns a job under the id of its predecessor, if that is certainly the same line and has
 // not become idle yet. For a predecessor that is only a guess, admit decides.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
-	if !former.recent || !former.isSameLine(job) || former.handedOver {
+	if !former.recent || !former.isSameLine(job) || former.readyToRename {
 		return Job{}, false
 	}
 	if job.schedule.RunsAtTakeOver && !h.isOpen(former.ID) { // it runs at this take-over in any case
@@ -279,7 +279,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 			h.open(job, join)
 		case isAlias: // the state under that id has the history and the pause already
 			h.open(alias, &cronline.Join{After: join.After})
-		case job.schedule.OpenEnded && !former.handedOver: // two versions of a daemon must not overlap
+		case job.schedule.OpenEnded && !former.readyToRename: // two versions of a daemon must not overlap
 			h.successors[former.ID] = successor{job, join}
 		default:
 			h.successors[former.ID] = successor{job: job}

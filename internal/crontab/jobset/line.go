@@ -27,7 +27,7 @@ type line struct {
 	busy    bool // the job had a run, or something to save, when it last left
 	stopped bool
 
-	handedOver bool // the line has closed because its job is idle, and is to take a new id
+	readyToRename bool // the line has closed because its job is idle, and is to take a new id
 }
 
 var _ cronline.Line[cron.Job] = (*line)(nil)
@@ -45,13 +45,13 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped {
-		return l.handedOver && job.hasFormerID()
+		return l.readyToRename && job.hasFormerID()
 	}
 
 	if l.closed || l.spec.Job == nil {
 		l.group.queue.post(l, unknownTurns())
 	}
-	l.closed, l.handedOver = false, false
+	l.closed, l.readyToRename = false, false
 	l.spec.Job = &job.Job
 	l.spec.Origin = job.origin
 	if join != nil {
@@ -66,7 +66,7 @@ func (l *line) close() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	wasOpen := l.isOpenLocked()
-	l.closed, l.handedOver = true, false
+	l.closed, l.readyToRename = true, false
 	l.group.queue.post(l, nil)
 	l.stopIfIdle()
 	return wasOpen
@@ -83,7 +83,7 @@ func (l *line) stopIfIdle() {
 func (l *line) shutDown(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.closed, l.handedOver, l.stopped = true, false, true
+	l.closed, l.readyToRename, l.stopped = true, false, true
 	l.stop(cause)
 }
 
@@ -119,7 +119,7 @@ func (l *line) isOpen() bool {
 
 // isOpenLocked counts a line that is handed over as open, so that only the owner of the group changes
 // the result. The job may hand its line over at any time.
-func (l *line) isOpenLocked() bool { return !l.closed || l.handedOver }
+func (l *line) isOpenLocked() bool { return !l.closed || l.readyToRename }
 
 // hasJoined reports whether the line is open, and its job has saved the last cronline.Join.
 func (l *line) hasJoined() bool {
@@ -128,10 +128,10 @@ func (l *line) hasJoined() bool {
 	return l.isOpenLocked() && l.spec.Join == nil
 }
 
-func (l *line) isHandedOver() bool {
+func (l *line) isReadyToRename() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.handedOver
+	return l.readyToRename
 }
 
 func (l *line) hasStopped() bool {
@@ -176,7 +176,7 @@ func (l *line) Leave(idle bool) {
 	l.entered, l.busy = false, !idle
 	l.left.Broadcast()
 	if idle && l.spec.Origin.NewID != "" && !l.closed {
-		l.closed, l.handedOver = true, true
+		l.closed, l.readyToRename = true, true
 		notify(l.group.changed)
 	}
 	l.stopIfIdle()

@@ -15,9 +15,9 @@ import (
 //
 // A job that waits has not taken its tick, so the next holder finds the tick still due.
 
-// patience is how long others wait for a job that neither starts its run nor posts again, as when
+// turnTimeout is how long others wait for a job that neither starts its run nor posts again, as when
 // it cannot get its lease. A job that is served posts at least every ten seconds.
-const patience = 15 * time.Second
+const turnTimeout = 15 * time.Second
 
 // queue has the turns of the lines of a group. The zero value is empty.
 type queue struct {
@@ -30,7 +30,7 @@ type queue struct {
 type post struct {
 	turns []cronline.Turn
 	at    time.Time
-	held  bool // the job has been taking its ticks since then, so patience does not run out
+	held  bool // the job has been taking its ticks since then, so turnTimeout does not run out
 }
 
 // unknownTurns stands for a job that has not loaded its state, and so may have the earliest tick.
@@ -96,7 +96,7 @@ func (q *queue) wait(l *line, tick time.Time) (wait time.Duration) {
 			p.at = time.Now()
 		}
 		for _, turn := range p.turns {
-			end := p.at.Add(patience)
+			end := p.at.Add(turnTimeout)
 			if !turn.Started.IsZero() {
 				end = turn.Started.Add(tick.Sub(turn.Tick))
 			}

@@ -11,8 +11,8 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// roster is the checkpoint of a name: the jobs that belong to the active version, and whose states
-// say truly which ticks are still to be taken. Any other job is new or has returned.
+// roster is the checkpoint of a name: the jobs that belong to the active version, and whose saved
+// progress is current. Any other job is new or has returned.
 //
 // It is stored as the sorted keys, after [cronline.Header] and any [cronline.PauseMark].
 type roster map[jobKey]struct{}

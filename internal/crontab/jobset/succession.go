@@ -23,15 +23,15 @@ type removedJob struct {
 	origin cronline.Origin
 	kind   cronline.Kind
 
-	recent     bool // the version before the active one had it
-	handedOver bool // this holder has served its line under this id until now
+	recent        bool // the version before the active one had it
+	readyToRename bool // this holder has served its line under this id until now
 }
 
 // latestIn returns r as a later list has it, or nil. r may be nil.
 func (r *removedJob) latestIn(later []removedJob) *removedJob {
 	for _, latest := range later {
 		if r != nil && latest.ID == r.ID {
-			latest.handedOver = r.handedOver
+			latest.readyToRename = r.readyToRename
 			return &latest
 		}
 	}
@@ -164,7 +164,7 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 			last = floorOf(job, last, removed, now)
 		}
 		join := predecessor.joinAfter(last)
-		join.Continues = predecessor.handedOver
+		join.Continues = predecessor.readyToRename
 		return join
 	}
 	if predecessor.status.IsAhead(now) {
@@ -191,8 +191,8 @@ func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 	return join
 }
 
-// floorOf returns the time after which a job takes its ticks that would otherwise go on from floor.
-// Since its predecessor is only a guess, it takes no tick that any removed job has started.
+// floorOf raises floor past the ticks that a removed job has started. The predecessor of a job is only
+// a guess, so any removed job may have been the same line, and its tick would run twice.
 func floorOf(job Job, floor time.Time, removed []removedJob, now time.Time) time.Time {
 	for _, r := range removed {
 		// This tick is later than now if the clock of this node is a little behind.
