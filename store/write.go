@@ -31,9 +31,12 @@ func (q *writeQueue) cancelRunning() {
 }
 
 func (q *writeQueue) add(r leasing.Record, urgent bool) {
-	// A write that is still under way is not repeated, except that of a session while a child
-	// runs: its renewal must not wait for one that hangs.
-	if revision, ok := q.writing[r.Key()]; ok && revision == r.Revision() && (r.Urgency() == leasing.IDChange || !urgent) {
+	// Repeating a write that is under way only adds load. But a child depends on the renewal of its
+	// session, which must not wait for a write that hangs.
+	revision, ok := q.writing[r.Key()]
+	isUnderWay := ok && revision == r.Revision()
+	mayRepeat := urgent && r.Urgency() != leasing.IDChange
+	if isUnderWay && !mayRepeat {
 		return
 	}
 

@@ -83,5 +83,6 @@ func (r removedJob) unfinishedRun() (cron.Result, bool) {
 	if open := r.status.Running; open != nil && open.Attempts > 0 {
 		run, ok = *open, true
 	}
-	return run, ok && !r.kind.OpenEnded && (run.Outcome == "" || run.Outcome == cron.Interrupted)
+	isUnfinished := run.Outcome == "" || run.Outcome == cron.Interrupted
+	return run, ok && isUnfinished && !r.kind.OpenEnded
 }

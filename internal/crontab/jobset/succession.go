@@ -122,12 +122,14 @@ func (r removedJob) hasScheduleOf(job Job) bool {
 
 // holdsUp reports whether r has a run that its successor must not overlap. A daemon is stopped instead.
 func (r removedJob) holdsUp(successor Job) bool {
-	return r.recent && len(goingRuns(r.IDStatus, r.status)) > 0 && !successor.Overlap && !successor.schedule.OpenEnded
+	waitsForRuns := !successor.Overlap && !successor.schedule.OpenEnded
+	return r.recent && waitsForRuns && len(goingRuns(r.IDStatus, r.status)) > 0
 }
 
 // hasLostRun reports whether r has lost its holder during a run, which only a holder of r can record.
 func (r removedJob) hasLostRun(successor Job) bool {
-	return r.recent && r.Holder.Node == "" && len(unendedRuns(r.status)) > 0 && !successor.schedule.OpenEnded
+	isAbandoned := r.Holder.Node == "" && len(unendedRuns(r.status)) > 0
+	return r.recent && isAbandoned && !successor.schedule.OpenEnded
 }
 
 // goingRuns returns the runs of a job that may still be going on the node that holds it.
@@ -183,7 +185,9 @@ func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 	join := &cronline.Join{After: last, Former: r.Checkpoint, Key: cronline.KeyOf(r.ID, r.Checkpoint)}
 
 	run, _ := r.status.LastRun() // it is saved before the failure is updated
-	if f := r.Failure; f != nil && f.InRow > 0 && !f.Tick.IsZero() && run.Outcome != cron.Succeeded {
+	f := r.Failure
+	hasFailedRuns := f != nil && f.InRow > 0 && !f.Tick.IsZero()
+	if hasFailedRuns && run.Outcome != cron.Succeeded {
 		evidence := hooks.Evidence{ExitCode: f.ExitCode, Output: f.Output}
 		end := hooks.RunEnd{Tick: f.Tick, Time: f.Time, Node: f.Node, Error: f.Error, Evidence: evidence}
 		join.Failing = &hooks.FailedRuns{Last: end, InRow: f.InRow, Since: f.Since}
@@ -227,7 +231,9 @@ func (r removedJob) lastStarted() time.Time {
 // that, which is zero if it was paused.
 func (r removedJob) progress() (last, next time.Time) {
 	s := r.status
-	if run := s.Running; run != nil && run.Attempts == 0 && !run.Manual && !s.Paused { // saved, but never started
+	run := s.Running
+	hasUnstartedTick := run != nil && run.Attempts == 0 && !run.Manual
+	if hasUnstartedTick && !s.Paused {
 		return run.Tick.Add(-time.Nanosecond), run.Tick
 	}
 	return s.Last, s.Next

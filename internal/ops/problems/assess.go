@@ -85,7 +85,8 @@ func isInTransit(job, name highlander.IDStatus, now time.Time) bool {
 	if job.Holder.Node != "" {
 		return jobset.IsRemoved(name.Checkpoint, job.ID)
 	}
-	return name.Holder.Node != "" && len(job.History) > 0 && !isFailure(job.History[0]) && now.Sub(job.History[0].Time) < followTime
+	hasJustEnded := len(job.History) > 0 && now.Sub(job.History[0].Time) < followTime
+	return name.Holder.Node != "" && hasJustEnded && !isFailure(job.History[0])
 }
 
 // ProblemOf returns the most urgent problem of an id, if it has any.

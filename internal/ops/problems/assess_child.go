@@ -103,8 +103,9 @@ func vacancy(id highlander.IDStatus) Problem {
 	if deaths := DeathsInRow(id); deaths >= hooks.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
 	}
-	if f := id.Failure; f != nil && last.Reason == highlander.ReasonIneligible && f.Node == last.Node && f.Time.Sub(last.Time).Abs() < time.Second {
-		return withError(p, f)
+	failedAtTheEnd := id.Failure != nil && id.Failure.Node == last.Node && id.Failure.Time.Sub(last.Time).Abs() < time.Second
+	if failedAtTheEnd && last.Reason == highlander.ReasonIneligible {
+		return withError(p, id.Failure)
 	}
 	if f := ownFailure(id); f != nil && isFailure(last) {
 		p.Since = f.Since
@@ -124,7 +125,8 @@ func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 	if id.Failures >= hooks.CrashLoopFailures {
 		return true
 	}
-	return id.Failures > 0 && len(id.History) >= 2 && isFailure(id.History[0]) && isFailure(id.History[1])
+	lastTwoLeasesFailed := len(id.History) >= 2 && isFailure(id.History[0]) && isFailure(id.History[1])
+	return id.Failures > 0 && lastTwoLeasesFailed
 }
 
 // isStale reports whether a later holder should long have ended a series of failures. A holder of

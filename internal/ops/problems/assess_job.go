@@ -45,7 +45,9 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if job.IsAhead(now.Add(overdueAfter)) {
 		add(Problem{Kind: ClockAhead, Detail: "its last tick is in the future; correct the clocks, then use highlander cron reset"})
 	}
-	if job.Running == nil && !job.Queued && !job.Next.IsZero() && now.Sub(job.Next) > overdueAfter {
+	isIdle := job.Running == nil && !job.Queued
+	tickHasPassed := !job.Next.IsZero() && now.Sub(job.Next) > overdueAfter
+	if isIdle && tickHasPassed {
 		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
 	}
 	if hang, found := hangingRun(job, now); found {

@@ -209,5 +209,10 @@ func (b *jobBuilder) checkProgram(entry cron.Entry) error {
 // mayBeUserColumn reports whether word is the first of several in command, and is no path.
 func mayBeUserColumn(command, word string) bool {
 	words := strings.Fields(command)
-	return len(words) > 1 && words[0] == word && !strings.Contains(word, "/") && !strings.ContainsAny(words[1][:1], "-<>|&;")
+	if len(words) < 2 || words[0] != word {
+		return false
+	}
+	isPath := strings.Contains(word, "/")
+	nextIsFlagOrOperator := strings.ContainsAny(words[1][:1], "-<>|&;")
+	return !isPath && !nextIsFlagOrOperator
 }

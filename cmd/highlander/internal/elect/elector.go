@@ -121,7 +121,8 @@ func (e *Elector) awaitPredecessor(ctx context.Context, info highlander.LeaseInf
 	}
 
 	last := string(data)
-	if marked = err == nil && (last == "" || last == answering || last == silent); marked {
+	mayOverwrite := last == "" || last == answering || last == silent
+	if marked = err == nil && mayOverwrite; marked {
 		if err := info.Save(ctx, []byte(answering)); err != nil {
 			return false, err
 		}

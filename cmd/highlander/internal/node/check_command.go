@@ -83,7 +83,8 @@ func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Ex
 	lastLine := c.output.capture()
 	exit, err = c.guard.Run(ctx, command, func() time.Time { return deadline })
 	said = lastLine()
-	if errors.Is(err, guard.ErrDeadline) || err == nil && exit.Code != 0 && ctx.Err() != nil {
+	wasStopped := err == nil && exit.Code != 0 && ctx.Err() != nil
+	if wasStopped || errors.Is(err, guard.ErrDeadline) {
 		<-ctx.Done() // which is due, too, and whose cause names the time-out
 		err = context.Cause(ctx)
 	}

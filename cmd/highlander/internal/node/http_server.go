@@ -126,7 +126,9 @@ func refuseRebinding(h http.Handler, loopback bool) http.Handler {
 		if host, _, err := net.SplitHostPort(name); err == nil {
 			name = host
 		}
-		if (loopback || r.Method == http.MethodPost) && name != "localhost" && net.ParseIP(strings.Trim(name, "[]")) == nil {
+		isProtected := loopback || r.Method == http.MethodPost
+		isDNSName := name != "localhost" && net.ParseIP(strings.Trim(name, "[]")) == nil
+		if isProtected && isDNSName {
 			http.Error(w, "ask for localhost or an IP address, not for "+strconv.Quote(name), http.StatusForbidden)
 			return
 		}

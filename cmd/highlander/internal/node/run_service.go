@@ -83,7 +83,8 @@ func (s *commandService) isDone(exit guard.Exit) bool {
 // success. With --restart always the command is run again all the same.
 func (s *commandService) refuseRerunOnConsumedInput(exit guard.Exit, err, cause error) (refused bool) {
 	endedByItself := err == nil && cause == nil
-	if s.restart == RestartAlways || cause == highlander.ErrShutdown || endedByItself && s.isDone(exit) {
+	wasLastRun := cause == highlander.ErrShutdown || endedByItself && s.isDone(exit)
+	if wasLastRun || s.restart == RestartAlways {
 		return false
 	}
 	pipe := s.input.Consumed()
