@@ -55,8 +55,8 @@ type life struct {
 // step is a state: it does its work and returns the next state, nil at the end.
 type step func() step
 
-// releaseWithin is how long the cluster may take to release a lease.
-const releaseWithin = 5 * time.Second
+// requestTimeout limits a request to the cluster that only keeps its status up to date.
+const requestTimeout = 5 * time.Second
 
 func newLife(ctx context.Context, s *Singleton, above *scope) *life {
 	log, maxBackoff := slog.Default(), time.Duration(0)
@@ -108,7 +108,7 @@ func (l *life) cleanUp() {
 	}
 	if l.held != nil {
 		l.held.setCondition(ReasonFailed)
-		_ = l.release(releaseWithin)
+		_ = l.release()
 		l.letGo()
 	}
 	deadline := time.Now().Add(async.FlushTime)

@@ -81,7 +81,7 @@ func (l *life) stopped() {
 // lost forgets the lost lease and waits for the lease again. No child runs.
 func (l *life) lost() step {
 	closed := errors.Is(l.held.lease.Err(), ErrClosed)
-	_ = l.release(0) // the lease is gone already; the cluster can now forget it
+	_ = l.releaseWithin(0) // the lease is gone already; the cluster can now forget it
 	l.letGo()
 	switch {
 	case l.ctx.Err() != nil:
@@ -152,15 +152,15 @@ func (l *life) releasing() step {
 // releaseLease releases the lease for the next node.
 func (l *life) releaseLease() { l.releaseLeaseWith(l.release) }
 
-func (l *life) releaseLeaseWith(release func(timeout time.Duration) error) {
+func (l *life) releaseLeaseWith(release func() error) {
 	l.show(Stopping, l.held)
 	l.held.setCondition(l.held.reason)
 	l.demote()
 	if l.leaseEnded() {
 		l.emit(EventLost, l.lossCause())
-		_ = l.release(0) // nothing is left to release
+		_ = l.releaseWithin(0) // nothing is left to release
 	} else {
-		err := release(releaseWithin)
+		err := release()
 		if err != nil {
 			l.logger().Warn("the cluster did not confirm the release; others may have to wait for the lease to run out", "error", err)
 		}
@@ -179,9 +179,11 @@ func (l *life) demote() {
 	}
 }
 
-// release tells the cluster that the lease is free, and waits for the answer, but at most for
-// timeout. It does so even if ctx has ended. The child has returned.
-func (l *life) release(timeout time.Duration) error {
+// release tells the cluster that the lease is free, and waits for the answer until the node's deadline
+// for a stop. It does so even if ctx has ended. The child has returned.
+func (l *life) release() error { return l.releaseWithin(hooks.ReleaseTimeout(l.held.lease)) }
+
+func (l *life) releaseWithin(timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.ctx), timeout)
 	defer cancel()
 	return l.held.lease.Release(ctx)
@@ -189,8 +191,8 @@ func (l *life) release(timeout time.Duration) error {
 
 // releaseBeforeReturn is release, but then waits on until ctx ends or the time to ride out an outage
 // is up. The process may exit when Serve returns, and the result of the child would be lost.
-func (l *life) releaseBeforeReturn(timeout time.Duration) error {
-	err := l.release(timeout)
+func (l *life) releaseBeforeReturn() error {
+	err := l.release()
 	lease, ok := l.held.lease.(hooks.ServerLease)
 	if err == nil || !ok || l.ctx.Err() != nil {
 		return err

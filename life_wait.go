@@ -128,7 +128,7 @@ func (l *life) recordIneligibility(cause error) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(l.ctx, releaseWithin)
+	ctx, cancel := context.WithTimeout(l.ctx, requestTimeout)
 	defer cancel()
 	lease, err := l.cluster.Acquire(ctx, l.spec.ID, AcquireOptions{})
 	if err != nil {
@@ -141,7 +141,7 @@ func (l *life) recordIneligibility(cause error) {
 		l.recordFailure(cause, (*failureSeries).noteUncounted)
 	}
 	l.held.setCondition(ReasonIneligible)
-	_ = l.release(releaseWithin) // the cluster goes on trying
+	_ = l.release() // the cluster goes on trying
 	l.held = nil
 }
 

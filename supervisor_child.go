@@ -155,7 +155,7 @@ func (m *member) shutdown() time.Duration {
 	case m.kind.supervisor != nil:
 		return m.kind.supervisor.shutdown()
 	case m.singleton != nil:
-		return addDurations(max(0, m.singleton.plannedShutdown()), releaseWithin)
+		return addDurations(max(0, m.singleton.plannedShutdown()), hooks.StopTimeout)
 	}
 	return DefaultShutdown
 }

@@ -74,7 +74,7 @@ func (f *forgetter) forget(inspector Inspector, id string) {
 func (f *forgetter) call(inspector Inspector, id string) error {
 	f.calls <- struct{}{}
 	defer func() { <-f.calls }()
-	ctx, cancel := context.WithTimeout(f.calling, releaseWithin)
+	ctx, cancel := context.WithTimeout(f.calling, requestTimeout)
 	defer cancel()
 	return inspector.Forget(ctx, id)
 }

@@ -20,7 +20,7 @@ import (
 	"highlander/store/internal/leasing"
 )
 
-// closeTimeout is how long Close waits for the server.
+// closeTimeout is how long Close waits for the server at most.
 const closeTimeout = 3 * time.Second
 
 // Cluster is one node of a cluster whose leases are records of a Store. It implements
@@ -45,7 +45,7 @@ type Cluster struct {
 	leasesEnd atomic.Int64 // leasing.Ready.LeasesEnd
 	holding   atomic.Bool  // a child runs here, and stops unless the session is renewed
 	ridingOut atomic.Bool  // leasing.Node.IsRidingOut
-	gaveUpAt  atomic.Int64 // when a Release last gave up, after waiting for closeTimeout or longer
+	stop      stopDeadline
 
 	closeOnce sync.Once
 	closing   chan struct{} // closed when Close is called
@@ -163,8 +163,8 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 
 // Close implements highlander.Cluster. If the server does not answer within three
 // seconds, others have to wait for the leases to run out, unless a node on this host
-// proves that this one has ended. Close does not wait again for an unavailable server for which a
-// Release has just waited that long.
+// proves that this one has ended. Close gives up sooner if a Release has been waiting for the same
+// outage: five seconds after that Release began.
 func (c *Cluster) Close() error {
 	c.closeOnce.Do(func() {
 		defer async.Flush(c.log, async.FlushTime)
@@ -186,7 +186,7 @@ func (c *Cluster) Close() error {
 func (c *Cluster) leave() error {
 	var wait time.Duration
 	_ = c.call(func() { // only this call can make the loop end
-		wait = c.closeWait()
+		wait = min(closeTimeout, c.stop.left(c.now()))
 		for _, l := range c.leases {
 			l.finish(c.now(), highlander.ErrClosed) // the next child may start now
 		}
@@ -204,16 +204,6 @@ func (c *Cluster) leave() error {
 	case <-timer.C:
 		return fmt.Errorf("the server has not answered within %v: others have to wait for the leases to run out", closeTimeout)
 	}
-}
-
-// closeWait returns how long Close waits for the server. A process has little time to stop, so it
-// waits for an outage only once.
-func (c *Cluster) closeWait() time.Duration {
-	gaveUpAt := leasing.Instant(c.gaveUpAt.Load())
-	if c.outage.since != 0 && gaveUpAt > c.outage.since && c.now().Sub(gaveUpAt) < time.Second {
-		return 0
-	}
-	return closeTimeout
 }
 
 // EndNode marks the sessions of a node as ended, so that others get its leases at once.

@@ -81,6 +81,9 @@ func (l *clusterLease) RideLeft() time.Duration {
 	return max(0, until.Sub(l.cluster.now()))
 }
 
+// StopTimeLeft implements [hooks.ServerLease].
+func (l *clusterLease) StopTimeLeft() time.Duration { return l.cluster.stop.left(l.cluster.now()) }
+
 // SetCondition implements highlander.ConditionSetter.
 func (l *clusterLease) SetCondition(condition highlander.Condition) {
 	c := l.cluster
@@ -133,19 +136,20 @@ func (l *clusterLease) inbox() chan string {
 func (l *clusterLease) Release(ctx context.Context) error {
 	l.release.Do(func() {
 		l.released = make(chan struct{})
-		_ = l.cluster.call(l.withdraw) // after an error, Close has released it
+		_ = l.cluster.call(func() { // after an error, Close has released it
+			if l.Err() == nil { // nobody waits for the release of a lost lease
+				l.cluster.stop.begin(l.cluster.now())
+			}
+			l.withdraw()
+		})
 	})
 	l.Finish(highlander.ErrClosed)
-	calledAt := l.cluster.now()
 	select {
 	case <-l.released:
 		return nil
 	case <-l.cluster.closing:
 		return nil
 	case <-ctx.Done():
-		if now := l.cluster.now(); now.Sub(calledAt) >= closeTimeout {
-			l.cluster.gaveUpAt.Store(int64(now))
-		}
 		return context.Cause(ctx)
 	}
 }
@@ -213,6 +217,7 @@ func (c *Cluster) updateLeases(ready leasing.Ready) {
 		}
 	}
 	for _, claim := range ready.Released {
+		c.stop.clear()
 		if l := c.leases[claim]; l.released != nil {
 			close(l.released)
 		}

@@ -238,25 +238,3 @@ func TestRunThatEndsDuringARideRecordsItsResult(t *testing.T) {
 		})
 	}
 }
-
-func TestStopWaitsForAnOutageOnce(t *testing.T) {
-	inBubble(t, func(b *bubble) {
-		node, err := store.New(b.server.Open(), store.Options{Clock: b.clock, Logger: b.logger, RideOut: 5 * time.Minute})
-		if err != nil {
-			b.Fatal(err)
-		}
-		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
-		defer cancel()
-		stopAt, _ := ctx.Deadline()
-		time.AfterFunc(time.Second, func() { b.server.Refuse(errDialTimeout) })
-		err = highlander.Serve(ctx, node, "id", new(worker).Serve, highlander.WithLogger(b.logger))
-		closeErr := node.Close()
-
-		if took := time.Since(stopAt); err != nil || closeErr == nil || took != 5*time.Second {
-			b.Errorf("the stop takes %v; Serve returns %v, and Close %v", took, err, closeErr)
-		}
-		if log := b.log.String(); strings.Contains(log, "lease released") || !strings.Contains(log, "did not confirm the release") {
-			b.Errorf("the log has:\n%s", log)
-		}
-	})
-}

@@ -72,4 +72,19 @@ type ServerLease interface {
 	// RideLeft returns for how much longer the node would ride out an outage. Until then it keeps
 	// trying to store the release of the lease.
 	RideLeft() time.Duration
+
+	// StopTimeLeft returns what earlier releases of this node have left of [StopTimeout].
+	StopTimeLeft() time.Duration
+}
+
+// StopTimeout is how long a node that stops waits for a server that does not answer, for all of its
+// releases and the end of its session together.
+const StopTimeout = 5 * time.Second
+
+// ReleaseTimeout returns how long to wait for the release of a lease.
+func ReleaseTimeout(lease Lifetime) time.Duration {
+	if lease, ok := lease.(ServerLease); ok {
+		return lease.StopTimeLeft()
+	}
+	return StopTimeout
 }

@@ -149,7 +149,7 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 		}
 	}
 
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(requestTimeout, hooks.ReleaseTimeout(w.lease)))
 	defer cancel()
 	if ctx.Err() != nil && w.ledger.role == inCharge {
 		w.round(ending)
