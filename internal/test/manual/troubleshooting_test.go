@@ -51,7 +51,7 @@ func TestTroubleshootingHasEachProblem(t *testing.T) {
 
 // problemKinds returns the values that a file declares as a problems.Kind.
 func (f *sourceFile) problemKinds() (kinds []string) {
-	kindType := "digest.Kind"
+	kindType := "problems.Kind"
 	if f.Name.Name == "problems" {
 		kindType = "Kind"
 	}
