@@ -18,23 +18,6 @@ type unconfirmedSave struct {
 	askedAt  time.Duration
 }
 
-// copiesNeeded returns how many nodes must have a save. It does not wait for nodes that a cluster
-// lacks: a node may be alone, and those of release 0.1 store nothing.
-func (n *Node) copiesNeeded() int {
-	needed := max(2, n.members.self.Quorum)
-	if !n.hasQuorum() {
-		return needed
-	}
-
-	able := 1
-	for _, p := range n.members.peers {
-		if p != n.members.self && p.presence != gone && p.follower.generation == extended {
-			able++
-		}
-	}
-	return min(needed, able)
-}
-
 // standbysOf returns the followers that wait for the id of a holder.
 func (n *Node) standbysOf(holder *claim) (standbys []*peer) {
 	for _, c := range n.ids[holder.ID].claims {

@@ -124,7 +124,7 @@ func (f *features) begin(p *process, c call) {
 func (f *features) finish(p *process, c call, result Result) {
 	f.logf("%s has the result of %d for %q: %q, %v", p.name, c.value, c.record(), result.Data, result.Err)
 	if result.Err != nil {
-		if p.wants[c.id] == c.lease && !p.node.hasExpired(c.lease.number) && (!f.mixed || !errors.Is(result.Err, errors.ErrUnsupported)) {
+		if p.wants[c.id] == c.lease && !p.node.claims.hasExpired(c.lease.number, f.now) && (!f.mixed || !errors.Is(result.Err, errors.ErrUnsupported)) {
 			f.violation("a call of %s has failed while it holds %s: %v", p.name, c.id, result.Err)
 		}
 		return

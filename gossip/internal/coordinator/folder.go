@@ -179,7 +179,7 @@ func (f *folder) endWaits(isOver func(folderWait) bool, errs map[string]error) {
 // isOnlyRestored reports whether this node has nothing but its folder to judge by. It may still be
 // looking for its cluster, in which the leases in the folder go on.
 func (n *Node) isOnlyRestored() bool {
-	return n.folder != nil && n.last == 0 && !n.members.hasFollowers()
+	return n.folder != nil && n.claims.last == 0 && !n.members.hasFollowers()
 }
 
 // lastKnownAlive returns when a lease of an unknown node was last known to last. For a lease from

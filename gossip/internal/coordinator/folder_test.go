@@ -49,7 +49,7 @@ func (f *fleet) hasReturned(key callKey) bool {
 	return ok
 }
 
-func (f *fleet) tokenOf(p *process) uint64 { return p.node.claims[p.wants["id"].number].Token }
+func (f *fleet) tokenOf(p *process) uint64 { return p.node.claims.get(p.wants["id"].number).Token }
 
 func TestConfirmedSaveIsOnTheDisksOfTwoNodes(t *testing.T) {
 	for holder := range 2 {

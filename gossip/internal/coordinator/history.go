@@ -65,6 +65,15 @@ func (n *Node) guessEnd(last LastLease) End {
 	return end
 }
 
+func (n *Node) vacancyFor(next *claim) vacancy {
+	r := n.table.get(next.ID)
+	v := vacancy{record: r, since: longAgo, stopWithin: max(r.Last.StopWithin, next.StopWithin)} // the record may lack the last lease
+	if len(r.Ends) > 0 && (!r.Ends[0].Guessed || n.HasEnded(r.Ends[0].Node)) {
+		v.since = n.clock.toLocal(r.Ends[0].Time)
+	}
+	return v
+}
+
 // closeRecords updates the next records that this coordinator has not looked at yet. They may
 // be of ids that nobody claims any more.
 func (n *Node) closeRecords() {

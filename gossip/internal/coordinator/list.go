@@ -68,3 +68,30 @@ func (n *Node) holderOf(id string) *claim {
 	}
 	return nil
 }
+
+// deferGrant makes retryGrants look at a free id.
+func (n *Node) deferGrant(e *entry) {
+	if !e.deferred {
+		e.deferred = true
+		n.deferred = append(n.deferred, e)
+	}
+}
+
+// retryGrants marks the deferred ids that no longer have to wait. There may be many, so it looks
+// at them only once a tick.
+func (n *Node) retryGrants() {
+	if len(n.deferred) == 0 || n.clock.now-n.retriedAt < TickEvery/2 || n.grantsNothing() {
+		return
+	}
+	n.retriedAt = n.clock.now
+	n.deferred = slices.DeleteFunc(n.deferred, func(e *entry) bool {
+		if next := n.next(e, "", nil); next != nil && e.holder() == nil {
+			if !n.mayGrant(next) {
+				return false
+			}
+			n.markChanged(e)
+		}
+		e.deferred = false
+		return true
+	})
+}

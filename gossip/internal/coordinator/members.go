@@ -192,6 +192,15 @@ func (m *members) present() (all []Peer) {
 	return all
 }
 
+// others iterates over the peers that are not gone, except this node.
+func (m *members) others(yield func(*peer) bool) {
+	for _, p := range m.peers {
+		if p != m.self && p.presence != gone && !yield(p) {
+			return
+		}
+	}
+}
+
 // awaitsClaims reports whether this node is the coordinator and lacks the claims of p.
 func (m *members) awaitsClaims(p *peer) bool {
 	return m.isCoordinator() && p.presence != gone && !p.follower.claimsKnown

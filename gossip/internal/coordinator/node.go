@@ -7,12 +7,7 @@
 // explains the rules.
 package coordinator
 
-import (
-	"cmp"
-	"maps"
-	"slices"
-	"time"
-)
+import "time"
 
 const (
 	// TickEvery is the longest time between two calls of Advance and Ready.
@@ -32,18 +27,10 @@ type Stream uint64
 
 // Node is the protocol state of one process.
 type Node struct {
-	peerTimeout time.Duration
 
 	// Netsplits.
-	missing      []absence     // in the order in which they were given up
-	smallerUntil time.Duration // this node grants nothing until then, as it is on the smaller side
-	quorum       quorumState
-	deferred     []*entry      // free ids whose grant has had to wait
-	retriedAt    time.Duration // when retryGrants last looked at them
-
-	// This node and its coordinator.
-	claims map[uint64]Claim
-	last   uint64 // number of the newest claim
+	deferred  []*entry      // free ids whose grant has had to wait
+	retriedAt time.Duration // when retryGrants last looked at them
 
 	// The coordinator's list.
 	ids      map[string]*entry // ids that a node wants or has
@@ -76,18 +63,22 @@ type Node struct {
 	groups    groups
 	upstream  upstream
 	followers followers
+
+	absences absences
+	quorum   quorum
+	claims   ownClaims
 }
 
 // New returns a node that knows no other node. now is the time at which self was born, on
 // a clock that goes on while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
 	n := &Node{
-		peerTimeout: peerTimeout, clock: clock{now: now, offset: self.Born - int64(now)},
+		clock:   clock{now: now, offset: self.Born - int64(now)},
 		members: newMembers(self, now), detector: newDetector(peerTimeout, self.Patience),
-		claims: map[uint64]Claim{}, followers: newFollowers(), ids: map[string]*entry{}, outbox: newOutbox(),
+		claims: newOwnClaims(), followers: newFollowers(), ids: map[string]*entry{}, outbox: newOutbox(),
 		table: newTable(), uses: map[uint64]*checkpointUse{}, unconfirmed: map[uint64]*unconfirmedSave{},
-		rebalancer:   rebalancer{surplus: map[*peer][]*entry{}},
-		smallerUntil: longAgo, quorum: quorumState{reached: 1, expiries: map[uint64]time.Duration{}},
+		rebalancer: rebalancer{surplus: map[*peer][]*entry{}},
+		absences:   newAbsences(peerTimeout), quorum: newQuorum(self.Quorum, peerTimeout),
 	}
 	n.resumption.awaited = map[string]awaitedFolder{}
 	n.groups = groups{self: n.members.self}
@@ -104,7 +95,7 @@ func (n *Node) Advance(now time.Duration) { n.clock.advance(now) }
 // Ready returns what the driver has to do now.
 func (n *Node) Ready() Ready {
 	n.checkPeers()
-	n.checkSide()
+	n.absences.update(&n.members, n.clock.now)
 	n.checkQuorum()
 	n.followOldest()
 	if n.members.isCoordinator() {
@@ -117,12 +108,6 @@ func (n *Node) Ready() Ready {
 	r.Send = n.outbox.take()
 	n.ready = Ready{}
 	return r
-}
-
-// allClaims returns the claims of this node that the coordinator has to know.
-func (n *Node) allClaims() []Claim {
-	claims := slices.SortedFunc(maps.Values(n.claims), func(a, b Claim) int { return cmp.Compare(a.Number, b.Number) })
-	return slices.DeleteFunc(claims, func(c Claim) bool { return c.withheld })
 }
 
 // round does the background work, once a tick. It gives way to other work, as that may be a

@@ -28,7 +28,7 @@ func (n *Node) Cancel(number, seq uint64) {
 func (n *Node) request(r Request) uint64 {
 	n.requestSeq++
 	r.Seq = n.requestSeq
-	if n.claims[r.Claim].Token == 0 || n.hasExpired(r.Claim) {
+	if n.claims.get(r.Claim).Token == 0 || n.claims.hasExpired(r.Claim, n.clock.now) {
 		n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: highlander.ErrLeaseLost})
 		return r.Seq
 	}
@@ -48,7 +48,7 @@ func (n *Node) request(r Request) uint64 {
 
 // submit sends a pending request to the coordinator. Without a stream, resubmitAll does so later.
 func (n *Node) submit(r Request) {
-	r.Token = n.claims[r.Claim].Token
+	r.Token = n.claims.get(r.Claim).Token
 	switch {
 	case n.members.isCoordinator():
 		n.queue = append(n.queue, queuedRequest{Request: r, from: n.members.self})
@@ -95,7 +95,7 @@ func (n *Node) restoreCheckpoint(number uint64) {
 	// the record that the save would have produced.
 	isReplicaOnly := n.upstream.takesRecords() && !n.upstream.servesJobs
 	if own := use.latest[hooks.JobSlot]; own.seq != 0 && isReplicaOnly {
-		c := n.claims[number]
+		c := n.claims.get(number)
 		n.table.merge(checkpointRecord(c.ID, hooks.JobSlot, Checkpoint{Token: c.Token, Seq: own.seq, Data: own.data}), 0)
 	}
 }
@@ -129,7 +129,7 @@ func (n *Node) receiveReply(reply Reply) {
 	} else if use.latest[r.slot].seq == 0 {
 		use.latest[r.slot] = ownCheckpoint{seq: r.Seq, data: checkpoint.Data}
 	}
-	record := checkpointRecord(n.claims[r.Claim].ID, r.slot, checkpoint)
+	record := checkpointRecord(n.claims.get(r.Claim).ID, r.slot, checkpoint)
 	if checkpoint.Token != 0 {
 		n.table.mergeQuietly(record, n.upstream.stream)
 	}
@@ -141,7 +141,7 @@ func (n *Node) receiveReply(reply Reply) {
 
 	n.writeOwnSave(record.ID, func(err error) {
 		// Meanwhile the lease may have ended, or have repeated the save with a new token.
-		if n.claims[r.Claim].Token == checkpoint.Token && use.take(r.Seq) {
+		if n.claims.get(r.Claim).Token == checkpoint.Token && use.take(r.Seq) {
 			n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: err})
 		}
 	})
@@ -150,7 +150,7 @@ func (n *Node) receiveReply(reply Reply) {
 // serveRequests serves the queued requests, if the coordinator knows all leases and checkpoints.
 // Without its quorum it serves none: a Load might miss a save of the other side.
 func (n *Node) serveRequests() {
-	if len(n.queue) == 0 || !n.hasQuorum() || !n.hasCompleteList() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) || !n.tryToResume() {
+	if len(n.queue) == 0 || !n.quorum.isReached() || !n.hasCompleteList() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) || !n.tryToResume() {
 		return
 	}
 	n.queue = slices.DeleteFunc(n.queue, n.serve)
@@ -205,7 +205,7 @@ func (n *Node) beginSave(q queuedRequest, holder *claim) {
 	earlier := n.table.get(save.record).Checkpoint
 	n.table.merge(checkpointRecord(holder.ID, q.slot, Checkpoint{Token: q.Token, Seq: q.Seq, Data: q.Data}), 0)
 
-	further := n.copiesNeeded() - 1 // besides those of the holder and the coordinator
+	further := n.quorum.copiesNeeded(&n.members) - 1 // besides those of the holder and the coordinator
 	if q.from != n.members.self {
 		further--
 	}
@@ -245,7 +245,7 @@ func (n *Node) noteStored(number uint64, p *peer) {
 // confirmIfStored answers a save if enough nodes have it, and reports whether it has.
 func (n *Node) confirmIfStored(number uint64) bool {
 	save := n.unconfirmed[number]
-	if len(save.storedBy) < n.copiesNeeded() {
+	if len(save.storedBy) < n.quorum.copiesNeeded(&n.members) {
 		return false
 	}
 	delete(n.unconfirmed, number)

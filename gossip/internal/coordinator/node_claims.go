@@ -1,10 +1,6 @@
 package coordinator
 
-import (
-	"cmp"
-
-	"highlander"
-)
+import "highlander"
 
 // Acquire makes a claim and returns its number.
 func (n *Node) Acquire(id, meta string) uint64 {
@@ -13,35 +9,32 @@ func (n *Node) Acquire(id, meta string) uint64 {
 
 // AcquireWith is Acquire with all options.
 func (n *Node) AcquireWith(id string, opts highlander.AcquireOptions) uint64 {
-	n.last++
-	c := Claim{Number: n.last, ID: id, Meta: opts.Meta, Since: n.Clock(), Placement: opts.Placement, StopWithin: opts.StopWithin}
-	n.withholdWithoutQuorum(&c)
-	n.change(c)
-	return n.last
+	c := n.claims.add(Claim{
+		ID: id, Meta: opts.Meta, Since: n.Clock(), Placement: opts.Placement, StopWithin: opts.StopWithin,
+		// A coordinator with a lower quorum would grant the id again and again, and each lease would lapse.
+		withheld: !n.quorum.isReached(),
+	})
+	n.submitClaim(c)
+	return c.Number
 }
 
 // Release ends a claim.
 func (n *Node) Release(number uint64) {
-	c, ok := n.claims[number]
-	if !ok {
+	if !n.claims.has(number) {
 		return
 	}
-	if n.hasLapsed(number) {
-		c.Condition.Reason = cmp.Or(c.Condition.Reason, highlander.ReasonNoQuorum)
-		delete(n.quorum.expiries, number)
-	}
+	c := n.claims.release(number)
+	// The coordinator records the release, too, but may die before it has replicated the record.
 	if c.Token != 0 && !n.members.isCoordinator() {
 		n.table.mergeQuietly(n.releaseRecord(n.members.self.Name, c), n.upstream.stream)
 	}
 	n.failRequests(number, highlander.ErrLeaseLost)
-	c.Over = true
-	n.change(c)
+	n.submitClaim(c)
 }
 
-func (n *Node) change(c Claim) {
-	if n.claims[c.Number] = c; c.Over {
-		delete(n.claims, c.Number)
-	}
+// submitClaim tells the coordinator of a new or released claim. Without a stream, the next Hello
+// does so.
+func (n *Node) submitClaim(c Claim) {
 	if c.withheld {
 		return
 	}
@@ -54,39 +47,34 @@ func (n *Node) change(c Claim) {
 
 // SetCondition sets how the child of a lease is doing.
 func (n *Node) SetCondition(number uint64, condition highlander.Condition) {
-	c, ok := n.claims[number]
-	if !ok || c.Condition == condition {
-		return
+	if n.claims.setCondition(number, condition) {
+		n.submitCondition(number)
 	}
-	c.Condition = condition
-	n.changeCondition(c)
 }
 
 // Pin implements hooks.Pinner for a lease of this node.
 func (n *Node) Pin(number uint64) bool {
-	if n.claims[number].askedToMove {
+	if n.claims.get(number).askedToMove {
 		return false
 	}
-	n.setPinned(number, true)
+	if n.claims.setPinned(number, true) {
+		n.submitCondition(number)
+	}
 	return true
 }
 
 // Unpin implements hooks.Pinner for a lease of this node.
-func (n *Node) Unpin(number uint64) { n.setPinned(number, false) }
-
-func (n *Node) setPinned(number uint64, pinned bool) {
-	if c, ok := n.claims[number]; ok && c.Pinned != pinned {
-		c.Pinned = pinned
-		n.changeCondition(c)
+func (n *Node) Unpin(number uint64) {
+	if n.claims.setPinned(number, false) {
+		n.submitCondition(number)
 	}
 }
 
-// changeCondition stores a claim of this node whose Condition or Pinned has changed, and tells the coordinator.
-func (n *Node) changeCondition(c Claim) {
-	n.claims[c.Number] = c
-
-	// Not as a whole claim: its token may be older than the one on the list.
-	update := Claim{Number: c.Number, Condition: c.Condition, Pinned: c.Pinned}
+// submitCondition tells the coordinator the Condition and the pin of a claim. It does not send the
+// whole claim, whose token may be older than the token on the list.
+func (n *Node) submitCondition(number uint64) {
+	c := n.claims.get(number)
+	update := Claim{Number: number, Condition: c.Condition, Pinned: c.Pinned}
 	if n.members.isCoordinator() {
 		n.updateCondition(n.members.self, update)
 	} else if n.upstream.isOpen() {
@@ -95,36 +83,28 @@ func (n *Node) changeCondition(c Claim) {
 }
 
 // applyDecision applies what the coordinator has decided about a claim of this node.
-func (n *Node) applyDecision(told Claim) {
-	c, ok := n.claims[told.Number]
-	if !ok {
-		return // this node has released it; the coordinator will hear of that
+func (n *Node) applyDecision(decision Claim) {
+	switch number := decision.Number; {
+	case !n.claims.has(number):
+		// The decision has crossed a release, which the coordinator will receive.
+	case decision.Over:
+		n.ready.Lost = append(n.ready.Lost, n.claims.remove(number))
+		n.failRequests(number, highlander.ErrConflict)
+	case decision.Move:
+		if n.claims.acceptMove(decision) {
+			n.ready.Moved = append(n.ready.Moved, n.claims.get(number))
+		}
+	default:
+		c := n.claims.grant(decision)
+		n.ready.Granted = append(n.ready.Granted, c)
+		n.lapseWithoutQuorum(c)
+		n.restoreCheckpoint(number)
 	}
-	if told.Over {
-		delete(n.claims, c.Number)
-		delete(n.quorum.expiries, c.Number)
-		n.failRequests(c.Number, highlander.ErrConflict)
-		n.ready.Lost = append(n.ready.Lost, c)
-		return
-	}
-	if told.Move {
-		n.handleMove(c, told.Placed)
-		return
-	}
-	c.Token, c.Won = told.Token, told.Won
-	n.claims[c.Number] = c
-	c.Condition.Failure = told.Condition.Failure // what the lease inherits
-	c.WasForgotten = told.WasForgotten
-	n.ready.Granted = append(n.ready.Granted, c)
-	n.lapseWithoutQuorum(c)
-	n.restoreCheckpoint(c.Number)
 }
 
-// lapseWithoutQuorum tells the child of a lease to stop if this node has lost its quorum. The claim
-// stays until it is released, so that no node takes over early if the netsplit heals meanwhile.
+// lapseWithoutQuorum tells the child of a lease to stop if this node has lost its quorum.
 func (n *Node) lapseWithoutQuorum(c Claim) {
-	if n.needsQuorum() && !n.quorum.lasting && c.Token != 0 && !n.hasLapsed(c.Number) {
-		n.quorum.expiries[c.Number] = n.quorum.until + c.StopWithin
+	if !n.quorum.sustainsLeases() && n.claims.lapse(c, n.quorum.until) {
 		n.ready.Lapsed = append(n.ready.Lapsed, c)
 	}
 }

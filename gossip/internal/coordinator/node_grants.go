@@ -145,7 +145,9 @@ func (n *Node) chooseHolder(e *entry, sizes map[string]int) {
 }
 
 // grantsNothing reports whether the side of this node may begin no lease at all.
-func (n *Node) grantsNothing() bool { return n.clock.now < n.smallerUntil || !n.hasQuorum() }
+func (n *Node) grantsNothing() bool {
+	return n.absences.isSmallerSide(n.clock.now) || !n.quorum.isReached()
+}
 
 // mayGrant reports whether the claim next may get a free id now.
 func (n *Node) mayGrant(next *claim) bool {
@@ -155,26 +157,11 @@ func (n *Node) mayGrant(next *claim) bool {
 // stoppedBy returns the time by which all missing nodes must have stopped the child of a free id,
 // for which next waits. Without a quorum they never stop, and there is nothing to wait for.
 func (n *Node) stoppedBy(next *claim) time.Duration {
-	stopped := longAgo
-	if !n.needsQuorum() || len(n.missing) == 0 {
-		return stopped
+	if !n.quorum.isRequired() || n.absences.isEmpty() {
+		return longAgo
 	}
-
 	n.updateRecord(next.ID)
-	r := n.table.get(next.ID)
-	stopWithin := max(r.Last.StopWithin, next.StopWithin) // the record may lack the last lease
-	margin := n.peerTimeout / 4
-	for _, a := range n.missing {
-		// While this node had no quorum, the missing node may have had one.
-		hadQuorumAt := max(a.contactAt, n.quorum.since) + margin
-
-		// Another coordinator may have granted it the id, and the record of that may be missing here.
-		mayBeUnrecorded := !a.followed || n.quorum.since > a.contactAt
-		if r.isUnreleasedBy(a.Name) || (mayBeUnrecorded && !n.wasHeldHereAfter(r, hadQuorumAt)) {
-			stopped = max(stopped, hadQuorumAt+n.peerTimeout+stopWithin)
-		}
-	}
-	return stopped
+	return n.absences.stoppedBy(n.vacancyFor(next), n.quorum.since)
 }
 
 // grant gives a claim a token above all others.

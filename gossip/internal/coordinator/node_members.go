@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 // Listed reports that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
 	p := n.members.markListed(q, n.clock.now)
-	n.notePresent(p)
+	n.absences.notePresent(p.Peer)
 	n.setAddr(p, q.Addr)
 }
 
@@ -47,7 +46,7 @@ func (n *Node) Failed(name string) { n.members.markFailed(name, n.clock.now) }
 
 // Ended reports that the process of a node has ended.
 func (n *Node) Ended(name string) {
-	n.missing = slices.DeleteFunc(n.missing, func(a absence) bool { return a.Name == name })
+	n.absences.noteEnded(name)
 	if p := n.members.markEnded(name, n.clock.now); p != nil {
 		n.dropPeer(p)
 	}
@@ -71,7 +70,7 @@ func (n *Node) Heard(q Peer, clock int64) {
 func (n *Node) heardFrom(p *peer) {
 	if p.presence == gone || p.presence == rumored {
 		n.members.setPresence(p, met, n.clock.now)
-		n.notePresent(p)
+		n.absences.notePresent(p.Peer)
 	}
 	p.contact.resetAnswerTimer(n.clock.now)
 }
@@ -152,19 +151,12 @@ func (n *Node) check(p *peer) {
 	}
 }
 
-// timeOut gives up a peer that has not answered in time.
+// timeOut makes a peer that has not answered in time a missing node.
 func (n *Node) timeOut(p *peer) {
-	followed := n.members.isCoordinator() && p.group == n.members.self.Name
+	followed := n.members.isCoordinator() && n.groups.leads(p)
 	n.members.markGone(p, n.clock.now)
+	n.absences.add(p, followed, &n.members, n.clock.now)
 	n.dropPeer(p)
-
-	contactAt := max(p.contact.answeredAt, p.contact.lastMessageAt, p.arrivedAt)
-	if i := slices.IndexFunc(n.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
-		n.missing[i].contactAt, n.missing[i].followed = contactAt, followed // another node has named it since
-		return
-	}
-	among := len(n.Members()) + len(n.unreplaced()) + 1
-	n.missing = append(n.missing, absence{Peer: p.Peer, givenUpAt: n.clock.now, contactAt: contactAt, followed: followed, among: among})
 }
 
 // dropPeer removes the group, the stream and the claims of a peer that is gone.
@@ -174,46 +166,30 @@ func (n *Node) dropPeer(p *peer) {
 	n.removeAll(p)
 }
 
-// checkQuorum pings the other nodes, counts those that answer, and lets the leases lapse if they
-// are too few.
+// checkQuorum lets the leases lapse if the quorum has been out of reach for too long. Then it pings
+// the other nodes, and counts those that have answered.
 func (n *Node) checkQuorum() {
-	if !n.needsQuorum() {
+	if !n.quorum.isRequired() {
 		return
 	}
-	q := &n.quorum
-	if q.lasting && n.clock.now >= q.until {
-		q.lasting = false
-		for _, c := range n.allClaims() {
+	if n.quorum.endPeriod(n.clock.now) {
+		for _, c := range n.claims.submitted() {
 			n.lapseWithoutQuorum(c)
 		}
 	}
-	for _, number := range slices.Sorted(maps.Keys(q.expiries)) {
-		if n.hasExpired(number) {
-			n.failRequests(number, highlander.ErrLeaseLost)
-		}
+	for _, number := range n.claims.expired(n.clock.now) {
+		n.failRequests(number, highlander.ErrLeaseLost)
 	}
 
-	var reachedAt []time.Duration
-	for _, p := range n.members.peers {
-		if p == n.members.self || p.presence == gone {
-			continue
-		}
+	for p := range n.members.others {
 		n.probe(p)
-		// A slow node counts: its machine accepts the check, so it is on this side.
-		if at := max(p.contact.answeredAt, p.contact.acceptedAt); n.clock.now-at < n.peerTimeout {
-			reachedAt = append(reachedAt, at)
+	}
+	n.quorum.count(&n.members, n.clock.now)
+	if n.quorum.isReached() {
+		for _, c := range n.claims.stopWithholding() {
+			n.submitClaim(c)
 		}
 	}
-	if q.reached = 1 + len(reachedAt); !n.hasQuorum() {
-		return
-	}
-
-	slices.Sort(reachedAt)
-	q.until = max(q.until, reachedAt[q.reached-n.members.self.Quorum]+n.peerTimeout)
-	if !q.lasting {
-		q.lasting, q.since = true, n.clock.now
-	}
-	n.submitWithheld()
 }
 
 func (n *Node) probe(p *peer) {

@@ -231,7 +231,7 @@ func (n *Node) Written(result WriteResult) {
 // LastWrite returns all that the folder of a node that ends still lacks, with the ends of its
 // leases. It follows the Write that is under way. Call it after Leave, on a node with a folder.
 func (n *Node) LastWrite() Write {
-	for _, c := range n.allClaims() {
+	for _, c := range n.claims.submitted() {
 		if c.Token != 0 {
 			n.table.merge(n.releaseRecord(n.members.self.Name, c), 0)
 		}

@@ -156,10 +156,10 @@ type Wait struct {
 // SideWait returns why the side of this node may begin no lease at all.
 func (n *Node) SideWait() Wait {
 	switch {
-	case !n.hasQuorum():
+	case !n.quorum.isReached():
 		return Wait{Cause: BelowQuorum, Reached: n.quorum.reached}
-	case n.clock.now < n.smallerUntil:
-		return Wait{Cause: SmallerSide, Until: n.clock.display(n.smallerUntil)}
+	case n.absences.isSmallerSide(n.clock.now):
+		return Wait{Cause: SmallerSide, Until: n.clock.display(n.absences.smallerUntil)}
 	}
 	return Wait{}
 }
@@ -192,10 +192,10 @@ type SilentPeer struct {
 func (n *Node) SilentPeers() (silent []SilentPeer) {
 	// Two followers may have had no contact for long, while memberlist has watched them.
 	since := func(contactAt, noticedAt time.Duration) time.Time {
-		return n.clock.display(max(contactAt, noticedAt-n.peerTimeout))
+		return n.clock.display(max(contactAt, noticedAt-n.detector.timeout))
 	}
-	for _, a := range n.unreplaced() {
-		silent = append(silent, SilentPeer{a.Peer, since(a.contactAt, a.givenUpAt)})
+	for _, a := range n.absences.unreplaced(&n.members) {
+		silent = append(silent, SilentPeer{a.Peer, since(a.contactAt, a.timedOutAt)})
 	}
 	for _, p := range n.members.peers {
 		if p.contact.slowReported {

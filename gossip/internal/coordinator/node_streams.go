@@ -73,7 +73,7 @@ func (n *Node) startCoordinating() {
 	self := n.members.self
 	n.groups.addNewcomer(self)
 	n.followers.attachSelf(self)
-	n.setClaims(self, n.allClaims())
+	n.setClaims(self, n.claims.submitted())
 	n.updatedUpTo = 0
 	n.resubmitAll()
 }
@@ -96,22 +96,19 @@ func (n *Node) sayHello() {
 	self := n.members.self
 	n.send(n.upstream.stream, Message{
 		Hello:  &Hello{self.Peer, n.groups.own()},
-		Claims: n.allClaims(),
+		Claims: n.claims.submitted(),
 		Peers:  n.possibleHolders(),
 		Hint:   &Hint{self.follower.hint},
 	})
 }
 
 // possibleHolders returns the nodes that a coordinator has to know of: the members and, with a
-// quorum, the nodes that have only just been given up, as their children may not have stopped yet.
+// quorum, the nodes that have just timed out, whose children may not have stopped yet.
 func (n *Node) possibleHolders() []Peer {
-	peers := n.Members()
-	for _, a := range n.missing {
-		if n.needsQuorum() && n.clock.now-a.givenUpAt < forgetAfter/2 { // a coordinator that knew it still does
-			peers = append(peers, a.Peer)
-		}
+	if !n.quorum.isRequired() {
+		return n.members.present()
 	}
-	return peers
+	return append(n.members.present(), n.absences.recent(n.clock.now)...)
 }
 
 // SetHint replaces the hint of this node.

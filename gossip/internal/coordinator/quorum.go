@@ -1,74 +1,88 @@
 package coordinator
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
 
-// With a quorum, the leases of a node last only while it reaches that many nodes, itself included.
-// There are no votes: each node pings all others, and counts for itself.
+// quorum decides whether this node reaches enough nodes to keep its leases. There are no votes: each
+// node pings all others, and counts for itself.
 //
-//	last answer     + peerTimeout          + StopWithin          + margin
+//	last answer     + timeout              + StopWithin          + margin
 //	of a quorum     the leases lapse:      they expire:          the other side
 //	                the children are       the children          grants the ids
 //	                told to stop           must have stopped
 //
-// The other side counts from its own last contact with the node. The margin covers the difference.
+// The other side's wait is in absences.stoppedBy.
+type quorum struct {
+	size    int           // Peer.Quorum of this node
+	timeout time.Duration // see PeerTimeout
 
-// quorumState is what a node knows of its quorum.
-type quorumState struct {
-	reached int // how many nodes it has reached within peerTimeout, itself included
+	reached int // how many nodes were within reach at the last count, including this node
 
-	// The leases last from since to until. Once until has passed, all leases lapse, even if the
-	// node reaches its quorum again in the same turn.
-	lasting      bool
+	// The newest period in which this node has had its quorum without a gap. until never decreases.
 	since, until time.Duration
-
-	expiries    map[uint64]time.Duration // of the lapsed leases, by claim number
-	hasWithheld bool                     // some claims may be withheld
+	inPeriod     bool // the period has begun, and endPeriod has not ended it
 }
 
-func (n *Node) needsQuorum() bool { return n.members.self.Quorum > 1 }
-
-func (n *Node) hasQuorum() bool { return !n.needsQuorum() || n.quorum.reached >= n.members.self.Quorum }
-
-func (n *Node) hasLapsed(number uint64) bool {
-	_, lapsed := n.quorum.expiries[number]
-	return lapsed
+func newQuorum(size int, timeout time.Duration) quorum {
+	return quorum{size: size, timeout: timeout, reached: 1}
 }
 
-func (n *Node) hasExpired(number uint64) bool {
-	expiry, lapsed := n.quorum.expiries[number]
-	return lapsed && n.clock.now >= expiry
-}
+func (q *quorum) isRequired() bool { return q.size > 1 }
 
-// withholdWithoutQuorum keeps a new claim from the coordinator while this node lacks its quorum. A
-// coordinator with a lower quorum would grant it again and again.
-func (n *Node) withholdWithoutQuorum(c *Claim) {
-	if !n.hasQuorum() {
-		c.withheld, n.quorum.hasWithheld = true, true
-	}
-}
+func (q *quorum) isReached() bool { return !q.isRequired() || q.reached >= q.size }
 
-func (n *Node) submitWithheld() {
-	if !n.quorum.hasWithheld {
-		return
-	}
-	n.quorum.hasWithheld = false
-	for _, number := range slices.Sorted(maps.Keys(n.claims)) {
-		if c := n.claims[number]; c.withheld {
-			c.withheld = false
-			n.change(c)
-		}
-	}
-}
+// sustainsLeases reports whether the leases of this node may continue.
+func (q *quorum) sustainsLeases() bool { return !q.isRequired() || q.inPeriod }
 
-// wasHeldHereAfter reports whether the last lease of an id is known to have ended after a time.
-func (n *Node) wasHeldHereAfter(r Record, at time.Duration) bool {
-	if len(r.Ends) == 0 {
+// endPeriod ends the period if its time is up, and reports whether it did. Call it before count: a
+// node that was frozen may reach its quorum on waking, but its leases must lapse anyway.
+func (q *quorum) endPeriod(now time.Duration) bool {
+	if !q.inPeriod || now < q.until {
 		return false
 	}
-	end := r.Ends[0]
-	return n.clock.toLocal(end.Time) > at && (!end.Guessed || n.HasEnded(end.Node))
+	q.inPeriod = false
+	return true
+}
+
+// count counts the nodes within reach. If they are enough, it begins or extends the period.
+// Call it only if a quorum is required.
+func (q *quorum) count(m *members, now time.Duration) {
+	var reachedAt []time.Duration
+	for p := range m.others {
+		// A slow node counts: its machine accepts the check, so it is on this side of any netsplit.
+		if at := max(p.contact.answeredAt, p.contact.acceptedAt); now-at < q.timeout {
+			reachedAt = append(reachedAt, at)
+		}
+	}
+	q.reached = 1 + len(reachedAt)
+	if !q.isReached() {
+		return
+	}
+
+	slices.Sort(reachedAt)
+	q.until = max(q.until, reachedAt[q.reached-q.size]+q.timeout)
+	if !q.inPeriod {
+		q.inPeriod, q.since = true, now
+	}
+}
+
+// copiesNeeded returns how many nodes must store a save: two, so that it survives either of them,
+// or the quorum, so that every side that has the quorum has the save.
+func (q *quorum) copiesNeeded(m *members) int {
+	needed := max(2, q.size)
+	if !q.isReached() {
+		return needed
+	}
+
+	// A save must not wait for nodes that the cluster lacks: this node may be alone, and nodes of
+	// release 0.1 store nothing.
+	able := 1
+	for p := range m.others {
+		if p.storesRecords() {
+			able++
+		}
+	}
+	return min(needed, able)
 }

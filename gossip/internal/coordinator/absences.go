@@ -1,0 +1,127 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+)
+
+// MissFor is how long a node remembers a missing node.
+const MissFor = 24 * time.Hour
+
+// absences remembers the missing nodes, and decides how long grants wait for them. A missing node
+// has timed out. Unlike a node that has ended, it may still run its children on the other side of a
+// netsplit.
+type absences struct {
+	timeout time.Duration // see PeerTimeout
+
+	missing      []absence     // sorted by timedOutAt; one for each name
+	smallerUntil time.Duration // until then this node is on the smaller side, and grants nothing
+}
+
+// absence is what this node remembers of a missing node.
+type absence struct {
+	Peer
+	timedOutAt  time.Duration
+	contactAt   time.Duration // its last sign of life
+	clusterSize int           // how many nodes the cluster had with it
+	followed    bool          // it was on this node's list, so this node knows all its leases
+}
+
+func newAbsences(timeout time.Duration) absences {
+	return absences{timeout: timeout, smallerUntil: longAgo}
+}
+
+// add notes that p has timed out. m must already have p as gone.
+func (as *absences) add(p *peer, followed bool, m *members, now time.Duration) {
+	contactAt := max(p.contact.answeredAt, p.contact.lastMessageAt, p.arrivedAt)
+
+	// A missing node times out again if another node has named it meanwhile.
+	if i := slices.IndexFunc(as.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
+		as.missing[i].contactAt, as.missing[i].followed = contactAt, followed
+		return
+	}
+	size := len(m.present()) + len(as.unreplaced(m)) + 1
+	as.missing = append(as.missing, absence{Peer: p.Peer, timedOutAt: now, contactAt: contactAt, followed: followed, clusterSize: size})
+}
+
+// notePresent ends the absence of q. A missing node with the same address must have ended.
+func (as *absences) notePresent(q Peer) {
+	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return a.Name == q.Name || a.Addr == q.Addr })
+}
+
+func (as *absences) noteEnded(name string) {
+	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return a.Name == name })
+}
+
+func (as *absences) isEmpty() bool { return len(as.missing) == 0 }
+
+// unreplaced returns the missing nodes that new nodes have not replaced. A node counts as replaced
+// when the cluster is as large as it was with that node.
+func (as *absences) unreplaced(m *members) []absence {
+	present := len(m.present())
+	return slices.DeleteFunc(slices.Clone(as.missing), func(a absence) bool { return present >= a.clusterSize })
+}
+
+// recent returns the nodes that have just timed out. The period is well below forgetAfter, so that
+// a coordinator that has timed them out too does not mistake them for new nodes.
+func (as *absences) recent(now time.Duration) (peers []Peer) {
+	for _, a := range as.missing {
+		if now-a.timedOutAt < forgetAfter/2 {
+			peers = append(peers, a.Peer)
+		}
+	}
+	return peers
+}
+
+// update forgets old absences, and decides whether this node is on the smaller side: whether it has
+// recently lost more nodes than it still has.
+func (as *absences) update(m *members, now time.Duration) {
+	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return now-a.timedOutAt > MissFor })
+
+	wait := as.timeout * 15 / 2 // 30 s
+	first := slices.IndexFunc(as.missing, func(a absence) bool { return now-a.timedOutAt < wait })
+	if first < 0 {
+		as.smallerUntil = longAgo
+		return
+	}
+
+	lost := as.missing[first:]
+	if excess := len(lost) - len(m.present()); excess > 0 {
+		as.smallerUntil = lost[excess-1].timedOutAt + wait
+	} else {
+		// When a netsplit heals, the nodes return one by one, and the holder may be the last.
+		as.smallerUntil = min(as.smallerUntil, now+as.timeout)
+	}
+}
+
+func (as *absences) isSmallerSide(now time.Duration) bool { return now < as.smallerUntil }
+
+// vacancy is what the coordinator knows of a free id.
+type vacancy struct {
+	record     Record
+	since      time.Duration // when its last lease is known to have ended; longAgo if that is unknown
+	stopWithin time.Duration // how long its child may take to stop
+}
+
+// stoppedBy returns the time by which all missing nodes must have stopped the child of a free id,
+// for lack of a quorum. This node has had its own quorum since quorumSince.
+func (as *absences) stoppedBy(v vacancy, quorumSince time.Duration) time.Duration {
+	// Each side counts from its own last contact. The margin covers the difference.
+	margin := as.timeout / 4
+
+	stopped := longAgo
+	for _, a := range as.missing {
+		// While this node had no quorum, the missing node may have had one.
+		hadQuorumAt := max(a.contactAt, quorumSince) + margin
+
+		// Another coordinator may have granted the id to the missing node, and the record of that grant
+		// may not have arrived. A lease on this side that ended later rules that out.
+		mayHaveFollowedAnother := !a.followed || quorumSince > a.contactAt
+		mayHoldUnrecorded := mayHaveFollowedAnother && v.since <= hadQuorumAt
+
+		if v.record.isUnreleasedBy(a.Name) || mayHoldUnrecorded {
+			stopped = max(stopped, hadQuorumAt+as.timeout+v.stopWithin)
+		}
+	}
+	return stopped
+}
