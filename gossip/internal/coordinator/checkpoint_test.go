@@ -203,10 +203,10 @@ func withHolder(t *testing.T) (n *Node, s Stream, token uint64) {
 	n.Receive(s, Message{Extended: true, Hello: &Hello{From: Peer{Name: "b", Born: 2}}, Claims: claims})
 	n.Receive(s, Message{Uploaded: true})
 	n.Ready()
-	if holder := n.holderOf("id"); holder == nil || holder.Number != 1 {
+	if holder := n.list.holderOf("id"); holder == nil || holder.Number != 1 {
 		t.Fatalf("the holder is %+v", holder)
 	}
-	return n, s, n.holderOf("id").Token
+	return n, s, n.list.holderOf("id").Token
 }
 
 func isServed(n *Node, s Stream, r Request) bool {
@@ -231,7 +231,7 @@ func TestHolderGetsATokenAboveThatOfAForeignCheckpoint(t *testing.T) {
 	if isServed(n, s, Request{Seq: 1, Claim: 1, Token: token, Save: true}) {
 		t.Error("a save with the old token is confirmed")
 	}
-	if renewed := n.holderOf("id").Token; renewed <= foreign {
+	if renewed := n.list.holderOf("id").Token; renewed <= foreign {
 		t.Errorf("the holder has token %d, and the checkpoint %d", renewed, foreign)
 	}
 }

@@ -17,13 +17,3 @@ type unconfirmedSave struct {
 	storedBy map[string]bool // the names of the nodes
 	askedAt  time.Duration
 }
-
-// standbysOf returns the followers that wait for the id of a holder.
-func (n *Node) standbysOf(holder *claim) (standbys []*peer) {
-	for _, c := range n.ids[holder.ID].claims {
-		if c.peer != holder.peer && c.peer.isReplica() {
-			standbys = append(standbys, c.peer)
-		}
-	}
-	return standbys
-}

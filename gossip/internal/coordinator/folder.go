@@ -55,8 +55,7 @@ type WriteResult struct {
 // folder is the progress of writing to the state folder. A record whose newest version may be
 // missing from the disk is in table.unwritten or in writing.
 type folder struct {
-	optional  bool  // a failed write does not fail a save
-	stoppedAt int64 // NodeState.Clock of the process that had the folder before
+	optional bool // a failed write does not fail a save
 
 	writing map[string]bool // the IDs in the Write that is under way; nil if there is none
 	waits   []folderWait    // the oldest first
@@ -155,7 +154,7 @@ func (n *Node) nextWrite(limit int) *Write {
 		others = sortedFolders(append(others, f.node.Others...))
 	}
 	if f.nodeStale || !slices.Equal(others, f.node.Others) {
-		state := NodeState{Clock: max(n.Clock(), int64(n.topToken)), Others: others}
+		state := NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: others}
 		f.node, f.nodeStale, w.Node = state, false, &state
 	}
 	f.writing = ids
@@ -174,19 +173,4 @@ func (f *folder) endWaits(isOver func(folderWait) bool, errs map[string]error) {
 	for _, w := range over {
 		w.done(errs[w.id])
 	}
-}
-
-// isOnlyRestored reports whether this node has nothing but its folder to judge by. It may still be
-// looking for its cluster, in which the leases in the folder go on.
-func (n *Node) isOnlyRestored() bool {
-	return n.folder != nil && n.claims.last == 0 && !n.members.hasFollowers()
-}
-
-// lastKnownAlive returns when a lease of an unknown node was last known to last. For a lease from
-// the folder, that is when this node stopped: a later time would replace what others have seen since.
-func (n *Node) lastKnownAlive(last LastLease) int64 {
-	if n.folder != nil && last.Stamp <= n.folder.stoppedAt {
-		return n.folder.stoppedAt
-	}
-	return max(n.Clock(), last.Stamp)
 }

@@ -204,7 +204,7 @@ func TestTokensGrowAcrossARestartWithTheClockSetBack(t *testing.T) {
 	a := f.boot(0)
 	f.queue(a)
 	f.pass(10 * sec)
-	a.input(func() { a.node.grant(a.node.holderOf("id")) })
+	a.input(func() { a.node.grant(a.node.list.holderOf("id")) })
 	f.pass(2 * TickEvery)
 	before := f.tokenOf(a)
 	f.killAll()

@@ -2,41 +2,30 @@ package coordinator
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	"highlander"
 )
 
-// The coordinator notes each lease and its end in the id's record. A holder notes the end of its
-// own lease, too, in case the coordinator dies before it has passed that on.
+// history writes the leases on the coordinator's list, and their ends, into the records of the table.
+type history struct {
+	table *table
 
-// releaseRecord returns the record of a lease that its holder has just released.
-func (n *Node) releaseRecord(node string, c Claim) Record {
-	end := End{Node: node, Won: c.Won, Time: n.Clock(), Reason: cmp.Or(c.Condition.Reason, highlander.ReasonStopped)}
-	return Record{ID: c.ID, Ends: []End{end}}
+	reconciledUpTo uint64 // the changes of the table up to this seq have been compared with the list
+
+	// The cluster time at which the previous process with this node's state folder stopped.
+	// Without a folder, it is before all times.
+	restoredUpTo int64
 }
 
-// noteRelease records that the holder c has released its lease in the given condition.
-func (n *Node) noteRelease(c *claim, condition highlander.Condition) {
-	c.Condition = condition
-	n.noteLease(c)
-	end := highlander.LeaseEnd{Time: time.Unix(0, n.Clock()), Reason: condition.Reason}
-	c.peer.failedMoves.NoteEnd(c.Placement, end, func() []highlander.LeaseEnd { return n.historyOf(c.ID) }, n.clock.now)
-	n.table.merge(n.releaseRecord(c.peer.Name, c.Claim), 0)
-}
+func newHistory(t *table) history { return history{table: t, restoredUpTo: math.MinInt64} }
 
-// noteConflict records that c has lost its lease to the holder kept.
-func (n *Node) noteConflict(c, kept *claim) {
-	end := End{Node: c.peer.Name, Won: c.Won, Time: n.Clock(), Reason: highlander.ReasonDied}
-	if c.peer.group != "" && kept.peer.group != "" { // else one of them was frozen, and did not run meanwhile
-		end.OverlapSince = max(c.Won, kept.Won)
-	}
-	n.table.merge(Record{ID: c.ID, Ends: []End{end}}, 0)
-}
+func (h *history) noteRestored(stoppedAt int64) { h.restoredUpTo = stoppedAt }
 
 // noteLease makes c the last lease in the record of its id.
-func (n *Node) noteLease(c *claim) {
-	r := n.table.get(c.ID)
+func (h *history) noteLease(c *claim, clk clock) {
+	r := h.table.get(c.ID)
 	last := LastLease{Node: c.peer.Name, Won: c.Won, Condition: c.Condition, Stamp: r.Last.Stamp, StopWithin: c.StopWithin}
 	last.Condition.Failure = cmp.Or(c.Condition.Failure, r.Last.Condition.Failure)
 	for _, end := range r.Ends {
@@ -45,54 +34,120 @@ func (n *Node) noteLease(c *claim) {
 		}
 	}
 	if last != r.Last {
-		last.Stamp = max(n.Clock(), r.changedAt()+1)
-		n.table.merge(Record{ID: c.ID, Last: last}, 0)
+		last.Stamp = max(clk.cluster(), r.changedAt()+1)
+		h.table.merge(Record{ID: c.ID, Last: last}, 0)
 	}
 }
 
-// guessEnd returns the end of a lease that is no longer on the list, though no release was seen.
-func (n *Node) guessEnd(last LastLease) End {
-	end := End{Node: last.Node, Won: last.Won, Time: max(n.Clock(), last.Stamp), Reason: highlander.ReasonDied, Guessed: true}
-	p := n.members.find(last.Node)
-	if p == nil {
-		end.Time = n.lastKnownAlive(last)
-	} else if p.presence == gone {
-		end.Time = max(n.clock.offset+int64(cmp.Or(p.contact.lastMessageAt, p.since)), last.Stamp)
-	}
-	if p != nil && (p.presence != gone || p.left) || last.Condition.Reason == highlander.ReasonFinished {
-		end.Reason = cmp.Or(last.Condition.Reason, highlander.ReasonStopped)
-	}
-	return end
+// noteRelease records the final condition and the end of a lease that its holder has released.
+func (h *history) noteRelease(c *claim, clk clock) {
+	h.noteLease(c, clk)
+	h.table.merge(releaseRecord(c.peer.Name, c.Claim, clk), 0)
 }
 
-func (n *Node) vacancyFor(next *claim) vacancy {
-	r := n.table.get(next.ID)
-	v := vacancy{record: r, since: longAgo, stopWithin: max(r.Last.StopWithin, next.StopWithin)} // the record may lack the last lease
-	if len(r.Ends) > 0 && (!r.Ends[0].Guessed || n.HasEnded(r.Ends[0].Node)) {
-		v.since = n.clock.toLocal(r.Ends[0].Time)
+// releaseRecord returns the record of a lease that a node has just released.
+func releaseRecord(node string, c Claim, clk clock) Record {
+	end := End{Node: node, Won: c.Won, Time: clk.cluster(), Reason: cmp.Or(c.Condition.Reason, highlander.ReasonStopped)}
+	return Record{ID: c.ID, Ends: []End{end}}
+}
+
+// noteConflict records that one holder has lost its lease to another.
+func (h *history) noteConflict(loser, winner *claim, clk clock) {
+	end := End{Node: loser.peer.Name, Won: loser.Won, Time: clk.cluster(), Reason: highlander.ReasonDied}
+	// A node without a group was frozen, so its child did not run beside the other child.
+	if loser.peer.group != "" && winner.peer.group != "" {
+		end.OverlapSince = max(loser.Won, winner.Won)
+	}
+	h.table.merge(Record{ID: loser.ID, Ends: []End{end}}, 0)
+}
+
+// reconcile makes the record of an id agree with its holder, which is nil if the id is free. The
+// list must be complete.
+func (h *history) reconcile(id string, holder *claim, m *members, clk clock) {
+	if r := h.table.get(id); r.isOpen() && !holder.is(r.Last.Node, r.Last.Won) {
+		h.table.merge(Record{ID: id, Ends: []End{h.guessEnd(r.Last, m.find(r.Last.Node), clk)}}, 0)
+	}
+	if holder != nil {
+		h.noteLease(holder, clk)
+	}
+}
+
+// reconcilePage reconciles the next records that this coordinator has not checked yet. That finds
+// the leases of ids that no node claims any more, and which are therefore not on the list.
+func (h *history) reconcilePage(l *list, m *members, clk clock) {
+	changes, _ := h.table.page(h.reconciledUpTo)
+	for _, c := range changes {
+		if c.isCurrent() {
+			h.reconcile(c.row.ID, l.holderOf(c.row.ID), m, clk)
+		}
+		h.reconciledUpTo = c.seq
+	}
+}
+
+// rewind makes reconcilePage start again with the first record.
+func (h *history) rewind() { h.reconciledUpTo = 0 }
+
+// guessEnd returns the end of a lease that has left the list without a release. p is the node of the
+// lease, or nil if that is unknown.
+func (h *history) guessEnd(last LastLease, p *peer, clk clock) End {
+	at := clk.cluster()
+	switch {
+	case p == nil && last.Stamp <= h.restoredUpTo:
+		// The lease is from the state folder. A later time would override what other nodes have seen
+		// while this node was down.
+		at = h.restoredUpTo
+	case p != nil && p.presence == gone:
+		at = clk.toCluster(cmp.Or(p.contact.lastMessageAt, p.since))
+	}
+
+	reason := cmp.Or(last.Condition.Reason, highlander.ReasonStopped)
+	hasDied := p == nil || (p.presence == gone && !p.left)
+	if hasDied && reason != highlander.ReasonFinished {
+		reason = highlander.ReasonDied
+	}
+	return End{Node: last.Node, Won: last.Won, Time: max(at, last.Stamp), Reason: reason, Guessed: true}
+}
+
+// forget marks the reconciled record of a free id as forgotten.
+func (h *history) forget(id string, clk clock) error {
+	r := h.table.get(id)
+	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
+		return highlander.ErrUnknownID
+	}
+	h.table.merge(Record{ID: id, ForgottenAt: max(clk.cluster(), r.changedAt())}, 0)
+	return nil
+}
+
+// ends returns the ends of the last leases of an id, the newest first. holder may be nil.
+func (h *history) ends(id string, holder *claim) (ends []highlander.LeaseEnd) {
+	for _, end := range h.table.get(id).Ends {
+		// The other side of a netsplit may have recorded the death of the current holder.
+		if !holder.is(end.Node, end.Won) {
+			ends = append(ends, end.public())
+		}
+	}
+	return ends
+}
+
+// vacancyFor describes the free id for which next waits. Its record must be reconciled.
+func (h *history) vacancyFor(next *claim, m *members, clk clock) vacancy {
+	r := h.table.get(next.ID)
+	// The record may lack the last lease, whose child probably takes as long to stop as the next child.
+	v := vacancy{record: r, since: longAgo, stopWithin: max(r.Last.StopWithin, next.StopWithin)}
+	if len(r.Ends) == 0 {
+		return v
+	}
+	if end := r.Ends[0]; !end.Guessed || m.hasEnded(end.Node) {
+		v.since = clk.toLocal(end.Time)
 	}
 	return v
 }
 
-// closeRecords updates the next records that this coordinator has not looked at yet. They may
-// be of ids that nobody claims any more.
-func (n *Node) closeRecords() {
-	if n.isOnlyRestored() {
-		return
-	}
-	_, changes := n.table.split(n.updatedUpTo)
-	for _, c := range changes[:min(len(changes), PageSize)] {
-		if c.isCurrent() {
-			n.updateRecord(c.row.ID)
-		}
-		n.updatedUpTo = c.seq
-	}
-}
-
-func (n *Node) statusOf(id string) (status highlander.IDStatus, listed bool) {
-	r, holder := n.table.get(id), n.holderOf(id)
-	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.Last.Condition.Failures, Checkpoint: n.shownCheckpoint(r).Data}
-	status.History = n.historyOf(id)
+// status returns the status of an id without its checkpoint, and whether Inspect lists the id.
+// e is nil if no node claims the id.
+func (h *history) status(id string, e *entry, clk clock) (status highlander.IDStatus, listed bool) {
+	r, holder := h.table.get(id), e.holder()
+	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.Last.Condition.Failures, History: h.ends(id, holder)}
 	if failure := r.Last.Condition.Failure; failure != nil && !failure.Time.IsZero() {
 		status.Failure = failure
 	}
@@ -109,21 +164,9 @@ func (n *Node) statusOf(id string) (status highlander.IDStatus, listed bool) {
 	}
 	status.Holder = highlander.Holder{ID: id, Node: holder.peer.Name, Meta: holder.Meta, Token: holder.Token, Since: time.Unix(0, holder.Won)}
 	status.Priority = holder.Placement.Priority
-	if next := n.next(n.ids[id], "", nil); next != nil {
+	if next := e.next(clk); next != nil {
 		status.Holder.Next = next.peer.Name
 		status.NextPriority = next.Placement.Priority
 	}
 	return status, true
-}
-
-// historyOf returns the ends of the last leases of an id, the newest first.
-func (n *Node) historyOf(id string) (history []highlander.LeaseEnd) {
-	holder := n.holderOf(id)
-	for _, end := range n.table.get(id).Ends {
-		// The other side of a netsplit may have taken the holder for dead.
-		if holder == nil || !end.isOf(holder.peer.Name, holder.Won) {
-			history = append(history, end.public())
-		}
-	}
-	return history
 }

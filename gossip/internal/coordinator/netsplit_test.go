@@ -273,7 +273,7 @@ func TestLapsedLeaseIsKeptUntilItsChildHasStopped(t *testing.T) {
 	if late := s.now - (s.lapsedAt + s.stopsIn); late > moment {
 		t.Errorf("the next lease has begun %v after the release", late)
 	}
-	if end := s.nodes[0].node.historyOf("id")[0]; end.Reason != highlander.ReasonNoQuorum {
+	if end := s.nodes[0].node.history.ends("id", nil)[0]; end.Reason != highlander.ReasonNoQuorum {
 		t.Errorf("the lease has ended as %+v", end)
 	}
 }
@@ -392,7 +392,7 @@ func TestNodeWithAHigherQuorumThanItsCoordinatorKeepsNoID(t *testing.T) {
 
 	s.release(s.nodes[0])
 	s.pass(sec)
-	if history := s.nodes[0].node.historyOf("id"); s.lapsedAt == 0 || len(s.holders()) > 0 || len(history) != 2 {
+	if history := s.nodes[0].node.history.ends("id", nil); s.lapsedAt == 0 || len(s.holders()) > 0 || len(history) != 2 {
 		t.Errorf("the id is with %q, with the history %+v; want one lease that has lapsed at once", names(s.holders()), history)
 	}
 }

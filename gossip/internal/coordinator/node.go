@@ -28,21 +28,10 @@ type Stream uint64
 // Node is the protocol state of one process.
 type Node struct {
 
-	// Netsplits.
-	deferred  []*entry      // free ids whose grant has had to wait
-	retriedAt time.Duration // when retryGrants last looked at them
-
-	// The coordinator's list.
-	ids      map[string]*entry // ids that a node wants or has
-	changed  []*entry          // ids whose holder must be chosen again
-	topToken uint64            // the highest token so far
-
 	// History and checkpoints.
-	table       table
 	roundAt     time.Duration             // when the next round is due
 	uses        map[uint64]*checkpointUse // by claim number
 	requestSeq  uint64                    // of the newest request
-	updatedUpTo uint64                    // the coordinator has compared the table with its list up to this change
 	queue       []queuedRequest
 	unconfirmed map[uint64]*unconfirmedSave // by the number in Message.Confirm
 	saveCount   uint64                      // the last such number
@@ -67,6 +56,10 @@ type Node struct {
 	absences absences
 	quorum   quorum
 	claims   ownClaims
+
+	list    list
+	table   *table
+	history history
 }
 
 // New returns a node that knows no other node. now is the time at which self was born, on
@@ -75,12 +68,13 @@ func New(self Peer, now, peerTimeout time.Duration) *Node {
 	n := &Node{
 		clock:   clock{now: now, offset: self.Born - int64(now)},
 		members: newMembers(self, now), detector: newDetector(peerTimeout, self.Patience),
-		claims: newOwnClaims(), followers: newFollowers(), ids: map[string]*entry{}, outbox: newOutbox(),
+		claims: newOwnClaims(), followers: newFollowers(), list: newList(), outbox: newOutbox(),
 		table: newTable(), uses: map[uint64]*checkpointUse{}, unconfirmed: map[uint64]*unconfirmedSave{},
-		rebalancer: rebalancer{surplus: map[*peer][]*entry{}},
+		rebalancer: newRebalancer(),
 		absences:   newAbsences(peerTimeout), quorum: newQuorum(self.Quorum, peerTimeout),
 	}
 	n.resumption.awaited = map[string]awaitedFolder{}
+	n.history = newHistory(n.table)
 	n.groups = groups{self: n.members.self}
 	n.followers.attachSelf(n.members.self)
 	return n
@@ -120,12 +114,12 @@ func (n *Node) round() {
 	n.roundAt = n.clock.now + TickEvery - 10*time.Millisecond // a tick may come a little early
 
 	if n.hasCompleteList() {
-		n.closeRecords()
+		n.updateRecords()
 		n.retryConfirmations()
-		n.place()
+		n.rebalance()
 	}
 	n.sendRecords()
-	n.table.evict(func(id string) bool { return n.ids[id] != nil })
+	n.table.evict(n.list.has)
 	n.table.compact()
 }
 

@@ -175,7 +175,7 @@ func (n *Node) serve(q queuedRequest) (done bool) {
 	if c == nil || c.Token == 0 || q.stream != q.from.follower.stream || q.Token < c.Token {
 		return true
 	}
-	if slices.ContainsFunc(n.ids[c.ID].claims, isUnsettledHolder) {
+	if n.list.entry(c.ID).hasUnsettledHolder() {
 		return false
 	}
 
@@ -209,7 +209,7 @@ func (n *Node) beginSave(q queuedRequest, holder *claim) {
 	if q.from != n.members.self {
 		further--
 	}
-	switch standbys := n.standbysOf(holder); {
+	switch standbys := n.list.entry(holder.ID).standbys(holder); {
 	case further <= 0:
 		n.copyTo(standbys, save.record, nil)
 	case further <= len(standbys):

@@ -26,7 +26,7 @@ func (n *Node) Release(number uint64) {
 	c := n.claims.release(number)
 	// The coordinator records the release, too, but may die before it has replicated the record.
 	if c.Token != 0 && !n.members.isCoordinator() {
-		n.table.mergeQuietly(n.releaseRecord(n.members.self.Name, c), n.upstream.stream)
+		n.table.mergeQuietly(releaseRecord(n.members.self.Name, c, n.clock), n.upstream.stream)
 	}
 	n.failRequests(number, highlander.ErrLeaseLost)
 	n.submitClaim(c)
@@ -76,7 +76,7 @@ func (n *Node) submitCondition(number uint64) {
 	c := n.claims.get(number)
 	update := Claim{Number: number, Condition: c.Condition, Pinned: c.Pinned}
 	if n.members.isCoordinator() {
-		n.updateCondition(n.members.self, update)
+		n.list.setCondition(n.members.self, update)
 	} else if n.upstream.isOpen() {
 		n.send(n.upstream.stream, Message{Conditions: []Claim{update}})
 	}

@@ -1,10 +1,8 @@
 package coordinator
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -13,7 +11,7 @@ import (
 
 // setClaims replaces all claims of p.
 func (n *Node) setClaims(p *peer, claims []Claim) {
-	n.removeAll(p)
+	n.list.removeAll(p)
 	for _, c := range claims {
 		n.updateClaim(p, c)
 	}
@@ -22,48 +20,23 @@ func (n *Node) setClaims(p *peer, claims []Claim) {
 // updateClaim puts a claim of p on the list, or removes it if it is over.
 func (n *Node) updateClaim(p *peer, c Claim) {
 	if old := p.claims[c.Number]; old != nil {
-		if c.Over && old.Token != 0 {
-			n.noteRelease(old, c.Condition)
+		if c.Over && old.isLease() {
+			n.list.setFinalCondition(old, c.Condition)
+			n.rebalancer.noteRelease(old, &n.list, &n.history, n.clock)
+			n.history.noteRelease(old, n.clock)
 		}
-		n.removeClaim(old)
-		delete(p.claims, c.Number)
+		n.list.remove(old)
 	}
-	if c.Over {
-		return
+	if !c.Over {
+		e := n.list.add(p, c)
+		n.rebalancer.watch(e, c.Placement)
 	}
-	e := n.ids[c.ID]
-	if e == nil {
-		e = &entry{id: c.ID}
-		n.ids[c.ID] = e
-	}
-	added := &claim{Claim: c, peer: p}
-	p.claims[c.Number] = added
-	e.claims = append(e.claims, added)
-	p.load.Add(added.load())
-	n.watchPlacement(e, c)
-	n.topToken = max(n.topToken, c.Token)
-	n.markChanged(e)
-}
-
-func (n *Node) updateCondition(p *peer, update Claim) {
-	c := p.claims[update.Number]
-	if c == nil {
-		return
-	}
-	p.load.Remove(c.load())
-	c.Condition = update.Condition
-	p.load.Add(c.load())
-	if update.Pinned && !c.Pinned {
-		c.pins++
-	}
-	c.Pinned = update.Pinned
-	n.markChanged(n.ids[c.ID])
 }
 
 // hasCompleteList reports whether this node is the coordinator, knows all leases, and has decided
 // about all changes.
 func (n *Node) hasCompleteList() bool {
-	if !n.members.isCoordinator() || len(n.changed) > 0 {
+	if !n.members.isCoordinator() || n.list.hasChanges() {
 		return false
 	}
 	_, complete := n.groups.sizes(&n.members)
@@ -73,19 +46,20 @@ func (n *Node) hasCompleteList() bool {
 // decide chooses the holders of all ids that have changed. It does nothing until the list
 // is complete.
 func (n *Node) decide() {
-	sizes, complete := n.groups.sizes(&n.members)
+	groupSizes, complete := n.groups.sizes(&n.members)
 	if !complete {
 		return
 	}
 	if n.groups.hasNewcomers() {
-		n.renewTokens(sizes)
+		n.list.markForRenewal(n.members.peers, len(groupSizes) > 1)
 	}
-	n.retryGrants()
-	for i := 0; i < len(n.changed); i++ { // chooseHolder may append
-		n.changed[i].changed = false
-		n.chooseHolder(n.changed[i], sizes)
+	if !n.grantsNothing() {
+		n.list.retryDeferred(n.clock, n.mayGrant)
 	}
-	n.changed = n.changed[:0]
+	for e := range n.list.drainChanged {
+		n.chooseHolder(e, groupSizes)
+		n.rebalancer.noteChange(e)
+	}
 	if n.groups.hasNewcomers() {
 		n.mergeGroups()
 	}
@@ -100,48 +74,34 @@ func (n *Node) mergeGroups() {
 	}
 }
 
-// chooseHolder leaves an id with one holder. Of several holders it keeps the one from the
-// larger group, or else the one with the older lease. A free id goes to who is next.
-func (n *Node) chooseHolder(e *entry, sizes map[string]int) {
-	// A slow node may have released its lease meanwhile. Its next Hello marks the id as changed.
-	if slices.ContainsFunc(e.claims, isUnsettledHolder) {
-		return
+// chooseHolder resolves a conflict between the holders of an id, or grants the id if it is free.
+func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
+	if e.hasUnsettledHolder() {
+		return // the holder's next Hello marks the id as changed again
 	}
 
-	var holder *claim
-	var lost []*claim
-	for _, c := range e.claims {
-		switch {
-		case c.Token == 0:
-		case holder == nil:
-			holder = c
-		case cmp.Or(sizes[c.peer.group]-sizes[holder.peer.group], cmp.Compare(holder.Won, c.Won), compareAge(holder, c)) > 0:
-			holder, lost = c, append(lost, holder)
-		default:
-			lost = append(lost, c)
-		}
-	}
-	for _, c := range lost {
-		n.noteConflict(c, holder)
-		n.removeClaim(c)
-		delete(c.peer.claims, c.Number)
+	holder, losers := e.rankHolders(groupSizes)
+	for _, c := range losers {
+		n.history.noteConflict(c, holder, n.clock)
+		n.list.remove(c)
 		n.sendClaim(c.peer, Claim{Number: c.Number, Over: true})
 	}
-	n.applyHistory(e)
-	next := n.next(e, "", nil)
-	switch {
-	case holder == nil && next != nil && !n.mayGrant(next):
-		n.deferGrant(e)
-	case holder == nil && next != nil:
-		e.movesTo, next.Won = "", n.Clock()
+
+	e.applyHistory(&n.history, n.clock)
+	switch next := e.nextIfFree(n.clock); {
+	case holder != nil:
+		if holder.renew || holder.Token < n.table.topToken(e.id) {
+			n.grant(holder)
+		}
+	case next == nil:
+		n.list.dropIfUnclaimed(e)
+	case n.mayGrant(next):
 		n.grant(next)
-	case holder != nil && (holder.renew || holder.Token < n.table.topToken(e.id)):
-		n.grant(holder)
-	case len(e.claims) == 0 && !e.changed:
-		delete(n.ids, e.id)
+	default:
+		n.list.deferGrant(e)
 	}
 	n.updateRecord(e.id)
-	n.applyHistory(e) // for the new holder, and a death that has just been noted
+	e.applyHistory(&n.history, n.clock) // for the new holder, and a death that has just been recorded
 }
 
 // grantsNothing reports whether the side of this node may begin no lease at all.
@@ -161,15 +121,12 @@ func (n *Node) stoppedBy(next *claim) time.Duration {
 		return longAgo
 	}
 	n.updateRecord(next.ID)
-	return n.absences.stoppedBy(n.vacancyFor(next), n.quorum.since)
+	return n.absences.stoppedBy(n.history.vacancyFor(next, &n.members, n.clock), n.quorum.since)
 }
 
-// grant gives a claim a token above all others.
+// grant gives a claim a token above all others, and tells its node.
 func (n *Node) grant(c *claim) {
-	n.topToken = max(n.topToken+1, uint64(n.Clock()), n.table.topToken(c.ID)+1)
-	c.peer.load.Remove(c.load())
-	c.Token, c.renew = n.topToken, false
-	c.peer.load.Add(c.load())
+	n.list.grant(c, n.table.topToken(c.ID), n.clock)
 	n.groups.lead()
 	r := n.table.get(c.ID)
 	inherited := highlander.Condition{Failure: r.Last.Condition.Failure}
@@ -185,17 +142,24 @@ func (n *Node) sendClaim(p *peer, c Claim) {
 	}
 }
 
+// rebalance asks for the next moves of placement. The list must be complete.
+func (n *Node) rebalance() {
+	for _, m := range n.rebalancer.step(&n.list, n.members.changedAt, n.clock) {
+		n.sendClaim(m.from, Claim{Number: m.entry.holder().Number, Move: true, Placed: true})
+	}
+}
+
 // AskToMove asks the holder of id to release its lease, if that is still the lease won at the time
 // won: so a request may be repeated. Node to gets id next; if to is
 // empty, the node that is next in order. refused says why the lease cannot move, or is "".
 // Only the coordinator may call AskToMove.
 func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
-	e := n.ids[id]
-	if e == nil || e.holder() == nil {
+	e := n.list.entry(id)
+	holder := e.holder()
+	if holder == nil {
 		return "no node has it"
 	}
-	holder := e.holder()
-	next := n.next(e, to, holder.peer)
+	next := e.nextElsewhere(holder, to, n.clock)
 	switch {
 	case holder.Won != won:
 		return ""
@@ -206,14 +170,14 @@ func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 	case next == nil:
 		return "node " + strconv.Quote(to) + " does not wait for it"
 	}
-	e.movesTo = next.peer.Name
+	e.planMove(next.peer)
 	n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
 	return ""
 }
 
 // SendNote passes a message to the holder of an id. Call it only when Holders is ok.
 func (n *Node) SendNote(id, text string, nonce uint32) error {
-	holder := n.holderOf(id)
+	holder := n.list.holderOf(id)
 	if holder == nil {
 		return highlander.ErrNotHeld
 	}

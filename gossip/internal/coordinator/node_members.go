@@ -128,7 +128,7 @@ func (n *Node) checkPeers() {
 			n.ready.Slow = append(n.ready.Slow, p.Peer)
 		}
 		if recovered {
-			n.reconsider(p) // its claims were skipped while it was slow
+			n.list.reconsider(p) // its claims were skipped while it was slow
 		}
 
 		switch {
@@ -163,7 +163,7 @@ func (n *Node) timeOut(p *peer) {
 func (n *Node) dropPeer(p *peer) {
 	n.groups.remove(p)
 	n.close(n.followers.detach(p))
-	n.removeAll(p)
+	n.list.removeAll(p)
 }
 
 // checkQuorum lets the leases lapse if the quorum has been out of reach for too long. Then it pings

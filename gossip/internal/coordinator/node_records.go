@@ -10,28 +10,28 @@ import (
 
 // updateRecord makes the record of an id agree with the list, which must be complete.
 func (n *Node) updateRecord(id string) {
-	holder := n.holderOf(id)
-	r := n.table.get(id)
-	if r.isOpen() && (holder == nil || holder.peer.Name != r.Last.Node || holder.Won != r.Last.Won) {
-		n.table.merge(Record{ID: id, Ends: []End{n.guessEnd(r.Last)}}, 0)
-	}
-	if holder != nil {
-		n.noteLease(holder)
+	n.history.reconcile(id, n.list.holderOf(id), &n.members, n.clock)
+}
+
+// updateRecords makes the next page of records agree with the list, which must be complete.
+func (n *Node) updateRecords() {
+	// A node that knows nothing but its folder may still be looking for its cluster, in which the
+	// leases in the folder continue.
+	isOnlyRestored := n.folder != nil && n.claims.last == 0 && !n.members.hasFollowers()
+	if !isOnlyRestored {
+		n.history.reconcilePage(&n.list, &n.members, n.clock)
 	}
 }
 
 // Forget retires an id that has no holder. Call it only when Holders is ok.
 func (n *Node) Forget(id string) error {
-	if holder := n.holderOf(id); holder != nil {
+	if holder := n.list.holderOf(id); holder != nil {
 		return fmt.Errorf("%w by %s", highlander.ErrHeld, holder.peer.Name)
 	}
-
 	n.updateRecord(id)
-	r := n.table.get(id)
-	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
-		return highlander.ErrUnknownID
+	if err := n.history.forget(id, n.clock); err != nil {
+		return err
 	}
-	n.table.merge(Record{ID: id, ForgottenAt: max(n.Clock(), r.changedAt())}, 0)
 	n.sendRecords()
 	return nil
 }
@@ -52,35 +52,7 @@ func (n *Node) sendRecords() {
 }
 
 func (n *Node) sendFeed(s Stream, f *feed, budget int) {
-	if !f.started {
-		*f = feed{started: true, sent: n.table.seq, backfill: n.table.seq}
-	}
-
-	var records []Record
-	add := func(c change) {
-		if c.isCurrent() && c.row.from != s {
-			records = append(records, c.row.Record)
-			budget -= c.row.weight()
-		}
-	}
-	_, changes := n.table.split(f.sent)
-	for _, c := range changes {
-		if budget <= 0 {
-			break
-		}
-		add(c)
-		f.sent = c.seq
-	}
-	changes, _ = n.table.split(f.backfill)
-	for _, c := range slices.Backward(changes) {
-		if budget <= 0 {
-			break
-		}
-		add(c)
-		f.backfill = c.seq - 1
-	}
-
-	if len(records) > 0 {
+	if records := f.next(n.table, s, budget); len(records) > 0 {
 		n.send(s, Message{Records: records})
 	}
 }
@@ -103,9 +75,7 @@ func (n *Node) receiveRecords(s Stream, records []Record) {
 	for _, r := range records {
 		n.table.merge(r, s)
 		id, _ := parseRecordID(r.ID)
-		if e := n.ids[id]; e != nil && e.holder() != nil && e.holder().Token < r.Checkpoint.Token {
-			n.markChanged(e) // the holder needs a higher token
-		}
+		n.list.noteSavedToken(id, r.Checkpoint.Token)
 	}
 }
 
@@ -118,7 +88,7 @@ func (n *Node) reloadOutdated(from *peer, m Message) {
 	}
 	for _, r := range m.Records {
 		id, _ := parseRecordID(r.ID)
-		holder, isNewer := n.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
+		holder, isNewer := n.list.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
 		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token { // a higher token is from a netsplit
 			n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
 		}
@@ -158,7 +128,8 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	}
 
 	n.table.unwritten = &idQueue{has: map[string]bool{}}
-	n.folder = &folder{optional: optional, stoppedAt: stoppedAt, node: state, dueAt: never}
+	n.history.noteRestored(stoppedAt)
+	n.folder = &folder{optional: optional, node: state, dueAt: never}
 }
 
 // awaitWrite calls w.done when the record is on the disk, which is at once on a node without a folder.
@@ -197,7 +168,7 @@ func (n *Node) writeFolder() {
 	}
 	f.endWaits(func(w folderWait) bool { return n.clock.now >= w.until }, nil)
 
-	hasNewToken := len(n.ready.Granted) > 0 || int64(n.topToken) > f.node.Clock
+	hasNewToken := len(n.ready.Granted) > 0 || int64(n.list.topToken) > f.node.Clock
 	f.nodeStale = f.nodeStale || hasNewToken || n.Clock()-f.node.Clock >= int64(noteTimeEvery)
 	if f.writing != nil {
 		return
@@ -233,7 +204,7 @@ func (n *Node) Written(result WriteResult) {
 func (n *Node) LastWrite() Write {
 	for _, c := range n.claims.submitted() {
 		if c.Token != 0 {
-			n.table.merge(n.releaseRecord(n.members.self.Name, c), 0)
+			n.table.merge(releaseRecord(n.members.self.Name, c, n.clock), 0)
 		}
 	}
 	for id := range n.folder.writing { // it may fail

@@ -92,16 +92,7 @@ func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 	if !n.hasCompleteList() {
 		return nil, false
 	}
-	if id != "" {
-		if e := n.ids[id]; e != nil {
-			holders = n.lease(e)
-		}
-		return holders, true
-	}
-	for _, e := range n.ids {
-		holders = append(holders, n.lease(e)...)
-	}
-	return holders, true
+	return n.list.holders(id, n.clock), true
 }
 
 // PageSize is how many ids one call of Inspect looks at, so that it does not hold up a hand-over.
@@ -115,17 +106,15 @@ func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok
 		return nil, 0, false
 	}
 
-	_, changes := n.table.split(after)
-	if len(changes) > PageSize {
-		changes = changes[:PageSize]
-		next = changes[PageSize-1].seq
-	}
+	changes, next := n.table.page(after)
 	for _, c := range changes {
 		if !c.isCurrent() {
 			continue
 		}
-		n.updateRecord(c.row.ID)
-		if status, listed := n.statusOf(c.row.ID); listed {
+		id := c.row.ID
+		n.updateRecord(id)
+		if status, listed := n.history.status(id, n.list.entry(id), n.clock); listed {
+			status.Checkpoint = n.shownCheckpoint(c.row.Record).Data
 			ids = append(ids, status)
 		}
 	}
@@ -171,8 +160,8 @@ func (n *Node) Wait() Wait {
 	}
 
 	until := longAgo
-	for _, e := range n.deferred {
-		if next := n.next(e, "", nil); next != nil && e.holder() == nil {
+	for _, e := range n.list.deferred {
+		if next := e.nextIfFree(n.clock); next != nil {
 			until = max(until, n.stoppedBy(next))
 		}
 	}

@@ -74,14 +74,14 @@ func (n *Node) startCoordinating() {
 	n.groups.addNewcomer(self)
 	n.followers.attachSelf(self)
 	n.setClaims(self, n.claims.submitted())
-	n.updatedUpTo = 0
+	n.history.rewind()
 	n.resubmitAll()
 }
 
 // stopCoordinating takes this node off its own list. The others stay until their streams end.
 func (n *Node) stopCoordinating() {
 	n.followers.detach(n.members.self)
-	n.removeAll(n.members.self)
+	n.list.removeAll(n.members.self)
 	maps.DeleteFunc(n.unconfirmed, func(_ uint64, save *unconfirmedSave) bool { return save.from == n.members.self })
 	n.queue = slices.DeleteFunc(n.queue, func(q queuedRequest) bool { return q.from == n.members.self })
 }
@@ -207,7 +207,7 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 		n.updateClaim(p, c)
 	}
 	for _, c := range m.Conditions {
-		n.updateCondition(p, c)
+		n.list.setCondition(p, c)
 	}
 
 	n.reloadOutdated(p, m)

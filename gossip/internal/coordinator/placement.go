@@ -10,18 +10,32 @@ import (
 	"highlander/internal/placement"
 )
 
-// This file applies the policy of package placement to the coordinator's list.
+// This file applies the policy of package placement to an entry of the list.
 
-// next returns the claim that gets the id next, or nil. It skips the claims of peer except and of
-// slow peers. If to is not empty, it considers only the claims of the node of that name.
-func (n *Node) next(e *entry, to string, except *peer) *claim {
-	return n.best(e, func(c *claim) bool { return c.peer != except && (to == "" || nodename.Is(c.peer.Name, to)) })
+// next returns the claim that gets the id next, or nil.
+func (e *entry) next(clk clock) *claim { return e.best(clk, func(*claim) bool { return true }) }
+
+// nextIfFree is like next, but returns nil if the id has a holder.
+func (e *entry) nextIfFree(clk clock) *claim {
+	if e.holder() != nil {
+		return nil
+	}
+	return e.next(clk)
 }
 
-// best returns the first of the eligible claims that wait, or nil.
-func (n *Node) best(e *entry, eligible func(*claim) bool) (best *claim) {
+// nextElsewhere is like next, but skips the holder's node. If to is not empty, it considers only the
+// node of that name.
+func (e *entry) nextElsewhere(holder *claim, to string, clk clock) *claim {
+	return e.best(clk, func(c *claim) bool { return c.peer != holder.peer && (to == "" || nodename.Is(c.peer.Name, to)) })
+}
+
+// best returns the first of the eligible claims that wait, or nil. It skips slow peers.
+func (e *entry) best(clk clock, eligible func(*claim) bool) (best *claim) {
 	for _, c := range e.claims {
-		if c.Token == 0 && !c.peer.contact.slow && eligible(c) && (best == nil || n.isBefore(e, c, best)) {
+		if c.isLease() || c.peer.contact.slow || !eligible(c) {
+			continue
+		}
+		if best == nil || e.isBefore(c, best, clk) {
 			best = c
 		}
 	}
@@ -29,57 +43,57 @@ func (n *Node) best(e *entry, eligible func(*claim) bool) (best *claim) {
 }
 
 // isBefore reports whether claim a gets the id before b.
-func (n *Node) isBefore(e *entry, a, b *claim) bool {
+func (e *entry) isBefore(a, b *claim, clk clock) bool {
 	if moves := a.peer.Name == e.movesTo; moves != (b.peer.Name == e.movesTo) {
 		return moves
 	}
-	order := placement.Compare(n.rankOf(a), n.rankOf(b), a.peer.expectedLoad().Total, b.peer.expectedLoad().Total)
+	order := placement.Compare(a.rank(clk), b.rank(clk), a.peer.expectedLoad().Total, b.peer.expectedLoad().Total)
 	return order < 0 || order == 0 && compareAge(a, b) < 0
 }
 
-// candidate returns a waiting claim as the policy sees it.
-func (n *Node) candidate(c *claim) placement.Candidate[time.Duration] {
-	return placement.Candidate[time.Duration]{
-		Placement:    c.Placement,
-		WaitingSince: n.clock.toLocal(c.Since),
-		ArrivedAt:    c.peer.arrivedAt,
-		Inherited:    n.clock.toLocal(max(c.inherited, c.Since)),
-	}
-}
-
-func (n *Node) rankOf(c *claim) placement.Rank { return n.candidate(c).Rank(n.clock.now) }
-
-func (c *claim) holderRank() placement.Rank {
-	return placement.HolderRank(c.Placement, c.countsFrom != 0)
-}
-
-// applyHistory applies the rules that depend on how the last leases of an id have ended.
-func (n *Node) applyHistory(e *entry) {
+// applyHistory applies the rules that depend on how the last leases of the id have ended.
+func (e *entry) applyHistory(h *history, clk clock) {
 	if !slices.ContainsFunc(e.claims, func(c *claim) bool { return c.Placement != highlander.Placement{} }) {
 		return
 	}
 
-	history := n.historyOf(e.id)
+	ends := h.ends(e.id, e.holder())
 	for _, c := range e.claims {
-		if c.Token != 0 {
-			n.setProbation(c, c.Won+int64(placement.Probation(history)))
-		} else if until := placement.InheritedDemotion(c.Placement, c.peer.Name, time.Unix(0, c.peer.Born), history); !until.IsZero() {
+		if c.isLease() {
+			c.setProbation(c.Won+int64(placement.Probation(ends)), clk)
+		} else if until := placement.InheritedDemotion(c.Placement, c.peer.Name, time.Unix(0, c.peer.Born), ends); !until.IsZero() {
 			c.inherited = max(c.inherited, until.UnixNano())
 		}
 	}
 }
 
-// setProbation puts a lease on probation until a time of the cluster, unless that has passed.
-func (n *Node) setProbation(c *claim, until int64) {
-	if until <= n.Clock() {
+// setProbation puts a lease on probation until a cluster time, or ends its probation if that time
+// has passed.
+func (c *claim) setProbation(until int64, clk clock) {
+	if until <= clk.cluster() {
 		until = 0
 	}
-	c.peer.load.Remove(c.load())
-	c.countsFrom = until
-	c.peer.load.Add(c.load())
+	c.update(func() { c.probationEnd = until })
 }
 
-func (c *claim) isFinished() bool { return c.Condition.Reason == highlander.ReasonFinished }
+// candidate returns a waiting claim as the policy sees it.
+func (c *claim) candidate(clk clock) placement.Candidate[time.Duration] {
+	return placement.Candidate[time.Duration]{
+		Placement:    c.Placement,
+		WaitingSince: clk.toLocal(c.Since),
+		ArrivedAt:    c.peer.arrivedAt,
+		Inherited:    clk.toLocal(max(c.inherited, c.Since)),
+	}
+}
+
+func (c *claim) rank(clk clock) placement.Rank { return c.candidate(clk).Rank(clk.now) }
+
+func (c *claim) holderRank() placement.Rank {
+	return placement.HolderRank(c.Placement, c.probationEnd != 0)
+}
+
+// isMovable reports whether placement may ask the holder c to release its lease.
+func (c *claim) isMovable() bool { return !c.isFinished() && !c.Pinned && c.peer.follower.claimsKnown }
 
 // load returns what the claim adds to the load of its peer.
 func (c *claim) load() placement.Load {

@@ -264,7 +264,7 @@ func TestPlacementComesToRest(t *testing.T) {
 			for _, p := range n.members.peers {
 				var goesLastFor time.Duration // after deaths of its host
 				for _, c := range p.claims {
-					goesLastFor = max(goesLastFor, n.candidate(c).LastUntil()-n.clock.now)
+					goesLastFor = max(goesLastFor, c.candidate(n.clock).LastUntil()-n.clock.now)
 				}
 				longest = max(longest, goesLastFor+placement.QuietTime<<p.flaps)
 			}

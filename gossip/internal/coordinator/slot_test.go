@@ -102,7 +102,7 @@ func TestHolderGetsATokenAboveThatOfAForeignJobCheckpoint(t *testing.T) {
 	foreign := token + 1000
 	n.Receive(s, Message{Records: []Record{checkpointRecord("id", hooks.JobSlot, Checkpoint{Token: foreign})}})
 	n.Ready()
-	if renewed := n.holderOf("id").Token; renewed <= foreign {
+	if renewed := n.list.holderOf("id").Token; renewed <= foreign {
 		t.Errorf("the holder has token %d, and the checkpoint %d", renewed, foreign)
 	}
 }

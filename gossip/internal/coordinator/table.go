@@ -35,8 +35,8 @@ type change struct {
 
 func (c change) isCurrent() bool { return c.seq == c.row.seq }
 
-func newTable() table {
-	return table{rows: map[string]*row{}, checkpoints: map[string]*row{}, evictAt: MaxIdleIDs + 1}
+func newTable() *table {
+	return &table{rows: map[string]*row{}, checkpoints: map[string]*row{}, evictAt: MaxIdleIDs + 1}
 }
 
 // get returns the record of an id, which is empty if there is none.
@@ -103,6 +103,16 @@ func (t *table) mergeQuietly(record Record, s Stream) {
 func (t *table) split(seq uint64) (upTo, after []change) {
 	i, _ := slices.BinarySearchFunc(t.log, seq+1, func(c change, seq uint64) int { return cmp.Compare(c.seq, seq) })
 	return t.log[:i], t.log[i:]
+}
+
+// page returns up to PageSize changes after seq. next continues with the following page, and is zero
+// if there is none.
+func (t *table) page(seq uint64) (changes []change, next uint64) {
+	_, changes = t.split(seq)
+	if len(changes) <= PageSize {
+		return changes, 0
+	}
+	return changes[:PageSize], changes[PageSize-1].seq
 }
 
 // compact drops the changes that later ones have replaced, if there are many.
