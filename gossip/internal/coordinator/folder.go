@@ -8,9 +8,6 @@ import (
 	"highlander/internal/hooks"
 )
 
-// A node with a state folder writes each record that changes, and merges the folder's records into
-// its table when it starts again. Only the confirmation of a save waits for the disk.
-
 const (
 	// SlowWrite is how long the saves of other nodes wait for the folder of this node. One disk that
 	// hangs must not stop the whole cluster.
@@ -38,6 +35,19 @@ type NodeState struct {
 	Others []FolderRef // the folders that may have newer checkpoints than this one
 }
 
+// stoppedAt returns the last cluster time at which the node of a folder is known to have run. A
+// record may have been written after the NodeState.
+func (s NodeState) stoppedAt(records []Record) int64 {
+	at := s.Clock
+	for _, r := range records {
+		at = max(at, r.Last.Stamp, int64(r.Checkpoint.Token))
+		if len(r.Ends) > 0 {
+			at = max(at, r.Ends[0].Time)
+		}
+	}
+	return at
+}
+
 // Write is a change of the folder. Call Written when it is durable or has failed. Until then, Ready
 // has no other Write.
 type Write struct {
@@ -52,27 +62,187 @@ type WriteResult struct {
 	Node    error
 }
 
-// folder is the progress of writing to the state folder. A record whose newest version may be
-// missing from the disk is in table.unwritten or in writing.
+// folder schedules the writes of the table to the state folder. Each record that changes is written
+// in the background, and only the confirmation of a save waits for the disk.
 type folder struct {
+	table    *table
 	optional bool // a failed write does not fail a save
 
-	writing map[string]bool // the IDs in the Write that is under way; nil if there is none
-	waits   []folderWait    // the oldest first
-	failing bool            // the last Write has failed
-	dueAt   time.Duration   // of the next Write that no save waits for; never if there is nothing to write
+	// A record whose newest version may be missing from the disk is in unwritten or in writing.
+	unwritten *idQueue        // the table adds to it
+	writing   map[string]bool // the IDs in the Write that is under way; nil if there is none
 
-	node      NodeState // as in the last Write that had one
-	nodeStale bool      // it has to be written again
+	waits   []folderWait  // the oldest first
+	failing bool          // the last Write has failed
+	dueAt   time.Duration // of the next Write that no save waits for; never if there is nothing to write
+
+	state      NodeState // as in the last Write that had one
+	stateStale bool      // the next Write must have a NodeState
 }
 
-// folderWait is something to do when the current version of a record is on the disk.
+// folderWait is a save that waits until the current version of its record is on the disk.
 type folderWait struct {
-	id      string
-	until   time.Duration // then done is called anyway
-	done    func(error)
-	covered bool        // the Write that is under way has that version
-	shown   *Checkpoint // if not nil, Inspect shows it meanwhile
+	id      string // of the record
+	save    waitingSave
+	until   time.Duration // when the wait times out
+	covered bool          // the Write that is under way has that version
+}
+
+// waitingSave is this node's role in a save: a holderCopy, a coordinatorCopy or a followerCopy.
+// Only the holder waits for its disk without a limit, and only its failure fails the save.
+type waitingSave interface {
+	deadline(now time.Duration) time.Duration
+}
+
+// holderCopy is a save of this node that the coordinator has confirmed.
+type holderCopy struct {
+	requests          *leaseRequests
+	claim, seq, token uint64
+}
+
+// coordinatorCopy is a save that this node has served.
+type coordinatorCopy struct {
+	number  uint64     // unconfirmedSave.number
+	earlier Checkpoint // the checkpoint that the save replaces
+}
+
+// followerCopy is a save that the coordinator has asked this node to store.
+type followerCopy struct {
+	stream  Stream
+	confirm []uint64 // Message.Confirm
+}
+
+func (holderCopy) deadline(time.Duration) time.Duration { return never }
+
+func (coordinatorCopy) deadline(now time.Duration) time.Duration { return now + SlowWrite }
+
+func (followerCopy) deadline(now time.Duration) time.Duration { return now + SlowWrite }
+
+// newFolder returns the folder for a table whose current records are all on the disk.
+func newFolder(t *table, state NodeState, optional bool) *folder {
+	return &folder{table: t, optional: optional, unwritten: t.trackUnwritten(), state: state, dueAt: never}
+}
+
+// await makes a save wait for a record. It returns false if the record is already on the disk.
+func (f *folder) await(id string, save waitingSave, now time.Duration) bool {
+	isUnwritten := f.unwritten.has[id]
+	if !isUnwritten && !f.writing[id] {
+		return false
+	}
+	f.waits = append(f.waits, folderWait{id: id, save: save, until: save.deadline(now), covered: !isUnwritten})
+	return true
+}
+
+// takeTimedOut removes and returns the waits that have timed out.
+func (f *folder) takeTimedOut(now time.Duration) []folderWait {
+	return f.takeWaits(func(w folderWait) bool { return now >= w.until })
+}
+
+func (f *folder) takeWaits(isOver func(folderWait) bool) (over []folderWait) {
+	for _, w := range f.waits {
+		if isOver(w) {
+			over = append(over, w)
+		}
+	}
+	f.waits = slices.DeleteFunc(f.waits, isOver)
+	return over
+}
+
+// shownCheckpoint returns the checkpoint of a record for Inspect. "cron pause" treats what Inspect
+// shows as saved, so a save is hidden while the coordinator is writing it. f may be nil.
+func (f *folder) shownCheckpoint(r Record) Checkpoint {
+	if f != nil {
+		for _, w := range f.waits {
+			if save, ok := w.save.(coordinatorCopy); ok && w.id == r.ID {
+				return save.earlier
+			}
+		}
+	}
+	return r.Checkpoint
+}
+
+// checkClock schedules a write of NodeState.Clock after each new token, and every noteTimeEvery.
+func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
+	hasNewToken := wasGranted || int64(topToken) > f.state.Clock
+	if hasNewToken || clk.cluster()-f.state.Clock >= int64(noteTimeEvery) {
+		f.stateStale = true
+	}
+}
+
+// shouldWrite reports whether the next Write is due. It is called in every turn, so it computes
+// NodeState.Others only if nothing else has changed.
+func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool {
+	if f.writing != nil {
+		return false
+	}
+	isUpToDate := f.unwritten.len() == 0 && !f.stateStale && slices.Equal(others(), f.state.Others)
+	if isUpToDate {
+		f.dueAt = never
+	} else if f.dueAt == never {
+		f.dueAt = now + backgroundDelay
+	}
+	return now >= f.dueAt || len(f.waits) > 0
+}
+
+// beginWrite returns a Write with the records that saves wait for, up to limit other records, and the
+// current state if that has to be written.
+func (f *folder) beginWrite(state NodeState, limit int) *Write {
+	f.writing = map[string]bool{}
+	for i, w := range f.waits {
+		f.waits[i].covered = true
+		f.writing[w.id] = true
+		f.unwritten.remove(w.id)
+	}
+	f.unwritten.moveTo(f.writing, limit)
+
+	w := new(Write)
+	for _, id := range slices.Sorted(maps.Keys(f.writing)) {
+		if r := f.table.rows[id]; r != nil {
+			w.Records = append(w.Records, r.Record)
+		} else {
+			w.Dropped = append(w.Dropped, id)
+		}
+	}
+
+	// The last records of a node that has left may still be unwritten, so its folder stays listed.
+	if f.unwritten.len() > 0 {
+		state.Others = sortedFolders(append(state.Others, f.state.Others...))
+	}
+	if f.stateStale || !slices.Equal(state.Others, f.state.Others) {
+		f.state, f.stateStale = state, false
+		w.Node = new(state)
+	}
+	return w
+}
+
+// endWrite handles the result of the Write that was under way, and returns the waits that it ends.
+func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
+	for _, id := range slices.Sorted(maps.Keys(result.Records)) {
+		f.unwritten.add(id)
+	}
+	f.writing = nil
+	f.failing = len(result.Records) > 0 || result.Node != nil
+	if f.failing {
+		f.stateStale, f.dueAt = true, now+writeRetry
+	}
+	return f.takeWaits(func(w folderWait) bool { return w.covered })
+}
+
+// saveError returns the outcome of a save of this node whose write has ended with err.
+func (f *folder) saveError(err error) error {
+	if err == nil || f.optional {
+		return nil
+	}
+	return hooks.DiskError{Err: err}
+}
+
+// lastWrite returns all that the disk may lack. It repeats the Write that is under way, which may fail.
+func (f *folder) lastWrite(state NodeState) Write {
+	for id := range f.writing {
+		f.unwritten.add(id)
+	}
+	f.stateStale = true
+	return *f.beginWrite(state, f.unwritten.len())
 }
 
 // idQueue is a set of IDs in the order of their arrival. A nil queue stays empty.
@@ -88,6 +258,10 @@ func (q *idQueue) add(id string) {
 	}
 }
 
+func (q *idQueue) remove(id string) { delete(q.has, id) }
+
+func (q *idQueue) len() int { return len(q.has) }
+
 // moveTo moves up to limit of the oldest IDs into a set.
 func (q *idQueue) moveTo(set map[string]bool, limit int) {
 	for ; len(q.order) > 0 && limit > 0; q.order = q.order[1:] {
@@ -96,81 +270,5 @@ func (q *idQueue) moveTo(set map[string]bool, limit int) {
 			set[id] = true
 			limit--
 		}
-	}
-}
-
-// writeOwnSave calls done when a save of this node is on its disk, or with the reason why it is not.
-func (n *Node) writeOwnSave(id string, done func(error)) {
-	n.awaitWrite(folderWait{id: id, until: never, done: func(err error) {
-		if err == nil || n.folder.optional {
-			done(nil)
-		} else {
-			done(hooks.DiskError{Err: err})
-		}
-	}})
-}
-
-// writeCopy calls done when this node has done what it can to keep a save that it is to confirm. A
-// failure is no reason to fail the save, since the holder writes it, too. Until then, Inspect shows
-// the earlier checkpoint: "cron pause" takes what Inspect shows for saved.
-func (n *Node) writeCopy(id string, earlier Checkpoint, done func()) {
-	n.awaitWrite(folderWait{id: id, until: n.clock.now + SlowWrite, shown: &earlier, done: func(error) { done() }})
-}
-
-// shownCheckpoint returns the checkpoint of a record for Inspect.
-func (n *Node) shownCheckpoint(r Record) Checkpoint {
-	if n.folder != nil {
-		for _, w := range n.folder.waits {
-			if w.shown != nil && w.id == r.ID {
-				return *w.shown
-			}
-		}
-	}
-	return r.Checkpoint
-}
-
-// nextWrite returns the records that saves wait for, and up to limit others.
-func (n *Node) nextWrite(limit int) *Write {
-	f, unwritten := n.folder, n.table.unwritten
-	ids := map[string]bool{}
-	for i := range f.waits {
-		f.waits[i].covered = true
-		ids[f.waits[i].id] = true
-		delete(unwritten.has, f.waits[i].id)
-	}
-	unwritten.moveTo(ids, limit)
-
-	w := new(Write)
-	for _, id := range slices.Sorted(maps.Keys(ids)) {
-		if r := n.table.rows[id]; r != nil {
-			w.Records = append(w.Records, r.Record)
-		} else {
-			w.Dropped = append(w.Dropped, id)
-		}
-	}
-
-	others := n.otherFolders()
-	if len(unwritten.has) > 0 { // what a node has sent before it left may not be on this disk yet
-		others = sortedFolders(append(others, f.node.Others...))
-	}
-	if f.nodeStale || !slices.Equal(others, f.node.Others) {
-		state := NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: others}
-		f.node, f.nodeStale, w.Node = state, false, &state
-	}
-	f.writing = ids
-	return w
-}
-
-// endWaits ends some of the waits, each with the error of its record.
-func (f *folder) endWaits(isOver func(folderWait) bool, errs map[string]error) {
-	var over []folderWait
-	f.waits = slices.DeleteFunc(f.waits, func(w folderWait) bool {
-		if isOver(w) {
-			over = append(over, w)
-		}
-		return isOver(w)
-	})
-	for _, w := range over {
-		w.done(errs[w.id])
 	}
 }

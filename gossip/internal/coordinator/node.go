@@ -25,58 +25,64 @@ const (
 // Stream is this node's number for a connection with another node.
 type Stream uint64
 
-// Node is the protocol state of one process.
+// Node is the protocol state of one process. The package comment describes its parts.
 type Node struct {
+	clock clock
 
-	// History and checkpoints.
-	roundAt     time.Duration             // when the next round is due
-	uses        map[uint64]*checkpointUse // by claim number
-	requestSeq  uint64                    // of the newest request
-	queue       []queuedRequest
-	unconfirmed map[uint64]*unconfirmedSave // by the number in Message.Confirm
-	saveCount   uint64                      // the last such number
-	folder      *folder                     // nil without a state folder
-	resumption  resumption
-
-	// Placement.
-	rebalancer rebalancer
-
-	lastStream Stream
-	ready      Ready
-
-	clock  clock
-	outbox outbox
-
-	members   members
-	detector  detector
-	groups    groups
-	upstream  upstream
-	followers followers
-
+	// The other nodes.
+	members  members
+	detector detector
+	groups   groups
 	absences absences
 	quorum   quorum
-	claims   ownClaims
 
-	list    list
-	table   *table
-	history history
+	// This node as a holder or standby.
+	upstream upstream
+	claims   ownClaims
+	requests ownRequests
+
+	// This node as the coordinator.
+	followers     followers
+	list          list
+	rebalancer    rebalancer
+	queue         requestQueue
+	confirmations confirmations
+
+	// The records.
+	table      *table
+	history    history
+	folder     *folder // nil without a state folder
+	resumption resumption
+
+	outbox     outbox
+	ready      Ready         // the next Ready, except for the messages in outbox
+	lastStream Stream        // the newest stream, whether dialed or accepted
+	roundAt    time.Duration // when the next round is due
 }
 
 // New returns a node that knows no other node. now is the time at which self was born, on
 // a clock that goes on while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
+	members, table := newMembers(self, now), newTable()
 	n := &Node{
-		clock:   clock{now: now, offset: self.Born - int64(now)},
-		members: newMembers(self, now), detector: newDetector(peerTimeout, self.Patience),
-		claims: newOwnClaims(), followers: newFollowers(), list: newList(), outbox: newOutbox(),
-		table: newTable(), uses: map[uint64]*checkpointUse{}, unconfirmed: map[uint64]*unconfirmedSave{},
-		rebalancer: newRebalancer(),
-		absences:   newAbsences(peerTimeout), quorum: newQuorum(self.Quorum, peerTimeout),
+		clock:         clock{now: now, offset: self.Born - int64(now)},
+		members:       members,
+		detector:      newDetector(peerTimeout, self.Patience),
+		groups:        groups{self: members.self},
+		absences:      newAbsences(peerTimeout),
+		quorum:        newQuorum(self.Quorum, peerTimeout),
+		claims:        newOwnClaims(),
+		requests:      newOwnRequests(),
+		followers:     newFollowers(),
+		list:          newList(),
+		rebalancer:    newRebalancer(),
+		confirmations: newConfirmations(),
+		table:         table,
+		history:       newHistory(table),
+		resumption:    newResumption(),
+		outbox:        newOutbox(),
 	}
-	n.resumption.awaited = map[string]awaitedFolder{}
-	n.history = newHistory(n.table)
-	n.groups = groups{self: n.members.self}
-	n.followers.attachSelf(n.members.self)
+	n.followers.attachSelf(members.self)
 	return n
 }
 

@@ -2,8 +2,6 @@ package coordinator
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"highlander"
 )
@@ -59,15 +57,10 @@ func (n *Node) sendFeed(s Stream, f *feed, budget int) {
 
 // uploadCheckpoints sends all checkpoints that this node has to a new coordinator, or to a new node.
 func (n *Node) uploadCheckpoints(s Stream) {
-	for ids := range slices.Chunk(slices.Sorted(maps.Keys(n.table.checkpoints)), uploadBatch) {
-		records := make([]Record, len(ids))
-		for i, id := range ids {
-			owner, slot := parseRecordID(id)
-			records[i] = checkpointRecord(owner, slot, n.table.get(id).Checkpoint)
-		}
+	for records := range n.table.checkpointBatches {
 		n.send(s, Message{Records: records})
 	}
-	n.send(s, Message{Uploaded: true, Awaited: n.awaitedFolders(), StoppedLastAt: n.members.self.follower.stoppedLastAt})
+	n.send(s, Message{Uploaded: true, Awaited: n.resumption.pending(n.clock.now), StoppedLastAt: n.members.self.follower.stoppedLastAt})
 }
 
 // receiveRecords merges records that have arrived on a stream.
@@ -83,7 +76,7 @@ func (n *Node) receiveRecords(s Stream, records []Record) {
 // the wait may have a newer checkpoint than a holder has loaded. That holder is asked to release its
 // lease, so that the next one loads the newer checkpoint before any save replaces it.
 func (n *Node) reloadOutdated(from *peer, m Message) {
-	if isLate := n.resumption.done && from.Folder != "" && !m.Resumed; !isLate {
+	if !n.resumption.isLate(from, m) {
 		return
 	}
 	for _, r := range m.Records {
@@ -110,40 +103,46 @@ func (n *Node) Leave() []Send {
 // Restore gives a new node the content of its folder, and makes it keep the folder up to date. If the
 // folder is optional, a save succeeds even if it cannot be written there.
 func (n *Node) Restore(state NodeState, records []Record, optional bool) {
-	stoppedAt := state.Clock
 	for _, r := range records {
 		n.table.merge(r, 0)
-		stoppedAt = max(stoppedAt, r.Last.Stamp, int64(r.Checkpoint.Token))
-		if len(r.Ends) > 0 {
-			stoppedAt = max(stoppedAt, r.Ends[0].Time)
-		}
 	}
+	n.folder = newFolder(n.table, state, optional)
+
+	stoppedAt := state.stoppedAt(records)
 	n.clock.catchUp(stoppedAt + 1) // tokens must not fall if the clock of the host was set back
+	n.history.noteRestored(stoppedAt)
 	for _, ref := range state.Others {
 		ref.ListedAt = stoppedAt
-		n.awaitFolder(ref)
+		n.resumption.await(ref, n.clock.now)
 	}
 	if len(state.Others) == 0 {
 		n.members.self.follower.noteStoppedLast(state.Clock)
 	}
-
-	n.table.unwritten = &idQueue{has: map[string]bool{}}
-	n.history.noteRestored(stoppedAt)
-	n.folder = &folder{optional: optional, node: state, dueAt: never}
 }
 
-// awaitWrite calls w.done when the record is on the disk, which is at once on a node without a folder.
-func (n *Node) awaitWrite(w folderWait) {
-	if n.folder == nil {
-		w.done(nil)
-		return
+// awaitWrite continues a save when its record is on the disk, or at once on a node without a folder.
+func (n *Node) awaitWrite(id string, save waitingSave) {
+	if n.folder == nil || !n.folder.await(id, save, n.clock.now) {
+		n.continueSave(save, nil)
 	}
-	w.covered = !n.table.unwritten.has[w.id]
-	if w.covered && !n.folder.writing[w.id] {
-		w.done(nil)
-		return
+}
+
+// continueSave takes the next step of a save after this node has written it, failed, or timed out.
+// Only the holder reports a failure: it writes the save, too, so the other copies count regardless.
+func (n *Node) continueSave(save waitingSave, err error) {
+	switch save := save.(type) {
+	case followerCopy:
+		if save.stream == n.upstream.stream {
+			n.send(save.stream, Message{Confirm: save.confirm})
+		}
+	case coordinatorCopy:
+		n.noteStored(save.number, n.members.self)
+	case holderCopy:
+		// Meanwhile the lease may have ended, or have repeated the save with a new token.
+		if n.claims.get(save.claim).Token == save.token && save.requests.remove(save.seq) {
+			n.ready.Results = append(n.ready.Results, Result{Seq: save.seq, Err: err})
+		}
 	}
-	n.folder.waits = append(n.folder.waits, w)
 }
 
 // confirmWhenWritten answers the coordinator's request to confirm the save in a message.
@@ -152,51 +151,34 @@ func (n *Node) confirmWhenWritten(m Message) {
 	if len(m.Records) > 0 {
 		id = m.Records[0].ID
 	}
-	s := n.upstream.stream
-	n.awaitWrite(folderWait{id: id, until: n.clock.now + SlowWrite, done: func(error) {
-		if n.upstream.stream == s {
-			n.send(s, Message{Confirm: m.Confirm})
-		}
-	}})
+	n.awaitWrite(id, followerCopy{stream: n.upstream.stream, confirm: m.Confirm})
 }
 
-// writeFolder ends the waits that are overdue, and starts the next Write.
+// writeFolder continues the saves whose wait for the disk has timed out, and starts the next Write.
 func (n *Node) writeFolder() {
-	f := n.folder
-	if f == nil {
+	if n.folder == nil {
 		return
 	}
-	f.endWaits(func(w folderWait) bool { return n.clock.now >= w.until }, nil)
+	for _, w := range n.folder.takeTimedOut(n.clock.now) {
+		n.continueSave(w.save, nil)
+	}
+	n.folder.checkClock(len(n.ready.Granted) > 0, n.list.topToken, n.clock)
+	if n.folder.shouldWrite(n.otherFolders, n.clock.now) {
+		n.ready.Write = n.folder.beginWrite(n.state(), backgroundBatch)
+	}
+}
 
-	hasNewToken := len(n.ready.Granted) > 0 || int64(n.list.topToken) > f.node.Clock
-	f.nodeStale = f.nodeStale || hasNewToken || n.Clock()-f.node.Clock >= int64(noteTimeEvery)
-	if f.writing != nil {
-		return
-	}
+func (n *Node) otherFolders() []FolderRef { return n.resumption.otherFolders(&n.members, n.clock.now) }
 
-	isUpToDate := len(n.table.unwritten.has) == 0 && !f.nodeStale && slices.Equal(n.otherFolders(), f.node.Others)
-	if isUpToDate {
-		f.dueAt = never
-	} else if f.dueAt == never {
-		f.dueAt = n.clock.now + backgroundDelay
-	}
-	if n.clock.now >= f.dueAt || len(f.waits) > 0 {
-		n.ready.Write = n.nextWrite(backgroundBatch)
-	}
+func (n *Node) state() NodeState {
+	return NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: n.otherFolders()}
 }
 
 // Written reports the result of the last Write.
 func (n *Node) Written(result WriteResult) {
-	f := n.folder
-	for _, id := range slices.Sorted(maps.Keys(result.Records)) {
-		n.table.unwritten.add(id)
+	for _, w := range n.folder.endWrite(result, n.clock.now) {
+		n.continueSave(w.save, n.folder.saveError(result.Records[w.id]))
 	}
-	f.writing = nil
-	f.failing = len(result.Records) > 0 || result.Node != nil
-	if f.failing {
-		f.nodeStale, f.dueAt = true, n.clock.now+writeRetry
-	}
-	f.endWaits(func(w folderWait) bool { return w.covered }, result.Records)
 }
 
 // LastWrite returns all that the folder of a node that ends still lacks, with the ends of its
@@ -207,9 +189,5 @@ func (n *Node) LastWrite() Write {
 			n.table.merge(releaseRecord(n.members.self.Name, c, n.clock), 0)
 		}
 	}
-	for id := range n.folder.writing { // it may fail
-		n.table.unwritten.add(id)
-	}
-	n.folder.nodeStale = true
-	return *n.nextWrite(len(n.table.unwritten.has))
+	return n.folder.lastWrite(n.state())
 }

@@ -114,7 +114,7 @@ func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok
 		id := c.row.ID
 		n.updateRecord(id)
 		if status, listed := n.history.status(id, n.list.entry(id), n.clock); listed {
-			status.Checkpoint = n.shownCheckpoint(c.row.Record).Data
+			status.Checkpoint = n.folder.shownCheckpoint(c.row.Record).Data
 			ids = append(ids, status)
 		}
 	}
@@ -210,14 +210,9 @@ func (n *Node) Awaited() (names []string) {
 // MissingFolders returns the names of the state folders that a Load or Save is waiting for, and until
 // when at the latest.
 func (n *Node) MissingFolders() (names []string, until time.Time) {
-	missing := n.missingFolders()
-	if len(n.queue) == 0 || len(missing) == 0 {
+	names, timeout := n.resumption.describeMissing(&n.members, n.clock.now)
+	if n.queue.isEmpty() || len(names) == 0 {
 		return nil, time.Time{}
 	}
-	last := longAgo
-	for _, ref := range missing {
-		names, last = append(names, ref.String()), max(last, n.resumption.awaited[ref.ID].until)
-	}
-	slices.Sort(names)
-	return slices.Compact(names), n.clock.display(last)
+	return names, n.clock.display(timeout)
 }

@@ -1,10 +1,5 @@
 package coordinator
 
-import (
-	"maps"
-	"slices"
-)
-
 // Accept returns the number of a stream that another node has opened.
 func (n *Node) Accept() Stream {
 	n.lastStream++
@@ -82,8 +77,8 @@ func (n *Node) startCoordinating() {
 func (n *Node) stopCoordinating() {
 	n.followers.detach(n.members.self)
 	n.list.removeAll(n.members.self)
-	maps.DeleteFunc(n.unconfirmed, func(_ uint64, save *unconfirmedSave) bool { return save.from == n.members.self })
-	n.queue = slices.DeleteFunc(n.queue, func(q queuedRequest) bool { return q.from == n.members.self })
+	n.queue.removeAll(n.members.self)
+	n.confirmations.removeAll(n.members.self)
 }
 
 // disconnect closes the stream to the coordinator, which then waits for the claims of this node.
@@ -157,7 +152,7 @@ func (n *Node) receiveFromCoordinator(m Message) {
 	if m.Uploaded {
 		n.upstream.noteUploaded()
 	}
-	n.hearResumption(m, n.upstream.uploaded)
+	n.resumption.receive(m, n.upstream.uploaded, n.clock.now)
 	if len(m.Confirm) > 0 {
 		n.confirmWhenWritten(m)
 	}
@@ -216,8 +211,8 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 		p.follower.noteUploaded()
 	}
 	p.follower.noteStoppedLast(m.StoppedLastAt)
-	n.hearResumption(m, p.follower.uploaded)
-	n.receiveRequests(p, m)
+	n.resumption.receive(m, p.follower.uploaded, n.clock.now)
+	n.queue.addAll(p, m)
 	for _, number := range m.Confirm {
 		n.noteStored(number, p)
 	}

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -39,6 +40,12 @@ func newTable() *table {
 	return &table{rows: map[string]*row{}, checkpoints: map[string]*row{}, evictAt: MaxIdleIDs + 1}
 }
 
+// trackUnwritten returns a queue that gets the ID of each record that changes from now on.
+func (t *table) trackUnwritten() *idQueue {
+	t.unwritten = &idQueue{has: map[string]bool{}}
+	return t.unwritten
+}
+
 // get returns the record of an id, which is empty if there is none.
 func (t *table) get(id string) Record {
 	if r := t.rows[id]; r != nil {
@@ -55,6 +62,22 @@ func (t *table) topToken(id string) (token uint64) {
 		}
 	}
 	return token
+}
+
+// checkpointBatches iterates over all checkpoints, as records without a history, in batches that fit
+// into a message.
+func (t *table) checkpointBatches(yield func([]Record) bool) {
+	const batchSize = 256
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(t.checkpoints)), batchSize) {
+		records := make([]Record, len(ids))
+		for i, id := range ids {
+			owner, slot := parseRecordID(id)
+			records[i] = checkpointRecord(owner, slot, t.get(id).Checkpoint)
+		}
+		if !yield(records) {
+			return
+		}
+	}
 }
 
 // merge merges a record into the table. from is the stream on which it arrived, or zero.

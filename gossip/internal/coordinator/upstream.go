@@ -1,6 +1,10 @@
 package coordinator
 
-import "time"
+import (
+	"time"
+
+	"highlander/internal/hooks"
+)
 
 // upstream is the stream from this node to its coordinator.
 type upstream struct {
@@ -53,6 +57,22 @@ func (u *upstream) completeHandshake(m Message) bool {
 	}
 	u.generation, u.servesJobs = generationOf(m), m.ServesJobs
 	return true
+}
+
+// takesRequests reports whether the stream is open, and the coordinator has said what it supports.
+func (u *upstream) takesRequests() bool { return u.isOpen() && u.generation != unknownGeneration }
+
+// messageFor returns the message that carries a request, or the feature that the coordinator lacks.
+func (u *upstream) messageFor(r Request) (m Message, missingFeature string) {
+	switch {
+	case u.generation == basic:
+		return Message{}, "checkpoints"
+	case r.slot == hooks.MainSlot:
+		return Message{Requests: []Request{r}}, ""
+	case u.servesJobs:
+		return Message{JobRequests: []Request{r}}, ""
+	}
+	return Message{}, "checkpoints for scheduled jobs"
 }
 
 // startBacklog holds back the messages that were sent before a cluster time.
