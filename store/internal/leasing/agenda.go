@@ -1,9 +1,6 @@
 package leasing
 
-import (
-	"container/heap"
-	"time"
-)
+import "container/heap"
 
 // agenda holds the ids that need a decision, now or later, so that an event costs no more for
 // all the ids that it does not concern. Sessions are few: Ready looks at each of them.
@@ -84,35 +81,6 @@ func (a *agenda) nextDeadline() Instant {
 		return Never
 	}
 	return a.deadlines[0].deadline
-}
-
-// decideIDs decides about the ids that have changed or fallen due, and returns the next deadline.
-func (n *Node) decideIDs() Instant {
-	n.agenda.markDue(n.now)
-	if n.claims.firstStopAt(n.validity.end()) <= n.now {
-		n.agenda.markAll(n.ids)
-	}
-	for _, id := range n.agenda.takeMarked() {
-		n.agenda.schedule(id, n.decide(id))
-	}
-
-	n.claims.setSharedEnd(n.validity.end())
-	return min(n.claims.firstStopAt(n.validity.end()), n.agenda.nextDeadline())
-}
-
-// firstStopAt returns when the first child has to be told to stop, if the session ends at end.
-func (t *claimTable) firstStopAt(end Instant) Instant {
-	first := Never
-	for stopWithin := range t.renewing {
-		first = min(first, stopAt(end, stopWithin))
-	}
-	return first
-}
-
-func (t *claimTable) countRenewing(stopWithin time.Duration, delta int) {
-	if t.renewing[stopWithin] += delta; t.renewing[stopWithin] == 0 {
-		delete(t.renewing, stopWithin)
-	}
 }
 
 // schedule replaces the deadline of an id.

@@ -1,7 +1,6 @@
 package leasing
 
 import (
-	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -114,40 +113,6 @@ type operation struct {
 	save   uint64 // checkpointValue.Number, once it was written
 }
 
-// Completion is the result of a Save or Load.
-type Completion struct {
-	Operation OperationID
-	Data      []byte // of a Load
-	Err       error
-}
-
-// checkpoint returns the checkpoint in a slot, and adds it if it is unknown.
-func (id *idState) checkpoint(slot hooks.Slot, now Instant) *checkpoint {
-	if id.checkpoints[slot] == nil {
-		id.checkpoints[slot] = &checkpoint{stored: newStored(checkpointKey(id.key, slot), now)}
-	}
-	return id.checkpoints[slot]
-}
-
-// topWriter returns the highest token that has written a checkpoint of the id, or zero.
-func (id *idState) topWriter() (token uint64) {
-	for _, c := range id.checkpoints {
-		if c != nil {
-			token = max(token, c.newest.Writer)
-		}
-	}
-	return token
-}
-
-func (n *Node) handleCheckpointChange(r Record) {
-	key, slot := parseCheckpointKey(r.key)
-	id := n.ids.get(key, n.now)
-	if c := id.checkpoint(slot, n.now); r.revision != c.revision {
-		c.apply(r, n.HasSession(), n.now)
-		n.agenda.mark(id)
-	}
-}
-
 // apply updates a checkpoint from its record. mayRestore is false on a node that writes nothing.
 func (c *checkpoint) apply(r Record, mayRestore bool, now Instant) {
 	c.update(r, now)
@@ -161,68 +126,6 @@ func (c *checkpoint) start(op *operation) { c.operations = append(c.operations, 
 
 func (c *checkpoint) abandon(number OperationID) {
 	c.operations = slices.DeleteFunc(c.operations, func(op *operation) bool { return op.number == number })
-}
-
-// Save starts to save a checkpoint of a granted claim. Ready.Completed reports the result.
-func (n *Node) Save(number ClaimID, slot hooks.Slot, data []byte) OperationID {
-	return n.startOperation(number, slot, &operation{isSave: true, data: base64.StdEncoding.EncodeToString(data)})
-}
-
-// Load starts to load a checkpoint of a granted claim. Ready.Completed reports the result.
-func (n *Node) Load(number ClaimID, slot hooks.Slot) OperationID {
-	return n.startOperation(number, slot, &operation{})
-}
-
-func (n *Node) startOperation(number ClaimID, slot hooks.Slot, op *operation) OperationID {
-	n.lastOperation++
-	op.number = n.lastOperation
-	op.claim = n.claims.byNumber[number]
-	if op.claim == nil {
-		n.ready.Completed = append(n.ready.Completed, Completion{Operation: op.number, Err: highlander.ErrLeaseLost})
-		return op.number
-	}
-
-	id := op.claim.id
-	id.checkpoint(slot, n.now).start(op)
-	n.agenda.mark(id)
-	return op.number
-}
-
-// Abandon drops an operation whose caller has given up. A Save may still take effect, but not
-// after a later one.
-func (n *Node) Abandon(number ClaimID, abandoned OperationID) {
-	holder := n.claims.byNumber[number]
-	if holder == nil {
-		return
-	}
-	for _, c := range holder.id.checkpoints {
-		if c != nil {
-			c.abandon(abandoned)
-		}
-	}
-	n.agenda.mark(holder.id)
-}
-
-// updateCheckpoints completes, continues or restores each checkpoint of an id.
-func (n *Node) updateCheckpoints(id *idState) Instant {
-	next := Never
-	for _, c := range id.checkpoints {
-		if c == nil {
-			continue
-		}
-		n.ready.Completed = c.complete(n.ready.Completed, n.now)
-
-		switch {
-		case len(c.operations) > 0:
-			retryAt, _ := n.write(&c.stored, n.now, Record{checkpoint: c.nextValue()})
-			next = min(next, retryAt, id.lease.expiry())
-		case c.isLost():
-			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0)
-			retryAt, _ := n.write(&c.stored, c.restoreAt(turn, n.now), Record{checkpoint: c.newest})
-			next = min(next, retryAt)
-		}
-	}
-	return next
 }
 
 // complete removes the operations that have failed or that the watch has confirmed, in order, and
@@ -244,9 +147,6 @@ func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	}
 	return done
 }
-
-// expiry returns the end of a lease, or Never while it is renewed with the session.
-func (c *claim) expiry() Instant { return cmp.Or(c.end, Never) }
 
 // refusal returns why an operation has to fail, or nil.
 func (c *checkpoint) refusal(op *operation, now Instant) error {

@@ -83,47 +83,8 @@ func (h history) replacedBy(ends []highlander.LeaseEnd) history {
 	return history(text)
 }
 
-// SetCondition sets how the child of a lease is doing.
-func (n *Node) SetCondition(number ClaimID, condition highlander.Condition) {
-	if c := n.claims.byNumber[number]; c != nil && c.condition != condition {
-		c.setCondition(condition, n.now)
-		n.agenda.mark(c.id)
-	}
-}
-
-func (c *claim) setCondition(condition highlander.Condition, now Instant) {
-	c.condition, c.conditionAt = condition, now
-}
-
-// endReason returns why the lease has ended, for the history.
-func (c *claim) endReason() highlander.Reason {
-	switch {
-	case c.condition.Reason != "":
-		return c.condition.Reason
-	case c.cutOff:
-		return highlander.ReasonDisconnected
-	case c.stopping: // this node was frozen, or another node has taken it for dead
-		return highlander.ReasonDied
-	default:
-		return highlander.ReasonStopped
-	}
-}
-
 func isLoss(end highlander.LeaseEnd) bool {
 	return end.Reason == highlander.ReasonDied || end.Reason == highlander.ReasonDisconnected
-}
-
-// amendHistory stores this node's account of a lease that it has lost. It waits for a quiet moment,
-// so as not to hold up the next holder.
-func (n *Node) amendHistory(id *idState) Instant {
-	amended, isDue := id.amendedHistory()
-	if !isDue {
-		return Never
-	}
-	value := id.idValue
-	value.History = amended
-	next, _ := n.write(&id.stored, id.changedAt.Add(conditionDelay), Record{id: value})
-	return next
 }
 
 // amendedHistory returns the history with this node's account of its lost lease, once the record no
@@ -172,23 +133,8 @@ func (id *idState) unreleasedEnd(l liveness) highlander.LeaseEnd {
 	return end
 }
 
-// hasLiveSession reports whether a node is known to be running.
-func (l liveness) hasLiveSession(node string) bool {
-	for _, s := range l.sessions.byKey {
-		if s.Node == node && !s.over && l.isAlive(s) {
-			return true
-		}
-	}
-	return false
-}
-
-// lastRenewal returns when a session was last renewed, by the clock of its node. Beat is
-// that time in Unix milliseconds, except that the first release counts its renewals, four to a
-// TTL. Only the size tells which it is, as the first release drops Format when it expires a session.
-func (s *session) lastRenewal() time.Time {
-	const maxCount = 1e10
-	if s.Beat < maxCount {
-		return s.Since.Add(time.Duration(max(s.Beat, 1)-1) * MaxRenewInterval(ttlOf(s.sessionValue)))
-	}
-	return time.UnixMilli(int64(s.Beat)).UTC()
+// addEnd adds the end of a lease of this node.
+func (v *idValue) addEnd(ended *endedLease) {
+	v.History = v.History.with(ended.end)
+	v.Failure = v.Failure.updated(ended.condition)
 }

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"highlander"
 	"highlander/internal/hooks"
-	"highlander/internal/placement"
 )
 
 // idState is what a node knows of an id, with its own claims for it.
@@ -32,70 +30,6 @@ type idState struct {
 
 	idClaims
 	agendaEntry
-}
-
-// idClaims has the claims of this node for one id. A claim is in at most one of waiting, lease and
-// releasing, and passes through them in that order.
-type idClaims struct {
-	waiting   []*claim // the first is next
-	lease     *claim   // holds the id, or is stopping; nil if there is none
-	releasing []*claim // their children have returned, and the record may still show their lease
-
-	ended *endedLease // the last lease, until the record has a higher token
-	lost  *endedLease // the last lease that was lost, or ended in an outage, until the history has its end
-}
-
-// isWaiting reports whether a claim waits, and no child of the id runs here.
-func (q *idClaims) isWaiting() bool { return len(q.waiting) > 0 && q.lease == nil }
-
-func (q *idClaims) dropWaiting() { q.waiting = nil }
-
-// endedLease is what the release of a lease adds to the record.
-type endedLease struct {
-	token     uint64
-	at        Instant
-	lostAt    Instant   // zero unless it was lost
-	began     time.Time // idValue.Since of the lease
-	end       highlander.LeaseEnd
-	condition highlander.Condition
-	extended  bool // claim.extended
-}
-
-// idTable has every id that this node has seen or wanted, by its key. No id is ever removed, so its
-// highest token outlasts the loss of its record.
-type idTable map[string]*idState
-
-// get returns the id of a key, and adds it if it is unknown.
-func (t idTable) get(key string, now Instant) *idState {
-	id := t[key]
-	if id == nil {
-		id = &idState{stored: newStored(key, now), agendaEntry: agendaEntry{deadline: Never, heapIndex: notScheduled}}
-		t[key] = id
-	}
-	return id
-}
-
-// getByName is like get, for an id as users write it.
-func (t idTable) getByName(name string, now Instant) *idState {
-	id := t.get(idKey(name), now)
-	id.name = name
-	return id
-}
-
-// find returns the id of a name, or nil.
-func (t idTable) find(name string) *idState { return t[idKey(name)] }
-
-// handleIDChange applies the record of an id. forgot says that it comes with a loss of writes.
-func (n *Node) handleIDChange(id *idState, r Record, forgot bool) {
-	if r.revision == id.revision {
-		return
-	}
-	if concernsSpread(id.idValue, r.id) {
-		n.spreading.noteChange(n.now)
-	}
-	id.doubt(&r.id, forgot, n.now.Add(n.sessions.longestTTL()))
-	id.apply(r, &n.sessions, n.watch.synced, n.now)
-	n.agenda.mark(id)
 }
 
 // doubt is the rule Doubt. If the next value shows another lease without a higher token, the last
@@ -167,35 +101,90 @@ func (id *idState) unlink() {
 	}
 }
 
-func (s *session) addID(id *idState) { s.namedBy[id] = struct{}{} }
-
-func (s *session) removeID(id *idState) { delete(s.namedBy, id) }
-
-// countHeld adds to the number of ids that the session holds with a rank.
-func (s *session) countHeld(rank placement.Rank, delta int) {
-	s.held += delta
-	if rank.IsSpread() {
-		s.spreadHeld += delta
-	}
-}
-
-// noteHolding is called before a record that names the session as its holder is applied.
-func (s *session) noteHolding(now Instant) {
-	if !s.holdsAny() {
-		s.holdingSince = now
-	}
-}
-
-// named is like get, for a key from the record of an id. It returns nil for "", which means nobody.
-func (t *sessionTable) named(key string, now Instant) *session {
-	if key == "" {
-		return nil
-	}
-	return t.get(key, now)
-}
-
 // namesHolder reports whether the record of an id is intact and names s as its holder.
 func (id *idState) namesHolder(s *session) bool { return id.holder == s && id.unreadable == nil }
 
 // isIdle reports whether the record says that its holder runs no child.
 func (id *idState) isIdle() bool { return id.Idle.Token != 0 && id.Idle.Token == id.Token }
+
+// isMoving reports whether the holder has been asked to release the id to its heir.
+func (id *idState) isMoving() bool { return id.Move == id.Token }
+
+// isMovingByOrder reports whether an operator has asked for a move, and so has chosen the heir.
+func (id *idState) isMovingByOrder() bool { return id.isMoving() && id.Placed != id.Token }
+
+// isMovingByPlacement reports whether placement has asked for a move. Such a request may have to wait
+// for a pinned lease, and ends when the heir changes.
+func (id *idState) isMovingByPlacement() bool { return id.isMoving() && id.Placed == id.Token }
+
+// wasBusy reports whether the lease was pinned when spreading asked for the id.
+func (id *idState) wasBusy() bool { return id.Busy == id.Token }
+
+// showsEndedLease reports whether the record still shows a lease that has ended on this node.
+func (id *idState) showsEndedLease() bool { return id.ended != nil && id.ended.token == id.Token }
+
+// wasLost reports whether the record still shows a lease that this node could not renew in time.
+func (id *idState) wasLost() bool { return id.showsEndedLease() && isLoss(id.ended.end) }
+
+// wasLastHeldBy reports whether this node, given its name, was the last holder of a free id.
+func (id *idState) wasLastHeldBy(ownNode string) bool {
+	if id.holder != nil {
+		return id.holder.Node == ownNode
+	}
+	if ends := id.History.ends(); len(ends) > 0 {
+		return ends[0].Node == ownNode
+	}
+	return id.ended != nil // the server has lost the record
+}
+
+// checkpoint returns the checkpoint in a slot, and adds it if it is unknown.
+func (id *idState) checkpoint(slot hooks.Slot, now Instant) *checkpoint {
+	if id.checkpoints[slot] == nil {
+		id.checkpoints[slot] = &checkpoint{stored: newStored(checkpointKey(id.key, slot), now)}
+	}
+	return id.checkpoints[slot]
+}
+
+// topWriter returns the highest token that has written a checkpoint of the id, or zero.
+func (id *idState) topWriter() (token uint64) {
+	for _, c := range id.checkpoints {
+		if c != nil {
+			token = max(token, c.newest.Writer)
+		}
+	}
+	return token
+}
+
+// turnByLoad returns how long this node leaves a free spread id without an heir to nodes that hold
+// clearly fewer ids. Among nodes with about the same count the usual turns decide, which spreads a
+// burst of new ids at once. The counts are taken once, when the id has become free.
+func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Duration {
+	if id.loadTurnKnown {
+		return id.loadTurn
+	}
+	var wait time.Duration
+	for _, s := range sessions.byKey {
+		if !s.Ended && s.spreadHeld*11 < self.spreadHeld*10 {
+			wait += maxTurnWait
+		}
+	}
+	id.loadTurn = min(wait, 4*maxTurnWait)
+	id.loadTurnKnown = true
+	return id.loadTurn
+}
+
+// fillIn sets the fields of the id's next value that do not depend on the rule that writes it.
+func (id *idState) fillIn(value *idValue, clock clock) {
+	value.ID = id.name
+	value.unknown = id.unknown
+	if value.Token != id.Token || value.Holder != id.Holder {
+		value.Since = clock.timeOfDay()
+		if value.HolderRank.Spread && value.History.probation() > 0 {
+			value.HolderRank.Spread, value.HolderRank.Probation = false, true
+		}
+	}
+}
+
+func (id *idState) noteSent(value *idValue) { id.askedToMove = value.Move == value.Token }
+
+func (id *idState) noteWaitReported() { id.waitReported = true }

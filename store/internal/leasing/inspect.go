@@ -2,7 +2,6 @@ package leasing
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -35,9 +34,6 @@ type LastWrite struct {
 	Refusal string // its error; empty if it has succeeded
 	Denied  bool   // this client may not write, so the error says nothing about the nodes
 }
-
-// Inspect returns the members, and the ids that highlander.Inspector lists.
-func (n *Node) Inspect(last LastWrite) Inspection { return inspect(n.ids, n.liveness(), last) }
 
 func inspect(ids idTable, l liveness, last LastWrite) Inspection {
 	inspection := Inspection{ids: make([]inspectedID, 0, len(ids)), pause: l.reportedPause()}
@@ -144,30 +140,13 @@ func (id *idState) describeHolder(l liveness, status *highlander.IDStatus) {
 	}
 }
 
-// IsForgotten reports whether the record of an id says that it was retired.
-func (n *Node) IsForgotten(name string) bool {
-	id := n.ids.find(name)
-	return id != nil && id.Forgotten
-}
-
-// RequestForget returns the request that retires an id. Its record stays, for the token.
-func (n *Node) RequestForget(name string, previous Request) (Request, error) {
-	id := n.ids.find(name)
-	if id == nil {
-		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
+func (id *idState) reportedHolder() (highlander.Holder, bool) {
+	if isGone(id.holder) || id.holder.revision == "" {
+		return highlander.Holder{}, false
 	}
-	l := n.liveness()
-	if l.isAlive(id.holder) {
-		return Request{}, fmt.Errorf("forget %q: %w by %s", name, highlander.ErrHeld, id.holder.Node)
+	holder := highlander.Holder{ID: id.name, Node: id.holder.Node, Meta: id.Meta, Token: id.Token, Since: id.Since}
+	if !isGone(id.heir) {
+		holder.Next = id.heir.Node
 	}
-	if !id.isListed(l) && !previous.isAttempt() {
-		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
-	}
-
-	value := id.idValue
-	value.Forgotten = true
-	value.History = ""
-	value.Failures = 0
-	value.Failure = ""
-	return id.request(value)
+	return holder, true
 }

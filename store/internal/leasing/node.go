@@ -10,8 +10,6 @@ package leasing
 import (
 	"cmp"
 	"time"
-
-	"highlander"
 )
 
 // Config describes a node.
@@ -55,73 +53,6 @@ type Node struct {
 	ready  Ready
 }
 
-// Ready is what the driver has to do. It applies Updated and Lost before LeasesEnd, which must
-// not extend those leases, and Granted after it.
-type Ready struct {
-	Writes []Record // write each, if the stored one has its revision
-
-	Updated   []Lease   // leases whose token or end has changed
-	Lost      []Loss    // leases whose child must stop
-	LeasesEnd Instant   // the end of every lease that has none of its own
-	Granted   []Lease   // new leases
-	Moved     []ClaimID // leases whose holder is asked to release them
-	Released  []ClaimID // claims that are over, and that no record shows as the holder any more
-	Messages  []Message
-	Completed []Completion // results of Save and Load
-
-	Renewed    bool     // the watch has reported a renewal of this node
-	Expired    []Expiry // sessions of other nodes that this node has ended
-	Paused     []Pause
-	Resumed    bool // the pause for all ids is over
-	Unreadable []Unreadable
-
-	// PeersChanged says that Peers may have changed, or that this node has begun a session.
-	PeersChanged bool
-
-	// WatchTimedOut is not zero if the watch has been silent for so long. Start a new one.
-	WatchTimedOut time.Duration
-
-	Closed bool    // Close has completed
-	Next   Instant // call Ready again then, if nothing happens before
-}
-
-// Lease is the state of a claim that holds its id.
-type Lease struct {
-	Claim ClaimID
-	Token uint64
-	End   Instant // zero while the lease is renewed with the session: see Ready.LeasesEnd
-
-	Failure      *highlander.Failure // of a new lease: what it inherits
-	WasForgotten bool                // of a new lease: it is the first since the id was forgotten
-}
-
-// Loss tells a holder to stop.
-type Loss struct {
-	Claim    ClaimID
-	End      Instant // from then on, another child may run
-	Conflict bool    // another node holds the id already
-}
-
-// Expiry describes the end of another node's session, for the log.
-type Expiry struct {
-	Node      string
-	Dead      bool // its death was proved
-	SilentFor time.Duration
-}
-
-// Pause describes a time in which no lease begins, for the log.
-type Pause struct {
-	ID    string  // its record was deleted or set back; "" for all ids, as the server may have lost writes
-	Until Instant // at the latest
-}
-
-// Unreadable describes a record that this node cannot parse, for the log.
-type Unreadable struct {
-	Key     string
-	Release string // of the node that wrote it, if known
-	Err     error
-}
-
 // New returns a node that knows no records yet.
 func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
@@ -145,12 +76,6 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 
 // Advance sets the time. Call it before every other input, and before Ready.
 func (n *Node) Advance(now Instant) { n.now = now }
-
-// HasSession reports whether Acquire or SetHint was ever called. Until then the node writes nothing.
-func (n *Node) HasSession() bool { return n.own.current != nil }
-
-// IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
-func (n *Node) IsHolding() bool { return n.claims.isHolding() }
 
 // Close releases all leases and ends the session. The caller has stopped all children.
 func (n *Node) Close() {
@@ -186,16 +111,41 @@ func (n *Node) Ready() Ready {
 	return ready
 }
 
-// clock is the current time on both of a node's scales. Leases are timed in instants. The time of day
-// is for what is stored or shown.
-type clock struct {
-	now  Instant
-	zero time.Time // the time of day at Instant 0
+// write replaces the stored record by r, but not before the instant at, nor while the last
+// write may still be reported. It returns when to decide again.
+func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written bool) {
+	if s.isBeingWritten(n.now) {
+		return s.retryAt, false
+	}
+	if n.now < at {
+		return at, false
+	}
+
+	s.noteWrite(n.now.Add(n.pace.repeatInterval(n.renewsAsHolder())))
+	r.key = s.key
+	r.revision = s.revision
+	n.ready.Writes = append(n.ready.Writes, r)
+	return s.retryAt, true
 }
 
-// timeOfDay returns what is stored as the time of a change.
-func (c clock) timeOfDay() time.Time { return c.timeOfDayAt(c.now) }
+// writeSession carries out a plan for a session, and returns when to decide again.
+func (n *Node) writeSession(s *session, p plan[sessionValue]) Instant {
+	if p.at == Never {
+		return p.recheckAt
+	}
+	next, _ := n.write(&s.stored, p.at, Record{session: p.value})
+	return min(next, p.recheckAt)
+}
 
-func (c clock) timeOfDayAt(t Instant) time.Time {
-	return c.zero.Add(t.Sub(0)).UTC().Truncate(time.Millisecond)
+// writeID carries out a plan for an id, and returns when to decide again.
+func (n *Node) writeID(id *idState, p plan[idValue]) Instant {
+	if p.at == Never {
+		return p.recheckAt
+	}
+	id.fillIn(&p.value, n.clock)
+	next, written := n.write(&id.stored, p.at, Record{id: p.value})
+	if written {
+		id.noteSent(&p.value)
+	}
+	return min(next, p.recheckAt)
 }

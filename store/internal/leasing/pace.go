@@ -56,25 +56,6 @@ func (p *pace) statedInterval() time.Duration {
 	return p.holderInterval
 }
 
-// renewsAsHolder reports whether a child runs here, or a record names this node as its holder.
-func (n *Node) renewsAsHolder() bool { return n.IsHolding() || n.own.current.holdsAny() }
-
-// renewalDueAt returns when to send the next renewal.
-func (n *Node) renewalDueAt() Instant {
-	if n.own.hasUnsentHint() { // with a long TTL, status would be out of date for minutes
-		return n.now
-	}
-
-	interval := n.pace.renewInterval(n.renewsAsHolder())
-	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status relies on what the last renewal has stated
-		interval = min(interval, n.config.RenewInterval)
-	}
-	if n.pause.isCalled(&n.sessions) {
-		interval = min(interval, n.pace.slowedDown(n.pause.answerInterval(n.own.current, n.validity.renewedAt, n.clock)))
-	}
-	return n.validity.renewedAt.Add(interval)
-}
-
 // slowestRenewInterval is a little above MaxRenewInterval, which lets a full queue drain. It stays
 // below the third of a TTL after which a watch counts as silent, and a session as overdue.
 func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24 }
@@ -90,9 +71,6 @@ func (p *pace) repeatInterval(isHolder bool) time.Duration {
 	}
 	return min(writeTimeout(p.ttl)+2*expected, idleWatchTimeout(p.ttl))
 }
-
-// SwapTimeout returns how long the driver waits for the result of a write.
-func (n *Node) SwapTimeout() time.Duration { return n.pace.swapTimeout() }
 
 // swapTimeout grows on a slow server, because a write that times out loses its place in the server's
 // queue, and often its connection.

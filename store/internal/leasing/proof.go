@@ -4,60 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
+
+	"highlander/internal/base/release"
 )
-
-// minRing is the number of nodes that watch each other even if they hold nothing, so that
-// somebody is left to notice when a holder and its heir die together.
-const minRing = 4
-
-// HandleDeathProof reports the result of waiting for the death of a process.
-func (n *Node) HandleDeathProof(process string, proved bool) {
-	n.sessions.noteProof(process, proved, n.timeOfDay())
-}
-
-func (t *sessionTable) noteProof(process string, proved bool, at time.Time) {
-	for _, s := range t.byKey {
-		if s.Process == process {
-			s.noteProof(proved, at)
-		}
-	}
-}
-
-// Peers returns the names of the other nodes that have a live session, or that a roll call awaits.
-func (n *Node) Peers() map[string]bool { return n.sessions.peers() }
-
-func (t *sessionTable) peers() map[string]bool {
-	peers := map[string]bool{}
-	for _, s := range t.byKey {
-		if !s.Ended {
-			peers[s.Node], peers[s.RollCall.Awaits] = true, true
-		}
-	}
-	delete(peers, "")
-	delete(peers, t.ownNode)
-	return peers
-}
-
-// HasEnded reports whether the server shows an ended session of a node.
-func (n *Node) HasEnded(node string) bool { return n.sessions.hasEnded(node) }
-
-func (t *sessionTable) hasEnded(node string) bool {
-	for _, s := range t.byKey {
-		if s.Ended && s.Node == node {
-			return true
-		}
-	}
-	return false
-}
-
-// liveNode returns the node of a session that is stored and has not ended, and otherwise "".
-func (s *session) liveNode() string {
-	if s.Ended {
-		return ""
-	}
-	return s.Node
-}
 
 // Death is what a host knows of the end of a node.
 type Death struct {
@@ -75,60 +26,39 @@ func (d provedDeaths) add(node string, death Death, peers map[string]bool) {
 	d[node] = death
 }
 
-// HandleNodeDeath reports that the host of this node has proved the death of a peer. To avoid
-// conflicts, this node lets so many other witnesses end its sessions first, unless it is an heir.
-func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
-	n.deaths.add(node, death, n.sessions.peers())
-	n.sessions.noteDeath(node, death, ahead, n.own.current, n.now)
+// proxyAnswer is the record with which a witness answers a roll call for a dead node.
+type proxyAnswer struct {
+	session *session
+	ended   sessionValue
 }
 
-// noteDeath schedules the end of a dead node's sessions: see Node.HandleNodeDeath.
-func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *session, now Instant) {
-	for _, s := range t.byKey {
-		switch {
-		case s.liveNode() != node:
-		case s.hasHeir(self):
-			s.noteDeath(death, now)
-		default:
-			s.noteDeath(death, now.Add(min(time.Duration(ahead)*turnTime, maxTurnWait)))
+// answers returns an answer for each dead node that a roll call awaits, and whose session the server
+// has lost. The rule Expire ends the sessions that are still stored.
+func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []proxyAnswer) {
+	for _, caller := range sessions.byKey {
+		call := caller.RollCall
+		death, isDead := d[call.Awaits]
+		if !isDead || caller.Ended || !strings.HasPrefix(call.Session, SessionPrefix) {
+			continue
 		}
-	}
-}
-
-// hasHeir reports whether heir is next for any id that s holds.
-func (s *session) hasHeir(heir *session) bool {
-	for id := range s.namedBy {
-		if id.holder == s && id.heir == heir {
-			return true
+		s := sessions.get(call.Session, clock.now)
+		if s.Node != "" || s.Ended || s.unreadable != nil {
+			continue
 		}
+
+		ended := sessionValue{Node: call.Awaits, TTL: sessions.longestTTL().Milliseconds(), Ended: true, Closed: death.Closed, Format: release.Format}
+		ended.noteDeathAt(clock.timeOfDay())
+		answers = append(answers, proxyAnswer{s, ended})
 	}
-	return false
+	return answers
 }
 
-// Neighbour returns the process whose death this node waits for, or "" if there is none.
-func (n *Node) Neighbour() string {
-	if n.own.current == nil || n.watch.process == "" {
-		return ""
-	}
-	return ringOf(&n.sessions, n.own.current).after(n.own.current, n.watch.process)
-}
+// minRing is the number of nodes that watch each other even if they hold nothing, so that
+// somebody is left to notice when a holder and its heir die together.
+const minRing = 4
 
 // ring is the sessions whose nodes wait for each other's deaths, in the order of their keys.
 type ring []*session
-
-// after returns the next process after self whose death can still be proved, or "" if there is none.
-func (r ring) after(self *session, ownProcess string) string {
-	own := slices.Index(r, self)
-	if own < 0 {
-		return ""
-	}
-	for _, s := range slices.Concat(r[own+1:], r[:own]) {
-		if s.Process != ownProcess && !s.over && !s.unproved {
-			return s.Process
-		}
-	}
-	return ""
-}
 
 // ringOf returns the ring. Waiting costs a connection, and the death of a node that is neither holder
 // nor heir blocks nothing, so most such nodes stay out.
@@ -154,4 +84,18 @@ func ringOf(sessions *sessionTable, self *session) ring {
 	}
 	slices.SortFunc(named, byKey)
 	return named
+}
+
+// after returns the next process after self whose death can still be proved, or "" if there is none.
+func (r ring) after(self *session, ownProcess string) string {
+	own := slices.Index(r, self)
+	if own < 0 {
+		return ""
+	}
+	for _, s := range slices.Concat(r[own+1:], r[:own]) {
+		if s.Process != ownProcess && !s.over && !s.unproved {
+			return s.Process
+		}
+	}
+	return ""
 }

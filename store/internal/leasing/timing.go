@@ -83,3 +83,17 @@ func writeTimeout(ttl time.Duration) time.Duration { return min(ttl/16, time.Sec
 
 // idleWatchTimeout returns how long a watch may be silent while no renewal is under way.
 func idleWatchTimeout(ttl time.Duration) time.Duration { return ttl / 3 }
+
+// clock is the current time on both of a node's scales. Leases are timed in instants. The time of day
+// is for what is stored or shown.
+type clock struct {
+	now  Instant
+	zero time.Time // the time of day at Instant 0
+}
+
+// timeOfDay returns what is stored as the time of a change.
+func (c clock) timeOfDay() time.Time { return c.timeOfDayAt(c.now) }
+
+func (c clock) timeOfDayAt(t Instant) time.Time {
+	return c.zero.Add(t.Sub(0)).UTC().Truncate(time.Millisecond)
+}

@@ -57,39 +57,3 @@ func (t *ttlTracker) update(sessions map[string]*session, now Instant) {
 		}
 	}
 }
-
-// updateLongestTTL is called after each batch of records was applied.
-func (t *sessionTable) updateLongestTTL(now Instant) { t.ttls.update(t.byKey, now) }
-
-// longestTTL returns for how long an unknown node may hold a lease.
-func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
-
-// timeout returns how long a session may go without a renewal: its own TTL, or the longest TTL if
-// its own is unknown.
-func (t *sessionTable) timeout(s *session) time.Duration {
-	if ttl := ttlOf(s.sessionValue); ttl > 0 {
-		return ttl
-	}
-	return t.longestTTL()
-}
-
-// delayOf returns how long the node of a session may take to notice a change.
-func delayOf(s *session) time.Duration {
-	return time.Duration(min(max(s.Delay, 0), ttlOf(s.sessionValue).Milliseconds())) * time.Millisecond
-}
-
-// longestDelay returns how long the slowest watch of a live session may take to notice a change.
-func (t *sessionTable) longestDelay() (delay time.Duration) {
-	for _, s := range t.byKey {
-		if !s.Ended {
-			delay = max(delay, delayOf(s))
-		}
-	}
-	return delay
-}
-
-// watchPauseEnd is the rule Pause. It returns by when every holder can have noticed that its record
-// is missing now, and restored it.
-func (n *Node) watchPauseEnd() Instant {
-	return n.now.Add(watchPause + max(n.watch.delay, n.sessions.longestDelay()))
-}

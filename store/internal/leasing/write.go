@@ -3,7 +3,6 @@ package leasing
 import (
 	"hash/fnv"
 	"io"
-	"time"
 )
 
 // stored is what a node knows of any record.
@@ -33,44 +32,17 @@ func (s *stored) noteWrite(retryAt Instant) { s.retryAt = retryAt }
 // isBeingWritten reports whether the watch may still report this node's last write.
 func (s *stored) isBeingWritten(now Instant) bool { return now < s.retryAt }
 
-// write replaces the stored record by r, but not before the instant at, nor while the last
-// write may still be reported. It returns when to decide again.
-func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written bool) {
-	if s.isBeingWritten(n.now) {
-		return s.retryAt, false
+// retryBy lets an unconfirmed write be repeated no later than at.
+func (s *stored) retryBy(at Instant) {
+	if s.retryAt != 0 {
+		s.retryAt = min(s.retryAt, at)
 	}
-	if n.now < at {
-		return at, false
-	}
-
-	s.noteWrite(n.now.Add(n.pace.repeatInterval(n.renewsAsHolder())))
-	r.key = s.key
-	r.revision = s.revision
-	n.ready.Writes = append(n.ready.Writes, r)
-	return s.retryAt, true
 }
 
-// turn returns how long this node lets others write a record first. To avoid conflicts the heir
-// goes first, then the others, in an order that differs for each record and token.
-func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.Duration {
-	if heir == self {
-		return 0
-	}
-
-	draw := func(other *session) uint64 { return mix(s.hash ^ other.hash ^ token) }
-	own := draw(self)
-	var wait time.Duration
-	for _, other := range t.byKey {
-		if !other.Ended && (other == heir || draw(other) < own) {
-			if wait += turnTime; wait >= maxTurnWait {
-				break
-			}
-		}
-	}
-	if !isGone(heir) { // an heir that polls learns of its turn later
-		wait += delayOf(heir)
-	}
-	return wait
+// mix scatters the bits of a hash.
+func mix(h uint64) uint64 {
+	h = (h ^ h>>31) * 0x9e3779b97f4a7c15
+	return h ^ h>>29
 }
 
 // plan is what a rule has decided about a record. Rules return plans, and Node carries them out. A plan

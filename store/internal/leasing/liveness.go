@@ -31,18 +31,6 @@ type liveness struct {
 	watchDelay time.Duration
 }
 
-func (n *Node) liveness() liveness {
-	return liveness{clock: n.clock, sessions: &n.sessions, self: n.own.current, watchDelay: n.watch.delay}
-}
-
-// CanInspectIn returns how long this node has to go on watching before Inspect can tell a silent
-// node from a node whose clock is behind.
-func (n *Node) CanInspectIn() time.Duration { return n.liveness().probeTimeLeft() }
-
-// AreAllSilent reports whether there are sessions, and none is being renewed. Either all nodes have
-// died, or the server refuses writes.
-func (n *Node) AreAllSilent() bool { return n.liveness().areAllSilent() }
-
 // intervalOf returns how soon a session will be renewed. The interval that it states applies only
 // while it holds an id, and a new holder gets a moment for its first renewal.
 func (l liveness) intervalOf(s *session) time.Duration {
@@ -109,19 +97,6 @@ func (l liveness) areAllSilent() bool {
 	return found
 }
 
-// TestWrite returns a write that changes nothing, to find out whether the server accepts any.
-func (n *Node) TestWrite() (_ Record, found bool) { return n.ids.anyRecord() }
-
-// anyRecord returns the record of some id that is stored and readable.
-func (t idTable) anyRecord() (_ Record, found bool) {
-	for _, id := range t {
-		if id.revision != "" && id.unreadable == nil {
-			return Record{key: id.key, revision: id.revision, id: id.idValue}, true
-		}
-	}
-	return Record{}, false
-}
-
 // reportedMembers returns the nodes that may run a child, each by its latest session. Those whose
 // session was expired while they ride out an outage are missing.
 func (l liveness) reportedMembers() (members, missing []highlander.Member) {
@@ -168,4 +143,14 @@ func (l liveness) reportedPause() highlander.Pause {
 	}
 	cause := fmt.Sprintf("the server may have lost writes, and %s has not answered since", nodename.Host(call.Awaits))
 	return highlander.Pause{Cause: cause, Until: time.UnixMilli(call.Until).UTC()}
+}
+
+// hasLiveSession reports whether a node is known to be running.
+func (l liveness) hasLiveSession(node string) bool {
+	for _, s := range l.sessions.byKey {
+		if s.Node == node && !s.over && l.isAlive(s) {
+			return true
+		}
+	}
+	return false
 }

@@ -35,14 +35,6 @@ func (r *recovery) steadySince(now Instant) (since Instant, isSteady bool) {
 	return r.steadyAt, r.confirmedAt != 0 && now.Sub(r.confirmedAt) <= r.ttl/2
 }
 
-// wasLost reports whether the record still shows a lease that this node could not renew in time.
-func (id *idState) wasLost() bool { return id.showsEndedLease() && isLoss(id.ended.end) }
-
-// regains reports whether this node keeps an id whose lease it has lost.
-func (c contender) regains(id *idState) bool {
-	return id.wasLost() && !id.isMoving() && c.rank(id).Regains(id.HeirRank)
-}
-
 // defersRelease reports whether this node holds back the release of a lost lease until the next
 // renewal. renewedAt is validity.renewedAt.
 func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
@@ -71,32 +63,4 @@ func (r *recovery) reconnectedAt(id *idState, pausedUntil, now Instant) Instant 
 		return 0
 	}
 	return until
-}
-
-// awaitsBetterNode reports whether, after an outage, this node leaves a free id to a better holder or
-// heir, which may only be slower to reconnect.
-func (c contender) awaitsBetterNode(id *idState) bool {
-	mayReturn := func(s *session) bool { return s != nil && !s.Closed && s.Node != c.node }
-	own := c.rank(id)
-	betterHolder := mayReturn(id.holder) && id.HolderRank.Regains(own)
-	switch {
-	case id.wasLastHeldBy(c.node):
-		// The other nodes cannot know that the child has failed during the outage, and wait for this
-		// node. If it waited for them in turn, the first node to reconnect would get all ids.
-		own.Last, own.Failed = false, false
-	case id.holder == nil:
-		betterHolder = own.Spread
-	}
-	return betterHolder || (mayReturn(id.heir) && id.HeirRank.Outranks(own))
-}
-
-// wasLastHeldBy reports whether this node, given its name, was the last holder of a free id.
-func (id *idState) wasLastHeldBy(ownNode string) bool {
-	if id.holder != nil {
-		return id.holder.Node == ownNode
-	}
-	if ends := id.History.ends(); len(ends) > 0 {
-		return ends[0].Node == ownNode
-	}
-	return id.ended != nil // the server has lost the record
 }

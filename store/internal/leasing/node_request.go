@@ -1,10 +1,11 @@
 package leasing
 
 import (
+	"errors"
 	"fmt"
+	"time"
 
 	"highlander"
-	"highlander/internal/base/nodename"
 	"highlander/internal/placement"
 )
 
@@ -60,30 +61,22 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 	return id.request(value)
 }
 
-// latestOf returns the newest live session of the named node, or nil. It skips the holder's node,
-// which may have a second session after an outage.
-func (t *sessionTable) latestOf(name string, holder *session) (latest *session) {
-	for _, s := range t.byKey {
-		if s.Node == holder.Node || !s.isLive() || !nodename.Is(s.Node, name) {
-			continue
-		}
-		if latest == nil || s.Since.After(latest.Since) {
-			latest = s
-		}
-	}
-	return latest
-}
-
 // message is the last message for the holder of an id. It is dropped when the holder changes.
 type message struct {
 	Nonce uint32 `json:"nonce"` // tells it from an earlier message with the same text
 	Text  string `json:"text"`
 }
 
-// Message is a message for a lease of this node.
-type Message struct {
-	Claim ClaimID
-	Text  string
+// CheckMove returns an error if no node could take an id over now.
+func (n *Node) CheckMove() error {
+	if n.validity.isServerAway(n.now) {
+		return errors.New("no node can take over: the server does not answer")
+	}
+	if pause := n.liveness().reportedPause(); pause.Cause != "" {
+		left := max(time.Second, pause.Until.Sub(n.timeOfDay()).Round(time.Second))
+		return fmt.Errorf("no node can take over: new leases are paused for up to %v, as %s", left, pause.Cause)
+	}
+	return nil
 }
 
 // RequestMessage returns the request that passes a message to the holder of an id. The nonce is
@@ -105,12 +98,24 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 	return id.request(value)
 }
 
-// takeMessage returns the message in the record, if the child has not seen it yet.
-func (c *claim) takeMessage() (_ Message, isNew bool) {
-	m := c.id.Message
-	if m.Text == "" || m == c.lastMessage {
-		return Message{}, false
+// RequestForget returns the request that retires an id. Its record stays, for the token.
+func (n *Node) RequestForget(name string, previous Request) (Request, error) {
+	id := n.ids.find(name)
+	if id == nil {
+		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
 	}
-	c.lastMessage = m
-	return Message{Claim: c.number, Text: m.Text}, true
+	l := n.liveness()
+	if l.isAlive(id.holder) {
+		return Request{}, fmt.Errorf("forget %q: %w by %s", name, highlander.ErrHeld, id.holder.Node)
+	}
+	if !id.isListed(l) && !previous.isAttempt() {
+		return Request{}, fmt.Errorf("forget %q: %w", name, highlander.ErrUnknownID)
+	}
+
+	value := id.idValue
+	value.Forgotten = true
+	value.History = ""
+	value.Failures = 0
+	value.Failure = ""
+	return id.request(value)
 }

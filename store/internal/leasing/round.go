@@ -5,19 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"highlander"
-	"highlander/internal/base/nodename"
 	"highlander/internal/placement"
 )
 
 const (
-	// roundInterval is the mean time between two rounds of a node.
-	roundInterval = 250 * time.Millisecond
-
-	// roundDelay is how long a round waits after a change, so that it does not hold up the
-	// hand-over that has caused it.
-	roundDelay = 100 * time.Millisecond
-
 	// lateHolderWait is how soon a node looks again at a holder that has missed a renewal, or at an
 	// id without a holder.
 	lateHolderWait = time.Second
@@ -28,61 +19,6 @@ const (
 	// maxNewHeirs is of how many ids a node becomes the heir in one round.
 	maxNewHeirs = 1000
 )
-
-// spreading decides when a round runs, and keeps what outlasts a round. Spreading needs to compare all
-// ids, which is too costly for each event. So it runs in rounds, and only after something has changed.
-type spreading struct {
-	ttl time.Duration
-
-	enabled       bool    // a claim of this node has asked for Placement.Spread; never reset
-	changed       bool    // since the last round
-	earliestRound Instant // limits the rate
-	retryAt       Instant // a round is due then, even if nothing has changed; may be Never
-
-	// Reasons for this node to ask for ids later, or for fewer.
-	nodesChangedAt Instant
-	flaps          flaps
-	failedMoves    placement.FailedMoves[Instant]
-}
-
-func newSpreading(node string, ttl time.Duration) spreading {
-	return spreading{ttl: ttl, retryAt: Never, flaps: flaps{host: nodename.Host(node), ttl: ttl}}
-}
-
-func (s *spreading) enable(now Instant) {
-	s.enabled = true
-	s.noteChange(now)
-}
-
-// noteChange has a round run soon.
-func (s *spreading) noteChange(now Instant) {
-	if !s.changed {
-		s.changed = true
-		s.earliestRound = max(s.earliestRound, now.Add(roundDelay))
-	}
-}
-
-func (s *spreading) noteNodesChanged(now Instant) {
-	s.nodesChangedAt = now
-	s.noteChange(now)
-}
-
-func (s *spreading) noteNewSession(since time.Time) { s.flaps.reset(since) }
-
-func (s *spreading) noteLeaseEnd(c *claim, end highlander.LeaseEnd, now Instant) {
-	s.failedMoves.NoteEnd(c.Placement, end, c.id.History.ends, now)
-}
-
-// concernsSpread reports whether a change of an id's record matters to a round.
-func concernsSpread(before, after idValue) bool {
-	if !before.HolderRank.IsSpread() && !after.HolderRank.IsSpread() {
-		return false
-	}
-	before.Failures = after.Failures
-	before.Message = after.Message
-	before.Since = after.Since // it changes only with the token, and equal times may differ for ==
-	return before != after
-}
 
 // round is one round of spreading, in which a node looks at the ids that it waits for. It becomes the
 // heir of some, so that the ids of any node would spread evenly if that node died. After a quiet time it
@@ -114,61 +50,6 @@ type succession struct{ holder, heir *session }
 type bid struct {
 	id   *idState
 	move bool // also ask the holder to move
-}
-
-// spread runs a round if one is due, and returns when the next round may be due.
-func (n *Node) spread() Instant {
-	if n.closing || n.own.current.revision == "" {
-		return Never
-	}
-	if at := max(n.spreading.dueAt(), n.pause.until); n.now < at {
-		return at
-	}
-
-	own := n.contender()
-	bids, next := n.spreading.run(own, n.ids)
-	for _, b := range bids {
-		value := own.asHeir(b.id)
-		if b.move {
-			value.askForPlacementMove()
-		}
-		n.agenda.schedule(b.id, n.writeID(b.id, writeAt(n.now, value)))
-	}
-	return next
-}
-
-// dueAt returns when the next round is due, or Never.
-func (s *spreading) dueAt() Instant {
-	switch {
-	case !s.enabled:
-		return Never
-	case s.changed:
-		return s.earliestRound
-	default:
-		return max(s.earliestRound, s.retryAt)
-	}
-}
-
-// run runs a round. It returns what to write, and when to run another if nothing changes.
-func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
-	r := newRound(own, func(c placement.Candidate[Instant]) Instant {
-		return c.SharesAt(s.nodesChangedAt, s.flaps.count(ids))
-	})
-	for _, id := range ids {
-		r.add(id)
-	}
-	r.replaceStalledMoves()
-	r.requestMoves(s.failedMoves.Load(own.now))
-	r.balanceHeirs()
-	if len(r.bids) > 0 { // the writes may be lost
-		r.retryBy(own.now.Add(writeTimeout(s.ttl)))
-	}
-
-	// The jitter keeps nodes from acting on the same counts at the same moment.
-	jitter := time.Duration(mix(own.self.hash^uint64(own.now)) % uint64(roundInterval))
-	s.earliestRound = own.now.Add(roundInterval/2 + jitter)
-	s.changed, s.retryAt = false, r.retryAt
-	return r.bids, r.retryAt
 }
 
 func newRound(own contender, sharesAt func(placement.Candidate[Instant]) Instant) *round {
@@ -223,26 +104,6 @@ func (r *round) add(id *idState) {
 	}
 }
 
-// count adds an id to the load of one node, and removes it from the load of another unless that is nil.
-func (r *round) count(id *idState, from, to *session) {
-	load := r.load[to]
-	load.Add(placement.LoadOf(id.HolderRank))
-	r.load[to] = load
-
-	if from != nil {
-		load = r.load[from]
-		load.Remove(placement.LoadOf(id.HolderRank))
-		r.load[from] = load
-	}
-}
-
-// shuffle puts ids into an order that differs for each node, so that nodes rarely write the same
-// record. It is the costly part of a round, and most rounds do not need it.
-func (r *round) shuffle(ids []*idState) {
-	seed := r.own.self.hash
-	slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^seed), mix(b.hash^seed)) })
-}
-
 func (r *round) addCandidate(id *idState) {
 	if !id.isWaiting() || id.unreadable != nil {
 		return
@@ -257,32 +118,17 @@ func (r *round) addCandidate(id *idState) {
 	}
 }
 
-// fairShare returns how much of a difference this node evens out in one round. Other nodes act on
-// the same counts, so it leaves the rest for later rounds.
-func (r *round) fairShare(difference int) int {
-	return max(1, difference/(2*len(r.own.sessions.byKey)))
-}
+// count adds an id to the load of one node, and removes it from the load of another unless that is nil.
+func (r *round) count(id *idState, from, to *session) {
+	load := r.load[to]
+	load.Add(placement.LoadOf(id.HolderRank))
+	r.load[to] = load
 
-// holders returns the nodes that hold candidates, in a fixed order.
-func (r *round) holders() []*session {
-	var holders []*session
-	for holder := range r.candidates {
-		holders = append(holders, holder)
+	if from != nil {
+		load = r.load[from]
+		load.Remove(placement.LoadOf(id.HolderRank))
+		r.load[from] = load
 	}
-	slices.SortFunc(holders, func(a, b *session) int { return cmp.Compare(a.key, b.key) })
-	return holders
-}
-
-// wasBusy reports whether the lease was pinned when spreading asked for the id.
-func (id *idState) wasBusy() bool { return id.Busy == id.Token }
-
-// movableAt returns from when this node may ask for a candidate, or Never.
-func (r *round) movableAt(id *idState) Instant {
-	c := r.own.candidate(id)
-	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) { // addCandidate has compared the claim with the heir
-		return Never
-	}
-	return r.sharesAt(c)
 }
 
 // replaceStalledMoves asks for other ids in place of those whose holder is busy with a run. If the
@@ -360,6 +206,15 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 	}
 }
 
+// movableAt returns from when this node may ask for a candidate, or Never.
+func (r *round) movableAt(id *idState) Instant {
+	c := r.own.candidate(id)
+	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) { // addCandidate has compared the claim with the heir
+		return Never
+	}
+	return r.sharesAt(c)
+}
+
 // balanceHeirs replaces heirs that would end up with at least two more ids than this node, if the
 // holder died.
 func (r *round) balanceHeirs() {
@@ -409,26 +264,25 @@ func (r *round) heirSurplus(holder, heir *session) int {
 	return after(heir) - after(r.own.self)
 }
 
-// turnByLoad returns how long this node leaves a free spread id without an heir to nodes that hold
-// clearly fewer ids. Among nodes with about the same count the usual turns decide, which spreads a
-// burst of new ids at once. The counts are taken once, when the id has become free.
-func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Duration {
-	if id.loadTurnKnown {
-		return id.loadTurn
-	}
-	var wait time.Duration
-	for _, s := range sessions.byKey {
-		if !s.Ended && s.spreadHeld*11 < self.spreadHeld*10 {
-			wait += maxTurnWait
-		}
-	}
-	id.loadTurn = min(wait, 4*maxTurnWait)
-	id.loadTurnKnown = true
-	return id.loadTurn
+// fairShare returns how much of a difference this node evens out in one round. Other nodes act on
+// the same counts, so it leaves the rest for later rounds.
+func (r *round) fairShare(difference int) int {
+	return max(1, difference/(2*len(r.own.sessions.byKey)))
 }
 
-// mix scatters the bits of a hash.
-func mix(h uint64) uint64 {
-	h = (h ^ h>>31) * 0x9e3779b97f4a7c15
-	return h ^ h>>29
+// holders returns the nodes that hold candidates, in a fixed order.
+func (r *round) holders() []*session {
+	var holders []*session
+	for holder := range r.candidates {
+		holders = append(holders, holder)
+	}
+	slices.SortFunc(holders, func(a, b *session) int { return cmp.Compare(a.key, b.key) })
+	return holders
+}
+
+// shuffle puts ids into an order that differs for each node, so that nodes rarely write the same
+// record. It is the costly part of a round, and most rounds do not need it.
+func (r *round) shuffle(ids []*idState) {
+	seed := r.own.self.hash
+	slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^seed), mix(b.hash^seed)) })
 }

@@ -2,47 +2,6 @@ package leasing
 
 import "time"
 
-// reapSessions applies the rules to all sessions but this node's current session. It returns when to
-// look again.
-func (n *Node) reapSessions() Instant {
-	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, pausedUntil: n.pause.until}
-	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)
-
-	next := Never
-	for _, s := range n.sessions.byKey {
-		if s != n.own.current {
-			next = min(next, n.writeSession(s, r.decide(s)))
-		}
-	}
-	return next
-}
-
-// writeSession carries out a plan for a session, and returns when to decide again.
-func (n *Node) writeSession(s *session, p plan[sessionValue]) Instant {
-	if p.at == Never {
-		return p.recheckAt
-	}
-	next, _ := n.write(&s.stored, p.at, Record{session: p.value})
-	return min(next, p.recheckAt)
-}
-
-func (n *Node) forgetDeletedSessions() {
-	if n.sessions.forgetDeleted(n.own.current, n.now) {
-		n.agenda.markScheduled()
-	}
-}
-
-// forgetDeleted drops the sessions that are no longer on record, and reports whether there were any.
-func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
-	for _, s := range t.byKey {
-		if s != self && !s.isOnRecord() && !s.isBeingWritten(now) {
-			delete(t.byKey, s.key)
-			found = true
-		}
-	}
-	return found
-}
-
 // reaper decides, at one moment, when to expire and delete the sessions of other nodes and the earlier
 // sessions of this node. It changes nothing.
 type reaper struct {

@@ -1,0 +1,215 @@
+package leasing
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/internal/base/nodename"
+)
+
+// sessionTable has the sessions of all nodes, including this node's.
+type sessionTable struct {
+	ownNode string // Config.Name
+
+	// byKey also has the sessions that an id names and the server lacks. So the holder and the heir of
+	// an id are always in the table, and sessions can be compared as pointers.
+	byKey map[string]*session
+
+	ttls ttlTracker
+}
+
+func newSessionTable(ownNode string, ttl time.Duration) sessionTable {
+	return sessionTable{ownNode: ownNode, byKey: map[string]*session{}, ttls: newTTLTracker(ttl)}
+}
+
+// get returns the session of a key. An unknown session is added, as it may be alive.
+func (t *sessionTable) get(key string, now Instant) *session {
+	s := t.byKey[key]
+	if s == nil {
+		s = &session{stored: newStored(key, now), namedBy: map[*idState]struct{}{}}
+		t.byKey[key] = s
+	}
+	return s
+}
+
+// named is like get, for a key from the record of an id. It returns nil for "", which means nobody.
+func (t *sessionTable) named(key string, now Instant) *session {
+	if key == "" {
+		return nil
+	}
+	return t.get(key, now)
+}
+
+// apply updates a session from its record. synced is false for the first records that this node reads.
+func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
+	t.ttls.noteChange(s.sessionValue, r.session, now)
+	s.endedEarlier = r.session.Ended && !synced
+	s.seenRenewed = synced
+	s.update(r, now)
+	s.sessionValue = r.session
+	s.unproved = false
+}
+
+// forgetDeleted drops the sessions that are no longer on record, and reports whether there were any.
+func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
+	for _, s := range t.byKey {
+		if s != self && !s.isOnRecord() && !s.isBeingWritten(now) {
+			delete(t.byKey, s.key)
+			found = true
+		}
+	}
+	return found
+}
+
+func (t *sessionTable) noteProof(process string, proved bool, at time.Time) {
+	for _, s := range t.byKey {
+		if s.Process == process {
+			s.noteProof(proved, at)
+		}
+	}
+}
+
+// noteDeath schedules the end of a dead node's sessions: see Node.HandleNodeDeath.
+func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *session, now Instant) {
+	for _, s := range t.byKey {
+		switch {
+		case s.liveNode() != node:
+		case s.hasHeir(self):
+			s.noteDeath(death, now)
+		default:
+			s.noteDeath(death, now.Add(min(time.Duration(ahead)*turnTime, maxTurnWait)))
+		}
+	}
+}
+
+// updateLongestTTL is called after each batch of records was applied.
+func (t *sessionTable) updateLongestTTL(now Instant) { t.ttls.update(t.byKey, now) }
+
+// longestTTL returns for how long an unknown node may hold a lease.
+func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
+
+// timeout returns how long a session may go without a renewal: its own TTL, or the longest TTL if
+// its own is unknown.
+func (t *sessionTable) timeout(s *session) time.Duration {
+	if ttl := ttlOf(s.sessionValue); ttl > 0 {
+		return ttl
+	}
+	return t.longestTTL()
+}
+
+// longestDelay returns how long the slowest watch of a live session may take to notice a change.
+func (t *sessionTable) longestDelay() (delay time.Duration) {
+	for _, s := range t.byKey {
+		if !s.Ended {
+			delay = max(delay, delayOf(s))
+		}
+	}
+	return delay
+}
+
+// turn returns how long this node lets others write a record first. To avoid conflicts the heir
+// goes first, then the others, in an order that differs for each record and token.
+func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.Duration {
+	if heir == self {
+		return 0
+	}
+
+	draw := func(other *session) uint64 { return mix(s.hash ^ other.hash ^ token) }
+	own := draw(self)
+	var wait time.Duration
+	for _, other := range t.byKey {
+		if !other.Ended && (other == heir || draw(other) < own) {
+			if wait += turnTime; wait >= maxTurnWait {
+				break
+			}
+		}
+	}
+	if !isGone(heir) { // an heir that polls learns of its turn later
+		wait += delayOf(heir)
+	}
+	return wait
+}
+
+// isResponsive reports whether a session is renewed on time. A node that has missed a renewal may
+// be dead.
+func (t *sessionTable) isResponsive(s *session, now Instant) bool {
+	return !isGone(s) && now < s.changedAt.Add(t.timeout(s)/2)
+}
+
+// confirmsExpiry reports whether r shows that this node has ended the session s of another node,
+// which has not begun a new session since.
+func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
+	endsNow := !s.Ended && r.session.Ended
+	wasWrittenHere := s.retryAt != 0
+	if !endsNow || !wasWrittenHere || s.Node == t.ownNode {
+		return false
+	}
+	for _, other := range t.byKey {
+		if other != s && other.Node == s.Node && !other.Ended {
+			return false
+		}
+	}
+	return true
+}
+
+// hasNewerFormat reports whether a node with a newer format is renewing its session.
+func (t *sessionTable) hasNewerFormat(now Instant) bool {
+	for _, s := range t.byKey {
+		if isNewerFormat(s.unreadable) && now < s.changedAt.Add(t.timeout(s)) {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *sessionTable) hasEnded(node string) bool {
+	for _, s := range t.byKey {
+		if s.Ended && s.Node == node {
+			return true
+		}
+	}
+	return false
+}
+
+// latestOf returns the newest live session of the named node, or nil. It skips the holder's node,
+// which may have a second session after an outage.
+func (t *sessionTable) latestOf(name string, holder *session) (latest *session) {
+	for _, s := range t.byKey {
+		if s.Node == holder.Node || !s.isLive() || !nodename.Is(s.Node, name) {
+			continue
+		}
+		if latest == nil || s.Since.After(latest.Since) {
+			latest = s
+		}
+	}
+	return latest
+}
+
+func (t *sessionTable) peers() map[string]bool {
+	peers := map[string]bool{}
+	for _, s := range t.byKey {
+		if !s.Ended {
+			peers[s.Node], peers[s.RollCall.Awaits] = true, true
+		}
+	}
+	delete(peers, "")
+	delete(peers, t.ownNode)
+	return peers
+}
+
+func (t *sessionTable) members() []highlander.Member {
+	var members []highlander.Member
+	for _, s := range t.byKey {
+		if s.Node != "" && s.isLive() {
+			members = append(members, s.member())
+		}
+	}
+	return sortedByName(members)
+}
+
+func sortedByName(members []highlander.Member) []highlander.Member {
+	slices.SortFunc(members, func(a, b highlander.Member) int { return cmp.Compare(a.Node, b.Node) })
+	return members
+}
