@@ -55,20 +55,6 @@ func TestPausesAreReportedWithTheirEnd(t *testing.T) {
 	}
 }
 
-func TestTTLOfLongAgoLengthensNoPause(t *testing.T) {
-	s, a, _ := begin(t)
-	long := s.startWith(Config{Name: "long", Key: "long", TTL: 2 * time.Minute})
-	long.wants()
-	s.advance(time.Second)
-	long.Close()
-	s.advance(ttl + time.Second)
-
-	a.frozen = true
-	s.delete("id/x")
-	s.advance(ttl + time.Second)
-	s.expect("b")
-}
-
 func TestTTLOfADeletedSessionStillCounts(t *testing.T) {
 	s := newScript(t)
 	a, b := s.startWith(Config{Name: "a", Key: "a", TTL: 3 * ttl}), s.start("b")

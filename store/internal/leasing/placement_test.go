@@ -111,10 +111,10 @@ func TestRoundOfSpreadingDelaysNoHandOver(t *testing.T) {
 	b := s.startPlaced("b", spread, 1)
 	s.advance(ttl)
 
-	before := b.spreading.dueAt()
+	before := b.spreading.earliestRound
 	a.SetCondition(a.x().lease.number, highlander.Condition{Failures: 1})
 	s.advance(time.Second)
-	if b.spreading.dueAt() != before {
+	if b.spreading.earliestRound != before {
 		t.Error("a failure of a child has caused a round")
 	}
 

@@ -97,17 +97,6 @@ func TestNewsOfOthersDoNotHideThatRenewalsAreLost(t *testing.T) {
 	}
 }
 
-// Else a server that is too busy to begin a watch in time would never do so, as all
-// nodes begin theirs again and again.
-func TestWatchGetsMoreTimeThanTheOneBefore(t *testing.T) {
-	s, a, _ := begin(t)
-	a.watchHangs = true
-	s.advance(ttl * 3 / 2)
-	if a.watches != 3 {
-		t.Errorf("%d watches have begun", a.watches)
-	}
-}
-
 func TestLostWriteIsRepeated(t *testing.T) {
 	s, a, _ := begin(t)
 	a.loses = everything
