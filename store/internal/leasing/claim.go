@@ -19,7 +19,7 @@ type Want struct {
 	StopWithin time.Duration
 }
 
-// claim waits for the lease of an id, and then holds it.
+// claim waits for the lease of an id, and then holds it. The claimTable makes these transitions.
 type claim struct {
 	Want
 	number    ClaimID

@@ -24,8 +24,8 @@ type claimTable struct {
 	renewing map[time.Duration]int
 }
 
-// idClaims has the claims of this node for one id. A claim is in at most one of waiting, lease and
-// releasing, and passes through them in that order.
+// idClaims is the share of the claimTable that is kept with one id. A claim is in at most one of
+// waiting, lease and releasing, and passes through them in that order.
 type idClaims struct {
 	waiting   []*claim // the first is next
 	lease     *claim   // holds the id, or is stopping; nil if there is none
@@ -44,6 +44,13 @@ type endedLease struct {
 	end       highlander.LeaseEnd
 	condition highlander.Condition
 	extended  bool // claim.extended
+}
+
+// noteSuccessor notes the overlap if another lease began while this lease rode out an outage.
+func (e *endedLease) noteSuccessor(since time.Time) {
+	if e.extended && since.Before(e.end.Time) && e.end.OverlapSince.IsZero() {
+		e.end.OverlapSince = since
+	}
 }
 
 func newClaimTable(node string) claimTable {
@@ -182,6 +189,8 @@ func (t *claimTable) countRenewing(stopWithin time.Duration, delta int) {
 
 // isWaiting reports whether a claim waits, and no child of the id runs here.
 func (q *idClaims) isWaiting() bool { return len(q.waiting) > 0 && q.lease == nil }
+
+func (q *idClaims) forgetLost() { q.lost = nil }
 
 func (q *idClaims) dropWaiting() { q.waiting = nil }
 

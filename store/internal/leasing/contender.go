@@ -19,7 +19,7 @@ const (
 // become the heir, to ask for a move, and how long to leave a free id to others. It speaks for the
 // first waiting claim of an id, and compares its rank with the rank that the record shows for the heir.
 //
-// A contender never writes a holder into a record, so placement cannot cause two holders.
+// A contender never changes the holder in a record, so placement cannot cause two holders.
 type contender struct {
 	now       Instant
 	node      string // Config.Name

@@ -98,14 +98,13 @@ func (id *idState) amendedHistory() (_ history, isDue bool) {
 		return "", false
 	}
 
-	hasOverlapped := lost.extended && id.holder != nil && id.Since.Before(lost.end.Time)
-	if hasOverlapped && lost.end.OverlapSince.IsZero() {
-		lost.end.OverlapSince = id.Since
+	if id.holder != nil {
+		lost.noteSuccessor(id.Since)
 	}
 	value := id.idValue
 	value.History = id.History.amended(lost)
 	if value.History == id.History || id.Forgotten || value.fitted() != value {
-		id.lost = nil
+		id.forgetLost()
 		return "", false
 	}
 	return value.History, true

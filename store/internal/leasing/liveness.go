@@ -72,8 +72,7 @@ func (l liveness) isAlive(s *session) bool { return !isGone(s) && !l.looksDead(s
 // isRenewing reports whether the node of a session renews it.
 func (l liveness) isRenewing(s *session) bool { return l.isAlive(s) && !l.isSilent(s) }
 
-// probeTimeLeft returns how long it takes until each session that looks silent has been watched for
-// one renewal interval.
+// probeTimeLeft returns how much longer this node has to watch the sessions that look silent.
 func (l liveness) probeTimeLeft() time.Duration {
 	const margin = 500 * time.Millisecond // for a renewal that is on its way
 	var wait time.Duration

@@ -3,8 +3,37 @@
 // that it has not seen renewed for one TTL.
 //
 // A Node is a state machine without goroutines, clocks and I/O. Its driver, package store,
-// reports events to it, calls Ready, and does what Ready returns. docs/design/server-protocol.md explains the
-// rules and why they are safe.
+// reports events to it, calls Ready, and does what Ready returns. docs/design/server-protocol.md
+// explains the rules and why they are safe.
+//
+// # Parts
+//
+// The state is divided into parts. Any code may read a part's fields, but only its methods change
+// them, and no part refers to the Node.
+//
+//   - ownSession: the key of this node's session, and the content of its renewals
+//   - validity: when the leases end, also while the node rides out an outage
+//   - pace: how often to renew and to repeat a write
+//   - recovery: when the last outage ended, and how long other nodes may need to return
+//   - watch: when to replace a silent watch
+//   - sessionTable: each session, and the longest TTL
+//   - provedDeaths: the deaths that this host has proved
+//   - idTable: each idState, with its checkpoints
+//   - pause: when no lease may begin, and the rollCall
+//   - claimTable: each claim, from Acquire to the confirmed release
+//   - spreading: when to run a round, which evens out the ids
+//   - agenda: which ids need a decision
+//
+// Four more types have rules, and no state of their own. Node makes one for a decision, from the
+// values that its rules depend on:
+//
+//   - holding: what to write to take, keep and release an id
+//   - contender: when to become the heir of an id, or to take it
+//   - reaper: when to expire and delete other sessions
+//   - liveness: which nodes a report shows as alive
+//
+// The methods of Node, in node*.go, route events and set the order in which the parts act. Start
+// reading at Node.Ready and Node.decide.
 package leasing
 
 import (
@@ -91,7 +120,7 @@ func (n *Node) Close() {
 func (n *Node) Ready() Ready {
 	next := n.finishRollCall()
 
-	if n.watch.synced && n.own.current != nil {
+	if n.watch.synced && n.HasSession() {
 		next = min(next, n.rideOut())
 		n.replaceOwnSession()
 		n.forgetDeletedSessions()

@@ -52,7 +52,7 @@ func (n *Node) Pin(number ClaimID) bool {
 		return true // there is nothing left to move
 	}
 	if c.id.namesHolder(n.own.current) {
-		n.deliverMove(c.id) // a request that has waited for the last run comes before the next one
+		n.deliverMove(c.id) // otherwise one run after another could postpone a move for ever
 	}
 	return c.pin()
 }

@@ -49,7 +49,7 @@ func (n *Node) HasEnded(node string) bool { return n.sessions.hasEnded(node) }
 
 // Neighbour returns the process whose death this node waits for, or "" if there is none.
 func (n *Node) Neighbour() string {
-	if n.own.current == nil || n.watch.process == "" {
+	if !n.HasSession() || n.watch.process == "" {
 		return ""
 	}
 	return ringOf(&n.sessions, n.own.current).after(n.own.current, n.watch.process)

@@ -1,7 +1,11 @@
 package leasing
 
-// The rules for an id. Their names are those of docs/design/server-protocol.md. Each function returns when the
-// id has to be looked at again, if nothing changes before.
+// These methods choose the rule that applies to an id. The choice depends on the session, the pause
+// and the claims at once, and its order is what makes the protocol safe, so it belongs to Node and to
+// no single part. The same holds for updateLease.
+//
+// The rules are named as in docs/design/server-protocol.md. An Instant that a method returns is when
+// the id has to be looked at again, if nothing changes before.
 
 // decideIDs decides about the ids that have changed or fallen due, and returns the next deadline.
 func (n *Node) decideIDs() Instant {

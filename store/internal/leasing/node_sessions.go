@@ -6,7 +6,7 @@ import "slices"
 // that is ineligible from its start does not call Acquire.
 func (n *Node) SetHint(hint string) {
 	n.own.setHint(hint)
-	if n.own.current == nil {
+	if !n.HasSession() {
 		n.beginSession()
 	}
 }
