@@ -54,21 +54,21 @@ func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 
 // create is the rule Missing. A missing record does not mean that the id is free: it is written
 // first, which gives a holder the chance to object.
-func (c contender) create(id *idState) plan[idValue] {
+func (c contender) create(id *idState) plan {
 	return writeAt(c.turnFor(id, id.changedAt), idValue{Token: firstToken})
 }
 
 // compete applies the rules for an id that another node holds.
-func (c contender) compete(id *idState, notBefore Instant) plan[idValue] {
+func (c contender) compete(id *idState, notBefore Instant) plan {
 	switch {
 	case isGone(id.heir):
 		return c.becomeHeir(id, notBefore)
 	case id.isMovingByOrder():
-		return waitUntil[idValue](Never)
+		return waitUntil(Never)
 	case id.heir != c.self && c.rank(id).Outranks(id.HeirRank):
 		return c.becomeHeir(id, notBefore)
 	case id.heir != c.self:
-		return waitUntil[idValue](c.rankChangesAt(id))
+		return waitUntil(c.rankChangesAt(id))
 	case id.HeirRank != c.rank(id):
 		return c.becomeHeir(id, notBefore)
 	}
@@ -76,8 +76,8 @@ func (c contender) compete(id *idState, notBefore Instant) plan[idValue] {
 }
 
 // becomeHeir is the rule Heir.
-func (c contender) becomeHeir(id *idState, notBefore Instant) plan[idValue] {
-	return plan[idValue]{value: c.asHeir(id), at: c.turnFor(id, notBefore), recheckAt: c.rankChangesAt(id)}
+func (c contender) becomeHeir(id *idState, notBefore Instant) plan {
+	return plan{value: c.asHeir(id), at: c.turnFor(id, notBefore), recheckAt: c.rankChangesAt(id)}
 }
 
 // asHeir returns the value of an id with this node as its heir.
@@ -89,9 +89,9 @@ func (c contender) asHeir(id *idState) idValue {
 
 // resign makes room for another heir when no claim waits here any more. If an operator has ordered a
 // move, the holder is about to write the record, and this node will pass the id on.
-func (c contender) resign(id *idState) plan[idValue] {
+func (c contender) resign(id *idState) plan {
 	if id.heir != c.self || id.isMovingByOrder() {
-		return waitUntil[idValue](Never)
+		return waitUntil(Never)
 	}
 	value := id.idValue
 	value.setHeir("", "", placement.Rank{})
@@ -99,8 +99,8 @@ func (c contender) resign(id *idState) plan[idValue] {
 }
 
 // preempt asks a holder with a lower priority to move, once the heir has waited long enough.
-func (c contender) preempt(id *idState) plan[idValue] {
-	p := waitUntil[idValue](c.rankChangesAt(id))
+func (c contender) preempt(id *idState) plan {
+	p := waitUntil(c.rankChangesAt(id))
 	if own := c.candidate(id); own.MayPreempt(id.HolderRank) && !id.Finished && !id.isMoving() {
 		p.at = max(own.PreemptsAt(), id.changedAt.Add(rankSettleTime))
 		p.value = id.idValue

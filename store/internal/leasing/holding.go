@@ -30,10 +30,10 @@ func (h holding) taken(id *idState, l liveness) idValue {
 }
 
 // keep keeps the record of a running lease up to date.
-func (h holding) keep(id *idState) plan[idValue] {
+func (h holding) keep(id *idState) plan {
 	c := id.lease
 	if isNewerFormat(id.unreadable) {
-		return waitUntil[idValue](Never)
+		return waitUntil(Never)
 	}
 
 	// Doubt: somebody has deleted or damaged the record, or set it back.
@@ -67,15 +67,15 @@ func (h holding) keep(id *idState) plan[idValue] {
 	case value != id.idValue:
 		return writeAt(at, value)
 	case isOnProbation:
-		return waitUntil[idValue](c.probationEnd)
+		return waitUntil(c.probationEnd)
 	}
-	return waitUntil[idValue](Never)
+	return waitUntil(Never)
 }
 
 // showIdle tells status that this node runs no child, although the record names it until a pause is over.
-func (h holding) showIdle(id *idState, at Instant) plan[idValue] {
+func (h holding) showIdle(id *idState, at Instant) plan {
 	if id.isIdle() {
-		return waitUntil[idValue](Never)
+		return waitUntil(Never)
 	}
 
 	value := id.idValue

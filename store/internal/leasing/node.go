@@ -157,17 +157,14 @@ func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written boo
 	return s.retryAt, true
 }
 
-// writeSession carries out a plan for a session, and returns when to decide again.
-func (n *Node) writeSession(s *session, p plan[sessionValue]) Instant {
-	if p.at == Never {
-		return p.recheckAt
-	}
-	next, _ := n.write(&s.stored, p.at, Record{session: p.value})
-	return min(next, p.recheckAt)
+// writeSession writes a session now, and returns when to decide again.
+func (n *Node) writeSession(s *session, value sessionValue) Instant {
+	next, _ := n.write(&s.stored, n.now, Record{session: value})
+	return next
 }
 
 // writeID carries out a plan for an id, and returns when to decide again.
-func (n *Node) writeID(id *idState, p plan[idValue]) Instant {
+func (n *Node) writeID(id *idState, p plan) Instant {
 	if p.at == Never {
 		return p.recheckAt
 	}

@@ -50,7 +50,7 @@ func (n *Node) renew() Instant {
 	}
 	n.own.noteSent(value)
 	n.validity.noteSent(value.Beat, n.now)
-	return n.writeSession(self, writeAt(n.now, value))
+	return n.writeSession(self, value)
 }
 
 // renewalDueAt returns when to send the next renewal.
@@ -112,7 +112,7 @@ func (n *Node) endOwnSession() Instant {
 	if n.pause.isCalled(&n.sessions) {
 		ended.Answer = n.answer()
 	}
-	return n.writeSession(n.own.current, writeAt(n.now, ended))
+	return n.writeSession(n.own.current, ended)
 }
 
 // rideOut extends the leases during an outage. It returns when to look again.
@@ -154,7 +154,7 @@ func (n *Node) answerForDead() Instant {
 	next := Never
 	for _, answer := range n.deaths.answers(&n.sessions, n.clock) {
 		answer.session.markOver()
-		next = min(next, n.writeSession(answer.session, writeAt(n.now, answer.ended)))
+		next = min(next, n.writeSession(answer.session, answer.ended))
 	}
 	return next
 }
@@ -167,9 +167,14 @@ func (n *Node) reapSessions() Instant {
 
 	next := Never
 	for _, s := range n.sessions.byKey {
-		if s != n.own.current {
-			next = min(next, n.writeSession(s, r.decide(s)))
+		if s == n.own.current {
+			continue
 		}
+		at := r.dueAt(s)
+		if at <= n.now {
+			at = n.writeSession(s, r.nextValue(s))
+		}
+		next = min(next, at)
 	}
 	return next
 }

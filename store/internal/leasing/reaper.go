@@ -14,42 +14,51 @@ type reaper struct {
 	steadySince Instant
 }
 
-func (r *reaper) decide(s *session) plan[sessionValue] {
+// dueAt returns when to look at a session again. If that time has come, this node writes nextValue.
+// The two are separate because every Ready asks about every session, and few are due.
+func (r *reaper) dueAt(s *session) Instant {
 	switch {
 	case s.isBeingWritten(r.now):
-		return waitUntil[sessionValue](s.retryAt)
+		return s.retryAt
 	case isNewerFormat(s.unreadable): // this node cannot know what ends such a session
-		return waitUntil[sessionValue](Never)
+		return Never
 	case s.revision == "":
-		return r.recreate(s)
+		return r.turnAfter(s, s.changedAt)
 	case s.Ended:
-		return r.delete(s)
+		return r.deletesAt(s)
 	default:
-		return r.expire(s)
+		return r.endsAt(s)
 	}
 }
 
-// recreate is the rule Missing. Somebody may have deleted the record of a live session.
-func (r *reaper) recreate(s *session) plan[sessionValue] {
-	return r.writeInTurn(s, s.changedAt, sessionValue{Beat: 1, TTL: r.sessions.longestTTL().Milliseconds()})
-}
+// nextValue returns what replaces a session that is due. A missing session is created, a live session
+// is ended, and an ended session is deleted.
+func (r *reaper) nextValue(s *session) sessionValue {
+	switch {
+	case s.revision == "": // Missing: somebody may have deleted the record of a live session
+		return sessionValue{Beat: 1, TTL: r.sessions.longestTTL().Milliseconds()}
+	case s.Ended:
+		return sessionValue{}
+	}
 
-// expire is the rule Expire.
-func (r *reaper) expire(s *session) plan[sessionValue] {
 	ended := s.sessionValue
 	ended.Ended, ended.Closed = true, s.death.Closed
 	if s.over || !s.holdsAny() { // no child can be riding out an outage
 		ended.RideOut = 0
 	}
 	ended.noteDeathAt(s.death.At)
+	return ended
+}
 
+// endsAt is the rule Expire.
+func (r *reaper) endsAt(s *session) Instant {
 	switch {
 	case s.endAt != 0: // only the nodes of its host have this proof, and they have their own turns
-		return writeAt(s.endAt, ended)
+		return s.endAt
 	case s.over:
-		return r.writeInTurn(s, s.changedAt, ended)
+		return r.turnAfter(s, s.changedAt)
 	default:
-		return r.writeInTurn(s, max(r.pausedUntil, r.expiry(s)), ended)
+		return r.turnAfter(s, max(r.pausedUntil, r.expiry(s)))
 	}
 }
 
@@ -66,23 +75,23 @@ func (r *reaper) expiry(s *session) Instant {
 	return expiry
 }
 
-// delete deletes an ended session that no id names, once every node has seen it end.
-func (r *reaper) delete(s *session) plan[sessionValue] {
+// deletesAt keeps an ended session until no id names it, and every node has seen it end.
+func (r *reaper) deletesAt(s *session) Instant {
 	if len(s.namedBy) > 0 {
-		return waitUntil[sessionValue](Never)
+		return Never
 	}
 
 	// While its children may be riding out an outage, status needs the record to list the node as missing.
 	if at := s.changedAt.Add(rideOutOf(s)); r.now < at && s.rideLeft(r.clock) > 0 {
-		return waitUntil[sessionValue](min(at, r.now.Add(s.rideLeft(r.clock))))
+		return min(at, r.now.Add(s.rideLeft(r.clock)))
 	}
 
 	// If every node waited for a TTL, nodes that each live for less would leave their sessions behind
 	// for ever.
 	if s.endedEarlier && !r.mayBeAwaited(s) {
-		return writeAt(r.pausedUntil, sessionValue{})
+		return r.pausedUntil
 	}
-	return r.writeInTurn(s, max(r.pausedUntil, s.changedAt.Add(r.sessions.timeout(s))), sessionValue{})
+	return r.turnAfter(s, max(r.pausedUntil, s.changedAt.Add(r.sessions.timeout(s))))
 }
 
 // mayBeAwaited reports whether a node that has yet to reconnect may need to see an ended session for
@@ -95,12 +104,13 @@ func (r *reaper) mayBeAwaited(s *session) bool {
 	return age < MaxTTL && len(r.sessions.peers()) > 0
 }
 
-// writeInTurn writes a session when it is this node's turn after the instant from.
-func (r *reaper) writeInTurn(s *session, from Instant, value sessionValue) plan[sessionValue] {
+// turnAfter returns this node's turn to write a session after the instant from. Until then it returns
+// from, since finding the turn takes a look at all sessions.
+func (r *reaper) turnAfter(s *session, from Instant) Instant {
 	if r.now < from {
-		return waitUntil[sessionValue](from)
+		return from
 	}
-	return writeAt(from.Add(r.sessions.turn(&s.stored, r.self, nil, 0)), value)
+	return from.Add(r.sessions.turn(&s.stored, r.self, nil, 0))
 }
 
 // Ended returns the record with its session ended, if it is a live session of the named node,

@@ -45,16 +45,14 @@ func mix(h uint64) uint64 {
 	return h ^ h>>29
 }
 
-// plan is what a rule has decided about a record. Rules return plans, and Node carries them out. A plan
-// for later is not kept: the rule is asked again then, and whenever its state changes.
-type plan[T recordValue] struct {
-	value     T
+// plan is what a rule has decided about the record of an id. Rules return plans, and Node carries them
+// out. A plan for later is not kept: the rule is asked again then, and whenever the id changes.
+type plan struct {
+	value     idValue
 	at        Instant // when to write the value; Never if there is nothing to write
 	recheckAt Instant // when the passing of time may change the decision
 }
 
-func writeAt[T recordValue](at Instant, value T) plan[T] {
-	return plan[T]{value: value, at: at, recheckAt: Never}
-}
+func writeAt(at Instant, value idValue) plan { return plan{value: value, at: at, recheckAt: Never} }
 
-func waitUntil[T recordValue](at Instant) plan[T] { return plan[T]{at: Never, recheckAt: at} }
+func waitUntil(at Instant) plan { return plan{at: Never, recheckAt: at} }
