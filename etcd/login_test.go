@@ -18,10 +18,10 @@ import (
 )
 
 // startEtcd34 starts the etcd that is installed, which CI takes from the 3.4 line.
-func startEtcd34(t *testing.T) *servers.Etcd {
+func startEtcd34(t *testing.T, args ...string) *servers.Etcd {
 	t.Helper()
 	servers.Need(t, "etcd")
-	s, err := servers.StartEtcdProgram("etcd", 1)
+	s, err := servers.StartEtcdProgram("etcd", 1, args...)
 	must(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	return s

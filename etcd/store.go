@@ -32,7 +32,8 @@ import (
 )
 
 // maxSwaps is how many records are written in one transaction. etcd allows 128 operations:
-// a nested transaction for each record, and the one write in it.
+// a nested transaction for each record, and the one write in it. With the largest records, the
+// request has 1.1 MiB, and etcd allows 1.5 MiB.
 const maxSwaps = 127
 
 // longHistory is how many revisions etcd may keep before a warning is logged. So many
@@ -70,13 +71,9 @@ var errEnded = redial.Unreachable(errors.New("the connection to etcd has ended")
 // Swap implements store.Store.
 func (s *etcdStore) Swap(ctx context.Context, records ...store.Record) error {
 	for chunk := range slices.Chunk(records, maxSwaps) {
-		swaps := make([]clientv3.Op, 0, len(chunk))
-		for _, r := range chunk {
-			swaps = append(swaps, s.swap(r))
-		}
-		err := s.commit(ctx, swaps)
+		err := s.commit(ctx, chunk)
 		if errors.Is(err, errEnded) { // the conditions make it safe to repeat on the next member
-			err = s.commit(ctx, swaps)
+			err = s.commit(ctx, chunk)
 		}
 		if err != nil {
 			return s.explain(ctx, err)
@@ -85,28 +82,46 @@ func (s *etcdStore) Swap(ctx context.Context, records ...store.Record) error {
 	return nil
 }
 
-func (s *etcdStore) commit(ctx context.Context, swaps []clientv3.Op) error {
+func (s *etcdStore) commit(ctx context.Context, records []store.Record) error {
 	c, err := s.members.connect(ctx)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := c.bind(ctx)
 	defer cancel()
-	if _, err = c.Txn(ctx).Then(swaps...).Commit(); err != nil && c.hasEnded() {
+	if _, err = s.withSwaps(c.Txn(ctx), records).Commit(); err != nil && c.hasEnded() {
 		return errEnded
 	}
 	return err
 }
 
-// swap returns a transaction of its own for a record, as each has its own condition.
-func (s *etcdStore) swap(r store.Record) clientv3.Op {
-	key := s.prefix + r.Key
-	revision, _ := strconv.ParseInt(r.Revision, 10, 64) // "" is 0, the ModRevision of a key that does not exist
-	write := clientv3.OpPut(key, r.Value)
-	if r.Value == "" {
-		write = clientv3.OpDelete(key)
+// withSwaps completes a transaction that swaps the records. If all of them have their revisions,
+// it writes them directly. Otherwise a nested transaction for each record compares it by itself.
+//
+// The nested transactions alone would have the same result, but many releases of etcd check neither
+// the user's rights nor the quota for them. All releases check the direct writes, whichever branch
+// is taken.
+func (s *etcdStore) withSwaps(txn clientv3.Txn, records []store.Record) clientv3.Txn {
+	var conditions []clientv3.Cmp
+	var writes, nested []clientv3.Op
+	for _, r := range records {
+		key := s.prefix + r.Key
+		revision, _ := strconv.ParseInt(r.Revision, 10, 64) // "" is 0, the ModRevision of a key that does not exist
+		unchanged := clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+		write := clientv3.OpPut(key, r.Value)
+		if r.Value == "" {
+			write = clientv3.OpDelete(key)
+		}
+		conditions = append(conditions, unchanged)
+		writes = append(writes, write)
+		nested = append(nested, clientv3.OpTxn([]clientv3.Cmp{unchanged}, []clientv3.Op{write}, nil))
 	}
-	return clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", revision)}, []clientv3.Op{write}, nil)
+
+	txn = txn.If(conditions...).Then(writes...)
+	if len(records) == 1 {
+		return txn
+	}
+	return txn.Else(nested...)
 }
 
 // Watch implements store.Store. It ends with its connection. If it fails, or is cancelled before it

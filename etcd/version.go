@@ -7,6 +7,10 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+// recommendedVersions also check rights and the quota in nested transactions. This package does not
+// depend on that, so a release without those checks causes no warning.
+const recommendedVersions = "3.5.33, 3.6.14, 3.7.1, or a later one of their lines"
+
 // warnOfOldVersion asks a member for its version, and logs a warning if that is too old.
 // After an error the next Watch asks again.
 func (s *etcdStore) warnOfOldVersion(ctx context.Context, c *connection) {
@@ -18,7 +22,8 @@ func (s *etcdStore) warnOfOldVersion(ctx context.Context, c *connection) {
 		return
 	}
 	if isTooOld(member.Version) {
-		s.log.Warn("etcd is too old: its watches may miss a deletion; upgrade it", "version", member.Version, "needed", "3.4.36, 3.5.18, or a later one")
+		s.log.Warn("etcd is too old: its watches may miss a deletion; upgrade it", "version", member.Version,
+			"needed", "3.4.36, 3.5.18, or a later one", "recommended", recommendedVersions)
 	}
 }
 
