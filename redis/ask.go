@@ -35,7 +35,7 @@ type location struct {
 // which interrupts a request.
 func (l *locator) dialHost(ctx context.Context, host string, login credentials) (client *redis.Client, hangUp func()) {
 	o := l.options(host, login)
-	o.DB, o.MinIdleConns, o.DisableIdentity = 0, 0, true // a Sentinel has no databases
+	o.DB, o.MinIdleConns = 0, 0 // a Sentinel has no databases
 	client = redis.NewClient(o)
 	stop := context.AfterFunc(ctx, func() { _ = client.Close() })
 	return client, func() {

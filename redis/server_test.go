@@ -12,6 +12,7 @@ import (
 
 	client "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -52,7 +53,11 @@ func (s redisServer) do(t testing.TB, command ...any) {
 
 // try is do for a command that may fail, or whose answer matters.
 func (s redisServer) try(t testing.TB, command ...any) *client.Cmd {
-	admin := client.NewClient(&client.Options{Network: "unix", Addr: s.Socket(), DialTimeout: patience, ReadTimeout: patience})
+	admin := client.NewClient(&client.Options{
+		Network: "unix", Addr: s.Socket(), DialTimeout: patience, ReadTimeout: patience,
+		// The server would count these parts of the handshake as errors.
+		DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+	})
 	defer func() { _ = admin.Close() }()
 	return admin.Do(t.Context(), command...)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/smallfile"
@@ -193,5 +194,10 @@ func (c *config) setClient(o *redis.Options) {
 	// After PoolSize failed dials, go-redis dials only once a second, which would prolong an
 	// outage. Connections are opened on demand, so a large pool costs none.
 	o.PoolSize = cmp.Or(o.PoolSize, 500)
+
+	// CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS would need further rights. For the notifications,
+	// go-redis would also block on DNS in NewClient, and move connections without telling the locator.
+	o.DisableIdentity = true
+	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	c.client = *o
 }
