@@ -28,6 +28,7 @@ type locator struct {
 	*config
 	log       *slog.Logger
 	silent    atomic.Pointer[redis.Client] // the last client whose server did not answer
+	sentinel  atomic.Bool                  // whether the hosts have turned out to be Sentinels
 	searching chan struct{}                // has room for one, and so locks the fields below
 
 	last    survey        // the result of the last search
@@ -62,6 +63,8 @@ func (l *locator) distrust(client redis.UniversalClient) {
 	}
 }
 
+func (l *locator) usesSentinel() bool { return l.sentinel.Load() }
+
 // locate returns where the primary is, and its client. A standalone server is searched again only
 // after it was silent.
 func (l *locator) locate(ctx context.Context, kind searchKind) (survey, *redis.Client, error) {
@@ -93,6 +96,7 @@ func (l *locator) locate(ctx context.Context, kind searchKind) (survey, *redis.C
 		l.primary = redis.NewClient(l.options(found.primary, l.primaryLogin))
 	}
 	l.last = found
+	l.sentinel.Store(found.mode == sentinelMode)
 	if found.mode == sentinelMode && (kind == thoroughSearch || found.hasMajority()) {
 		l.reportSentinels(found)
 	}

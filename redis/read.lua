@@ -1,6 +1,13 @@
--- Returns the run id of the server, or "" if INFO is not allowed, and all fields of the hash.
-local info = redis.pcall('info', 'server')
-return {
-	type(info) == 'string' and string.match(info, 'run_id:(%w+)') or '',
-	redis.call('hgetall', KEYS[1]),
-}
+-- Returns the run id of the server, all fields of the hash, and 1 if the server accepts writes
+-- without a replica. If INFO is not allowed, the first is "" and the last is 0.
+local run, writesAlone = '', false
+local server = redis.pcall('info', 'server')
+if type(server) == 'string' then
+	run = string.match(server, 'run_id:(%w+)') or ''
+
+	-- INFO counts the good replicas only if both min-replicas-to-write and min-replicas-max-lag are
+	-- set. CONFIG GET would need a right that also reveals passwords.
+	local replication = redis.pcall('info', 'replication')
+	writesAlone = type(replication) == 'string' and not string.find(replication, 'min_slaves_good_slaves:')
+end
+return {run, redis.call('hgetall', KEYS[1]), writesAlone and 1 or 0}

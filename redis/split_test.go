@@ -10,8 +10,12 @@ import (
 	"testing"
 	"time"
 
+	client "github.com/redis/go-redis/v9"
+
+	"highlander/internal/base/async"
 	"highlander/redis"
 	"highlander/store"
+	"highlander/store/storetest"
 )
 
 // logBuffer collects the log of a node.
@@ -26,13 +30,15 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	return b.text.Write(p)
 }
 
+func (b *logBuffer) count(text string) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return strings.Count(b.text.String(), text)
+}
+
 func (b *logBuffer) await(t *testing.T, text string) {
 	t.Helper()
-	await(t, "the log says "+text, func() bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return strings.Contains(b.text.String(), text)
-	})
+	await(t, "the log says "+text, func() bool { return b.count(text) > 0 })
 }
 
 // openHolder returns the log of a node that holds a lease, and renews it often.
@@ -135,5 +141,46 @@ func TestWatchRestartsWhileAllSentinelsAreDown(t *testing.T) {
 	defer cancel()
 	if err := s.Watch(ctx, func(store.Changes) { cancel() }); ctx.Err() == nil {
 		t.Errorf("Watch has not begun: %v", err)
+	}
+}
+
+func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
+	t.Parallel()
+	primary := startServer(t, strings.Fields("--user limited on >secret "+rights+" -info")...)
+	sentinel := startSentinel(t, monitor("main", primary))
+	as := func(user string, host redisServer) opener {
+		return func(_ string, opts ...store.Option) (*store.Cluster, error) {
+			return redis.Open(patient("redis://"+user+":secret@"+host.addr()), opts...)
+		}
+	}
+	failover := client.NewFailoverClient(&client.FailoverOptions{MasterName: "main", SentinelAddrs: []string{sentinel.addr()}, ReadTimeout: patience})
+	plain := client.NewClient(&client.Options{Addr: primary.addr(), ReadTimeout: patience})
+
+	for name, c := range map[string]struct {
+		open                    opener
+		replicas, lag, warnings int
+	}{
+		"the defaults":     {open: as("app", sentinel), lag: 10, warnings: 1},
+		"both settings":    {open: as("app", sentinel), replicas: 1, lag: 3},
+		"a lag of zero":    {open: as("app", sentinel), replicas: 1, warnings: 1},
+		"no right to INFO": {open: as("limited", sentinel), lag: 10},
+		"no Sentinel":      {open: as("app", primary), lag: 10},
+		"a FailoverClient": {open: byClient(t, failover), lag: 10, warnings: 1},
+		"a plain client":   {open: byClient(t, plain), lag: 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			primary.do(t, "CONFIG", "SET", "min-replicas-to-write", c.replicas)
+			primary.do(t, "CONFIG", "SET", "min-replicas-max-lag", c.lag)
+			log := new(logBuffer)
+			node, err := c.open("highlander", store.WithLogger(async.AtOnce(slog.New(slog.NewTextHandler(log, nil)))))
+			must(t, err)
+			closeLater(t, node)
+
+			storetest.First(t, node.Store())
+			storetest.First(t, node.Store()) // as after a reconnect
+			if got := log.count("set min-replicas-to-write"); got != c.warnings {
+				t.Errorf("%d warnings, want %d", got, c.warnings)
+			}
+		})
 	}
 }

@@ -1,5 +1,8 @@
 // Package redis keeps leases in Redis or Valkey. See docs/clusters/redis.md.
 //
+// A child runs on one node only as long as one primary accepts writes. Under Sentinel, set
+// min-replicas-to-write, or a primary that is cut off keeps renewing the leases on its side.
+//
 // Importing the package lets highlander.Open accept its URLs:
 //
 //	import _ "highlander/redis"
@@ -44,6 +47,9 @@ type source interface {
 	// when ctx is done. A value on failed is a hint that they may have moved.
 	awaitMove(ctx context.Context, client redis.UniversalClient, failed <-chan struct{}) error
 
+	// usesSentinel reports whether Sentinels choose the server. It is known once connect has succeeded.
+	usesSentinel() bool
+
 	close() error
 }
 
@@ -55,6 +61,7 @@ type redisStore struct {
 
 	log         *slog.Logger
 	logNoRunID  sync.Once
+	logUnfenced sync.Once
 	writeFailed chan struct{} // has room for one
 
 	mu     sync.Mutex
@@ -152,6 +159,12 @@ func (programClient) distrust(redis.UniversalClient) {}
 func (programClient) awaitMove(ctx context.Context, _ redis.UniversalClient, _ <-chan struct{}) error {
 	<-ctx.Done()
 	return context.Cause(ctx)
+}
+
+// usesSentinel recognizes a client of NewFailoverClient by the placeholder in its address.
+func (p programClient) usesSentinel() bool {
+	single, ok := p.client.(*redis.Client)
+	return ok && single.Options().Addr == "FailoverClient"
 }
 
 func (programClient) close() error { return nil }

@@ -81,6 +81,7 @@ func (s *redisStore) watch(ctx context.Context, on *target, tell func(store.Chan
 	if err != nil {
 		return err
 	}
+	s.warnOfUnfencedPrimary(now)
 	on.run = now.run
 	forgot, err := s.retarget(ctx, on)
 	if err != nil {
@@ -110,6 +111,16 @@ func (s *redisStore) watch(ctx context.Context, on *target, tell func(store.Chan
 		if len(changed) > 0 {
 			tell(store.Changes{Records: changed})
 		}
+	}
+}
+
+// warnOfUnfencedPrimary logs one warning if the primary would still accept writes after the
+// Sentinels on the other side of a netsplit have replaced it.
+func (s *redisStore) warnOfUnfencedPrimary(now snapshot) {
+	if now.writesAlone && s.source.usesSentinel() {
+		s.logUnfenced.Do(func() {
+			s.log.Warn("the Redis primary accepts writes without a replica, so a netsplit can run a child twice; set min-replicas-to-write and min-replicas-max-lag on the primary and its replicas")
+		})
 	}
 }
 
@@ -177,6 +188,8 @@ type snapshot struct {
 	records  []store.Record
 	last     int64 // number of the last message; 0 if the hash has none
 	caughtUp bool  // a message from after the read has arrived
+
+	writesAlone bool // the server is known to accept writes without a replica
 }
 
 func (s *redisStore) read(ctx context.Context, client redis.UniversalClient) (now snapshot, err error) {
@@ -184,10 +197,11 @@ func (s *redisStore) read(ctx context.Context, client redis.UniversalClient) (no
 	if err := call(ctx, func() (err error) { answer, err = readScript.Run(ctx, client, []string{s.hash}).Slice(); return err }); err != nil {
 		return now, err
 	}
-	if len(answer) != 2 {
-		return now, fmt.Errorf("the read script returned %d values instead of 2", len(answer))
+	if len(answer) != 3 {
+		return now, fmt.Errorf("the read script returned %d values instead of 3", len(answer))
 	}
 	now.run, _ = answer[0].(string)
+	now.writesAlone = answer[2] == int64(1)
 	fields, _ := answer[1].([]any)
 	for field := range slices.Chunk(fields, 2) {
 		key, _ := field[0].(string)
