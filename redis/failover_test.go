@@ -5,7 +5,6 @@ package redis_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -67,23 +66,25 @@ func startSentinels(t *testing.T) (d deployment) {
 func startRedisCluster(t *testing.T) (d deployment) {
 	t.Helper()
 	var nodes []redisServer
-	var busPorts []string
 	for range 4 {
-		_, busPort, _ := net.SplitHostPort(servers.FreeAddr())
-		node := startServer(t, append(strings.Fields("--cluster-enabled yes --cluster-replica-validity-factor 0 --cluster-port "+busPort), replicaOptions...)...)
+		node := startServer(t, append(strings.Fields("--cluster-enabled yes --cluster-replica-validity-factor 0"), replicaOptions...)...)
 		node.do(t, "CONFIG", "SET", "cluster-announce-ip", hostOf(node))
-		nodes, busPorts = append(nodes, node), append(busPorts, busPort)
+		nodes = append(nodes, node)
 	}
 	d = deployment{primary: nodes[0], replica: nodes[1], others: nodes[2:]}
 	d.others[0].do(t, "CLUSTER", "ADDSLOTS", 0)
 	d.others[1].do(t, "CLUSTER", "ADDSLOTS", 1)
-	d.primary.do(t, "CLUSTER", "ADDSLOTSRANGE", 2, 16383) // all keys of the tests
+	addSlots := []any{"CLUSTER", "ADDSLOTS"} // Redis 6.2 has no ADDSLOTSRANGE
+	for slot := 2; slot < 16384; slot++ {
+		addSlots = append(addSlots, slot)
+	}
+	d.primary.do(t, addSlots...) // all keys of the tests
 	for i, node := range nodes {
 		node.do(t, "CLUSTER", "SET-CONFIG-EPOCH", i+1)
 	}
 	for i, node := range nodes {
 		for _, other := range nodes[:i] {
-			other.do(t, "CLUSTER", "MEET", hostOf(node), portOf(node), busPorts[i])
+			other.do(t, "CLUSTER", "MEET", hostOf(node), portOf(node))
 		}
 	}
 

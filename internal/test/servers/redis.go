@@ -1,7 +1,9 @@
 package servers
 
 import (
+	"math"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
@@ -16,7 +18,7 @@ type Redis struct {
 // StartRedis starts a server, with more arguments if there are any. What is written survives a
 // crash of the server, but not one of the machine, unless there is "--appendfsync", "always".
 func StartRedis(args ...string) (*Redis, error) {
-	s := &Redis{Addr: FreeAddr()}
+	s := &Redis{Addr: freeRedisAddr()}
 	host, port, _ := net.SplitHostPort(s.Addr)
 	var err error
 	s.Process, err = Start("redis", func(p *Process) (*exec.Cmd, error) {
@@ -27,6 +29,15 @@ func StartRedis(args ...string) (*Redis, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// freeRedisAddr is FreeAddr with room for the bus of a Redis Cluster, whose port is 10000 higher.
+func freeRedisAddr() string {
+	for {
+		if addr := FreeAddr(); netip.MustParseAddrPort(addr).Port() <= math.MaxUint16-10000 {
+			return addr
+		}
+	}
 }
 
 // Socket returns the path of the server's unix socket.
