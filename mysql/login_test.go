@@ -81,7 +81,7 @@ func TestFailingLoginsDoNotBlockTheHost(t *testing.T) {
 			must(t, server.Freeze())
 			c.logins.Store(0)
 
-			// One login serves all calls, unless its dial is slow. It is not repeated at each interval.
+			// The calls share their logins, of which one begins every 2 s.
 			for end := time.Now().Add(7 * redial.Interval); time.Now().Before(end); {
 				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 				wantError(t, s.Watch(ctx, func(store.Changes) {}))
@@ -110,5 +110,29 @@ func TestFailingLoginsDoNotBlockTheHost(t *testing.T) {
 			c.wantFewLogins(t, 8) // the pauses between more would add up to a minute
 			wantAccess(t)
 		})
+	}
+}
+
+func TestALoginThatAProxyHoldsIsOvertakenAndKeptOpen(t *testing.T) {
+	t.Parallel()
+	server := sharedServer(t)
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer func() { _ = silent.Close() }()
+
+	var first atomic.Pointer[context.Context]
+	network := "proxy_" + newTable()
+	mysqldriver.RegisterDialContext(network, func(ctx context.Context, addr string) (net.Conn, error) {
+		if first.CompareAndSwap(nil, &ctx) {
+			addr = silent.Addr().String()
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	})
+	defer mysqldriver.DeregisterDialContext(network)
+
+	c := client{dsn: strings.Replace(server.DSN(), "@tcp(", "@"+network+"(", 1)}
+	storetest.First(t, c.open(t, "Open", ""))
+	if err := (*first.Load()).Err(); err != nil {
+		t.Errorf("the first login was abandoned: %v", err)
 	}
 }

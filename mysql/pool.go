@@ -55,9 +55,9 @@ type pool struct {
 
 func newPool(db *sql.DB, ttl, refreshInterval time.Duration, log *slog.Logger) *pool {
 	p := &pool{db: db, ttl: ttl, refreshInterval: refreshInterval, log: log, main: make(chan *sql.Conn, 1), spare: make(chan struct{}, 1)}
-	p.logins = newLogins(func(ctx context.Context) (*sql.Conn, error) { return sqlstore.Connect(ctx, db, &p.running) }, ttl)
 	p.main <- nil
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.logins = newLogins(sqlstore.NewConnector(p.ctx, db, &p.running).Connect, ttl)
 	return p
 }
 

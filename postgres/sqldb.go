@@ -30,8 +30,8 @@ func (s *dbStore) Close() error {
 // sqlPool takes connections from a sql.DB. Each call of the driver runs in a goroutine, because
 // lib/pq does not return when its context ends while the server is silent.
 type sqlPool struct {
-	db  *sql.DB
-	ttl time.Duration
+	connector *sqlstore.Connector
+	ttl       time.Duration
 
 	ctx     context.Context // ends all calls of the driver
 	cancel  context.CancelFunc
@@ -39,8 +39,9 @@ type sqlPool struct {
 }
 
 func newSQLPool(db *sql.DB, ttl time.Duration) *sqlPool {
-	p := &sqlPool{db: db, ttl: ttl}
+	p := &sqlPool{ttl: ttl}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.connector = sqlstore.NewConnector(p.ctx, db, &p.running)
 	return p
 }
 
@@ -93,7 +94,7 @@ func (p *sqlPool) connect(ctx context.Context) (conn, error) {
 }
 
 func (p *sqlPool) open(ctx context.Context) (*sqlConn, error) {
-	raw, err := sqlstore.Connect(ctx, p.db, &p.running)
+	raw, err := p.connector.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}

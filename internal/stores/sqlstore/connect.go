@@ -3,6 +3,7 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"net"
 	"net/http/httptrace"
 	"sync"
@@ -15,27 +16,134 @@ import (
 // FirstLoginTimeout returns how long a login may take, unless the one before it has timed out.
 func FirstLoginTimeout(ttl time.Duration) time.Duration { return min(ttl/3, redial.Limit) }
 
-// Connect is [Borrow], but does not stay with an address that has fallen silent: see [redial.Login].
-// A login that has reached the server is repeated only if the name moves, because MySQL blocks a
-// host that abandons many.
-func Connect(ctx context.Context, db *sql.DB, running *sync.WaitGroup) (*sql.Conn, error) {
-	return redial.Login(ctx, running, func(ctx context.Context, progress *redial.Progress) (*sql.Conn, error) {
-		if db.Stats().Idle > 0 {
-			progress.Waiting(redial.Prompt) // pgx pings an idle connection, which may lead to the old address
-		} else {
-			// Under sql.Open, lib/pq gets no context. Its dials are not reported, and cannot be cancelled,
-			// so frequent attempts would fill the pool.
-			progress.Waiting(redial.Limit)
+const (
+	// loginPatience makes another login begin every 2 s, as [redial.Login] checks only at intervals.
+	loginPatience = 2*time.Second - redial.Prompt
+
+	// maxKept logins span more than the 30 s for which the Cloud SQL Auth Proxy dials.
+	maxKept = 20
+)
+
+// Connector takes connections from a pool, and does not stay with an address that has fallen
+// silent: see [redial.Login].
+//
+// A login whose dial was accepted may wait at a proxy that has no server for it, and then only a
+// new login finds the server promptly. It may also wait at a server that hangs, and MySQL blocks a
+// host that abandons many such logins. A client cannot tell the two apart. So another login begins
+// after loginPatience, and the earlier login is kept open, even after its caller has given up.
+// A login that cannot be kept is repeated only if the name moves.
+type Connector struct {
+	ctx     context.Context
+	db      *sql.DB
+	running *sync.WaitGroup
+
+	mu   sync.Mutex
+	kept map[*login]bool
+}
+
+// login is one call of Borrow.
+type login struct {
+	cancel context.CancelFunc
+	done   chan borrowed
+	ended  bool // guarded by Connector.mu; the loser of two parallel dials may report afterwards
+}
+
+// NewConnector returns a Connector whose logins run in goroutines of running, and end with ctx.
+func NewConnector(ctx context.Context, db *sql.DB, running *sync.WaitGroup) *Connector {
+	return &Connector{ctx: ctx, db: db, running: running, kept: map[*login]bool{}}
+}
+
+// Connect returns a connection, as [Borrow] does.
+func (c *Connector) Connect(ctx context.Context) (*sql.Conn, error) {
+	conn, err := redial.Login(ctx, c.running, c.attempt, giveBack)
+	if err == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for l := range c.kept { // the server is back, so it soon answers the logins that have reached it
+			time.AfterFunc(redial.Limit, l.cancel)
 		}
-		return Borrow(traceDials(ctx, progress), db)
-	}, func(conn *sql.Conn) {
-		_ = conn.Close() // it fails only if it was closed before
+	}
+	return conn, err
+}
+
+// attempt is one login. If that is kept, it continues after the end of ctx.
+func (c *Connector) attempt(ctx context.Context, progress *redial.Progress) (*sql.Conn, error) {
+	if c.db.Stats().Idle > 0 {
+		progress.Waiting(redial.Prompt) // pgx pings an idle connection, which may lead to the old address
+	} else {
+		// Under sql.Open, lib/pq gets no context. Its dials are not reported, and cannot be cancelled,
+		// so frequent attempts would fill the pool.
+		progress.Waiting(redial.Limit)
+	}
+
+	loginCtx, cancel := context.WithCancel(c.ctx)
+	l := &login{cancel: cancel, done: make(chan borrowed, 1)}
+	c.running.Go(func() {
+		conn, err := Borrow(traceDials(loginCtx, progress, func() time.Duration { return c.keep(l) }), c.db)
+		c.forget(l)
+		l.done <- borrowed{conn, err}
 	})
+
+	select {
+	case result := <-l.done:
+		return result.conn, result.err
+	case <-ctx.Done():
+	}
+	if c.isKept(l) {
+		c.running.Go(func() { giveBack((<-l.done).conn) })
+		return nil, ctx.Err()
+	}
+	cancel()
+	result := <-l.done
+	return result.conn, withCause(result.err, ctx.Err())
+}
+
+// keep is called when a dial has been accepted. It keeps the login if there is room, and returns the
+// login's patience. The program retains half of its pool.
+func (c *Connector) keep(l *login) time.Duration {
+	stats := c.db.Stats()
+	poolHasRoom := stats.MaxOpenConnections == 0 || stats.InUse < stats.MaxOpenConnections/2
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !l.ended && poolHasRoom && len(c.kept) < maxKept {
+		c.kept[l] = true
+	}
+	if c.kept[l] {
+		return loginPatience
+	}
+	return redial.Forever
+}
+
+func (c *Connector) isKept(l *login) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.kept[l]
+}
+
+func (c *Connector) forget(l *login) {
+	l.cancel()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l.ended = true
+	delete(c.kept, l)
+}
+
+// withCause puts cause in the place of the cancellation that has ended a login, so that a timeout
+// is reported as a timeout. The error of a dial still names the address.
+func withCause(err, cause error) error {
+	if !errors.Is(err, context.Canceled) {
+		return err
+	}
+	if dial, ok := errors.AsType[*net.OpError](err); ok {
+		return &net.OpError{Op: dial.Op, Net: dial.Net, Addr: dial.Addr, Err: cause}
+	}
+	return cause
 }
 
 // traceDials reports the dials that a driver makes with the returned context. The dialer of a
 // *sql.DB cannot be replaced, but every net.Dialer calls these hooks, not only those of net/http.
-func traceDials(ctx context.Context, progress *redial.Progress) context.Context {
+func traceDials(ctx context.Context, progress *redial.Progress, accepted func() (patience time.Duration)) context.Context {
 	var name atomic.Pointer[string] // nil if the driver dials an IP address
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		DNSStart: func(info httptrace.DNSStartInfo) { name.Store(&info.Host) },
@@ -52,7 +160,7 @@ func traceDials(ctx context.Context, progress *redial.Progress) context.Context 
 			if host := name.Load(); host != nil {
 				lookup = func(ctx context.Context) ([]string, error) { return net.DefaultResolver.LookupHost(ctx, *host) }
 			}
-			progress.Connected(address, lookup, redial.Forever)
+			progress.Connected(address, lookup, accepted())
 		},
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -67,9 +68,25 @@ func TestConnectFollowsAName(t *testing.T) {
 				}
 				e.Move()
 			})
-			conn, err := sqlstore.Connect(ctx, db, &running)
+			conn, err := sqlstore.NewConnector(ctx, db, &running).Connect(ctx)
 			suite.Must(t, err)
 			suite.Must(t, conn.Close())
 		})
+	}
+}
+
+func TestADialThatTimesOutIsReportedAsSuch(t *testing.T) {
+	e := endpoint.New(t, "")
+	e.Vanish()
+	db := sql.OpenDB(dialingConnector{addr: e.Addr})
+	defer func() { _ = db.Close() }()
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+
+	_, err := sqlstore.NewConnector(t.Context(), db, &running).Connect(ctx)
+	if dial, ok := errors.AsType[*net.OpError](err); !ok || dial.Op != "dial" || !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want the timeout of a dial", err)
 	}
 }

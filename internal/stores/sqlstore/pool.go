@@ -21,14 +21,10 @@ func Borrow(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 	ticker := time.NewTicker(waitersInterval)
 	defer ticker.Stop()
 
-	type result struct {
-		conn *sql.Conn
-		err  error
-	}
-	results := make(chan result)
+	results := make(chan borrowed)
 	wait := func() {
 		conn, err := db.Conn(ctx)
-		results <- result{conn, err}
+		results <- borrowed{conn, err}
 	}
 	waitCount, waiters := db.Stats().WaitCount, 1
 	go wait()
@@ -38,9 +34,7 @@ func Borrow(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 		case first := <-results:
 			cancel()
 			for range waiters - 1 {
-				if other := <-results; other.err == nil {
-					_ = other.conn.Close() // it fails only if it was closed before
-				}
+				giveBack((<-results).conn)
 			}
 			return first.conn, first.err
 		case <-ticker.C:
@@ -52,6 +46,18 @@ func Borrow(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 				waiters *= 2
 			}
 		}
+	}
+}
+
+type borrowed struct {
+	conn *sql.Conn
+	err  error
+}
+
+// giveBack returns a connection, which may be nil, to its pool.
+func giveBack(conn *sql.Conn) {
+	if conn != nil {
+		_ = conn.Close() // it fails only if it was closed before
 	}
 }
 
