@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"highlander/internal/test/endpoint"
+	"highlander/internal/test/netproxy"
 	"highlander/store"
 )
 
@@ -24,4 +25,9 @@ func TestAStoreFollowsANameThatMoves(t *testing.T) {
 			endpoint.TestFailOver(t, e, silence, poolStore(t, db, newTable(), ttl))
 		})
 	}
+}
+
+func TestAProxyWithoutAServerIsNoRefusal(t *testing.T) {
+	t.Parallel()
+	netproxy.TestNoServer(t, func(addr string) store.Store { return openStore(t, "mysql://app@"+addr+"/app") })
 }

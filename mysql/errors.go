@@ -8,6 +8,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"highlander/internal/connect/driver"
+	"highlander/internal/connect/redial"
 )
 
 // Error numbers, which MySQL and MariaDB share.
@@ -54,6 +55,9 @@ func errorNumber(err error) uint16 {
 func (s *source) explain(err error) error {
 	if errorNumber(err) == errTableAccessDenied {
 		err = driver.Denied(err)
+	}
+	if errors.Is(err, mysql.ErrInvalidConn) { // as from a proxy whose server is down
+		err = redial.Unreachable(err)
 	}
 	if remedy := s.remedy(err); remedy != "" {
 		return fmt.Errorf("%w; %s", err, remedy)

@@ -17,6 +17,7 @@ import (
 
 	"highlander/internal/base/retry"
 	"highlander/internal/test/endpoint"
+	"highlander/internal/test/netproxy"
 	"highlander/internal/test/suite"
 	"highlander/postgres"
 	"highlander/store"
@@ -156,4 +157,9 @@ func TestSilentAddressOfANameDoesNotHideTheOther(t *testing.T) {
 			return nil, ctx.Err()
 		}
 	}))
+}
+
+func TestAProxyWithoutAServerIsNoRefusal(t *testing.T) {
+	t.Parallel()
+	netproxy.TestNoServer(t, func(addr string) store.Store { return openStore(t, "postgres://app@"+addr+"/app?sslmode=disable") })
 }

@@ -3,10 +3,12 @@ package postgres
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"highlander/internal/connect/driver"
+	"highlander/internal/connect/redial"
 )
 
 // SQLSTATE codes.
@@ -114,6 +116,9 @@ func explain(err error) error {
 	}
 	if sqlState(err) == codeInsufficientPrivilege {
 		err = driver.Denied(err)
+	}
+	if sqlState(err) == "" && errors.Is(err, io.ErrUnexpectedEOF) { // as from a proxy whose server is down
+		err = redial.Unreachable(err)
 	}
 	remedy := remedyFor(err)
 	if remedy == "" && !strings.Contains(err.Error(), "\n") {
