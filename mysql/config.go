@@ -21,13 +21,13 @@ type config struct {
 	driver       *mysql.Config
 	table        string
 	passwordFile string
-	tlsFiles     smallfile.TLS
+	tls          tlsParams
 	options      store.Options
 }
 
 // credentialFiles returns the paths of the files that a login reads.
 func (c config) credentialFiles() []string {
-	paths := []string{c.passwordFile, c.tlsFiles.CA, c.tlsFiles.Cert, c.tlsFiles.Key}
+	paths := []string{c.passwordFile, c.tls.files.CA, c.tls.files.Cert, c.tls.files.Key}
 	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
 }
 
@@ -67,12 +67,11 @@ func parseConfig(urlOrDSN string) (config, error) {
 	}
 
 	var (
-		c        config
-		security tlsParams
-		socket   string
+		c      config
+		socket string
 	)
 	rest := &url.URL{RawQuery: a.query}
-	if err := clusterurl.TakeParams(rest, append(security.params(),
+	if err := clusterurl.TakeParams(rest, append(c.tls.params(),
 		clusterurl.String("name", &c.options.Name),
 		clusterurl.TTL(&c.options.TTL),
 		clusterurl.RideOut(&c.options.RideOut),
@@ -93,10 +92,9 @@ func parseConfig(urlOrDSN string) (config, error) {
 	if socket != "" {
 		c.driver.Net, c.driver.Addr = "unix", socket
 	}
-	if err := security.apply(c.driver); err != nil {
+	if err := c.tls.apply(c.driver); err != nil {
 		return config{}, err
 	}
-	c.tlsFiles = security.files
 	if c.passwordFile != "" {
 		err = usePasswordFile(c.driver, c.passwordFile)
 	}

@@ -69,7 +69,7 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	}
 
 	c.driver.Logger = driverLogger{o.Logger}
-	connector, err := newConnector(c.driver, c.tlsFiles)
+	connector, err := newConnector(c.driver, c.tls)
 	if err != nil {
 		return nil, err
 	}

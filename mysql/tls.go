@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"database/sql/driver"
 	"errors"
 	"fmt"
@@ -18,12 +19,13 @@ import (
 
 // tlsParams are the parameters for TLS. The driver has only tls=, and no way to name files.
 type tlsParams struct {
-	mode  string // a value of the driver's tls=
-	files smallfile.TLS
+	mode    string // a value of the driver's tls=
+	anyHost bool   // verify the certificate, but not its host name
+	files   smallfile.TLS
 }
 
 // sslModes translates ssl-mode of the mysql client, which hosted services put into their URLs.
-var sslModes = map[string]string{"DISABLED": "false", "PREFERRED": "preferred", "REQUIRED": "skip-verify", "VERIFY_IDENTITY": "true"}
+var sslModes = map[string]string{"DISABLED": "false", "PREFERRED": "preferred", "REQUIRED": "skip-verify", "VERIFY_CA": "true", "VERIFY_IDENTITY": "true"}
 
 func (p *tlsParams) params() []clusterurl.Param {
 	return []clusterurl.Param{
@@ -33,8 +35,9 @@ func (p *tlsParams) params() []clusterurl.Param {
 				return errors.New("both tls and ssl-mode are given; one is allowed")
 			}
 			if p.mode = sslModes[strings.ToUpper(value)]; p.mode == "" {
-				return fmt.Errorf("ssl-mode=%s: DISABLED, PREFERRED, REQUIRED and VERIFY_IDENTITY are allowed", value)
+				return fmt.Errorf("ssl-mode=%s: DISABLED, PREFERRED, REQUIRED, VERIFY_CA and VERIFY_IDENTITY are allowed", value)
 			}
+			p.anyHost = strings.EqualFold(value, "VERIFY_CA")
 			return nil
 		}},
 		clusterurl.String("ca-file", &p.files.CA),
@@ -56,6 +59,8 @@ func (p *tlsParams) apply(c *mysql.Config) error {
 	c.AllowFallbackToPlaintext = c.AllowFallbackToPlaintext || parsed.AllowFallbackToPlaintext
 
 	switch {
+	case p.anyHost && p.files.CA == "": // anybody can get a certificate from one of the system's authorities
+		return errors.New("ssl-mode=VERIFY_CA needs ca-file, with the certificate of the server's authority")
 	case p.files.CA != "" && (c.TLS == nil || c.TLS.InsecureSkipVerify):
 		return errors.New("ca-file is given, but tls or ssl-mode turns verification off: leave one out")
 	case p.files.Cert != "" && c.TLS == nil:
@@ -75,15 +80,16 @@ type connector struct {
 	driver.Connector // only for its Driver method
 	config           *mysql.Config
 	tls              *smallfile.TLSSource
+	anyHost          bool
 }
 
-func newConnector(config *mysql.Config, files smallfile.TLS) (driver.Connector, error) {
+func newConnector(config *mysql.Config, security tlsParams) (driver.Connector, error) {
 	plain, err := mysql.NewConnector(config)
 	if err != nil || config.TLS == nil {
 		return plain, err
 	}
-	source, err := files.Source(config.TLS)
-	return &connector{Connector: plain, config: config, tls: source}, err
+	source, err := security.files.Source(config.TLS)
+	return &connector{Connector: plain, config: config, tls: source, anyHost: security.anyHost}, err
 }
 
 // Connect implements driver.Connector.
@@ -92,14 +98,19 @@ func (c *connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 	if config.TLS, err = c.tls.Config(); err != nil {
 		return nil, err
 	}
+	if c.anyHost {
+		verifyOnlyAuthority(config.TLS)
+	}
 	var reachedTLS atomic.Bool
-	verify := config.TLS.VerifyConnection // of a configuration that the program has registered
+	verify := config.TLS.VerifyConnection // for anyHost, or of a configuration that the program has registered
 	config.TLS.VerifyConnection = func(state tls.ConnectionState) error {
-		reachedTLS.Store(true)
-		if verify == nil {
-			return nil
+		if verify != nil {
+			if err := verify(state); err != nil {
+				return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
+			}
 		}
-		return verify(state)
+		reachedTLS.Store(true)
+		return nil
 	}
 	current, err := mysql.NewConnector(config)
 	if err != nil {
@@ -111,4 +122,17 @@ func (c *connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 		return nil, fmt.Errorf("%w (%s)", errHandshake, err.Error()) // not wrapped: database/sql would retry ErrBadConn at once
 	}
 	return conn, err
+}
+
+// verifyOnlyAuthority has config accept a certificate of its RootCAs for any host name.
+func verifyOnlyAuthority(config *tls.Config) {
+	config.InsecureSkipVerify = true // package tls cannot skip the name alone
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		options := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
+		for _, certificate := range state.PeerCertificates[1:] {
+			options.Intermediates.AddCert(certificate)
+		}
+		_, err := state.PeerCertificates[0].Verify(options)
+		return err
+	}
 }

@@ -49,6 +49,13 @@ func TestTLS(t *testing.T) {
 	}
 	wantError(t, watchError(t, openStore(t, url+"ca-file="+cert)), "certificate is valid for 192.0.2.1")
 
+	anyHost := watch(t, openStore(t, url+"ssl-mode=VERIFY_CA&ca-file="+cert))
+	anyHost.put("id/a", "with the certificate of another host")
+	anyHost.watching.Stop()
+	otherAuthority, _, err := servers.WriteSelfSigned(t.TempDir(), "192.0.2.1")
+	must(t, err)
+	wantError(t, watchError(t, openStore(t, url+"ssl-mode=VERIFY_CA&ca-file="+otherAuthority)), "unknown authority", "ca-file")
+
 	host, _, _ := net.SplitHostPort(server.Addr)
 	writeCertificate(t, cert, key, net.ParseIP(host))
 	must(t, server.Restart())

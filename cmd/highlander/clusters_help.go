@@ -140,7 +140,8 @@ a DSN of go-sql-driver/mysql, in which the password is not escaped.
                       skip-verify, only encrypt. With preferred, encrypt if the
                       server can. Default: false.
   ssl-mode=MODE       An alternative to tls=, with the values VERIFY_IDENTITY,
-                      REQUIRED, PREFERRED and DISABLED.
+                      VERIFY_CA, REQUIRED, PREFERRED and DISABLED. VERIFY_CA
+                      needs ca-file=, and does not check the host name.
   ca-file=FILE        Use TLS, and trust these certificates instead of the
                       system's.
   cert-file=FILE      Use TLS with this client certificate.
