@@ -33,9 +33,16 @@ const (
 	select string_agg(quote_ident(r.rolname), ', ' order by r.rolname) from locked_out r
 	where not exists (select from locked_out parent where parent.oid <> r.oid and pg_has_role(r.oid, parent.oid, 'usage'))`
 
-	// grantBackups is the body of a DO statement. USAGE would also expose what else is in the schema,
-	// such as functions, so it is granted only if the schema has just the table and its function.
-	// A failure does not keep the table from being created.
+	// ownsSchema is true if the schema has just the table and its function. Only then is USAGE granted
+	// or revoked, since it also applies to whatever else is in the schema.
+	ownsSchema = `(select count(*) = 2 from pg_depend join pg_namespace n on refclassid = 'pg_namespace'::regclass and refobjid = n.oid
+		where n.nspname = $name and deptype = 'n')`
+
+	// revokeStatement is the text that undoes grantBackups for the list "roles".
+	revokeStatement = `format('revoke select on %I.records from %s;', $name, roles) || case when ` + ownsSchema + `
+		then format(' revoke usage on schema %I from %s;', $name, roles) else '' end`
+
+	// grantBackups is the body of a DO statement. A failure does not keep the table from being created.
 	grantBackups = `
 -- Roles that can read all other tables may read this one, so that their pg_dump keeps working.
 declare
@@ -46,13 +53,18 @@ begin
 		return;
 	end if;
 	execute format('grant select on %I.records to %s', $name, roles);
-	if (select count(*) = 2 from pg_depend join pg_namespace n on refclassid = 'pg_namespace'::regclass and refobjid = n.oid
-		where n.nspname = $name and deptype = 'n') then
+	if ` + ownsSchema + ` then
 		execute format('grant usage on schema %I to %s', $name, roles);
 	end if;
+	raise notice 'roles that can read all other tables may read the lease table; to undo that: %',
+		` + revokeStatement + `;
 exception when query_canceled or others then
 	raise warning 'backup roles were not granted the lease table: %', sqlerrm;
 end `
+
+	selectReaders = `select roles, ` + revokeStatement + ` as undo
+from (select string_agg(quote_ident(rolname), ', ' order by rolname) from pg_class c, aclexplode(relacl) a, pg_roles r
+	where c.oid = to_regclass($table) and r.oid = a.grantee and r.oid <> c.relowner and a.privilege_type = 'SELECT') readers(roles)`
 
 	selectMissingGrants = `select coalesce(max(format('grant usage on schema %1$I to %2$s; grant select on %1$I.records to %2$s;', $name, roles)), '')
 from (` + lockedOutRoles + `) found(roles) where roles is not null`
@@ -67,24 +79,21 @@ func (t *table) grantBackupsSQL() string {
 	return "do " + tag + t.sql(grantBackups, "$name", quote(t.schema)) + tag + ";\n"
 }
 
-// checkBackups warns, once, of roles whose pg_dump fails because of the table. It grants nothing:
-// on a table that already exists, an administrator may have revoked the right on purpose.
-//
-// It returns an error only if the server has not answered, as c is then unusable. The check is not
-// repeated even so: if it is too slow for a write, it would fail every renewal.
-func (t *table) checkBackups(ctx context.Context, c conn) error {
-	if t.backupsChecked.Swap(true) {
-		return nil
-	}
-	statement, err := c.query(ctx, t.sql(selectMissingGrants, "$name", quote(t.schema)))
-	switch {
-	case err != nil && sqlState(err) == "":
+// reportGrants logs which roles may read a new table, and whose pg_dump fails because of it. Only the
+// node that has created the table does so: later, an administrator may have revoked a right on purpose.
+func (t *table) reportGrants(ctx context.Context, c conn) error {
+	var readers struct{ Roles, Undo string }
+	if err := queryRow(ctx, c, t.sql(selectReaders, "$name", quote(t.schema)), &readers); err != nil {
 		return err
-	case err != nil:
-		t.log.Debug("could not check the rights of backup roles", "error", explain(err))
-	case len(statement) > 0:
+	}
+	if readers.Roles != "" {
+		t.log.Info("other roles were granted read access to the lease table, which their pg_dump needs", "roles", readers.Roles, "undo", readers.Undo)
+	}
+
+	statement, err := c.query(ctx, t.sql(selectMissingGrants, "$name", quote(t.schema)))
+	if len(statement) > 0 {
 		t.log.Warn("pg_dump fails for roles that can read all tables except the lease table; have an administrator run the statement",
 			"statement", string(statement))
 	}
-	return nil
+	return err
 }

@@ -69,7 +69,9 @@ func TestRolesThatCouldDumpStillCan(t *testing.T) {
 
 	const readers = `"Night Shift" SELECT, "Night Shift" USAGE, backup SELECT, backup USAGE`
 	const odd = `by $grant$ 'hand' %s`
-	if log := start("first"); log.count(backupWarning) != 0 {
+	const undo = `revoke select on first.records from "Night Shift", backup; revoke usage on schema first from "Night Shift", backup;`
+	granted := "roles=" + strconv.Quote(`"Night Shift", backup`) + " undo=" + strconv.Quote(undo)
+	if log := start("first"); log.count(backupWarning) != 0 || log.count(granted) != 1 {
 		t.Errorf("the log is:\n%s", &log.text)
 	}
 	adminExec(t, server, "set role app;"+postgres.Schema(odd))
@@ -79,7 +81,6 @@ func TestRolesThatCouldDumpStillCan(t *testing.T) {
 	must(t, dump("member"))
 
 	for _, test := range []struct{ schema, prepare, roles, wantGrants string }{
-		{"first", "revoke all on first.records from backup", "backup", `"Night Shift" SELECT, "Night Shift" USAGE, backup USAGE`},
 		{"admins", "create schema admins; grant usage, create on schema admins to app", `"Night Shift", backup`, `"Night Shift" SELECT, backup SELECT`},
 		{"shared", "create schema shared authorization app; create function shared.f() returns int return 1", `"Night Shift", backup`, `"Night Shift" SELECT, backup SELECT`},
 	} {
@@ -90,12 +91,22 @@ func TestRolesThatCouldDumpStillCan(t *testing.T) {
 		if log.count(backupWarning) != 1 || log.count(strconv.Quote(statement)) != 1 {
 			t.Errorf("want one warning with %s; the log is:\n%s", statement, &log.text)
 		}
+		if test.schema == "shared" && log.count("revoke usage") != 0 {
+			t.Errorf("the log suggests revoking a right on the application's schema:\n%s", &log.text)
+		}
 		if dump("backup") == nil {
 			t.Errorf("schema %s: the dump works despite the warning", test.schema)
 		}
 		adminExec(t, server, statement)
 		must(t, dump("backup"))
 	}
+
+	// A later node neither repeats a grant that was undone, nor asks for it.
+	adminExec(t, server, undo)
+	if log := start("first"); log.count("pg_dump") != 0 {
+		t.Errorf("the log is:\n%s", &log.text)
+	}
+	wantGrants("first", "")
 }
 
 // The driver closes a connection whose statement is cancelled.

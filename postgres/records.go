@@ -141,10 +141,7 @@ func (t *table) write(ctx context.Context, c conn, server string, records []stor
 	sql := t.transaction(ctx, t.sql(awaitTurn+swapRecords,
 		"$expected", strings.Join(expected, ", "), "$isExpectedServer", isExpectedServer, "$records", strings.Join(rows, ", ")))
 
-	if err := t.execOrCreate(ctx, c, sql); err != nil {
-		return err
-	}
-	return t.checkBackups(ctx, c) // here, so that a client that only reads does not warn
+	return t.execOrCreate(ctx, c, sql)
 }
 
 // execOrCreate runs a write, and creates the table for it if that is missing.

@@ -21,10 +21,9 @@ type table struct {
 	mayCreate bool
 	log       *slog.Logger
 
-	hidesTimeline  atomic.Bool   // the server refuses timelineIdentity
-	floor          atomic.Uint64 // see floor.go
-	backupsChecked atomic.Bool   // see backup.go
-	restore        restoreState
+	hidesTimeline atomic.Bool   // the server refuses timelineIdentity
+	floor         atomic.Uint64 // see floor.go
+	restore       restoreState
 }
 
 // revision is the SQL for the revision of a row: the transaction that wrote the row,
@@ -234,6 +233,9 @@ func (t *table) create(ctx context.Context, c conn) error {
 		where schemaname = $name and tablename = 'records'`, "$name", quote(t.schema)))
 	if err == nil && len(publications) > 0 {
 		t.log.Warn("the new lease table is published; subscribers halt until they have it too", "table", name, "publications", string(publications))
+	}
+	if err := t.reportGrants(ctx, c); err != nil {
+		t.log.Debug("could not check the rights of backup roles", "error", explain(err))
 	}
 	return nil
 }
