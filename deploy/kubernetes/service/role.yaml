@@ -1,4 +1,5 @@
 # The rights that "--service api" needs. A named targetPort also needs "get" on pods.
+# A cluster administrator has to apply them: a namespace's admin may not write EndpointSlices.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -15,6 +16,11 @@ rules:
     resources: [endpointslices]
     resourceNames: [api-highlander-ipv4, api-highlander-ipv6]
     verbs: [get, update]
+  # OpenShift asks for this right before it accepts a pod's address. Elsewhere it has no effect.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices/restricted]
+    resourceNames: [api-highlander-ipv4, api-highlander-ipv6]
+    verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
