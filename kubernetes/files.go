@@ -31,14 +31,26 @@ func (k *kubeconfig) access() (*rest.Config, error) {
 		return nil, err
 	}
 	access.UserAgent = "highlander"
+	if usesOIDC(access) {
+		return withOIDC(k, access), nil
+	}
 	return access, nil
 }
 
 // reload returns the present settings of the context that was chosen at the start, whichever is
 // the current one now.
 func (k *kubeconfig) reload() (*rest.Config, error) {
+	now, err := k.reread()
+	if err != nil {
+		return nil, err
+	}
+	return now.access()
+}
+
+// reread reads the files again, and keeps the context.
+func (k *kubeconfig) reread() (*kubeconfig, error) {
 	if slices.ContainsFunc(k.rules.GetLoadingPrecedence(), isDescriptor) { // it can be read only once
-		return k.access()
+		return k, nil
 	}
 	first, err := k.RawConfig()
 	if err != nil {
@@ -46,11 +58,7 @@ func (k *kubeconfig) reload() (*rest.Config, error) {
 	}
 	rules := *k.rules
 	rules.WarnIfAllMissing = false
-	now, err := loadKubeconfig(&rules, cmp.Or(k.overrides.CurrentContext, first.CurrentContext))
-	if err != nil {
-		return nil, err
-	}
-	return now.access()
+	return loadKubeconfig(&rules, cmp.Or(k.overrides.CurrentContext, first.CurrentContext))
 }
 
 // isDescriptor reports whether a path is such as the shell makes for KUBECONFIG=<(command).

@@ -3,6 +3,7 @@ module highlander/kubernetes
 go 1.26.0
 
 require (
+	golang.org/x/oauth2 v0.23.0
 	golang.org/x/sync v0.23.0
 	highlander v0.0.0
 	k8s.io/api v0.32.0
@@ -36,7 +37,6 @@ require (
 	github.com/x448/float16 v0.8.4 // indirect
 	go.uber.org/goleak v1.3.0 // indirect
 	golang.org/x/net v0.60.0 // indirect; GO-2026-6610 and others in http2
-	golang.org/x/oauth2 v0.23.0 // indirect
 	golang.org/x/sys v0.48.0 // indirect
 	golang.org/x/term v0.46.0 // indirect
 	golang.org/x/text v0.42.0 // indirect

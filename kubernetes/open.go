@@ -128,6 +128,8 @@ func kubeconfigError(err error) error {
 		err = errors.New("this pod has no service account token: set automountServiceAccountToken: true in its spec, or give kubeconfig=FILE")
 	case empty:
 		err = errors.New("this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG")
+	case strings.Contains(err.Error(), "no Auth Provider found"): // it has no type
+		err = fmt.Errorf("kubeconfig: %w; as in kubectl, only oidc is allowed: use an exec plug-in, such as gke-gcloud-auth-plugin for gcp or kubelogin for azure", err)
 	default:
 		err = fmt.Errorf("kubeconfig: %s", strings.Join(strings.Fields(err.Error()), " "))
 	}
