@@ -10,9 +10,6 @@ const (
 
 	// leaveBudget is how much a node sends when it leaves.
 	leaveBudget = 10 * sendBudget
-
-	// maxRoundDelay is how long a busy node may put off a round.
-	maxRoundDelay = 3 * TickEvery
 )
 
 // feed is how far this node has sent its table on a stream.

@@ -10,6 +10,10 @@ import (
 	"highlander/internal/placement"
 )
 
+// forgetAfter is how long a node that is gone is remembered. Without that, a late message
+// that names it would bring it back.
+const forgetAfter = time.Minute
+
 // members is the set of known nodes, and the choice of the coordinator among them.
 type members struct {
 	peers       []*peer // sorted by age, the oldest first

@@ -1,10 +1,3 @@
-// Package coordinator is the protocol of the embedded cluster. The oldest node is the
-// coordinator. Each node tells the coordinator which ids the node has and wants; a free id
-// goes to the node that placement prefers, or else to the one that has waited longest.
-//
-// A Node is a state machine without goroutines, clocks and sockets. Its driver
-// reports events to it, calls Ready, and does what Ready returns. docs/design/embedded-protocol.md
-// explains the rules.
 package coordinator
 
 import "time"
@@ -17,9 +10,8 @@ const (
 	// other nodes have a quarter of PeerTimeout.
 	PeerTimeout = 4 * time.Second
 
-	// forgetAfter is how long a node that is gone is remembered. Without that, a late message
-	// that names it would bring it back.
-	forgetAfter = time.Minute
+	// maxRoundDelay is how long a busy node may put off a round.
+	maxRoundDelay = 3 * TickEvery
 )
 
 // Stream is this node's number for a connection with another node.
