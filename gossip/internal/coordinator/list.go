@@ -91,7 +91,8 @@ func (l *list) setCondition(p *peer, update Claim) {
 	l.markChanged(l.entries[c.ID])
 }
 
-// setFinalCondition sets the condition in which a lease was released, just before its removal.
+// setFinalCondition sets the condition in which a lease was released, just before its removal. The
+// load does not change, because a holder reports that its child has finished before it releases.
 func (l *list) setFinalCondition(c *claim, condition highlander.Condition) { c.Condition = condition }
 
 // grant begins the lease of a claim, or renews its token. The token is above all earlier tokens of

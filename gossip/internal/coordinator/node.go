@@ -86,24 +86,29 @@ func (n *Node) Advance(now time.Duration) { n.clock.advance(now) }
 
 // Ready returns what the driver has to do now.
 func (n *Node) Ready() Ready {
+	// Find out which nodes are present, before any decision depends on that.
 	n.checkPeers()
 	n.absences.update(&n.members, n.clock.now)
 	n.checkQuorum()
 	n.followOldest()
+
 	if n.members.isCoordinator() {
 		n.decide()
 		n.serveRequests()
 	}
+
+	// Replicate and write last, to include the records that the decisions have changed.
 	n.round()
 	n.writeFolder()
+
 	r := n.ready
 	r.Send = n.outbox.take()
 	n.ready = Ready{}
 	return r
 }
 
-// round does the background work, once a tick. It gives way to other work, as that may be a
-// hand-over.
+// round does the background work, once a tick. It is postponed if this turn has other output, which
+// may be part of a hand-over.
 func (n *Node) round() {
 	busy := len(n.outbox.sends) > 0 || len(n.ready.Granted) > 0
 	if n.clock.now < n.roundAt || busy && n.clock.now < n.roundAt+maxRoundDelay {

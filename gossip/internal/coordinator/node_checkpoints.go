@@ -9,6 +9,15 @@ import (
 	"highlander/internal/hooks"
 )
 
+// This file routes loads and saves. Each goes through the coordinator, which serves only the holder
+// on its list, and only after all followers have uploaded their checkpoints. The steps of a save are:
+//
+//	holder        request, submit
+//	coordinator   serveRequests, beginSave
+//	followers     confirmWhenWritten
+//	coordinator   noteStored, confirmIfStored
+//	holder        receiveReply, continueSave
+
 // Load asks for a checkpoint of a lease. It returns the Seq of the Result.
 func (n *Node) Load(number uint64, slot hooks.Slot) uint64 {
 	return n.request(Request{Claim: number, slot: slot})

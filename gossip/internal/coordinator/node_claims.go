@@ -2,6 +2,8 @@ package coordinator
 
 import "highlander"
 
+// This file routes the claims of this node to the coordinator, and the coordinator's decisions back.
+
 // Acquire makes a claim and returns its number.
 func (n *Node) Acquire(id, meta string) uint64 {
 	return n.AcquireWith(id, highlander.AcquireOptions{Meta: meta})

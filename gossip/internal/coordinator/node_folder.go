@@ -1,5 +1,7 @@
 package coordinator
 
+// This file routes the writes to the state folder, and the saves that wait for them.
+
 // Restore gives a new node the content of its folder, and makes it keep the folder up to date. If the
 // folder is optional, a save succeeds even if it cannot be written there.
 func (n *Node) Restore(state NodeState, records []Record, optional bool) {

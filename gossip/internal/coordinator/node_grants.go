@@ -9,6 +9,8 @@ import (
 	"highlander"
 )
 
+// This file routes claims to the coordinator's list, and has the steps of a grant.
+
 // setClaims replaces all claims of p.
 func (n *Node) setClaims(p *peer, claims []Claim) {
 	n.list.removeAll(p)
@@ -149,9 +151,9 @@ func (n *Node) rebalance() {
 	}
 }
 
-// AskToMove asks the holder of id to release its lease, if that is still the lease won at the time
-// won: so a request may be repeated. Node to gets id next; if to is
-// empty, the node that is next in order. refused says why the lease cannot move, or is "".
+// AskToMove asks the holder of id to release the lease that began at the time won. It ignores any
+// other lease, so a request may be repeated. The node named to gets the id next or, if to is empty,
+// the node that is next in order. refused says why the lease cannot move, or is empty.
 // Only the coordinator may call AskToMove.
 func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 	e := n.list.entry(id)

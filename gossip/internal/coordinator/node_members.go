@@ -7,6 +7,9 @@ import (
 	"highlander"
 )
 
+// This file routes news of other nodes, and the passing of time, to members, detector, absences
+// and quorum.
+
 // Listed reports that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
 	p := n.members.markListed(q, n.clock.now)
@@ -94,8 +97,8 @@ func (n *Node) Accepted(name string) {
 // of other nodes proves little. The driver repeats the report while that lasts.
 func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
 
-// Idled reports how long the driver has not run. After a stall, other nodes may have taken over
-// the leases of this one, so it belongs to no group until it knows that they have not.
+// Idled reports how long the driver has not run. During a stall, other nodes may have taken over this
+// node's leases, so this node belongs to no group until a stream shows that it has not timed out.
 func (n *Node) Idled(pause time.Duration) {
 	switch n.detector.notePause(pause, n.members.peers, n.clock.now) {
 	case shortStall:

@@ -6,6 +6,8 @@ import (
 	"highlander"
 )
 
+// This file routes records between the list, the table and the streams.
+
 // updateRecord makes the record of an id agree with the list, which must be complete.
 func (n *Node) updateRecord(id string) {
 	n.history.reconcile(id, n.list.holderOf(id), &n.members, n.clock)
@@ -74,7 +76,7 @@ func (n *Node) receiveRecords(s Stream, records []Record) {
 
 // reloadOutdated is called before the records of a follower are merged. A folder that returns after
 // the wait may have a newer checkpoint than a holder has loaded. That holder is asked to release its
-// lease, so that the next one loads the newer checkpoint before any save replaces it.
+// lease, so that the next holder loads the newer checkpoint before any save replaces it.
 func (n *Node) reloadOutdated(from *peer, m Message) {
 	if !n.resumption.isLate(from, m) {
 		return

@@ -7,7 +7,10 @@ import (
 	"highlander"
 )
 
-// Coordinator returns the oldest node that is there.
+// This file answers the queries of the driver. The waits at its end are only shown to people: no rule
+// depends on them.
+
+// Coordinator returns the oldest node that is present.
 func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
 
 // Upstream returns the stream to the coordinator, or zero if there is none.
@@ -35,7 +38,7 @@ func (n *Node) Hints() map[string]string {
 func (n *Node) IsStarved() bool { return n.detector.isStarved(n.clock.now) }
 
 // PatienceWith returns how long this node waits for q when q is slow. A node that announces no
-// patience most likely runs an earlier release of the same program, and gets that of this node.
+// patience most likely runs an earlier release of the same program, and gets this node's patience.
 func (n *Node) PatienceWith(q Peer) time.Duration { return n.detector.patienceWith(q) }
 
 // SlowPeers returns the names of the nodes that are slow, or have been within their patience.
@@ -68,8 +71,8 @@ func (n *Node) HasCheckpoints() bool {
 	return n.members.isCoordinator() || n.upstream.generation == basic || n.upstream.uploaded
 }
 
-// IsDurable reports whether a member has a state folder. That of this node counts only while it can
-// be written.
+// IsDurable reports whether a member has a state folder. This node's folder counts only while it
+// can be written.
 func (n *Node) IsDurable() bool {
 	return slices.ContainsFunc(n.members.peers, func(p *peer) bool {
 		if p == n.members.self {
@@ -153,7 +156,7 @@ func (n *Node) SideWait() Wait {
 	return Wait{}
 }
 
-// Wait returns why the coordinator does not grant some free ids. It looks at all of those.
+// Wait returns why the coordinator does not grant some free ids. It scans all deferred ids.
 func (n *Node) Wait() Wait {
 	if wait := n.SideWait(); wait.Cause != NoWait {
 		return wait

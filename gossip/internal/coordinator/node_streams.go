@@ -1,5 +1,7 @@
 package coordinator
 
+// This file routes the events of streams: first as a follower, and then as the coordinator.
+
 // Accept returns the number of a stream that another node has opened.
 func (n *Node) Accept() Stream {
 	n.lastStream++
@@ -73,7 +75,7 @@ func (n *Node) startCoordinating() {
 	n.resubmitAll()
 }
 
-// stopCoordinating takes this node off its own list. The others stay until their streams end.
+// stopCoordinating takes this node off its own list. The claims of the other nodes stay there.
 func (n *Node) stopCoordinating() {
 	n.followers.detach(n.members.self)
 	n.list.removeAll(n.members.self)
@@ -180,7 +182,7 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	n.answerHello(p, isNewNode)
 }
 
-// answerHello tells p who is there. A new node also gets all checkpoints at once: in a rolling
+// answerHello tells p the members. A new node also gets all checkpoints at once: in a rolling
 // deploy, it may soon be the only node.
 func (n *Node) answerHello(p *peer, isNew bool) {
 	peers := []Peer{n.members.coordinator.Peer}
@@ -218,8 +220,8 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 	}
 }
 
-// mayHaveLeft handles p after a node of another group has named p: p may have joined that
-// group in a netsplit too short to be noticed here, so the coordinator waits for its claims.
+// mayHaveLeft handles a peer that a node of another group has named. The peer may have joined that
+// group, even in a netsplit too short to be noticed here, so the coordinator waits for its claims.
 func (n *Node) mayHaveLeft(p *peer) {
 	switch {
 	case p.presence == gone:

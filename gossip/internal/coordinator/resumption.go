@@ -54,8 +54,8 @@ func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) 
 	}
 }
 
-// tryFinish ends the wait if no folder is missing. Otherwise it returns once that the wait should be
-// reported. All members must have uploaded their checkpoints.
+// tryFinish ends the wait if no folder is missing. report is true the first time that one is missing.
+// All members must have uploaded their checkpoints.
 func (r *resumption) tryFinish(m *members, now time.Duration) (done, report bool) {
 	if len(r.missing(m, now)) == 0 {
 		r.finish()
