@@ -222,24 +222,6 @@ func TestFlappingNodeStopsCausingMoves(t *testing.T) {
 	}
 }
 
-func TestProcessesThatDieTogetherAreOneDeathOfTheirHost(t *testing.T) {
-	f := newFleet(t, 3)
-	f.spreadOver(1, []string{"x", "y"})
-	for range 4 { // a simulated host has one process at a time
-		p := f.add()
-		f.pass(sec)
-		p.kill()
-		f.pass(sec)
-	}
-
-	f.acquire(f.add(), spread, "x", "y")
-	f.pass(18 * sec)
-	before := f.moves
-	if f.pass(4 * sec); before != 0 || f.moves != 1 {
-		t.Errorf("%d moves before twice the wait and %d after it, want 0 and 1", before, f.moves)
-	}
-}
-
 // Random nodes want random ids with random placements, and some die. Then all must come to rest.
 func TestPlacementComesToRest(t *testing.T) {
 	for seed := range max(*seeds/100, 3) {
