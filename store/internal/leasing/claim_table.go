@@ -190,6 +190,13 @@ func (t *claimTable) countRenewing(stopWithin time.Duration, delta int) {
 // isWaiting reports whether a claim waits, and no child of the id runs here.
 func (q *idClaims) isWaiting() bool { return len(q.waiting) > 0 && q.lease == nil }
 
+// forgetEndedBefore drops the ended lease once the record has a higher token.
+func (q *idClaims) forgetEndedBefore(token uint64) {
+	if q.ended != nil && q.ended.token < token {
+		q.ended = nil
+	}
+}
+
 func (q *idClaims) forgetLost() { q.lost = nil }
 
 func (q *idClaims) dropWaiting() { q.waiting = nil }

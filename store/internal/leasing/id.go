@@ -60,9 +60,7 @@ func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Inst
 	if id.Forgotten {
 		id.returnToken = r.id.Token
 	}
-	if id.ended != nil && r.id.Token > id.ended.token {
-		id.ended = nil
-	}
+	id.forgetEndedBefore(r.id.Token)
 
 	holder, heir := sessions.named(r.id.Holder, now), sessions.named(r.id.Heir, now)
 	if holder != nil && synced {

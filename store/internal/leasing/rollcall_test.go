@@ -179,7 +179,7 @@ func TestTokenThatTheServerHasLostIsNotUndercut(t *testing.T) {
 	backup := maps.Clone(s.records)
 	b.watchHangs = true
 	b.Release(b.x().waiting[0].number)
-	a.Node.clock.zero = a.Node.clock.zero.Add(time.Hour)
+	a.zero = a.zero.Add(time.Hour)
 	a.Acquire(Want{ID: "y"})
 	s.advance(time.Second)
 	lost := a.ids.get(idKey("y"), a.now).lease
