@@ -61,7 +61,8 @@
 // Leases are kept by a server that you already have: see packages [highlander/postgres],
 // [highlander/mysql], [highlander/redis], [highlander/etcd], [highlander/nats] and
 // [highlander/kubernetes], each a module of its own, and [highlander/store] for any other. A replica
-// that cannot reach the server stops its child before its lease expires.
+// that cannot reach the server stops its child before its lease expires. So a netsplit starts no
+// second child, as long as only one primary accepts writes.
 //
 // Package [highlander/gossip] needs no server: the replicas find each other. During a netsplit each
 // side runs the child, unless the nodes have a quorum. Package [highlander/highlandertest] has a

@@ -4,7 +4,8 @@
 //
 // A job is an ordinary singleton. Its holder saves each tick in the id's checkpoint, waits until
 // the cluster has confirmed that, starts the run, and saves the result. So where a server keeps the
-// leases, a tick starts at most once, and a tick that did not run or finish is recorded.
+// leases, a tick starts at most once, as long as only one primary accepts writes. A tick that did
+// not run or finish is recorded.
 //
 // In an embedded cluster, each side of a netsplit runs the job by itself. Unless the nodes have state
 // folders, the record is lost when all of them stop, and the job begins anew, without catching up.

@@ -1,5 +1,6 @@
 // Package store keeps the leases of a cluster on any server that can compare and swap
-// records. docs/design/server-protocol.md has the lease protocol.
+// records. docs/design/server-protocol.md has the lease protocol. Leases are exclusive as long as
+// only one primary accepts writes.
 package store
 
 import (

@@ -34,6 +34,9 @@ All clusters
 All servers
 -----------
 
+A netsplit starts no second child, as long as only one primary accepts writes
+and ride-out is off.
+
 These parameters apply to every cluster except an embedded cluster.
 
   ttl=TIME            How long a lease lasts without renewal, from 1s to 10m.

@@ -39,10 +39,12 @@ With --file but no --id, each job has its own holder, and only SIGUSR2 reloads t
 file. A line without an id comment then runs twice while an edit of that line is
 rolled out.
 
-On a server, a tick starts at most once, and a tick that did not run or finish is
-recorded. In an embedded cluster without a quorum, each side of a netsplit runs
-the jobs. An embedded cluster also loses the record of the jobs when all nodes
-restart, unless they have state folders; see "highlander help clusters".
+On a server, a tick starts at most once, as long as only one primary accepts
+writes. A tick that did not run or finish is recorded.
+
+In an embedded cluster without a quorum, each side of a netsplit runs the jobs.
+An embedded cluster also loses the record of the jobs when all nodes restart,
+unless they have state folders; see "highlander help clusters".
 
 Four defaults differ from traditional cron: schedules are in UTC (--zone), a tick
 is skipped while the previous run is in progress (--overlap), the output of a

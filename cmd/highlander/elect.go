@@ -29,9 +29,10 @@ func newElectCommand() *cobra.Command {
 A yes is valid for valid_ms (at most ` + elect.MaxYes.String() + `), counted from when the request was sent.
 Ask again before that time is up, and treat an error as a no. No other node
 answers yes during that time, even if this node is killed or frozen. There are
-three exceptions, against which you need the token: a netsplit of an embedded
+four exceptions, against which you need the token: a netsplit of an embedded
 cluster (a quorum makes this rare), a server that loses writes (as in a fail-over,
-or when Redis restarts empty), and a paused virtual machine.
+or when Redis restarts empty), two primaries that both accept writes, and a
+paused virtual machine.
 
 With --health-url or --health-cmd, a node can become the leader only while its
 program is healthy, so the check must also pass on a standby. A standby runs the
