@@ -5,7 +5,8 @@
 # make simulate    the simulations, with more seeds than in the quick check
 # make test-pods   the manifests in real pods
 # make test-oldest the library modules without the workspace; make test-oldest LIBRARIES=redis tests less
-# make soak        the long check: older releases and dependencies, the .deb under systemd, many seeds, and labs of 1,000 faults
+# make test-old-servers  each store on an old server; make test-old-redis tests one
+# make soak        the long check: older releases, dependencies and servers, the .deb under systemd, many seeds, and labs of 1,000 faults
 # make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
 # make tidy        go mod tidy in every module, and complete go.work.sum
@@ -57,7 +58,7 @@ TIMEOUT := 20m
 TEST = go test -tags $(CHECK) -count=1 -timeout $(TIMEOUT) -vet=off
 RACE := CGO_ENABLED=1
 
-.PHONY: test test-ci test-race compile-race test-plain simulate test-pods test-oldest soak lint vet tidy check-sums bench bench-pods dist
+.PHONY: test test-ci test-race compile-race test-plain simulate test-pods test-oldest test-old-servers soak lint vet tidy check-sums bench bench-pods dist
 
 test:
 	go test work
@@ -95,9 +96,46 @@ test-oldest:
 		$(TEST) -modfile "$$copy/go.mod" $$packages; \
 	done
 
+# The oldest supported release of each server that conda-forge has. NATS is compiled into its tests,
+# so test-oldest covers it, and the only MariaDB is Debian's, which CI uses.
+OLD_SERVERS := $(addprefix test-old-,etcd kubernetes mysql postgres redis valkey)
+.PHONY: $(OLD_SERVERS)
+test-old-servers: $(OLD_SERVERS)
+$(OLD_SERVERS): CHECK := ci
+
+# $(call test-on,MODULE,PACKAGE,RELEASE,PROGRAM) installs a package, and tests a module on its
+# program. A test fails if the program is missing, or if the server that it starts is another release.
+# The directory is not in TOOLS, because PostgreSQL may run as a user who cannot read that.
+define test-on
+dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; chmod 755 "$$dir"; \
+micromamba create -q -y -p "$$dir/env" -c conda-forge $2==$3; \
+PATH=$$dir/env/bin:$$PATH HIGHLANDER_TEST_RELEASE=$1=$3 HIGHLANDER_TEST_REQUIRE=$4,$${HIGHLANDER_TEST_REQUIRE-} $(TEST) ./$1
+endef
+
+# Neither Debian 12 nor conda-forge has a supported etcd. Highlander runs on this one with a warning.
+test-old-etcd:
+	$(call test-on,etcd,etcd,3.4.3,etcd)
+
+test-old-kubernetes:
+	$(call test-on,kubernetes,kubernetes-server,1.17.2,kube-apiserver)
+
+# The tests of groups start other servers, and the other two need TLS 1.2, which this build lacks.
+test-old-mysql: export HIGHLANDER_TEST_MYSQLD := mysqld
+test-old-mysql:
+	$(call test-on,mysql,mysql,5.7.20,mysqld) -skip '^Test(Galera|GroupReplication|TLS|ReplacedCredentialsAreUsed)$$'
+
+test-old-postgres:
+	$(call test-on,postgres,postgresql,14.1,postgres)
+
+test-old-redis:
+	$(call test-on,redis,redis-server,6.2.5,redis-server)
+
+test-old-valkey:
+	$(call test-on,redis,valkey-server,9.0.3,redis-server)
+
 soak: CHECK := soak
 soak: TIMEOUT := 0
-soak: vet test-ci test-oldest
+soak: vet test-ci test-oldest test-old-servers
 	$(RACE) $(TEST) -race $(addprefix ./,$(CLIENT_GO))
 	$(TEST) . ./cron
 	$(TEST) ./$(SYSTEMD)

@@ -22,7 +22,12 @@ type EtcdMember struct {
 // leader. Nothing has to be installed: Go builds the server, which is a tool of module
 // highlander/examples. What is written survives a crash of the server, but not one of the machine,
 // unless there is "--unsafe-no-fsync=false".
+//
+// If HIGHLANDER_TEST_RELEASE names a release of etcd, the server is the etcd in PATH instead.
 func StartEtcd(members int, args ...string) (*Etcd, error) {
+	if wantedRelease("etcd") != "" {
+		return StartEtcdProgram("etcd", members, args...)
+	}
 	build := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3")
 	build.Env = append(build.Environ(), "GOWORK=auto") // even if the test runs without the workspace
 	program, err := build.Output()

@@ -63,12 +63,16 @@ func (s *Kubernetes) command(p *Process) (*exec.Cmd, error) {
 		}
 	}
 	host, port, _ := net.SplitHostPort(s.Addr)
-	return exec.Command("kube-apiserver", "--etcd-servers=http://"+s.etcd.Endpoints()[0],
+	cmd := exec.Command("kube-apiserver", "--etcd-servers=http://"+s.etcd.Endpoints()[0],
 		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port, "--cert-dir="+p.File("tls"),
 		"--token-auth-file="+tokens, "--authorization-mode=RBAC", "--service-account-issuer=https://highlander.test",
 		"--service-account-key-file="+accounts, "--service-account-signing-key-file="+accounts,
 		"--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none",
-	), nil
+	)
+	if strings.HasPrefix(wantedRelease("kubernetes"), "1.1") { // before 1.20, each server also takes port 8080
+		cmd.Args = append(cmd.Args, "--insecure-port=0")
+	}
+	return cmd, nil
 }
 
 func (s *Kubernetes) isReady(*Process) bool { return isOK("https://" + s.Addr + "/readyz") }

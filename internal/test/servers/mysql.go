@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 )
 
 // MySQL is a MariaDB server that listens on the loopback interface and a Unix socket. If
@@ -41,6 +42,9 @@ func MySQLProgram() string { return cmp.Or(os.Getenv("HIGHLANDER_TEST_MYSQLD"), 
 // IsMariaDB reports whether StartMySQL runs MariaDB rather than MySQL.
 func IsMariaDB() bool { return isMariaDB(MySQLProgram()) }
 
+// IsMySQL5 reports whether HIGHLANDER_TEST_RELEASE asks for MySQL 5.
+func IsMySQL5() bool { return strings.HasPrefix(wantedRelease("mysql"), "5.") }
+
 func isMariaDB(program string) bool { return filepath.Base(program) == "mariadbd" }
 
 // StartMySQL starts a server, with arguments such as "--log-bin=binlog". What is written survives
@@ -73,7 +77,10 @@ func (s *MySQL) command(p *Process) (*exec.Cmd, error) {
 		common = append(common, "--innodb-log-file-size=16M", "--debug-no-sync")
 		install = exec.Command("mariadb-install-db", append(common, "--skip-test-db", "--auth-root-authentication-method=normal")...)
 	} else {
-		common = append(common, "--mysqlx=off", "--innodb-flush-method=nosync")
+		common = append(common, "--loose-mysqlx=off", "--innodb-flush-method=nosync")
+		if path, err := exec.LookPath(s.program); err == nil && IsMySQL5() { // conda-forge's build has a wrong default
+			common = append(common, "--lc-messages-dir="+filepath.Join(path, "../../share/mysql"))
+		}
 		install = exec.Command(s.program, append(common, "--initialize-insecure")...)
 	}
 

@@ -99,6 +99,9 @@ func (p *Process) start() error {
 	if err != nil {
 		return err
 	}
+	if err := checkRelease(p.name, cmd.Path); err != nil {
+		return err
+	}
 	log, err := os.Create(p.File("log"))
 	if err != nil {
 		return err
@@ -221,6 +224,9 @@ func FreeAddr() string {
 }
 
 func init() { // Debian has the programs of PostgreSQL where PATH does not lead
+	if _, err := exec.LookPath("postgres"); err == nil {
+		return
+	}
 	debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin") // the pattern is good
 	slices.Reverse(debian)                                  // the newest first
 	os.Setenv("PATH", strings.Join(append(debian, os.Getenv("PATH")), string(filepath.ListSeparator)))
