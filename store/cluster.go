@@ -20,9 +20,6 @@ import (
 	"highlander/store/internal/leasing"
 )
 
-// closeTimeout is how long Close waits for the server at most.
-const closeTimeout = 3 * time.Second
-
 // Cluster is one node of a cluster whose leases are records of a Store. It implements
 // highlander.Cluster; all methods may be called concurrently. It does not use the store before
 // the first call, and writes no record before the first Acquire or SetHint.
@@ -163,8 +160,8 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 
 // Close implements highlander.Cluster. If the server does not answer within three
 // seconds, others have to wait for the leases to run out, unless a node on this host
-// proves that this one has ended. Close gives up sooner if a Release has been waiting for the same
-// outage: five seconds after that Release began.
+// proves that this one has ended. After a Release that the server has not confirmed, Close waits only
+// until five seconds after that Release began, but for at least one second.
 func (c *Cluster) Close() error {
 	c.closeOnce.Do(func() {
 		defer async.Flush(c.log, async.FlushTime)
@@ -186,7 +183,7 @@ func (c *Cluster) Close() error {
 func (c *Cluster) leave() error {
 	var wait time.Duration
 	_ = c.call(func() { // only this call can make the loop end
-		wait = min(closeTimeout, c.stop.left(c.now()))
+		wait = c.stop.closeWait(c.now())
 		for _, l := range c.leases {
 			l.finish(c.now(), highlander.ErrClosed) // the next child may start now
 		}
@@ -202,7 +199,7 @@ func (c *Cluster) leave() error {
 	case <-c.ctx.Done():
 		return nil
 	case <-timer.C:
-		return fmt.Errorf("the server has not answered within %v: others have to wait for the leases to run out", closeTimeout)
+		return fmt.Errorf("the server has not answered within %v: others have to wait for the leases to run out", wait.Round(100*time.Millisecond))
 	}
 }
 

@@ -81,8 +81,10 @@ func (l *clusterLease) RideLeft() time.Duration {
 	return max(0, until.Sub(l.cluster.now()))
 }
 
-// StopTimeLeft implements [hooks.ServerLease].
-func (l *clusterLease) StopTimeLeft() time.Duration { return l.cluster.stop.left(l.cluster.now()) }
+// ReleaseTimeout implements [hooks.ServerLease].
+func (l *clusterLease) ReleaseTimeout() time.Duration {
+	return l.cluster.stop.releaseWait(l.cluster.now())
+}
 
 // SetCondition implements highlander.ConditionSetter.
 func (l *clusterLease) SetCondition(condition highlander.Condition) {

@@ -8,15 +8,22 @@ import (
 	"highlander/store/internal/leasing"
 )
 
-// stopDeadline is when a node that stops gives up on a server that does not answer.
+// How long Close waits for the server.
+const (
+	// minCloseWait is the end of a stop, which releases may not use. A release can time out although
+	// Close would succeed: during a roll call, or in an outage that has ended since. Without an attempt
+	// to end the session, the take-over would then wait for the TTL.
+	minCloseWait = time.Second
+
+	maxCloseWait = 3 * time.Second
+)
+
+// stopDeadline is when a node that stops gives up on its server.
 //
 // A stop has several steps that wait for the server: the release of each lease, and then Close. With
-// a time-out for each, an outage would outlast the grace period of the process. So the first step
-// sets a deadline, and the later ones share it.
-//
-// A node cannot tell whether a release is part of a stop, so the deadline is cleared whenever the
-// server accepts a write or confirms a release. That also covers a pause of new leases, during which
-// releases time out although the server works, and Close still has to end the session.
+// a time-out for each, an outage would outlast the grace period of the process. So the first release
+// sets a deadline, and the later steps share it. A node cannot tell whether a release is part of a
+// stop, so the deadline is cleared whenever the server confirms a release.
 //
 // Only Cluster.loop calls begin and clear.
 type stopDeadline struct {
@@ -30,10 +37,19 @@ func (d *stopDeadline) begin(now leasing.Instant) {
 
 func (d *stopDeadline) clear() { d.at.Store(0) }
 
-// left returns how long a step that begins now may wait.
+// releaseWait returns how long a release that begins now may wait.
+func (d *stopDeadline) releaseWait(now leasing.Instant) time.Duration {
+	return max(0, d.left(now)-minCloseWait)
+}
+
+// closeWait returns how long a Close that begins now may wait.
+func (d *stopDeadline) closeWait(now leasing.Instant) time.Duration {
+	return min(max(d.left(now), minCloseWait), maxCloseWait)
+}
+
 func (d *stopDeadline) left(now leasing.Instant) time.Duration {
 	if at := leasing.Instant(d.at.Load()); at != 0 {
-		return max(0, at.Sub(now))
+		return at.Sub(now)
 	}
 	return hooks.StopTimeout
 }

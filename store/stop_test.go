@@ -71,10 +71,10 @@ func TestStopHasOneDeadlineForAnOutage(t *testing.T) {
 	}
 }
 
-func TestCloseWaitsAgainOnceTheServerHasAnswered(t *testing.T) {
+func TestCloseEndsTheSessionAfterAReleaseHasTimedOut(t *testing.T) {
 	for name, release := range map[string]func(b *bubble, stop func()){
-		"the outage is over": func(b *bubble, stop func()) {
-			time.AfterFunc(10*time.Second, b.server.Refuse(errDialTimeout))
+		"the outage has just ended": func(b *bubble, stop func()) {
+			defer b.server.Refuse(errDialTimeout)()
 			stop()
 			time.Sleep(10 * time.Second)
 		},
@@ -84,15 +84,20 @@ func TestCloseWaitsAgainOnceTheServerHasAnswered(t *testing.T) {
 			silent.CutSend()
 			b.server.FailOver()
 			time.Sleep(time.Minute)
+
+			start := time.Now()
 			stop()
+			if took := time.Since(start); took != 4*time.Second {
+				b.Errorf("the releases take %v", took)
+			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bubble) {
-				node, stop := b.startWorkers("a")
+				node, stop := b.startWorkers("a", "b")
 				release(b, stop)
 
-				time.AfterFunc(time.Second, b.server.Hang())
+				time.AfterFunc(500*time.Millisecond, b.server.Hang())
 				if err := node.Close(); err != nil {
 					b.Errorf("Close has not ended the session: %v", err)
 				}
@@ -102,4 +107,18 @@ func TestCloseWaitsAgainOnceTheServerHasAnswered(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestConfirmedReleaseLeavesNoDeadline(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		node, stop := b.startWorkers("a")
+		b.release(b.acquire(node, "earlier"), highlander.Condition{})
+		time.Sleep(time.Minute)
+
+		time.AfterFunc(3*time.Second, b.server.Hang())
+		stop()
+		if err := node.Close(); err != nil || !strings.Contains(b.log.String(), "lease released") {
+			b.Errorf("Close returns %v, and the log has:\n%s", err, b.log.String())
+		}
+	})
 }

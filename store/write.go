@@ -115,9 +115,6 @@ func (c *Cluster) startSwap(records []Record) {
 		err := c.store.Swap(ctx, records...)
 		c.post(c.ctx, func() {
 			c.writes.done(records)
-			if err == nil {
-				c.stop.clear()
-			}
 			if running.Err() != nil || startedAt < c.outage.recoveredAt { // it has hung in an outage that is over
 				err = nil
 			}

@@ -73,8 +73,8 @@ type ServerLease interface {
 	// trying to store the release of the lease.
 	RideLeft() time.Duration
 
-	// StopTimeLeft returns what earlier releases of this node have left of [StopTimeout].
-	StopTimeLeft() time.Duration
+	// ReleaseTimeout returns how much of [StopTimeout] is left for the release of this lease.
+	ReleaseTimeout() time.Duration
 }
 
 // StopTimeout is how long a node that stops waits for a server that does not answer, for all of its
@@ -84,7 +84,7 @@ const StopTimeout = 5 * time.Second
 // ReleaseTimeout returns how long to wait for the release of a lease.
 func ReleaseTimeout(lease Lifetime) time.Duration {
 	if lease, ok := lease.(ServerLease); ok {
-		return lease.StopTimeLeft()
+		return lease.ReleaseTimeout()
 	}
 	return StopTimeout
 }

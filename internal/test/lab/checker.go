@@ -31,7 +31,8 @@ const (
 	// exitWithin is how long highlander may take to end after SIGTERM, beyond its
 	// child's time to stop.
 	exitWithin = 5 * time.Second
-	// giveUpWithin is how much longer it may take while its server cannot store a release.
+	// giveUpWithin is how much longer it may take while it tries to release its lease, and to
+	// end its session, on a server that is away.
 	giveUpWithin = hooks.StopTimeout
 	// frozenFor is how long highlander must have been frozen before its child may
 	// be killed unwarned: until that moment highlander itself would warn it.
@@ -421,7 +422,7 @@ func (c *checker) exits() {
 			c.report(RuleExit, p.Exited, "%s ended by itself: %s", who, p.How)
 		case p.Termed != 0:
 			has := c.Shutdown + exitWithin
-			if slices.ContainsFunc(c.Faults, func(f Fault) bool { return c.holdsUpRelease(f, Span{p.Termed, p.Termed + has}) }) {
+			if slices.ContainsFunc(c.Faults, func(f Fault) bool { return f.Kind.hitsServer() && f.overlaps(Span{p.Termed, p.Termed + has}) }) {
 				has += min(c.TTL, giveUpWithin)
 			}
 			for _, f := range c.Faults {
@@ -434,15 +435,6 @@ func (c *checker) exits() {
 			}
 		}
 	}
-}
-
-// holdsUpRelease reports whether a fault may keep a node from releasing its lease during a span. After
-// a switch-over, no release is stored until every node has answered the roll call, or a TTL has passed.
-func (c *checker) holdsUpRelease(f Fault, during Span) bool {
-	if f.Kind == SwitchOver {
-		f.Until += c.TTL
-	}
-	return f.Kind.hitsServer() && f.overlaps(during)
 }
 
 // processOf returns the highlander under which a child started.

@@ -144,9 +144,6 @@ const twoChildren = three + `
 // lateHandOver has no child from 5.2 s to 13 s.
 var lateHandOver = strings.Replace(handOver, "5.3 start n2#b", "13 start n2#b", 1)
 
-// slowExit has a node that takes 7 s to exit.
-var slowExit = strings.Replace(handOver, "n3 0-99 term=98", "n3 0-27 term=20", 1)
-
 // shortWarning has a child that is killed 0.5 s after its SIGTERM.
 var shortWarning = strings.Replace(handOver, "5 term n1#a 100 7\n\t5.1 stop n1#a 100 7", "4.62 tick n1#a 100 7\n4.66 tick n1#a 100 7\n4.7 term n1#a 100 7", 1)
 
@@ -168,7 +165,6 @@ func TestCheckAcceptsWhatIsRight(t *testing.T) {
 		{"a hand-over, on a server", server, handOver},
 		{"an outage stops a child, and the next one starts soon", server, handOver + "fault 2-6 outage s1"},
 		{"a dead node costs a TTL after an outage", server, lateHandOver + "fault 2-6 outage s1\nfault 3-6 kill n1"},
-		{"a roll call holds up a release", server, slowExit + "fault 18-19 outage s1"},
 		{"a holder that is cut off rides out", ridingOut, twoChildren + "fault 20-30 cut-off n1"},
 		{"it learns of the next one only after an outage", ridingOut, twoChildren + "fault 15-20 cut-off n1\nfault 24-30 outage s1"},
 		{"a rider is killed during an outage", ridingOut, handOver + "fault 2-6 outage s1\nfault 3-6 kill n1"},
@@ -374,7 +370,6 @@ func TestCheckRejectsWhatIsWrong(t *testing.T) {
 			101.5 dead n2#b 201 8`, RuleOrphan},
 		{"something is left", server, handOver + "left hl-guard, process 12", RuleLeft},
 		{"highlander does not end at SIGTERM", server, strings.Replace(handOver, "n3 0-99 term=98", "n3 0-99 term=20", 1), RuleExit},
-		{"highlander ends late, long after a switch-over", server, slowExit + "fault 10-11 outage s1", RuleExit},
 		{"highlander ends by itself", server, strings.Replace(handOver, "n3 0-99 term=98", "n3 0-50", 1), RuleExit},
 		{"a child without a token", server, strings.ReplaceAll(handOver, "n1#a 100 7", "n1#a 100 0"), RuleLedger},
 		{"a line of nobody", server, handOver + "6 tick n1#a 999 7", RuleLedger},
