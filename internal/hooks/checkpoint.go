@@ -6,7 +6,7 @@ type Slot uint8
 // The slots. Range over NumSlots to visit all of them.
 const (
 	MainSlot Slot = iota // the checkpoint of highlander.Checkpointer
-	JobSlot              // the checkpoint of [JobCheckpointer]
+	JobSlot              // the checkpoint of [JobLease]
 	NumSlots
 )
 

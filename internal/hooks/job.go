@@ -30,10 +30,10 @@ type Control struct {
 	State Checkpointer // the checkpoint of the id
 	Pinner
 
-	// WasForgotten says that this is the first lease since the id was forgotten: see [Returner].
+	// WasForgotten says that this is the first lease since the id was forgotten: see [JobLease].
 	WasForgotten bool
 
-	// IsLost reports whether the server has lost the record of an id: see [LossFinder]. It is
+	// IsLost reports whether the server has lost the record of an id: see [ServerLease]. It is
 	// always false on a cluster without a server.
 	IsLost func(id string) bool
 

@@ -41,8 +41,8 @@
 //	folder         writes the table to the state folder
 //	resumption     the wait for newer folders after a restart of all nodes
 //
-// The parts share one peer for each node, so that none of them needs a map of the nodes. Each field
-// of a peer has one owner.
+// The parts share one peer for each node, so that none of them needs a map of the nodes. They also share
+// the entries and claims of the list, which other parts change only through methods such as planMove.
 //
 // # Routing
 //

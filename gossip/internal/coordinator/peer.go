@@ -10,7 +10,7 @@ import (
 )
 
 // peer is what this node knows of a node, which may be this node itself. The parts share the
-// peers, but only the part that is named here changes a field.
+// peers, but each field has one owner.
 type peer struct {
 	// Owned by members.
 	Peer
@@ -21,7 +21,8 @@ type peer struct {
 	arrivedAt time.Duration // when it was first known, or last returned after being gone
 	flaps     int           // how often its host had died shortly before arrivedAt
 
-	contact  contact  // see detector
+	// These own their fields. Whoever sees an event reports it to their methods.
+	contact  contact  // judged by the detector
 	follower follower // see followers
 
 	// Owned by groups.
@@ -29,7 +30,7 @@ type peer struct {
 
 	// Owned by the list.
 	claims map[uint64]*claim // by number
-	load   placement.Load    // the sum of claim.load over claims
+	load   placement.Load    // the sum of claim.load over claims; claim.update keeps it so
 
 	// Owned by the rebalancer.
 	movingLoad  placement.Load // what the moves under way will add to load

@@ -9,7 +9,8 @@
 // # Parts
 //
 // The state is divided into parts. Any code may read a part's fields, but only its methods change
-// them, and no part refers to the Node.
+// them, and no part refers to the Node. The claimTable includes each claim, and the idClaims that are
+// kept within each idState.
 //
 //   - ownSession: the key of this node's session, and the content of its renewals
 //   - validity: when the leases end, also while the node rides out an outage
