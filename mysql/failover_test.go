@@ -38,12 +38,20 @@ func startPair(t *testing.T, args ...string) *pair {
 
 	host, port, _ := net.SplitHostPort(p.primary.Addr)
 	follow := "change master to master_host = '%s', master_port = %s, master_user = 'app', master_password = 'secret'"
-	if !servers.IsMariaDB() {
+	if !servers.IsMariaDB() && !servers.IsMySQL5() {
 		follow = "change replication source to source_host = '%s', source_port = %s, source_user = 'app', source_password = 'secret', source_ssl = 1"
 	}
 	admin(t, p.primary, "grant replication slave on *.* to app")
-	admin(t, p.replica, fmt.Sprintf(follow, host, port), "start replica")
+	admin(t, p.replica, fmt.Sprintf(follow, host, port), "start "+replicaKeyword())
 	return p
+}
+
+// replicaKeyword returns the word for a replica in the server's statements.
+func replicaKeyword() string {
+	if servers.IsMySQL5() {
+		return "slave"
+	}
+	return "replica"
 }
 
 // awaitReplica waits until the replica has the records that the primary has.
@@ -61,7 +69,7 @@ func (p *pair) awaitReplica(t *testing.T, where string) {
 // promote makes the replica writable, and moves the address of the primary there.
 func (p *pair) promote(t *testing.T) {
 	t.Helper()
-	admin(t, p.replica, "stop replica", "set global read_only = 0")
+	admin(t, p.replica, "stop "+replicaKeyword(), "set global read_only = 0")
 	p.current.Store(p.replica)
 }
 
@@ -94,7 +102,7 @@ func TestAReplicaIsRefusedUntilItIsPromoted(t *testing.T) {
 	wantError(t, watchError(t, openStore(t, p.replica.URL()+"?table=missing")), "read-only", "connect to the primary")
 
 	// The old primary stays up as a read-only server, and the pool keeps its connections to it.
-	admin(t, p.replica, "stop replica")
+	admin(t, p.replica, "stop "+replicaKeyword())
 	v.put("id/a", "forgotten")
 	privileged := watch(t, openStore(t, p.primary.AdminDSN()))
 	admin(t, p.primary, "set global read_only = 1")
@@ -137,7 +145,7 @@ func TestAFailOverThatForgetsALeaseStartsNoSecondHolder(t *testing.T) {
 	_, err := b.Acquire(ctx, "other", highlander.AcquireOptions{})
 	must(t, err)
 	p.awaitReplica(t, "record_key like 'id/%'")
-	admin(t, p.replica, "stop replica")
+	admin(t, p.replica, "stop "+replicaKeyword())
 
 	first, err := a.Acquire(ctx, "job", highlander.AcquireOptions{})
 	must(t, err)

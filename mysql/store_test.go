@@ -197,7 +197,7 @@ func TestTheServerGivesUpOnALock(t *testing.T) {
 
 			session.Value = "second"
 			eventually(t, "a swap fails with the server's error", func() bool {
-				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // MySQL 5.7 gives up a second late
 				defer cancel()
 				err := v.Swap(ctx, session)
 				wantError(t, err)
@@ -211,7 +211,11 @@ func TestAnAbandonedReadStopsWaitingForALock(t *testing.T) {
 	t.Parallel()
 	server, table := sharedServer(t), newTable()
 	admin(t, server, mysql.Schema(table))
-	source := mysql.NewSource(openDB(t, server.DSN()), table)
+	dsn := server.DSN()
+	if servers.IsMySQL5() { // it ignores the statement's hint, so the manual asks for this
+		dsn += "?lock_wait_timeout=2"
+	}
+	source := mysql.NewSource(openDB(t, dsn), table)
 	defer func() { must(t, source.Close()) }()
 	first, err := source.Read(t.Context(), "")
 	must(t, err)

@@ -48,8 +48,22 @@ func runProcess(url string) {
 	_, _ = io.Copy(io.Discard, os.Stdin) // until the test ends
 }
 
+// hasProof reports whether the server of the tests is new enough to prove a death.
+func hasProof(t *testing.T) bool {
+	t.Helper()
+	return admin[bool](t, sharedServer(t), "select current_setting('server_version_num')::int >= 150000")
+}
+
+func needProof(t *testing.T) {
+	t.Helper()
+	if !hasProof(t) {
+		t.Skip("proof of death needs PostgreSQL 15")
+	}
+}
+
 func TestKilledProcessIsSucceededLongBeforeItsLeaseRunsOut(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	server := startServer(t)
 	for name, url := range map[string]string{"TCP": server.URL(), "TLS": withTLS(t, server), "unix socket": server.SocketURL(), "a name that is not ASCII": server.URL() + "&application_name=B%C3%BCcher"} {
 		t.Run(name, func(t *testing.T) {
@@ -97,6 +111,7 @@ func TestKilledProcessIsSucceededLongBeforeItsLeaseRunsOut(t *testing.T) {
 // Nodes that have not seen the same records yet may wait for the same process.
 func TestDeathIsProvedToEachOfSeveralObservers(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	server := startServer(t)
 	l := newLiving(t, server.URL())
 	var observers []*observer
@@ -116,6 +131,7 @@ func TestDeathIsProvedToEachOfSeveralObservers(t *testing.T) {
 // With a login for each, a node would come to the holder only seconds after its start.
 func TestQuestionsAboutCrashedProcessesShareAConnection(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	config, err := pgxpool.ParseConfig(sharedServer(t).URL())
 	must(t, err)
 	var logins atomic.Int32
@@ -228,6 +244,7 @@ func newLiving(t *testing.T, url string, opts ...store.Option) *living {
 // Each of these ends connections of a process that lives.
 func TestLivingProcessIsNotDead(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	server := startServer(t)
 	terminate := func(l *living) {
 		abandonOthers(t, server)
@@ -295,6 +312,7 @@ func abandonOthers(t *testing.T, server *servers.Postgres) {
 
 func TestLifeConnectionOutlivesWatches(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	l := newLiving(t, sharedServer(t).URL())
 	before := postgres.LifeConnection(l.Store)
 	for range 3 {
@@ -309,6 +327,7 @@ func TestLifeConnectionOutlivesWatches(t *testing.T) {
 // The server has the life connection no more after a restart.
 func TestDeathCanBeProvedAgainAfterARestart(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	server := startServer(t)
 	l := newLiving(t, server.URL())
 	must(t, server.Restart())
@@ -322,6 +341,7 @@ const proofIsOff = "proof of death is off"
 
 func TestDeathBehindAProxyCannotBeProved(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	server := sharedServer(t)
 	proxy, err := netproxy.New(server.Addr)
 	must(t, err)
@@ -341,6 +361,7 @@ func TestDeathBehindAProxyCannotBeProved(t *testing.T) {
 // would look like the death of the client.
 func TestDeathBehindASocketProxyCannotBeProved(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	servers.Need(t, "haproxy")
 	server := sharedServer(t)
 	_, port, _ := net.SplitHostPort(server.Addr)
@@ -380,6 +401,7 @@ func TestWithoutProofThereIsNoLifeConnection(t *testing.T) {
 // Such as when somebody has changed a session record by hand.
 func TestDeathOfAProcessWhoseConnectionsHaveAnotherNameCannotBeProved(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	server := sharedServer(t)
 	conn, err := pgx.Connect(t.Context(), server.URL())
 	must(t, err)

@@ -13,6 +13,7 @@ import (
 // A network may answer a keepalive with a reset, or not at all.
 func TestNothingIsSentOnTheLifeConnection(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	l := newLiving(t, sharedServer(t).URL())
 	life := postgres.LifeConnection(l.Store)
 	var idle string

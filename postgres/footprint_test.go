@@ -18,6 +18,7 @@ import (
 // pg_stat_statements does not normalise a DO block, and evicts the application's entries when it is full.
 func TestWaitsForDifferentProcessesAreOneStatement(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	server := sharedServer(t)
 	url := role(t, server, strings.ReplaceAll(newSchema(), " ", ""), newSchema())
 	user, _, _ := strings.Cut(strings.TrimPrefix(url, "postgres://"), ":")
@@ -46,6 +47,7 @@ func TestWaitsForDifferentProcessesAreOneStatement(t *testing.T) {
 // A listener that does not read holds back the notification queue of the whole server.
 func TestServerTimesOutAListenerButNotTheLifeConnection(t *testing.T) {
 	t.Parallel()
+	needProof(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the server has tcp_user_timeout only on Linux")
 	}

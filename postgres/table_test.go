@@ -81,7 +81,7 @@ func TestCreationIsLogged(t *testing.T) {
 	for range 2 {
 		acquire(t, openCluster(t, server.URL(), log.option()), newSchema())
 	}
-	if log.count(created) != 1 || log.count(published) != 0 || log.count(proofIsOff) != 0 {
+	if log.count(created) != 1 || log.count(published) != 0 || (log.count(proofIsOff) == 0) != hasProof(t) {
 		t.Errorf("the log is:\n%s", &log.text)
 	}
 
@@ -130,7 +130,7 @@ func TestAfterConnectOfThePoolIsCalled(t *testing.T) {
 		t.Errorf("the table belongs to %q, want %q", got, schema)
 	}
 	process := node.Store().(store.DeathProver).Process()
-	if n := admin[int](t, server, "select count(*) from pg_stat_activity where application_name = $1", process); n < 2 {
+	if n := admin[int](t, server, "select count(*) from pg_stat_activity where application_name = $1", process); n < 2 && hasProof(t) {
 		t.Errorf("%d connections have the name that proves the death of the process", n)
 	}
 }
