@@ -67,7 +67,10 @@ func (s *source) explain(err error) error {
 
 func (s *source) remedy(err error) string {
 	_, isUntrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	_, isOtherHost := errors.AsType[x509.HostnameError](err)
 	switch {
+	case isOtherHost:
+		return "use a host name that the certificate has, or ssl-mode=VERIFY_CA with ca-file="
 	case isUntrusted:
 		return "name the certificate of the authority with ca-file="
 	case errors.Is(err, mysql.ErrInvalidConn):

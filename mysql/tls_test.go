@@ -47,7 +47,7 @@ func TestTLS(t *testing.T) {
 	if err := watchError(t, openStore(t, url)); !strings.Contains(strings.ToUpper(err.Error()), "TLS") {
 		t.Errorf("the error %q does not mention TLS", err)
 	}
-	wantError(t, watchError(t, openStore(t, url+"ca-file="+cert)), "certificate is valid for 192.0.2.1")
+	wantError(t, watchError(t, openStore(t, url+"ca-file="+cert)), "certificate is valid for 192.0.2.1", "ssl-mode=VERIFY_CA")
 
 	anyHost := watch(t, openStore(t, url+"ssl-mode=VERIFY_CA&ca-file="+cert))
 	anyHost.put("id/a", "with the certificate of another host")
