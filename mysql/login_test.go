@@ -81,7 +81,7 @@ func TestFailingLoginsDoNotBlockTheHost(t *testing.T) {
 			must(t, server.Freeze())
 			c.logins.Store(0)
 
-			// The calls share their logins, of which one begins every 2 s.
+			// The calls share their logins, of which one begins every 5 s.
 			for end := time.Now().Add(7 * redial.Interval); time.Now().Before(end); {
 				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 				wantError(t, s.Watch(ctx, func(store.Changes) {}))

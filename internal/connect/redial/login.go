@@ -2,7 +2,6 @@ package redial
 
 import (
 	"context"
-	"math"
 	"net"
 	"slices"
 	"sync"
@@ -10,14 +9,9 @@ import (
 	"time"
 )
 
-const (
-	// Prompt is the patience for a step that takes one round trip. If the step is still unanswered
-	// at the next check, another attempt begins.
-	Prompt = Interval / 2
-
-	// Forever is the patience for a step that must not be repeated because it is slow.
-	Forever time.Duration = math.MaxInt64
-)
+// Prompt is the patience for a step that takes one round trip. If the step is still unanswered
+// at the next check, another attempt begins.
+const Prompt = Interval / 2
 
 // Progress is where an attempt of [Login] reports its current step. It is safe for concurrent use.
 type Progress struct {
@@ -28,9 +22,10 @@ type Progress struct {
 }
 
 type step struct {
-	began    time.Time
-	patience time.Duration
-	dialing  bool
+	began     time.Time
+	patience  time.Duration
+	dialing   bool
+	mayRepeat func() bool // nil if it always may
 
 	address string // host:port that has answered
 	lookup  Lookup // nil if the address does not come from a name
@@ -48,6 +43,12 @@ func (p *Progress) Dialing() {
 // after patience, or when lookup no longer returns the address. lookup may be nil.
 func (p *Progress) Connected(address string, lookup Lookup, patience time.Duration) {
 	p.step.Store(&step{began: time.Now(), patience: patience, address: address, lookup: lookup})
+}
+
+// ConnectedWithVeto is Connected for a login that is costly to repeat. After patience, the step stalls only
+// when mayRepeat returns true. Login calls it at each check.
+func (p *Progress) ConnectedWithVeto(address string, lookup Lookup, patience time.Duration, mayRepeat func() bool) {
+	p.step.Store(&step{began: time.Now(), patience: patience, mayRepeat: mayRepeat, address: address, lookup: lookup})
 }
 
 // Waiting reports any other step, which stalls after patience.
@@ -73,7 +74,7 @@ func (p *Progress) health(ctx context.Context) health {
 	switch {
 	case s.dialing && overdue, s.hasMoved(ctx):
 		return lost
-	case overdue:
+	case overdue && (s.mayRepeat == nil || s.mayRepeat()):
 		return slow
 	}
 	return advancing

@@ -32,7 +32,7 @@ func TestLogin(t *testing.T) {
 			return 0, nil
 		}, 3500 * time.Millisecond, 8, nil},
 		{"an address that hangs gets one login, and a slow login at the new one succeeds", func(p *redial.Progress, address string, lookup redial.Lookup) (time.Duration, error) {
-			if p.Connected(address+":5432", lookup, redial.Forever); address == "old" {
+			if p.ConnectedWithVeto(address+":5432", lookup, 0, func() bool { return false }); address == "old" {
 				return hangs, nil
 			}
 			return 20 * time.Second, nil

@@ -17,11 +17,13 @@ import (
 func FirstLoginTimeout(ttl time.Duration) time.Duration { return min(ttl/3, redial.Limit) }
 
 const (
-	// loginPatience makes another login begin every 2 s, as [redial.Login] checks only at intervals.
-	loginPatience = 2*time.Second - redial.Prompt
+	// loginPatience makes another login begin every 5 s, as [redial.Login] checks only at intervals.
+	// The proxy's kernel repeats each dial after 1 s and 3 s, so the server is tried every 2 s at least.
+	loginPatience = 5*time.Second - redial.Prompt
 
-	// maxKept logins span more than the 30 s for which the Cloud SQL Auth Proxy dials.
-	maxKept = 20
+	// maxKept logins span the 30 s for which the Cloud SQL Auth Proxy dials. A server that has hung gets
+	// the kept logins of all nodes at once, so a high limit would exhaust its max_connections.
+	maxKept = 6
 )
 
 // Connector takes connections from a pool, and does not stay with an address that has fallen
@@ -31,7 +33,7 @@ const (
 // new login finds the server promptly. It may also wait at a server that hangs, and MySQL blocks a
 // host that abandons many such logins. A client cannot tell the two apart. So another login begins
 // after loginPatience, and the earlier login is kept open, even after its caller has given up.
-// A login that cannot be kept is repeated only if the name moves.
+// While there is no room to keep a login, it is repeated only if the name moves.
 type Connector struct {
 	ctx     context.Context
 	db      *sql.DB
@@ -79,7 +81,7 @@ func (c *Connector) attempt(ctx context.Context, progress *redial.Progress) (*sq
 	loginCtx, cancel := context.WithCancel(c.ctx)
 	l := &login{cancel: cancel, done: make(chan borrowed, 1)}
 	c.running.Go(func() {
-		conn, err := Borrow(traceDials(loginCtx, progress, func() time.Duration { return c.keep(l) }), c.db)
+		conn, err := Borrow(traceDials(loginCtx, progress, func() bool { return c.keep(l) }), c.db)
 		c.forget(l)
 		l.done <- borrowed{conn, err}
 	})
@@ -98,9 +100,9 @@ func (c *Connector) attempt(ctx context.Context, progress *redial.Progress) (*sq
 	return result.conn, withCause(result.err, ctx.Err())
 }
 
-// keep is called when a dial has been accepted. It keeps the login if there is room, and returns the
-// login's patience. The program retains half of its pool.
-func (c *Connector) keep(l *login) time.Duration {
+// keep keeps a login whose dial has been accepted, if there is room, and reports whether it is kept.
+// The program retains half of its pool.
+func (c *Connector) keep(l *login) bool {
 	stats := c.db.Stats()
 	poolHasRoom := stats.MaxOpenConnections == 0 || stats.InUse < stats.MaxOpenConnections/2
 
@@ -109,10 +111,7 @@ func (c *Connector) keep(l *login) time.Duration {
 	if !l.ended && poolHasRoom && len(c.kept) < maxKept {
 		c.kept[l] = true
 	}
-	if c.kept[l] {
-		return loginPatience
-	}
-	return redial.Forever
+	return c.kept[l]
 }
 
 func (c *Connector) isKept(l *login) bool {
@@ -143,7 +142,7 @@ func withCause(err, cause error) error {
 
 // traceDials reports the dials that a driver makes with the returned context. The dialer of a
 // *sql.DB cannot be replaced, but every net.Dialer calls these hooks, not only those of net/http.
-func traceDials(ctx context.Context, progress *redial.Progress, accepted func() (patience time.Duration)) context.Context {
+func traceDials(ctx context.Context, progress *redial.Progress, keep func() bool) context.Context {
 	var name atomic.Pointer[string] // nil if the driver dials an IP address
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		DNSStart: func(info httptrace.DNSStartInfo) { name.Store(&info.Host) },
@@ -160,7 +159,8 @@ func traceDials(ctx context.Context, progress *redial.Progress, accepted func() 
 			if host := name.Load(); host != nil {
 				lookup = func(ctx context.Context) ([]string, error) { return net.DefaultResolver.LookupHost(ctx, *host) }
 			}
-			progress.Connected(address, lookup, accepted())
+			keep() // its caller may give up before the patience is over
+			progress.ConnectedWithVeto(address, lookup, loginPatience, keep)
 		},
 	})
 }

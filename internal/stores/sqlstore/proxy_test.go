@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"io"
 	"net"
 	"net/http/httptrace"
@@ -37,15 +38,16 @@ func (p *acceptingPeer) Connect(ctx context.Context) (driver.Conn, error) {
 	}
 }
 
-// reconnect calls Connect until it succeeds. It returns how many calls have failed.
-func reconnect(t *testing.T, db *sql.DB, timeout time.Duration) (failed int64) {
+// reconnect calls Connect until it succeeds, and doubles the timeout as package mysql does. It returns
+// how many calls have failed.
+func reconnect(t *testing.T, db *sql.DB, firstTimeout time.Duration) (failed int64) {
 	var running sync.WaitGroup
 	t.Cleanup(func() {
 		running.Wait()
 		suite.Must(t, db.Close())
 	})
 	connector := sqlstore.NewConnector(t.Context(), db, &running)
-	for ; ; failed++ {
+	for timeout := firstTimeout; ; failed++ {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		conn, err := connector.Connect(ctx)
 		cancel()
@@ -53,21 +55,34 @@ func reconnect(t *testing.T, db *sql.DB, timeout time.Duration) (failed int64) {
 			suite.Must(t, conn.Close())
 			return failed
 		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			timeout = min(2*timeout, time.Minute-time.Millisecond)
+		} else {
+			timeout = firstTimeout
+		}
 	}
 }
 
-// The proxy dials for 30 s, as Cloud SQL's does, and no dial that began in the outage succeeds.
+// The proxy dials for 30 s, as Cloud SQL's does, and its kernel repeats the SYN at doubling intervals.
 func TestConnectReachesAServerThatReturnsBehindAProxy(t *testing.T) {
-	for outage := time.Second; outage < 5*time.Minute; outage += 2700 * time.Millisecond {
+	for _, ttl := range []time.Duration{12 * time.Second, 20 * time.Second, time.Minute} {
+		t.Run(ttl.String(), func(t *testing.T) { returnBehindAProxy(t, ttl) })
+	}
+}
+
+func returnBehindAProxy(t *testing.T, ttl time.Duration) {
+	for outage := time.Second; outage < 2*time.Minute; outage += 4700 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			back := time.Now().Add(outage)
 			db := sql.OpenDB(&acceptingPeer{answer: func() (time.Duration, error) {
-				if time.Now().Before(back) {
-					return 30 * time.Second, io.EOF
+				for syn := time.Duration(0); syn < 30*time.Second; syn = 2*syn + time.Second {
+					if syn >= time.Until(back) {
+						return syn, nil
+					}
 				}
-				return 0, nil
+				return 30 * time.Second, io.EOF
 			}})
-			reconnect(t, db, 19900*time.Millisecond)
+			reconnect(t, db, sqlstore.FirstLoginTimeout(ttl))
 			if late := time.Since(back); late > 2*time.Second {
 				t.Errorf("connected %v after an outage of %v", late, outage)
 			}
@@ -80,7 +95,7 @@ func TestConnectReachesAServerThatReturnsBehindAProxy(t *testing.T) {
 }
 
 func TestAHungServerGetsFewLoginsAndOnlyTimeoutsAbandonThem(t *testing.T) {
-	for poolSize, want := range map[int]int{0: 21, 100: 21, 10: 5, 3: 1} {
+	for poolSize, want := range map[int]int{0: 7, 100: 7, 10: 5, 3: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			const outage = 10*time.Minute + 30*time.Second
 			back := time.Now().Add(outage)
