@@ -116,7 +116,8 @@ func Login[C any](ctx context.Context, running *sync.WaitGroup, login func(conte
 			return r.conn, r.err
 		case r := <-second.result:
 			// A slow login may still succeed where the second was refused, as at a connection limit.
-			if r.err == nil || firstHealth == lost {
+			// After a timeout, the first attempt has the better error: the second may not have dialed yet.
+			if r.err == nil || firstHealth == lost && ctx.Err() == nil {
 				return r.conn, r.err
 			}
 			second.result = nil
