@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"highlander"
@@ -27,7 +28,8 @@ var (
 //
 // A request goes to the job's holder, and is sent again until its effect is saved; it takes effect
 // once. While the job has no holder the request waits, so give ctx a deadline. If ctx ends first,
-// the request may have taken effect or not.
+// the request may have taken effect or not. If the server denies this client the right to write, the
+// request fails at once, and the error matches [fs.ErrPermission].
 type Client struct {
 	// Inspect and Send are the methods of highlander.Inspector and highlander.MessageSender.
 	Inspect func(ctx context.Context) (highlander.Report, error)
@@ -149,7 +151,7 @@ func (c *Client) sendUntil(ctx context.Context, id, message string, unanswered e
 		if time.Since(sentAt) >= resendInterval {
 			sentAt = time.Now()
 			switch err := c.Send(ctx, id, message); {
-			case errors.Is(err, errors.ErrUnsupported), errors.Is(err, highlander.ErrClosed):
+			case errors.Is(err, errors.ErrUnsupported), errors.Is(err, highlander.ErrClosed), errors.Is(err, fs.ErrPermission):
 				return err
 			case ctx.Err() == nil:
 				obstacle = err

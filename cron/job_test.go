@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"sync"
@@ -473,6 +474,23 @@ func TestPauseOutlastsATakeOverAndResumeDoesNotCatchUp(t *testing.T) {
 		w.expect("b 03:00", "03:00 succeeded")
 		if got := w.status().Counts; got != (Counts{Succeeded: 1, Paused: 2}) {
 			w.t.Errorf("counts %+v", got)
+		}
+	})
+}
+
+func TestDeniedRequestIsNotRepeated(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", Job{})
+		w.until("10m")
+		sent := 0
+		reader := Client{Inspect: w.client.Inspect, Send: func(context.Context, string, string) error {
+			sent++
+			return fmt.Errorf("table: %w", fs.ErrPermission)
+		}}
+		ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+		defer cancel()
+		if err := reader.Pause(ctx, "job"); !errors.Is(err, fs.ErrPermission) || sent != 1 {
+			w.t.Errorf("got %v after %d messages, want the denial after one", err, sent)
 		}
 	})
 }
