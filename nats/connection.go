@@ -133,13 +133,7 @@ func (s *natsStore) checkBucket(c *connection) error {
 func request[T any](ctx context.Context, c *connection, do func(context.Context) (T, error), discard func(T)) (T, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	before := c.serverError()
-	answer, err := repeat(limited, func(ctx context.Context) (none T, _ error) {
-		if err := c.serverError(); err != before && errors.Is(err, nats.ErrPermissionViolation) {
-			return none, err
-		}
-		return do(ctx)
-	}, discard)
+	answer, err := repeat(limited, c, do, discard)
 	if err != nil && ctx.Err() == nil && limited.Err() != nil {
 		return answer, errNoAnswer
 	}
@@ -147,12 +141,18 @@ func request[T any](ctx context.Context, c *connection, do func(context.Context)
 }
 
 // repeat calls do every requestInterval, up to maxRequests times, and returns the first result or
-// error.
-func repeat[T any](ctx context.Context, do func(context.Context) (T, error), discard func(T)) (T, error) {
+// error. The server does not answer a request that it denies, so each repetition checks for a denial.
+func repeat[T any](ctx context.Context, c *connection, do func(context.Context) (T, error), discard func(T)) (T, error) {
+	before := c.serverError()
 	answer, errs := redial.Race[T]{
 		Hosts:    1,
 		Interval: requestInterval,
-		Try:      func(ctx context.Context, _ int) (T, error) { return do(ctx) },
+		Try: func(ctx context.Context, _ int) (none T, _ error) {
+			if err := c.serverError(); err != before && errors.Is(err, nats.ErrPermissionViolation) {
+				return none, err
+			}
+			return do(ctx)
+		},
 		MayRetry: func(server redial.Host) bool { return server.Running < maxRequests },
 		Discard:  discard,
 	}.Run(ctx)

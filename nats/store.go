@@ -92,7 +92,7 @@ func (s *natsStore) Swap(ctx context.Context, records ...store.Record) error {
 // writeUrgently repeats a write, such as a renewal, until one is answered: those that went to
 // a hung leader are lost. The record has a revision, so at most one of them takes effect.
 func (s *natsStore) writeUrgently(ctx context.Context, c *connection, r store.Record) error {
-	_, err := repeat(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.write(ctx, c, r) }, nil)
+	_, err := repeat(ctx, c, func(ctx context.Context) (struct{}, error) { return struct{}{}, s.write(ctx, c, r) }, nil)
 	return err
 }
 

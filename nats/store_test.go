@@ -3,7 +3,10 @@
 package nats_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	neturl "net/url"
 	"os"
 	"slices"
@@ -50,6 +53,20 @@ func TestErrorsSayWhatToChange(t *testing.T) {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got the error %v, want %q", url, err, want)
 		}
+	}
+}
+
+// The server does not answer a write that it denies.
+func TestDeniedWriteFailsBeforeItsDeadline(t *testing.T) {
+	t.Parallel()
+	server := startConfigured(t, servers.FreeAddr(), withJetStream,
+		`authorization { users: [{user: reader, password: secret, permissions: {publish: {deny: "$KV.>"}}}] }`)
+	s := openStore(t, "nats://reader:secret@"+server.addr)
+	defer func() { must(t, s.Close()) }()
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	defer cancel()
+	if err := s.Swap(ctx, store.Record{Key: "a", Value: "new", Revision: "1"}); !errors.Is(err, fs.ErrPermission) || ctx.Err() != nil {
+		t.Errorf("got %v, and the context's error is %v; want a denial before the deadline", err, ctx.Err())
 	}
 }
 
