@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -119,6 +120,7 @@ type runner struct {
 	trial  *rollout.Trial              // set by serve; nil without --revision
 
 	signalled atomic.Bool // a signal has stopped the run
+	queued    atomic.Bool // the node has asked for the lease
 }
 
 // run starts the node, and serves until a signal or the end of the command.
@@ -242,7 +244,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		alarms.Observe(e)
 	}))
 	singleton := highlander.Wrap(cluster, r.cfg.childSpec(service), append(opts, checks.Options()...)...)
-	r.node.WatchStatus(singleton, r.statusObservers()...)
+	r.node.WatchStatus(singleton, r.statusObservers(ctx, cluster)...)
 	r.node.SetPages(r.requireTrial(ui.Health(singleton)), metrics.Of(singleton))
 
 	err = singleton.Serve(ctx)
@@ -287,17 +289,48 @@ func (r *runner) eventObserver() (func(highlander.Event), error) {
 		if e.Kind == highlander.EventStarted { // the command may end before the status is next read
 			r.node.Systemd.Report(true, describeRunning(e.ID))
 		}
+		if e.Kind == highlander.EventWaiting {
+			r.queued.Store(true)
+		}
 		if file != nil {
 			file.Write(e)
 		}
 	}, nil
 }
 
-func (r *runner) statusObservers() []func(highlander.Status) {
+func (r *runner) statusObservers(ctx context.Context, cluster highlander.Cluster) []func(highlander.Status) {
 	if !r.cfg.WaitLimited {
 		return nil
 	}
-	return []func(highlander.Status){outageLimiter(r.answerLimit(), r.giveUpOnCluster)}
+	return []func(highlander.Status){outageLimiter(r.answerLimit(), r.giveUpOnCluster), r.refusalLimiter(ctx, cluster)}
+}
+
+// refusalLimiter returns an observer that ends the run if a server answers reads but refuses writes.
+// A free id alone does not show that, since new leases may be paused. But a node that has asked for
+// a lease is a member as soon as it can write.
+func (r *runner) refusalLimiter(ctx context.Context, cluster highlander.Cluster) func(highlander.Status) {
+	since := time.Now()
+	return func(status highlander.Status) {
+		isWaiting := status.Known && status.State == highlander.Waiting && r.queued.Load()
+		switch {
+		case !isWaiting || !isUnlisted(ctx, cluster):
+			since = time.Now()
+		case time.Since(since) >= r.answerLimit():
+			r.stop(&cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("--wait %v: the server has not accepted this node's writes within %v", r.cfg.Wait, r.answerLimit())})
+		}
+	}
+}
+
+// isUnlisted reports whether a cluster lists its members, and this node is not among them.
+func isUnlisted(ctx context.Context, cluster highlander.Cluster) bool {
+	lister, ok := cluster.(highlander.MemberLister)
+	if !ok {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	members, err := lister.Members(ctx)
+	return err == nil && !slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == cluster.Node() })
 }
 
 // outageLimiter returns an observer that calls giveUp when this node has been waiting for limit

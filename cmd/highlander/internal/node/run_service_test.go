@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"syscall"
@@ -14,6 +15,9 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/hooks"
+	"highlander/internal/test/suite"
+	"highlander/store"
+	"highlander/store/storetest"
 )
 
 func TestResultOfACommand(t *testing.T) {
@@ -102,6 +106,46 @@ func TestWaitGivesUpOnTheClusterOnlyWhileTheNodeWaits(t *testing.T) {
 			time.Sleep(answerTimeout)
 			if observe(highlander.Status{State: state}); gaveUp != want {
 				t.Errorf("in the state %v, gave up is %v", state, gaveUp)
+			}
+		})
+	}
+}
+
+type readOnlyStore struct{ store.Store }
+
+func (readOnlyStore) Swap(context.Context, ...store.Record) error { return fs.ErrPermission }
+
+func TestWaitGivesUpOnAServerThatRefusesWrites(t *testing.T) {
+	for name, test := range map[string]struct{ readOnly, queued, want bool }{
+		"refused":          {readOnly: true, queued: true, want: true},
+		"accepted":         {queued: true},
+		"during --only-if": {},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var s store.Store = storetest.NewServer().Open()
+			if test.readOnly {
+				s = readOnlyStore{s}
+			}
+			start := time.Now()
+			cluster, err := store.New(s, store.Options{Logger: slog.New(slog.DiscardHandler), Clock: func() time.Duration { return time.Hour + time.Since(start) }})
+			suite.Must(t, err)
+			defer func() { _ = cluster.Close() }() // it may fail without the right to write
+
+			gaveUp := false
+			r := &runner{cfg: RunConfig{WaitLimited: true}, stop: func(error) { gaveUp = true }}
+			onEvent, err := r.eventObserver()
+			suite.Must(t, err)
+			observers := r.statusObservers(t.Context(), cluster)
+			if test.queued {
+				onEvent(highlander.Event{Kind: highlander.EventWaiting})
+				go func() { _, _ = cluster.Acquire(t.Context(), "id", highlander.AcquireOptions{}) }()
+			}
+			time.Sleep(answerTimeout)
+			for _, observe := range observers {
+				observe(highlander.Status{State: highlander.Waiting, Known: true})
+			}
+			if gaveUp != test.want {
+				t.Errorf("%s: gave up is %v", name, gaveUp)
 			}
 		})
 	}
