@@ -22,6 +22,7 @@ import (
 	"sync"
 
 	"highlander/gossip/internal/coordinator"
+	"highlander/internal/sys/filelock"
 )
 
 const (
@@ -47,7 +48,7 @@ type Dir struct {
 	cluster  string
 	optional bool
 	ids      coordinator.FolderIDs
-	lock     *os.File
+	lock     *filelock.Lock
 }
 
 // Content is what a folder has when it is opened.
@@ -81,7 +82,11 @@ func (d *Dir) open() (c Content, err error) {
 	if err := makeDir(filepath.Join(d.path, recordsName)); err != nil {
 		return c, err
 	}
-	if d.lock, err = lock(filepath.Join(d.path, lockName)); err != nil {
+	d.lock, err = filelock.Try(filepath.Join(d.path, lockName), os.O_CREATE, 0)
+	if errors.Is(err, filelock.ErrLocked) {
+		return c, errLocked
+	}
+	if err != nil {
 		return c, err
 	}
 
@@ -238,7 +243,7 @@ func (d *Dir) writeNode(state coordinator.NodeState) error {
 // Close unlocks the folder. It may be called again.
 func (d *Dir) Close() {
 	if d.lock != nil {
-		unlock(d.lock)
+		d.lock.Release()
 		d.lock = nil
 	}
 }
