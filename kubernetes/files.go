@@ -2,25 +2,35 @@ package kubernetes
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/connect/smallfile"
+	"highlander/internal/sys/filelock"
 )
+
+const lockRetryInterval = 20 * time.Millisecond
 
 // kubeconfig is the configuration as kubectl finds it, or else that of the pod.
 type kubeconfig struct {
 	clientcmd.ClientConfig
 	rules     *clientcmd.ClientConfigLoadingRules
 	overrides clientcmd.ConfigOverrides
+	refused   *atomic.Pointer[refusedError] // the last refused OIDC refresh; it outlasts a reload
 }
 
 // loadKubeconfig reads a kubeconfig. The context may be empty, for the current one.
 func loadKubeconfig(rules *clientcmd.ClientConfigLoadingRules, context string) (*kubeconfig, error) {
-	k := &kubeconfig{rules: rules, overrides: clientcmd.ConfigOverrides{CurrentContext: context}}
+	k := &kubeconfig{rules: rules, overrides: clientcmd.ConfigOverrides{CurrentContext: context}, refused: new(atomic.Pointer[refusedError])}
 	k.ClientConfig = clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &k.overrides)
 	return k, checkFiles(k.ClientConfig, rules.GetLoadingPrecedence(), context)
 }
@@ -58,7 +68,35 @@ func (k *kubeconfig) reread() (*kubeconfig, error) {
 	}
 	rules := *k.rules
 	rules.WarnIfAllMissing = false
-	return loadKubeconfig(&rules, cmp.Or(k.overrides.CurrentContext, first.CurrentContext))
+	now, err := loadKubeconfig(&rules, cmp.Or(k.overrides.CurrentContext, first.CurrentContext))
+	if err != nil {
+		return nil, err
+	}
+	now.refused = k.refused
+	return now, nil
+}
+
+// lockUser waits for a lock on the file that has the context's user. The lock outlasts a save, because
+// client-go rewrites the file in place. The lock file of client-go is no alternative: a crash
+// leaves it behind.
+func (k *kubeconfig) lockUser(ctx context.Context) (*filelock.Lock, error) {
+	raw, err := k.RawConfig()
+	if err != nil {
+		return nil, err
+	}
+	chosen := raw.Contexts[cmp.Or(k.overrides.CurrentContext, raw.CurrentContext)]
+	if chosen == nil || raw.AuthInfos[chosen.AuthInfo] == nil {
+		return nil, errors.New("its context has no user")
+	}
+	for {
+		lock, err := filelock.Try(raw.AuthInfos[chosen.AuthInfo].LocationOfOrigin, 0, math.MaxUint32)
+		if !errors.Is(err, filelock.ErrLocked) {
+			return lock, err
+		}
+		if !retry.Sleep(ctx, lockRetryInterval) {
+			return nil, context.Cause(ctx)
+		}
+	}
 }
 
 // isDescriptor reports whether a path is such as the shell makes for KUBECONFIG=<(command).

@@ -24,11 +24,22 @@ const (
 	// expiryMargin is how long before its expiry an ID token is replaced.
 	expiryMargin = 10 * time.Second
 
+	// refusalPause is how long a refresh that the issuer has refused is not repeated.
+	refusalPause = 10 * time.Second
+
 	maxDiscoverySize = 1 << 20
 )
 
-// refreshing is full during a refresh. Several clients of a process may share a refresh token.
-var refreshing = make(chan struct{}, 1)
+// refusedError is a refresh that the issuer has answered with a client error.
+type refusedError struct {
+	error
+	settings oidcSettings // a new login changes them
+	at       time.Time
+}
+
+func (e *refusedError) appliesTo(settings oidcSettings) bool {
+	return e != nil && maps.Equal(e.settings, settings) && time.Since(e.at) < refusalPause
+}
 
 // oidcTransport authenticates the user of a kubeconfig with "auth-provider: oidc".
 //
@@ -77,17 +88,21 @@ func (t *oidcTransport) RoundTrip(request *http.Request) (*http.Response, error)
 
 // currentToken returns the ID token that is in the kubeconfig now. It first replaces an expired one.
 func (t *oidcTransport) currentToken(ctx context.Context) (string, error) {
-	select {
-	case refreshing <- struct{}{}:
-		defer func() { <-refreshing }()
-	case <-ctx.Done():
-		return "", context.Cause(ctx)
+	if token := t.currentAccess().AuthProvider.Config["id-token"]; isUnexpired(token) {
+		return token, nil // without the lock, which needs a writable file
 	}
+
+	// A refresh token may work only once, and some issuers end the login when it is reused.
+	lock, err := t.config.lockUser(ctx)
+	if err != nil {
+		return "", fmt.Errorf("lock the kubeconfig to refresh the id-token: %w", err)
+	}
+	defer lock.Release()
 
 	access := t.currentAccess()
 	settings := oidcSettings(maps.Clone(access.AuthProvider.Config))
 	if !isUnexpired(settings["id-token"]) {
-		if err := settings.refresh(); err != nil {
+		if err := t.refreshUnlessRefused(settings); err != nil {
 			return "", fmt.Errorf("refresh the id-token: %w", err)
 		}
 		if err := access.AuthConfigPersister.Persist(settings); err != nil {
@@ -95,6 +110,17 @@ func (t *oidcTransport) currentToken(ctx context.Context) (string, error) {
 		}
 	}
 	return settings["id-token"], nil
+}
+
+func (t *oidcTransport) refreshUnlessRefused(settings oidcSettings) error {
+	if last := t.config.refused.Load(); last.appliesTo(settings) {
+		return last
+	}
+	err := settings.refresh()
+	if refused, ok := errors.AsType[*refusedError](err); ok {
+		t.config.refused.Store(refused)
+	}
+	return err
 }
 
 // currentAccess reads the kubeconfig again. It ignores one that is broken or names another server.
@@ -149,7 +175,10 @@ func (s oidcSettings) refresh() error {
 	}
 	tokens, err := config.TokenSource(ctx, &oauth2.Token{RefreshToken: s["refresh-token"]}).Token()
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text may quote the token
-		return fmt.Errorf("the issuer answers %s: if that lasts, log in again", strings.TrimSpace(refusal.Response.Status+" "+refusal.ErrorCode))
+		err = fmt.Errorf("the issuer answers %s: if that lasts, log in again", strings.TrimSpace(refusal.Response.Status+" "+refusal.ErrorCode))
+		if refusal.Response.StatusCode < http.StatusInternalServerError {
+			return &refusedError{error: err, settings: s, at: time.Now()}
+		}
 	}
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ type issuer struct {
 	kubeconfig string
 	expiry     time.Time // of the ID tokens that it issues
 	refreshes  atomic.Int64
+	refusals   atomic.Int64
 }
 
 func idToken(serial int64, expiry time.Time) string {
@@ -62,6 +63,7 @@ func (i *issuer) answer(r *http.Request) (status int, body string) {
 	case "/token":
 		token := r.FormValue("refresh_token")
 		if client, secret, _ := r.BasicAuth(); client != "kubectl" || secret != "secret" || token != fmt.Sprint("secret-", n) {
+			i.refusals.Add(1)
 			return http.StatusBadRequest, `{"error":"invalid_grant","error_description":"unknown: ` + token + `"}`
 		}
 		n = i.refreshes.Add(1)
@@ -98,6 +100,46 @@ func TestNodesShareOIDCTokensThroughTheKubeconfig(t *testing.T) {
 			t.Errorf("tokens that last %v were refreshed %d times, want %d", lifetime, got, want)
 		}
 	}
+}
+
+// The nodes share nothing but the file, as processes do.
+func TestConcurrentNodesSpendARefreshTokenOnce(t *testing.T) {
+	const nodes = 8
+	i := startIssuer(t, time.Hour)
+	var requests []func() error
+	for range nodes {
+		requests = append(requests, i.newNode(t))
+	}
+	results := make(chan error)
+	for _, request := range requests {
+		go func() { results <- request() }()
+	}
+	for range nodes {
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+	}
+	if refreshes, refusals := i.refreshes.Load(), i.refusals.Load(); refreshes != 1 || refusals != 0 {
+		t.Errorf("got %d refreshes and %d refusals, want 1 and 0", refreshes, refusals)
+	}
+}
+
+func TestRefusedRefreshTokenIsNotSentWithEachRequest(t *testing.T) {
+	const requests = 20
+	i := startIssuer(t, time.Hour)
+	editUser(t, i.kubeconfig, func(user *api.AuthInfo) { user.AuthProvider.Config["refresh-token"] = "spent" })
+	request := i.newNode(t)
+	for range requests {
+		if err := request(); !strings.Contains(fmt.Sprint(err), "invalid_grant") {
+			t.Fatalf("got %v, want the refusal", err)
+		}
+	}
+	if got := i.refusals.Load(); got >= requests/2 {
+		t.Errorf("%d requests sent the token %d times", requests, got)
+	}
+
+	editUser(t, i.kubeconfig, func(user *api.AuthInfo) { user.AuthProvider.Config["refresh-token"] = "secret-0" })
+	must(t, request())
 }
 
 func TestFailedOIDCRefreshIsExplainedAndANewLoginEndsIt(t *testing.T) {
