@@ -28,7 +28,7 @@ func (s *etcdStore) explain(ctx context.Context, err error) error {
 	case errors.Is(err, rpctypes.ErrAuthFailed):
 		return fmt.Errorf("%w: check the user and the password", err)
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		return fmt.Errorf("%w: compact and defragment etcd, and set --auto-compaction-retention", err)
+		return fmt.Errorf("%w: compact and defragment etcd, run etcdctl alarm disarm, and set --auto-compaction-retention", err)
 	case isAnswer && answer.Code() == codes.Unavailable: // such as during an election
 		return redial.Unreachable(err)
 	case ctx.Err() != nil, status.Code(err) == codes.DeadlineExceeded:
