@@ -1,7 +1,8 @@
 // Package redis keeps leases in Redis or Valkey. See docs/clusters/redis.md.
 //
 // A child runs on one node only as long as one primary accepts writes. Under Sentinel, set
-// min-replicas-to-write, or a primary that is cut off keeps renewing the leases on its side.
+// min-replicas-to-write, and a min-replicas-max-lag no longer than down-after-milliseconds, or a
+// primary that is cut off keeps renewing the leases on its side.
 //
 // Importing the package lets highlander.Open accept its URLs:
 //

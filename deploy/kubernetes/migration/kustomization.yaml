@@ -1,4 +1,5 @@
-# A migration that succeeds before each replica starts, and never runs twice at once.
+# A migration that succeeds before each replica starts. It runs in one pod at a time, with the
+# exceptions in docs/caveats.md.
 resources: [../rbac, deployment.yaml, budget.yaml]
 
 # An account of its own, so that deleting another example leaves this one its rights.
