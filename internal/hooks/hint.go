@@ -1,6 +1,6 @@
 package hooks
 
-import "highlander/internal/base/safeerr"
+import "highlander/internal/lease"
 
 // Hinter is an optional interface of a cluster whose reports show a short text with each node.
 type Hinter interface {
@@ -9,12 +9,5 @@ type Hinter interface {
 	SetHint(Hint)
 }
 
-// Hint is what a node tells about itself. Whoever can read the cluster sees it. It should change
-// rarely, since on Kubernetes each value becomes a time series.
-type Hint string
-
-// maxHintLen leaves room for the rest of a session's record.
-const maxHintLen = 512
-
-// Text returns the hint as one line that every cluster can store.
-func (h Hint) Text() string { return safeerr.Line(string(h), maxHintLen) }
+// Hint is what a node tells about itself.
+type Hint = lease.Hint
