@@ -7,6 +7,7 @@
 # make test-oldest the library modules without the workspace; make test-oldest LIBRARIES=redis tests less
 # make test-old-servers  each store on an old server; make test-old-redis tests one
 # make soak        the long check: older releases, dependencies and servers, the .deb under systemd, many seeds, and labs of 1,000 faults
+# make soak-parts  list its parts, such as soak-stories, which take at most half an hour each
 # make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
 # make tidy        go mod tidy in every module, and complete go.work.sum
@@ -133,16 +134,54 @@ test-old-redis:
 test-old-valkey:
 	$(call test-on,redis,valkey-server,9.0.3,redis-server)
 
-soak: CHECK := soak
-soak: TIMEOUT := 0
-soak: vet test-ci test-oldest test-old-servers
+# The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
+SOAK_TESTS := race plain pods systemd oldest old-servers
+SOAK_SEEDS := properties leasing coordinator stories
+SOAK_LABS := $(addprefix faults-,embedded postgres mysql etcd) $(addprefix cron-,embedded postgres etcd) \
+	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports
+SOAK_PARTS := $(addprefix soak-,$(SOAK_TESTS) $(SOAK_SEEDS) $(SOAK_LABS))
+.PHONY: soak-parts $(SOAK_PARTS)
+$(SOAK_PARTS): CHECK := soak
+$(SOAK_PARTS): TIMEOUT := 0
+
+# A part that fails does not stop the others.
+soak:
+	$(MAKE) --keep-going $(SOAK_PARTS)
+
+soak-parts:
+	@printf '%s\n' $(SOAK_PARTS)
+
+soak-race: test-race
 	$(RACE) $(TEST) -race $(addprefix ./,$(CLIENT_GO))
-	$(TEST) . ./cron
+soak-plain: vet test-plain
+soak-pods: test-pods
+soak-systemd:
 	$(TEST) ./$(SYSTEMD)
-	for lab in TestFaults/{embedded,postgres,mysql,etcd} TestCronFaults/{embedded,postgres,etcd} \
-			Test{Routine,RideOut}Faults/{postgres,mysql,etcd} TestQuorumFaults; do \
-		$(TEST) ./internal/test/lab -v -run $$lab -labs 8 -faults $(FAULTS); \
-	done
+soak-oldest: test-oldest
+soak-old-servers: test-old-servers
+
+soak-properties:
+	$(TEST) . ./cron
+soak-leasing:
+	$(TEST) ./store/internal/leasing
+soak-coordinator:
+	$(TEST) ./gossip/internal/coordinator
+soak-stories:
+	$(TEST) ./internal/test/story
+
+LAB = $(TEST) ./internal/test/lab -v -labs 8 -faults $(FAULTS) -run
+$(filter soak-faults-%,$(SOAK_PARTS)): soak-faults-%:
+	$(LAB) ^TestFaults/$*
+$(filter soak-cron-%,$(SOAK_PARTS)): soak-cron-%:
+	$(LAB) ^TestCronFaults/$*
+$(filter soak-routine-%,$(SOAK_PARTS)): soak-routine-%:
+	$(LAB) ^TestRoutineFaults/$*
+$(filter soak-ride-out-%,$(SOAK_PARTS)): soak-ride-out-%:
+	$(LAB) ^TestRideOutFaults/$*
+soak-quorum:
+	$(LAB) ^TestQuorumFaults
+soak-ports:
+	$(LAB) ^TestSharedPortsFaults
 
 lint: $(GOLANGCI_LINT)
 	@unformatted=$$(go list -f '{{.Dir}}' $(PKG) | while read -r dir; do gofmt -l "$$dir"/*.go; done); \
