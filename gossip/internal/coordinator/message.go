@@ -24,6 +24,10 @@ type Peer struct {
 	// Of its state folder; empty if it has none, or as above.
 	Folder     FolderIDs `json:",omitempty"`
 	FolderPath string    `json:",omitempty"` // for people; it may be shortened
+
+	// HostID is the same for all nodes that share a range of ports, until their host reboots. It is
+	// empty if the node has a port of its own, or as above.
+	HostID string `json:",omitempty"`
 }
 
 func byAge(p, q Peer) int {
