@@ -23,7 +23,7 @@ type absence struct {
 	Peer
 	timedOutAt  time.Duration
 	contactAt   time.Duration // its last sign of life
-	clusterSize int           // how many nodes the cluster had with it
+	clusterSize int           // how many hosts the cluster had with it
 	followed    bool          // it was on this node's list, so this node knows all its leases
 }
 
@@ -40,7 +40,11 @@ func (as *absences) add(p *peer, followed bool, m *members, now time.Duration) {
 		as.missing[i].contactAt, as.missing[i].followed = contactAt, followed
 		return
 	}
-	size := len(m.present()) + len(as.unreplaced(m)) + 1
+	cluster := append(m.present(), p.Peer)
+	for _, a := range as.unreplaced(m) {
+		cluster = append(cluster, a.Peer)
+	}
+	size := CountHosts(cluster)
 	as.missing = append(as.missing, absence{Peer: p.Peer, timedOutAt: now, contactAt: contactAt, followed: followed, clusterSize: size})
 }
 
@@ -55,11 +59,14 @@ func (as *absences) noteEnded(name string) {
 
 func (as *absences) isEmpty() bool { return len(as.missing) == 0 }
 
-// unreplaced returns the missing nodes that new nodes have not replaced. A node counts as replaced
-// when the cluster is as large as it was with that node.
+// unreplaced returns the missing nodes that new hosts have not replaced. A node counts as replaced
+// when its host is gone, and the cluster has as many hosts as it had with that node.
 func (as *absences) unreplaced(m *members) []absence {
-	present := len(m.present())
-	return slices.DeleteFunc(slices.Clone(as.missing), func(a absence) bool { return present >= a.clusterSize })
+	present := m.present()
+	hosts := CountHosts(present)
+	return slices.DeleteFunc(slices.Clone(as.missing), func(a absence) bool {
+		return hosts >= a.clusterSize && !slices.ContainsFunc(present, a.SameHost)
+	})
 }
 
 // recent returns the nodes that have just timed out. The period is well below forgetAfter, so that
@@ -74,7 +81,7 @@ func (as *absences) recent(now time.Duration) (peers []Peer) {
 }
 
 // update forgets old absences, and decides whether this node is on the smaller side: whether it has
-// recently lost more nodes than it still has.
+// recently lost more hosts than it still has.
 func (as *absences) update(m *members, now time.Duration) {
 	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return now-a.timedOutAt > MissFor })
 
@@ -85,13 +92,32 @@ func (as *absences) update(m *members, now time.Duration) {
 		return
 	}
 
-	lost := as.missing[first:]
-	if excess := len(lost) - len(m.present()); excess > 0 {
-		as.smallerUntil = lost[excess-1].timedOutAt + wait
+	lostAt, remaining := lostHosts(as.missing[first:], m.present())
+	if excess := len(lostAt) - remaining; excess > 0 {
+		as.smallerUntil = lostAt[excess-1] + wait
 	} else {
 		// When a netsplit heals, the nodes return one by one, and the holder may be the last.
 		as.smallerUntil = min(as.smallerUntil, now+as.timeout)
 	}
+}
+
+// lostHosts returns when each host without a present node lost its last node, in ascending order, and
+// how many hosts remain.
+func lostHosts(missing []absence, present []Peer) (lostAt []time.Duration, remaining int) {
+	nodes := slices.Clip(present)
+	for _, a := range missing {
+		nodes = append(nodes, a.Peer)
+	}
+	hostOf, count := numberHosts(nodes)
+	remaining = slices.Max(hostOf[:len(present)]) + 1 // these hosts have the lowest numbers
+
+	timedOutAt := make([]time.Duration, count)
+	for i, a := range missing {
+		timedOutAt[hostOf[len(present)+i]] = a.timedOutAt
+	}
+	lostAt = timedOutAt[remaining:]
+	slices.Sort(lostAt)
+	return lostAt, remaining
 }
 
 func (as *absences) isSmallerSide(now time.Duration) bool { return now < as.smallerUntil }

@@ -12,7 +12,7 @@ import (
 const confirmRetry = 500 * time.Millisecond
 
 // confirmations has the saves that the coordinator has served, until enough nodes have stored them:
-// see quorum.copiesNeeded. A node with a state folder has stored a save when the save is on its disk.
+// see quorum.areEnoughCopies. A node with a state folder has stored a save when it is on its disk.
 type confirmations struct {
 	saves map[uint64]*unconfirmedSave // by number
 	last  uint64                      // the number of the newest save
@@ -25,16 +25,15 @@ type unconfirmedSave struct {
 	recordID string
 	askedAt  time.Duration // when followers were last asked to store it
 
-	// The names of the nodes. The holder counts from the start, because it stores the save itself
-	// before it reports success.
-	storedBy map[string]bool
+	// The holder counts from the start, because it stores the save itself before it reports success.
+	storedBy []*peer
 }
 
 func newConfirmations() confirmations { return confirmations{saves: map[uint64]*unconfirmedSave{}} }
 
 func (c *confirmations) begin(r queuedRequest, recordID string, now time.Duration) *unconfirmedSave {
 	c.last++
-	save := &unconfirmedSave{queuedRequest: r, number: c.last, recordID: recordID, askedAt: now, storedBy: map[string]bool{r.from.Name: true}}
+	save := &unconfirmedSave{queuedRequest: r, number: c.last, recordID: recordID, askedAt: now, storedBy: []*peer{r.from}}
 	c.saves[save.number] = save
 	return save
 }
@@ -43,19 +42,12 @@ func (c *confirmations) begin(r queuedRequest, recordID string, now time.Duratio
 func (c *confirmations) noteStored(number uint64, p *peer) *unconfirmedSave {
 	save := c.saves[number]
 	if save != nil {
-		save.storedBy[p.Name] = true
+		save.storedBy = append(save.storedBy, p)
 	}
 	return save
 }
 
-// confirm removes a save if it has enough copies, and reports whether it did.
-func (c *confirmations) confirm(save *unconfirmedSave, copiesNeeded int) bool {
-	if len(save.storedBy) < copiesNeeded {
-		return false
-	}
-	delete(c.saves, save.number)
-	return true
-}
+func (c *confirmations) remove(save *unconfirmedSave) { delete(c.saves, save.number) }
 
 // overdue returns the saves that have waited for confirmRetry, the oldest first.
 func (c *confirmations) overdue(now time.Duration) (saves []*unconfirmedSave) {
@@ -72,11 +64,11 @@ func (c *confirmations) removeAll(from *peer) {
 	maps.DeleteFunc(c.saves, func(_ uint64, save *unconfirmedSave) bool { return save.from == from })
 }
 
-// ask returns the candidates that lack the save, and notes that they are asked now. It modifies
-// candidates.
+// ask returns the replicas among the candidates that lack the save, and notes that they are asked
+// now. It modifies candidates.
 func (s *unconfirmedSave) ask(candidates []*peer, now time.Duration) []*peer {
 	s.askedAt = now
-	return slices.DeleteFunc(candidates, func(p *peer) bool { return s.storedBy[p.Name] })
+	return slices.DeleteFunc(candidates, func(p *peer) bool { return !p.isReplica() || slices.Contains(s.storedBy, p) })
 }
 
 func (s *unconfirmedSave) reply() Reply {

@@ -14,7 +14,7 @@
 //
 // The other nodes:
 //
-//	members        which nodes are present, and which is the coordinator
+//	members        which nodes are present, on which hosts, and which is the coordinator
 //	detector       which peers to check, which are slow, and which have timed out
 //	groups         on which side of a netsplit each node has been
 //	absences       the missing nodes, and how long grants wait for them

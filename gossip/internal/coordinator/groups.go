@@ -1,5 +1,7 @@
 package coordinator
 
+import "slices"
+
 // groups tracks on which side of a netsplit each node has been, so that the holder from the larger
 // side keeps its lease when the sides meet.
 //
@@ -52,7 +54,7 @@ func (g *groups) addNewcomer(p *peer) { g.newcomers = append(g.newcomers, p.Peer
 
 func (g *groups) hasNewcomers() bool { return len(g.newcomers) > 0 }
 
-// sizes counts the nodes of each group. complete is false if the list may lack a lease.
+// sizes counts the hosts of each group. complete is false if the list may lack a lease.
 func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	if len(m.unreadable) > 0 {
 		return nil, false
@@ -60,15 +62,16 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 
 	sizes = map[string]int{}
 	allKnown := true
-	for _, p := range m.peers {
-		if p.presence == gone {
-			continue
+	for _, host := range m.hosts() {
+		for i, p := range host {
+			if !p.follower.claimsKnown && !g.canDecideWithout(p) {
+				return nil, false
+			}
+			allKnown = allKnown && p.follower.claimsKnown
+			if isCounted := slices.ContainsFunc(host[:i], func(q *peer) bool { return q.group == p.group }); !isCounted {
+				sizes[p.group]++
+			}
 		}
-		if !p.follower.claimsKnown && !g.canDecideWithout(p) {
-			return nil, false
-		}
-		allKnown = allKnown && p.follower.claimsKnown
-		sizes[p.group]++
 	}
 	delete(sizes, "")
 

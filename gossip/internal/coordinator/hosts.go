@@ -3,6 +3,7 @@ package coordinator
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // SameHost reports whether two nodes count as one host. Nodes without a range of ports each count
@@ -26,11 +27,95 @@ func (p Peer) IP() string {
 }
 
 // CountHosts returns on how many hosts some nodes are.
-func CountHosts(nodes []Peer) (hosts int) {
+func CountHosts(nodes []Peer) int {
+	_, count := numberHosts(nodes)
+	return count
+}
+
+// numberHosts returns the host of each node. The hosts are numbered from zero, in the order of their
+// first nodes. SameHost is not transitive, so a host has all nodes that a chain of such pairs connects.
+func numberHosts(nodes []Peer) (hostOf []int, count int) {
+	sets := newDisjointSets(len(nodes))
+	byName, byID, byIP := map[string]int{}, map[string]int{}, map[string]int{}
 	for i, p := range nodes {
-		if !slices.ContainsFunc(nodes[:i], p.SameHost) {
-			hosts++
+		if p.HostID == "" {
+			byName[p.Name] = i
+		} else {
+			byID[p.HostID], byIP[p.IP()] = i, i
 		}
 	}
+	for i, p := range nodes {
+		if p.HostID == "" {
+			sets.join(i, byName[p.Name])
+		} else {
+			sets.join(i, byID[p.HostID])
+		}
+		if j, isShared := byIP[p.IP()]; isShared {
+			sets.join(i, j)
+		}
+	}
+
+	hostOf = make([]int, len(nodes))
+	for i := range nodes {
+		if first := sets.first(i); first < i {
+			hostOf[i] = hostOf[first]
+		} else {
+			hostOf[i] = count
+			count++
+		}
+	}
+	return hostOf, count
+}
+
+// disjointSets is a union-find structure. Each element points to an earlier element of its set, or
+// to itself if it is the first.
+type disjointSets []int
+
+func newDisjointSets(size int) disjointSets {
+	s := make(disjointSets, size)
+	for i := range s {
+		s[i] = i
+	}
+	return s
+}
+
+func (s disjointSets) first(i int) int {
+	for s[i] != i {
+		i = s[i]
+	}
+	return i
+}
+
+func (s disjointSets) join(i, j int) {
+	i, j = s.first(i), s.first(j)
+	s[max(i, j)] = min(i, j)
+}
+
+// siblings are the peers of one host that are not gone, the oldest first.
+type siblings []*peer
+
+// groupByHost returns the hosts of the peers that are not gone.
+func groupByHost(peers []*peer) []siblings {
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p *peer) bool { return p.presence == gone })
+	nodes := make([]Peer, len(peers))
+	for i, p := range peers {
+		nodes[i] = p.Peer
+	}
+
+	hostOf, count := numberHosts(nodes)
+	hosts := make([]siblings, count)
+	for i, p := range peers {
+		hosts[hostOf[i]] = append(hosts[hostOf[i]], p)
+	}
 	return hosts
+}
+
+// reachedAt returns the last contact with any node of the host. A slow node counts: its machine
+// accepts the check, so it is on this side of any netsplit.
+func (s siblings) reachedAt() time.Duration {
+	at := longAgo
+	for _, p := range s {
+		at = max(at, p.contact.answeredAt, p.contact.acceptedAt)
+	}
+	return at
 }

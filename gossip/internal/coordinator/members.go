@@ -16,9 +16,10 @@ const forgetAfter = time.Minute
 
 // members is the set of known nodes, and the choice of the coordinator among them.
 type members struct {
-	peers       []*peer // sorted by age, the oldest first
-	self        *peer   // in peers, and never gone
-	coordinator *peer   // the oldest peer that was not gone at the last call of elect
+	peers       []*peer    // sorted by age, the oldest first
+	self        *peer      // in peers, and never gone
+	coordinator *peer      // the oldest peer that was not gone at the last call of elect
+	byHost      []siblings // the cache of hosts; nil if it is out of date
 
 	// The nodes whose description this node cannot parse, with the time until which it waits for
 	// each. Such a node may hold any id.
@@ -68,6 +69,9 @@ func (m *members) learn(q Peer, now time.Duration) *peer {
 		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
 		p.Quorum = cmp.Or(p.Quorum, q.Quorum)
 		p.Folder, p.FolderPath = cmp.Or(p.Folder, q.Folder), cmp.Or(p.FolderPath, q.FolderPath)
+		if p.HostID == "" && q.HostID != "" {
+			p.HostID, m.byHost = q.HostID, nil
+		}
 		return p
 	}
 	p := newPeer(q, now)
@@ -78,9 +82,11 @@ func (m *members) learn(q Peer, now time.Duration) *peer {
 }
 
 func (m *members) setAddr(p *peer, addr string) (changed bool) {
-	changed = p.Addr != addr
-	p.Addr = addr
-	return changed
+	if p.Addr == addr {
+		return false
+	}
+	p.Addr, m.byHost = addr, nil
+	return true
 }
 
 func (m *members) setPresence(p *peer, to presence, now time.Duration) {
@@ -98,7 +104,7 @@ func (m *members) setPresence(p *peer, to presence, now time.Duration) {
 func (m *members) noteArrival(p *peer, now time.Duration) {
 	p.arrivedAt = now
 	p.left = false
-	m.changedAt = now
+	m.changedAt, m.byHost = now, nil
 
 	var deaths []time.Duration
 	for _, d := range m.deaths {
@@ -153,7 +159,7 @@ func (m *members) markEnded(name string, now time.Duration) *peer {
 // markGone notes that a peer has ended or timed out.
 func (m *members) markGone(p *peer, now time.Duration) {
 	m.setPresence(p, gone, now)
-	m.changedAt = now
+	m.changedAt, m.byHost = now, nil
 	m.deaths = slices.DeleteFunc(m.deaths, func(d death) bool { return now-d.at >= placement.FlapMemory })
 	if !p.left {
 		m.deaths = append(m.deaths, death{nodename.Host(p.Name), now})
@@ -203,6 +209,26 @@ func (m *members) others(yield func(*peer) bool) {
 			return
 		}
 	}
+}
+
+// hosts returns the peers that are not gone, including this node, by host.
+func (m *members) hosts() []siblings {
+	if m.byHost == nil {
+		m.byHost = groupByHost(m.peers)
+	}
+	return m.byHost
+}
+
+// withSiblings returns some peers, followed by the other peers of their hosts.
+func (m *members) withSiblings(peers ...*peer) []*peer {
+	all := slices.Clone(peers)
+	isGiven := func(p *peer) bool { return slices.Contains(peers, p) }
+	for _, host := range m.hosts() {
+		if len(host) > 1 && slices.ContainsFunc(host, isGiven) {
+			all = append(all, slices.DeleteFunc(slices.Clone(host), isGiven)...)
+		}
+	}
+	return all
 }
 
 // awaitsClaims reports whether this node is the coordinator and lacks the claims of p.

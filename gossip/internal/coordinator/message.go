@@ -19,7 +19,7 @@ type Peer struct {
 	// fields has passed the Peer on.
 	Release  string
 	Patience time.Duration // how long others wait for the node when it is slow
-	Quorum   int           // how many nodes it must reach to keep its leases
+	Quorum   int           // how many hosts it must reach to keep its leases
 
 	// Of its state folder; empty if it has none, or as above.
 	Folder     FolderIDs `json:",omitempty"`

@@ -168,20 +168,23 @@ func (n *Node) beginSave(r queuedRequest, holder *claim) {
 	earlier := n.table.get(record.ID).Checkpoint
 	n.table.merge(record, 0)
 	save := n.confirmations.begin(r, record.ID, n.clock.now)
-
-	further := n.quorum.copiesNeeded(&n.members) - 1 // besides the copies of the holder and the coordinator
-	if r.from != n.members.self {
-		further--
-	}
-	switch standbys := n.list.entry(holder.ID).standbys(holder); {
-	case further <= 0:
-		n.copyTo(standbys, record.ID, nil)
-	case further <= len(standbys):
-		n.askToStore(save, standbys)
-	default:
-		n.askToStore(save, n.members.replicas())
-	}
+	n.replicate(save, n.list.entry(holder.ID).standbys(holder))
 	n.awaitWrite(record.ID, coordinatorCopy{number: save.number, earlier: earlier})
+}
+
+// replicate asks the hosts of the holder and the coordinator to store a save. If those are too few,
+// it adds the hosts of the standbys, and then all hosts. The standbys get the save in any case.
+func (n *Node) replicate(save *unconfirmedSave, standbys []*peer) {
+	asked := n.members.withSiblings(save.from, n.members.self)
+	if !n.quorum.areEnoughCopies(asked, &n.members) {
+		asked = n.members.withSiblings(append(asked, standbys...)...)
+	}
+	if !n.quorum.areEnoughCopies(asked, &n.members) {
+		asked = n.members.replicas()
+	}
+	unasked := slices.DeleteFunc(standbys, func(p *peer) bool { return slices.Contains(asked, p) })
+	n.askToStore(save, asked)
+	n.copyTo(unasked, save.recordID, nil)
 }
 
 // copyTo sends a record to followers, without waiting for the next round.
@@ -205,11 +208,14 @@ func (n *Node) noteStored(number uint64, p *peer) {
 
 // confirmIfStored answers a save if enough nodes have stored it, and reports whether they have.
 func (n *Node) confirmIfStored(save *unconfirmedSave) bool {
-	confirmed := n.confirmations.confirm(save, n.quorum.copiesNeeded(&n.members))
-	if confirmed && save.isStreamCurrent() {
+	if !n.quorum.areEnoughCopies(save.storedBy, &n.members) {
+		return false
+	}
+	n.confirmations.remove(save)
+	if save.isStreamCurrent() {
 		n.reply(save.from, save.reply())
 	}
-	return confirmed
+	return true
 }
 
 // retryConfirmations asks all followers to store the overdue saves, unless the cluster has shrunk

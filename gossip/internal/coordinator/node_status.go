@@ -133,8 +133,8 @@ type WaitCause int
 // The causes of a Wait.
 const (
 	NoWait         WaitCause = iota
-	BelowQuorum              // it reaches fewer nodes than its quorum
-	SmallerSide              // it has lost more nodes than it still has
+	BelowQuorum              // it reaches fewer hosts than its quorum
+	SmallerSide              // it has lost more hosts than it still has
 	HolderStopping           // a missing node may still run the child of a free id; other ids are granted
 )
 
@@ -142,7 +142,7 @@ const (
 type Wait struct {
 	Cause   WaitCause
 	Until   time.Time // when it ends at the latest; zero with BelowQuorum
-	Reached int       // with BelowQuorum, how many nodes this one reaches, itself included
+	Reached int       // with BelowQuorum, how many hosts this node reaches, its own included
 }
 
 // SideWait returns why the side of this node may begin no lease at all.

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// quorum decides whether this node reaches enough nodes to keep its leases. There are no votes: each
+// quorum decides whether this node reaches enough hosts to keep its leases. There are no votes: each
 // node pings all others, and counts for itself.
 //
 //	last answer     + timeout              + StopWithin          + margin
@@ -18,7 +18,7 @@ type quorum struct {
 	size    int           // Peer.Quorum of this node
 	timeout time.Duration // see PeerTimeout
 
-	reached int // how many nodes were within reach at the last count, including this node
+	reached int // how many hosts were within reach at the last count, including this node's
 
 	// The newest period in which this node has had its quorum without a gap. until never decreases.
 	since, until time.Duration
@@ -46,13 +46,12 @@ func (q *quorum) endPeriod(now time.Duration) bool {
 	return true
 }
 
-// count counts the nodes within reach. If they are enough, it begins or extends the period.
+// count counts the hosts within reach. If they are enough, it begins or extends the period.
 // Call it only if a quorum is required.
 func (q *quorum) count(m *members, now time.Duration) {
 	var reachedAt []time.Duration
-	for p := range m.others {
-		// A slow node counts: its machine accepts the check, so it is on this side of any netsplit.
-		if at := max(p.contact.answeredAt, p.contact.acceptedAt); now-at < q.timeout {
+	for _, host := range m.hosts() {
+		if at := host.reachedAt(); now-at < q.timeout && !slices.Contains(host, m.self) {
 			reachedAt = append(reachedAt, at)
 		}
 	}
@@ -68,21 +67,32 @@ func (q *quorum) count(m *members, now time.Duration) {
 	}
 }
 
-// copiesNeeded returns how many nodes must store a save: two, so that it survives either of them,
-// or the quorum, so that every side that has the quorum has the save.
-func (q *quorum) copiesNeeded(m *members) int {
-	needed := max(2, q.size)
-	if !q.isReached() {
-		return needed
-	}
+// areEnoughCopies reports whether a save may be confirmed once some nodes have stored it. It must be
+// on two hosts, so that it survives either of them, or on the quorum, so that every side that has the
+// quorum has the save.
+//
+// A host has a save when all its nodes have it, except the slow ones. Any single node may be a
+// short-lived process, which takes its copy with it.
+func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
+	has := func(p *peer) bool { return slices.Contains(storedBy, p) }
+	canStore := func(p *peer) bool { return p == m.self || p.storesRecords() }
+	owes := func(p *peer) bool { return canStore(p) && !p.contact.slow && !has(p) }
 
-	// A save must not wait for nodes that the cluster lacks: this node may be alone, and nodes of
-	// release 0.1 store nothing.
-	able := 1
-	for p := range m.others {
-		if p.storesRecords() {
+	var copies, able int
+	for _, host := range m.hosts() {
+		if slices.ContainsFunc(host, canStore) {
 			able++
 		}
+		if slices.ContainsFunc(host, has) && !slices.ContainsFunc(host, owes) {
+			copies++
+		}
 	}
-	return min(needed, able)
+
+	needed := max(2, q.size)
+	if q.isReached() {
+		// A save must not wait for hosts that the cluster lacks: this host may be alone, and nodes of
+		// release 0.1 store nothing.
+		needed = min(needed, able)
+	}
+	return copies >= needed
 }

@@ -22,6 +22,7 @@ type world struct {
 	events  events
 	count   int
 	hosts   []*host
+	ports   int        // if not zero, that many consecutive hosts are the shared ports of one machine
 	cut     [][]bool   // cut[i][j]: host i cannot send to host j
 	late    float64    // share of the messages that take up to 2 s
 	starts  int        // of processes
@@ -41,6 +42,7 @@ type world struct {
 	onStart   func(p *process)          // before its first input; may be nil
 }
 
+// host is a place for one process. With world.ports it is one port of a machine.
 type host struct {
 	number  int
 	on      bool
@@ -163,9 +165,14 @@ func (w *world) start(h *host, leases leaseEvents) *process {
 		awaits: map[string]int{},
 	}
 	if w.hostNames {
-		p.name = fmt.Sprintf("h%d#%s", h.number, p.name)
+		p.name = fmt.Sprintf("h%d#%s", w.machineOf(h), p.name)
 	}
-	p.node = New(Peer{Name: p.name, Born: int64(w.now + h.skew), Addr: strconv.Itoa(h.number), Patience: w.patience, Quorum: w.quorum}, w.now, PeerTimeout)
+	self := Peer{Name: p.name, Born: int64(w.now + h.skew), Addr: strconv.Itoa(h.number), Patience: w.patience, Quorum: w.quorum}
+	if w.ports > 0 {
+		self.HostID = fmt.Sprint("m", w.machineOf(h))
+		self.Addr = self.HostID + ":" + self.Addr
+	}
+	p.node = New(self, w.now, PeerTimeout)
 	h.process, w.running = p, nil
 	w.logf("%s starts on host %d", p.name, h.number)
 	if w.onStart != nil {
@@ -200,9 +207,11 @@ func (w *world) tick(p *process) {
 	}
 }
 
+func (w *world) machineOf(h *host) int { return h.number / max(w.ports, 1) }
+
 // hostOf returns where a node is or was.
 func (w *world) hostOf(q Peer) *host {
-	number, _ := strconv.Atoi(q.Addr)
+	number, _ := strconv.Atoi(strings.TrimPrefix(q.Addr, q.IP()+":"))
 	return w.hosts[number]
 }
 
