@@ -53,7 +53,7 @@ type state struct {
 	self, coordinator coordinator.Peer
 	members           []coordinator.Peer // this node too
 	slow              []string           // names of the members that are slow, or were a moment ago
-	seen              int                // how many members there were at most at the same time
+	seen              int                // how many hosts there were at most at the same time
 	running           bool               // Join has returned, or is about to
 	runningPeers      []string           // on which Join had returned; some may have ended since
 }
@@ -258,7 +258,9 @@ func (a *agent) share() {
 	if slices.Equal(before.members, members) && before.coordinator == leader {
 		return
 	}
-	a.update(func(s *state) { s.members, s.seen, s.coordinator = members, max(s.seen, len(members)), leader })
+	a.update(func(s *state) {
+		s.members, s.seen, s.coordinator = members, max(s.seen, coordinator.CountHosts(members)), leader
+	})
 	for _, p := range members {
 		if addrOf(p.Name, before.members) == "" {
 			a.c.log.Info("node joined", "peer", p.Name, "addr", p.Addr)

@@ -8,6 +8,9 @@
 //		Bind: "0.0.0.0:7946",
 //		Join: []string{"workers.internal:7946"},
 //		Keys: [][]byte{key},
+//
+//		Quorum: 2, // of three hosts
+//		Ports:  8, // for up to eight processes on each
 //	})
 //
 // hashicorp/memberlist does membership and failure detection. The oldest node is the
@@ -24,6 +27,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -59,11 +63,13 @@ type Cluster struct {
 	network    *memberlistTransport
 	transport  *transport
 	search     *search
+	admission  *admission
 	keys       *keys
 	folder     *stateFolder // nil without one
 
 	incompatible incompatiblePeers
 	streams      streamCounts
+	leftHost     atomic.Bool // a connection with another host has shown the address of this node
 
 	updating  sync.Mutex // held by updateMeta
 	closeOnce sync.Once
@@ -118,9 +124,11 @@ func (c *Cluster) logStart() {
 	switch {
 	case len(s.members) > 1:
 		c.log.Info("joined the cluster", "nodes", len(s.members), "coordinator", s.coordinator.Name)
+	case c.cfg.Quorum > 1:
+		c.log.Info("found no other host; this node waits for its quorum", "addr", c.Addr(), "quorum", c.cfg.Quorum)
 	case len(unanswered) > 0 && c.cfg.Expect == 0:
 		c.log.Warn("no other node in join answered, so this one starts a cluster and may run a second child; "+
-			"check join, or set expect to more than half of the nodes", "addr", c.Addr(), "join", strings.Join(unanswered, ","))
+			"check join, or set quorum to more than half of the hosts", "addr", c.Addr(), "join", strings.Join(unanswered, ","))
 	default:
 		c.log.Info("found no other node; this one starts the cluster", "addr", c.Addr())
 	}
@@ -137,7 +145,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 		return nil, err
 	}
 	if cfg.Port == nil {
-		if cfg.Port, err = Listen(cfg.Bind); err != nil {
+		if cfg.Port, err = cfg.Listen(); err != nil {
 			return nil, err
 		}
 	}
@@ -152,9 +160,12 @@ func open(cfg Config) (opened *Cluster, err error) {
 	if c.folder, err = openStateFolder(cfg, c.log); err != nil {
 		return nil, err
 	}
-	self := coordinator.Peer{Name: name, Born: time.Now().UnixNano(), Addr: firstAddr(cfg), Release: release.Name(), Patience: cfg.Patience, Quorum: cfg.Quorum}
+	self := coordinator.Peer{
+		Name: name, Born: time.Now().UnixNano(), Addr: firstAddr(cfg), HostID: cfg.hostID(),
+		Release: release.Name(), Patience: cfg.Patience, Quorum: cfg.Quorum,
+	}
 	c.agent = newAgent(c, c.folder.describe(self))
-	c.search = newSearch(c)
+	c.search, c.admission = newSearch(c), newAdmission(cfg)
 	c.transport = &transport{
 		port: cfg.Port, keys: c.keys, log: c.log, introduce: c.introduce, serve: c.serve,
 		patience: cfg.Patience, refuse: c.refuse, acceptError: c.agent.starvation.noteError,
@@ -210,11 +221,13 @@ func (c *Cluster) waitForOthers(ctx context.Context) error {
 		case ctx.Err() != nil && want == 0:
 			return fmt.Errorf("gossip: join: still looking for a running cluster: %w", context.Cause(ctx))
 		case ctx.Err() != nil:
-			return fmt.Errorf("gossip: join: %d of %d nodes found: %w", len(s.members), want, context.Cause(ctx))
+			return fmt.Errorf("gossip: join: %d of %d %s found: %w", coordinator.CountHosts(s.members), want, c.cfg.counted(), context.Cause(ctx))
+		case found && len(s.members) == 1 && c.cfg.Quorum <= 1:
+			return c.startWithOwnHost(ctx)
 		case found:
 			return nil
 		case waiting.due(remindAfter):
-			c.log.Info("waiting for other nodes", "nodes", len(s.members), "expect", want)
+			c.log.Info("waiting for other nodes", c.cfg.counted(), coordinator.CountHosts(s.members), "expect", want)
 		}
 	}
 }

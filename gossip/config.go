@@ -36,6 +36,7 @@ const (
 
 	lastLoopbackPort = 7977 // nodes without any configuration use 127.0.0.1:7946 to this port
 
+	maxPorts    = 64
 	maxLabelLen = 255
 )
 
@@ -53,6 +54,13 @@ type Config struct {
 
 	// Bind is the IP:port to listen on, TCP and UDP. Port 0 takes a free one.
 	Bind string
+
+	// Ports lets up to that many processes of a host use the same Config, at most 64. Each
+	// listens on the first free port from the port in Bind on, and together they count as one
+	// node for Quorum and Expect. The ports in Join and Advertise are then the first of a range, too.
+	//
+	// All hosts must reach all of these ports. A node that they cannot reach does not join.
+	Ports int
 
 	// Advertise is the IP:port at which others reach this node. Set it where the host does not
 	// have that address, as behind NAT. The default is Bind; if Bind is all addresses of the
@@ -117,7 +125,7 @@ type Config struct {
 	Logger *slog.Logger
 
 	// Port is a port that is open already, in place of Bind. Close closes it, and so does a
-	// Join that fails.
+	// Join that fails. With Ports, keep Bind, and open the port with [Config.Listen].
 	Port *Port
 
 	local bool // Join is all ports that other nodes may have
@@ -182,7 +190,7 @@ func (cfg Config) check() error {
 	if cfg.Patience != 0 && (cfg.Patience < minPatience || cfg.Patience > maxPatience) {
 		return badPatience(cfg.Patience.String())
 	}
-	return cmp.Or(cfg.checkAddresses(), cfg.checkKeys())
+	return cmp.Or(cfg.checkAddresses(), cfg.checkPorts(), cfg.checkKeys())
 }
 
 func badPatience(value string) error {

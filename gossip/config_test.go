@@ -85,7 +85,7 @@ func TestPortInUse(t *testing.T) {
 	defer udp.Close()
 	for _, addr := range []string{tcp.Addr().String(), udp.LocalAddr().String()} {
 		_, err := gossip.Join(t.Context(), gossip.Config{Bind: addr})
-		if want := fmt.Sprintf("gossip: cannot listen on address %s: address already in use", addr); err == nil || err.Error() != want {
+		if want := fmt.Sprintf("gossip: cannot listen on address %s: address already in use; to let several processes of a host share the URL, add ports=8 to it on every host", addr); err == nil || err.Error() != want {
 			t.Errorf("got  %v\nwant %s", err, want)
 		}
 	}

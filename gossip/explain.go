@@ -21,11 +21,11 @@ func (a *agent) pause() highlander.Pause {
 	case !s.running && a.c.incompatible.recent() != nil:
 		return highlander.Pause{Cause: host + " waits until a node of an incompatible release is gone"}
 	case !s.running && s.seen < cfg.Expect:
-		return highlander.Pause{Cause: fmt.Sprintf("%s waits for other nodes: it has found %d of the %d that it expects", host, len(s.members), cfg.Expect)}
+		return highlander.Pause{Cause: fmt.Sprintf("%s waits for other %s: it has found %d of the %d that it expects", host, cfg.counted(), coordinator.CountHosts(s.members), cfg.Expect)}
 	case !s.running:
 		return highlander.Pause{Cause: host + " is starting, and still looks for a running cluster"}
 	case wait.Cause == coordinator.BelowQuorum:
-		return highlander.Pause{Cause: fmt.Sprintf("%s waits for its quorum: it reaches %d of the %d nodes that it needs", host, wait.Reached, cfg.Quorum)}
+		return highlander.Pause{Cause: fmt.Sprintf("%s waits for its quorum: it reaches %d of the %d %s that it needs", host, wait.Reached, cfg.Quorum, cfg.counted())}
 	case wait.Cause == coordinator.SmallerSide:
 		return highlander.Pause{Cause: host + " is on the smaller side, and waits for the nodes that it cannot reach", Until: wait.Until}
 	case wait.Cause == coordinator.HolderStopping:

@@ -58,6 +58,9 @@ func (c *Cluster) FindsEnded(node *Cluster) bool { return c.hasEnded(node.agent.
 // LookForLost does what the search does for a lost node.
 func (c *Cluster) LookForLost(addr, node string) { c.search.visitAddr(addr, node) }
 
+// Search does one round of the search.
+func (c *Cluster) Search() { c.search.round() }
+
 // ReadKeyFile returns the keys in a file.
 func ReadKeyFile(path string) ([][]byte, error) { return readKeyFile(path) }
 

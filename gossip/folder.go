@@ -39,7 +39,13 @@ func openStateFolder(cfg Config, log *slog.Logger) (*stateFolder, error) {
 	if cfg.State == "" {
 		return nil, nil
 	}
-	dir, content, err := statedir.Open(smallfile.ExpandHome(cfg.State), cfg.Label, cfg.StateOptional)
+	path := smallfile.ExpandHome(cfg.State)
+	if cfg.sharesPorts() && !cfg.StateOptional {
+		if err := statedir.InheritParent(path); err != nil {
+			return nil, fmt.Errorf("gossip: %w", err)
+		}
+	}
+	dir, content, err := statedir.Open(path, cfg.Label, cfg.StateOptional)
 	if err != nil && cfg.StateOptional {
 		log.Warn("this node runs without its state folder, and keeps its records only in memory", "error", err)
 		return nil, nil

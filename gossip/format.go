@@ -56,7 +56,7 @@ func parseGreeting(line []byte) (greeting, error) {
 // and ignores the rest; add further words at the end.
 func encodeMeta(p coordinator.Peer, running bool) []byte {
 	name := strings.Join(strings.Fields(p.Release), "_")
-	return fmt.Appendf(nil, "%d %s %t %d %.64s %d %d", p.Born, p.Addr, running, release.Format, cmp.Or(name, "_"), p.Patience, p.Quorum)
+	return fmt.Appendf(nil, "%d %s %t %d %.64s %d %d %s", p.Born, p.Addr, running, release.Format, cmp.Or(name, "_"), p.Patience, p.Quorum, cmp.Or(p.HostID, "_"))
 }
 
 // parseMeta returns the node that metadata describes and whether its Join has returned, or an
@@ -77,6 +77,9 @@ func parseMeta(name string, meta []byte) (p coordinator.Peer, running bool, err 
 		if len(words) >= 7 {
 			_, quorumErr := fmt.Sscan(words[6], &p.Quorum)
 			err = cmp.Or(err, quorumErr)
+		}
+		if len(words) >= 8 && words[7] != "_" {
+			p.HostID = words[7]
 		}
 	}
 

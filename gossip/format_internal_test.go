@@ -25,10 +25,10 @@ func TestParseMeta(t *testing.T) {
 	withQuorum := today
 	withQuorum.Quorum = 2
 	for meta, want := range map[string]coordinator.Peer{
-		"17 10.0.0.1:7946 true":                             first,
-		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000":        today,
-		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000 2 more": withQuorum,
-		string(encodeMeta(withQuorum, true)):                withQuorum,
+		"17 10.0.0.1:7946 true":                               first,
+		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000":          today,
+		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000 2 _ more": withQuorum,
+		string(encodeMeta(withQuorum, true)):                  withQuorum,
 	} {
 		if got, running, err := parseMeta(someNode, []byte(meta)); got != want || !running || err != nil {
 			t.Errorf("%q: got %+v, %t, %v; want %+v", meta, got, running, err, want)

@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,10 +49,12 @@ type greeting struct {
 	Label string
 	From  coordinator.Peer // only with a name from a process that is no node
 	Clock int64            // the time of the cluster
+	Apart bool             `json:",omitempty"` // the sender must not be joined yet: see admission
 
 	// In an answer.
-	Ended   bool   // the node has left, or another one is here
-	Refused string // why the other end must not have this stream
+	Ended    bool   // the node has left, or another one is here
+	Refused  string // why the other end must not have this stream
+	Referral string `json:",omitempty"` // for a node that is Apart: the address of a node on another host
 }
 
 // refusedError says why a node refused this one, or must not be joined.
@@ -80,6 +81,7 @@ func (c *Cluster) introduce(conn net.Conn, g greeting) greeting {
 func (c *Cluster) describe(g greeting) greeting {
 	g.Format, g.Release = release.Format, release.Name()
 	g.Label, g.From, g.Clock = c.cfg.Label, c.agent.state().self, c.agent.clock()
+	g.Apart = c.isApart()
 	return g
 }
 
@@ -95,7 +97,12 @@ func (c *Cluster) checkReach(p coordinator.Peer) error {
 	case lacksDescriptors(err), c.agent.starved.Load() && errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%s is starved of CPU time or file descriptors, and could not connect to %s: %w", c.name, p.Name, err)
 	}
-	return fmt.Errorf("others cannot reach %s at %s; open that port, TCP and UDP, or set advertise=IP:PORT there", p.Name, p.Addr)
+
+	ports := "that port"
+	if p.HostID != "" {
+		ports += " and the rest of its range"
+	}
+	return fmt.Errorf("others cannot reach %s at %s; open %s, TCP and UDP, or set advertise=IP:PORT there", p.Name, p.Addr, ports)
 }
 
 // refuse answers a greeting that this node cannot understand with the reason.
@@ -122,6 +129,9 @@ func (c *Cluster) serve(s *stream) {
 	if err != nil && !answer.Ended {
 		answer.Refused = err.Error()
 	}
+	if err == nil && s.peer.Apart {
+		answer.Referral = c.referral()
+	}
 	_ = s.greet(c.describe(answer)) // if this fails, the other side tries again
 	if then == nil {
 		s.Close()
@@ -147,6 +157,9 @@ func (c *Cluster) take(s *stream) (func(*stream), error) {
 	switch g.For {
 	case forJoining:
 		c.useAddress(s)
+		if !c.isNeighbor(g.From) {
+			c.admit()
+		}
 	case forChecking:
 		c.agent.heard(g)
 	case forMemberlist:
@@ -184,6 +197,9 @@ func isConnRefused(err error) bool {
 // addresses of its host, that is the one with which the host would reach the internet, and
 // useAddress replaces it.
 func firstAddr(cfg Config) string {
+	if cfg.Advertise != "" {
+		return addToPort(cfg.Advertise, cfg.portIndex())
+	}
 	own := *cfg.Port.Addr()
 	if own.IP.IsUnspecified() {
 		own.IP = net.IPv4(127, 0, 0, 1)
@@ -192,24 +208,32 @@ func firstAddr(cfg Config) string {
 			conn.Close()
 		}
 	}
-	return cmp.Or(cfg.Advertise, own.String())
+	return own.String()
 }
 
 // useAddress makes the local end of conn the address at which others reach this node: a host has
 // several addresses, and some, such as that of a Docker bridge, cannot be reached from elsewhere.
-// Once there are other members, or if conn leads to this very host, the address changes only if
-// the host has lost it.
+// Once the node has been in contact with another host and has joined a cluster, or if conn leads to
+// this very host, the address changes only if the host has lost it.
 func (c *Cluster) useAddress(conn net.Conn) {
 	ip, port := conn.LocalAddr().(*net.TCPAddr).IP, c.cfg.Port.Addr()
+	if c.cfg.Advertise != "" || !port.IP.IsUnspecified() || ip.IsLoopback() {
+		return
+	}
+	isSettled := c.leftHost.Load() && len(c.agent.state().members) > 1
+	staysOnHost := conn.RemoteAddr().(*net.TCPAddr).IP.Equal(ip)
+	if !staysOnHost {
+		defer c.leftHost.Store(true)
+	}
+
 	before, addr := c.Addr(), net.JoinHostPort(ip.String(), strconv.Itoa(port.Port))
-	if c.cfg.Advertise != "" || !port.IP.IsUnspecified() || ip.IsLoopback() || addr == before {
+	if addr == before {
 		return
 	}
-	joined := len(c.agent.state().members) > 1
-	if (joined || conn.RemoteAddr().(*net.TCPAddr).IP.Equal(ip)) && hostHas(before) {
+	if (isSettled || staysOnHost) && hostHas(before) {
 		return
 	}
-	if joined {
+	if isSettled {
 		c.log.Warn("the address of this node has changed", "before", before, "addr", addr)
 	}
 	c.agent.do(func() {

@@ -180,22 +180,3 @@ func (c *Cluster) lookUpPages(ctx context.Context, q question) (answer, error) {
 		q.After = a.Next
 	}
 }
-
-// outsideAsker returns the asker of a process that is no member. It first finds a node that
-// answers, so that only one node receives the question.
-func outsideAsker(ctx context.Context, cfg Config) asker {
-	return func(q question) (answer, error) {
-		found, err := askCluster(ctx, cfg, question{ID: cmp.Or(q.ID, "any"), Members: true})
-		if err != nil {
-			return found, err
-		}
-
-		// A node of the first release does not pass the question on whole, so go around it.
-		if addr := addrOf(found.Coordinator, found.Members); !found.Extended && addr != "" && addr != found.from {
-			if a, err := askAt(ctx, cfg, []string{addr}, q); err == nil {
-				return a, nil
-			}
-		}
-		return askAt(ctx, cfg, []string{found.from}, q)
-	}
-}

@@ -15,21 +15,45 @@ const portWithin = 2 * time.Second
 
 // Listen opens a port. bind is like Config.Bind; if it is empty, Listen takes the first free
 // port of 127.0.0.1:7946-7977.
-func Listen(bind string) (*Port, error) {
-	if bind != "" {
-		return listen(bind, portWithin)
+func Listen(bind string) (*Port, error) { return Config{Bind: bind}.Listen() }
+
+// Listen opens the port that [Join] would open for Bind and Ports.
+func (cfg Config) Listen() (*Port, error) {
+	if err := cfg.checkPorts(); err != nil {
+		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	for _, addr := range loopbackPorts() {
-		p, err := listen(addr, 0)
-		if !isErrno(err, syscall.EADDRINUSE, 10048) {
-			return p, err
-		}
+	addrs := cfg.portRange(cfg.Bind)
+	if cfg.Bind == "" {
+		addrs = loopbackPorts()
 	}
-	return nil, fmt.Errorf("gossip: the ports 127.0.0.1:%d to %d are all in use", DefaultPort, lastLoopbackPort)
+
+	p, err := listenOnFirstFree(addrs)
+	for begin := time.Now(); isInUse(err) && time.Since(begin) < portWithin; p, err = listenOnFirstFree(addrs) {
+		time.Sleep(10 * time.Millisecond)
+	}
+	switch {
+	case !isInUse(err):
+		return p, err
+	case cfg.Bind == "":
+		return nil, fmt.Errorf("gossip: the ports 127.0.0.1:%d to %d are all in use", DefaultPort, lastLoopbackPort)
+	case cfg.sharesPorts():
+		return nil, fmt.Errorf("%w, as are all others from port %d; raise ports=%d on every host", err, portOf(cfg.Bind), cfg.Ports)
+	}
+	return nil, fmt.Errorf("%w; to let several processes of a host share the URL, add ports=8 to it on every host", err)
 }
 
-// listen opens a port. If the port is in use, it tries again for the time within.
-func listen(bind string, within time.Duration) (*Port, error) {
+func isInUse(err error) bool { return isErrno(err, syscall.EADDRINUSE, 10048) }
+
+func listenOnFirstFree(addrs []string) (p *Port, err error) {
+	for _, addr := range addrs {
+		if p, err = listen(addr); !isInUse(err) {
+			break
+		}
+	}
+	return p, err
+}
+
+func listen(bind string) (*Port, error) {
 	addr, err := parseIPPort(bind)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: bind address %q: %w", bind, err)
@@ -38,11 +62,7 @@ func listen(bind string, within time.Duration) (*Port, error) {
 	dialer := &net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2}}
 	p := &Port{Dial: dialer.DialContext}
 	p.Send = p.send
-	err = p.bind(addr)
-	for begin := time.Now(); isErrno(err, syscall.EADDRINUSE, 10048) && time.Since(begin) < within; err = p.bind(addr) {
-		time.Sleep(10 * time.Millisecond)
-	}
-	if err != nil {
+	if err := p.bind(addr); err != nil {
 		var reason *os.SyscallError
 		if errors.As(err, &reason) {
 			err = reason.Err

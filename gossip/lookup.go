@@ -6,15 +6,11 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/base/release"
 	"highlander/internal/base/retry"
 	"highlander/internal/hooks"
 )
@@ -61,6 +57,8 @@ type answer struct {
 	Pause  highlander.Pause
 	Hints  map[string]string // by the name of the node
 
+	Joining bool // the node that was asked may not have found the cluster yet
+
 	from string // the address of the node that was asked
 }
 
@@ -103,89 +101,14 @@ func move(id, to string, ask asker) error {
 	return nil
 }
 
-// askCluster asks the coordinator of a cluster that this process has not joined.
-func askCluster(ctx context.Context, cfg Config, q question) (answer, error) {
-	return askAt(ctx, cfg, nil, q)
-}
-
-// askAt is askCluster for the nodes at seeds; for those of cfg if there are none.
-func askAt(ctx context.Context, cfg Config, seeds []string, q question) (answer, error) {
-	cfg, err := cfg.withDefaults()
-	if err != nil {
-		return answer{}, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	keys, err := newKeys(ctx, cfg, cfg.Logger)
-	if err != nil {
-		return answer{}, err
-	}
-	from := &transport{port: &Port{Dial: new(net.Dialer).DialContext}, keys: keys, introduce: func(_ net.Conn, g greeting) greeting {
-		g.Format, g.Release = release.Format, release.Name()
-		g.Label, g.From.Name = cfg.Label, cfg.Name
-		return g
-	}}
-	if len(seeds) == 0 {
-		seeds = slices.Clone(cfg.Join)
-		if cfg.Bind != "" && !strings.HasSuffix(cfg.Bind, ":0") {
-			seeds = append(seeds, cfg.Bind) // to dial 0.0.0.0 is to dial this machine
-		}
-	}
-	if len(seeds) == 0 {
-		return answer{}, errors.New("gossip: there is nobody to ask: join names no node, and the bind address no port")
-	}
-	answers, errs := make([]answer, len(seeds)), make([]error, len(seeds))
-	var asking sync.WaitGroup
-	for i, seed := range seeds {
-		asking.Go(func() {
-			if answers[i], errs[i] = askSeed(ctx, from, seed, q); errs[i] == nil {
-				cancel() // one answer is enough
-			}
-		})
-	}
-	asking.Wait()
-	if i := slices.Index(errs, nil); i >= 0 {
-		return answers[i], nil
-	}
-	if ctx.Err() != nil {
-		return answer{}, fmt.Errorf("gossip: %w", context.Cause(ctx))
-	}
-	refused := slices.IndexFunc(errs, func(err error) bool { return errors.As(err, new(*refusedError)) })
-	if refused < 0 {
-		refused = slices.IndexFunc(errs, func(err error) bool { return errors.As(err, new(*incompatibleError)) })
-	}
-	return answer{}, fmt.Errorf("gossip: %w", errs[max(refused, 0)])
-}
-
-// askSeed asks the nodes behind a seed, one after the other, until one answers.
-func askSeed(ctx context.Context, from *transport, seed string, q question) (a answer, err error) {
-	addrs, err := resolve(ctx, seed)
-	for _, addr := range addrs {
-		if a, err = askNode(from, addr, q); err == nil {
-			break
-		}
-	}
-	return a, err
-}
-
-func askNode(from *transport, addr string, q question) (a answer, err error) {
-	s, err := from.dial(answerTimeout, addr, greeting{For: forLookup, Question: q})
-	if err != nil {
-		return a, err
-	}
-	defer s.Close()
-	s.SetDeadline(time.Now().Add(answerTimeout))
-	err = newDecoder(s).Decode(&a)
-	a.from = addr
-	return a, err
-}
-
 // takeLookup looks up the answer to a process that is not a member, and returns a function that
 // sends it.
 func (c *Cluster) takeLookup(q question) (func(*stream), error) {
 	ctx, cancel := context.WithTimeout(c.ctx, lookupWithin)
 	defer cancel()
+	joining := c.isApart() || !c.agent.state().running
 	a, err := c.asker(ctx)(q)
+	a.Joining = joining
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil, c.explainTimeout()
 	}

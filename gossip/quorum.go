@@ -85,9 +85,9 @@ func (s *sideLog) update(a *agent) {
 	switch {
 	case wait.Cause == coordinator.BelowQuorum && s.hadQuorum:
 		log.Warn("this node has lost its quorum; its children stop, and none starts until it reaches more nodes",
-			"nodes", wait.Reached, "quorum", a.c.cfg.Quorum)
+			a.c.cfg.counted(), wait.Reached, "quorum", a.c.cfg.Quorum)
 	case wait.Cause == coordinator.BelowQuorum:
-		log.Info("no child starts until this node reaches its quorum", "nodes", wait.Reached, "quorum", a.c.cfg.Quorum)
+		log.Info("no child starts until this node reaches its quorum", a.c.cfg.counted(), wait.Reached, "quorum", a.c.cfg.Quorum)
 	case before == coordinator.BelowQuorum:
 		s.hadQuorum = true
 		log.Info("this node has its quorum", "quorum", a.c.cfg.Quorum)

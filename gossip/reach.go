@@ -64,7 +64,7 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 		return s, err
 	}
 
-	for _, relay := range c.relaysTo(to) {
+	for _, relay := range c.agent.state().relaysTo(to) {
 		through, relayErr := c.transport.dial(handshakeTimeout, relay.Addr, greeting{For: forRelay, To: relay.Name, RelayTo: to.Addr})
 		if relayErr != nil {
 			continue
@@ -80,14 +80,16 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 	return nil, err
 }
 
-// relaysTo returns the members to try as relays. A slow one would delay the news that a
-// process has ended.
-func (c *Cluster) relaysTo(to coordinator.Peer) []coordinator.Peer {
-	s := c.agent.state()
-	relays := slices.DeleteFunc(slices.Clone(s.members), func(p coordinator.Peer) bool {
-		return p.Name == c.name || p.Name == to.Name || slices.Contains(s.slow, p.Name)
-	})
-	return relays[:min(maxRelays, len(relays))]
+// relaysTo returns the members to try as relays, each on a different third host. A slow one would
+// delay the news that a process has ended.
+func (s state) relaysTo(to coordinator.Peer) (relays []coordinator.Peer) {
+	for _, p := range s.members {
+		isNewPath := !p.SameHost(s.self) && !p.SameHost(to) && !slices.ContainsFunc(relays, p.SameHost)
+		if isNewPath && len(relays) < maxRelays && !slices.Contains(s.slow, p.Name) {
+			relays = append(relays, p)
+		}
+	}
+	return relays
 }
 
 // hasEnded says whether the process of a node that has refused a stream has ended. If so, its

@@ -1,14 +1,10 @@
 package gossip
 
 import (
-	"context"
-	"errors"
 	"log/slog"
-	"net"
-	"net/netip"
+	"maps"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"highlander/gossip/internal/coordinator"
@@ -27,7 +23,8 @@ const (
 )
 
 // search looks for other nodes in rounds: at the seeds, which are the addresses in Config.Join, and
-// where nodes were that this one has lost, as in a netsplit.
+// where nodes were that this one has lost, as in a netsplit. With a range of ports, it also looks on
+// its own host.
 type search struct {
 	c     *Cluster
 	seeds []*seed       // Config.Join
@@ -35,6 +32,11 @@ type search struct {
 
 	mu   sync.Mutex
 	lost []lostNode
+
+	// With a range of ports.
+	ownHost  seed
+	referral seed                        // from a neighbor; it is visited while this node is apart
+	foundAt  map[string]coordinator.Peer // a node of each host, by the first address of its range
 }
 
 type seed struct {
@@ -49,24 +51,8 @@ type lostNode struct {
 	ended bool      // its process had ended when it was lost
 }
 
-// result is what a visit has found.
-type result struct {
-	kind resultKind
-	err  error // why nothing was found
-}
-
-type resultKind int
-
-const (
-	unreachableHost resultKind = iota // the name servers know no such host, or this host has no way to it
-	found                             // a member, this node itself, or a stranger where a lost node was
-	nobody                            // no node answers
-	silent                            // the connection was accepted, but there was no answer within the patience
-	refused                           // there may be a node, but this one must not join it, or cannot look up its address
-)
-
 func newSearch(c *Cluster) *search {
-	s := &search{c: c, again: make(chan struct{}, 1)}
+	s := &search{c: c, ownHost: seed{addr: c.cfg.Bind}, again: make(chan struct{}, 1), foundAt: map[string]coordinator.Peer{}}
 	for _, addr := range c.cfg.Join {
 		s.seeds = append(s.seeds, &seed{addr: addr})
 	}
@@ -89,7 +75,7 @@ func (s *search) run() {
 			switch {
 			case seeds == nil: // something hangs: visit the others again
 				continue
-			case missing:
+			case missing, s.c.isApart():
 				pause = missingEvery
 			}
 		}
@@ -113,8 +99,12 @@ func (s *search) startRound() <-chan []result {
 func (s *search) round() []result {
 	s.mu.Lock()
 	lost := slices.Clone(s.lost)
+	members := s.c.agent.state().members
+	maps.DeleteFunc(s.foundAt, func(_ string, p coordinator.Peer) bool { return !slices.ContainsFunc(members, p.SameHost) })
 	s.mu.Unlock()
+
 	var visits sync.WaitGroup
+	visits.Go(s.visitOwnHost)
 	for _, n := range lost {
 		visits.Go(func() {
 			if time.Now().After(n.until) || s.c.isMember(n.Name) || s.visitLost(n) {
@@ -126,16 +116,38 @@ func (s *search) round() []result {
 	for i, seed := range s.seeds {
 		visits.Go(func() {
 			results[i] = s.visitSeed(seed.addr)
-			if !s.c.cfg.local && s.c.ctx.Err() == nil {
-				s.mu.Lock() // an earlier round may still run
-				defer s.mu.Unlock()
-				seed.failed = results[i].kind != found
-				seed.warn(results[i], s.c.log)
-			}
+			s.note(seed, results[i])
 		})
 	}
 	visits.Wait()
+
+	s.mu.Lock()
+	referral := s.referral.addr
+	s.mu.Unlock()
+	if referral != "" && s.c.isApart() {
+		r := s.visitAddr(referral, "")
+		s.note(&s.referral, r)
+		results = append(results, r)
+	}
 	return results
+}
+
+// note records and logs the result of a visit.
+func (s *search) note(seed *seed, r result) {
+	if s.c.cfg.local || s.c.ctx.Err() != nil {
+		return
+	}
+	s.mu.Lock() // an earlier round may still run
+	defer s.mu.Unlock()
+	seed.failed = r.kind != found
+	seed.warn(r, s.c.log)
+}
+
+// refer notes the address of a node on another host.
+func (s *search) refer(addr string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.referral.addr = addr
 }
 
 // visitLost reports whether there is a node where a lost one was. It tells the agent if the lost
@@ -206,102 +218,4 @@ func (s *seed) warn(r result, log *slog.Logger) {
 	if s.reminder.due(quiet) {
 		log.Warn(text, "join", s.addr, "error", r.err)
 	}
-}
-
-// reminder says when to log a lasting problem again: after 10 s, then after ever longer
-// pauses. A problem that was not there for ten minutes is a new one.
-type reminder struct {
-	next  time.Time
-	pause time.Duration
-}
-
-const (
-	remindAfter = 10 * time.Second
-	remindEvery = 10 * time.Minute // the longest pause
-)
-
-// due says whether to log the problem now: not before the problem has lasted for quiet, and
-// not during a pause.
-func (r *reminder) due(quiet time.Duration) bool {
-	now := time.Now()
-	if now.Sub(r.next) > remindEvery {
-		*r = reminder{next: now.Add(quiet), pause: remindAfter}
-	}
-	if now.Before(r.next) {
-		return false
-	}
-	r.next, r.pause = now.Add(r.pause), min(2*r.pause, remindEvery)
-	return true
-}
-
-// visitSeed visits all addresses behind a seed. It resolves the name each time, as nodes may
-// get other addresses.
-func (s *search) visitSeed(seed string) result {
-	addrs, err := resolve(s.c.ctx, seed)
-	if dns := new(net.DNSError); errors.As(err, &dns) && dns.IsNotFound {
-		return result{unreachableHost, err}
-	} else if err != nil {
-		return result{refused, err}
-	}
-	results := make([]result, len(addrs))
-	var visits sync.WaitGroup
-	for i, addr := range addrs {
-		visits.Go(func() { results[i] = s.visitAddr(addr, "") })
-	}
-	visits.Wait()
-	// The worst result counts: a node that refuses may belong to the cluster that the user means.
-	return slices.MaxFunc(results, func(a, b result) int { return int(a.kind) - int(b.kind) })
-}
-
-// visitAddr joins the node at an address. If name is not empty and the cluster has no keys, it
-// joins only the node of that name: a stranger may use the address by now.
-func (s *search) visitAddr(addr, name string) result {
-	if s.c.isMemberAt(addr) {
-		return result{kind: found}
-	}
-	answer, err := s.c.greet(max(answerTimeout, s.c.cfg.Patience), addr, greeting{For: forJoining})
-	s.c.incompatible.note(err)
-	switch {
-	case errors.As(err, new(*refusedError)), errors.As(err, new(*incompatibleError)), lacksDescriptors(err):
-		return result{refused, err}
-	case errors.Is(err, errSilent):
-		return result{silent, err}
-	case isErrno(err, syscall.ENETUNREACH, 10051):
-		return result{unreachableHost, err}
-	case err != nil && s.isOwnPort(addr):
-		return result{kind: found} // on Debian, a host resolves its own name to 127.0.1.1
-	case err != nil:
-		return result{nobody, err}
-	case s.c.isMember(answer.From.Name), name != "" && answer.From.Name != name && !s.c.cfg.hasKeys():
-		return result{kind: found}
-	case answer.From.Addr != addr:
-		if err := s.c.checkReach(answer.From); err != nil {
-			return result{refused, err}
-		}
-	}
-	if err := s.c.meet(answer); err != nil {
-		return result{refused, err} // the node is there, but too busy
-	}
-	return result{kind: found}
-}
-
-func (s *search) isOwnPort(addr string) bool {
-	ap, err := netip.ParseAddrPort(addr)
-	return err == nil && ap.Addr().IsLoopback() && int(ap.Port()) == s.c.cfg.Port.Addr().Port
-}
-
-// resolve returns the addresses behind a seed.
-func resolve(ctx context.Context, seed string) ([]string, error) {
-	host, port, _ := net.SplitHostPort(seed) // was checked
-	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	addrs := make([]string, len(ips))
-	for i, ip := range ips {
-		addrs[i] = net.JoinHostPort(ip, port)
-	}
-	return addrs, nil
 }

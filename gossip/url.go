@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -22,6 +24,12 @@ func (cfg *Config) params() []clusterurl.Param {
 		clusterurl.String("key-file", &cfg.KeyFile),
 		nodeCount("expect", &cfg.Expect),
 		nodeCount("quorum", &cfg.Quorum),
+		{Name: "ports", Set: func(value string) (err error) {
+			if cfg.Ports, err = strconv.Atoi(value); err != nil || cfg.Ports == 0 {
+				return badPorts(value)
+			}
+			return nil
+		}},
 		{Name: "patience", Set: func(value string) error {
 			d, err := time.ParseDuration(value)
 			if err != nil || d < minPatience || d > maxPatience {
@@ -71,11 +79,13 @@ func (cfg *Config) setJoin(list string) error {
 
 // ParseURL returns the Config that a cluster URL stands for:
 //
-//	gossip://IP:PORT?join=A,B&name=N&label=L&key-file=F&expect=3&quorum=3&patience=30s&state=DIR&advertise=IP:PORT&insecure=true
+//	gossip://IP:PORT?join=A,B&name=N&label=L&key-file=F&expect=3&quorum=3&ports=8&patience=30s&state=DIR&advertise=IP:PORT&insecure=true
 //
 // All parts but the scheme may be left out; a port that is left out is DefaultPort, and
 // gossip://:PORT listens on all addresses. gossip:// alone is the cluster of the zero Config.
 // Without a key-file, the Keys are those in the environment variable HIGHLANDER_KEY, if it is set.
+// With ports, several programs share the URL, so State is the subfolder of DIR for this program:
+// "highlander-" and the name of its executable.
 // All fields are checked as Join does, the key file included.
 func ParseURL(raw string) (Config, error) {
 	cfg, err := parseURL(raw)
@@ -94,6 +104,9 @@ func parseURL(raw string) (cfg Config, err error) {
 		return cfg, err
 	}
 	cfg.Bind = bindAddress(u)
+	if cfg.sharesPorts() && cfg.State != "" {
+		cfg.State = filepath.Join(cfg.State, "highlander-"+filepath.Base(os.Args[0]))
+	}
 	if cfg.KeyFile == "" {
 		if cfg.Keys, err = keysFromEnv(); err != nil {
 			return cfg, err

@@ -32,6 +32,7 @@ func TestParseURL(t *testing.T) {
 		{"gossip://?patience=1m", gossip.Config{Patience: time.Minute}},
 		{"gossip://?state=/var/lib/my%20app", gossip.Config{State: "/var/lib/my app"}},
 		{"gossip://?quorum=2", gossip.Config{Quorum: 2}},
+		{"gossip://localhost?ports=8&state=lib", gossip.Config{Bind: "127.0.0.1:7946", Ports: 8, State: filepath.Join("lib", "highlander-"+filepath.Base(os.Args[0]))}},
 		{"gossip://?insecure=false", gossip.Config{}},
 		{"gossip://?join=a,b:1,10.0.0.1:7&expect=3", gossip.Config{Join: []string{"a", "b:1", "10.0.0.1:7"}, Expect: 3}},
 		{"gossip://127.0.0.1:1?name=n&label=a%23b&advertise=10.0.0.1:7946", gossip.Config{Bind: "127.0.0.1:1", Name: "n", Label: "a#b", Advertise: "10.0.0.1:7946"}},
@@ -44,7 +45,7 @@ func TestParseURL(t *testing.T) {
 }
 
 func TestParseURLSaysWhatIsWrong(t *testing.T) {
-	allowed := "allowed are join, name, label, key-file, expect, quorum, patience, state, advertise, insecure"
+	allowed := "allowed are join, name, label, key-file, expect, quorum, ports, patience, state, advertise, insecure"
 	for url, want := range map[string]string{
 		"":                                 `gossip://IP:PORT?key-file=FILE is allowed`,
 		"etcd://h":                         `gossip://IP:PORT?key-file=FILE is allowed`,
@@ -59,6 +60,10 @@ func TestParseURLSaysWhatIsWrong(t *testing.T) {
 		"gossip://0.0.0.0:7946":            `bind address 0.0.0.0:7946 is reachable from other machines, and there is no key; set key-file, or insecure=true to do without`,
 		"gossip://?voters=2":               `unknown parameter "voters"; ` + allowed,
 		"gossip://?quorum=half":            `quorum=half: a number of nodes, 0 to 65535, is allowed`,
+		"gossip://?ports=7946-7953":        `ports=7946-7953: the number of ports, 1 to 64, is allowed, such as 8`,
+		"gossip://?ports=7946":             `ports=7946: the number of ports, 1 to 64, is allowed, such as 8`,
+		"gossip://?ports=8":                `ports=8 needs a bind address with the first port, such as 0.0.0.0:7946`,
+		"gossip://[::1]:65530?ports=8":     `ports=8: the range from [::1]:65530 ends above port 65535`,
 		"gossip://?ttl=12s":                `parameter "ttl" was removed: an embedded cluster has none; patience= sets how long the others wait for a slow node`,
 		"gossip://?observer=true":          `parameter "observer" was removed: "highlander status", "highlander ui" and gossip.Look read a cluster without joining it`,
 		"gossip://?patience=30":            `patience=30: 1s to 1h are allowed, such as 30s`,

@@ -79,12 +79,17 @@ waits for 30s.
   quorum=N            Run children only while this node reaches N nodes,
                       including itself. Use more than half of all nodes, and
                       the same value on each. Default: no quorum.
+  ports=N             Let up to N processes of a host share this URL, at most
+                      64. Each takes the first free port from PORT on, so open
+                      all N in the firewall. They count as one node for quorum
+                      and expect. Default: 1.
   patience=TIME       How long the other nodes wait for this node when it is
                       slow or frozen, from 1s to 1h. Default: 3s for the
                       highlander command, and 30s in a Go program.
   state=DIR           The state folder, in which history, checkpoints and the
                       records of jobs survive a restart of all nodes. Each node
-                      needs its own. By default, the highlander command uses a
+                      needs its own; with ports, each id or Go program gets a
+                      subfolder. By default, the highlander command uses a
                       subfolder of $STATE_DIRECTORY if that is set, as under
                       systemd. Otherwise the state is kept only in memory.
   advertise=IP:PORT   The address at which other nodes reach this node, if the

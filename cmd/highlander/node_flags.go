@@ -64,7 +64,7 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 		return err
 	}
 	cluster.SetDefaultPatience(node.DefaultPatience)
-	cluster.SetDefaultState(os.Getenv(stateEnv), cmp.Or(f.id, f.stateName))
+	cluster.ChooseStateFolder(os.Getenv(stateEnv), cmp.Or(f.id, f.stateName))
 	cfg.Cluster = cluster
 	return serve(cfg)
 }

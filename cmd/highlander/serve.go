@@ -32,7 +32,7 @@ For a command that is meant to end, use "highlander run".
 
 ` + commandHelp,
 		Example: `  highlander serve --id hello -- sh -c 'while :; do date; sleep 1; done'
-  highlander serve --id mailer --cluster 'gossip://10.0.0.5:7946?join=mail.internal&key-file=/etc/highlander.key' -- /usr/bin/mailer
+  highlander serve --id mailer --cluster 'gossip://0.0.0.0:7946?join=h1,h2,h3&key-file=app.key&quorum=2&ports=8' -- /usr/bin/mailer
   highlander serve --id mailer --cluster postgres://mailer@db.internal/jobs -- /usr/bin/mailer
   highlander serve --id web --stop-signal QUIT --health-url http://localhost/ -- nginx -g 'daemon off;'`,
 	}

@@ -28,7 +28,7 @@ cluster answers.`,
   highlander status --strict >/dev/null || echo 'work is not being done'
   highlander status --check mailer || echo 'mailer is down'
   highlander status --json | jq -r '.ids[] | select(.state == "vacant") | .id'
-  highlander status --watch --cluster 'gossip://10.0.0.5:7946?key-file=/etc/highlander.key'
+  highlander status --watch --cluster 'gossip://0.0.0.0:7946?join=h1,h2,h3&key-file=app.key&quorum=2&ports=8'
   highlander status --cluster postgres://monitor@db.internal/jobs`,
 		Args: cobra.NoArgs,
 	}

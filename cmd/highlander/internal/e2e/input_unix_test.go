@@ -157,7 +157,7 @@ func TestBadInputIsAnsweredInOneLine(t *testing.T) {
 		{name: "unknown parameter", args: words("run --id x --cluster gossip://127.0.0.1:0?joins=a"), code: 2,
 			line: `--cluster: unknown parameter "joins"; allowed are join, name, label, key-file, `},
 		{name: "port in use", args: words("run --id x --cluster gossip://" + busy), code: 1,
-			line: `--cluster: cannot listen on address ` + busy + `: address already in use`},
+			line: `--cluster: cannot listen on address ` + busy + `: address already in use; to let several processes of a host share the URL, add ports=8 to it on every host`},
 		{name: "address to join that is no host", code: 2,
 			args: words("run --id x --log-level error --cluster gossip://127.0.0.1:0?join=no-such..host"),
 			line: `--cluster: join "no-such..host": HOST and HOST:PORT are allowed`},

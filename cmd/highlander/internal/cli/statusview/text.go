@@ -156,7 +156,7 @@ func (v View) newsTable() table {
 
 func (v View) memberTable() table {
 	count := strconv.Itoa(len(v.Members))
-	if v.Expect > 0 {
+	if v.Expect > 0 && len(v.Members) <= v.Expect {
 		count += fmt.Sprintf(" of %d", v.Expect)
 	}
 	where := "ADDRESS"

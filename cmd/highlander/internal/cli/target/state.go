@@ -13,17 +13,19 @@ import (
 // maxFolderName keeps the name of a subfolder well below the limit of file systems.
 const maxFolderName = 150
 
-// SetDefaultState gives an embedded node a state folder within the first of dirs, a value of
-// $STATE_DIRECTORY, unless the URL names a folder. The directory may belong to the user's command,
-// and several nodes may share it, so each name gets a subfolder. The user has not asked for that
-// folder, so its problems are only warnings.
-func (c *Cluster) SetDefaultState(dirs, name string) {
-	list := filepath.SplitList(dirs)
-	if c.gossip.State != "" || len(list) == 0 || list[0] == "" {
-		return
+// ChooseStateFolder gives an embedded node the subfolder for its name wherever several nodes may share
+// a directory: in the URL's folder if the URL has a range of ports, or in the first of dirs, a value of
+// $STATE_DIRECTORY, if the URL names no folder.
+func (c *Cluster) ChooseStateFolder(dirs, name string) {
+	switch list := filepath.SplitList(dirs); {
+	case c.gossip.State != "" && c.gossip.Ports > 1:
+		// ParseURL has named the subfolder after the executable, which all our nodes have in common.
+		c.gossip.State = filepath.Join(filepath.Dir(c.gossip.State), folderName(name))
+	case c.gossip.State == "" && len(list) > 0 && list[0] != "":
+		// The user has not asked for this folder, so its problems are only warnings.
+		c.gossip.State = filepath.Join(list[0], folderName(name))
+		c.gossip.StateOptional = true
 	}
-	c.gossip.State = filepath.Join(list[0], folderName(name))
-	c.gossip.StateOptional = true
 }
 
 // folderName returns the subfolder of a name. It must never change, or nodes would lose their state.

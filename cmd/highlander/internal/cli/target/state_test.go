@@ -21,10 +21,12 @@ func TestDefaultState(t *testing.T) {
 		{"gossip://", "lib", "../a/b", "lib/highlander-..%2Fa%2Fb", true},
 		{"gossip://", "lib", strings.Repeat("a", 200), "lib/highlander-" + strings.Repeat("a", 150) + "-c2a908d98f5df987", true},
 		{"gossip://?state=own", "lib", "mailer", "own", false},
+		{"gossip://localhost?ports=8&state=own", "lib", "mailer", "own/highlander-mailer", false},
+		{"gossip://localhost?ports=8", "lib", "mailer", "lib/highlander-mailer", true},
 	} {
 		c, err := Parse("--cluster", test.url, suite.Logger())
 		suite.Must(t, err)
-		c.SetDefaultState(test.dirs, test.name)
+		c.ChooseStateFolder(test.dirs, test.name)
 		if got := filepath.ToSlash(c.gossip.State); got != test.want || c.gossip.StateOptional != test.optional || c.InMemory() != (got == "") {
 			t.Errorf("%+v: the folder is %q, optional: %t, in memory: %t", test, got, c.gossip.StateOptional, c.InMemory())
 		}

@@ -105,7 +105,7 @@ func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded 
 		return c.server, guarded, nil
 	}
 	cfg := c.gossip
-	port, err := gossip.Listen(cfg.Bind)
+	port, err := cfg.Listen()
 	if err != nil {
 		return nil, guarded, plainError{err}
 	}

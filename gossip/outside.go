@@ -1,0 +1,151 @@
+package gossip
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"highlander/internal/base/release"
+	"highlander/internal/base/retry"
+)
+
+// This file asks a cluster from a process that is not a member.
+
+const (
+	// nextPortAfter staggers the questions to the ports of a host, as the first usually answers.
+	nextPortAfter = 25 * time.Millisecond
+
+	// memberWithin is how long a member has to answer after a node that is still joining has.
+	memberWithin = time.Second
+)
+
+// outsideAsker returns the asker of a process that is not a member.
+func outsideAsker(ctx context.Context, cfg Config) asker {
+	return func(q question) (answer, error) {
+		a, err := askOneNode(ctx, cfg, q)
+		if errors.Is(err, errEnded) || isConnRefused(err) { // the node may have been a short-lived one, such as a migration
+			return askOneNode(ctx, cfg, q)
+		}
+		return a, err
+	}
+}
+
+// askOneNode first finds a node that answers, so that only one node receives the question.
+func askOneNode(ctx context.Context, cfg Config, q question) (answer, error) {
+	found, err := askCluster(ctx, cfg, question{ID: cmp.Or(q.ID, "any"), Members: true})
+	if err != nil {
+		return found, err
+	}
+
+	// A node of the first release does not pass the question on whole, so go around it.
+	if addr := addrOf(found.Coordinator, found.Members); !found.Extended && addr != "" && addr != found.from {
+		if a, err := askAt(ctx, cfg, []string{addr}, q); err == nil {
+			return a, nil
+		}
+	}
+	return askAt(ctx, cfg, []string{found.from}, q)
+}
+
+// askCluster asks the coordinator of a cluster that this process has not joined.
+func askCluster(ctx context.Context, cfg Config, q question) (answer, error) {
+	return askAt(ctx, cfg, nil, q)
+}
+
+// askAt is askCluster for the nodes at seeds; for those of cfg if there are none.
+func askAt(ctx context.Context, cfg Config, seeds []string, q question) (answer, error) {
+	cfg, err := cfg.withDefaults()
+	if err != nil {
+		return answer{}, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	keys, err := newKeys(ctx, cfg, cfg.Logger)
+	if err != nil {
+		return answer{}, err
+	}
+	from := &transport{port: &Port{Dial: new(net.Dialer).DialContext}, keys: keys, introduce: func(_ net.Conn, g greeting) greeting {
+		g.Format, g.Release = release.Format, release.Name()
+		g.Label, g.From.Name = cfg.Label, cfg.Name
+		return g
+	}}
+	if len(seeds) > 0 {
+		cfg.Ports = 0 // these are the addresses of nodes, not of hosts
+	} else {
+		seeds = slices.Clone(cfg.Join)
+		if cfg.Bind != "" && !strings.HasSuffix(cfg.Bind, ":0") {
+			seeds = append(seeds, cfg.Bind) // to dial 0.0.0.0 is to dial this machine
+		}
+	}
+	if len(seeds) == 0 {
+		return answer{}, errors.New("gossip: there is nobody to ask: join names no node, and the bind address no port")
+	}
+
+	ports := max(cfg.Ports, 1)
+	answers, errs := make([]answer, len(seeds)*ports), make([]error, len(seeds)*ports)
+	var asking sync.WaitGroup
+	for i := range answers {
+		asking.Go(func() {
+			seed, port := seeds[i/ports], i%ports
+			retry.Sleep(ctx, time.Duration(port)*nextPortAfter)
+			answers[i], errs[i] = askSeed(ctx, from, addToPort(seed, port), q)
+			switch {
+			case errs[i] != nil:
+			case answers[i].Joining:
+				time.AfterFunc(memberWithin, cancel)
+			default:
+				cancel() // one answer is enough
+			}
+		})
+	}
+	asking.Wait()
+	return bestAnswer(ctx, answers, errs)
+}
+
+// bestAnswer returns the answer of a member, or else any answer, or else the error that says most.
+func bestAnswer(ctx context.Context, answers []answer, errs []error) (answer, error) {
+	for i, a := range answers {
+		if errs[i] == nil && !a.Joining {
+			return a, nil
+		}
+	}
+	if i := slices.Index(errs, nil); i >= 0 {
+		return answers[i], nil
+	}
+	if ctx.Err() != nil {
+		return answer{}, fmt.Errorf("gossip: %w", context.Cause(ctx))
+	}
+	refused := slices.IndexFunc(errs, func(err error) bool { return errors.As(err, new(*refusedError)) })
+	if refused < 0 {
+		refused = slices.IndexFunc(errs, func(err error) bool { return errors.As(err, new(*incompatibleError)) })
+	}
+	return answer{}, fmt.Errorf("gossip: %w", errs[max(refused, 0)])
+}
+
+// askSeed asks the nodes behind a seed, one after the other, until one answers.
+func askSeed(ctx context.Context, from *transport, seed string, q question) (a answer, err error) {
+	addrs, err := resolve(ctx, seed)
+	for _, addr := range addrs {
+		if a, err = askNode(from, addr, q); err == nil {
+			break
+		}
+	}
+	return a, err
+}
+
+func askNode(from *transport, addr string, q question) (a answer, err error) {
+	s, err := from.dial(answerTimeout, addr, greeting{For: forLookup, Question: q})
+	if err != nil {
+		return a, err
+	}
+	defer s.Close()
+	s.SetDeadline(time.Now().Add(answerTimeout))
+	err = newDecoder(s).Decode(&a)
+	a.from = addr
+	return a, err
+}

@@ -1,0 +1,198 @@
+package gossip_test
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"highlander/gossip"
+	"highlander/internal/test/suite"
+)
+
+// host is a loopback IP whose nodes share the ports 7000 to 7002.
+type host struct {
+	w   *world
+	ip  string
+	cfg gossip.Config
+}
+
+// hosts returns hosts that each have all of them in Join.
+func (w *world) hosts(quorum int, names ...string) (hosts []*host) {
+	var ips []string
+	for range names {
+		ips = append(ips, suite.LoopbackIP())
+	}
+	for i, ip := range ips {
+		hosts = append(hosts, &host{w, ip, gossip.Config{Name: names[i], Bind: ip + ":7000", Ports: 3, Join: ips, Quorum: quorum}})
+	}
+	return hosts
+}
+
+func (h *host) listen() *faultyTransport {
+	h.w.t.Helper()
+	port, err := h.cfg.Listen()
+	suite.Must(h.w.t, err)
+	return newFaultyTransport(port)
+}
+
+// start starts a node that does not wait for a cluster, and join starts a node that does.
+func (h *host) start() *gossip.Cluster { return <-h.begin(h.cfg.StartingAlone(), h.listen()) }
+func (h *host) join() *gossip.Cluster {
+	return receive(h.w.t, h.begin(h.cfg.Meeting(), h.listen()), "a node to join")
+}
+
+// begin starts a node, and sends it when Join has returned.
+func (h *host) begin(cfg gossip.Config, transport *faultyTransport) <-chan *gossip.Cluster {
+	t, joined := h.w.t, make(chan *gossip.Cluster, 1)
+	var joining sync.WaitGroup
+	t.Cleanup(joining.Wait)
+	joining.Go(func() {
+		c, err := h.w.tryJoinAs(t.Context(), cfg, transport, cfg.Name, cfg.Join...)
+		if err != nil {
+			t.Error(err)
+		}
+		joined <- c
+	})
+	return joined
+}
+
+func TestNodesTakeTheFirstFreePort(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	a := w.hosts(0, "a")[0]
+	nodes := []*gossip.Cluster{a.start(), a.join(), a.join()}
+	w.see(3, nodes...)
+	if _, err := a.cfg.Listen(); err == nil || !strings.Contains(err.Error(), "raise ports=3") {
+		t.Errorf("with all ports in use, Listen returns %v", err)
+	}
+
+	suite.Must(t, nodes[1].Close())
+	if got, want := a.join().Addr(), a.ip+":7001"; got != want {
+		t.Errorf("the new node has %s, want %s", got, want)
+	}
+}
+
+func TestHostIsFoundWithoutItsFirstPort(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(0, "a", "b")
+	hosts[0].cfg.Join = []string{hosts[0].ip}
+	first, second := hosts[0].start(), hosts[0].join()
+	suite.Must(t, first.Close())
+
+	view, err := gossip.Look(t.Context(), hosts[1].cfg)
+	if err != nil || view.Coordinator != second.Node() {
+		t.Errorf("Look returns %+v, %v", view, err)
+	}
+	w.see(2, second, hosts[1].join())
+}
+
+func TestHostThatWasFoundIsNotSearchedAgain(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(2, "a", "b")
+	hosts[0].start()
+
+	var dials atomic.Int32
+	transport := hosts[1].listen()
+	dial := transport.port.Dial
+	transport.port.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == hosts[0].ip+":7002" {
+			dials.Add(1)
+		}
+		return dial(ctx, network, addr)
+	}
+	b := <-hosts[1].begin(hosts[1].cfg.Meeting(), transport)
+
+	const rounds = 20
+	for range rounds {
+		b.Search()
+	}
+	if n := dials.Load(); n >= rounds {
+		t.Errorf("a free port of the other host was tried %d times", n)
+	}
+}
+
+func TestNodeFindsOtherHostsThroughItsNeighbor(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(2, "a", "b")
+	hosts[0].cfg.Join = []string{hosts[0].ip}
+	w.see(3, hosts[0].start(), hosts[1].join(), hosts[0].join())
+}
+
+func TestExpectCountsHosts(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(0, "a", "b")
+	first := hosts[0].start()
+	hosts[0].cfg.Expect = 2
+	joined := hosts[0].begin(hosts[0].cfg, hosts[0].listen())
+	w.see(2, first)
+	select {
+	case <-joined:
+		t.Fatal("Join has returned with two nodes of one host")
+	case <-time.After(time.Second):
+	}
+
+	hosts[1].join()
+	receive(t, joined, "the node that expects two hosts")
+}
+
+// The second host knows only one port of the first, and the first does not look for it.
+func TestNodeJoinsItsNeighborsBeforeAnotherHost(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	a := w.hosts(0, "a")[0]
+	a.cfg.Quorum = 2
+	apart := a.start()
+	a.cfg.Quorum = 0
+	a.start()
+	if members := membersOf(apart); len(members) != 1 {
+		t.Fatalf("before another host has reached it, the node sees %v", members)
+	}
+
+	b := w.join("b")
+	b.LookForLost(apart.Addr(), "")
+	w.see(3, apart)
+	greeted := "node=" + apart.Node() + " peer="
+	w.awaitLog(`"node joined" `+greeted, 2)
+	if lines := w.logged(`"node joined" ` + greeted); !strings.Contains(lines[0], greeted+"a#") {
+		t.Errorf("the node has joined the other host first: %q", lines)
+	}
+}
+
+func TestNodeBehindAClosedPortDoesNotJoin(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(2, "a", "b")
+	a, b := hosts[0].start(), hosts[1].join()
+	closed := hosts[0].ip + ":7001"
+	w.faults[b].Refuse(closed)
+
+	joined := hosts[0].begin(hosts[0].cfg.Meeting(), hosts[0].listen())
+	w.awaitLog(closed+"; open that port and the rest of its range", 1)
+	w.faults[b].AwaitRefusals(t.Context(), 4)
+	if members := membersOf(a); len(members) != 2 {
+		t.Errorf("the members are %v", members)
+	}
+	if view, err := gossip.Look(t.Context(), hosts[0].cfg); err != nil || len(view.Members) != 2 {
+		t.Errorf("Look returns %+v, %v", view, err)
+	}
+
+	w.faults[b].Refuse()
+	w.see(3, a, b, receive(t, joined, "the node whose port was opened"))
+}
+
+func TestFolderIsKeptWhenItsURLGetsPorts(t *testing.T) {
+	t.Parallel()
+	w := newFolderWorld(t)
+	a := w.hosts(0, "a")[0]
+	a.cfg.State = filepath.Join(w.folderWith(t, "id"), "highlander-id")
+	loadsFrom(t, acquire(t, a.start(), "id"), "id")
+}
