@@ -37,6 +37,17 @@ type Member struct {
 	// Hint is what the node tells "highlander status" about itself, such as which copy of a crontab it
 	// has. Its format is internal. Only a [Report] has it, and not for nodes of releases up to 0.3.
 	Hint string `json:"-"`
+
+	// Warnings is set only in the [Report] of an embedded cluster.
+	Warnings MemberWarnings `json:"warnings,omitzero"`
+}
+
+// MemberWarnings says what an operator should repair although the node works. Each field is a clause
+// for people, or empty.
+type MemberWarnings struct {
+	Quorum string `json:"quorum,omitempty"` // why its quorum would not stop a second child in a netsplit
+	Folder string `json:"folder,omitempty"` // why its state folder may lack records
+	Port   string `json:"port,omitempty"`   // which nodes it refuses because it cannot reach their ports
 }
 
 // Mover is an optional interface of a [Cluster] by which any node can have an id move to another

@@ -280,7 +280,7 @@ func (a *agent) share() {
 		delete(a.checks, p.Name)
 		delete(a.slowReminders, p.Name)
 	}
-	a.sideLog.checkQuorums(a.c.log, a.c.cfg.Quorum, members)
+	a.sideLog.checkQuorum(a.c, members)
 	if leader.Name != before.coordinator.Name {
 		a.c.log.Info("the coordinator has changed", "coordinator", leader.Name)
 	}

@@ -67,9 +67,11 @@ type Cluster struct {
 	keys       *keys
 	folder     *stateFolder // nil without one
 
-	incompatible incompatiblePeers
-	streams      streamCounts
-	leftHost     atomic.Bool // a connection with another host has shown the address of this node
+	incompatible  incompatiblePeers
+	streams       streamCounts
+	closedPorts   closedPorts
+	folderWarning sharedText
+	leftHost      atomic.Bool // a connection with another host has shown the address of this node
 
 	updating  sync.Mutex // held by updateMeta
 	closeOnce sync.Once
@@ -157,7 +159,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 	if c.keys, err = newKeys(streams, cfg, c.log); err != nil {
 		return nil, err
 	}
-	if c.folder, err = openStateFolder(cfg, c.log); err != nil {
+	if c.folder, err = openStateFolder(cfg, c.log, &c.folderWarning); err != nil {
 		return nil, err
 	}
 	self := coordinator.Peer{

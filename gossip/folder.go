@@ -3,9 +3,13 @@ package gossip
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"highlander/gossip/internal/coordinator"
@@ -23,19 +27,21 @@ type stateFolder struct {
 	content  statedir.Content // until start
 	optional bool
 	log      *slog.Logger
+	warning  *sharedText // highlander.MemberWarnings.Folder
 
 	writes  chan coordinator.Write // has room for the one that is under way, and the last one
 	abort   context.CancelFunc
 	stopped chan struct{}
 
 	// Only the goroutine uses these.
+	damaged  []string // the files that were set aside, until an operator deletes them
 	failing  bool
 	failures reminder
 	delays   reminder
 }
 
 // openStateFolder locks and reads cfg.State. It returns nil if the node is to run without a folder.
-func openStateFolder(cfg Config, log *slog.Logger) (*stateFolder, error) {
+func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateFolder, error) {
 	if cfg.State == "" {
 		return nil, nil
 	}
@@ -48,6 +54,7 @@ func openStateFolder(cfg Config, log *slog.Logger) (*stateFolder, error) {
 	dir, content, err := statedir.Open(path, cfg.Label, cfg.StateOptional)
 	if err != nil && cfg.StateOptional {
 		log.Warn("this node runs without its state folder, and keeps its records only in memory", "error", err)
+		warning.set("cannot use " + err.Error())
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
@@ -57,7 +64,33 @@ func openStateFolder(cfg Config, log *slog.Logger) (*stateFolder, error) {
 		log.Warn("a damaged file of the state folder was set aside; its record is lost unless another node has it", "file", path)
 	}
 	log.Info("read the state folder", "folder", cfg.State, "records", len(content.Records))
-	return &stateFolder{dir: dir, content: content, optional: cfg.StateOptional, log: log}, nil
+	f := &stateFolder{dir: dir, content: content, optional: cfg.StateOptional, log: log, warning: warning, damaged: dir.Damaged()}
+	f.updateWarning(nil)
+	return f, nil
+}
+
+// updateWarning sets the warning, given the error of the last write.
+func (f *stateFolder) updateWarning(err error) {
+	for len(f.damaged) > 0 && isDeleted(f.damaged[0]) {
+		f.damaged = f.damaged[1:]
+	}
+
+	switch {
+	case err != nil:
+		if errno, ok := errors.AsType[syscall.Errno](err); ok {
+			err = errno // without the file, which differs from write to write
+		}
+		f.warning.set(fmt.Sprintf("cannot write %s: %v", f.dir.Path(), err))
+	case len(f.damaged) > 0:
+		f.warning.set(f.dir.Path() + " has *.damaged files, whose records may be lost")
+	default:
+		f.warning.set("")
+	}
+}
+
+func isDeleted(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // describe adds the folder to what other nodes learn of this one.
@@ -116,6 +149,7 @@ func (f *stateFolder) write(ctx context.Context, w coordinator.Write) coordinato
 	for _, recordErr := range result.Records {
 		err = cmp.Or(err, recordErr)
 	}
+	f.updateWarning(err)
 	switch {
 	case err == nil && f.failing:
 		f.failing = false

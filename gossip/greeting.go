@@ -98,6 +98,7 @@ func (c *Cluster) checkReach(p coordinator.Peer) error {
 		return fmt.Errorf("%s is starved of CPU time or file descriptors, and could not connect to %s: %w", c.name, p.Name, err)
 	}
 
+	c.closedPorts.add(p)
 	ports := "that port"
 	if p.HostID != "" {
 		ports += " and the rest of its range"

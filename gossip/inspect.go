@@ -67,8 +67,11 @@ func inspect(ask asker) (highlander.Report, error) {
 
 	report := highlander.Report{IDs: a.IDs, Pause: a.Pause}
 	report.Members, report.Missing = markSilent(a.Members, a.Silent)
-	for i, m := range report.Members {
-		report.Members[i].Hint = a.Hints[m.Node]
+	quorums := quorumWarnings(a.Members)
+	for i := range report.Members {
+		m := &report.Members[i]
+		m.Hint, m.Warnings = a.Hints[m.Node], a.Warnings[m.Node]
+		m.Warnings.Quorum = quorums[m.Node]
 	}
 	for i := range report.IDs { // the agent of this process may still use them
 		report.IDs[i].Checkpoint = bytes.Clone(report.IDs[i].Checkpoint)

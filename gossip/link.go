@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander/gossip/internal/coordinator"
@@ -26,6 +27,8 @@ type link struct {
 	stream coordinator.Stream
 	ended  chan struct{} // closed when nothing more is sent
 
+	warnings atomic.Pointer[nodeWarnings] // of the other end, from its last heartbeat
+
 	mu     sync.Mutex
 	queue  []packet
 	more   chan struct{} // buffered; signals that queue or closed has changed
@@ -40,6 +43,7 @@ type packet struct {
 	answers  chan<- answer // gets the answer to Question, and has room for it; it is closed if the link ends before
 	Answer   *answer       // to the oldest open question
 	Left     string        // the name of a node that has released its leases and ends
+	Warnings *nodeWarnings // in a heartbeat; nodes of release 0.4 or earlier send none
 }
 
 func newLink(a *agent, s coordinator.Stream) *link {
@@ -132,6 +136,9 @@ func (c quietConn) Read(b []byte) (int, error) {
 
 // receive handles a packet. It returns false if the agent has stopped.
 func (l *link) receive(p packet) bool {
+	if p.Warnings != nil {
+		l.warnings.Store(p.Warnings)
+	}
 	if p.Answer != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -169,7 +176,8 @@ func (l *link) write(conn net.Conn) {
 		select {
 		case <-l.more:
 		case <-heartbeat.C: // with the time: tokens must not fall when the coordinator dies
-			l.send(packet{Message: coordinator.Message{Clock: l.agent.clock()}})
+			c := l.agent.c
+			l.send(packet{Message: coordinator.Message{Clock: l.agent.clock()}, Warnings: &nodeWarnings{c.name, c.ownWarnings()}})
 			continue
 		}
 		l.mu.Lock()

@@ -57,7 +57,9 @@ type answer struct {
 	Pause  highlander.Pause
 	Hints  map[string]string // by the name of the node
 
-	Joining bool // the node that was asked may not have found the cluster yet
+	// Nor does a node of release 0.4 send these.
+	Warnings map[string]highlander.MemberWarnings // with Inspect, by the name of the node
+	Joining  bool                                 // the node that was asked may not have found the cluster yet
 
 	from string // the address of the node that was asked
 }
@@ -160,6 +162,7 @@ func (a *agent) answer(q question) (found answer) {
 		found.Pager = a.c.name
 		if found.Known && found.Next == 0 {
 			found.Silent, found.Pause, found.Hints = a.node.SilentPeers(), a.pause(), a.node.Hints()
+			found.Warnings = a.warnings()
 		}
 	} else {
 		found.Holders, found.Known = a.node.Holders(q.ID)

@@ -177,7 +177,7 @@ func TestNodeBehindAClosedPortDoesNotJoin(t *testing.T) {
 
 	joined := hosts[0].begin(hosts[0].cfg.Meeting(), hosts[0].listen())
 	w.awaitLog(closed+"; open that port and the rest of its range", 1)
-	w.faults[b].AwaitRefusals(t.Context(), 4)
+	awaitWarning(t, a, b, "cannot reach a at "+closed)
 	if members := membersOf(a); len(members) != 2 {
 		t.Errorf("the members are %v", members)
 	}
@@ -187,6 +187,7 @@ func TestNodeBehindAClosedPortDoesNotJoin(t *testing.T) {
 
 	w.faults[b].Refuse()
 	w.see(3, a, b, receive(t, joined, "the node whose port was opened"))
+	awaitWarning(t, a, b, "")
 }
 
 func TestFolderIsKeptWhenItsURLGetsPorts(t *testing.T) {

@@ -1,10 +1,8 @@
 package gossip
 
 import (
-	"log/slog"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"highlander"
@@ -69,9 +67,7 @@ func (c *Cluster) ping(p coordinator.Peer) bool {
 type sideLog struct {
 	cause     coordinator.WaitCause
 	hadQuorum bool
-
-	tooLow  bool
-	differs string // the member with another quorum that was logged last
+	unsafe    string // the last result of quorumWarnings for this node
 }
 
 func (s *sideLog) update(a *agent) {
@@ -98,23 +94,11 @@ func (s *sideLog) update(a *agent) {
 	}
 }
 
-// checkQuorums warns of settings with which both sides of a netsplit may run a child.
-func (s *sideLog) checkQuorums(log *slog.Logger, quorum int, members []coordinator.Peer) {
-	addrs := map[string]bool{} // a restarted node may be listed beside its predecessor
-	for _, p := range members {
-		addrs[p.Addr] = true
+// checkQuorum logs when the quorum of this node becomes unsafe among the members.
+func (s *sideLog) checkQuorum(c *Cluster, members []coordinator.Peer) {
+	reason := quorumWarnings(members)[c.name]
+	if reason != "" && reason != s.unsafe {
+		c.log.Warn("the quorum is unsafe, so a netsplit may start a second child; set it to more than half of the hosts on all nodes", "reason", reason)
 	}
-	tooLow := quorum > 0 && 2*quorum <= len(addrs)
-	if tooLow && !s.tooLow {
-		log.Warn("the quorum is not more than half of the nodes, so both sides of a netsplit may have it; raise it",
-			"quorum", quorum, "nodes", len(addrs))
-	}
-	s.tooLow = tooLow
-
-	i := slices.IndexFunc(members, func(p coordinator.Peer) bool { return p.Quorum != quorum })
-	if i >= 0 && members[i].Name != s.differs {
-		s.differs = members[i].Name
-		log.Warn("a node has another quorum, so a netsplit may start a second child; set the same on all nodes",
-			"peer", s.differs, "peer_quorum", members[i].Quorum, "quorum", quorum)
-	}
+	s.unsafe = reason
 }

@@ -1,21 +1,40 @@
 package gossip
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 
 	"highlander/gossip/internal/coordinator"
 )
 
-func TestRestartedNodeDoesNotMakeTheQuorumLookTooLow(t *testing.T) {
-	var members []coordinator.Peer
-	for _, addr := range []string{"a:1", "b:1", "c:1", "a:1"} {
-		members = append(members, coordinator.Peer{Addr: addr, Quorum: 2})
-	}
-	var logged strings.Builder
-	new(sideLog).checkQuorums(slog.New(slog.NewTextHandler(&logged, nil)), 2, members)
-	if logged.Len() > 0 {
-		t.Errorf("the log has %q", logged.String())
+func TestQuorumWarnings(t *testing.T) {
+	for name, test := range map[string]struct {
+		addrs       string
+		ports       bool
+		own, others int // quorums
+		want        string
+	}{
+		"no quorum at all":  {addrs: "a:1 b:1 c:1"},
+		"a restarted node":  {addrs: "a:1 b:1 c:1 c:1", own: 2, others: 2},
+		"shared ports":      {addrs: "a:1 a:2 b:1 b:2 c:1", ports: true, own: 2, others: 2},
+		"the higher quorum": {addrs: "a:1 b:1 c:1", own: 3, others: 2},
+		"the lower quorum":  {addrs: "a:1 b:1 c:1", own: 2, others: 3, want: "quorum=2 is set, while other nodes have quorum=3"},
+		"a missing quorum":  {addrs: "a:1 b:1 c:1", others: 2, want: "no quorum is set, while other nodes have quorum=2"},
+		"a fourth host":     {addrs: "a:1 a:2 b:1 c:1 d:1", ports: true, own: 2, others: 2, want: "quorum=2 is not more than half of the 4 hosts"},
+		"a second port by hand": {addrs: "a:1 a:2 b:1 c:1", own: 2, others: 2,
+			want: "quorum=2 is not more than half of the 4 nodes; with ports=8, the nodes of a host would count as one"},
+	} {
+		var members []coordinator.Peer
+		for i, addr := range strings.Fields(test.addrs) {
+			p := coordinator.Peer{Name: strings.Repeat("n", i+1), Addr: addr, Quorum: test.others}
+			if test.ports {
+				p.HostID = p.IP()
+			}
+			members = append(members, p)
+		}
+		members[0].Quorum = test.own
+		if got := quorumWarnings(members)["n"]; got != test.want {
+			t.Errorf("%s: the warning is %q, want %q", name, got, test.want)
+		}
 	}
 }

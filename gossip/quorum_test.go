@@ -41,7 +41,7 @@ func TestLeaseEndsWithTheQuorumBeforeTheNextBegins(t *testing.T) {
 	awaitMissing(t, nodes[0], 2, "waits for its quorum")
 }
 
-func TestQuorumsThatAllowTwoChildrenAreLogged(t *testing.T) {
+func TestQuorumsThatAllowTwoChildrenAreReported(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.config = gossip.Config{Quorum: 1}
@@ -49,7 +49,20 @@ func TestQuorumsThatAllowTwoChildrenAreLogged(t *testing.T) {
 	w.config.Quorum = 2
 	w.join("second", first)
 
-	w.awaitLog("the quorum is not more than half of the nodes", 1)
-	w.awaitLog("peer_quorum=1 quorum=2", 1)
-	w.awaitLog("peer_quorum=2 quorum=1", 1)
+	const want = "quorum=1 is set, while other nodes have quorum=2"
+	w.awaitLog(want, 1)
+	awaitWarning(t, first, first, want)
+}
+
+func TestFirstNodeWithAQuorumSaysThatItWaits(t *testing.T) {
+	t.Parallel()
+	w, nobody := newWorld(t), bind(t, 0)
+	suite.Must(t, nobody.port.Close())
+	_, err := w.tryJoinAs(t.Context(), gossip.Config{Quorum: 2}.StartingAlone(), bind(t, 0), "first", addrOf(nobody))
+	suite.Must(t, err)
+
+	w.awaitLog("this node waits for its quorum", 1)
+	if lines := w.logged("level=WARN msg=\"no other node"); len(lines) > 0 {
+		t.Errorf("the log has %q", lines)
+	}
 }

@@ -52,7 +52,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := standingsIn(report)
-	all := append(cluster.problems(), a.copies.problemsOfUnnamed()...)
+	all := slices.Concat(cluster.problems(), problemsOfMembers(report.Members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {
 		id := &a.IDs[i]
 		if len(crontabs) > 0 {

@@ -41,13 +41,21 @@ const (
 	WorkPaused  Kind = "new work paused"
 	RidingOut   Kind = "riding out"
 	Unreachable Kind = "unreachable"
+
+	// Of the nodes of an embedded cluster.
+	ClosedPort   Kind = "closed port"
+	UnsafeQuorum Kind = "unsafe quorum"
+	BadFolder    Kind = "bad state folder"
 )
 
 // The kinds by severity, the most urgent first.
 var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
-	warningKinds = []Kind{WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, BadRevision, RunSlow, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby}
-	byUrgency    = slices.Concat(errorKinds, warningKinds)
+	warningKinds = []Kind{
+		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, BadFolder,
+		BadRevision, RunSlow, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby,
+	}
+	byUrgency = slices.Concat(errorKinds, warningKinds)
 )
 
 // Severity says whether a problem keeps work from being done.

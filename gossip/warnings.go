@@ -1,0 +1,141 @@
+package gossip
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"highlander"
+	"highlander/gossip/internal/coordinator"
+	"highlander/internal/base/nodename"
+)
+
+// This file has the highlander.MemberWarnings. Each node sends the warnings that only it knows of with
+// its heartbeats, and the warnings about quorums follow from the list of members.
+
+// nodeWarnings is the part of a heartbeat that has the warnings of its sender.
+type nodeWarnings struct {
+	Node     string
+	Warnings highlander.MemberWarnings
+}
+
+func (c *Cluster) ownWarnings() highlander.MemberWarnings {
+	return highlander.MemberWarnings{Folder: c.folderWarning.get(), Port: c.closedPorts.warning(c.isMemberAt)}
+}
+
+// warnings returns the warnings of the coordinator, which is this node, and of its followers, by name.
+func (a *agent) warnings() map[string]highlander.MemberWarnings {
+	all := map[string]highlander.MemberWarnings{a.c.name: a.c.ownWarnings()}
+	for _, l := range a.links {
+		if w := l.warnings.Load(); w != nil {
+			all[w.Node] = w.Warnings
+		}
+	}
+	return all
+}
+
+// quorumWarnings returns, by name, why members could run a second child in a netsplit. A cluster in
+// which no node has a quorum has chosen that, and gets no warning.
+func quorumWarnings(members []coordinator.Peer) map[string]string {
+	byAddr, ips := map[string]coordinator.Peer{}, map[string]bool{}
+	highest := 0
+	for _, p := range members {
+		byAddr[p.Addr] = p // a restarted node may be listed beside its predecessor
+		ips[p.IP()] = true
+		highest = max(highest, p.Quorum)
+	}
+	if highest == 0 {
+		return nil
+	}
+
+	hosts := coordinator.CountHosts(slices.Collect(maps.Values(byAddr)))
+	counted := "hosts"
+	if len(ips) < hosts {
+		counted = "nodes; with ports=8, the nodes of a host would count as one"
+	}
+	warnings := map[string]string{}
+	for _, p := range members {
+		switch {
+		case p.Quorum == 0:
+			warnings[p.Name] = fmt.Sprintf("no quorum is set, while other nodes have quorum=%d", highest)
+		case p.Quorum < highest:
+			warnings[p.Name] = fmt.Sprintf("quorum=%d is set, while other nodes have quorum=%d", p.Quorum, highest)
+		case 2*p.Quorum <= hosts:
+			warnings[p.Name] = fmt.Sprintf("quorum=%d is not more than half of the %d %s", p.Quorum, hosts, counted)
+		}
+	}
+	return warnings
+}
+
+// sharedText is a text that one goroutine sets and others read.
+type sharedText struct {
+	mu   sync.Mutex
+	text string
+}
+
+func (s *sharedText) set(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.text = text
+}
+
+func (s *sharedText) get() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text
+}
+
+// closedPortMemory is several times the pause between two attempts of a node to join.
+const closedPortMemory = 15 * time.Second
+
+// closedPorts has the nodes that try to join, and whose ports this node cannot reach. They are not
+// members, so nothing else in a report shows them. All methods may be called concurrently.
+type closedPorts struct {
+	mu     sync.Mutex
+	byAddr map[string]closedPort
+}
+
+type closedPort struct {
+	node     string
+	triedAt  time.Time
+	repeated bool // a single failure may only mean that the node was stopped while it joined
+}
+
+func (c *closedPorts) add(p coordinator.Peer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byAddr == nil {
+		c.byAddr = map[string]closedPort{}
+	}
+	c.expire()
+	c.byAddr[p.Addr] = closedPort{node: p.Name, triedAt: time.Now(), repeated: c.byAddr[p.Addr].node == p.Name}
+}
+
+func (c *closedPorts) expire() {
+	maps.DeleteFunc(c.byAddr, func(_ string, p closedPort) bool { return time.Since(p.triedAt) > closedPortMemory })
+}
+
+// warning names the closed ports, or is empty.
+func (c *closedPorts) warning(hasJoined func(addr string) bool) string {
+	const maxNamed = 4
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expire()
+
+	var nodes []string
+	for _, addr := range slices.Sorted(maps.Keys(c.byAddr)) {
+		if p := c.byAddr[addr]; p.repeated && !hasJoined(addr) {
+			nodes = append(nodes, nodename.Host(p.node)+" at "+addr)
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	if len(nodes) > maxNamed {
+		nodes = append(nodes[:maxNamed], "others")
+	}
+	return "cannot reach " + strings.Join(nodes, ", ")
+}
