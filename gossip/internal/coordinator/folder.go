@@ -33,6 +33,7 @@ const (
 type NodeState struct {
 	Clock  int64       // the cluster's time when it was written; no token that the node knew is higher
 	Others []FolderRef // the folders that may have newer checkpoints than this one
+	Synced SyncMark    `json:",omitzero"`
 }
 
 // stoppedAt returns the last cluster time at which the node of a folder is known to have run. A
@@ -169,6 +170,13 @@ func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 	}
 }
 
+// checkMark schedules a write of NodeState.Synced, if the next Write brings the folder up to date.
+func (f *folder) checkMark(mark SyncMark) {
+	if f.unwritten.len() <= backgroundBatch && mark.supersedes(f.state.Synced) {
+		f.stateStale = true
+	}
+}
+
 // shouldWrite reports whether the next Write is due. It is called in every turn, so it computes
 // NodeState.Others only if nothing else has changed.
 func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool {
@@ -208,6 +216,9 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	if f.unwritten.len() > 0 {
 		state.Others = sortedFolders(append(state.Others, f.state.Others...))
 	}
+	if f.unwritten.len() > 0 || state.Synced.At == 0 {
+		state.Synced = f.state.Synced
+	}
 	if f.stateStale || !slices.Equal(state.Others, f.state.Others) {
 		f.state, f.stateStale = state, false
 		w.Node = new(state)
@@ -224,6 +235,7 @@ func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
 	f.failing = len(result.Records) > 0 || result.Node != nil
 	if f.failing {
 		f.stateStale, f.dueAt = true, now+writeRetry
+		f.state.Synced = SyncMark{} // it may vouch for records that have failed
 	}
 	return f.takeWaits(func(w folderWait) bool { return w.covered })
 }

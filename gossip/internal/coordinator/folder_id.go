@@ -28,7 +28,10 @@ func (f FolderIDs) Current() string {
 }
 
 // Has reports whether the folder has, or has had, an ID.
-func (f FolderIDs) Has(id string) bool { return slices.Contains(strings.Fields(string(f)), id) }
+func (f FolderIDs) Has(id string) bool {
+	// Each turn compares all pairs of folders, so the usual answer must not allocate.
+	return strings.Contains(string(f), id) && slices.Contains(strings.Fields(string(f)), id)
+}
 
 // FolderRef names the state folder of another node.
 type FolderRef struct {
@@ -37,6 +40,10 @@ type FolderRef struct {
 	// For people.
 	Host string
 	Path string `json:",omitempty"`
+
+	// Of its node at that time. Release 0.4 drops them.
+	Addr   string `json:",omitempty"`
+	HostID string `json:",omitempty"`
 
 	// ListedAt is, for an awaited folder, when the newest folder that lists it was last written.
 	ListedAt int64 `json:"-"`

@@ -23,6 +23,8 @@ type follower struct {
 	// If the peer's state folder listed no other folder at its start, it was the last node to stop,
 	// and this is NodeState.Clock of that folder. Otherwise it is zero.
 	stoppedLastAt int64
+
+	synced SyncMark // of the peer's state folder at its start
 }
 
 func newFollowers() followers { return followers{byStream: map[Stream]*peer{}} }
@@ -33,7 +35,7 @@ func (fs *followers) accept(s Stream) { fs.byStream[s] = nil }
 func (fs *followers) attach(p *peer, s Stream, g generation) {
 	f := &p.follower
 	if f.stream != s {
-		*f = follower{stream: s, generation: g, hint: f.hint, stoppedLastAt: f.stoppedLastAt}
+		*f = follower{stream: s, generation: g, hint: f.hint, stoppedLastAt: f.stoppedLastAt, synced: f.synced}
 	}
 	fs.byStream[s] = p
 	p.contact.resetCheckTimer()
@@ -81,3 +83,5 @@ func (f *follower) setHint(text string) (changed bool) {
 func (f *follower) noteUploaded() { f.uploaded = true }
 
 func (f *follower) noteStoppedLast(at int64) { f.stoppedLastAt = max(f.stoppedLastAt, at) }
+
+func (f *follower) noteSynced(mark SyncMark) { f.synced = mark }

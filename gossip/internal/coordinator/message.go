@@ -94,6 +94,9 @@ type Message struct {
 	StoppedLastAt int64       // with Uploaded: peer.follower.stoppedLastAt of the sender
 	Resumed       bool        // the cluster uses its checkpoints, so no folder is waited for
 	Hint          *Hint       // to the coordinator: with a Hello, then each change
+
+	// A node of release 0.4 ignores this.
+	Synced *SyncMark // with Uploaded: peer.follower.synced of the sender
 }
 
 // Hello introduces a node to its coordinator.

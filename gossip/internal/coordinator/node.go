@@ -124,6 +124,9 @@ func (n *Node) round() {
 	n.sendRecords()
 	n.table.evict(n.list.has)
 	n.table.compact()
+	if n.folder != nil {
+		n.folder.checkMark(n.syncMark())
+	}
 }
 
 // send adds the fields that every message has, and queues the message for the next Ready.

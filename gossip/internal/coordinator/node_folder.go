@@ -8,6 +8,10 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	for _, r := range records {
 		n.table.merge(r, 0)
 	}
+	if state.Synced.Checkpoints != len(n.table.checkpoints) {
+		state.Synced = SyncMark{}
+	}
+	n.members.self.follower.noteSynced(state.Synced)
 	n.folder = newFolder(n.table, state, optional)
 
 	stoppedAt := state.stoppedAt(records)
@@ -73,7 +77,16 @@ func (n *Node) writeFolder() {
 func (n *Node) otherFolders() []FolderRef { return n.resumption.otherFolders(&n.members, n.clock.now) }
 
 func (n *Node) state() NodeState {
-	return NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: n.otherFolders()}
+	return NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: n.otherFolders(), Synced: n.syncMark()}
+}
+
+// syncMark returns the mark for a folder that has the whole table. It is zero unless this node is part
+// of a cluster that serves loads and saves.
+func (n *Node) syncMark() SyncMark {
+	if !n.resumption.done || !n.quorum.isReached() || !n.HasCheckpoints() {
+		return SyncMark{}
+	}
+	return SyncMark{At: n.Clock(), Checkpoints: len(n.table.checkpoints), Quorum: majorityQuorum(&n.members)}
 }
 
 // Written reports the result of the last Write.

@@ -62,7 +62,8 @@ func (n *Node) uploadCheckpoints(s Stream) {
 	for records := range n.table.checkpointBatches {
 		n.send(s, Message{Records: records})
 	}
-	n.send(s, Message{Uploaded: true, Awaited: n.resumption.pending(n.clock.now), StoppedLastAt: n.members.self.follower.stoppedLastAt})
+	own := n.members.self.follower
+	n.send(s, Message{Uploaded: true, Awaited: n.resumption.pending(n.clock.now), StoppedLastAt: own.stoppedLastAt, Synced: new(own.synced)})
 }
 
 // receiveRecords merges records that have arrived on a stream.

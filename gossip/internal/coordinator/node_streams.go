@@ -178,8 +178,9 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	n.followers.attach(p, s, generationOf(m))
 	n.setClaims(p, m.Claims)
 
-	isNewNode := isNewStream && m.Hello.Group == "" && len(m.Claims) == 0
-	n.answerHello(p, isNewNode)
+	// A new node may already be in a group, with the other new nodes of its host.
+	isNewNode := m.Hello.Group == "" && len(m.Claims) == 0 || p.HostID != "" && !m.Resumed
+	n.answerHello(p, isNewStream && isNewNode)
 }
 
 // answerHello tells p the members. A new node also gets all checkpoints at once: in a rolling
@@ -211,6 +212,9 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 	n.receiveRecords(p.follower.stream, m.Records)
 	if m.Uploaded {
 		p.follower.noteUploaded()
+	}
+	if m.Synced != nil {
+		p.follower.noteSynced(*m.Synced)
 	}
 	p.follower.noteStoppedLast(m.StoppedLastAt)
 	n.resumption.receive(m, p.follower.uploaded, n.clock.now)

@@ -72,19 +72,29 @@ func (q *quorum) count(m *members, now time.Duration) {
 // quorum has the save.
 //
 // A host has a save when all its nodes have it, except the slow ones. Any single node may be a
-// short-lived process, which takes its copy with it.
+// short-lived process, which takes its copy with it. A host without a state folder counts only if too
+// few hosts have one.
 func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 	has := func(p *peer) bool { return slices.Contains(storedBy, p) }
 	canStore := func(p *peer) bool { return p == m.self || p.storesRecords() }
 	owes := func(p *peer) bool { return canStore(p) && !p.contact.slow && !has(p) }
+	hasDisk := func(p *peer) bool { return p.Folder != "" && !p.contact.slow }
 
-	var copies, able int
+	var able, copies, disks, copiesOnDisk int
 	for _, host := range m.hosts() {
-		if slices.ContainsFunc(host, canStore) {
-			able++
+		if !slices.ContainsFunc(host, canStore) {
+			continue
 		}
-		if slices.ContainsFunc(host, has) && !slices.ContainsFunc(host, owes) {
+		hasCopy := slices.ContainsFunc(host, has) && !slices.ContainsFunc(host, owes)
+		able++
+		if hasCopy {
 			copies++
+		}
+		if slices.ContainsFunc(host, hasDisk) {
+			disks++
+			if hasCopy {
+				copiesOnDisk++
+			}
 		}
 	}
 
@@ -94,5 +104,5 @@ func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 		// release 0.1 store nothing.
 		needed = min(needed, able)
 	}
-	return copies >= needed
+	return copies >= needed && copiesOnDisk >= min(needed, disks)
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -16,7 +17,7 @@ const FolderWait = 30 * time.Second
 // After a restart of all nodes, the first node to return may have an old folder. A save on top of
 // its old checkpoint would win over newer checkpoints, because its token is higher. So each folder
 // lists the folders that were in the cluster with it, and Load and Save wait for those. The node that
-// stopped last lists none, so its return ends the wait.
+// stopped last lists none, so its return ends the wait. So does a quorum of up-to-date folders.
 type resumption struct {
 	awaited  map[string]awaitedFolder // by ID; empty once done
 	reported bool                     // the wait has been in a Ready
@@ -87,18 +88,57 @@ func (r *resumption) pending(now time.Duration) (folders []FolderRef) {
 }
 
 // missing returns the awaited folders that no member has, and that may have newer checkpoints.
-func (r *resumption) missing(m *members, now time.Duration) (missing []FolderRef) {
-	var stoppedLastAt int64
-	for _, ref := range r.pending(now) {
-		i := slices.IndexFunc(m.peers, func(p *peer) bool { return p.presence != gone && p.Folder.Has(ref.ID) })
-		if i < 0 {
-			missing = append(missing, ref)
-		} else {
-			stoppedLastAt = max(stoppedLastAt, m.peers[i].follower.stoppedLastAt)
+func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
+	awaited := r.pending(now)
+	if len(awaited) == 0 {
+		return nil
+	}
+
+	present := slices.Concat(m.hosts()...)
+	var syncedAt, stoppedLastAt int64
+	for _, p := range present {
+		syncedAt = max(syncedAt, p.follower.synced.At)
+		if slices.ContainsFunc(awaited, func(ref FolderRef) bool { return p.Folder.Has(ref.ID) }) {
+			stoppedLastAt = max(stoppedLastAt, p.follower.stoppedLastAt)
 		}
 	}
-	// If the last node to stop is back, older folders add nothing.
-	return slices.DeleteFunc(missing, func(ref FolderRef) bool { return ref.ListedAt < stoppedLastAt })
+	staleBefore := syncedAt - staleAfter
+
+	// A list adds nothing if a folder is back that was up to date later, or whose node stopped last.
+	awaited = slices.DeleteFunc(awaited, func(ref FolderRef) bool { return ref.ListedAt < max(staleBefore, stoppedLastAt) })
+	if hasQuorumOfFolders(m, awaited, staleBefore) {
+		return nil
+	}
+	return withoutFoldersOf(present, awaited)
+}
+
+// hasQuorumOfFolders reports whether the folders that are back must have every confirmed save. Each
+// save was on a quorum of hosts. So a quorum of hosts must have an up-to-date folder, and the hosts of
+// all other awaited folders must be too few for a quorum. A host with several folders may be among both.
+func hasQuorumOfFolders(m *members, awaited []FolderRef, staleBefore int64) bool {
+	size := m.self.Quorum
+	if size < 2 {
+		return false
+	}
+
+	var upToDate []*peer
+	var back, lacking []Peer
+	for _, p := range slices.Concat(m.hosts()...) {
+		if mark := p.follower.synced; mark.Quorum == size && mark.At >= staleBefore {
+			upToDate, back = append(upToDate, p), append(back, p.Peer)
+		}
+	}
+	for _, ref := range withoutFoldersOf(upToDate, awaited) {
+		lacking = append(lacking, anyNodeAt(cmp.Or(ref.Addr, ref.ID), ref.HostID))
+	}
+	return CountHosts(back) >= size && CountHosts(lacking) < size
+}
+
+// withoutFoldersOf returns the folders that none of the peers has.
+func withoutFoldersOf(peers []*peer, folders []FolderRef) []FolderRef {
+	return slices.DeleteFunc(slices.Clone(folders), func(ref FolderRef) bool {
+		return slices.ContainsFunc(peers, func(p *peer) bool { return p.Folder.Has(ref.ID) })
+	})
 }
 
 // describeMissing returns the sorted names of the missing folders, and when the last wait times out.
@@ -118,14 +158,12 @@ func (r *resumption) describeMissing(m *members, now time.Duration) (names []str
 // same cause.
 func (r *resumption) otherFolders(m *members, now time.Duration) []FolderRef {
 	// A folder that is back is listed under its new ID, as it will forget the old one.
-	folders := slices.DeleteFunc(r.pending(now), func(ref FolderRef) bool {
-		return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.Folder.Has(ref.ID) })
-	})
+	folders := withoutFoldersOf(m.peers, r.pending(now))
 	for _, p := range m.peers {
 		if p.left {
 			folders = slices.DeleteFunc(folders, func(ref FolderRef) bool { return p.Folder.Has(ref.ID) })
 		} else if p.Folder != "" {
-			folders = append(folders, FolderRef{ID: p.Folder.Current(), Host: nodename.Host(p.Name), Path: p.FolderPath})
+			folders = append(folders, FolderRef{ID: p.Folder.Current(), Host: nodename.Host(p.Name), Path: p.FolderPath, Addr: p.Addr, HostID: p.HostID})
 		}
 	}
 	return sortedFolders(slices.DeleteFunc(folders, func(ref FolderRef) bool { return m.self.Folder.Has(ref.ID) }))
