@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -20,7 +19,6 @@ type disk struct {
 
 	pending *Write // of the last process, if it is not done
 	writes  int
-	starts  int
 }
 
 // withDisks gives each host a state folder. Call it after onReady has been set.
@@ -31,19 +29,7 @@ func (w *world) withDisks(delay time.Duration) []*disk {
 	}
 
 	w.onStart = func(p *process) {
-		d := disks[p.host.number]
-		if d == nil {
-			return
-		}
-		d.settle(w)
-		d.starts++
-		d.ids = d.ids.With(fmt.Sprint("folder", p.host.number, "-", d.starts))
-		p.node.members.self.Folder = d.ids
-		var records []Record
-		for _, id := range slices.Sorted(maps.Keys(d.records)) {
-			records = append(records, d.records[id])
-		}
-		p.node.Restore(d.node, records, d.optional)
+		disks[p.host.number].open(p)
 	}
 
 	onReady := w.onReady
@@ -54,6 +40,21 @@ func (w *world) withDisks(delay time.Duration) []*disk {
 		onReady(p, r)
 	}
 	return disks
+}
+
+// open gives the folder to a new process. d may be nil.
+func (d *disk) open(p *process) {
+	if d == nil {
+		return
+	}
+	d.settle(p.w)
+	d.ids = d.ids.With("folder-" + p.name)
+	p.node.members.self.Folder = d.ids
+	var records []Record
+	for _, id := range slices.Sorted(maps.Keys(d.records)) {
+		records = append(records, d.records[id])
+	}
+	p.node.Restore(d.node, records, d.optional)
 }
 
 func (d *disk) begin(p *process, w *Write) {

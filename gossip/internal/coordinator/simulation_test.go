@@ -31,6 +31,7 @@ type profile struct {
 	kill, killMany, stop, freeze, split, link, stall time.Duration
 	reset, throttle, exhaust                         time.Duration
 	patience                                         time.Duration // zero: 3 s, which is hardly longer than it takes to notice a silent node
+	ports                                            int           // see world.ports
 	late                                             float64
 	together                                         bool    // all start at once and join the first
 	lasting                                          bool    // one link is broken for good
@@ -90,16 +91,23 @@ type run struct {
 
 func newRun(p profile, seed uint64) *run {
 	faults := rand.New(rand.NewPCG(seed, 2))
+	machines := 2 + faults.IntN(6)
+	if p.ports > 0 {
+		machines = max(machines-2, 3)
+	}
 	r := &run{
-		world: newWorld(seed, 2+faults.IntN(6)), profile: p, faults: faults, whole: -1,
+		world: newWorld(seed, machines*max(p.ports, 1)), profile: p, faults: faults, whole: -1,
 		ids: []string{"a", "b"}[:1+faults.IntN(2)], top: map[string]uint64{}, ended: map[string]time.Duration{},
 	}
-	r.world.late = p.late
+	r.world.late, r.world.ports = p.late, p.ports
 	r.world.patience = cmp.Or(p.patience, r.world.patience)
 	if p.quorum {
-		r.world.quorum, r.onLapse = len(r.hosts)/2+1, r.stopChild
+		r.world.quorum, r.onLapse = machines/2+1, r.stopChild
 	}
 	for _, h := range r.hosts {
+		if p.ports > 0 {
+			break // sharedPorts starts the processes
+		}
 		at := r.fault(2 * sec)
 		if p.together {
 			at /= time.Duration(1 + r.faults.IntN(100))
@@ -212,6 +220,11 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 		return
 	case len(found) > 0:
 		p.join(found[r.IntN(len(found))])
+	}
+	for _, q := range found {
+		if r.machineOf(q.host) == r.machineOf(p.host) {
+			p.join(q)
+		}
 	}
 	p.joined = true
 	for _, id := range r.ids {
