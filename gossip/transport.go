@@ -15,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"highlander/internal/hooks/sockets"
 )
 
 const (
@@ -24,23 +26,34 @@ const (
 
 // Port is a TCP port and the UDP port of the same number, on which a node listens.
 type Port struct {
-	tcp *net.TCPListener
-	udp *net.UDPConn
+	tcp     net.Listener
+	udp     sockets.Packets
+	dialUDP sockets.Dial
 
 	// Dial and Send reach other nodes. Tests replace them to inject faults.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	Send func(packet []byte, addr string) error
 }
 
+func init() {
+	sockets.NewPort = func(tcp net.Listener, udp sockets.Packets, dial sockets.Dial) any {
+		p := &Port{tcp: tcp, udp: udp, dialUDP: dial, Dial: dial}
+		p.Send = p.send
+		return p
+	}
+}
+
 func (p *Port) bind(addr netip.AddrPort) (err error) {
 	if p.tcp, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr)); err != nil {
 		return err
 	}
-	if p.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(p.Addr().AddrPort())); err != nil {
+	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(p.Addr().AddrPort()))
+	if err != nil {
 		p.tcp.Close()
 		return err
 	}
-	_ = p.udp.SetReadBuffer(packetBuffer) // it may be more than the system allows
+	_ = udp.SetReadBuffer(packetBuffer) // it may be more than the system allows
+	p.udp, p.dialUDP = udp, new(net.Dialer).DialContext
 	return nil
 }
 
@@ -50,7 +63,7 @@ func (p *Port) Addr() *net.TCPAddr { return p.tcp.Addr().(*net.TCPAddr) }
 // File returns another descriptor of the TCP socket. While any process has one open, the
 // kernel does not refuse connections. So other nodes do not take this node for dead, even
 // after its process has ended.
-func (p *Port) File() (*os.File, error) { return p.tcp.File() }
+func (p *Port) File() (*os.File, error) { return p.tcp.(*net.TCPListener).File() }
 
 // Close closes the port.
 func (p *Port) Close() error { return errors.Join(p.tcp.Close(), p.udp.Close()) }
