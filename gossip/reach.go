@@ -96,7 +96,7 @@ func (s state) relaysTo(to coordinator.Peer) (relays []coordinator.Peer) {
 // host refuses packets, too. Otherwise a firewall rejects its streams, and the node answers a
 // ping, unless packets are lost.
 func (c *Cluster) hasEnded(node coordinator.Peer) bool {
-	conn, err := net.Dial("udp", node.Addr)
+	conn, err := c.cfg.Port.dialUDP(c.ctx, "udp", node.Addr)
 	if err != nil {
 		return false
 	}
