@@ -262,3 +262,42 @@ func TestNewNodeWaitsForNoCheckpointsIfThereAreNone(t *testing.T) {
 		}
 	}
 }
+
+func TestSavesAreNotRepeatedWhileDisksAreBehind(t *testing.T) {
+	f, disks := newDurableFleet(t, 3)
+	a, _, _ := f.boot(0), f.boot(1), f.boot(2)
+	ids := manyIDs("id", 100)
+	f.acquire(a, highlander.Placement{}, ids...)
+	disks[1].hangs, disks[2].hangs = true, true
+
+	asked, onReady := 0, f.onReady
+	f.onReady = func(p *process, r Ready) {
+		for _, s := range r.Send {
+			if p == a {
+				asked += len(s.Message.Confirm)
+			}
+		}
+		onReady(p, r)
+	}
+	for _, id := range ids {
+		a.input(func() { a.node.Save(a.wants[id].number, hooks.MainSlot, []byte("1")) })
+	}
+	f.pass(2 * SlowWrite)
+	if asked != 2*len(ids) || len(f.results) != len(ids) {
+		t.Errorf("%d saves were sent %d times to two followers, and %d have returned", len(ids), asked, len(f.results))
+	}
+}
+
+func TestSaveIsRepeatedOnTheNewStreamOfAFollower(t *testing.T) {
+	f, disks := newDurableFleet(t, 2)
+	a, b := f.boot(0), f.boot(1)
+	f.queue(a)
+	disks[1].hangs = true
+	key := f.startSave(a, "1")
+	f.pass(moment)
+	f.loseStream(b)
+	disks[1].hangs = false
+	if err := f.await(key).Err; err != nil {
+		t.Error(err)
+	}
+}

@@ -17,6 +17,7 @@ type ownClaims struct {
 
 	// With a quorum.
 	expiries    map[uint64]time.Duration // when each lapsed lease expires; its number is also in byNumber
+	nextExpiry  time.Duration            // until then, no further lease expires
 	hasWithheld bool                     // false if no claim is withheld
 }
 
@@ -135,6 +136,7 @@ func (o *ownClaims) lapse(c Claim, since time.Duration) bool {
 		return false
 	}
 	o.expiries[c.Number] = since + c.StopWithin
+	o.nextExpiry = min(o.nextExpiry, o.expiries[c.Number])
 	return true
 }
 
@@ -149,8 +151,20 @@ func (o *ownClaims) hasExpired(number uint64, now time.Duration) bool {
 	return lapsed && now >= expiry
 }
 
-// expired returns the numbers of the expired leases, in ascending order.
-func (o *ownClaims) expired(now time.Duration) []uint64 {
-	lapsed := slices.Sorted(maps.Keys(o.expiries))
-	return slices.DeleteFunc(lapsed, func(number uint64) bool { return !o.hasExpired(number, now) })
+// checkExpiries returns the numbers of the expired leases in ascending order, if any has expired
+// since the last call. All leases lapse together, so it must not scan them in every turn.
+func (o *ownClaims) checkExpiries(now time.Duration) (expired []uint64) {
+	if now < o.nextExpiry {
+		return nil
+	}
+	o.nextExpiry = never
+	for number, expiry := range o.expiries {
+		if now >= expiry {
+			expired = append(expired, number)
+		} else {
+			o.nextExpiry = min(o.nextExpiry, expiry)
+		}
+	}
+	slices.Sort(expired)
+	return expired
 }

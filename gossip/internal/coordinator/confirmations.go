@@ -24,6 +24,7 @@ type unconfirmedSave struct {
 	number   uint64 // for Message.Confirm
 	recordID string
 	askedAt  time.Duration // when followers were last asked to store it
+	askedOn  []Stream      // a stream loses nothing, so a follower is only asked again on a new one
 
 	// The holder counts from the start, because it stores the save itself before it reports success.
 	storedBy []*peer
@@ -64,11 +65,17 @@ func (c *confirmations) removeAll(from *peer) {
 	maps.DeleteFunc(c.saves, func(_ uint64, save *unconfirmedSave) bool { return save.from == from })
 }
 
-// ask returns the replicas among the candidates that lack the save, and notes that they are asked
-// now. It modifies candidates.
-func (s *unconfirmedSave) ask(candidates []*peer, now time.Duration) []*peer {
+// ask returns the replicas among the candidates that still have to be asked, and notes that they are
+// asked now.
+func (s *unconfirmedSave) ask(candidates []*peer, now time.Duration) (asked []*peer) {
 	s.askedAt = now
-	return slices.DeleteFunc(candidates, func(p *peer) bool { return !p.isReplica() || slices.Contains(s.storedBy, p) })
+	for _, p := range candidates {
+		if p.isReplica() && !slices.Contains(s.storedBy, p) && !slices.Contains(s.askedOn, p.follower.stream) {
+			s.askedOn = append(s.askedOn, p.follower.stream)
+			asked = append(asked, p)
+		}
+	}
+	return asked
 }
 
 func (s *unconfirmedSave) reply() Reply {

@@ -73,7 +73,10 @@ type folder struct {
 	unwritten *idQueue        // the table adds to it
 	writing   map[string]bool // the IDs in the Write that is under way; nil if there is none
 
-	waits   []folderWait  // the oldest first
+	// The oldest first. All waits of one list have the same time limit.
+	ownWaits   []folderWait // of each holderCopy
+	timedWaits []folderWait // the others
+
 	failing bool          // the last Write has failed
 	dueAt   time.Duration // of the next Write that no save waits for; never if there is nothing to write
 
@@ -130,36 +133,52 @@ func (f *folder) await(id string, save waitingSave, now time.Duration) bool {
 	if !isUnwritten && !f.writing[id] {
 		return false
 	}
-	f.waits = append(f.waits, folderWait{id: id, save: save, until: save.deadline(now), covered: !isUnwritten})
+	w := folderWait{id: id, save: save, until: save.deadline(now), covered: !isUnwritten}
+	if w.until == never {
+		f.ownWaits = append(f.ownWaits, w)
+	} else {
+		f.timedWaits = append(f.timedWaits, w)
+	}
 	return true
 }
 
-// takeTimedOut removes and returns the waits that have timed out.
-func (f *folder) takeTimedOut(now time.Duration) []folderWait {
-	return f.takeWaits(func(w folderWait) bool { return now >= w.until })
-}
-
-func (f *folder) takeWaits(isOver func(folderWait) bool) (over []folderWait) {
-	for _, w := range f.waits {
-		if isOver(w) {
-			over = append(over, w)
-		}
+// takeTimedOut removes and returns the waits that have timed out. It is called in every turn, so it
+// does not look at the other waits.
+func (f *folder) takeTimedOut(now time.Duration) (over []folderWait) {
+	for len(f.timedWaits) > 0 && now >= f.timedWaits[0].until {
+		over = append(over, f.timedWaits[0])
+		f.timedWaits[0] = folderWait{} // frees the checkpoint
+		f.timedWaits = f.timedWaits[1:]
 	}
-	f.waits = slices.DeleteFunc(f.waits, isOver)
 	return over
 }
 
-// shownCheckpoint returns the checkpoint of a record for Inspect. "cron pause" treats what Inspect
-// shows as saved, so a save is hidden while the coordinator is writing it. f may be nil.
-func (f *folder) shownCheckpoint(r Record) Checkpoint {
-	if f != nil {
-		for _, w := range f.waits {
-			if save, ok := w.save.(coordinatorCopy); ok && w.id == r.ID {
-				return save.earlier
-			}
+// takeCovered removes and returns the waits for the Write that is under way.
+func (f *folder) takeCovered() (over []folderWait) {
+	take := func(w folderWait) bool {
+		if w.covered {
+			over = append(over, w)
+		}
+		return w.covered
+	}
+	f.ownWaits = slices.DeleteFunc(f.ownWaits, take)
+	f.timedWaits = slices.DeleteFunc(f.timedWaits, take)
+	return over
+}
+
+// replacedCheckpoints returns, by record, the checkpoints that Inspect shows while the coordinator is
+// writing newer ones: "cron pause" treats what Inspect shows as saved. f may be nil.
+func (f *folder) replacedCheckpoints() map[string]Checkpoint {
+	if f == nil {
+		return nil
+	}
+	replaced := map[string]Checkpoint{}
+	for _, w := range slices.Backward(f.timedWaits) {
+		if save, ok := w.save.(coordinatorCopy); ok {
+			replaced[w.id] = save.earlier
 		}
 	}
-	return r.Checkpoint
+	return replaced
 }
 
 // checkClock schedules a write of NodeState.Clock after each new token, and every noteTimeEvery.
@@ -189,17 +208,19 @@ func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool 
 	} else if f.dueAt == never {
 		f.dueAt = now + backgroundDelay
 	}
-	return now >= f.dueAt || len(f.waits) > 0
+	return now >= f.dueAt || len(f.ownWaits)+len(f.timedWaits) > 0
 }
 
 // beginWrite returns a Write with the records that saves wait for, up to limit other records, and the
 // current state if that has to be written.
 func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	f.writing = map[string]bool{}
-	for i, w := range f.waits {
-		f.waits[i].covered = true
-		f.writing[w.id] = true
-		f.unwritten.remove(w.id)
+	for _, waits := range [][]folderWait{f.ownWaits, f.timedWaits} {
+		for i, w := range waits {
+			waits[i].covered = true
+			f.writing[w.id] = true
+			f.unwritten.remove(w.id)
+		}
 	}
 	f.unwritten.moveTo(f.writing, limit)
 
@@ -237,7 +258,7 @@ func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
 		f.stateStale, f.dueAt = true, now+writeRetry
 		f.state.Synced = SyncMark{} // it may vouch for records that have failed
 	}
-	return f.takeWaits(func(w folderWait) bool { return w.covered })
+	return f.takeCovered()
 }
 
 // saveError returns the outcome of a save of this node whose write has ended with err.

@@ -180,7 +180,7 @@ func (n *Node) checkQuorum() {
 			n.lapseWithoutQuorum(c)
 		}
 	}
-	for _, number := range n.claims.expired(n.clock.now) {
+	for _, number := range n.claims.checkExpiries(n.clock.now) {
 		n.failRequests(number, highlander.ErrLeaseLost)
 	}
 

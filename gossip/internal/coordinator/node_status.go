@@ -110,6 +110,7 @@ func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok
 	}
 
 	changes, next := n.table.page(after)
+	replaced := n.folder.replacedCheckpoints()
 	for _, c := range changes {
 		if !c.isCurrent() {
 			continue
@@ -117,7 +118,10 @@ func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok
 		id := c.row.ID
 		n.updateRecord(id)
 		if status, listed := n.history.status(id, n.list.entry(id), n.clock); listed {
-			status.Checkpoint = n.folder.shownCheckpoint(c.row.Record).Data
+			status.Checkpoint = c.row.Checkpoint.Data
+			if earlier, ok := replaced[id]; ok {
+				status.Checkpoint = earlier.Data
+			}
 			ids = append(ids, status)
 		}
 	}
