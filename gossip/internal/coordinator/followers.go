@@ -1,5 +1,7 @@
 package coordinator
 
+import "slices"
+
 // followers has the streams that other nodes have opened to this node, because they consider it
 // their coordinator. This node may not agree yet.
 type followers struct {
@@ -18,7 +20,8 @@ type follower struct {
 	// Of the newest stream, even if it has ended.
 	generation generation
 	feed       feed
-	uploaded   bool // the peer has sent its checkpoints
+	uploaded   bool   // the peer has sent its checkpoints
+	named      []Peer // Message.Peers of its last Hello
 
 	// If the peer's state folder listed no other folder at its start, it was the last node to stop,
 	// and this is NodeState.Clock of that folder. Otherwise it is zero.
@@ -78,6 +81,12 @@ func (f *follower) setHint(text string) (changed bool) {
 	changed = f.hint != text
 	f.hint = text
 	return changed
+}
+
+func (f *follower) noteNamed(peers []Peer) { f.named = peers }
+
+func (f *follower) hasNamed(p *peer) bool {
+	return slices.ContainsFunc(f.named, func(q Peer) bool { return q.Name == p.Name })
 }
 
 func (f *follower) noteUploaded() { f.uploaded = true }

@@ -462,3 +462,20 @@ func TestNextHolderLoadsEverySaveThatWasConfirmedWithAQuorum(t *testing.T) {
 		}
 	})
 }
+
+// The stall leaves the successor without a group, so the Hellos of its follower look foreign. They
+// name the dead coordinator for 30 s.
+func TestStalledSuccessorDoesNotKeepElectingTheDeadCoordinator(t *testing.T) {
+	for seed := range uint64(5) {
+		s := newNetsplit(t, 3, 2, seed)
+		holder, successor := s.wantAll(0), s.nodes[1]
+		holder.host.on = false
+		holder.kill()
+		successor.frozen = true
+		s.after(1500*ms, successor.wake)
+		if took := s.untilItRunsBeside(holder); took > 10*sec {
+			t.Fatalf("seed %d: the take-over has taken %v", seed, took)
+		}
+		s.trace.Reset()
+	}
+}

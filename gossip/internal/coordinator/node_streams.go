@@ -30,7 +30,7 @@ func (n *Node) Receive(s Stream, m Message) {
 	for _, q := range m.Peers {
 		p := n.members.learn(q, n.clock.now)
 		if n.groups.isForeign(m.Hello) {
-			n.mayHaveLeft(p)
+			n.mayHaveLeft(p, from != nil && from.follower.hasNamed(p))
 		}
 	}
 	switch {
@@ -176,6 +176,7 @@ func (n *Node) receiveHello(s Stream, m Message) {
 		n.close(n.followers.detach(p))
 	}
 	n.followers.attach(p, s, generationOf(m))
+	p.follower.noteNamed(m.Peers)
 	n.setClaims(p, m.Claims)
 
 	// A new node may already be in a group, with the other new nodes of its host.
@@ -226,9 +227,12 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 
 // mayHaveLeft handles a peer that a node of another group has named. The peer may have joined that
 // group, even in a netsplit too short to be noticed here, so the coordinator waits for its claims.
-func (n *Node) mayHaveLeft(p *peer) {
+//
+// A repetition does not revive a peer that is gone. Each time-out asks for new Hellos, so a dead peer
+// would return for as long as they name it, and the groups could not merge.
+func (n *Node) mayHaveLeft(p *peer, isRepetition bool) {
 	switch {
-	case p.presence == gone:
+	case p.presence == gone && !isRepetition:
 		n.members.setPresence(p, rumored, n.clock.now)
 	case p.follower.claimsKnown && p.follower.isConnected() && p.group == n.groups.own():
 		n.askForClaims(p)
