@@ -159,3 +159,26 @@ func TestSaveGoesAroundAFrozenOrKilledSibling(t *testing.T) {
 		}
 	}
 }
+
+// The new node counts for the quorum before it has opened its stream.
+func TestSaveWaitsForAHostWhoseOnlyNodeIsNew(t *testing.T) {
+	f := newSharedFleet(t, 2)
+	disks := f.withDisks(5 * ms)
+	nodes := f.bootAll(0, 10)
+	f.queue(nodes[0])
+	disks[0].hangs, disks[10].hangs = true, true
+	key := f.startSave(nodes[0], "1")
+	nodes[10].kill()
+	successor := f.start(f.hosts[11], f)
+	successor.frozen = true
+	nodes[0].join(successor)
+	f.pass(moment)
+	disks[0].hangs = false
+	if f.pass(moment); f.hasReturned(key) {
+		t.Error("the save is confirmed with one copy")
+	}
+	successor.wake()
+	if err := f.await(key).Err; err != nil {
+		t.Error(err)
+	}
+}

@@ -98,10 +98,11 @@ func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 		}
 	}
 
+	// A save must not wait for hosts that the cluster lacks: without a quorum this host may be alone,
+	// and nodes of release 0.1 count for a quorum but store nothing.
 	needed := max(2, q.size)
-	if q.isReached() {
-		// A save must not wait for hosts that the cluster lacks: this host may be alone, and nodes of
-		// release 0.1 store nothing.
+	storesNothing := func(p *peer) bool { return p.presence != gone && p.follower.generation == basic }
+	if !q.isRequired() || q.isReached() && slices.ContainsFunc(m.peers, storesNothing) {
 		needed = min(needed, able)
 	}
 	return copies >= needed && copiesOnDisk >= min(needed, disks)
