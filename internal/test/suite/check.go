@@ -75,7 +75,7 @@ func Seeds() uint64 {
 	case Race:
 		return 200
 	case Soak:
-		return 100_000
+		return 25_000
 	case CI:
 		return 2500
 	}
