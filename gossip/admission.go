@@ -14,12 +14,12 @@ import (
 // admission orders the first contacts of a node that shares a range of ports:
 //
 //  1. The node stays apart until another host has connected to its port. If it joined through a
-//     neighbor, a node of its own host, then a node behind a closed port could hold ids, or be the
+//     sibling, a node of its own host, then a node behind a closed port could hold ids, or be the
 //     coordinator, while the other hosts time it out.
-//  2. It joins its neighbors before it joins another host. Otherwise two hosts with two nodes each
+//  2. It joins its siblings before it joins another host. Otherwise two hosts with two nodes each
 //     could form two clusters, and both would have a quorum of two hosts.
 //
-// A node stops being apart before it looks for its neighbors, so of any two, at least one joins the
+// A node stops being apart before it looks for its siblings, so of any two, at least one joins the
 // other. Without a quorum a host may run alone, and a node that finds no other host skips step 1.
 type admission struct {
 	apart atomic.Bool
@@ -38,7 +38,7 @@ func newAdmission(cfg Config) *admission {
 
 func (c *Cluster) isApart() bool { return c.admission.apart.Load() }
 
-func (c *Cluster) isNeighbor(p coordinator.Peer) bool { return c.agent.state().self.SameHost(p) }
+func (c *Cluster) isSibling(p coordinator.Peer) bool { return c.agent.state().self.SameHost(p) }
 
 // admit ends step 1 of the admission, and returns after step 2. It may be called again, and concurrently.
 func (c *Cluster) admit() {
@@ -70,18 +70,18 @@ func (c *Cluster) mayJoin(answer greeting) bool {
 	switch {
 	case answer.Apart:
 		return false
-	case !c.isNeighbor(answer.From):
+	case !c.isSibling(answer.From):
 		c.admit()
 	case !c.isApart():
 	case answer.Referral != "":
 		c.search.refer(answer.Referral)
 	case c.cfg.Quorum <= 1:
-		c.admit() // the neighbor's cluster has no other host
+		c.admit() // the sibling's cluster has no other host
 	}
 	return !c.isApart()
 }
 
-// referral returns the address of a member on another host, or "". A neighbor needs it if its Join
+// referral returns the address of a member on another host, or "". A sibling needs it if its Join
 // names no other host that is up. The choice is random, because a member may have died just now.
 func (c *Cluster) referral() string {
 	s := c.agent.state()

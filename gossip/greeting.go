@@ -158,7 +158,7 @@ func (c *Cluster) take(s *stream) (func(*stream), error) {
 	switch g.For {
 	case forJoining:
 		c.useAddress(s)
-		if !c.isNeighbor(g.From) {
+		if !c.isSibling(g.From) {
 			c.admit()
 		}
 	case forChecking:

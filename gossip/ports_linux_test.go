@@ -118,7 +118,7 @@ func TestHostThatWasFoundIsNotSearchedAgain(t *testing.T) {
 	}
 }
 
-func TestNodeFindsOtherHostsThroughItsNeighbor(t *testing.T) {
+func TestNodeFindsOtherHostsThroughItsSibling(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	hosts := w.hosts(2, "a", "b")
@@ -145,7 +145,7 @@ func TestExpectCountsHosts(t *testing.T) {
 }
 
 // The second host knows only one port of the first, and the first does not look for it.
-func TestNodeJoinsItsNeighborsBeforeAnotherHost(t *testing.T) {
+func TestNodeJoinsItsSiblingsBeforeAnotherHost(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	a := w.hosts(0, "a")[0]

@@ -35,7 +35,7 @@ type search struct {
 
 	// With a range of ports.
 	ownHost  seed
-	referral seed                        // from a neighbor; it is visited while this node is apart
+	referral seed                        // from a sibling; it is visited while this node is apart
 	foundAt  map[string]coordinator.Peer // a node of each host, by the first address of its range
 }
 

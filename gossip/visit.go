@@ -82,7 +82,7 @@ func (s *search) visitHost(first string) result {
 	return worst(results)
 }
 
-// visitOwnHost joins the neighbors of this node. Any other program in the range is only logged.
+// visitOwnHost joins the siblings of this node. Any other program in the range is only logged.
 func (s *search) visitOwnHost() {
 	if !s.c.cfg.sharesPorts() {
 		return
