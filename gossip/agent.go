@@ -80,15 +80,21 @@ func (a *agent) run() {
 	defer close(a.stopped)
 	tick := time.NewTicker(coordinator.TickEvery)
 	defer tick.Stop()
+	lapse := time.NewTimer(coordinator.TickEvery) // waiting for the next tick would shorten a child's time to stop
+	defer lapse.Stop()
 	for {
 		select {
 		case <-a.wake:
 		case <-tick.C:
+		case <-lapse.C:
 		case <-a.quit:
 			a.finish()
 			return
 		}
 		a.turn()
+		if left := a.node.LeasesLapseAt() - a.turnBegan; left > 0 && left < coordinator.TickEvery {
+			lapse.Reset(left)
+		}
 	}
 }
 
