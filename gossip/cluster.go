@@ -27,7 +27,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -71,7 +70,7 @@ type Cluster struct {
 	streams       streamCounts
 	closedPorts   closedPorts
 	folderWarning sharedText
-	leftHost      atomic.Bool // a connection with another host has shown the address of this node
+	address       addressChoice
 
 	updating  sync.Mutex // held by updateMeta
 	closeOnce sync.Once

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -79,9 +76,9 @@ func (c *Cluster) introduce(conn net.Conn, g greeting) greeting {
 }
 
 func (c *Cluster) describe(g greeting) greeting {
+	g.Apart = c.isApart() // before the address, which may change until then
 	g.Format, g.Release = release.Format, release.Name()
 	g.Label, g.From, g.Clock = c.cfg.Label, c.agent.state().self, c.agent.clock()
-	g.Apart = c.isApart()
 	return g
 }
 
@@ -192,68 +189,4 @@ func (c *Cluster) checkGreeting(g greeting) error {
 
 func isConnRefused(err error) bool {
 	return isErrno(err, syscall.ECONNREFUSED, 10061) || errors.Is(err, syscall.Errno(10054)) // 10054: a refused packet on Windows
-}
-
-// firstAddr returns the address of a node that nobody has reached yet. If it listens on all
-// addresses of its host, that is the one with which the host would reach the internet, and
-// useAddress replaces it.
-func firstAddr(cfg Config) string {
-	if cfg.Advertise != "" {
-		return addToPort(cfg.Advertise, cfg.portIndex())
-	}
-	own := *cfg.Port.Addr()
-	if own.IP.IsUnspecified() {
-		own.IP = net.IPv4(127, 0, 0, 1)
-		if conn, err := net.Dial("udp", "192.0.2.1:9"); err == nil { // sends nothing
-			own.IP = conn.LocalAddr().(*net.UDPAddr).IP
-			conn.Close()
-		}
-	}
-	return own.String()
-}
-
-// useAddress makes the local end of conn the address at which others reach this node: a host has
-// several addresses, and some, such as that of a Docker bridge, cannot be reached from elsewhere.
-// Once the node has been in contact with another host and has joined a cluster, or if conn leads to
-// this very host, the address changes only if the host has lost it.
-func (c *Cluster) useAddress(conn net.Conn) {
-	ip, port := conn.LocalAddr().(*net.TCPAddr).IP, c.cfg.Port.Addr()
-	if c.cfg.Advertise != "" || !port.IP.IsUnspecified() || ip.IsLoopback() {
-		return
-	}
-	isSettled := c.leftHost.Load() && len(c.agent.state().members) > 1
-	staysOnHost := conn.RemoteAddr().(*net.TCPAddr).IP.Equal(ip)
-	if !staysOnHost {
-		defer c.leftHost.Store(true)
-	}
-
-	before, addr := c.Addr(), net.JoinHostPort(ip.String(), strconv.Itoa(port.Port))
-	if addr == before {
-		return
-	}
-	if (isSettled || staysOnHost) && hostHas(before) {
-		return
-	}
-	if isSettled {
-		c.log.Warn("the address of this node has changed", "before", before, "addr", addr)
-	}
-	c.agent.do(func() {
-		c.agent.update(func(s *state) { s.self.Addr = addr })
-		c.agent.node.SetAddr(addr)
-	})
-	c.updateMeta()
-}
-
-// updateMeta has memberlist tell the others the metadata of this node.
-func (c *Cluster) updateMeta() {
-	c.updating.Lock() // else older metadata could win
-	defer c.updating.Unlock()
-	_ = c.memberlist.UpdateNode(time.Nanosecond) // it does not wait until they have heard it
-}
-
-// hostHas says whether the IP in addr is an address of this host that others may reach.
-func hostHas(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr)
-	own, err := net.InterfaceAddrs()
-	return err != nil || !net.ParseIP(host).IsLoopback() && slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), host+"/") })
 }

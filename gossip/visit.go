@@ -70,6 +70,7 @@ func (s *search) visitHost(first string) result {
 		return result{kind: found}
 	}
 
+	s.c.useRoute(first)
 	results := s.visitRange(first)
 	for _, r := range results {
 		if r.node.HostID != "" {
