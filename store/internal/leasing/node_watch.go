@@ -37,6 +37,7 @@ func (n *Node) HandleChanges(changes Changes) {
 		n.handleWatchStart(changes)
 	}
 	if forgot {
+		n.pace.noteNewServer()
 		n.pauseForRollCall()
 	}
 }

@@ -25,6 +25,10 @@ type pace struct {
 
 func (p *pace) noteRenewal(latency time.Duration) { p.last, p.previous = latency, p.last }
 
+// noteNewServer forgets the latencies after a fail-over or a restart. The outages that came with it
+// would make the new server look slow, and delay the answers to the roll call.
+func (p *pace) noteNewServer() { p.last, p.previous = 0, 0 }
+
 // slowLatency returns the latency of a slow server, and zero for a fast server. A single slow renewal
 // does not count: it may have met an outage, and the child must survive the next outage as well.
 func (p *pace) slowLatency() time.Duration {

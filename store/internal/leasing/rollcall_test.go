@@ -44,6 +44,18 @@ func TestPauseEndsWhenAllHaveAnsweredWhateverTheTTL(t *testing.T) {
 	}
 }
 
+func TestOutagesBeforeASwitchOverDoNotDelayTheAnswers(t *testing.T) {
+	s, a, _ := begin(t)
+	s.hang(4 * time.Second)
+	s.advance(time.Millisecond)
+	s.hang(4 * time.Second) // two renewals in a row have been slow
+	s.advance(time.Millisecond)
+	s.switchOver()
+	a.childReturns()
+	s.advance(time.Second)
+	s.expect("b")
+}
+
 func TestNodeThatReconnectsLateGetsQuickAnswers(t *testing.T) {
 	s, a, b := beginWithTTL(t, MaxTTL)
 	b.frozen = true
