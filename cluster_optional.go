@@ -47,7 +47,7 @@ type Member struct {
 type MemberWarnings struct {
 	Quorum string `json:"quorum,omitempty"` // why its quorum would not stop a second child in a netsplit
 	Folder string `json:"folder,omitempty"` // why its state folder may lack records
-	Port   string `json:"port,omitempty"`   // which nodes it refuses because it cannot reach their ports
+	Port   string `json:"port,omitempty"`   // which ports of other nodes it cannot reach
 }
 
 // Mover is an optional interface of a [Cluster] by which any node can have an id move to another

@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"context"
+	"errors"
+	"net"
 	"time"
 )
 
@@ -54,6 +56,20 @@ func (c *Cluster) Waiting() (count int) {
 
 // FindsEnded says whether c, after node has refused a stream, finds that its process has ended.
 func (c *Cluster) FindsEnded(node *Cluster) bool { return c.hasEnded(node.agent.state().self) }
+
+// Reach reports whether c can open a stream to node, and whether it concludes that node has ended.
+func (c *Cluster) Reach(node *Cluster) (reached, ended bool) {
+	s, err := c.reach(node.agent.state().self, forChecking, nil)
+	if err == nil {
+		_ = s.Close()
+	}
+	return err == nil, errors.Is(err, errEnded)
+}
+
+// DropProbes keeps the node on p from learning that a port refuses packets.
+func (p *Port) DropProbes() {
+	p.dialUDP = func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
+}
 
 // LookForLost does what the search does for a lost node.
 func (c *Cluster) LookForLost(addr, node string) { c.search.visitAddr(addr, node) }

@@ -59,6 +59,12 @@ type refusedError struct{ reason string }
 
 func (e *refusedError) Error() string { return e.reason }
 
+// Is compares the reasons, since only those cross the network.
+func (e *refusedError) Is(target error) bool {
+	other, ok := target.(*refusedError)
+	return ok && other.reason == e.reason
+}
+
 // Answered lets the command tell a refusal from a node that cannot be reached.
 func (*refusedError) Answered() {}
 

@@ -56,6 +56,9 @@ func (cfg Config) portRange(first string) []string {
 	return addrs
 }
 
+// firstOwnAddr returns the first address of this host's range, as others reach it.
+func (c *Cluster) firstOwnAddr() string { return addToPort(c.Addr(), -c.cfg.portIndex()) }
+
 // portOf returns the port of HOST:PORT, or zero.
 func portOf(addr string) int {
 	_, text, _ := net.SplitHostPort(addr)

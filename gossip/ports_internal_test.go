@@ -7,13 +7,13 @@ import (
 	"highlander/gossip/internal/coordinator"
 )
 
-func TestRelaysAreOnDifferentThirdHosts(t *testing.T) {
+func TestRelaysAreOnDifferentHosts(t *testing.T) {
 	var members []coordinator.Peer
 	for _, addr := range []string{"a:1", "a:2", "b:1", "b:2", "c:1", "c:2", "d:1", "e:1"} {
 		members = append(members, coordinator.Peer{Name: addr, Addr: addr, HostID: addr[:1]})
 	}
-	got := state{self: members[0], members: members}.relaysTo(members[2])
-	if want := []coordinator.Peer{members[4], members[6]}; !slices.Equal(got, want) {
+	got := state{self: members[0], members: members}.relaysTo(members[2], false)
+	if want := []coordinator.Peer{members[4], members[6], members[3]}; !slices.Equal(got, want) {
 		t.Errorf("the relays are %v, want %v", got, want)
 	}
 }

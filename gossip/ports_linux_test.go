@@ -190,6 +190,29 @@ func TestNodeBehindAClosedPortDoesNotJoin(t *testing.T) {
 	awaitWarning(t, a, b, "")
 }
 
+func TestSiblingTellsAFirewallFromAnEndedProcess(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(2, "a", "b")
+	transport := hosts[1].listen()
+	transport.port.DropProbes()
+	b := <-hosts[1].begin(hosts[1].cfg.StartingAlone(), transport)
+	first, second := hosts[0].join(), hosts[0].join()
+	w.see(3, b, first, second)
+
+	transport.Refuse(second.Addr())
+	for range 4 {
+		if reached, _ := b.Reach(second); !reached {
+			t.Error("the node behind the firewall was not reached")
+		}
+	}
+	awaitWarning(t, b, b, "cannot reach a at "+second.Addr())
+	second.Crash()
+	if _, ended := b.Reach(second); !ended {
+		t.Error("the end of the process was not found")
+	}
+}
+
 func TestFolderIsKeptWhenItsURLGetsPorts(t *testing.T) {
 	t.Parallel()
 	w := newFolderWorld(t)

@@ -17,6 +17,9 @@ const (
 	refuseWithin = 50 * time.Millisecond // how long a host may take to refuse a packet
 )
 
+// errSiblingEnded is the answer of a relay on whose own host the port is free. Its text is part of the protocol.
+var errSiblingEnded = &refusedError{"no process of the relay's host has that port"}
+
 // connect opens a connection to another node. A starved process learns late that it is open.
 func (c *Cluster) connect(addr string) (net.Conn, error) {
 	within := dialTimeout
@@ -25,6 +28,9 @@ func (c *Cluster) connect(addr string) (net.Conn, error) {
 	}
 	conn, err := c.transport.connect(within, addr)
 	c.agent.starvation.noteError(err)
+	if err == nil {
+		c.closedPorts.remove(addr)
+	}
 	return conn, err
 }
 
@@ -64,13 +70,20 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 		return s, err
 	}
 
-	for _, relay := range c.agent.state().relaysTo(to) {
+	for _, relay := range c.agent.state().relaysTo(to, isConnRefused(err)) {
 		through, relayErr := c.transport.dial(handshakeTimeout, relay.Addr, greeting{For: forRelay, To: relay.Name, RelayTo: to.Addr})
+		if errors.Is(relayErr, errSiblingEnded) {
+			return nil, errEnded
+		}
 		if relayErr != nil {
 			continue
 		}
 		// Both ends still prove to each other that they have a key.
-		if s, relayErr = handshake(through); relayErr == nil || errors.Is(relayErr, errEnded) {
+		s, relayErr = handshake(through)
+		if relayErr == nil && relay.SameHost(to) {
+			c.closedPorts.add(to)
+		}
+		if relayErr == nil || errors.Is(relayErr, errEnded) {
 			return s, relayErr
 		}
 	}
@@ -80,16 +93,33 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 	return nil, err
 }
 
-// relaysTo returns the members to try as relays, each on a different third host. A slow one would
-// delay the news that a process has ended.
-func (s state) relaysTo(to coordinator.Peer) (relays []coordinator.Peer) {
+// relaysTo returns the members to try as relays: a few on different third hosts, and a sibling of the
+// node. A slow one would delay the news that a process has ended.
+//
+// After a refusal the sibling goes first, as it can tell an ended process from a firewall. hasEnded
+// cannot if the firewall rejects packets too, and it needs an ICMP error, of which Linux sends only
+// one a second to all processes of a host.
+func (s state) relaysTo(to coordinator.Peer, wasRefused bool) []coordinator.Peer {
+	var third, siblings []coordinator.Peer
 	for _, p := range s.members {
-		isNewPath := !p.SameHost(s.self) && !p.SameHost(to) && !slices.ContainsFunc(relays, p.SameHost)
-		if isNewPath && len(relays) < maxRelays && !slices.Contains(s.slow, p.Name) {
-			relays = append(relays, p)
+		switch {
+		case p.Name == to.Name, p.SameHost(s.self), slices.Contains(s.slow, p.Name):
+		case p.SameHost(to):
+			siblings = append(siblings, p)
+		case len(third) < maxRelays && !slices.ContainsFunc(third, p.SameHost):
+			third = append(third, p)
 		}
 	}
-	return relays
+	if len(siblings) == 0 {
+		return third
+	}
+
+	// The lowest port is the most likely to be open.
+	sibling := slices.MinFunc(siblings, func(a, b coordinator.Peer) int { return portOf(a.Addr) - portOf(b.Addr) })
+	if wasRefused {
+		return slices.Insert(third, 0, sibling)
+	}
+	return append(third, sibling)
 }
 
 // hasEnded says whether the process of a node that has refused a stream has ended. If so, its
@@ -115,12 +145,18 @@ func (c *Cluster) hasEnded(node coordinator.Peer) bool {
 	return false
 }
 
-// relay connects to a member, and returns a function that passes a stream on to it.
+// relay connects to a member or to a port in the range of this host, and returns a function that passes a stream on to it.
 func (c *Cluster) relay(addr string) (func(*stream), error) {
-	if !c.isMemberAt(addr) {
+	isSiblingAt := func(p coordinator.Peer) bool { return p.Addr == addr && c.isSibling(p) }
+	// This node may already have dropped a sibling that has ended.
+	isOwnHost := slices.ContainsFunc(c.agent.state().members, isSiblingAt) || slices.Contains(c.cfg.portRange(c.firstOwnAddr()), addr)
+	if !isOwnHost && !c.isMemberAt(addr) {
 		return nil, errors.New("the relay knows no such node")
 	}
 	conn, err := c.transport.connect(dialTimeout, addr)
+	if isOwnHost && isConnRefused(err) && c.hasEnded(coordinator.Peer{Addr: addr}) {
+		return nil, errSiblingEnded
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -88,7 +88,7 @@ func (s *search) visitOwnHost() {
 	if !s.c.cfg.sharesPorts() {
 		return
 	}
-	if r := worst(s.visitRange(addToPort(s.c.Addr(), -s.c.cfg.portIndex()))); r.kind == refused {
+	if r := worst(s.visitRange(s.c.firstOwnAddr())); r.kind == refused {
 		s.note(&s.ownHost, r)
 	}
 }

@@ -23,7 +23,7 @@ type nodeWarnings struct {
 }
 
 func (c *Cluster) ownWarnings() highlander.MemberWarnings {
-	return highlander.MemberWarnings{Folder: c.folderWarning.get(), Port: c.closedPorts.warning(c.isMemberAt)}
+	return highlander.MemberWarnings{Folder: c.folderWarning.get(), Port: c.closedPorts.warning()}
 }
 
 // warnings returns the warnings of the coordinator, which is this node, and of its followers, by name.
@@ -91,8 +91,8 @@ func (s *sharedText) get() string {
 // closedPortMemory is several times the pause between two attempts of a node to join.
 const closedPortMemory = 15 * time.Second
 
-// closedPorts has the nodes that try to join, and whose ports this node cannot reach. They are not
-// members, so nothing else in a report shows them. All methods may be called concurrently.
+// closedPorts has the nodes whose ports this node cannot reach, although they try to join or answer
+// through a sibling. All methods may be called concurrently.
 type closedPorts struct {
 	mu     sync.Mutex
 	byAddr map[string]closedPort
@@ -114,12 +114,18 @@ func (c *closedPorts) add(p coordinator.Peer) {
 	c.byAddr[p.Addr] = closedPort{node: p.Name, triedAt: time.Now(), repeated: c.byAddr[p.Addr].node == p.Name}
 }
 
+func (c *closedPorts) remove(addr string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.byAddr, addr)
+}
+
 func (c *closedPorts) expire() {
 	maps.DeleteFunc(c.byAddr, func(_ string, p closedPort) bool { return time.Since(p.triedAt) > closedPortMemory })
 }
 
 // warning names the closed ports, or is empty.
-func (c *closedPorts) warning(hasJoined func(addr string) bool) string {
+func (c *closedPorts) warning() string {
 	const maxNamed = 4
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,7 +133,7 @@ func (c *closedPorts) warning(hasJoined func(addr string) bool) string {
 
 	var nodes []string
 	for _, addr := range slices.Sorted(maps.Keys(c.byAddr)) {
-		if p := c.byAddr[addr]; p.repeated && !hasJoined(addr) {
+		if p := c.byAddr[addr]; p.repeated {
 			nodes = append(nodes, nodename.Host(p.node)+" at "+addr)
 		}
 	}
