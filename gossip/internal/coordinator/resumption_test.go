@@ -170,3 +170,32 @@ func TestNewHostGetsAllCheckpointsThoughItsNodesHaveMetFirst(t *testing.T) {
 		t.Errorf("the new node has %q", got)
 	}
 }
+
+// The nodes of the host that is cut off forget the other hosts, but list each other.
+func TestFolderOfAHostThatIsCutOffOverrulesNoList(t *testing.T) {
+	o := newOutage(t, 0, 10, 11, 20, 21)
+	o.isolate(2)
+	o.pass(15 * sec)
+	o.nodes[11].kill()
+	o.pass(2 * forgetAfter)
+	o.fail()
+	o.isolate()
+	if o.resumesWith(20, 21, 11) {
+		t.Error("the load does not wait")
+	}
+}
+
+func TestFolderGetsItsMarkAfterAllRecords(t *testing.T) {
+	records := newTable()
+	f := newFolder(records, NodeState{}, false)
+	for _, id := range manyIDs("id", backgroundBatch+1) {
+		records.merge(Record{ID: id, Checkpoint: Checkpoint{Token: 1}}, 0)
+	}
+	for _, want := range []int64{0, 1} {
+		f.checkClock(true, 0, clock{})
+		if w := f.beginWrite(NodeState{Synced: SyncMark{At: 1}}, backgroundBatch); w.Node.Synced.At != want {
+			t.Errorf("with %d unwritten records, the mark is %+v", f.unwritten.len(), w.Node.Synced)
+		}
+		f.endWrite(WriteResult{}, 0)
+	}
+}
