@@ -230,6 +230,9 @@ func (a *agent) carryOut(r coordinator.Ready) {
 	for _, p := range r.Check {
 		a.startCheck(p)
 	}
+	for _, p := range r.Connect {
+		a.startConnect(p)
+	}
 	for _, p := range r.Slow {
 		a.logSlow(p)
 	}

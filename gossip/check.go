@@ -73,3 +73,14 @@ func (a *agent) startCheck(p coordinator.Peer) {
 		}
 	})
 }
+
+// startConnect finds out whether the machine of a slow node is still within reach.
+func (a *agent) startConnect(p coordinator.Peer) {
+	a.c.running.Go(func() {
+		dialedAt := boottime.Now()
+		if conn, err := a.c.connect(p.Addr); err == nil {
+			_ = conn.Close()
+			a.post(func() { a.node.Connected(p.Name, dialedAt) })
+		}
+	})
+}

@@ -25,12 +25,14 @@ type contact struct {
 
 	// The last signs of life.
 	answeredAt    time.Duration // an answer to a ping or a greeting, or a greeting
-	acceptedAt    time.Duration // its machine has accepted a connection
+	acceptedAt    time.Duration // a check that its machine has accepted was still open
+	connectedAt   time.Duration // its machine has accepted a new connection
 	lastMessageAt time.Duration // a message on a stream; zero if there was none
 
 	// The last probes.
 	checkedAt time.Duration // zero if the next check need not wait
 	pingedAt  time.Duration
+	dialedAt  time.Duration // for connectedAt
 
 	slow         bool
 	slowReported bool          // in Ready, since it became slow; implies slow
@@ -38,7 +40,10 @@ type contact struct {
 }
 
 func newContact(now time.Duration) contact {
-	return contact{heardAt: now, claimsDueSince: now, answeredAt: longAgo, acceptedAt: longAgo, pingedAt: longAgo, slowAt: longAgo}
+	return contact{
+		heardAt: now, claimsDueSince: now,
+		answeredAt: longAgo, acceptedAt: longAgo, connectedAt: longAgo, pingedAt: longAgo, dialedAt: longAgo, slowAt: longAgo,
+	}
 }
 
 func (c *contact) resetAnswerTimer(now time.Duration) { c.heardAt = now }
@@ -50,6 +55,8 @@ func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 func (c *contact) noteAnswer(now time.Duration) { c.answeredAt = now }
 
 func (c *contact) noteAccepted(now time.Duration) { c.acceptedAt = now }
+
+func (c *contact) noteConnected(at time.Duration) { c.connectedAt = max(c.connectedAt, at) }
 
 func (c *contact) noteMessage(now time.Duration) { c.lastMessageAt, c.heardAt = now, now }
 
@@ -93,6 +100,17 @@ func (d *detector) probe(p *peer, now time.Duration) (ping, check bool) {
 		p.contact.pingedAt = now
 	}
 	return ping, silence > d.timeout/4
+}
+
+// tryConnect reports whether a node with a quorum should connect to the slow peer p now, and notes the
+// attempt. The open check proves no contact, because it outlasts a netsplit by seconds. Each connection
+// stays in the listen queue of p, so there is one a second, and only while its whole host is silent.
+func (d *detector) tryConnect(p *peer, host siblings, now time.Duration) bool {
+	if !d.isAccepting(p, now) || now-max(host.reachedAt(), p.contact.dialedAt) < d.timeout/4 {
+		return false
+	}
+	p.contact.dialedAt = now
+	return true
 }
 
 // updateSlow decides whether p is slow. It returns whether to report p as slow now, and whether p

@@ -111,11 +111,11 @@ func groupByHost(peers []*peer) []siblings {
 }
 
 // reachedAt returns the last contact with any node of the host. A slow node counts: its machine
-// accepts the check, so it is on this side of any netsplit.
+// accepts new connections, so it is on this side of any netsplit.
 func (s siblings) reachedAt() time.Duration {
 	at := longAgo
 	for _, p := range s {
-		at = max(at, p.contact.answeredAt, p.contact.acceptedAt)
+		at = max(at, p.contact.answeredAt, p.contact.connectedAt)
 	}
 	return at
 }

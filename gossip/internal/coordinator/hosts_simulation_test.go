@@ -44,7 +44,7 @@ const unitsPerMachine = 3
 func newSharedPorts(seed uint64) *sharedPorts {
 	r := newRun(profile{quorum: true, ports: unitsPerMachine}, seed)
 	s := &sharedPorts{features: withFeatures(r, seed), unitOf: map[*process]*unit{}}
-	s.hostNames, s.onReady = true, s.handleReady
+	s.hostNames, s.keepAlive, s.onReady = true, 3*sec, s.handleReady
 	for ports := range slices.Chunk(s.hosts, unitsPerMachine) {
 		m := &machine{ports: ports}
 		s.machines = append(s.machines, m)

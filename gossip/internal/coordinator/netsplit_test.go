@@ -370,6 +370,19 @@ func TestSlowNodesCountTowardsTheQuorum(t *testing.T) {
 	}
 }
 
+func TestCheckThatOutlastsACutExtendsNoLease(t *testing.T) {
+	s := newNetsplit(t, 5, 3, 1)
+	s.keepAlive = 10 * sec
+	s.wantAll(4)
+	s.nodes[2].frozen = true
+	s.pass(3 * sec)
+	s.cutOff([]int{3, 4})
+	s.pass(PeerTimeout + TickEvery)
+	if s.lapsedAt == 0 {
+		t.Error("the lease has not lapsed")
+	}
+}
+
 func TestLeaseOfANodeThatWasFrozenIsNotExtended(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	holder := s.wantAll(2)

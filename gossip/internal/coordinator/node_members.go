@@ -93,6 +93,13 @@ func (n *Node) Accepted(name string) {
 	}
 }
 
+// Connected reports that the machine of a node has accepted a connection that was dialed at a time.
+func (n *Node) Connected(name string, dialedAt time.Duration) {
+	if p := n.members.find(name); p != nil {
+		p.contact.noteConnected(dialedAt)
+	}
+}
+
 // Starved reports that this process lacks CPU time or file descriptors, so that the silence
 // of other nodes proves little. The driver repeats the report while that lasts.
 func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
@@ -187,6 +194,7 @@ func (n *Node) checkQuorum() {
 	for p := range n.members.others {
 		n.probe(p)
 	}
+	n.connectToSlowHosts()
 	n.quorum.count(&n.members, n.clock.now)
 	if n.quorum.isReached() {
 		for _, c := range n.claims.stopWithholding() {
@@ -202,5 +210,15 @@ func (n *Node) probe(p *peer) {
 	}
 	if check {
 		n.check(p)
+	}
+}
+
+func (n *Node) connectToSlowHosts() {
+	for _, host := range n.members.hosts() {
+		for _, p := range host {
+			if !slices.Contains(host, n.members.self) && n.detector.tryConnect(p, host, n.clock.now) {
+				n.ready.Connect = append(n.ready.Connect, p.Peer)
+			}
+		}
 	}
 }

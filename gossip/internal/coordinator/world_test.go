@@ -29,6 +29,8 @@ type world struct {
 	running []*process // cache of processes; nil: it is out of date
 	trace   *strings.Builder
 
+	keepAlive time.Duration // how long an accepted check stays open after a cut
+
 	recorder *traceHash // nil without -trace-file
 
 	// Of the nodes that start from now on.
@@ -73,9 +75,10 @@ type process struct {
 	basic  bool // it runs the first release, as far as other nodes can tell
 	noJobs bool // likewise release 0.2
 
-	exhausted bool           // it has no file descriptors: it neither opens nor accepts streams
-	backlog   []func()       // connections that it accepts when it has descriptors again
-	awaits    map[string]int // checks that a machine has accepted and its node has not answered, by node
+	exhausted bool                     // it has no file descriptors: it neither opens nor accepts streams
+	backlog   []func()                 // connections that it accepts when it has descriptors again
+	awaits    map[string]int           // checks that a machine has accepted and its node has not answered, by node
+	openUntil map[string]time.Duration // when those checks end if the machine stays unreachable
 }
 
 // leaseEvents is told when a process gets or loses a lease.
@@ -162,7 +165,7 @@ func (w *world) start(h *host, leases leaseEvents) *process {
 	p := &process{
 		w: w, host: h, name: fmt.Sprintf("n%03d", w.starts), alive: true, woke: -time.Hour, worked: w.now, leases: leases,
 		ends: map[Stream]*end{}, sees: map[*process]bool{}, news: map[*process]time.Duration{}, wants: map[string]*simLease{},
-		awaits: map[string]int{},
+		awaits: map[string]int{}, openUntil: map[string]time.Duration{},
 	}
 	if w.hostNames {
 		p.name = fmt.Sprintf("h%d#%s", w.machineOf(h), p.name)
@@ -239,7 +242,13 @@ func (p *process) input(f func()) {
 	p.node.Idled(p.w.now - p.worked)
 	p.worked = p.w.now
 	for _, q := range p.w.processes() {
-		if p.awaits[q.name] > 0 && !q.paused && p.w.reach(p.host, q.host) {
+		if p.awaits[q.name] == 0 {
+			continue
+		}
+		if !q.paused && p.w.reach(p.host, q.host) {
+			p.openUntil[q.name] = p.w.now + p.w.keepAlive
+		}
+		if p.w.now <= p.openUntil[q.name] {
 			p.node.Accepted(q.name)
 		}
 	}
@@ -264,6 +273,9 @@ func (p *process) input(f func()) {
 	}
 	for _, q := range r.Ping {
 		p.ping(q)
+	}
+	for _, q := range r.Connect {
+		p.connect(q)
 	}
 	p.moves += len(r.Moved)
 	for _, d := range r.Dial {
@@ -367,6 +379,14 @@ func (p *process) check(to Peer) {
 			})
 		})
 	}, func() {})
+}
+
+// connect opens a connection to the port of a node, and closes it.
+func (p *process) connect(to Peer) {
+	w, q, began := p.w, p.w.hostOf(to).process, p.w.now
+	if q != nil && !q.paused && !p.exhausted && w.reach(p.host, q.host) {
+		w.after(2*w.delay(), func() { p.run(func() { p.input(func() { p.node.Connected(to.Name, began) }) }) })
+	}
 }
 
 // ping sends a packet to a node, which answers if it takes the sender for a member. An answer
