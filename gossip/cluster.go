@@ -92,11 +92,11 @@ const aloneAfter = 4 * time.Second
 // Config.Expect is set, so many nodes must be there. Otherwise this node must have joined a
 // running cluster, or have found none for 4 seconds: then this node starts a new cluster.
 //
-// The 4 seconds do not begin while no name in Config.Join resolves, while a name server does
-// not answer, or while a node in Config.Join has another label or key. A node there that accepts
-// the connection and does not answer is tried twice, for Config.Patience each time. Join does not
-// return while it finds a node of a newer, incompatible release, or one whose messages it cannot
-// parse.
+// Unless this node has found its Config.Quorum, the 4 seconds do not begin while no name in
+// Config.Join resolves, while a name server does not answer, or while a node in Config.Join has
+// another label or key. A node there that accepts the connection and does not answer is tried twice,
+// for Config.Patience each time. Join does not return while it finds a node of a newer, incompatible
+// release, or one whose messages it cannot parse.
 //
 // In a running cluster, Join also waits for a copy of the checkpoints, for 2 seconds at most.
 //
@@ -194,7 +194,9 @@ func (c *Cluster) waitForOthers(ctx context.Context) error {
 		select {
 		case seeds := <-round:
 			round = nil
-			if !showsAll(seeds) && !c.cfg.local {
+			// A quorum cannot be a second cluster, whatever else is at the addresses in Join.
+			hasQuorum := c.cfg.Quorum > 1 && c.agent.state().seen >= c.cfg.Quorum
+			if !showsAll(seeds) && !c.cfg.local && !hasQuorum {
 				shown = time.Time{}
 			} else if shown.IsZero() {
 				shown = time.Now()

@@ -30,6 +30,9 @@ type incompatibleError struct {
 }
 
 func (e *incompatibleError) Error() string {
+	if e.foreign {
+		return fmt.Sprintf("another kind of program is there: %v", e.cause)
+	}
 	// The other side logs this text, too, so it avoids "this node".
 	reader := fmt.Sprintf("release %s, which has format %d,", release.Name(), release.Format)
 	sender := "an unknown release"
