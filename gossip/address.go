@@ -35,7 +35,7 @@ func firstAddr(cfg Config) string {
 		own.IP = net.IPv4(127, 0, 0, 1)
 		if conn, err := net.Dial("udp", "192.0.2.1:9"); err == nil { // sends nothing
 			own.IP = conn.LocalAddr().(*net.UDPAddr).IP
-			conn.Close()
+			_ = conn.Close()
 		}
 	}
 	return own.String()

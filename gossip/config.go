@@ -110,7 +110,8 @@ type Config struct {
 	// with "~/". Each node needs its own. If State is empty, the node keeps them in memory.
 	//
 	// Join fails if the folder has a damaged file, belongs to a cluster with another Label, or
-	// is in use. A Save of this node fails if it cannot be written there.
+	// is in use; with Ports, the last is only a warning. A Save of this node fails if it cannot
+	// be written there.
 	State string
 
 	// StateOptional turns those errors into warnings in the log: the node sets a damaged file

@@ -52,7 +52,9 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateF
 		}
 	}
 	dir, content, err := statedir.Open(path, cfg.Label, cfg.StateOptional)
-	if err != nil && cfg.StateOptional {
+	// With shared ports, a program may run twice on a host, as when a migration waits for another.
+	isSecond := cfg.sharesPorts() && statedir.IsInUse(err)
+	if err != nil && (cfg.StateOptional || isSecond) {
 		log.Warn("this node runs without its state folder, and keeps its records only in memory", "error", err)
 		warning.set("cannot use " + err.Error())
 		return nil, nil

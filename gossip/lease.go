@@ -109,8 +109,8 @@ func (l *clusterLease) deliver(note coordinator.Note) {
 	}
 }
 
-// Save implements highlander.Checkpointer. It returns when a second node has the data, if there
-// is one, or Config.Quorum nodes if that is more. Those with a state folder have written it by then.
+// Save implements highlander.Checkpointer. It returns when a second host has the data, if there
+// is one, or Config.Quorum hosts if that is more. Those with a state folder have written it by then.
 // Without a quorum, each side of a netsplit has its own checkpoint. The error matches
 // errors.ErrUnsupported if the coordinator runs a release without checkpoints.
 func (l *clusterLease) Save(ctx context.Context, data []byte) error {

@@ -143,8 +143,8 @@ func askNode(from *transport, addr string, q question) (a answer, err error) {
 	if err != nil {
 		return a, err
 	}
-	defer s.Close()
-	s.SetDeadline(time.Now().Add(answerTimeout))
+	defer func() { _ = s.Close() }()
+	_ = s.SetDeadline(time.Now().Add(answerTimeout))
 	err = newDecoder(s).Decode(&a)
 	a.from = addr
 	return a, err

@@ -220,3 +220,22 @@ func TestFolderIsKeptWhenItsURLGetsPorts(t *testing.T) {
 	a.cfg.State = filepath.Join(w.folderWith(t, "id"), "highlander-id")
 	loadsFrom(t, acquire(t, a.start(), "id"), "id")
 }
+
+func TestSecondProcessOfAProgramRunsWithoutItsFolder(t *testing.T) {
+	t.Parallel()
+	a := newFolderWorld(t).hosts(0, "a")[0]
+	a.cfg.State = t.TempDir()
+	awaitWarning(t, a.start(), a.join(), "a running process uses it")
+}
+
+func TestQuorumStartsDespiteAStrangerOnTheThirdHost(t *testing.T) {
+	t.Parallel()
+	hosts := newWorld(t).hosts(2, "a", "b", "c")
+	hosts[2].cfg.Label = "other"
+	hosts[2].start()
+
+	a := hosts[0].begin(hosts[0].cfg.StartingAlone(), hosts[0].listen())
+	b := hosts[1].begin(hosts[1].cfg.StartingAlone(), hosts[1].listen())
+	acquire(t, receive(t, a, "the first node"), "id")
+	receive(t, b, "the second node")
+}
