@@ -194,7 +194,7 @@ func (c *checker) excuses() []Span {
 	return c.untilSettled(spans)
 }
 
-// replacesAllButOne reports whether all nodes but one got a new process during a span, or within a
+// replacesAllButOne reports whether all hosts but one got only new processes during a span, or within a
 // second of it. New processes do not wait for a silent holder that they have never met.
 func (c *checker) replacesAllButOne(during Span) bool {
 	during = Span{during.From - time.Second, during.Until + time.Second}
@@ -205,7 +205,13 @@ func (c *checker) replacesAllButOne(during Span) bool {
 		}
 		nodes[p.Node] = true
 	}
-	return len(replaced) >= len(nodes)-1
+	remembering := map[string]bool{}
+	for _, p := range c.Processes {
+		if !replaced[p.Node] {
+			remembering[cmp.Or(p.Host, p.Node)] = true
+		}
+	}
+	return len(remembering) <= 1
 }
 
 // untilSettled extends spans by the time to settle, and merges those that overlap then.

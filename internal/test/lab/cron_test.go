@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -103,9 +102,11 @@ func sumCounts(all []cron.Counts) string {
 // cronLab is a lab whose nodes serve one job.
 type cronLab struct {
 	*Lab
-	t      *testing.T
-	runner *runner
-	period time.Duration
+	t        *testing.T
+	id       string // of the job
+	operator *Node  // on whose host commands run
+	runner   *runner
+	period   time.Duration
 }
 
 // cronJob writes down its start and its end. $0 is the file. While $0.hold exists, it does not end,
@@ -118,7 +119,7 @@ echo "end $HIGHLANDER_TICK - 0" >>"$0"`
 func startCronLab(t *testing.T, cfg Config, period time.Duration) *cronLab {
 	cfg.Shutdown = time.Second
 	l := newLab(t, cfg)
-	j := &cronLab{Lab: l, t: t, period: period}
+	j := &cronLab{Lab: l, t: t, id: "lab", operator: l.Nodes[0], period: period}
 
 	var faults strings.Builder // the runner has a lock
 	t.Cleanup(func() {
@@ -130,7 +131,7 @@ func startCronLab(t *testing.T, cfg Config, period time.Duration) *cronLab {
 
 	must(t, l.startServer(within(t)))
 	for _, n := range l.Nodes {
-		n.Args = []string{"cron", "--id", "lab", "--schedule", "@every " + period.String(), "--cluster", l.clusterURL(n),
+		n.Args = []string{"cron", "--id", j.id, "--schedule", "@every " + period.String(), "--cluster", l.clusterURL(n),
 			"--shutdown", cfg.Shutdown.String(), "--", "sh", "-c", cronJob, l.path("runs")}
 		must(t, n.Start(Child{}))
 	}
@@ -160,6 +161,14 @@ func (j *cronLab) runs() (lines []runLine) {
 
 // awaitRuns waits until more runs have started. Faults then prefer the node of the last one.
 func (j *cronLab) awaitRuns(count int) {
+	last := j.nextRuns(count)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.running = []Line{{Node: last.node}}
+}
+
+// nextRuns waits until more runs have started, and returns the last start.
+func (j *cronLab) nextRuns(count int) runLine {
 	before := len(j.runs())
 	var starts []runLine
 	poll(j.t, "runs", func() bool {
@@ -171,10 +180,7 @@ func (j *cronLab) awaitRuns(count int) {
 		}
 		return len(starts) >= count
 	})
-
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.running = []Line{{Node: starts[len(starts)-1].node}}
+	return starts[len(starts)-1]
 }
 
 func (j *cronLab) awaitUp(n *Node, logSize int64) {
@@ -216,17 +222,8 @@ func (j *cronLab) finish() cron.Counts {
 }
 
 // operate runs a subcommand of highlander cron for the job until it succeeds, and returns its output.
-// It does so on the first node, as an operator would.
 func (j *cronLab) operate(subcommand string, flags ...string) []byte {
-	var out bytes.Buffer
-	poll(j.t, "highlander cron "+subcommand, func() bool {
-		out.Reset()
-		n := j.Nodes[0]
-		cmd := exec.Command(j.binary, append([]string{"cron", subcommand, "lab", "--cluster", j.clusterURL(n)}, flags...)...)
-		cmd.Stdout, cmd.Stderr = &out, n.log
-		return n.ns.start(cmd) == nil && cmd.Wait() == nil
-	})
-	return out.Bytes()
+	return j.operator.operate(j.t, append([]string{"cron", subcommand, j.id}, flags...)...)
 }
 
 func (j *cronLab) status() cron.Status {
@@ -245,7 +242,8 @@ func (j *cronLab) pauseJob() (status cron.Status) {
 	return status
 }
 
-// checkRuns returns what is wrong with the runs of a job, given its final status.
+// checkRuns returns what is wrong with the runs of a job, given its final status. If that has a
+// Since, every later tick must be counted.
 func checkRuns(lines []runLine, status cron.Status, period time.Duration) (violations []string) {
 	report := func(format string, args ...any) { violations = append(violations, fmt.Sprintf(format, args...)) }
 	started := map[string]runLine{}
@@ -274,7 +272,7 @@ func checkRuns(lines []runLine, status cron.Status, period time.Duration) (viola
 		c.Interrupted++
 	}
 	seconds := int64(period.Seconds())
-	if ticks := status.Last.Unix()/seconds - status.Since.Unix()/seconds; c.Ticks() != ticks {
+	if ticks := status.Last.Unix()/seconds - status.Since.Unix()/seconds; !status.Since.IsZero() && c.Ticks() != ticks {
 		report("%d ticks have passed, but %d are recorded: %+v", ticks, c.Ticks(), c)
 	}
 	if ended < c.Succeeded || int64(len(started)) > c.Succeeded+c.Interrupted || c.Failed > 0 {

@@ -36,7 +36,7 @@ func newEmbeddedLab(t *testing.T, cfg Config, params string) *embeddedLab {
 		t.Skip("the processes of the lab have no race detector in them")
 	}
 	cfg.Shutdown = time.Second
-	leave := queue(cfg.Nodes)
+	leave := queue(cfg.Nodes * (1 + cfg.Neighbors))
 	t.Cleanup(leave)
 	d := &embeddedLab{Lab: newLab(t, cfg), t: t, leave: leave}
 	for _, n := range d.Nodes {
@@ -66,10 +66,6 @@ func queue(nodes int) (leave func()) {
 			<-room
 		}
 	})
-}
-
-func (d *embeddedLab) url(n *Node, params string) string {
-	return fmt.Sprintf("gossip://0.0.0.0:7946?name=%s&key-file=%s&%s", n.Name, d.path("key"), params) + d.optionalParams(n)
 }
 
 // start starts nodes at once.
@@ -227,7 +223,7 @@ func (d *embeddedLab) lookOn(span time.Duration, children ...Line) {
 
 // knownHolder is the node that runs the child, as n has logged it last.
 func (n *Node) knownHolder() string {
-	lines := n.logged(`msg="another node holds the id"`)
+	lines := n.logged(`msg="another node holds the id"`, " id="+n.id()+" ")
 	if len(lines) == 0 {
 		return ""
 	}

@@ -35,6 +35,7 @@ var scripts = map[Kind]script{
 	KillAll:        killAll(Highlander),
 	TerminateAll:   terminateAll,
 	FreezeAll:      freezeAll(Highlander),
+	PowerOff:       powerOff,
 	KillServer:     killAll(Server),
 	RestartServer:  terminateAll,
 	FreezeServer:   freezeAll(Server),
@@ -182,6 +183,11 @@ func (f *ongoing) allAtOnce(ctx context.Context, end func(*Node) error) error {
 		return err
 	}
 	f.begin(f.nodes, "%s; started again within %v", names(f.nodes), f.For)
+	return f.restartAll(ctx, end)
+}
+
+// restartAll ends the reserved nodes, and starts each again at a random time within the fault's length.
+func (f *ongoing) restartAll(ctx context.Context, end func(*Node) error) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(f.nodes))
 	for i, n := range f.nodes {
@@ -192,6 +198,26 @@ func (f *ongoing) allAtOnce(ctx context.Context, end func(*Node) error) error {
 	}
 	wg.Wait()
 	return errors.Join(errs...)
+}
+
+// powerOff kills all nodes of a host, whose ports then stay silent instead of refusing. The nodes
+// return in any order, so they may get each other's ports.
+func powerOff(ctx context.Context, f *ongoing) error {
+	if err := f.reserve(ctx, f.oneHost); err != nil {
+		return err
+	}
+	f.begin(f.nodes, "%s; off for %v", names(f.nodes), f.For)
+	f.disturb(cutBetween(f.nodes))
+	for _, n := range f.nodes {
+		if err := n.Kill(Highlander); err != nil {
+			return err
+		}
+	}
+	if err := f.while(ctx, cutBetween(f.nodes)); err != nil {
+		return err
+	}
+	f.For = time.Second
+	return f.restartAll(ctx, func(*Node) error { return nil })
 }
 
 // switchOver replaces the server with a standby that has all its writes.
@@ -251,7 +277,7 @@ func (f *ongoing) disturb(link func(from, to *Node) Link) {
 		f.r.broken[f.Number] = link
 		f.fault.CutOff = f.r.lab.cutOffBy(link)
 	}
-	nodes := f.r.lab.allNodes()
+	nodes := f.r.lab.allHosts()
 	f.r.lab.Set(func(from, to int) (worst Link) {
 		for _, broken := range f.r.broken {
 			worst = worst.with(broken(nodes[from], nodes[to]))
@@ -284,8 +310,9 @@ func cutBetween(side []*Node) func(from, to *Node) Link {
 	}
 }
 
-// beginSplit draws a side and cuts it off.
-func (f *ongoing) beginSplit(side []*Node) {
+// beginSplit notes that some hosts are about to be cut off.
+func (f *ongoing) beginSplit(hosts []*Node) {
+	side := f.r.lab.nodesOn(hosts...)
 	var other []*Node
 	for _, n := range f.r.lab.allNodes() {
 		if !slices.Contains(side, n) {
@@ -311,10 +338,10 @@ func (f *ongoing) shuffled(nodes []*Node) []*Node {
 	return nodes
 }
 
-// pair draws two nodes that talk to each other: where there is a server, it is one
+// pair draws two hosts that talk to each other: where there is a server, it is one
 // of them.
 func (f *ongoing) pair() (a, b *Node) {
-	nodes := f.shuffled(f.r.lab.Nodes)
+	nodes := f.shuffled(f.r.lab.hosts())
 	if len(f.r.lab.Servers) == 0 {
 		return nodes[0], nodes[1]
 	}
@@ -323,7 +350,7 @@ func (f *ongoing) pair() (a, b *Node) {
 }
 
 func split(ctx context.Context, f *ongoing) error {
-	nodes := f.shuffled(f.r.lab.allNodes())
+	nodes := f.shuffled(f.r.lab.allHosts())
 	side := nodes[:1+f.random.IntN(len(nodes)-1)]
 	f.beginSplit(side)
 	return f.while(ctx, cutBetween(side))
@@ -337,10 +364,10 @@ func splitUntilWon(ctx context.Context, f *ongoing) error {
 	if err != nil {
 		return err
 	}
-	holder := f.r.lab.Node(one)
-	others := slices.DeleteFunc(f.shuffled(f.r.lab.Nodes), func(n *Node) bool { return n == holder })
+	holder := f.r.lab.Node(one).host()
+	others := slices.DeleteFunc(f.shuffled(f.r.lab.hosts()), func(n *Node) bool { return n == holder })
 	side := append([]*Node{holder}, others[:f.random.IntN((len(others)+1)/2)]...)
-	larger := others[len(side)-1:]
+	larger := f.r.lab.nodesOn(others[len(side)-1:]...)
 	signs := []struct{ file, text string }{{"log", "lease acquired"}, {"events", `"acquired"`}, {"log", "was given up"}}
 	if len(f.r.lab.Servers) > 0 {
 		signs = signs[:2] // no node gives up another one

@@ -38,6 +38,10 @@ type Config struct {
 	Quorum  int           // in the embedded cluster: the URL's quorum; above half of the nodes
 	State   bool          // in the embedded cluster: each node has a state folder
 
+	// Neighbors is how many further nodes run on the host of each of the Nodes. They all share a
+	// range of ports in the embedded cluster.
+	Neighbors int
+
 	Public bool   // the nodes have public addresses only
 	Bridge Bridge // beside the interface to the other nodes
 	Names  *Names // the name server of the nodes; nil: that of the machine
@@ -46,7 +50,7 @@ type Config struct {
 // Lab is a cluster of nodes in network namespaces. Its methods may be called
 // concurrently.
 type Lab struct {
-	Nodes   []*Node // of highlander
+	Nodes   []*Node // of highlander: the first node of each host, and then the neighbors
 	Servers []*Node // of the server
 	*Switch
 
@@ -120,6 +124,9 @@ func New(cfg Config) (_ *Lab, err error) {
 			}
 		}
 	}
+	if err := l.addNeighbors(); err != nil {
+		return nil, err
+	}
 	l.Switch = newSwitch(cfg.Seed, taps)
 	ctx, cancel := context.WithCancel(context.Background())
 	l.stop = cancel
@@ -130,12 +137,14 @@ func New(cfg Config) (_ *Lab, err error) {
 
 func (l *Lab) path(name string) string { return filepath.Join(l.cfg.Dir, name) }
 
-// allNodes returns the nodes in the order of their ports.
 func (l *Lab) allNodes() []*Node { return slices.Concat(l.Nodes, l.Servers) }
 
 func (l *Lab) clusterURL(n *Node) string {
 	if len(l.Servers) > 0 {
 		return l.cfg.Server.clusterURL(l.Servers, n.Name, l.cfg.TTL) + l.optionalParams(n)
+	}
+	if l.cfg.Neighbors > 0 {
+		return l.url(n, joinHosts(l.cfg.Nodes))
 	}
 	var join []string
 	for i := range l.cfg.Nodes {
@@ -152,6 +161,11 @@ func (l *Lab) clusterURL(n *Node) string {
 	return url + fmt.Sprintf("&expect=%d", l.cfg.Nodes/2+1) + l.optionalParams(n)
 }
 
+// url returns the URL of an embedded node that listens on all addresses.
+func (l *Lab) url(n *Node, params string) string {
+	return fmt.Sprintf("gossip://0.0.0.0:7946?name=%s&key-file=%s&%s", n.Name, l.path("key"), params) + l.optionalParams(n)
+}
+
 // optionalParams returns the end of a node's URL.
 func (l *Lab) optionalParams(n *Node) (params string) {
 	if l.cfg.RideOut > 0 {
@@ -159,6 +173,9 @@ func (l *Lab) optionalParams(n *Node) (params string) {
 	}
 	if l.cfg.Quorum > 0 {
 		params += "&quorum=" + strconv.Itoa(l.cfg.Quorum)
+	}
+	if l.cfg.Neighbors > 0 {
+		params += "&ports=" + strconv.Itoa(sharedPorts)
 	}
 	if l.cfg.State {
 		params += "&state=" + l.path(n.Name+".state")

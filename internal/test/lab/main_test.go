@@ -94,8 +94,12 @@ func newLab(t *testing.T, cfg Config) *Lab {
 	t.Cleanup(func() {
 		l.Close()
 		if t.Failed() {
+			tail := int64(16 << 10)
+			if *faultsFlag > 0 { // the violation may be minutes before the end
+				tail = 1 << 20
+			}
 			for _, n := range l.allNodes() {
-				t.Logf("log of %s:\n%s", n.Name, n.LogTail(16<<10))
+				t.Logf("log of %s:\n%s", n.Name, n.LogTail(tail))
 			}
 		}
 	})

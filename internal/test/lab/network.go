@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Link is what one direction between two nodes does to frames. The zero Link
@@ -21,9 +24,26 @@ type Link struct {
 	Loss   float64       // share of frames that vanish
 	Delay  time.Duration // of every frame ...
 	Jitter time.Duration // ... and up to so much more, so that they overtake each other
+
+	// LaterPorts limits all of that to TCP and UDP for the shared ports after the first, as a
+	// firewall would. Refuse then drops UDP.
+	LaterPorts bool
 }
 
-// with returns the worst of two links.
+// forFrame returns what the link does to one frame.
+func (l Link) forFrame(frame []byte) Link {
+	if !l.LaterPorts {
+		return l
+	}
+	port, isUDP := destinationPort(frame)
+	if port <= firstPort || port >= firstPort+sharedPorts {
+		return Link{}
+	}
+	l.Cut = l.Cut || (l.Refuse && isUDP)
+	return l
+}
+
+// with returns the worst of two links that apply to all ports.
 func (l Link) with(m Link) Link {
 	return Link{Cut: l.Cut || m.Cut, Refuse: l.Refuse || m.Refuse, Loss: max(l.Loss, m.Loss), Delay: max(l.Delay, m.Delay), Jitter: max(l.Jitter, m.Jitter)}
 }
@@ -79,7 +99,7 @@ func (s *Switch) Set(link func(from, to int) Link) {
 		}
 	}
 	for _, last := range s.open {
-		if s.links[last.from][last.to].Refuse {
+		if s.links[last.from][last.to].forFrame(last.frame).Refuse {
 			s.refuse(last.from, last.segment)
 		}
 	}
@@ -125,10 +145,37 @@ func (s *Switch) close() {
 	s.readers.Wait()
 }
 
+// switchNiceness puts the switch ahead of the nodes, as a kernel's network is. Otherwise frames
+// queue up for seconds on a busy machine, which is a fault that no record shows.
+const switchNiceness = -15
+
+// readFrame returns the length of the next frame, or zero if none comes soon. It waits in the calling
+// thread, since Go's poller runs at the ordinary priority.
+func readFrame(tap *os.File, frame []byte) (int, error) {
+	const waitMillis = 100
+	raw, err := tap.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var ready int
+	err = raw.Control(func(fd uintptr) {
+		ready, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, waitMillis) // a signal may interrupt it
+	})
+	if err != nil || ready <= 0 {
+		return 0, err
+	}
+	return tap.Read(frame)
+}
+
 func (s *Switch) read(from int, tap *os.File) {
+	runtime.LockOSThread() // the thread ends with this goroutine
+
+	// Without the right to do this, the switch is only slower.
+	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), switchNiceness)
+
 	frame := make([]byte, 2048)
 	for {
-		n, err := tap.Read(frame)
+		n, err := readFrame(tap, frame)
 		if s.closing.Load() {
 			return
 		}
@@ -165,7 +212,7 @@ func (s *Switch) route(from int, dst, src hardwareAddr) []int {
 // carry delivers, delays, loses or refuses a frame, as its link says.
 func (s *Switch) carry(from, to int, frame []byte) {
 	s.mu.Lock()
-	link := s.links[from][to]
+	link := s.links[from][to].forFrame(frame)
 	seg, isTCP := parseSegment(frame)
 	if isTCP {
 		s.note(from, to, seg)
@@ -196,7 +243,7 @@ func (s *Switch) carry(from, to int, frame []byte) {
 // was under way.
 func (s *Switch) deliver(from, to int, frame []byte) {
 	s.mu.Lock()
-	cut := s.links[from][to].Cut
+	cut := s.links[from][to].forFrame(frame).Cut
 	s.mu.Unlock()
 	if !cut {
 		// What the kernel does not take is lost, as on any cable.

@@ -26,23 +26,26 @@ const (
 	Server     Part = "server" // all its processes
 )
 
-// Node is a machine of the lab, with at most one highlander on it at a time; or the
-// server of the leases. Its methods may be called concurrently.
+// Node is a place for one highlander at a time, or for the server of the leases. It has a host to
+// itself unless the lab has Config.Neighbors. Its methods may be called concurrently.
 type Node struct {
 	Name string
 	Addr netip.Addr // change it with Move
 
 	// What highlander is started with; to be set while it does not run.
 	Cluster string   // the URL; empty: that of the fault tests
+	ID      string   // of the lab's child; empty: "lab"
 	Args    []string // all its arguments; nil: it runs the lab's child
 	Lock    string   // the lock of the children: nodes that are to run one child have the same
 	Stderr  *os.File // nil: the log of the node
 
 	lab    *Lab
-	number int
+	number int // of its host, and of that host's port in the switch
 	ns     *namespace
 	log    *os.File
 	events string
+
+	isNeighbor bool // ns belongs to the first node of the host
 
 	mu      sync.Mutex
 	current *instance
@@ -65,7 +68,7 @@ func (n *Node) Start(how Child) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(n.lab.binary, "run", "--id", "lab", "--cluster", cmp.Or(n.Cluster, n.lab.clusterURL(n)), "--events", n.events,
+	cmd := exec.Command(n.lab.binary, "run", "--id", n.id(), "--cluster", cmp.Or(n.Cluster, n.lab.clusterURL(n)), "--events", n.events,
 		"--shutdown", n.lab.cfg.Shutdown.String(), "--restart", "always", "--max-restarts", "1000000", "--",
 		exe, childMode, "-ledger="+n.lab.path("ledger"), "-lock="+n.lab.path("lock"+n.Lock))
 	cmd.Args = append(cmd.Args, how.args()...)
@@ -76,6 +79,8 @@ func (n *Node) Start(how Child) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	return n.run(cmd, fmt.Sprintf("highlander starts, its child: %v", how))
 }
+
+func (n *Node) id() string { return cmp.Or(n.ID, "lab") }
 
 // run starts a command on the node, and notes that in its log.
 func (n *Node) run(cmd *exec.Cmd, note string) error {
@@ -88,7 +93,7 @@ func (n *Node) run(cmd *exec.Cmd, note string) error {
 	}
 	fmt.Fprintf(n.log, startMark+"%v: %s\n", n.lab.stamp(now()), note)
 	i := &instance{node: n, cmd: cmd, ended: make(chan struct{})}
-	i.Node, i.Started = n.Name, now()
+	i.Node, i.Host, i.Started = n.Name, n.host().Name, now()
 	if err := n.ns.start(cmd); err != nil {
 		return fmt.Errorf("%s: start %s: %w", n.Name, cmd.Path, err)
 	}
@@ -282,7 +287,9 @@ func (n *Node) close() {
 		_ = i.cmd.Process.Signal(syscall.SIGCONT)
 		<-i.ended
 	}
-	n.ns.close()
+	if !n.isNeighbor {
+		n.ns.close()
+	}
 	n.log.Close()
 }
 

@@ -72,6 +72,7 @@ const (
 	KillAll        Kind = "kill -9 all highlanders"
 	TerminateAll   Kind = "SIGTERM to all"
 	FreezeAll      Kind = "freeze all highlanders"
+	PowerOff       Kind = "power failure of a host" // only drawn where nodes share hosts
 	KillServer     Kind = "kill -9 server"
 	RestartServer  Kind = "restart server"
 	FreezeServer   Kind = "freeze server"
@@ -104,7 +105,7 @@ func (k Kind) isRoutine() bool { return k.hitsServer() || slices.Contains(Deploy
 // it splits the network or makes a node miss messages.
 func (k Kind) mayOverlap() bool {
 	switch k {
-	case Split, SplitUntilWon, Partial, OneWay, Loss, Delay, FreezeOne, FreezeBoth, FreezeAll, Throttle, Exhaust:
+	case Split, SplitUntilWon, Partial, OneWay, Loss, Delay, FreezeOne, FreezeBoth, FreezeAll, Throttle, Exhaust, PowerOff:
 		return true
 	}
 	return false
@@ -118,6 +119,7 @@ func (k Kind) freezes() bool {
 // Process is the life of one highlander process. What did not happen is zero.
 type Process struct {
 	Node    string // without incarnation
+	Host    string // the first node of its host; empty: Node
 	PID     int
 	Started time.Duration
 	Termed  time.Duration // when the lab sent SIGTERM ...

@@ -218,6 +218,15 @@ func (f *ongoing) one(free []*Node) []*Node {
 	return []*Node{free[f.random.IntN(len(free))]}
 }
 
+// oneHost chooses all nodes on the host of the node that one chooses, if they are free.
+func (f *ongoing) oneHost(free []*Node) []*Node {
+	nodes := f.r.lab.nodesOn(f.one(free)...)
+	if slices.ContainsFunc(nodes, func(n *Node) bool { return !slices.Contains(free, n) }) {
+		return nil
+	}
+	return nodes
+}
+
 // all chooses all free nodes, if they are the majority. Of a server it chooses any number.
 func (f *ongoing) all(free []*Node) []*Node {
 	if f.Kind.hitsServer() {

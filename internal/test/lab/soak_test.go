@@ -61,6 +61,12 @@ func TestQuorumFaults(t *testing.T) {
 	runLabs(t, Config{Quorum: 2, State: true}, allKinds(), 12, 1)
 }
 
+// Each host has two nodes. All six compete for one id, so any second cluster shows as a second child.
+func TestSharedPortsFaults(t *testing.T) {
+	t.Parallel()
+	runLabs(t, Config{Neighbors: 1, Quorum: 2, State: true}, slices.Concat(allKinds(), []Kind{PowerOff, PowerOff}), 8, 1)
+}
+
 // onServers runs a parallel subtest for each server.
 func onServers(t *testing.T, test func(*testing.T, ServerConfig)) {
 	t.Run("postgres", func(t *testing.T) {

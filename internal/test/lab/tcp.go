@@ -38,6 +38,20 @@ func parseSegment(frame []byte) (s segment, ok bool) {
 	return segment{frame, ip, ip[length:]}, true
 }
 
+// destinationPort returns the port for which a frame carries TCP or UDP over IPv4, or zero.
+func destinationPort(frame []byte) (port int, isUDP bool) {
+	const tcp, udp = 6, 17
+	if len(frame) < headerLen+ipLen || binary.BigEndian.Uint16(frame[12:]) != 0x0800 {
+		return 0, false
+	}
+	ip := frame[headerLen:]
+	length, protocol := int(ip[0]&15)*4, ip[9]
+	if (protocol != tcp && protocol != udp) || len(ip) < length+4 {
+		return 0, false
+	}
+	return int(binary.BigEndian.Uint16(ip[length+2:])), protocol == udp
+}
+
 func (s segment) has(flag byte) bool { return s.tcp[13]&flag != 0 }
 
 // dials says that the segment asks for a connection.
