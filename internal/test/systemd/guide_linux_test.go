@@ -11,7 +11,7 @@ import (
 // testGuide follows the systemd guide on host a, which no longer has the package. Redis stands in for the guide's
 // PostgreSQL, and cp for the editor.
 func testGuide(t *testing.T, a, b host) {
-	const emptyRedis = "HIGHLANDER_CLUSTER=redis://127.0.0.1:6379?prefix=guide"
+	const emptyRedis = "HIGHLANDER_CLUSTER=redis://db:6379?prefix=guide"
 	edit := func(commands, settings string) {
 		const onPostgres = "HIGHLANDER_CLUSTER=postgres://highlander@db.internal/highlander?password-file=/etc/highlander/db.password"
 		a.write("/tmp/settings", strings.Replace(settings, onPostgres, emptyRedis, 1))

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs two Debian hosts, a and b, with systemd as PID 1, and a Redis for them.
+# Runs two Debian hosts, a and b, with systemd as PID 1, and a Redis for them. A third
+# host, c, starts when it is first rebooted.
 #
 #   hosts.sh up                        starts them, and prints their directory
 #   hosts.sh run DIR HOST COMMAND...   runs a command on a host
@@ -9,14 +10,17 @@
 #   hosts.sh hold                      is "up", and "down" when standard input ends
 #   hosts.sh check                     says what this machine lacks
 #
-# It needs root and cgroup v2, which may be mounted beside v1. The hosts share a network that has
-# only loopback, with Redis at 127.0.0.1:6379, and see DIR/shared as /shared. Their disks are
+# It needs root and cgroup v2, which may be mounted beside v1. The hosts are h1, h2 and h3 on a
+# network of their own, with Redis at db:6379, and see DIR/shared as /shared. Their disks are
 # overlays on one installation, which debootstrap puts into ~/.cache/highlander-bookworm once.
 set -euo pipefail
 
 self=$(realpath "$0")
 image=${XDG_CACHE_HOME:-$HOME/.cache}/highlander-bookworm
 PATH=$PATH:/usr/sbin
+
+subnet=10.78.0
+declare -A numbers=([a]=1 [b]=2 [c]=3)
 
 # These units would change the kernel that the hosts share with this machine, or only cost time.
 masked=(
@@ -83,20 +87,24 @@ start() {
 	trap 'exit 1' HUP INT PIPE TERM
 	mkdir "$(<"$dir/cgroup")"
 
-	# This process only keeps the network namespace.
+	# This process only keeps the network namespace of the bridge and of Redis.
 	spawn network unshare --net sh -c 'ip link set lo up && echo $$ >"$0" && exec sleep infinity' "$dir/network.pid"
 	await test -s "$dir/network.pid"
+	on_bridge ip link add hosts address 02:00:00:00:00:99 up type bridge
+	on_bridge ip address add "$subnet.99/24" dev hosts
 	redis start
 	reboot a
 	reboot b
 	echo "$dir"
 }
 
+on_bridge() { nsenter --net --target "$(<"$dir/network.pid")" "$@"; }
+
 redis() {
 	local network=(nsenter --net --target "$(<"$dir/network.pid")")
 	case $1 in
 	start)
-		spawn redis "${network[@]}" redis-server --dir "$dir" --save '' --appendonly yes
+		spawn redis "${network[@]}" redis-server --dir "$dir" --save '' --appendonly yes --protected-mode no
 		await "${network[@]}" redis-cli -e dbsize
 		;;
 	stop) kill_cgroup "$(<"$dir/cgroup")/redis" ;;
@@ -105,19 +113,25 @@ redis() {
 }
 
 reboot() {
-	[[ $1 == [ab] ]] || fail "host $1: a and b are allowed"
+	[[ $1 == [abc] ]] || fail "host $1: a, b and c are allowed"
+	on_bridge ip link delete "to-$1" 2>/dev/null || true # first, so that no connection is closed
 	kill_cgroup "$(<"$dir/cgroup")/$1"
-	spawn "$1" nsenter --net --target "$(<"$dir/network.pid")" \
-		unshare --cgroup --ipc --mount --pid --uts --fork "$self" init "$dir" "$1"
+	spawn "$1" unshare --cgroup --ipc --mount --net --pid --uts --fork "$self" init "$dir" "$1"
 	await pgrep --parent $!
 	pgrep --parent $! >"$dir/$1.pid"
 	await grep -qx systemd "/proc/$(<"$dir/$1.pid")/comm"
 	await run "$1" systemctl is-active multi-user.target
 }
 
-# init HOST is the first process of a host. It mounts the host's files, and becomes systemd.
+# init HOST is the first process of a host. It connects the host, mounts its files, and becomes systemd.
 init() {
 	[ $$ = 1 ] || fail "init is only for a new host"
+	local network="/proc/$(<"$dir/network.pid")/ns/net"
+	ip link add eth0 address "02:00:00:00:00:0${numbers[$1]}" type veth peer name "to-$1" netns "$network"
+	nsenter --net="$network" ip link set "to-$1" master hosts up
+	ip address add "$subnet.${numbers[$1]}/24" dev eth0
+	ip link set eth0 up
+
 	local disk=$dir/$1
 	mkdir -p "$disk"/{changes,root,work}
 	mount --types overlay --options "lowerdir=$image,upperdir=$disk/changes,workdir=$disk/work" disk "$disk/root"
@@ -126,6 +140,7 @@ init() {
 	if [ ! -d shared ]; then # the first boot
 		mkdir shared
 		echo "$1" >etc/hostname
+		printf '%s\n' "127.0.0.1 localhost" "127.0.1.1 $1" "$subnet".{"1 h1","2 h2","3 h3","99 db"} >etc/hosts
 		rm -f var/lib/dbus/machine-id
 		tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
 		for unit in "${masked[@]}"; do ln -sf /dev/null "etc/systemd/system/$unit"; done
@@ -171,7 +186,7 @@ case $#:${1-} in
 	while read -r _; do :; done
 	;;
 2:down | 3:init | 3:reboot | 3:redis | [4-9]:run | ??*:run)
-	[ -f "$2/cgroup" ] || fail "$2 is not the directory of two hosts"
+	[ -f "$2/cgroup" ] || fail "$2 is not the directory of the hosts"
 	dir=$(realpath "$2")
 	"$1" "${@:3}"
 	;;

@@ -51,7 +51,7 @@ func execute(command ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// host is one of the two hosts, as one test uses it.
+// host is one of the hosts, as one test uses it.
 type host struct {
 	t         *testing.T
 	dir, name string

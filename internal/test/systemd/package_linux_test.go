@@ -14,7 +14,7 @@ const (
 	commitOf03 = "1e96db5"
 	commitOf04 = "ebdf8e0b"
 
-	onRedis = "HIGHLANDER_CLUSTER=redis://127.0.0.1:6379?ttl=6s"
+	onRedis = "HIGHLANDER_CLUSTER=redis://db:6379?ttl=6s"
 
 	// worker notes each start and each SIGHUP in a file that has the name of its id.
 	worker = `#!/bin/sh
@@ -40,6 +40,7 @@ func TestPackage(t *testing.T) {
 		{"released settings", testReleasedSettings},
 		{"reload of a worker", testWorkerReload},
 		{"take-over", testTakeOver},
+		{"one URL", testOneURL},
 		{"first host", testFirstHost},
 		{"boot without the server", testBootWithoutServer},
 		{"crash loop", testCrashLoop},
@@ -120,7 +121,7 @@ func testUpgrade(_ *testing.T, a, b host) {
 func testReleasedSettings(_ *testing.T, a, _ host) {
 	const once = `COMMAND=/bin/sh -c "echo ran >>/shared/$HIGHLANDER_ID"`
 	a.write("/etc/highlander/held.env", onRedis, once, "OPTIONS=--when-done hold")
-	a.write("/etc/highlander/once.env", once, "OPTIONS=--cluster redis://127.0.0.1:6379 --wait 0 --restart on-failure")
+	a.write("/etc/highlander/once.env", once, "OPTIONS=--cluster redis://db:6379 --wait 0 --restart on-failure")
 	a.write("/etc/systemd/system/highlander@once.service.d/once.conf", "[Service]", "Restart=on-failure")
 	a.write("/etc/highlander/code2.env", onRedis, `COMMAND=/bin/sh -c "exit 2"`, "OPTIONS=--restart no")
 	a.write("/etc/highlander/impatient.env", onRedis, "COMMAND=/bin/false", "OPTIONS=--backoff 0 --max-restarts 1")
@@ -163,14 +164,14 @@ func testTakeOver(_ *testing.T, a, b host) {
 }
 
 func testFirstHost(_ *testing.T, a, b host) {
-	const join = "?expect=2&join=127.0.0.1:7001,127.0.0.1:7002"
-	a.write("/etc/highlander/pair.env", "HIGHLANDER_CLUSTER=gossip://127.0.0.1:7001"+join, "COMMAND=/bin/sleep infinity")
-	b.write("/etc/highlander/pair.env", "HIGHLANDER_CLUSTER=gossip://127.0.0.1:7002"+join, "COMMAND=/bin/sleep infinity")
+	const url = "gossip://0.0.0.0:7001?expect=2&join=h1,h2&key-file=/etc/highlander/cluster.key"
+	a.write("/etc/highlander/pair.env", "HIGHLANDER_CLUSTER="+url, "COMMAND=/bin/sleep infinity")
+	b.write("/etc/highlander/pair.env", "HIGHLANDER_CLUSTER="+url, "COMMAND=/bin/sleep infinity")
 
 	a.run("systemctl enable --now highlander@pair")
 	a.expect(show("StatusText", "highlander@pair"), "waiting until 2 nodes are up (expect=2)")
 	b.run("systemctl enable --now highlander@pair")
-	a.await("highlander status --check pair --cluster gossip://127.0.0.1:7001", "")
+	a.await("highlander status --check pair --cluster '"+url+"'", "")
 	a.expect(show("NRestarts", "highlander@pair"), "0")
 }
 
@@ -180,7 +181,7 @@ func testBootWithoutServer(_ *testing.T, a, _ host) {
 	for _, unit := range []string{"highlander@mailer", "highlander-cron@shop"} {
 		a.expect(show("ActiveState", unit), "active")
 		a.expect(show("NRestarts", unit), "0")
-		a.awaitStatus(unit, "waiting for the server redis://127.0.0.1:6379")
+		a.awaitStatus(unit, "waiting for the server redis://db:6379")
 	}
 
 	a.control("redis", "start")
