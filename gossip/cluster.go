@@ -114,6 +114,7 @@ func Join(ctx context.Context, cfg Config) (*Cluster, error) {
 	c.agent.do(func() { c.agent.update(func(s *state) { s.running = true }) }) // after it has heard of the nodes that the search found
 	c.updateMeta()
 	c.running.Go(c.search.run)
+	c.running.Go(c.watchPorts)
 	c.waitForCheckpoints(ctx)
 	c.logStart()
 	return c, nil

@@ -77,6 +77,9 @@ func (c *Cluster) LookForLost(addr, node string) { c.search.visitAddr(addr, node
 // Search does one round of the search.
 func (c *Cluster) Search() { c.search.round() }
 
+// ProbePorts does one round of the watch for closed ports.
+func (c *Cluster) ProbePorts() { c.probePorts() }
+
 // ReadKeyFile returns the keys in a file.
 func ReadKeyFile(path string) ([][]byte, error) { return readKeyFile(path) }
 

@@ -201,11 +201,11 @@ func TestSiblingTellsAFirewallFromAnEndedProcess(t *testing.T) {
 	w.see(3, b, first, second)
 
 	transport.Refuse(second.Addr())
-	for range 4 {
-		if reached, _ := b.Reach(second); !reached {
-			t.Error("the node behind the firewall was not reached")
-		}
+	if reached, _ := b.Reach(second); !reached {
+		t.Error("the node behind the firewall was not reached")
 	}
+	b.ProbePorts()
+	b.ProbePorts()
 	awaitWarning(t, b, b, "cannot reach a at "+second.Addr())
 	second.Crash()
 	if _, ended := b.Reach(second); !ended {

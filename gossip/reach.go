@@ -79,11 +79,7 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 			continue
 		}
 		// Both ends still prove to each other that they have a key.
-		s, relayErr = handshake(through)
-		if relayErr == nil && relay.SameHost(to) {
-			c.closedPorts.add(to)
-		}
-		if relayErr == nil || errors.Is(relayErr, errEnded) {
+		if s, relayErr = handshake(through); relayErr == nil || errors.Is(relayErr, errEnded) {
 			return s, relayErr
 		}
 	}

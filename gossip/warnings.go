@@ -4,13 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
-	"time"
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
-	"highlander/internal/base/nodename"
 )
 
 // This file has the highlander.MemberWarnings. Each node sends the warnings that only it knows of with
@@ -86,62 +83,4 @@ func (s *sharedText) get() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text
-}
-
-// closedPortMemory is several times the pause between two attempts of a node to join.
-const closedPortMemory = 15 * time.Second
-
-// closedPorts has the nodes whose ports this node cannot reach, although they try to join or answer
-// through a sibling. All methods may be called concurrently.
-type closedPorts struct {
-	mu     sync.Mutex
-	byAddr map[string]closedPort
-}
-
-type closedPort struct {
-	node     string
-	triedAt  time.Time
-	repeated bool // a single failure may only mean that the node was stopped while it joined
-}
-
-func (c *closedPorts) add(p coordinator.Peer) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.byAddr == nil {
-		c.byAddr = map[string]closedPort{}
-	}
-	c.expire()
-	c.byAddr[p.Addr] = closedPort{node: p.Name, triedAt: time.Now(), repeated: c.byAddr[p.Addr].node == p.Name}
-}
-
-func (c *closedPorts) remove(addr string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.byAddr, addr)
-}
-
-func (c *closedPorts) expire() {
-	maps.DeleteFunc(c.byAddr, func(_ string, p closedPort) bool { return time.Since(p.triedAt) > closedPortMemory })
-}
-
-// warning names the closed ports, or is empty.
-func (c *closedPorts) warning() string {
-	const maxNamed = 4
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.expire()
-
-	var nodes []string
-	for _, addr := range slices.Sorted(maps.Keys(c.byAddr)) {
-		if p := c.byAddr[addr]; p.repeated {
-			nodes = append(nodes, nodename.Host(p.node)+" at "+addr)
-		}
-	}
-	if len(nodes) == 0 {
-		return ""
-	}
-	if len(nodes) > maxNamed {
-		nodes = append(nodes[:maxNamed], "others")
-	}
-	return "cannot reach " + strings.Join(nodes, ", ")
 }

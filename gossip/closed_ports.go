@@ -1,0 +1,102 @@
+package gossip
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"highlander/gossip/internal/coordinator"
+	"highlander/internal/base/nodename"
+	"highlander/internal/base/retry"
+)
+
+const (
+	probePortsEvery = 10 * time.Second
+
+	// closedPortMemory is longer than the time between two probes, or two attempts of a node to join.
+	closedPortMemory = 15 * time.Second
+)
+
+// closedPorts has the nodes whose ports this node cannot reach, although they try to join or are
+// members. All methods may be called concurrently.
+type closedPorts struct {
+	mu     sync.Mutex
+	byAddr map[string]closedPort
+}
+
+type closedPort struct {
+	node     string
+	triedAt  time.Time
+	repeated bool // a single failure may only mean that the node has just stopped
+}
+
+func (c *closedPorts) add(p coordinator.Peer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byAddr == nil {
+		c.byAddr = map[string]closedPort{}
+	}
+	c.expire()
+	c.byAddr[p.Addr] = closedPort{node: p.Name, triedAt: time.Now(), repeated: c.byAddr[p.Addr].node == p.Name}
+}
+
+func (c *closedPorts) remove(addr string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.byAddr, addr)
+}
+
+func (c *closedPorts) expire() {
+	maps.DeleteFunc(c.byAddr, func(_ string, p closedPort) bool { return time.Since(p.triedAt) > closedPortMemory })
+}
+
+// warning names the closed ports, or is empty.
+func (c *closedPorts) warning() string {
+	const maxNamed = 4
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expire()
+
+	var nodes []string
+	for _, addr := range slices.Sorted(maps.Keys(c.byAddr)) {
+		if p := c.byAddr[addr]; p.repeated {
+			nodes = append(nodes, nodename.Host(p.node)+" at "+addr)
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	if len(nodes) > maxNamed {
+		nodes = append(nodes[:maxNamed], "others")
+	}
+	return "cannot reach " + strings.Join(nodes, ", ")
+}
+
+// watchPorts probes the ports of the other hosts until Close. A firewall that is switched on later
+// spares the open connections, so its harm would otherwise show only at the next restart of a node.
+func (c *Cluster) watchPorts() {
+	for c.cfg.sharesPorts() && retry.Sleep(c.ctx, probePortsEvery) {
+		c.probePorts()
+	}
+}
+
+// probePorts connects to the members on other hosts, if this is the oldest node of its host.
+func (c *Cluster) probePorts() {
+	s := c.agent.state()
+	if oldest := slices.IndexFunc(s.members, s.self.SameHost); s.members[oldest].Name != c.name {
+		return
+	}
+	var probes sync.WaitGroup
+	for _, p := range slices.DeleteFunc(slices.Clone(s.members), s.self.SameHost) {
+		probes.Go(func() {
+			if conn, err := c.connect(p.Addr); err == nil {
+				_ = conn.Close()
+			} else if !lacksDescriptors(err) {
+				c.closedPorts.add(p)
+			}
+		})
+	}
+	probes.Wait()
+}
