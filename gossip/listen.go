@@ -37,7 +37,7 @@ func (cfg Config) Listen() (*Port, error) {
 	case cfg.Bind == "":
 		return nil, fmt.Errorf("gossip: the ports 127.0.0.1:%d to %d are all in use", DefaultPort, lastLoopbackPort)
 	case cfg.sharesPorts():
-		return nil, fmt.Errorf("%w, as are all others from port %d; raise ports=%d on every host", err, portOf(cfg.Bind), cfg.Ports)
+		return nil, fmt.Errorf("%w, as are all others from port %d; set ports to more than %d on every host", err, portOf(cfg.Bind), cfg.Ports)
 	}
 	return nil, fmt.Errorf("%w; to let several processes of a host share the URL, add ports=8 to it on every host", err)
 }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -57,6 +58,7 @@ func (c *Cluster) meet(answer greeting) (err error) {
 		c.agent.do(func() { c.agent.node.Listed(p) })
 	} else {
 		_, err = c.memberlist.Join([]string{p.Addr})
+		err = cmp.Or(errors.Unwrap(err), err) // memberlist prints its one error as a list of several lines
 	}
 	return err
 }

@@ -67,7 +67,7 @@ func TestNodesTakeTheFirstFreePort(t *testing.T) {
 	a := w.hosts(0, "a")[0]
 	nodes := []*gossip.Cluster{a.start(), a.join(), a.join()}
 	w.see(3, nodes...)
-	if _, err := a.cfg.Listen(); err == nil || !strings.Contains(err.Error(), "raise ports=3") {
+	if _, err := a.cfg.Listen(); err == nil || !strings.Contains(err.Error(), "set ports to more than 3") {
 		t.Errorf("with all ports in use, Listen returns %v", err)
 	}
 
