@@ -37,6 +37,7 @@ LIBRARIES ?= . etcd kubernetes metrics mysql nats postgres redis
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 FAULTS ?= 1000
+LABS := 8
 
 # The race detector would see nothing in these tests: they run programs that they build, or one goroutine.
 BLACK_BOX := bench examples internal/test/compat internal/test/lab internal/test/portable internal/test/publish
@@ -169,7 +170,7 @@ soak-coordinator:
 soak-stories:
 	$(TEST) ./internal/test/story
 
-LAB = $(TEST) ./internal/test/lab -v -labs 8 -faults $(FAULTS) -run
+LAB = $(TEST) ./internal/test/lab -v -labs $(LABS) -faults $(FAULTS) -run
 $(filter soak-faults-%,$(SOAK_PARTS)): soak-faults-%:
 	$(LAB) ^TestFaults/$*
 $(filter soak-cron-%,$(SOAK_PARTS)): soak-cron-%:
@@ -180,6 +181,8 @@ $(filter soak-ride-out-%,$(SOAK_PARTS)): soak-ride-out-%:
 	$(LAB) ^TestRideOutFaults/$*
 soak-quorum:
 	$(LAB) ^TestQuorumFaults
+# Each of these labs has twice the nodes.
+soak-ports: LABS := 4
 soak-ports:
 	$(LAB) ^TestSharedPortsFaults
 
