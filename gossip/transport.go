@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"highlander/internal/hooks/sockets"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -27,8 +27,8 @@ const (
 // Port is a TCP port and the UDP port of the same number, on which a node listens.
 type Port struct {
 	tcp     net.Listener
-	udp     sockets.Packets
-	dialUDP sockets.Dial
+	udp     hooks.Packets
+	dialUDP hooks.Dial
 
 	// Dial and Send reach other nodes. Tests replace them to inject faults.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -36,7 +36,7 @@ type Port struct {
 }
 
 func init() {
-	sockets.NewPort = func(tcp net.Listener, udp sockets.Packets, dial sockets.Dial) any {
+	hooks.NewPort = func(tcp net.Listener, udp hooks.Packets, dial hooks.Dial) any {
 		p := &Port{tcp: tcp, udp: udp, dialUDP: dial, Dial: dial}
 		p.Send = p.send
 		return p

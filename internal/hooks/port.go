@@ -1,6 +1,4 @@
-// Package sockets lets a simulation run nodes of package gossip on its own network. It is apart from
-// package hooks so that the root package does not depend on package net.
-package sockets
+package hooks
 
 import (
 	"context"
@@ -18,5 +16,5 @@ type Packets interface {
 // Dial is like [net.Dialer.DialContext], for the networks "tcp" and "udp".
 type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// NewPort returns a *gossip.Port that uses the given sockets. Package gossip sets it.
+// NewPort returns a *gossip.Port on the sockets of a simulated network. Package gossip sets it.
 var NewPort func(tcp net.Listener, udp Packets, dial Dial) any
