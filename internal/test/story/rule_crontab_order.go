@@ -51,8 +51,9 @@ func (c *checker) mayHaveWaitedForServer(r *Run) bool {
 
 // turnOf returns by when a tick must start that would be due by a deadline if no other line were late.
 func (c *checker) turnOf(line Line, tick, deadline time.Duration, available availability) time.Duration {
+	saving := Span{tick, tick + noticeTime} // a tick becomes late if an outage holds up its save
 	isOnTime := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
-		return r.Tick >= tick && r.LeaseSince < tick-handOverTime && c.outageOf(r.Process, Span{tick, tick}) == nil
+		return r.Tick >= tick && r.LeaseSince < tick-handOverTime && c.outageOf(r.Process, saving) == nil
 	})
 	if isOnTime {
 		return deadline
