@@ -88,11 +88,15 @@ func (c *checker) mayBeIneligible(child Child, p *Process, during Span) bool {
 	return !child.isEligible(p.Replica) || child.checksEligibility() && c.isUnmounted(p.Host, during)
 }
 
-func (c *checker) untilReconnected(o *Outage) Span { return o.extended(reconnectTime) }
+func (c *checker) untilReconnected(o *Outage) Span { return o.extended(c.cluster.reconnectTime()) }
 
 // takeOvers returns the spans in which an id may have been stuck with a holder or an heir that
 // was gone. The journal does not say who was the heir, so every process counts.
 func (c *checker) takeOvers(id string) []Span {
+	if c.cluster.Kind == Embedded {
+		return c.embeddedTakeOvers(id)
+	}
+
 	var spans []Span
 	for _, p := range c.Processes {
 		if p.To == Never {
@@ -111,14 +115,32 @@ func (c *checker) takeOvers(id string) []Span {
 		}
 	}
 	for _, s := range c.SwitchOvers { // a node that does not answer keeps new leases paused for a TTL
-		if slices.ContainsFunc(spans, s.extended(reconnectTime).overlaps) {
-			spans = append(spans, s.extended(reconnectTime+c.cluster.ttl()))
+		if slices.ContainsFunc(spans, s.extended(c.cluster.reconnectTime()).overlaps) {
+			spans = append(spans, s.extended(c.cluster.reconnectTime()+c.cluster.ttl()))
 		}
 	}
 	for _, command := range c.Commands {
 		if command.Verb == Expire && command.ID == id {
 			spans = append(spans, command.Span)
 		}
+	}
+	return spans
+}
+
+// embeddedTakeOvers is takeOvers for an embedded cluster, where the ids of a killed process move at once.
+func (c *checker) embeddedTakeOvers(id string) []Span {
+	child := Child{}
+	if i := slices.IndexFunc(c.children, func(child Child) bool { return child.ID == id }); i >= 0 {
+		child = c.children[i]
+	}
+	var spans []Span
+	for _, p := range c.Processes {
+		if p.Killed {
+			spans = append(spans, Span{p.To, p.To})
+		}
+	}
+	for _, at := range c.Silences {
+		spans = append(spans, Span{at, at + silenceTime + child.shutdown()})
 	}
 	return spans
 }

@@ -1,14 +1,18 @@
 package story
 
 import (
+	"context"
+	"testing"
+
 	"highlander"
 	"highlander/highlandertest"
 )
 
 // backend is a [Cluster] that runs.
 type backend interface {
-	// join starts a node. After crash, no other node hears from it again.
-	join(name string) (n node, crash func())
+	// join starts a node. After crash, no other node hears from it again. The node is nil if ctx
+	// has ended while it was looking for the others.
+	join(ctx context.Context, name string) (n node, crash func())
 
 	// sharesNames reports whether two running nodes may have the same name.
 	sharesNames() bool
@@ -26,7 +30,10 @@ type node interface {
 	highlander.Mover
 }
 
-func newBackend(c Cluster) backend {
+func newBackend(t *testing.T, c Cluster) backend {
+	if c.Kind == Embedded {
+		return newEmbedded(t, c)
+	}
 	if c.isServer() {
 		return newServer(c)
 	}
@@ -40,7 +47,7 @@ type memory struct {
 	console node // it stays, since every node that joins or leaves delays spreading
 }
 
-func (m *memory) join(name string) (node, func()) {
+func (m *memory) join(_ context.Context, name string) (node, func()) {
 	return m.Node(name).(node), func() { m.Crash(name) }
 }
 

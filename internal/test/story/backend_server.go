@@ -38,7 +38,7 @@ func newServer(c Cluster) *server {
 	return s
 }
 
-func (s *server) join(name string) (node, func()) {
+func (s *server) join(_ context.Context, name string) (node, func()) {
 	client := s.Open()
 	var records store.Store = client
 	if s.mirror != nil {
@@ -64,7 +64,7 @@ func (s *server) join(name string) (node, func()) {
 func (*server) sharesNames() bool { return true }
 
 func (s *server) operator() (node, func()) {
-	n, _ := s.join("operator")
+	n, _ := s.join(context.Background(), "operator")
 	return n, func() { _ = n.Close() }
 }
 

@@ -48,6 +48,12 @@ var plantedFaults = []struct {
 		added.ID = accountWorker.ID
 		j.Runs = append(j.Runs, &added, &added)
 	}},
+	{"a netsplit that status does not show", 7, "a side of the netsplit", func(j *Journal, _, _ []*Run) {
+		j.Sides = []Side{{Snapshot: last(j.Snapshots)}}
+	}},
+	{"a pause of a sound cluster", 7, "all machines work", func(j *Journal, _, _ []*Run) {
+		j.Snapshots[len(j.Snapshots)-1].Pause.Cause = "a waits for its quorum"
+	}},
 	{"a tick twice", 1, "starts again", func(_ *Journal, _, job []*Run) {
 		job[1].Tick = job[0].Tick
 	}},

@@ -141,6 +141,7 @@ func (a PauseLine) do(w *world) {
 type Downtime struct{ For time.Duration }
 
 func (a Downtime) do(w *world) {
+	from := now()
 	var stopping sync.WaitGroup
 	for _, replica := range w.replicas {
 		stopping.Go(replica.stop)
@@ -148,6 +149,9 @@ func (a Downtime) do(w *world) {
 	stopping.Wait()
 
 	time.Sleep(a.For)
+	if w.journal.Story.Cluster.NoPorts {
+		w.recordLackOfQuorum(Span{from, now()})
+	}
 	for i, replica := range w.replicas {
 		time.Sleep(startInterval)
 		w.replicas[i] = w.startReplica(replica.Replica)

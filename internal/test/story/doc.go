@@ -6,8 +6,12 @@
 // makes one from a seed. [Play] runs it and returns a [Journal] of what the children did. [Check]
 // applies the [Rules] to that journal, and sees nothing else of the product.
 //
-//	go test ./internal/test/story -run Drawn -seeds 20000   # seeds 1 to 20000; see also -first-seed
-//	go test ./internal/test/story -run Drawn -seed 17 -v    # one story, with its whole journal
+//	go test ./internal/test/story -run DrawnStories -seeds 20000   # seeds 1 to 20000; see also -first-seed
+//	go test ./internal/test/story -run DrawnStories -seed 17 -v    # one story, with its whole journal
+//	go test ./internal/test/story -run DrawnEmbedded -embedded-seeds 500
+//
+// The stories of [DrawEmbedded] run real nodes of package gossip on package memnet, with netsplits and
+// power failures. They have no keys, no frozen processes and no slow disks.
 //
 // A seed determines the story, but not the order of goroutines, the names of nodes or any jitter.
 // So a failure prints what is needed to diagnose it, and its replay may need -count.

@@ -26,7 +26,11 @@ var hosts = []Host{"a", "b", "c", "d"}
 // Draw returns the story of a seed.
 func Draw(seed uint64) Story {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
-	s := Story{Cluster: d.cluster(), Program: d.program()}
+	return d.story(d.cluster())
+}
+
+func (d dice) story(c Cluster) Story {
+	s := Story{Cluster: c, Program: d.program()}
 	for i := range oneOf(d, 1, 2, 2, 3, 3, 3) {
 		host := hosts[i]
 		if d.chance(10) {
@@ -34,11 +38,14 @@ func Draw(seed uint64) Story {
 		}
 		s.Replicas = append(s.Replicas, Replica{host, oldVersion})
 	}
+	if c.NoPorts {
+		s.Replicas = []Replica{{"a", oldVersion}, {"b", oldVersion}, {"c", oldVersion}}
+	}
 	s.Events = d.events(s)
 
 	// Idle time is cheap only in memory, and only while no process is restarted again and again.
 	s.Quiet = oneOf(d, 1*minute, 1*minute, 2*minute, 2*minute, 3*minute, 6*minute)
-	if !s.Cluster.isServer() && !slices.ContainsFunc(s.Program.Workers, Worker.mayGiveUp) {
+	if c.Kind == InMemory && !slices.ContainsFunc(s.Program.Workers, Worker.mayGiveUp) {
 		s.Quiet = oneOf(d, 3*minute, 5*minute, 5*minute, 10*minute, 15*minute, 70*minute)
 	}
 
@@ -55,7 +62,7 @@ func Draw(seed uint64) Story {
 			s.Program.Workers[i].TreeBackoff = oneOf(d, 0, 0, 10*second, 2*minute)
 		}
 	}
-	if d.chance(8) {
+	if d.chance(8) && !c.NoPorts {
 		d.useRevisions(&s)
 	}
 	s.Program.Messages = d.chance(40)

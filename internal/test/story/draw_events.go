@@ -49,7 +49,7 @@ func (p *plot) action() Action {
 
 func (p *plot) deploy() Action {
 	p.version = oldVersion + newVersion - p.version
-	deploy := Deploy{Version: p.version, Replicas: p.replicas, Surge: p.chance(50), MinReady: p.between(1*second, 12*second)}
+	deploy := Deploy{Version: p.version, Replicas: p.replicas, Surge: p.chance(50) && !p.Cluster.NoPorts, MinReady: p.between(1*second, 12*second)}
 	if p.chance(25) {
 		deploy.Replicas = 1 + p.IntN(p.replicas)
 	}
@@ -58,7 +58,7 @@ func (p *plot) deploy() Action {
 
 func (p *plot) kill() Action {
 	kill := Kill{Replica: p.IntN(p.replicas)}
-	if p.replicas == 1 || p.chance(70) {
+	if p.replicas == 1 || p.Cluster.NoPorts || p.chance(70) {
 		kill.RestartAfter = p.between(100*ms, 20*second)
 	} else {
 		p.replicas--
@@ -67,6 +67,9 @@ func (p *plot) kill() Action {
 }
 
 func (p *plot) scale() Action {
+	if p.Cluster.NoPorts {
+		return p.machineFault()
+	}
 	if p.replicas == maxReplicas || p.replicas > 1 && p.chance(25) {
 		p.replicas--
 		return Leave{p.IntN(p.replicas + 1)}
@@ -76,6 +79,9 @@ func (p *plot) scale() Action {
 }
 
 func (p *plot) outage() Action {
+	if p.Cluster.Kind == Embedded {
+		return p.machineFault()
+	}
 	child := oneOf(p.dice, p.Program.children()...)
 	if !p.Cluster.isServer() {
 		return Request{Verb: Expire, ID: child.ID}

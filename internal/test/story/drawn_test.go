@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,17 +14,30 @@ import (
 )
 
 var (
-	seeds        = flag.Uint64("seeds", suite.Seeds()/5, "how many stories to draw")
-	firstSeed    = flag.Uint64("first-seed", 1, "the seed of the first story")
-	oneSeed      = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
-	onlyKind     = flag.String("cluster", "", "skip the seeds whose cluster is not of this kind")
-	onlyCrontabs = flag.Bool("crontabs", false, "skip the seeds that have no crontab")
-	maxFailed    = flag.Int64("max-failed", 5, "stop after so many stories have failed")
+	seeds         = flag.Uint64("seeds", suite.Seeds()/5, "how many stories to draw")
+	embeddedSeeds = flag.Uint64("embedded-seeds", embeddedSeedCount(), "how many stories to draw for the embedded cluster")
+	firstSeed     = flag.Uint64("first-seed", 1, "the seed of the first story")
+	oneSeed       = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
+	onlyKind      = flag.String("cluster", "", "skip the seeds whose cluster is not of this kind")
+	onlyCrontabs  = flag.Bool("crontabs", false, "skip the seeds that have no crontab")
+	maxFailed     = flag.Int64("max-failed", 5, "stop after so many stories have failed")
 )
 
-func TestDrawnStories(t *testing.T) {
+// embeddedSeedCount is low before the soak check, because a story takes about a second of CPU time.
+func embeddedSeedCount() uint64 {
+	if suite.Soak && !suite.Race {
+		return 300
+	}
+	return suite.Seeds() / 500
+}
+
+func TestDrawnStories(t *testing.T) { playSeeds(t, Draw, *seeds) }
+
+func TestDrawnEmbeddedStories(t *testing.T) { playSeeds(t, DrawEmbedded, *embeddedSeeds) }
+
+func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
 	if *oneSeed != 0 {
-		t.Log(playSeed(t, *oneSeed))
+		t.Log(playSeed(t, draw, *oneSeed))
 		return
 	}
 
@@ -35,15 +49,15 @@ func TestDrawnStories(t *testing.T) {
 	var players sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		players.Go(func() {
-			for n := drawn.Add(1); n <= *seeds && failed.Load() < *maxFailed; n = drawn.Add(1) {
+			for n := drawn.Add(1); n <= count && failed.Load() < *maxFailed; n = drawn.Add(1) {
 				seed := *firstSeed + n - 1
-				if *onlyKind != "" && Draw(seed).Cluster.Kind != Kind(*onlyKind) {
+				if *onlyKind != "" && draw(seed).Cluster.Kind != Kind(*onlyKind) {
 					continue
 				}
-				if *onlyCrontabs && Draw(seed).Program.Crontab == nil {
+				if *onlyCrontabs && draw(seed).Program.Crontab == nil {
 					continue
 				}
-				if !t.Run(fmt.Sprint(seed), func(t *testing.T) { playSeed(t, seed) }) {
+				if !t.Run(fmt.Sprint(seed), func(t *testing.T) { playSeed(t, draw, seed) }) {
 					failed.Add(1)
 				}
 			}
@@ -52,10 +66,11 @@ func TestDrawnStories(t *testing.T) {
 	players.Wait()
 }
 
-func playSeed(t *testing.T, seed uint64) *Journal {
-	journal := Play(t, Draw(seed))
+func playSeed(t *testing.T, draw func(seed uint64) Story, seed uint64) *Journal {
+	journal := Play(t, draw(seed))
 	if violations := Check(journal); len(violations) > 0 {
-		t.Errorf("seed %d: %sreplay: go test ./internal/test/story -run Drawn -seed %[1]d -count 20 -failfast", seed, Report(journal, violations))
+		test, _, _ := strings.Cut(t.Name(), "/")
+		t.Errorf("seed %d: %sreplay: go test ./internal/test/story -run %s -seed %[1]d -count 20 -failfast", seed, Report(journal, violations), test)
 	}
 	return journal
 }

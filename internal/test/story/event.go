@@ -125,7 +125,7 @@ func (a CutOff) do(w *world) {
 
 // suffer records an outage that has just begun, and ends it after d.
 func (w *world) suffer(only *Process, d time.Duration, end func()) {
-	w.record(func(j *Journal) { j.Outages = append(j.Outages, &Outage{Span{now(), now() + d}, only}) })
+	w.record(func(j *Journal) { j.Outages = append(j.Outages, &Outage{Span: Span{now(), now() + d}, Only: only}) })
 	time.Sleep(d)
 	end()
 }

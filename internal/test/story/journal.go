@@ -38,11 +38,13 @@ type Journal struct {
 	Processes   []*Process
 	Runs        []*Run
 	Outages     []*Outage
-	SwitchOvers []Span // each is an outage too
+	SwitchOvers []Span          // each is an outage too
+	Silences    []time.Duration // when an embedded cluster began to wait for a silent machine
 	Unmounts    []Unmounted
 	Messages    []*Message
 	Commands    []*Command
 	Snapshots   []Snapshot // before each event, and at the end
+	Sides       []Side
 }
 
 // RunsOf returns the runs of an id.
@@ -110,6 +112,11 @@ const (
 	Killed   Ending = "killed"   // with its process
 )
 
+// sharesLease reports whether two runs have the same lease. Their tokens may differ after a netsplit.
+func (r *Run) sharesLease(other *Run) bool {
+	return r.Process == other.Process && r.LeaseSince == other.LeaseSince
+}
+
 func (r *Run) isJob() bool { return r.Tick != 0 }
 
 // outcome returns what should be recorded for an attempt of a job; nothing while it runs.
@@ -132,7 +139,7 @@ func (r *Run) isFailure() bool {
 	return r.Ending == Failed || r.Cause == highlander.ErrUnhealthy || r.Cause == cron.ErrTimeout
 }
 
-// Outage is a time in which processes could not use the server.
+// Outage is a time in which processes could not use the server, or their embedded cluster.
 type Outage struct {
 	Span
 	Only *Process // nil if it affects all
@@ -164,6 +171,12 @@ type Snapshot struct {
 	At time.Duration
 	highlander.Report
 	Err error
+}
+
+// Side is what one node reports at the end of a long [Netsplit].
+type Side struct {
+	Snapshot
+	IsCutOff bool
 }
 
 // Status returns the status of an id, or the zero value if it is not listed.

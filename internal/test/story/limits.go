@@ -27,7 +27,16 @@ const (
 	// docs/reference/ticks.md
 	maxReruns       = 3
 	failedTickLimit = 3
-	reportWait      = 10 * time.Second // for a report on an open run, on a server
+	reportWait      = 10 * time.Second // for a report on an open run, on a server or with a quorum
+
+	// docs/reference/embedded.md
+	lapseTime   = 4 * time.Second  // a node that lacks its quorum for this long loses its leases
+	silenceTime = 5 * time.Second  // the ids of a silent node move after this time, plus their time to stop
+	mergeTime   = 5 * time.Second  // after a netsplit has healed
+	folderWait  = 30 * time.Second // for missing state folders, after all nodes have restarted
+
+	// docs/design/embedded-protocol.md
+	deadFolderTime = time.Minute // other folders list the folder of a dead node for this long
 
 	// docs/reference/monitoring.md
 	crashLoopFailures = 3
@@ -66,13 +75,22 @@ func (c Cluster) timeToStop(child Child) time.Duration {
 
 // survivableOutage returns the longest outage that must not stop a child: see docs/reference/servers.md.
 func (c Cluster) survivableOutage(child Child) time.Duration {
+	if c.Kind == Embedded {
+		const pingInterval = 500 * time.Millisecond
+		return lapseTime - 2*pingInterval
+	}
 	const retryTime = 400 * time.Millisecond
 	renewInterval := max(time.Second, c.ttl()/16)
 	return max(c.ttl()*98/100-c.timeToStop(child), c.RideOut) - renewInterval - retryTime
 }
 
-// reconnectTime is how long a node may take to work again after an outage, whatever the TTL.
-const reconnectTime = 2 * time.Second
+// reconnectTime returns how long a node may take to work again after an outage, whatever the TTL.
+func (c Cluster) reconnectTime() time.Duration {
+	if c.Kind == Embedded {
+		return mergeTime
+	}
+	return 2 * time.Second
+}
 
 // flapFactor returns how many times as long a host waits for its share after some deaths.
 func flapFactor(deaths int) time.Duration { return 1 << min(deaths, 6) }

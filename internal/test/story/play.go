@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"highlander/internal/sys/boottime"
 )
 
 const (
@@ -20,8 +22,9 @@ const (
 
 // Play runs a story in virtual time, and returns when all of its goroutines have ended.
 func Play(t *testing.T, s Story) (journal *Journal) {
-	synctest.Test(t, func(*testing.T) {
-		w := &world{program: s.Program, backend: newBackend(s.Cluster)}
+	boottime.Simulate()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{program: s.Program, backend: newBackend(t, s.Cluster)}
 		w.journal.Story = s
 		defer w.shutDown()
 		journal = w.play(s)

@@ -29,7 +29,7 @@ func Report(j *Journal, violations []Violation) string {
 
 	first := violations[0]
 	lines := filter(j.lines(), func(l line) bool {
-		return l.id == "" || l.id == first.ID || j.spreads(l.id) && j.spreads(first.ID) || j.isOfCrontab(l.id) && j.isOfCrontab(first.ID)
+		return first.ID == "" || l.id == "" || l.id == first.ID || j.spreads(l.id) && j.spreads(first.ID) || j.isOfCrontab(l.id) && j.isOfCrontab(first.ID)
 	})
 	i, _ := slices.BinarySearchFunc(lines, first.At, func(l line, t time.Duration) int { return cmp.Compare(l.at, t) })
 	return b.String() + j.format(lines[max(0, i-linesBefore):min(len(lines), i+linesAfter)])
@@ -94,7 +94,7 @@ func (j *Journal) lines() []line {
 		add(span.From, "", "%s", describe(j.Story.Events[i].Action))
 	}
 	for _, o := range j.Outages {
-		add(o.To, "", "the outage of %s ends", cmp.Or(o.Only.String(), "the server"))
+		add(o.To, "", "the outage of %s ends", cmp.Or(o.Only.String(), "the cluster"))
 	}
 	for _, c := range j.Commands {
 		add(c.To, c.ID, "%s returns %v", c.Verb, c.Err)

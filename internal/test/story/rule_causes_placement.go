@@ -68,7 +68,7 @@ func (c *checker) waitsSince(child Child, p *Process, t time.Duration) time.Dura
 			continue
 		}
 
-		released := i+1 == len(runs) || runs[i+1].Token != r.Token
+		released := i+1 == len(runs) || !runs[i+1].sharesLease(r)
 		switch {
 		case r.LeaseLost || c.outageOf(p, Span{r.To, r.To}) != nil:
 			since = min(since, r.To)

@@ -87,10 +87,18 @@ func (c *checker) checkNoRepetition(id string) {
 	for i := 1; i < len(messages); i++ {
 		before, m := messages[i-1], messages[i]
 		isUnsaved := c.outageOf(before.Process, Span{before.At, before.At + messageDelay}) != nil
-		if !m.IsRecovery && !m.IsImmediate && !before.IsRecovery && !isUnsaved {
+		isRepeated := !m.IsRecovery && !m.IsImmediate && !before.IsRecovery
+		if isRepeated && !isUnsaved && !c.lacksQuorum(m) {
 			c.failf(id, m.At, "it is reported again as %q, after %q at %s", m.Kind, before.Kind, clock(before.At))
 		}
 	}
+}
+
+// lacksQuorum reports whether a message is from a node that has long been without its quorum. Each such
+// node reports for itself: see docs/reference/monitoring.md.
+func (c *checker) lacksQuorum(m *Message) bool {
+	o := c.outageOf(m.Process, Span{m.At, m.At})
+	return c.cluster.Kind == Embedded && o != nil && o.From <= m.At-reportAfter
 }
 
 // checkOutageMessages requires one message for a long outage of the server, from the last holder.

@@ -24,11 +24,10 @@ func (c *checker) checkOnce() {
 }
 
 func (c *checker) checkSuccession(previous, next *Run) {
-	sameLease := next.Process == previous.Process && next.LeaseSince == previous.LeaseSince
 	switch {
 	case next.From < previous.To:
 		c.failf(next.ID, next.From, "it starts on %v while it runs on %v", next.Process, previous.Process)
-	case next.Token < previous.Token, next.Token == previous.Token && !sameLease:
+	case next.Token < previous.Token, next.Token == previous.Token && !next.sharesLease(previous):
 		c.failf(next.ID, next.From, "token %d follows token %d", next.Token, previous.Token)
 	}
 }
@@ -57,6 +56,6 @@ func (c *checker) mayRepeat(job Job, attempts []*Run, next *Run) bool {
 	}
 
 	// The attempt has a result. It counts as interrupted only if a holder has waited for it in vain.
-	waited := !c.cluster.isServer() || next.From >= previous.To+reportWait
+	waited := c.cluster.Kind == InMemory || next.From >= previous.To+reportWait
 	return waited && next.From <= c.reportedBy(job, previous.Process, previous.To)
 }

@@ -38,7 +38,9 @@ func (c *checker) checkHolder(child Child, s Snapshot) {
 	status := s.Status(child.ID)
 	around := Span{s.At - handOverTime, s.At + 1}
 	for _, r := range c.runs[child.ID] {
-		if r.covers(around) && r.Told > s.At && (status.Holder.Node != r.Process.Node || status.Holder.Token != r.Token) {
+		mayHaveMerged := c.cluster.Kind == Embedded && c.outageOf(r.Process, Span{0, s.At}) != nil // leases then get new tokens
+		hasToken := status.Holder.Token == r.Token || (mayHaveMerged && status.Holder.Token > r.Token)
+		if r.covers(around) && r.Told > s.At && (status.Holder.Node != r.Process.Node || !hasToken) {
 			c.failf(child.ID, s.At, "it runs on %v with token %d, but its holder is %+v", r.Process, r.Token, status.Holder)
 		}
 	}
@@ -72,6 +74,8 @@ func (c *checker) mayHaveEnded(child Child, p *Process, reason highlander.Reason
 		return p.Stopping <= t+c.cluster.ttl() || c.outageOf(p, nearby) != nil || c.mayBeIneligible(child, p, Span{t - noticeTime, t + noticeTime})
 	case highlander.ReasonIneligible:
 		return c.mayBeIneligible(child, p, Span{t - noticeTime, t + noticeTime})
+	case highlander.ReasonNoQuorum: // it ends when the child has stopped
+		return c.cluster.Kind == Embedded && c.outageOf(p, Span{t - child.shutdown(), t}) != nil
 	case highlander.ReasonDisconnected:
 		return c.outageOf(p, nearby) != nil
 	case highlander.ReasonDied:

@@ -22,6 +22,7 @@ func (s status) isError() bool { return s.problem.Severity == problems.Error }
 // checkStatus is the rule that work which is not being done is a problem, work which is being done
 // is none, and the cause that is named is the real one.
 func (c *checker) checkStatus() {
+	c.checkClusterStatus()
 	for _, snapshot := range c.Snapshots {
 		assessment := problems.Assess(snapshot.Report, epoch.Add(snapshot.At))
 		statusOf := func(id string) status {
@@ -190,15 +191,19 @@ func (c *checker) checkLastFailure(child Child, s status) {
 // checkLosses requires that a node which has outlived an outage is not said to have died, and that
 // the gap begins when its child has stopped.
 func (c *checker) checkLosses(s status) {
+	reason := highlander.ReasonDisconnected
+	if c.cluster.Kind == Embedded {
+		reason = highlander.ReasonNoQuorum
+	}
 	for _, r := range c.runs[s.ID] {
 		outlived := r.Process.Stopping > s.at && c.isCalm(s.ID, Span{s.at, s.at})
-		if r.Cause != highlander.ErrLeaseLost || r.To > s.at || !c.cluster.isServer() || !outlived {
+		if r.Cause != highlander.ErrLeaseLost || r.To > s.at || c.cluster.Kind == InMemory || !outlived {
 			continue
 		}
 		for _, end := range s.History {
 			at := end.Time.Sub(epoch)
 			isOfRun := end.Node == r.Process.Node && at > r.LeaseSince && at <= r.To
-			if isOfRun && (end.Reason != highlander.ReasonDisconnected || at < r.To-time.Millisecond) {
+			if isOfRun && (end.Reason != reason || at < r.To-time.Millisecond) {
 				c.failf(s.ID, s.at, "an outage has stopped it at %s, but status shows %q at %s", clock(r.To), end.Reason, clock(at))
 			}
 		}

@@ -58,7 +58,7 @@ func (c *checker) wasBusy(job Job, due Span, available availability) bool {
 		if job.Rerun && r.Tick < due.From && r.From > r.Tick {
 			busy.From = r.Tick
 		}
-		if job.Rerun && c.cluster.isServer() && r.To != Never && c.reportedBy(job, r.Process, r.To) == Never {
+		if job.Rerun && c.cluster.Kind != InMemory && r.To != Never && c.reportedBy(job, r.Process, r.To) == Never {
 			busy.To = available.deadlineAfter(r.To, reportWait)
 		}
 		return r.Tick != due.From && busy.overlaps(due)

@@ -110,7 +110,7 @@ func (c *checker) checkRestarts(w Worker) {
 		if r.From < state.notBefore {
 			c.failf(w.ID, r.From, "it starts on %v, but after its last run there it must not before %s", r.Process, clock(state.notBefore))
 		}
-		restarted := i+1 < len(runs) && runs[i+1].Token == r.Token && runs[i+1].From == r.To
+		restarted := i+1 < len(runs) && runs[i+1].sharesLease(r) && runs[i+1].From == r.To
 		atOnce := state.count(w, r)
 		if w.isInTree() && w.exits() && !atOnce { // the next run is in a new tree, which counts anew
 			state.inRow, state.recent = 0, nil
@@ -156,7 +156,7 @@ func (c *checker) checkEscalation(w Worker) {
 // restarts its children without a check.
 func (c *checker) checkEligibility(child Child, inTree bool) {
 	for i, r := range c.runs[child.ID] {
-		if inTree && i > 0 && c.runs[child.ID][i-1].Token == r.Token {
+		if inTree && i > 0 && c.runs[child.ID][i-1].sharesLease(r) {
 			continue
 		}
 

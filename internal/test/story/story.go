@@ -23,13 +23,19 @@ type Cluster struct {
 
 	RideOut time.Duration // on a server: see store.Options
 
-	// Latency delays each write to a server, and each notification.
+	// Latency delays each write to a server, and each notification; in an embedded cluster, each packet.
 	Latency time.Duration
+
+	// An embedded cluster has three machines with shared ports, a quorum of two, and state folders. An
+	// idle process on each machine stands for its other programs.
+	NoPorts   bool // there are no idle processes, so a, b and c must have one replica each
+	NoQuorum  bool // the rules do not allow for this
+	NoFolders bool // nor for this
 }
 
-func (c Cluster) isServer() bool { return c.Kind != InMemory }
+func (c Cluster) isServer() bool { return c.Kind == Notifying || c.Kind == Polling }
 
-// ttl returns how long the lease of a dead node lasts.
+// ttl returns how long the lease of a killed process lasts.
 func (c Cluster) ttl() time.Duration {
 	if !c.isServer() {
 		return 0
@@ -45,6 +51,7 @@ const (
 	Notifying Kind = "notifying"      // package store on a storetest.Server
 	Polling   Kind = "polling"        // the same, through a store.Poller
 	InMemory  Kind = "highlandertest" // package highlandertest
+	Embedded  Kind = "embedded"       // package gossip
 )
 
 // Host is the name of a machine. Several replicas may share one.

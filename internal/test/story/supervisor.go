@@ -67,7 +67,9 @@ func (w *world) nodeName(host Host) string {
 func (s *supervisor) runProcess(ctx context.Context) {
 	p := &process{recorder: &s.world.recorder}
 	p.tryMark = tryMark{s.world.markOf(s.Replica), &p.killed}
-	p.node, p.crash = s.world.backend.join(s.name)
+	if p.node, p.crash = s.world.backend.join(ctx, s.name); p.node == nil {
+		return
+	}
 	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Stopping: Never}
 	p.record(func(j *Journal) { j.Processes = append(j.Processes, p.Process) })
 	services := p.services(s.world.program)

@@ -1,0 +1,122 @@
+package story
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"testing/synctest"
+	"time"
+)
+
+// Netsplit separates one machine of an embedded cluster from the others. It is over when the sides
+// have had the time to merge.
+type Netsplit struct {
+	Host Host
+	For  time.Duration
+}
+
+func (a Netsplit) do(w *world) {
+	e, machine := w.backend.(*embedded), a.Host.machine()
+	split := Span{now(), now() + a.For}
+	w.recordSilence(split.From)
+	e.setIsolated(machine, true)
+	time.Sleep(a.For)
+	if a.For >= 2*silenceTime {
+		w.inspectSides(e, machine)
+		split.To = now()
+	}
+	e.setIsolated(machine, false)
+	time.Sleep(mergeTime)
+
+	w.record(func(j *Journal) {
+		for _, p := range j.Processes {
+			if p.Host.machine() == machine && p.To >= split.From {
+				j.Outages = append(j.Outages, &Outage{Span: split, Only: p})
+			}
+		}
+	})
+}
+
+// inspectSides records the report of each machine during a netsplit.
+func (w *world) inspectSides(e *embedded, cutOff int) {
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	defer cancel()
+	for _, n := range e.steadyNodes() {
+		report, err := n.Inspect(ctx)
+		side := Side{Snapshot{now(), report, err}, n.machine == cutOff}
+		w.record(func(j *Journal) { j.Sides = append(j.Sides, side) })
+	}
+}
+
+// PowerFailure switches machines of an embedded cluster off at the same instant, each for its own
+// time. It is over when the last one has had the time to find the others.
+type PowerFailure struct{ For map[Host]time.Duration }
+
+func (a PowerFailure) do(w *world) {
+	e, from := w.backend.(*embedded), now()
+	byReturn := slices.SortedFunc(maps.Keys(a.For), func(x, y Host) int { return cmp.Compare(a.For[x], a.For[y]) })
+	switch firstBack := from + a.For[byReturn[0]]; len(byReturn) {
+	case 1:
+		w.recordSilence(from)
+	case 2: // for all that the survivor knows, the machine that stays away had a quorum until now
+		w.recordLackOfQuorum(Span{from, firstBack})
+		w.recordSilence(firstBack + idleDelay)
+	default:
+		w.recordLackOfQuorum(Span{from, from + a.For[byReturn[1]] + w.waitForLostFolder()})
+	}
+
+	for _, host := range byReturn {
+		e.setIsolated(host.machine(), true)
+		e.stopIdle[host.machine()]()
+		for _, i := range w.replicasOn(host) {
+			synctest.Wait()
+			w.replicas[i].kill()
+		}
+	}
+	for _, host := range byReturn {
+		time.Sleep(from + a.For[host] - now())
+		e.boot(host.machine())
+		for _, i := range w.replicasOn(host) {
+			time.Sleep(startInterval)
+			w.replicas[i] = w.startReplica(w.replicas[i].Replica)
+		}
+	}
+	time.Sleep(mergeTime)
+}
+
+// waitForLostFolder returns how long a cluster that stops now may wait, after its restart, for the
+// folder of a replica that was killed for good.
+func (w *world) waitForLostFolder() (wait time.Duration) {
+	w.record(func(j *Journal) {
+		for i, span := range j.Events {
+			if kill, ok := j.Story.Events[i].Action.(Kill); ok && kill.RestartAfter == 0 && span.extended(deadFolderTime+handOverTime).contains(now()) {
+				wait = folderWait
+			}
+		}
+	})
+	return wait
+}
+
+// replicasOn returns the positions of the replicas on the machine of a host.
+func (w *world) replicasOn(host Host) (positions []int) {
+	for i, r := range w.replicas {
+		if r.Host.machine() == host.machine() {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// recordSilence records that one machine does not answer. It may have the coordinator, so all
+// requests may wait as after an outage, but no other machine may lose a lease.
+func (w *world) recordSilence(at time.Duration) {
+	w.record(func(j *Journal) {
+		j.Silences = append(j.Silences, at)
+		j.Outages = append(j.Outages, &Outage{Span: Span{at, at}})
+	})
+}
+
+func (w *world) recordLackOfQuorum(s Span) {
+	w.record(func(j *Journal) { j.Outages = append(j.Outages, &Outage{Span: s}) })
+}

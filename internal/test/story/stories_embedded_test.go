@@ -1,0 +1,82 @@
+package story
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander/cron"
+)
+
+var onlyEmbedded = []Kind{Embedded}
+
+// holderIsCutOff has two processes on each machine, so the holder's side has as many as the quorum.
+var holderIsCutOff = Story{
+	Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", StopTime: 4 * second, Checkpoint: true}}}},
+	Replicas: replicasOn("a"),
+	Events: []Event{
+		{After: 6 * second, Action: Join{"b", oldVersion}},
+		{After: 2 * second, Action: Netsplit{"a", 15 * second}},
+	},
+	Quiet: 2 * second,
+}
+
+func TestHolderThatIsCutOffStopsBeforeAnotherHostStarts(t *testing.T) {
+	playOn(t, onlyEmbedded, holderIsCutOff, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "ab") })
+}
+
+func TestWithoutQuorumANetsplitRunsTwoChildren(t *testing.T) {
+	s := holderIsCutOff
+	s.Cluster = Cluster{Kind: Embedded, NoQuorum: true}
+	expectViolation(t, s, "while it runs on")
+}
+
+var frequentJob = Program{Jobs: []Job{{Child: Child{ID: "job", Checkpoint: true}, Every: 10 * second, Takes: second}}}
+
+// powerFailsAfterPause cuts the power in the instant in which the pause is confirmed.
+var powerFailsAfterPause = Story{
+	Cluster:  Cluster{NoPorts: true},
+	Program:  frequentJob,
+	Replicas: replicasOn("a", "b", "c"),
+	Events: []Event{
+		{After: 12 * second, Action: Request{Verb: Pause, ID: "job"}},
+		{Action: PowerFailure{map[Host]time.Duration{"a": 3 * second, "b": 2 * second, "c": second}}},
+	},
+	Quiet: 15 * second,
+}
+
+func TestPauseOutlastsAPowerFailureOfAllHosts(t *testing.T) {
+	playOn(t, onlyEmbedded, powerFailsAfterPause, func(t *testing.T, j *Journal) {
+		status, err := cron.DecodeStatus(last(j.Snapshots).Status("job").Checkpoint)
+		if runs := j.RunsOf("job"); err != nil || !status.Paused || len(runs) != 1 {
+			t.Errorf("the job has run %d times, and has the status %+v, %v; want one run and a pause", len(runs), status, err)
+		}
+	})
+}
+
+func TestWithoutFoldersAPowerFailureEndsAPause(t *testing.T) {
+	s := powerFailsAfterPause
+	s.Cluster.Kind, s.Cluster.NoFolders = Embedded, true
+	expectViolation(t, s, "starts during a pause")
+}
+
+func TestTwoOfThreeHostsReturnAndMissNoTick(t *testing.T) {
+	s := Story{
+		Program:  frequentJob,
+		Replicas: replicasOn("a", "b", "c"),
+		Events:   []Event{{After: 12 * second, Action: PowerFailure{map[Host]time.Duration{"a": 35 * second, "b": second, "c": second}}}},
+		Quiet:    2 * second,
+	}
+	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) { expectCounts(t, j, "job", cron.Counts{Succeeded: 5}) })
+}
+
+// expectViolation plays a story whose cluster lacks a safeguard.
+func expectViolation(t *testing.T, s Story, text string) {
+	t.Parallel()
+	journal := Play(t, s)
+	violations := Check(journal)
+	if !slices.ContainsFunc(violations, func(v Violation) bool { return strings.Contains(v.Text, text) }) {
+		t.Errorf("the violations are %v, want one with %q\n%v", violations, text, journal)
+	}
+}
