@@ -4,8 +4,8 @@ metadata:
   name: embedded
 spec:
   replicas: 3
-  minReadySeconds: 30  # a release that fails within this time replaces no old pod; a new pod also needs 5 s to copy checkpoints
-  strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}  # no old pod goes before a new one is ready
+  minReadySeconds: 30  # a release that fails within this time replaces only one old pod; a new pod also needs 5 s to copy checkpoints
+  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}  # with a fourth pod, two pairs could each have the quorum
   selector: {matchLabels: {app: embedded}}
   template:
     metadata: {labels: {app: embedded}}
@@ -20,9 +20,8 @@ spec:
           image: registry.example/app:1  # yours, with highlander in it
           command: [highlander, serve, --id, embedded, --revision, $(REVISION), --http, ":7980", --, /usr/bin/worker]
           env:
-            # Keep expect above half of the replicas. Without it, each new pod runs the command
-            # while DNS still has the addresses of pods that are gone.
-            - {name: HIGHLANDER_CLUSTER, value: "gossip://0.0.0.0:7946?join=embedded&expect=2&key-file=/etc/highlander/key"}
+            # Keep the quorum above half of the replicas.
+            - {name: HIGHLANDER_CLUSTER, value: "gossip://0.0.0.0:7946?join=embedded&key-file=/etc/highlander/key&quorum=2"}
             - {name: REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}

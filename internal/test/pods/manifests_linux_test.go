@@ -124,8 +124,7 @@ func testEmbedded(n namespace) {
 	second := n.replaceBehindDNSCache("embedded")
 	n.checkStatus(second, "worker")
 
-	n.rollOut("embedded")
-	third := n.next(second)
+	third := n.onNewPod("embedded", n.rollOut("embedded"))
 	n.kill(third.Pod, "worker")
 	n.next(third)
 	n.checkOneAtATime("embedded")

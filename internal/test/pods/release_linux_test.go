@@ -48,6 +48,7 @@ func TestReleases(t *testing.T) {
 func (n namespace) checkGoodReleaseMovesOnce(deployment string) Run {
 	n.t.Helper()
 	before := n.current(deployment)
+	n.replaceLast(before.Pod, deployment)
 	count := len(n.runs(deployment))
 	n.rollOut(deployment)
 	after := n.next(before)
@@ -62,6 +63,7 @@ func (n namespace) checkGoodReleaseMovesOnce(deployment string) Run {
 func (n namespace) checkBadReleaseStalls(deployment, container string) Run {
 	n.t.Helper()
 	before := n.current(deployment)
+	n.replaceLast(before.Pod, deployment)
 	old := n.podsOf(deployment)
 	n.release(deployment, "FAILS=1")
 	back := n.next(before) // the bad command reports no run
@@ -79,12 +81,32 @@ func (n namespace) checkBadReleaseStalls(deployment, container string) Run {
 	if _, err := n.try("busybox", "wget", "-O-", "http://"+n.addressOf(added[0])+":7980/readyz"); err == nil || !strings.Contains(err.Error(), "503") {
 		n.t.Errorf("/readyz of the bad release: %v", err)
 	}
-	n.await(fmt.Sprintf("%d of %d, 1 updated", len(old), len(old)+1), "get", "deployment", deployment,
+	total := len(old) + n.surge(deployment)
+	n.awaitPods(deployment, strconv.Itoa(total))
+	n.await(fmt.Sprintf("%d of %d, 1 updated", total-1, total), "get", "deployment", deployment,
 		"--output", "jsonpath={.status.readyReplicas} of {.status.replicas}, {.status.updatedReplicas} updated")
 	if deleted := n.get("{.items[*].metadata.deletionTimestamp}", "pods"); deleted != "" {
 		n.t.Errorf("the rollout has deleted pods at %s", deleted)
 	}
 	return back
+}
+
+// surge returns how many pods a rollout adds before it removes any.
+func (n namespace) surge(deployment string) int {
+	n.t.Helper()
+	surge, err := strconv.Atoi(n.get("{.spec.strategy.rollingUpdate.maxSurge}", "deployment", deployment))
+	must(n.t, err)
+	return surge
+}
+
+// replaceLast keeps a rollout without a surge from beginning with the holder's pod, which would move
+// the work once more.
+func (n namespace) replaceLast(pod, deployment string) {
+	n.t.Helper()
+	if n.surge(deployment) == 0 {
+		n.kubectl("annotate", "pods", "--all", "controller.kubernetes.io/pod-deletion-cost-")
+		n.kubectl("annotate", "pod", pod, "controller.kubernetes.io/pod-deletion-cost=1")
+	}
 }
 
 // rollBack undoes a stalled rollout, and returns the run of the old pod that does the work.
