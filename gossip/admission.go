@@ -38,6 +38,17 @@ func newAdmission(cfg Config) *admission {
 
 func (c *Cluster) isApart() bool { return c.admission.apart.Load() }
 
+// takesGossip reports whether memberlist may introduce other nodes. Gossip that was meant for the
+// previous process on this port must not bypass the admission.
+func (c *Cluster) takesGossip() bool {
+	select {
+	case <-c.admission.done:
+		return true
+	default:
+		return len(c.agent.state().members) > 1
+	}
+}
+
 func (c *Cluster) isSibling(p coordinator.Peer) bool { return c.agent.state().self.SameHost(p) }
 
 // admit ends step 1 of the admission, and returns after step 2. It may be called again, and concurrently.

@@ -167,6 +167,9 @@ func (c *Cluster) take(s *stream) (func(*stream), error) {
 	case forChecking:
 		c.agent.heard(g)
 	case forMemberlist:
+		if c.isApart() { // the sender has greeted the previous process on this port
+			return nil, errEnded
+		}
 		return func(s *stream) { c.network.streams <- s }, nil
 	case forLink:
 		return c.takeLink, nil

@@ -144,7 +144,7 @@ func (t *memberlistTransport) receive() {
 		if err != nil { // on Windows, an earlier packet was refused
 			continue
 		}
-		if packet := t.c.keys.open(buffer[:n]); len(packet) > 0 {
+		if packet := t.c.keys.open(buffer[:n]); len(packet) > 0 && t.c.takesGossip() {
 			t.packets <- &memberlist.Packet{Buf: packet, From: from, Timestamp: time.Now()}
 		}
 	}

@@ -2,6 +2,7 @@ package gossip_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
 	"highlander/gossip"
 	"highlander/internal/test/suite"
 )
@@ -238,4 +240,27 @@ func TestQuorumStartsDespiteAStrangerOnTheThirdHost(t *testing.T) {
 	b := hosts[1].begin(hosts[1].cfg.StartingAlone(), hosts[1].listen())
 	acquire(t, receive(t, a, "the first node"), "id")
 	receive(t, b, "the second node")
+}
+
+// A node that has taken the port of another gets the packets that were meant for its predecessor.
+func TestGossipDoesNotAdmitANode(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	a := w.hosts(2, "a")[0].start()
+
+	var copies atomic.Int32
+	transport := bind(t, 0)
+	send := transport.port.Send
+	transport.port.Send = func(packet []byte, addr string) error {
+		defer copies.Add(1)
+		return errors.Join(send(packet, a.Addr()), send(packet, addr))
+	}
+	b, err := w.tryJoin(t.Context(), transport, "b")
+	suite.Must(t, err)
+	w.join("c", b)
+
+	w.awaitView(a, "some gossip", func([]highlander.Member) bool { return copies.Load() >= 3 })
+	if members := membersOf(a); len(members) != 1 {
+		t.Errorf("the node sees %v", members)
+	}
 }
