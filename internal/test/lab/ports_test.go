@@ -175,7 +175,7 @@ func TestCutOfAHostWithSeveralProgramsRunsNothingTwice(t *testing.T) {
 		s.moveWorkTo(host)
 		s.Set(func(from, to int) Link { return Link{Cut: from == host.number || to == host.number} })
 		s.awaitWork(s.nodesOn(host)...)
-		must(t, s.migrate(without(s.hosts(), host)...))
+		must(t, s.migrate(without(s.hosts(), host)[0]))
 		s.Set(func(_, _ int) Link { return Link{} })
 		s.awaitMembers(host)
 		s.awaitWork()
@@ -183,14 +183,15 @@ func TestCutOfAHostWithSeveralProgramsRunsNothingTwice(t *testing.T) {
 	s.finish()
 }
 
-// The host that has saved last stays off, and so does a migration that has left a folder on each host.
+// The host that has saved last stays off, and so does a migration that has left a folder on another host.
 func TestTwoHostsGoOnAfterAPowerFailureOfAll(t *testing.T) {
+	suite.NeedSoak(t)
 	const folderWait = 30 * time.Second
 	s := newSite(t)
 	s.startInOrder(s.Nodes...)
-	for _, off := range s.victims() {
+	for _, off := range s.hosts() {
 		s.moveWorkTo(off)
-		must(t, s.migrate(s.hosts()...))
+		must(t, s.migrate(without(s.hosts(), off)[0]))
 		s.job.nextRuns(1)
 		s.job.operate("pause")
 		s.Set(func(_, _ int) Link { return Link{Cut: true} })

@@ -423,3 +423,16 @@ func TestPlansRepeatAndHaveEveryKind(t *testing.T) {
 		}
 	}
 }
+
+func TestHostRemembersTheHolderWhileOneOfItsNodesRuns(t *testing.T) {
+	var c checker
+	for _, node := range []string{"n1", "n1b", "n2", "n2b", "n3", "n3b"} {
+		c.Processes = append(c.Processes, Process{Node: node, Host: node[:2]})
+	}
+	for _, node := range []string{"n1", "n2", "n3", "n2b", "n3b"} {
+		c.Processes = append(c.Processes, Process{Node: node, Host: node[:2], Started: time.Minute})
+		if got := c.replacesAllButOne(Span{time.Minute, time.Minute}); got != (node == "n3b") {
+			t.Errorf("after the restart of %s, the excuse for a second child is %t", node, got)
+		}
+	}
+}
