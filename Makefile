@@ -136,7 +136,7 @@ test-old-valkey:
 	$(call test-on,redis,valkey-server,9.0.3,redis-server)
 
 # The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
-SOAK_TESTS := race plain pods systemd oldest old-servers
+SOAK_TESTS := race plain pods systemd oldest-root oldest-others old-servers
 SOAK_SEEDS := properties leasing coordinator stories
 SOAK_LABS := $(addprefix faults-,embedded postgres mysql etcd) $(addprefix cron-,embedded postgres etcd) \
 	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports
@@ -158,7 +158,10 @@ soak-plain: vet test-plain
 soak-pods: test-pods
 soak-systemd:
 	$(TEST) ./$(SYSTEMD)
-soak-oldest: test-oldest
+soak-oldest-root:
+	$(MAKE) test-oldest LIBRARIES=.
+soak-oldest-others:
+	$(MAKE) test-oldest LIBRARIES='$(filter-out .,$(LIBRARIES))'
 soak-old-servers: test-old-servers
 
 soak-properties:
