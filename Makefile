@@ -136,7 +136,7 @@ test-old-valkey:
 	$(call test-on,redis,valkey-server,9.0.3,redis-server)
 
 # The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
-SOAK_TESTS := race plain pods systemd oldest-root oldest-others old-servers
+SOAK_TESTS := vet race plain pods systemd oldest-root oldest-others old-servers
 SOAK_SEEDS := properties leasing coordinator stories
 SOAK_LABS := $(addprefix faults-,embedded postgres mysql etcd) $(addprefix cron-,embedded postgres etcd) \
 	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports
@@ -154,7 +154,8 @@ soak-parts:
 
 soak-race: test-race
 	$(RACE) $(TEST) -race $(addprefix ./,$(CLIENT_GO))
-soak-plain: vet test-plain
+soak-vet: vet
+soak-plain: test-plain
 soak-pods: test-pods
 soak-systemd:
 	$(TEST) ./$(SYSTEMD)
