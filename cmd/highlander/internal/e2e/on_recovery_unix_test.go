@@ -117,7 +117,7 @@ type trio struct {
 func (r *trio) start(host string, args ...string) {
 	r.replicas[host] = start(r.t, slices.Concat(args[:1], []string{"--cluster", r.url(host) + r.params}, r.inbox.flags(host), args[1:])...)
 	if log := r.replicas[host].stderr; r.server == nil { // the cluster forgets all if the old nodes leave first
-		pollUntil(r.t, "the node to join", func() bool { return log.count("joined the cluster")+log.count("starts the cluster") > 0 })
+		pollUntil(r.t, "the node to join", func() bool { return log.count("joined the cluster")+log.count("found no other") > 0 })
 	}
 }
 
