@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -154,10 +155,20 @@ func (s *search) refer(addr string) {
 // node turns out to have ended, as when its host is back without it.
 func (s *search) visitLost(n lostNode) bool {
 	r := s.visitAddr(n.Addr, n.Name)
-	if !n.ended && isConnRefused(r.err) && s.c.hasEnded(n.Peer) {
+	if !n.ended && (s.isReplaced(n.Peer) || isConnRefused(r.err) && s.c.hasEnded(n.Peer)) {
 		s.c.agent.post(func() { s.c.agent.node.Ended(n.Name) })
 	}
 	return r.kind == found
+}
+
+// isReplaced reports whether another member answers at the address of a lost node. After a quick
+// reboot, that member may have joined before the lost node timed out.
+func (s *search) isReplaced(lost coordinator.Peer) bool {
+	if !s.c.isMemberAt(lost.Addr) {
+		return false
+	}
+	_, err := s.c.greet(reachTimeout, lost.Addr, greeting{For: forReaching, To: lost.Name})
+	return errors.Is(err, errEnded)
 }
 
 // unanswered returns the seeds whose last visit failed.
