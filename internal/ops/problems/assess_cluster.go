@@ -68,7 +68,7 @@ func (c clusterState) problems() []Problem {
 	}
 	if len(riding) > 0 {
 		last := slices.MaxFunc(riding, func(a, b highlander.Member) int { return a.RidesOutUntil.Compare(b.RidesOutUntil) })
-		detail := "if it is alive, what ran there goes on until " + localTime(last.RidesOutUntil) + " at most"
+		detail := "if it is alive, what ran there goes on until " + Time(last.RidesOutUntil) + " at most"
 		problems = append(problems, problemOfNodes(RidingOut, riding, detail))
 	}
 	// A server that refuses writes silences all nodes, and the pause says so.
@@ -86,7 +86,7 @@ func describePause(pause highlander.Pause) string {
 	if pause.Until.IsZero() {
 		return "as " + pause.Cause
 	}
-	return fmt.Sprintf("until %s at most, as %s", localTime(pause.Until), pause.Cause)
+	return fmt.Sprintf("until %s at most, as %s", Time(pause.Until), pause.Cause)
 }
 
 // problemOfNodes returns one problem for silent nodes. It has a time only if they went silent together.

@@ -27,38 +27,38 @@ func TestStateOfTheClusterExplainsItsIDs(t *testing.T) {
 		want     []string
 	}{
 		"silent holder": {id: held, members: []highlander.Member{a, b}, severity: Error, want: []string{
-			"mailer: holder silent since " + localTime(since) + ", on a",
-			"a, b: unreachable since " + localTime(since),
+			"mailer: holder silent since " + Time(since) + ", on a",
+			"a, b: unreachable since " + Time(since),
 		}},
 		"nodes that went silent apart": {id: held, members: []highlander.Member{b, {Node: "c#1", SilentSince: since.Add(-time.Minute)}}, severity: Warning, want: []string{
 			"b, c: unreachable",
 		}},
 		"host with two nodes": {id: finished, members: []highlander.Member{a, {Node: "a#2", SilentSince: since}}, severity: Warning, want: []string{
-			"a: unreachable since " + localTime(since),
+			"a: unreachable since " + Time(since),
 		}},
 		"server that silences all nodes": {id: held, members: []highlander.Member{a, b}, pause: highlander.Pause{Cause: "the server refuses writes"}, severity: Error, want: []string{
-			"mailer: holder silent since " + localTime(since) + ", on a: the server refuses writes",
+			"mailer: holder silent since " + Time(since) + ", on a: the server refuses writes",
 			"cluster: new work paused, as the server refuses writes",
 		}},
 		"silent holder of a finished id": {id: finished, members: []highlander.Member{a}, severity: Warning, want: []string{
-			"a: unreachable since " + localTime(since),
+			"a: unreachable since " + Time(since),
 		}},
 		"riding out": {id: held, members: []highlander.Member{{Node: "a#1"}}, missing: []highlander.Member{riding}, severity: Warning, want: []string{
-			"c: riding out since " + localTime(since) + ", if it is alive, what ran there goes on until " + localTime(until) + " at most",
+			"c: riding out since " + Time(since) + ", if it is alive, what ran there goes on until " + Time(until) + " at most",
 		}},
 		"pause beside a holder": {id: held, pause: highlander.Pause{Cause: "b has not answered", Until: until}, severity: Warning, want: []string{
-			"cluster: new work paused, until " + localTime(until) + " at most, as b has not answered",
+			"cluster: new work paused, until " + Time(until) + " at most, as b has not answered",
 		}},
 		"wait for checkpoints without a holder": {id: vacant, pause: folderWait, severity: Error, want: []string{
-			"mailer: no holder since " + localTime(since) + ", last on a, which died, froze or was cut off",
+			"mailer: no holder since " + Time(since) + ", last on a, which died, froze or was cut off",
 			"cluster: new work paused, as jobs wait",
 		}},
 		"wait for the checkpoint of a crontab": {id: line, pause: folderWait, severity: Error, want: []string{
-			"mailer: no holder since " + localTime(since) + ", as jobs wait",
+			"mailer: no holder since " + Time(since) + ", as jobs wait",
 			"cluster: new work paused, as jobs wait",
 		}},
 		"pause without a holder": {id: vacant, pause: highlander.Pause{Cause: "the server refuses writes"}, severity: Error, want: []string{
-			"mailer: no holder since " + localTime(since) + ", as the server refuses writes",
+			"mailer: no holder since " + Time(since) + ", as the server refuses writes",
 			"cluster: new work paused, as the server refuses writes",
 		}},
 	} {

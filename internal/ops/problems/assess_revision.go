@@ -36,9 +36,9 @@ func (all standings) problemOf(id highlander.IDStatus, now time.Time) Problem {
 		return Problem{}
 	}
 
-	p := Problem{Kind: BadRevision, Detail: fmt.Sprintf("%s failed on %s at %s", last.Revision, Host(last.Node), localTime(last.FailedAt))}
+	p := Problem{Kind: BadRevision, Detail: fmt.Sprintf("%s failed on %s at %s", last.Revision, Host(last.Node), Time(last.FailedAt))}
 	if holder.Revision != last.Revision && now.Before(last.RetryAt) { // without another revision, it does not pause
-		p.Detail += fmt.Sprintf(" (next try at %s)", localTime(last.RetryAt))
+		p.Detail += fmt.Sprintf(" (next try at %s)", Time(last.RetryAt))
 	}
 	switch {
 	case last.Died:

@@ -19,7 +19,7 @@ func successes(seconds ...int) string {
 
 func TestRunThatTakesFarLongerThanUsualIsAWarning(t *testing.T) {
 	const tenMinutes = `"run":{"t":@-10,"n":"a#1","a":1}`
-	const warning = "run is slow since 2027-03-01 03:02:00, on a; it usually takes up to "
+	const warning = "run is slow since 2027-03-01 03:02:00 UTC, on a; it usually takes up to "
 
 	for name, c := range map[string]struct{ state, want string }{
 		"a job that takes seconds":  {tenMinutes + successes(2, 4, 3), warning + "4s"},

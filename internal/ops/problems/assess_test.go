@@ -62,68 +62,68 @@ func TestProblemOfAnID(t *testing.T) {
 	}{
 		"a crash loop that has just moved": {
 			with(loop, running("x", "a#1", "b#1")),
-			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last on b: exit status 37",
+			"crash loop since 2027-03-01 02:12:00 UTC, failed 14 times in a row, last on b: exit status 37",
 		},
 		"a crash loop in a pause": {
 			with(loop, vacant("x", ended(0, "b#1", "failed"))),
-			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last on b (no holder now): exit status 37",
+			"crash loop since 2027-03-01 02:12:00 UTC, failed 14 times in a row, last on b (no holder now): exit status 37",
 		},
 		"a crash loop beside a node that is not eligible": {
 			with(loop, vacant("x", ended(0, "a#1", "ineligible"), ended(0, "b#1", "failed"))),
-			"crash loop since 2027-03-01 02:12:00, failed 14 times in a row, last on b (no holder now): exit status 37",
+			"crash loop since 2027-03-01 02:12:00 UTC, failed 14 times in a row, last on b (no holder now): exit status 37",
 		},
 		"a crash loop that was shut down": {
 			with(loop, vacant("x", ended(0, "b#1", "stopped"))),
-			"no holder since 2027-03-01 03:12:00, last on b, which was stopped",
+			"no holder since 2027-03-01 03:12:00 UTC, last on b, which was stopped",
 		},
 		"a failure that the holder has yet to outlast": {
 			with(highlander.Failure{Time: minute(-1), Node: "b#1", Error: "no disk", InRow: 1, Since: minute(-1)}, heldAfter(time.Minute)),
-			"failed recently at 2027-03-01 03:11:00, on b: no disk",
+			"failed recently at 2027-03-01 03:11:00 UTC, on b: no disk",
 		},
 		"a child that kills its process after minutes": {
 			survivor,
-			"crash loop since 2027-03-01 03:04:00, its last 3 holders have died or frozen, the last on a",
+			"crash loop since 2027-03-01 03:04:00 UTC, its last 3 holders have died or frozen, the last on a",
 		},
 		"a run that waits for a retry": {
 			job(`"run":{"t":@-1,"o":"failed","n":"a#1","a":1,"e":"no disk"}`),
-			"failed recently at 2027-03-01 03:11:00, on a, and will be tried again: no disk",
+			"failed recently at 2027-03-01 03:11:00 UTC, on a, and will be tried again: no disk",
 		},
 		"deaths between the runs of a job":        {idleJob, ""},
 		"a crash loop that is over":               {with(recovered, failing(3, running("x", "a#1", "b#1"))), ""},
 		"a crash loop that 0.2 has long outlived": {with(oldLoop, heldLong), ""},
 		"a child that kills its process": {
 			running("x", "a#4", "b#1", deaths...),
-			"crash loop since 2027-03-01 03:04:00, its last 3 holders have died or frozen, the last on a",
+			"crash loop since 2027-03-01 03:04:00 UTC, its last 3 holders have died or frozen, the last on a",
 		},
 		"a holder that survives":      {heldAfter(6*time.Minute, deaths...), ""},
 		"one after a burst of deaths": {heldAfter(10*time.Second, deaths[0], deaths[0], deaths[0]), ""},
 		"two deaths":                  {running("x", "a#4", "b#1", deaths[1:]...), ""},
-		"an outage":                   {vacant("x", ended(0, "a#1", "disconnected")), "no holder since 2027-03-01 03:12:00, last on a, which could not reach the server"},
-		"no node is eligible":         {vacant("x", ended(0, "a#1", "ineligible")), "no holder since 2027-03-01 03:12:00, last on a, which failed its eligibility check"},
-		"a child that is stuck":       {with(highlander.Failure{Time: night, Node: "a#1", Error: "why", Stuck: true}, running("x", "a#1", "")), "stuck since 2027-03-01 03:12:00, on a: why"},
+		"an outage":                   {vacant("x", ended(0, "a#1", "disconnected")), "no holder since 2027-03-01 03:12:00 UTC, last on a, which could not reach the server"},
+		"no node is eligible":         {vacant("x", ended(0, "a#1", "ineligible")), "no holder since 2027-03-01 03:12:00 UTC, last on a, which failed its eligibility check"},
+		"a child that is stuck":       {with(highlander.Failure{Time: night, Node: "a#1", Error: "why", Stuck: true}, running("x", "a#1", "")), "stuck since 2027-03-01 03:12:00 UTC, on a: why"},
 		"it was stuck elsewhere":      {with(highlander.Failure{Time: night, Node: "c#1", Stuck: true}, running("x", "a#1", "b#1")), ""},
 		"a job that is on time":       {job(`"next":"@0"`), ""},
-		"a job that is overdue":       {job(`"next":"@-2"`), "overdue since 2027-03-01 03:10:00, a holds it, and has not started that tick"},
+		"a job that is overdue":       {job(`"next":"@-2"`), "overdue since 2027-03-01 03:10:00 UTC, a holds it, and has not started that tick"},
 		"a job that is paused":        {job(`"paused":true`), "paused, no tick runs until highlander cron resume"},
 		"a job from the future":       {job(`"last":"@9"`), "clock ahead, its last tick is in the future; correct the clocks, then use highlander cron reset"},
 		"a damaged job":               {job(`"last":null`), "stuck, the job's state is damaged: it has no last tick"},
-		"a missed tick":               {job(`"results":[{"t":@-1,"c":1,"o":"missed"}]`), "last tick missed at 2027-03-01 03:11:00, no node could start it in time"},
+		"a missed tick":               {job(`"results":[{"t":@-1,"c":1,"o":"missed"}]`), "last tick missed at 2027-03-01 03:11:00 UTC, no node could start it in time"},
 		"a run that takes its time":   {job(`"run":{"t":@-3,"n":"a#1","a":1},"results":[{"t":@-2,"c":2,"o":"skipped"}]`), ""},
 		"a run that hangs": {
 			job(`"run":{"t":@-4,"n":"a#1","a":1},"results":[{"t":@-3,"c":3,"o":"skipped"}]`),
-			"run hangs since 2027-03-01 03:08:00, on a; ticks skipped for it: 3",
+			"run hangs since 2027-03-01 03:08:00 UTC, on a; ticks skipped for it: 3",
 		},
 		"a rare run that hangs": {
 			job(`"run":{"t":@-120,"n":"a#1","a":1},"results":[{"t":@-61,"c":1,"o":"skipped"}]`),
-			"run hangs since 2027-03-01 01:12:00, on a; ticks skipped for it: 1",
+			"run hangs since 2027-03-01 01:12:00 UTC, on a; ticks skipped for it: 1",
 		},
 		"overlapping runs that hang": {
 			job(fourRuns + `,"results":[{"t":@-5,"o":"succeeded","a":1,"d":9000}]`),
-			"run hangs since 2027-03-01 03:08:00, on a; no run has ended since, and 4 are going",
+			"run hangs since 2027-03-01 03:08:00 UTC, on a; no run has ended since, and 4 are going",
 		},
 		"rare overlapping runs that hang": {
 			job(`"run":{"t":@-61,"a":1},"earlier":[{"t":@-90,"n":"a#1","a":1}],"results":[{"t":@-119,"o":"succeeded","a":1}]`),
-			"run hangs since 2027-03-01 01:42:00, on a; no run has ended since, and 2 are going",
+			"run hangs since 2027-03-01 01:42:00 UTC, on a; no run has ended since, and 2 are going",
 		},
 		"overlapping runs that are always long": {job(fourRuns + `,"results":[{"t":@-30,"o":"succeeded","a":1,"d":300000}]`), ""},
 		"overlapping runs of a new job":         {job(fourRuns), ""},
@@ -133,7 +133,7 @@ func TestProblemOfAnID(t *testing.T) {
 		},
 		"a success that is older than a failure": {
 			job(`"results":[{"t":@-3,"o":"succeeded","a":1,"d":170000},{"t":@-1,"o":"failed","n":"b#1","a":1}]`),
-			"last run failed at 2027-03-01 03:11:00, on b",
+			"last run failed at 2027-03-01 03:11:00 UTC, on b",
 		},
 		"a success after a failure under a fast clock": {
 			job(`"results":[{"t":@-1,"o":"succeeded","a":1},{"t":@60,"o":"failed","n":"b#1","a":1}]`),
@@ -141,24 +141,24 @@ func TestProblemOfAnID(t *testing.T) {
 		},
 		"a run that an outage has cut short": {
 			afterOutage(`"results":[{"t":@-2,"o":"interrupted","n":"b#1","a":1,"d":57000,"e":"lease lost"}]`),
-			"last run failed at 2027-03-01 03:10:57, on b, which could not reach the server (interrupted): lease lost",
+			"last run failed at 2027-03-01 03:10:57 UTC, on b, which could not reach the server (interrupted): lease lost",
 		},
 		"a run that was stopped before an outage": {
 			afterOutage(`"results":[{"t":@-5,"o":"interrupted","n":"b#1","a":1,"e":"stopped by an operator"}]`),
-			"last run failed at 2027-03-01 03:07:00, on b (interrupted): stopped by an operator",
+			"last run failed at 2027-03-01 03:07:00 UTC, on b (interrupted): stopped by an operator",
 		},
 		"a job that was stopped and paused": {
 			job(`"paused":true,"results":[{"t":@-5,"o":"interrupted","n":"b#1","a":1,"e":"stopped by an operator"}]`),
 			"paused, no tick runs until highlander cron resume",
 		},
-		"a run of 0.2 that has failed": {job(failedRun), "last run failed at 2027-03-01 03:11:00, on b: exit status 3"},
+		"a run of 0.2 that has failed": {job(failedRun), "last run failed at 2027-03-01 03:11:00 UTC, on b: exit status 3"},
 		"a job that fails every run": {
 			with(highlander.Failure{Tick: minute(-1), Error: "exit status 3", InRow: 40, Since: minute(-40)}, job(failedRun)),
-			"last run failed since 2027-03-01 02:32:00, 40 runs in a row, the last on b: exit status 3",
+			"last run failed since 2027-03-01 02:32:00 UTC, 40 runs in a row, the last on b: exit status 3",
 		},
 		"background work that was stopped": {
 			job(`"results":[{"t":@-1,"o":"succeeded","n":"a#1","a":1,"b":"stopped"}]`),
-			"last run failed at 2027-03-01 03:11:00, on a (its background processes were stopped)",
+			"last run failed at 2027-03-01 03:11:00 UTC, on a (its background processes were stopped)",
 		},
 	} {
 		if p, _ := Assess(highlander.Report{IDs: []highlander.IDStatus{c.id}}, night).ProblemOf("x"); p.Text() != c.want {
@@ -218,5 +218,5 @@ func TestManyDifferentErrorsAreBounded(t *testing.T) {
 
 	lines := problems(ids)
 	expectLines(t, lines[maxLinesPerKind:], Problem.String,
-		"980 ids (t020, t021, t022, ...): crash loop since 2027-03-01 03:12:00, for various reasons")
+		"980 ids (t020, t021, t022, ...): crash loop since 2027-03-01 03:12:00 UTC, for various reasons")
 }

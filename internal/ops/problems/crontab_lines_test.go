@@ -30,12 +30,12 @@ func TestFailuresShareALineOnlyWithTheSameOutput(t *testing.T) {
 	}
 	withOutput := func(p Problem) string { return p.String() + " | " + p.Output }
 	expectLines(t, problems(ids), withOutput,
-		"4 ids (shop, lines 2, 7, 9, 10): last run failed since 2027-03-01 03:12:02, code 1 | no route",
-		"shop/1: last run failed at 2027-03-01 03:12:01, on a: code 1 | no disk")
+		"4 ids (shop, lines 2, 7, 9, 10): last run failed since 2027-03-01 03:12:02 UTC, code 1 | no route",
+		"shop/1: last run failed at 2027-03-01 03:12:01 UTC, on a: code 1 | no disk")
 
 	ids[0] = failedLine("blog", 1, "no route")
 	expectLines(t, problems(ids), withOutput,
-		"5 ids (blog/1 (line 1), shop/10 (line 10), shop/2 (line 2), ...): last run failed since 2027-03-01 03:12:01, code 1 | no route")
+		"5 ids (blog/1 (line 1), shop/10 (line 10), shop/2 (line 2), ...): last run failed since 2027-03-01 03:12:01 UTC, code 1 | no route")
 	if inNews, since := NewsOf(ids)[0].Time, problems(ids)[0].Since; !inNews.Equal(since) {
 		t.Errorf("the news has the time %v, and the problem %v", inNews, since)
 	}

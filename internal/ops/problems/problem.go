@@ -92,8 +92,8 @@ type Problem struct {
 	cause   string // the part of Detail that problems have in common if they share a line; all of it if empty
 }
 
-// String returns a line such as "mailer: no holder since 2027-03-01 03:12:00, last on m1, which
-// died, froze or was cut off", in local time.
+// String returns a line such as "mailer: no holder since 2027-03-01 03:12:00 UTC, last on m1, which
+// died, froze or was cut off".
 func (p Problem) String() string { return p.Subject + ": " + p.Text() }
 
 // Text is String without the subject.
@@ -102,14 +102,12 @@ func (p Problem) Text() string {
 	switch {
 	case p.Since.IsZero():
 	case p.isEvent:
-		text += " at " + localTime(p.Since)
+		text += " at " + Time(p.Since)
 	default:
-		text += " since " + localTime(p.Since)
+		text += " since " + Time(p.Since)
 	}
 	if p.Detail != "" {
 		text += ", " + p.Detail
 	}
 	return text
 }
-
-func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"highlander"
 )
@@ -26,6 +27,17 @@ func Priority(priority int64) string {
 func Host(node string) string {
 	host, _, _ := strings.Cut(node, "#")
 	return host
+}
+
+// Time returns a time in the local zone, such as "2027-03-01 03:12:00 +01:00" or "2027-03-01 02:12:00 UTC".
+// It always has the date and the offset, because a text may be read days later and in another zone.
+// Abbreviations such as CST and IST are ambiguous.
+func Time(t time.Time) string {
+	t = t.Local()
+	if _, offset := t.Zone(); offset == 0 {
+		return t.Format(time.DateTime) + " UTC"
+	}
+	return t.Format(time.DateTime + " -07:00")
 }
 
 // countIDs returns a text such as "2,000 ids".

@@ -10,7 +10,26 @@ import (
 	"highlander"
 )
 
-var night = time.Date(2027, 3, 1, 3, 12, 0, 0, time.Local)
+var night = time.Date(2027, 3, 1, 3, 12, 0, 0, time.UTC)
+
+func TestMain(m *testing.M) {
+	time.Local = time.UTC // the expected texts name the zone
+	m.Run()
+}
+
+func TestTimeHasItsDateAndOffset(t *testing.T) {
+	t.Cleanup(func() { time.Local = time.UTC })
+	for want, zone := range map[string]*time.Location{
+		"2027-03-01 03:12:00 UTC":    time.FixedZone("GMT", 0),
+		"2027-03-01 11:12:00 +08:00": time.FixedZone("CST", 8*3600),
+		"2027-02-28 21:12:00 -06:00": time.FixedZone("CST", -6*3600),
+	} {
+		time.Local = zone
+		if got := (Problem{Kind: NoHolder, Since: night}).Text(); got != "no holder since "+want {
+			t.Errorf("got %q, want the time %s", got, want)
+		}
+	}
+}
 
 func ended(minute int, node string, reason highlander.Reason) highlander.LeaseEnd {
 	return highlander.LeaseEnd{Time: night.Add(time.Duration(minute) * time.Minute), Node: node, Reason: reason}
@@ -56,8 +75,8 @@ func TestProblemsComeByUrgency(t *testing.T) {
 		running("recovered", "a#1", "b#1", failedTwice...),
 		failing(1, running("roaming", "a#1", "b#1", failedTwice...)),
 	}), Problem.String,
-		"mailer: no holder since 2027-03-01 03:12:00, last on m1, which died, froze or was cut off",
-		"of-an-earlier-release: no holder since 2027-03-01 03:07:00",
+		"mailer: no holder since 2027-03-01 03:12:00 UTC, last on m1, which died, froze or was cut off",
+		"of-an-earlier-release: no holder since 2027-03-01 03:07:00 UTC",
 		"loop: crash loop, failed 3 times in a row on a",
 		"pausing: crash loop, failed 4 times in a row on b (no holder now)",
 		"roaming: crash loop, failed on a as on its last two holders",
@@ -85,7 +104,7 @@ func TestManyIDsShareALine(t *testing.T) {
 	ids = append(ids, running("earlier", "b", "c", ended(-60, "a", "stopped")))
 
 	expectLines(t, problems(ids), Problem.String,
-		"2,000 ids (t0, t1, t2, ...): no holder since 2027-03-01 03:12:00, last on b, which died, froze or was cut off")
+		"2,000 ids (t0, t1, t2, ...): no holder since 2027-03-01 03:12:00 UTC, last on b, which died, froze or was cut off")
 	expectLines(t, NewsOf(ids), textOf,
 		"2,000 ids run nowhere: b died, froze or was cut off",
 		"2,000 ids moved from a to b: a was stopped",

@@ -36,8 +36,8 @@ func Steps(block string) []Step {
 }
 
 // varying matches what differs between two runs: the names of nodes, and numbers with their units,
-// which include times and dates.
-var varying = regexp.MustCompile(`[\w.-]+#[0-9a-f]+|\d[\d.:T+-]*(ms|µs|[hmsZ])?(\d[\d.]*[ms])*`)
+// which include dates, and times with their zones.
+var varying = regexp.MustCompile(`[\w.-]+#[0-9a-f]+|\d\d:\d\d:\d\d (UTC|[+-]\d\d:\d\d)|\d[\d.:T+-]*(ms|µs|[hmsZ])?(\d[\d.]*[ms])*`)
 
 func normalize(line string) string {
 	return strings.Join(strings.Fields(varying.ReplaceAllString(line, "*")), " ")

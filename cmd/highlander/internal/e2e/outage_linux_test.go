@@ -118,7 +118,7 @@ func cutPower(t *testing.T, node *process) {
 
 const (
 	sleepForever = "exec sleep 1000"
-	timePattern  = `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`
+	timePattern  = `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d (?:UTC|[+-]\d\d:\d\d)`
 )
 
 // All nodes are gone, so nobody expires the dead holder, and each command that looks is a new

@@ -142,7 +142,7 @@ func TestCrashLoopIsOneSeriesAcrossProcesses(t *testing.T) {
 			}
 		}
 
-		since := first.Time.Local().Format(time.DateTime)
+		since := problems.Time(first.Time)
 		d.awaitStatus("keeper", 1, "hello: crash loop since "+since+", failed 4 times in a row", "the command exited with code 37")
 		if text, _ := os.ReadFile(alarms); string(text) != "crash loop 37 3\n" {
 			t.Errorf("--on-failure has written %q", text)

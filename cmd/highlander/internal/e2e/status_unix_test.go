@@ -48,7 +48,7 @@ func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
 	status.exits(0)
 	for _, want := range []string{
 		`coordinator: ` + node, `NODES \(2\) +ADDRESS +RELEASE +IDS`, `node-1#[0-9a-f]{16} +127\.[\d.]+:\d+ +` + regexp.QuoteMeta(release.Name()) + ` +1`, `node-2#[0-9a-f]{16} +127\.[\d.]+:\d+ +\S+ +0`,
-		`ID \(1\) +HOLDER +TOKEN +SINCE +NEXT +META`, `hello +` + node + ` +` + token + ` +\d{4}-\d\d-\d\d \d\d:\d\d:\d\d +node-2#[0-9a-f]{16}`,
+		`ID \(1\) +HOLDER +TOKEN +SINCE +NEXT +META`, `hello +` + node + ` +` + token + ` +\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+ +node-2#[0-9a-f]{16}`,
 	} {
 		if !regexp.MustCompile(`(?m)^` + want + `\s*$`).MatchString(status.stdout.all()) {
 			t.Errorf("status does not show %q", want)

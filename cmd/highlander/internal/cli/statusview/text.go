@@ -243,7 +243,7 @@ func localTime(t time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}
-	return t.Local().Format(time.DateTime)
+	return problems.Time(t)
 }
 
 // checkLine returns the line of --check.

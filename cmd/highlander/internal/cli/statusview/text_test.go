@@ -8,8 +8,13 @@ import (
 	"highlander"
 )
 
+func TestMain(m *testing.M) {
+	time.Local = time.UTC // the expected texts name the zone
+	m.Run()
+}
+
 func TestStatusTables(t *testing.T) {
-	at := time.Date(2027, 3, 1, 3, 12, 0, 0, time.Local)
+	at := time.Date(2027, 3, 1, 3, 12, 0, 0, time.UTC)
 	v := New(highlander.Report{
 		Members: []highlander.Member{{Node: "a#1", Since: at}, {Node: "b#1", Since: at}},
 		IDs: []highlander.IDStatus{
@@ -25,19 +30,19 @@ func TestStatusTables(t *testing.T) {
 Work is not being done (mailer: no holder).
 
 PROBLEMS
-mailer: no holder since 2027-03-01 03:12:00, last on m1, which died, froze or was cut off
+mailer: no holder since 2027-03-01 03:12:00 UTC, last on m1, which died, froze or was cut off
 
 WHAT HAPPENED
-2027-03-01 03:12:00  mailer runs nowhere: m1#1 died, froze or was cut off
+2027-03-01 03:12:00 UTC  mailer runs nowhere: m1#1 died, froze or was cut off
 
-NODES (2)  SINCE                RELEASE  IDS
-a#1        2027-03-01 03:12:00  -        2
-b#1        2027-03-01 03:12:00  -        0
+NODES (2)  SINCE                    RELEASE  IDS
+a#1        2027-03-01 03:12:00 UTC  -        2
+b#1        2027-03-01 03:12:00 UTC  -        0
 
-ID (3)  HOLDER  TOKEN  SINCE                NEXT  PRIORITY        STATE                   META
-api     a#1     7      2027-03-01 03:12:00  b#1   newest, next 5
-mailer  -       -      2027-03-01 03:12:00  -                     no holder (died on m1)
-report  a#1     9      2027-03-01 03:12:00  -                     finished                \x1b[2J
+ID (3)  HOLDER  TOKEN  SINCE                    NEXT  PRIORITY        STATE                   META
+api     a#1     7      2027-03-01 03:12:00 UTC  b#1   newest, next 5
+mailer  -       -      2027-03-01 03:12:00 UTC  -                     no holder (died on m1)
+report  a#1     9      2027-03-01 03:12:00 UTC  -                     finished                \x1b[2J
 `
 	var got strings.Builder
 	for line := range strings.Lines(v.Text()) {
