@@ -7,7 +7,7 @@ groups:
         expr: max by (id) (highlander_problem{severity="error"}) == 1
         for: 5m
         annotations:
-          summary: "the work of {{ $labels.id }} has not been done for five minutes"
+          summary: "{{ $labels.id }} has had an error for five minutes"
           description: "`highlander status` says why."
 
       - alert: HighlanderRunsNowhere

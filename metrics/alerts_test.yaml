@@ -27,7 +27,7 @@ tests:
         exp_alerts:
           - exp_labels: {id: a}
             exp_annotations:
-              summary: "the work of a has not been done for five minutes"
+              summary: "a has had an error for five minutes"
               description: "`highlander status` says why."
 
   - name: nobody runs it

@@ -70,6 +70,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
 			origin := cronline.OriginOf(id.Checkpoint)
 			p.Source, p.crontab = origin.Source, origin.Crontab
+			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
 			a.byID[id.ID] = p
 			all = append(all, p)
 		}
@@ -104,37 +105,6 @@ func (a Assessment) Severity() Severity {
 		return OK
 	}
 	return a.Problems[0].Severity
-}
-
-// Headline returns one sentence about the worst problem.
-func (a Assessment) Headline() string {
-	if len(a.IDs) == 0 && a.pause.Cause != "" {
-		return fmt.Sprintf("Nothing runs, as %s.", a.pause.Cause)
-	}
-	if len(a.IDs) == 0 {
-		return "Nothing runs: the cluster has no ids."
-	}
-	if len(a.Problems) == 0 {
-		return "All work is being done."
-	}
-
-	worst, others := a.Problems[0], -a.Problems[0].Count
-	for _, p := range a.Problems {
-		if p.Severity == worst.Severity {
-			others += p.Count
-		}
-	}
-	if worst.Count > 1 {
-		worst.Subject = countIDs(worst.Count)
-	}
-	which := fmt.Sprintf("%s: %s", worst.Subject, worst.Kind)
-	if others > 0 {
-		which += fmt.Sprintf(", and %s more", groupDigits(others))
-	}
-	if worst.Severity == Error {
-		return fmt.Sprintf("Work is not being done (%s).", which)
-	}
-	return fmt.Sprintf("Nothing fails, but there are warnings (%s).", which)
 }
 
 // summarize sorts problems, and lets many alike share a line.
@@ -172,9 +142,10 @@ func summarize(all []Problem) []Problem {
 
 // merge returns one problem for a group. Like a shared line of the news, it has the earliest time.
 func merge(group []Problem, detail, output string) Problem {
-	merged := Problem{Kind: group[0].Kind, Severity: group[0].Severity, Detail: detail, Output: output}
+	merged := Problem{Kind: group[0].Kind, Severity: group[0].Severity, Detail: detail, Output: output, isFailedReload: true}
 	for _, p := range group {
 		merged.Count += p.Count
+		merged.isFailedReload = merged.isFailedReload && p.isFailedReload
 		if !p.Since.IsZero() && (merged.Since.IsZero() || p.Since.Before(merged.Since)) {
 			merged.Since = p.Since
 		}

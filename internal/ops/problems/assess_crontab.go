@@ -144,10 +144,14 @@ func (a Assessment) CrontabProblems(names []string) []Problem {
 	for _, id := range a.IDs {
 		p := a.byID[id.ID]
 		isWanted := len(names) == 0 || slices.Contains(names, id.ID)
-		isCrontab := jobset.IsCrontab(id.Checkpoint) || len(a.copies[id.ID]) > 0
-		if isWanted && isCrontab && slices.Contains([]Kind{Stuck, Paused, BadCrontab, EmptyCrontab, CopiesDiffer}, p.Kind) {
+		if isWanted && a.isCrontab(id) && slices.Contains([]Kind{Stuck, Paused, BadCrontab, EmptyCrontab, CopiesDiffer}, p.Kind) {
 			problems = append(problems, p)
 		}
 	}
 	return problems
+}
+
+// isCrontab reports whether an id is the name of a crontab. A crontab that has always been empty has no checkpoint.
+func (a Assessment) isCrontab(id highlander.IDStatus) bool {
+	return jobset.IsCrontab(id.Checkpoint) || len(a.copies[id.ID]) > 0
 }

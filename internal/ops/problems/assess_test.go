@@ -171,11 +171,11 @@ func TestHeadlineFollowsTheWorstProblem(t *testing.T) {
 	good, alone := running("good", "a#1", "b#1"), running("alone", "a#1", "")
 	failed := job(`"results":[{"t":@-1,"o":"failed","n":"b#1","a":1}]`)
 	for want, ids := range map[string][]highlander.IDStatus{
-		"error: Nothing runs: the cluster has no ids.":                        nil,
-		"ok: All work is being done.":                                         {good},
-		"warning: Nothing fails, but there are warnings (alone: no standby).": {good, alone},
-		"error: Work is not being done (x: last run failed).":                 {good, alone, failed},
-		"error: Work is not being done (gone: no holder, and 1 more).":        {good, alone, failed, vacant("gone")},
+		"error: Nothing runs: the cluster has no ids.":                    nil,
+		"ok: All work is being done.":                                     {good},
+		"warning: There are warnings, but no errors (alone: no standby).": {good, alone},
+		"error: Work is not being done (x: last run failed).":             {good, alone, failed},
+		"error: Work is not being done (gone: no holder, and 1 more).":    {good, alone, failed, vacant("gone")},
 	} {
 		if a := Assess(highlander.Report{IDs: ids}, night); fmt.Sprint(a.Severity(), ": ", a.Headline()) != want {
 			t.Errorf("got %s: %s, want %s", a.Severity(), a.Headline(), want)

@@ -65,7 +65,7 @@ type Severity string
 const (
 	OK      Severity = "ok"      // there is no problem
 	Warning Severity = "warning" // the work is being done or retried, or an operator has paused it
-	Error   Severity = "error"   // the work is not being done
+	Error   Severity = "error"   // the work is not being done as it was configured
 )
 
 func (k Kind) severity() Severity {
@@ -90,6 +90,8 @@ type Problem struct {
 	crontab string // the name of the crontab that has that line, if any
 	isEvent bool   // Since is when it happened, once
 	cause   string // the part of Detail that problems have in common if they share a line; all of it if empty
+
+	isFailedReload bool // the subject is a crontab whose holder keeps using its previous version
 }
 
 // String returns a line such as "mailer: no holder since 2027-03-01 03:12:00 UTC, last on m1, which

@@ -152,7 +152,7 @@ func (p *reportPage) testProblems(t *testing.T) {
 
 	looping.Failure = &highlander.Failure{Time: time.Now(), Node: nodeOn(2, 0), Error: "exit status 37", ExitCode: 37, InRow: 12, Since: at}
 	p.show(alone, takenOver("mailer", at), looping)
-	expectText(t, page, "#verdict.bad", `^Work is not being done \(relay: crash loop\).$`)
+	expectText(t, page, "#verdict.bad", `^Work keeps failing \(relay: crash loop\).$`)
 	expectText(t, page, "#ids", `^relay crash loop.*Since .*, failed 12 times in a row.* on web-2exit status 37web-2.*alone no standby.*mailer running`)
 	saveScreenshot(t, page, "problems")
 

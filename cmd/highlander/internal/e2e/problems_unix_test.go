@@ -106,7 +106,7 @@ func TestCrontabThatCannotBeReloadedIsAProblem(t *testing.T) {
 
 	must(t, os.WriteFile(crontab, []byte("@yearly true\n61 * * * * new\n* 25 * * * other\n"), 0o600))
 	d.awaitProblem("a", "shop", problems.Stuck)
-	d.awaitStatus("a", 1, "shop: stuck since ", "the crontab was not reloaded", "line 2: ", "61", "(and 1 more)\n")
+	d.awaitStatus("a", 1, "still in use (shop: stuck).", "shop: stuck since ", "the crontab was not reloaded", "line 2: ", "61", "(and 1 more)\n")
 
 	must(t, os.WriteFile(crontab, []byte("@yearly true\n"), 0o600))
 	d.awaitProblem("a", "shop", problems.NoStandby)

@@ -1,0 +1,58 @@
+package problems
+
+import "fmt"
+
+// Headline returns one sentence about the worst problem.
+func (a Assessment) Headline() string {
+	if len(a.IDs) == 0 && a.pause.Cause != "" {
+		return fmt.Sprintf("Nothing runs, as %s.", a.pause.Cause)
+	}
+	if len(a.IDs) == 0 {
+		return "Nothing runs: the cluster has no ids."
+	}
+	if len(a.Problems) == 0 {
+		return "All work is being done."
+	}
+
+	worst := a.worst()
+	others := -worst.Count
+	for _, p := range a.Problems {
+		if p.Severity == worst.Severity {
+			others += p.Count
+		}
+	}
+	if worst.Count > 1 {
+		worst.Subject = countIDs(worst.Count)
+	}
+	which := fmt.Sprintf("%s: %s", worst.Subject, worst.Kind)
+	if others > 0 {
+		which += fmt.Sprintf(", and %s more", groupDigits(others))
+	}
+	return fmt.Sprintf("%s (%s).", worst.verdict(), which)
+}
+
+// worst returns the problem that the headline names. A failed reload stops no work, so it must not
+// hide another error.
+func (a Assessment) worst() Problem {
+	for _, p := range a.Problems {
+		if p.Severity == Error && !p.isFailedReload {
+			return p
+		}
+	}
+	return a.Problems[0]
+}
+
+// verdict says what a problem means for the work.
+func (p Problem) verdict() string {
+	switch {
+	case p.Severity == Warning:
+		return "There are warnings, but no errors"
+	case p.isFailedReload:
+		return "A crontab was not reloaded, and its previous version is still in use"
+	case p.Kind == HolderSilent: // it may only be cut off
+		return "Work may have stopped"
+	case p.Kind == CrashLoop: // the child may be running at this moment
+		return "Work keeps failing"
+	}
+	return "Work is not being done"
+}
