@@ -18,8 +18,12 @@ func newStatusCommand() *cobra.Command {
 		Long: `Status says whether the work is being done, and lists the problems, such as an id
 without a holder, a crash loop, or a job that fails or hangs. Each problem shows
 when it began, and the last error and output. Past failures, recent changes of
-holder, the nodes and the ids follow. The column NEXT shows the node that would
+holder, the nodes and the ids follow. The column NEXT shows the host that would
 take over each id.
+
+Healthy jobs are summed up; "highlander cron list" shows each job and its runs.
+A long status repeats its verdict in the last line. --json has all details,
+including the fencing tokens.
 
 Status does not join the cluster: it queries the server, or any node of an
 embedded cluster. Without --strict or --check, it exits with 0 whenever the
@@ -36,7 +40,7 @@ cluster answers.`,
 	asJSON := cmd.Flags().Bool("json", false, "print JSON")
 	watch := cmd.Flags().Bool("watch", false, "keep running, and print again when something changes")
 	check := cmd.Flags().String("check", "", "print one line about this `ID`, and exit with 1 if it has no holder")
-	strict := cmd.Flags().Bool("strict", false, "exit with 1 if any work is not being done; with --check, only that id counts")
+	strict := cmd.Flags().Bool("strict", false, "exit with 1 if any problem is an error; with --check, only that id counts")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := checkSwallowedFlags(cmd); err != nil {
 			return err

@@ -114,13 +114,18 @@ func awaitOutput(t *testing.T, args []string, code int, parts ...string) (stdout
 	eventually(t, func() error {
 		got, out, stderr := execute(t, args...)
 		stdout = out
-		missing := slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return strings.Contains(stdout, part) })
+		missing := slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return strings.Contains(unwrap(stdout), part) })
 		if got != code || len(missing) > 0 {
 			return fmt.Errorf("%q exits with %d, want %d, and %q is missing in:\n%s%s", args, got, code, missing, stdout, stderr)
 		}
 		return nil
 	})
 	return stdout
+}
+
+// unwrap joins the long lines that status has wrapped.
+func unwrap(text string) string {
+	return strings.NewReplacer("\n    ", " ", "\n  |     ", " ").Replace(text)
 }
 
 // eventually calls check until it succeeds, and shows its last error on a time-out. The pauses grow,

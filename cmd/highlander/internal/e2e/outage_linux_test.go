@@ -145,7 +145,7 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 
 	const outage = "^mailer: no holder since " + timePattern + ", last on m1, which died, froze or was cut off$"
 	onCall.expect("status", 0, outage, `^NODES \(0\)`, `^report .* finished`,
-		timePattern+` +mailer moved from m0#\S+ to m1#\S+: m0#\S+ was stopped$`)
+		timePattern+` +mailer moved from m0 to m1: m0 was stopped$`)
 	onCall.expect("status --check mailer", 1, outage)
 	onCall.expect("status --check maler", 1, "does not know")
 	var v statusview.View

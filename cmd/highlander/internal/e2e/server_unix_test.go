@@ -210,7 +210,7 @@ func TestStatusAsksTheServer(t *testing.T) {
 
 		node := startNode(t, s.with("name=work-1"), forever)
 		line := strings.Fields(node.stdout.next("hello runs on"))
-		watch.stdout.next("hello", line[3], line[5])
+		watch.stdout.next("hello", "work-1")
 		status := start(t, "status", "--json", "--cluster", s.url)
 		status.exits(0)
 		v := viewIn(t, status)

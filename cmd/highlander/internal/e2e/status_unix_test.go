@@ -44,11 +44,13 @@ func TestStatusShowsMembersAndHoldersAndChangesNothing(t *testing.T) {
 		t.Errorf("the holders are %v, not %s of hello", v.Holders, node)
 	}
 
+	mustContain(t, status.stdout.all(), `"token_string":"`+token+`"`)
+
 	status = start(t, "status", "--cluster", urls[1])
 	status.exits(0)
 	for _, want := range []string{
 		`coordinator: ` + node, `NODES \(2\) +ADDRESS +RELEASE +IDS`, `node-1#[0-9a-f]{16} +127\.[\d.]+:\d+ +` + regexp.QuoteMeta(release.Name()) + ` +1`, `node-2#[0-9a-f]{16} +127\.[\d.]+:\d+ +\S+ +0`,
-		`ID \(1\) +HOLDER +TOKEN +SINCE +NEXT +META`, `hello +` + node + ` +` + token + ` +\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+ +node-2#[0-9a-f]{16}`,
+		`ID \(1\) +HOLDER +SINCE +NEXT`, `hello +node-1 +\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+ +node-2`,
 	} {
 		if !regexp.MustCompile(`(?m)^` + want + `\s*$`).MatchString(status.stdout.all()) {
 			t.Errorf("status does not show %q", want)
@@ -76,13 +78,13 @@ func TestStatusWatchesInAPipe(t *testing.T) {
 
 	table := start(t, "status", "--watch", "--cluster", urls[1]+"&expect=3")
 	table.stdout.next("NODES (2 of 3)")
-	table.stdout.next("hello", "node-1#")
+	table.stdout.next("hello   node-1")
 	asJSON := start(t, "status", "--watch", "--json", "--cluster", urls[1])
 	asJSON.stdout.next(`"holders":[{"id":"hello","node":"node-1#`)
 
 	first.signal(os.Kill)
 	table.stdout.next("NODES (1 of 3)")
-	table.stdout.next("hello", "node-2#")
+	table.stdout.next("hello   node-2")
 	asJSON.stdout.next(`"holders":[{"id":"hello","node":"node-2#`)
 	for _, status := range []*process{table, asJSON} {
 		status.signal(os.Interrupt)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -90,30 +91,33 @@ func checkpointOf(report highlander.Report, id string) []byte {
 
 // Text returns a table of the jobs, followed by a table of the results of each job.
 func (l JobList) Text() string {
-	rows := table{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE"}}
-	var sources []cronline.Source
+	rows := table{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE", "LINE", "COMMAND"}}
 	var results strings.Builder
 	for _, job := range inFileOrder(l.Jobs, func(j Job) (string, cronline.Origin) { return j.ID, j.origin }) {
-		sources = append(sources, job.origin.Source)
-		if job.Status == nil {
-			rows = append(rows, []string{job.ID, "", "", "", job.Holder, joinNonEmpty(string(job.Problem), job.Error)})
-			continue
+		rows = append(rows, job.row(l.now))
+		if job.Status != nil {
+			results.WriteString(job.formatResults())
 		}
-		rows = append(rows, []string{job.ID, job.Schedule, job.Zone, job.format(job.Next), job.Holder, job.state(l.now)})
-		results.WriteString(job.formatResults())
 	}
-	return l.formatCrontabProblems() + rows.withSources(sources).withDashes().String() + results.String()
+	return l.formatCrontabProblems() + rows.withoutEmptyColumns().withDashes().String() + results.String()
 }
 
 func (l JobList) formatCrontabProblems() string {
 	if len(l.CrontabProblems) == 0 {
 		return ""
 	}
-	text := "PROBLEMS\n"
-	for _, p := range l.CrontabProblems {
-		text += cli.OneLine(p.String()) + "\n"
+	return section("PROBLEMS", problemLines(l.CrontabProblems)) + "\n"
+}
+
+func (j Job) row(now time.Time) []string {
+	source, line := j.origin.Source, ""
+	if source.Line > 0 {
+		line = strconv.Itoa(source.Line)
 	}
-	return text + "\n"
+	if j.Status == nil {
+		return []string{j.ID, "", "", "", j.Holder, joinNonEmpty(string(j.Problem), j.Error), line, source.Command}
+	}
+	return []string{j.ID, j.Schedule, j.Zone, j.format(j.Next), j.Holder, j.state(now), line, source.Command}
 }
 
 // state says what the job is doing, and names the problem that [problems.Assess] has found. It makes
@@ -210,8 +214,8 @@ func (j Job) formatLastFailure() string {
 		return ""
 	}
 
-	heading := table{{fmt.Sprintf("last failure: %s on %s: %s", j.format(f.Time), f.Node, f.Error)}}
-	return append(heading, quoteOutput(f.Output)...).String()
+	heading := fmt.Sprintf("last failure: %s on %s: %s", j.format(f.Time), f.Node, f.Error)
+	return wrap(heading, indent) + quoteOutput(f.Output)
 }
 
 func resultDetails(r cron.Result) string {

@@ -1,9 +1,12 @@
 package statusview
 
 import (
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"highlander"
 )
@@ -35,20 +38,94 @@ mailer: no holder since 2027-03-01 03:12:00 UTC, last on m1, which died, froze o
 WHAT HAPPENED
 2027-03-01 03:12:00 UTC  mailer runs nowhere: m1#1 died, froze or was cut off
 
-NODES (2)  SINCE                    RELEASE  IDS
-a#1        2027-03-01 03:12:00 UTC  -        2
-b#1        2027-03-01 03:12:00 UTC  -        0
+NODES (2)  SINCE                    IDS
+a#1        2027-03-01 03:12:00 UTC  2
+b#1        2027-03-01 03:12:00 UTC  0
 
-ID (3)  HOLDER  TOKEN  SINCE                    NEXT  PRIORITY        STATE                   META
-api     a#1     7      2027-03-01 03:12:00 UTC  b#1   newest, next 5
-mailer  -       -      2027-03-01 03:12:00 UTC  -                     no holder (died on m1)
-report  a#1     9      2027-03-01 03:12:00 UTC  -                     finished                \x1b[2J
+ID (3)  HOLDER  SINCE                    NEXT  PRIORITY        STATE                   META
+api     a       2027-03-01 03:12:00 UTC  b     newest, next 5
+mailer          2027-03-01 03:12:00 UTC                        no holder (died on m1)
+report  a       2027-03-01 03:12:00 UTC                        finished                \x1b[2J
 `
-	var got strings.Builder
-	for line := range strings.Lines(v.Text()) {
-		got.WriteString(strings.TrimRight(line, " \n") + "\n")
+	if got := v.Text(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	if got.String() != want {
-		t.Errorf("got\n%s\nwant\n%s", got.String(), want)
+}
+
+// busyHost returns a report of a host with four nodes, and the crontab shop with 25 jobs. The first
+// jobs have failed.
+func busyHost(host string, failed int, failure highlander.Failure) (report highlander.Report) {
+	for i := range 4 {
+		report.Members = append(report.Members, highlander.Member{Node: fmt.Sprintf("%s#%016x", host, i), Since: noon})
+	}
+	holder := highlander.Holder{Node: report.Members[0].Node, Since: noon, Next: report.Members[1].Node}
+	failure.Node, failure.Time, failure.Tick = holder.Node, noon, noon
+
+	report.IDs = []highlander.IDStatus{{ID: "shop", Holder: holder}}
+	for line := 1; line <= 25; line++ {
+		origin := fmt.Sprintf(`"origin":{"crontab":"shop","source":{"line":%d}}`, line)
+		job := storedJob(0, time.Minute, origin)
+		if line <= failed {
+			job = storedJob(0, time.Minute, origin, `"results":[`+storedResult(0, fmt.Sprintf(`"o":"failed","a":1,"n":%q`, holder.Node))+`]`)
+			job.Failure = &failure
+		}
+		job.ID, job.Holder = fmt.Sprint("shop/job-", line), holder
+		report.IDs = append(report.IDs, job)
+	}
+	return report
+}
+
+func TestStatusSumsUpWhatNeedsNoAttention(t *testing.T) {
+	healthy := func() highlander.Report { return busyHost("web", 0, highlander.Failure{}) }
+	vacant, silent, recovered, mixed := healthy(), healthy(), healthy(), healthy()
+	for i := range vacant.IDs {
+		vacant.IDs[i].Holder = highlander.Holder{}
+	}
+	silent.Members[3].SilentSince = noon
+	recovered.IDs[1].Failure = &highlander.Failure{Time: noon, Error: "code 1", Output: "reading\nno disk\n"}
+	mixed.IDs[1].Holder.Next, mixed.IDs[2].Holder.Node = "db#1", "db#1"
+
+	for name, c := range map[string]struct {
+		report highlander.Report
+		want   []string
+	}{
+		"healthy":        {healthy(), []string{`^web \(4 nodes\) .* 26$`, `^shop .*\nshop/\* \(25 jobs\) +web .* web\n\n"highlander cron list.*\n\z`}},
+		"five jobs fail": {busyHost("web", 5, highlander.Failure{}), []string{`(^shop/job-\d .* last run failed\n){5}shop/\* \(20 jobs\)`}},
+		"no holder":      {vacant, []string{`^shop/\* \(25 jobs\) +no holder$`}},
+		"a silent node":  {silent, []string{`^web#0+3 .* silent since`}},
+		"a past failure": {recovered, []string{`code 1\n  line 1\n  \| no disk$`}},
+		"several hosts":  {mixed, []string{`^shop/\* \(24 jobs\) .* \(various\)$`, `^shop/job-2 +db `}},
+	} {
+		text := New(c.report, noon).Text()
+		for _, want := range c.want {
+			if !regexp.MustCompile("(?m)" + want).MatchString(text) {
+				t.Errorf("%s: %q is missing in\n%s", name, want, text)
+			}
+		}
+	}
+}
+
+func TestLongStatusFitsAndEndsWithTheHeadline(t *testing.T) {
+	failure := highlander.Failure{Error: strings.Repeat("dial tcp: no route ", 15) + "to db", Output: strings.Repeat("ü", 300) + " refused"}
+	unwrap := strings.NewReplacer(" ", "", "\n", "", "|", "").Replace
+	for length := 1; length < 130; length += 4 {
+		report := busyHost(strings.Repeat("h", length), 3, failure)
+		report.IDs[0].Holder.Meta = "http://" + strings.Repeat("m", length)
+		v := New(report, noon)
+		text := v.Text()
+
+		for line := range strings.SplitSeq(text, "\n") {
+			if utf8.RuneCountInString(line) > 120 || strings.Contains(line, "ü") && !strings.HasPrefix(line, "  | ") {
+				t.Fatalf("the line %q is too long, or is output without a mark", line)
+			}
+		}
+		for _, want := range []string{failure.Error, failure.Output, report.IDs[0].Holder.Meta} {
+			if !strings.Contains(unwrap(text), unwrap(want)) {
+				t.Fatalf("%q is missing in\n%s", want, text)
+			}
+		}
+		if !strings.HasSuffix(text, "\n"+v.Headline+"\n") {
+			t.Fatalf("the headline is not at the end of\n%s", text)
+		}
 	}
 }

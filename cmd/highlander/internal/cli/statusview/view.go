@@ -4,12 +4,14 @@ package statusview
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
 	"highlander/internal/ops/problems"
@@ -92,6 +94,7 @@ type ID struct {
 
 	problem problems.Problem
 	origin  cronline.Origin
+	isJob   bool
 }
 
 // New returns the view of a report. The caller sets Server, or Coordinator and Expect.
@@ -152,6 +155,8 @@ func newID(status highlander.IDStatus, problem problems.Problem) ID {
 	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, problems.OK), problem: problem}
 	id.origin = cronline.OriginOf(status.Checkpoint)
 	id.Source = id.origin.Source
+	_, err := cron.DecodeStatus(status.Checkpoint)
+	id.isJob = !errors.Is(err, cron.ErrNotJob)
 	if status.Holder.Node != "" {
 		id.Holder = Holder{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
 	}
