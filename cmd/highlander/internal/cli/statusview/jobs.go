@@ -91,7 +91,7 @@ func checkpointOf(report highlander.Report, id string) []byte {
 
 // Text returns a table of the jobs, followed by a table of the results of each job.
 func (l JobList) Text() string {
-	rows := table{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "HOLDER", "STATE", "LINE", "COMMAND"}}
+	rows := table{{fmt.Sprintf("JOB (%d)", len(l.Jobs)), "SCHEDULE", "ZONE", "NEXT", "LAST RUN", "HOLDER", "STATE", "LINE", "COMMAND"}}
 	var results strings.Builder
 	for _, job := range inFileOrder(l.Jobs, func(j Job) (string, cronline.Origin) { return j.ID, j.origin }) {
 		rows = append(rows, job.row(l.now))
@@ -115,9 +115,32 @@ func (j Job) row(now time.Time) []string {
 		line = strconv.Itoa(source.Line)
 	}
 	if j.Status == nil {
-		return []string{j.ID, "", "", "", j.Holder, joinNonEmpty(string(j.Problem), j.Error), line, source.Command}
+		return []string{j.ID, "", "", "", "", j.Holder, joinNonEmpty(string(j.Problem), j.Error), line, source.Command}
 	}
-	return []string{j.ID, j.Schedule, j.Zone, j.format(j.Next), j.Holder, j.state(now), line, source.Command}
+	return []string{j.ID, j.Schedule, j.Zone, j.format(j.Next), j.lastRun(now), j.Holder, j.state(now), line, source.Command}
+}
+
+// lastRun says how and when the last run ended, as in "failed 3d ago".
+func (j Job) lastRun(now time.Time) string {
+	run, found := j.LastRun()
+	if !found {
+		return ""
+	}
+	return fmt.Sprintf("%s %s ago", run.Outcome, age(now.Sub(run.Started.Add(run.Duration))))
+}
+
+// age rounds a duration down to the largest unit of which it has at least two.
+func age(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day:
+		return fmt.Sprintf("%dd", d/day)
+	case d >= 2*time.Hour:
+		return fmt.Sprintf("%dh", d/time.Hour)
+	case d >= 2*time.Minute:
+		return fmt.Sprintf("%dm", d/time.Minute)
+	}
+	return fmt.Sprintf("%ds", max(d, 0)/time.Second) // the holder's clock may be ahead
 }
 
 // state says what the job is doing, and names the problem that [problems.Assess] has found. It makes

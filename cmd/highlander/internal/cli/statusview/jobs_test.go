@@ -75,8 +75,8 @@ func TestJobListTables(t *testing.T) {
 	job.Failure = &highlander.Failure{Time: noon, Tick: noon, Node: "a#1", Error: "no disk", Output: "df:\t100%\n\x1b[2J\n"}
 	report := highlander.Report{IDs: []highlander.IDStatus{{ID: "worker"}, job}}
 
-	const want = `JOB (1)  SCHEDULE   ZONE  NEXT                  HOLDER  STATE
-report   * * * * *  UTC   2027-03-01T12:01:00Z  a#1     last run failed
+	const want = `JOB (1)  SCHEDULE   ZONE  NEXT                  LAST RUN       HOLDER  STATE
+report   * * * * *  UTC   2027-03-01T12:01:00Z  failed 0s ago  a#1     last run failed
 
 report: 0 succeeded, 1 failed, 0 timed out, 0 interrupted, 0 missed, 0 skipped
 TICK                  OUTCOME  NODE  DURATION  DETAILS
@@ -106,5 +106,15 @@ func TestTablesFollowTheFileAndJSONTheIDs(t *testing.T) {
 	}
 	if list.Jobs[0].ID != "shop/0" || view.IDs[0].ID != "shop/0" {
 		t.Errorf("the JSON begins with %s and %s", list.Jobs[0].ID, view.IDs[0].ID)
+	}
+}
+
+func TestJobListShowsWhenTheLastRunEnded(t *testing.T) {
+	skipped, run := storedResult(0, `"o":"skipped"`), storedResult(-time.Minute, `"o":"succeeded","a":1,"d":60000`)
+	report := highlander.Report{IDs: []highlander.IDStatus{storedJob(0, time.Minute, `"results":[`+skipped+","+run+`]`)}}
+	for want, after := range map[string]time.Duration{"90s": 90 * time.Second, "60m": time.Hour, "47h": 47 * time.Hour, "3d": 80 * time.Hour} {
+		if text := NewJobList(report, nil, noon.Add(after)).Text(); !strings.Contains(text, "  succeeded "+want+" ago  ") {
+			t.Errorf("the age %s is missing in\n%s", want, text)
+		}
 	}
 }
