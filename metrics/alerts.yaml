@@ -32,8 +32,13 @@ groups:
           summary: "{{ $labels.id }} runs on {{ $value }} nodes at once"
           description: "A netsplit of an embedded cluster, or a child that ignores its context."
 
+      # A deploy moves an id up to once per host, so two deploys on three hosts make six moves. Fewer
+      # moves count if the id keeps returning to processes that have had it, which a deploy replaces.
       - alert: HighlanderFlaps
-        expr: changes(max by (id) (highlander_holder_since_timestamp_seconds)[15m:15s]) >= 4
+        expr: >
+          changes(max by (id) (highlander_holder_since_timestamp_seconds)[15m:15s]) > 6
+          or (changes(max by (id) (highlander_holder_since_timestamp_seconds)[15m:15s]) >= 4
+          and sum by (id) (increase(clamp_min(highlander_holder_changes_total - 1, 0)[15m:15s])) >= 3)
         annotations:
           summary: "{{ $labels.id }} has moved {{ $value }} times in 15 minutes"
 

@@ -84,12 +84,30 @@ tests:
     interval: 15s
     input_series:
       - {series: 'highlander_holder_since_timestamp_seconds{id="a", instance="x"}', values: "1x8 2x8 3x8 4x8 5x8"}
+      - {series: 'highlander_holder_changes_total{id="a", instance="x"}', values: "1x17 2x17 3x8"}
+      - {series: 'highlander_holder_changes_total{id="a", instance="y"}', values: "0x8 1x17 2x17"}
     alert_rule_test:
       - eval_time: 10m
         alertname: HighlanderFlaps
         exp_alerts:
           - exp_labels: {id: a}
             exp_annotations: {summary: "a has moved 4 times in 15 minutes"}
+
+  - name: two deploys on three hosts are no flapping, but further restarts are
+    interval: 1m
+    input_series:
+      - {series: 'highlander_holder_since_timestamp_seconds{id="a"}', values: "1 1 2 3 4 4 4 5 6 7 7 7 8 8"}
+      - {series: 'highlander_holder_changes_total{id="a", instance="x"}', values: "5 5 0 0 1 1 1 0 0 1 1 1 0 0"}
+      - {series: 'highlander_holder_changes_total{id="a", instance="y"}', values: "4 4 5 0 0 0 0 1 0 0 0 0 1 1"}
+      - {series: 'highlander_holder_changes_total{id="a", instance="z"}', values: "4 4 4 5 0 0 0 0 1 0 0 0 0 0"}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: HighlanderFlaps}
+      - {eval_time: 11m, alertname: HighlanderFlaps}
+      - eval_time: 13m
+        alertname: HighlanderFlaps
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations: {summary: "a has moved 7 times in 15 minutes"}
 
   - name: it fails on each node in turn, then recovers
     interval: 1m
