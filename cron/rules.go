@@ -436,7 +436,9 @@ func (l *ledger) record(e entry) {
 			return
 		}
 	}
-	l.Results = slices.Insert(l.Results[:min(len(l.Results), MaxResults-1)], 0, e)
+	l.Results = slices.Insert(l.Results, 0, e)
+	l.LastSuccess = l.lastSuccess()
+	l.Results = l.Results[:min(len(l.Results), MaxResults)]
 }
 
 func (l *ledger) count(name string, n int64) {

@@ -56,11 +56,25 @@ type state struct {
 	RetryAt unixMilli    `json:"retry,omitempty"`
 	Failing failureCount `json:"failing,omitzero"`
 
+	// LastSuccess outlasts the results. Releases up to 0.4 do not update it: see [state.lastSuccess].
+	LastSuccess unixMilli `json:"ok_at,omitempty"`
+
 	Results []entry          `json:"results,omitempty"` // the newest first
 	Counts  map[string]int64 `json:"counts,omitempty"`  // by Outcome, countPaused and countTriggered
 	Replies []reply          `json:"replies,omitempty"` // to the last requests, the newest first
 
 	unknown unknownFields
+}
+
+// lastSuccess returns when the last successful run has ended.
+func (s *state) lastSuccess() unixMilli {
+	last := s.LastSuccess
+	for _, e := range s.Results {
+		if e.Outcome == Succeeded {
+			last = max(last, e.Tick+unixMilli(e.Late+e.Millis))
+		}
+	}
+	return last
 }
 
 const (

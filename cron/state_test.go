@@ -156,3 +156,27 @@ func TestAllOverlappingRunsFit(t *testing.T) {
 		t.Errorf("%d earlier runs are stored", len(status.Earlier))
 	}
 }
+
+func TestLastSuccessOutlastsTheResultsAndTheHolder(t *testing.T) {
+	inWorld(t, func(w *world) {
+		stop := w.serve("a", Job{Run: taking(time.Minute)})
+		if got := w.status().LastSuccess; !got.IsZero() {
+			w.t.Errorf("the last success is %v before the first run", got)
+		}
+		w.until("2h30m")
+		stop()
+		w.serve("b", Job{Run: failing})
+		w.until("20h")
+		if got := w.status().LastSuccess.Sub(w.begin); got != 2*time.Hour+time.Minute {
+			w.t.Errorf("the last success is %v after midnight", got)
+		}
+	})
+}
+
+func TestLastSuccessUnderAnOlderHolderIsTakenFromTheResults(t *testing.T) {
+	status, err := DecodeStatus([]byte(`{"cron":1,"last":"2027-03-01T00:00:00Z","ok_at":7,"results":[{"t":1000,"l":5,"d":20,"a":1,"o":"succeeded"}]}`))
+	must(t, err)
+	if got := status.LastSuccess.UnixMilli(); got != 1025 {
+		t.Errorf("the last success is at %d ms", got)
+	}
+}

@@ -119,6 +119,9 @@ type Status struct {
 	// Earlier has the runs that began before Running and are still open: see [Job.Overlap].
 	Earlier []Result `json:"earlier,omitempty"`
 
+	// LastSuccess is when the last successful run ended, even if Results no longer has that run.
+	LastSuccess time.Time `json:"last_success,omitzero"`
+
 	Results []Result `json:"results"` // the newest first, at most MaxResults
 	Counts  Counts   `json:"counts"`
 }
@@ -208,6 +211,7 @@ func (s *state) status() Status {
 
 		Line:             s.Origin.Source.Line,
 		Command:          s.Origin.Source.Command,
+		LastSuccess:      s.lastSuccess().time(),
 		PausedByCrontab:  s.Paused && s.ByCrontab,
 		PausedAt:         s.PausedAt.time(),
 		ResumedAt:        s.ResumedAt.time(),
