@@ -28,7 +28,7 @@ type Failure struct {
 	Output string `json:"output,omitempty"`
 
 	// InRow counts the consecutive failures on all nodes, and Since is the first of them. Both are
-	// zero once the child has recovered, or a run of a job has succeeded.
+	// zero once the child has recovered, a run of a job has succeeded, or an operator has reset the job.
 	InRow int       `json:"in_row,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 
@@ -269,6 +269,9 @@ func (s *failureSeries) noteRunEnd(end hooks.RunEnd) {
 	run := incidentOfRun(end)
 
 	switch {
+	case end.Acknowledges && last.Tick.IsZero(): // the failures are not those of runs
+	case end.Acknowledges:
+		s.record(last, 0)
 	case end.Corrects && !last.Tick.Equal(end.Tick): // a later failure has replaced the wrong result
 	case end.Corrects && failed:
 		s.record(run, last.InRow)

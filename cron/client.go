@@ -21,7 +21,7 @@ var (
 	ErrNotRunning = errors.New("no run is going")
 
 	// ErrNotAhead is matched by the error of Client.Reset if there is nothing to reset.
-	ErrNotAhead = errors.New("its last tick is not in the future")
+	ErrNotAhead = errors.New("it has no failure to acknowledge, and its last tick is not in the future")
 )
 
 // Client reads and controls the jobs of a cluster, on whichever node they are.
@@ -91,9 +91,13 @@ func (c *Client) Resume(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionResume, errCrontabPaused)
 }
 
-// Reset lets a job whose last tick is in the future go on from now: see Status.IsAhead. Ticks up
-// to that time may then start a second time. Reset also discards a checkpoint that is damaged or
-// not a job's. Otherwise it changes nothing, and the error matches ErrNotAhead.
+// Reset acknowledges the failure of a job, and starts nothing: see [Status.IsFailing]. The results
+// keep the failure, but it is no longer reported as a problem. The next failure is reported again.
+// If id is the name of a crontab, each of its jobs that needs it is reset.
+//
+// Reset also lets a job whose last tick is in the future go on from now: see [Status.IsAhead]. Ticks
+// up to that time may then start a second time. And it discards a checkpoint that is damaged or not
+// a job's. If there is nothing to reset, the error matches [ErrNotAhead].
 func (c *Client) Reset(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionReset, ErrNotAhead)
 }
@@ -117,14 +121,13 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 		return err
 	}
 	if cronline.IsCrontab(checkpoint) {
-		if r.action != actionPause && r.action != actionResume {
-			return fmt.Errorf("%w: %w", ErrNotJob, cronline.ErrWholeCrontab)
-		}
-		return c.pauseCrontab(ctx, id, r.action == actionPause)
+		return c.deliverToCrontab(ctx, id, r.action)
 	}
-	if _, err := decodeState(checkpoint); err != nil && (r.action != actionReset || len(checkpoint) == 0) {
+	before, err := decodeState(checkpoint)
+	if err != nil && (r.action != actionReset || len(checkpoint) == 0) {
 		return err
 	}
+	staysFailing := err == nil && before.status().IsFailing()
 
 	var answer reply
 	err = c.sendUntil(ctx, id, r.String(), errNoReply, func() (found bool) {
@@ -134,12 +137,16 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 			return r.action == actionStop && errors.Is(err, highlander.ErrUnknownID)
 		}
 		answer, found = s.replyTo(r)
+		staysFailing = staysFailing && s.status().IsFailing()
 		return found
 	})
-	if answer.Refused {
-		return refusal
+	switch {
+	case !answer.Refused:
+		return err
+	case r.action == actionReset && staysFailing:
+		return errCannotAcknowledge
 	}
-	return err
+	return refusal
 }
 
 // sendUntil sends a message to the holder of an id until isDone. If ctx ends first, the error has what
@@ -166,7 +173,10 @@ func (c *Client) sendUntil(ctx context.Context, id, message string, unanswered e
 	}
 }
 
-var errNoReply = errors.New("the holder has not confirmed the request, which may still take effect")
+var (
+	errNoReply           = errors.New("the holder has not confirmed the request, which may still take effect")
+	errCannotAcknowledge = errors.New("its holder is of release 0.4 or earlier, which cannot acknowledge a failure; upgrade that node")
+)
 
 func (c *Client) read(ctx context.Context, id string) (*state, error) {
 	checkpoint, err := c.checkpoint(ctx, id)

@@ -1,10 +1,12 @@
 package cron
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
@@ -15,6 +17,57 @@ var (
 
 	errNoCrontabReply = fmt.Errorf("%w; a holder of release 0.3 cannot pause or resume a whole crontab", errNoReply)
 )
+
+// maxConcurrentResets limits the load on the cluster, since each request polls for its reply.
+const maxConcurrentResets = 8
+
+// deliverToCrontab applies an action to the crontab with a name.
+func (c *Client) deliverToCrontab(ctx context.Context, name string, a action) error {
+	switch a {
+	case actionPause, actionResume:
+		return c.pauseCrontab(ctx, name, a == actionPause)
+	case actionReset:
+		return c.resetCrontab(ctx, name)
+	default:
+		return fmt.Errorf("%w: %w", ErrNotJob, cronline.ErrWholeCrontab)
+	}
+}
+
+// resetCrontab resets each job of a crontab that is failing or ahead. It stops at the first error.
+func (c *Client) resetCrontab(ctx context.Context, name string) error {
+	report, err := c.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, id := range report.IDs {
+		job, _ := DecodeStatus(id.Checkpoint) // other ids have no crontab
+		if job.Crontab == name && (job.IsFailing() || job.IsAhead(wallClock())) {
+			ids = append(ids, id.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return ErrNotAhead
+	}
+
+	for batch := range slices.Chunk(ids, maxConcurrentResets) {
+		var requests sync.WaitGroup
+		errs := make([]error, len(batch))
+		for i, id := range batch {
+			requests.Go(func() {
+				// A job that refuses has recovered meanwhile, which is no error.
+				if err := c.deliver(ctx, id, newRequest(actionReset), nil); err != nil {
+					errs[i] = fmt.Errorf("job %q: %w", id, err)
+				}
+			})
+		}
+		requests.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // pauseCrontab pauses or resumes the crontab with a name.
 func (c *Client) pauseCrontab(ctx context.Context, name string, paused bool) error {

@@ -130,6 +130,7 @@ func (h *holder) load(ctx context.Context) error {
 	}
 
 	h.followLine(wallClock())
+	h.repeatAcknowledgement()
 
 	// A job that was forgotten owes no ticks from before its return, unless its crontab says so.
 	if returns := h.control.WasForgotten && h.Last.Before(h.lease.Since); returns && h.joined == nil {

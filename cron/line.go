@@ -112,7 +112,7 @@ func (s *state) inherit(former *state) {
 	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
 	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
-	s.LastSuccess = former.LastSuccess
+	s.LastSuccess, s.AcknowledgedAt = former.LastSuccess, former.AcknowledgedAt
 	for i := range s.Results {
 		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here
 			e.Background = ""

@@ -161,7 +161,7 @@ func (l *ledger) correctResult(now time.Time, i int, r report) {
 		r.undo(&e)
 	case !e.Manual && l.Run == nil && e.Tick == milliOf(l.Last): // still the latest tick
 		l.Results = slices.Delete(l.Results, i, i+1)
-		l.Run = &e
+		l.Run, e.Acknowledged = &e, 0
 		l.giveBack(now, r)
 		l.noteEnd(e.asMissed(), true)
 		return

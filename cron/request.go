@@ -123,12 +123,12 @@ func (l *ledger) setPaused(now time.Time, paused bool) {
 	l.setLast(l.plan, last)
 }
 
-// reset forgets a last tick that is in the future. It leaves any other alone, as that could
-// repeat a tick.
+// reset acknowledges the job's failures, and forgets a last tick that is in the future. It leaves any
+// other last tick alone, as that could repeat a tick.
 func (l *ledger) reset(now time.Time) bool {
-	if !isAhead(l.Last, now) {
-		return false
+	wasAhead := isAhead(l.Last, now)
+	if wasAhead {
+		l.setLast(l.plan, now)
 	}
-	l.setLast(l.plan, now)
-	return true
+	return l.acknowledge(now) || wasAhead
 }

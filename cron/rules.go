@@ -431,7 +431,7 @@ func (l *ledger) record(e entry) {
 	}
 
 	if e.Ticks > 0 && len(l.Results) > 0 {
-		if newest := &l.Results[0]; newest.Ticks > 0 && newest.Outcome == e.Outcome {
+		if newest := &l.Results[0]; newest.Ticks > 0 && newest.Outcome == e.Outcome && !newest.isAcknowledged() {
 			newest.Ticks += e.Ticks
 			return
 		}

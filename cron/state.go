@@ -43,6 +43,8 @@ type state struct {
 	CrontabPausedAt  unixMilli `json:"tab_paused_at,omitempty"`
 	CrontabResumedAt unixMilli `json:"tab_resumed_at,omitempty"`
 
+	AcknowledgedAt unixMilli `json:"ack_at,omitempty"`
+
 	Since unixMilli `json:"since"`
 	Last  time.Time `json:"last"` // in full precision, or a tick could repeat
 	Next  time.Time `json:"next,omitzero"`
@@ -100,6 +102,10 @@ type entry struct {
 	// StartBefore is when the attempt before this one started, in case a report says that this one
 	// has not. It is dropped once such a report can no longer apply. Releases up to 0.3 do not set it.
 	StartBefore unixMilli `json:"p,omitempty"`
+
+	// Acknowledged is how many ticks of this result an operator has acknowledged. It is not a flag, because
+	// releases up to 0.4 would keep that when they extend a series of missed ticks.
+	Acknowledged int64 `json:"r,omitempty"`
 
 	Background Background `json:"b,omitempty"`
 	Final      bool       `json:"x,omitempty"` // no attempt follows this one, while the run is open

@@ -44,6 +44,9 @@ type Result struct {
 	// Background is empty unless a command has left processes behind. The other fields describe the
 	// command itself.
 	Background Background `json:"background,omitempty"`
+
+	// Acknowledged says that an operator has dealt with this failure: see [Client.Reset].
+	Acknowledged bool `json:"acknowledged,omitempty"`
 }
 
 // Background says what became of the processes that a command of "highlander cron" has left behind.
@@ -98,6 +101,9 @@ type Status struct {
 	ResumedAt        time.Time `json:"resumed_at,omitzero"`
 	CrontabPausedAt  time.Time `json:"crontab_paused_at,omitzero"`
 	CrontabResumedAt time.Time `json:"crontab_resumed_at,omitzero"`
+
+	// AcknowledgedAt is when [Client.Reset] last acknowledged a failure.
+	AcknowledgedAt time.Time `json:"acknowledged_at,omitzero"`
 
 	// Since is the first deploy. Last is the time up to which all ticks are dealt with: the last
 	// tick, or else the time of the first deploy or of a change of schedule.
@@ -211,6 +217,7 @@ func (s *state) status() Status {
 
 		Line:             s.Origin.Source.Line,
 		Command:          s.Origin.Source.Command,
+		AcknowledgedAt:   s.AcknowledgedAt.time(),
 		LastSuccess:      s.lastSuccess().time(),
 		PausedByCrontab:  s.Paused && s.ByCrontab,
 		PausedAt:         s.PausedAt.time(),
@@ -243,6 +250,7 @@ func (e entry) result() Result {
 		Attempts: e.Attempts,
 		Error:    e.Error,
 
-		Background: e.Background,
+		Background:   e.Background,
+		Acknowledged: e.isAcknowledged(),
 	}
 }

@@ -68,13 +68,17 @@ cannot resume a single job while its whole crontab is paused.`,
 		done: "is resumed",
 	}, {
 		name:  "reset",
-		short: "Unblock a job whose last tick is in the future",
-		long: `If a clock was far ahead, a job's last tick is in the future, and the job waits
-until that time has passed. Correct the clocks first. Reset then lets the job
-continue from the current time, so a tick may start a second time.
+		short: "Acknowledge the failure of a job",
+		long: `Reset acknowledges that a job has failed, timed out, was interrupted or has missed
+a tick, for example after you have done its work by hand. It starts and stops
+nothing. The history keeps the failure, but status, the page and the metrics no
+longer report it. The next failure is reported again. If ID is the name of a
+crontab, each of its jobs that needs it is reset.
 
-Reset also discards a checkpoint that the job cannot read. It fails if the job has
-neither problem.`,
+Reset also unblocks a job whose last tick is in the future, because a clock was
+far ahead. Correct the clocks first. The job then continues from the current time,
+so a tick may start a second time. And reset discards a checkpoint that the job
+cannot read. It fails if there is nothing to reset.`,
 		send: (*cron.Client).Reset,
 		done: "was reset",
 	}} {

@@ -56,6 +56,9 @@ type RunEnd struct {
 
 	// Corrects says that the run was reported before, when its result was not known.
 	Corrects bool
+
+	// Acknowledges says that an operator has ended the series of failed runs. The other fields are zero.
+	Acknowledges bool
 }
 
 // MaxOutputLines is how many lines from the end of [Evidence.Output] a cluster keeps.

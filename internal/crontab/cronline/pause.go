@@ -18,7 +18,7 @@ const (
 	ResumeMessage = "crontab resume"
 )
 
-// ErrWholeCrontab is matched by the error for any request to the name of a crontab but pause and resume.
+// ErrWholeCrontab is matched by the error for a trigger or a stop of the name of a crontab.
 var ErrWholeCrontab = errors.New("it is the name of a crontab")
 
 // IsCrontab reports whether a checkpoint is that of the name of a crontab.

@@ -105,7 +105,7 @@ func TestStoredPauseIsRead(t *testing.T) {
 func TestRequestForOneJobRefusesTheNameOfACrontab(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.serve("a", same)
-		for name, request := range map[string]func(context.Context, string) error{"stop": w.client.Stop, "trigger": w.client.Trigger, "reset": w.client.Reset} {
+		for name, request := range map[string]func(context.Context, string) error{"stop": w.client.Stop, "trigger": w.client.Trigger} {
 			if err := request(t.Context(), "shop"); !errors.Is(err, cronline.ErrWholeCrontab) || !errors.Is(err, cron.ErrNotJob) {
 				t.Errorf("%s: %v", name, err)
 			}

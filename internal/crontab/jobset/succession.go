@@ -187,7 +187,7 @@ func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 	run, _ := r.status.LastRun() // it is saved before the failure is updated
 	f := r.Failure
 	hasFailedRuns := f != nil && f.InRow > 0 && !f.Tick.IsZero()
-	if hasFailedRuns && run.Outcome != cron.Succeeded {
+	if hasFailedRuns && run.Outcome != cron.Succeeded && !run.Acknowledged {
 		evidence := hooks.Evidence{ExitCode: f.ExitCode, Output: f.Output}
 		end := hooks.RunEnd{Tick: f.Tick, Time: f.Time, Node: f.Node, Error: f.Error, Evidence: evidence}
 		join.Failing = &hooks.FailedRuns{Last: end, InRow: f.InRow, Since: f.Since}

@@ -114,7 +114,7 @@ func missedTicks(job cron.Status) (_ cron.Result, found bool) {
 		return cron.Result{}, false
 	}
 	latest := job.Results[0]
-	return latest, latest.Outcome == cron.Missed && !latest.Manual
+	return latest, latest.Outcome == cron.Missed && !latest.Manual && !latest.Acknowledged
 }
 
 // isSwitchedOff reports whether an operator has stopped a run and paused its job.
@@ -122,9 +122,9 @@ func isSwitchedOff(job cron.Status, run cron.Result) bool {
 	return job.Paused && cronline.MeansStopped(run.Error)
 }
 
-// hasFailed reports whether a run may have left work undone.
+// hasFailed reports whether a run may have left work undone, and no operator has acknowledged that.
 func hasFailed(run cron.Result) bool {
-	return run.Outcome.IsFailure() || run.Background == cron.BackgroundStopped
+	return !run.Acknowledged && (run.Outcome.IsFailure() || run.Background == cron.BackgroundStopped)
 }
 
 // failedRun describes the last run of a job.

@@ -18,13 +18,14 @@ const (
 	jobFailed      jobEvent = iota + 1
 	jobFailedAgain          // as in its run before
 	jobStopped              // a run, by an operator
+	jobAcknowledged
 	jobPaused
 	jobResumed
 	crontabPaused // the ID of the change is the name of the crontab
 	crontabResumed
 )
 
-// JobChanges returns the failed runs of a job, its last stop and pause, and the last pause of its crontab,
+// JobChanges returns the failed runs of a job, its last stop, reset and pause, and the last pause of its crontab,
 // as far as the cluster remembers them. Runs that have failed in a row are one change, so that a frequent
 // job does not fill the news.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
@@ -57,6 +58,7 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 	}
 
 	add(id, stopped, Story{job: jobStopped})
+	add(id, job.AcknowledgedAt, Story{job: jobAcknowledged})
 	add(id, job.PausedAt, Story{job: jobPaused})
 	add(id, job.ResumedAt, Story{job: jobResumed})
 	add(job.Crontab, job.CrontabPausedAt, Story{job: crontabPaused})
@@ -69,6 +71,8 @@ func (s Story) describeJobEvent(subject string) string {
 	switch s.job {
 	case jobStopped:
 		return "an operator stopped a run of " + subject
+	case jobAcknowledged:
+		return "an operator acknowledged the failure of " + subject
 	case jobPaused, crontabPaused:
 		return "an operator paused " + subject
 	case jobResumed, crontabResumed:

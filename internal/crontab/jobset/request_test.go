@@ -1,0 +1,45 @@
+package jobset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"highlander/cron"
+)
+
+// broken returns an hourly line whose runs fail.
+func broken(id string) Job {
+	job := hourly(id, 0)
+	job.Run = func(context.Context) error { return errors.New("boom") }
+	return job
+}
+
+func TestResetOfTheNameAcknowledgesAllItsJobs(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		jobs := []Job{hourly("sound", 0)}
+		for i := range 10 {
+			jobs = append(jobs, broken(fmt.Sprint("job", i)))
+		}
+		a := w.serve("a", jobs...)
+		w.serveSet("b", Config{Name: "other"}, broken("job"))
+		w.until("1h10m")
+		must(t, w.client.Reset(t.Context(), "shop"))
+
+		jobs[1].ID = "renamed"
+		a.reload(jobs...)
+		w.until("1h20m")
+		for _, job := range jobs[1:] {
+			if run, _ := w.status("shop/" + job.ID).LastRun(); !run.Acknowledged {
+				t.Errorf("the last run of %s is %+v", job.ID, run)
+			}
+		}
+		if !w.status("other/job").IsFailing() {
+			t.Error("the job of another crontab was reset")
+		}
+		if err := w.client.Reset(t.Context(), "shop"); !errors.Is(err, cron.ErrNotAhead) {
+			t.Errorf("second reset: %v", err)
+		}
+	})
+}
