@@ -132,4 +132,7 @@ var jobFamilies = families[assessedJob]{
 		func(j assessedJob) (float64, bool) { return oneIf(j.has[problems.RunFailed]), j.hasRun }},
 	{gauge, "cron_last_run_duration_seconds", "How long the last run took.",
 		func(j assessedJob) (float64, bool) { return j.lastRun.Duration.Seconds(), j.hasRun }},
+	// It is never absent, so that an alert on its age covers a job that has never succeeded.
+	{gauge, "cron_last_success_timestamp_seconds", "When the last successful run ended; 0 if none is known.",
+		func(j assessedJob) (float64, bool) { return float64(max(j.LastSuccess.Unix(), 0)), true }},
 }

@@ -38,18 +38,47 @@ func TestJobMetricsOutlastTheCluster(t *testing.T) {
 		for range 2 { // the second time, the cluster does not answer
 			got := gatherJobs(t, registry)
 			for name, want := range map[string]float64{
-				"ticks_total report failed":        2,
-				"ticks_total report succeeded":     0,
-				"last_run_failed report":           1,
-				"last_run_duration_seconds report": 2,
-				"due_timestamp_seconds report":     float64(due.Unix()),
-				"paused report":                    0,
-				"running report":                   0,
-				"clock_ahead report":               0,
+				"ticks_total report failed":             2,
+				"ticks_total report succeeded":          0,
+				"last_run_failed report":                1,
+				"last_run_duration_seconds report":      2,
+				"due_timestamp_seconds report":          float64(due.Unix()),
+				"last_success_timestamp_seconds report": 0,
+				"paused report":                         0,
+				"running report":                        0,
+				"clock_ahead report":                    0,
 			} {
 				if value, ok := got["highlander_cron_"+name]; !ok || value != want {
 					t.Errorf("%s is %v (present: %v), want %v", name, value, ok, want)
 				}
+			}
+			_ = node.Close()
+		}
+	})
+}
+
+func TestLastSuccessOutlastsFailuresAndTakeOvers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, success := highlandertest.New(), time.Now().Add(time.Hour+2*time.Second)
+		run := func(context.Context) error {
+			time.Sleep(2 * time.Second)
+			if time.Now().After(success) {
+				return errors.New("boom")
+			}
+			return nil
+		}
+
+		for _, name := range []string{"a", "b"} {
+			node := cluster.Node(name)
+			job := cron.Wrap(node, cron.Job{ID: "report", Schedule: "@hourly", Run: run, Logger: slog.New(slog.DiscardHandler)})
+			ctx, cancel := context.WithTimeout(t.Context(), 2*cron.MaxResults*time.Hour+time.Minute)
+			_ = job.Serve(ctx) // until the time-out
+			cancel()
+
+			registry := prometheus.NewRegistry()
+			registry.MustRegister(metrics.OfJobs(node, job))
+			if got := gatherJobs(t, registry)["highlander_cron_last_success_timestamp_seconds report"]; got != float64(success.Unix()) {
+				t.Errorf("on %s the last success is %v, want %v", name, got, success.Unix())
 			}
 			_ = node.Close()
 		}
