@@ -128,10 +128,14 @@ var jobFamilies = families[assessedJob]{
 		func(j assessedJob) (float64, bool) { return oneIf(j.has[problems.ClockAhead]), true }},
 	{gauge, "cron_due_timestamp_seconds", "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused or queued.",
 		func(j assessedJob) (float64, bool) { return float64(j.Due().Unix()), !j.Due().IsZero() && !j.Queued }},
-	{gauge, "cron_last_run_failed", "1 if the last run failed, timed out or was interrupted, or its background processes were stopped, else 0.",
+	{gauge, "cron_last_run_failed", "1 if the last run failed, timed out or was interrupted, or its background processes were stopped; 0 otherwise, after cron reset, and during a pause.",
 		func(j assessedJob) (float64, bool) { return oneIf(j.has[problems.RunFailed]), j.hasRun }},
 	{gauge, "cron_last_run_duration_seconds", "How long the last run took.",
 		func(j assessedJob) (float64, bool) { return j.lastRun.Duration.Seconds(), j.hasRun }},
+	{gauge, "cron_acknowledged_timestamp_seconds", "When cron reset last acknowledged a failure; absent if it never has.",
+		func(j assessedJob) (float64, bool) {
+			return float64(j.AcknowledgedAt.Unix()), !j.AcknowledgedAt.IsZero()
+		}},
 	// It is never absent, so that an alert on its age covers a job that has never succeeded.
 	{gauge, "cron_last_success_timestamp_seconds", "When the last successful run ended; 0 if none is known.",
 		func(j assessedJob) (float64, bool) { return float64(max(j.LastSuccess.Unix(), 0)), true }},

@@ -4,10 +4,13 @@ groups:
   - name: highlander-cron
     rules:
       # Until a run succeeds, and for 15 minutes at least, so that a frequent job cannot hide a failure.
+      # A pause or "highlander cron reset" ends it at once.
       - alert: HighlanderJobFailed
         expr: >
           min by (id) (highlander_cron_last_run_failed) == 1
-          or max by (id) (increase(highlander_cron_ticks_total{outcome=~"failed|timed-out|interrupted"}[15m])) > 0
+          or (max by (id) (increase(highlander_cron_ticks_total{outcome=~"failed|timed-out|interrupted"}[15m])) > 0
+          unless max by (id) (highlander_cron_paused) == 1
+          unless time() - max by (id) (highlander_cron_acknowledged_timestamp_seconds) <= 15 * 60)
         annotations:
           summary: "a run of {{ $labels.id }} has failed, timed out or was interrupted"
           description: "`highlander cron list` shows the node and the error."

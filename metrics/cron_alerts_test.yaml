@@ -27,6 +27,20 @@ tests:
       - {eval_time: 45m, alertname: HighlanderJobFailed, exp_alerts: [*nightly]}
       - {eval_time: 55m, alertname: HighlanderJobFailed}
 
+  - name: a reset or a pause ends the alert, and the next failure fires it again
+    interval: 1m
+    input_series:
+      - {series: 'highlander_cron_last_run_failed{id="nightly"}', values: "0 1 1 0x4 1x4"}
+      - {series: 'highlander_cron_ticks_total{id="nightly", outcome="failed"}', values: "0 1x6 2x4"}
+      - {series: 'highlander_cron_acknowledged_timestamp_seconds{id="nightly"}', values: "_x3 170x9"}
+      - {series: 'highlander_cron_last_run_failed{id="paused"}', values: "0 0 0 1 0x8"}
+      - {series: 'highlander_cron_ticks_total{id="paused", outcome="failed"}', values: "0 0 0 1x9"}
+      - {series: 'highlander_cron_paused{id="paused"}', values: "0x3 1x8"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: HighlanderJobFailed, exp_alerts: [*nightly]}
+      - {eval_time: 4m, alertname: HighlanderJobFailed}
+      - {eval_time: 9m, alertname: HighlanderJobFailed, exp_alerts: [*nightly]}
+
   - name: a job is overdue, but not one that is paused or has a replica with old values
     interval: 1m
     input_series:

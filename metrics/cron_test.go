@@ -85,6 +85,27 @@ func TestLastSuccessOutlastsFailuresAndTakeOvers(t *testing.T) {
 	})
 }
 
+func TestResetShowsInTheMetrics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := highlandertest.New().Node("a")
+		fail := func(context.Context) error { return errors.New("boom") }
+		job := cron.Wrap(node, cron.Job{ID: "payout", Schedule: "@hourly", Run: fail, Logger: slog.New(slog.DiscardHandler)})
+		go func() { _ = job.Serve(t.Context()) }()
+		time.Sleep(90 * time.Minute)
+		resetAt := float64(time.Now().Unix())
+		if err := cron.NewClient(node).Reset(t.Context(), "payout"); err != nil {
+			t.Fatal(err)
+		}
+
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(metrics.OfJobs(node, job))
+		got := gatherJobs(t, registry)
+		if got["highlander_cron_acknowledged_timestamp_seconds payout"] != resetAt || got["highlander_cron_last_run_failed payout"] != 0 {
+			t.Errorf("after a reset at %v the metrics are %v", resetAt, got)
+		}
+	})
+}
+
 func TestJobMetricsAgreeWithStatus(t *testing.T) {
 	now := time.Now().Truncate(time.Second)
 	at := func(minutes int) time.Time { return now.Add(time.Duration(minutes) * time.Minute) }
