@@ -83,7 +83,7 @@ type Problem struct {
 	Count    int       `json:"count"`   // of ids
 	Since    time.Time `json:"since,omitzero"`
 	Detail   string    `json:"detail,omitempty"`
-	Output   string    `json:"output,omitempty"` // the last lines of the run that has failed
+	Output   string    `json:"output,omitempty"` // the last lines of the run that has failed, hangs or is slow
 
 	cronline.Source // if the subject is one line of a crontab
 

@@ -126,7 +126,11 @@ func (j Job) lastRun(now time.Time) string {
 	if !found {
 		return ""
 	}
-	return fmt.Sprintf("%s %s ago", run.Outcome, age(now.Sub(run.Started.Add(run.Duration))))
+	text := fmt.Sprintf("%s %s ago", run.Outcome, age(now.Sub(run.Started.Add(run.Duration))))
+	if run.Acknowledged {
+		text += ", acknowledged"
+	}
+	return text
 }
 
 // age rounds a duration down to the largest unit of which it has at least two.
@@ -245,6 +249,9 @@ func resultDetails(r cron.Result) string {
 	var details []string
 	if r.Ticks > 1 {
 		details = append(details, fmt.Sprintf("%d ticks", r.Ticks))
+	}
+	if r.Acknowledged {
+		details = append(details, "acknowledged")
 	}
 	if r.Manual {
 		details = append(details, "triggered")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/ops/problems"
 )
 
@@ -116,5 +117,13 @@ func TestJobListShowsWhenTheLastRunEnded(t *testing.T) {
 		if text := NewJobList(report, nil, noon.Add(after)).Text(); !strings.Contains(text, "  succeeded "+want+" ago  ") {
 			t.Errorf("the age %s is missing in\n%s", want, text)
 		}
+	}
+}
+
+func TestJobListMarksAnAcknowledgedFailure(t *testing.T) {
+	run := cron.Result{Tick: noon, Started: noon, Outcome: cron.Failed, Attempts: 1, Error: "no disk", Acknowledged: true}
+	text := JobList{Jobs: []Job{{ID: "payout", Status: &cron.Status{Results: []cron.Result{run}}}}, now: noon}.Text()
+	if !strings.Contains(text, "failed 0s ago, acknowledged") || !strings.Contains(text, "acknowledged, no disk") {
+		t.Errorf("the table or the result lacks the mark:\n%s", text)
 	}
 }
