@@ -53,8 +53,8 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if hang, found := hangingRun(job, now); found {
 		add(hang)
 	}
-	if run := decisiveRun(job); hasFailed(run) && !isSwitchedOff(job, run) {
-		add(failedRun(id, run, job.Paused))
+	if run := decisiveRun(job); hasFailed(run) && !job.Paused {
+		add(failedRun(id, run))
 	}
 	if slow, found := slowRun(job, now); found {
 		add(slow)
@@ -64,7 +64,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 		add(Problem{Kind: Unsteady, Since: endOf(*attempt), isEvent: true, Detail: detail})
 	}
 	if job.Paused {
-		add(Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"})
+		add(pausedJob(job))
 	} else if missed, found := missedTicks(job); found {
 		add(Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: "no node could start it in time"})
 	}
@@ -117,9 +117,13 @@ func missedTicks(job cron.Status) (_ cron.Result, found bool) {
 	return latest, latest.Outcome == cron.Missed && !latest.Manual && !latest.Acknowledged
 }
 
-// isSwitchedOff reports whether an operator has stopped a run and paused its job.
-func isSwitchedOff(job cron.Status, run cron.Result) bool {
-	return job.Paused && cronline.MeansStopped(run.Error)
+// pausedJob returns the warning that a paused job has in place of its failure.
+func pausedJob(job cron.Status) Problem {
+	p := Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"}
+	if run := decisiveRun(job); hasFailed(run) && !cronline.MeansStopped(run.Error) {
+		p.Detail += "; its last run failed"
+	}
+	return p
 }
 
 // hasFailed reports whether a run may have left work undone, and no operator has acknowledged that.
@@ -128,13 +132,10 @@ func hasFailed(run cron.Result) bool {
 }
 
 // failedRun describes the last run of a job.
-func failedRun(id highlander.IDStatus, run cron.Result, paused bool) Problem {
+func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 	p := Problem{Kind: RunFailed, Since: endOf(run), isEvent: true, Detail: "on " + Host(run.Node)}
 	if wasDisconnected(id, run) {
 		p.Detail += ", which " + predicate(highlander.ReasonDisconnected)
-	}
-	if paused {
-		p.Detail += " (paused now)"
 	}
 
 	last := id.Failure

@@ -150,6 +150,7 @@ const (
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
 	Trigger Verb = "trigger"
+	Reset   Verb = "reset"
 	Expire  Verb = "expire" // the outage of highlandertest
 )
 
@@ -170,6 +171,8 @@ func (a Request) do(w *world) {
 			return jobs.Pause(ctx, a.ID)
 		case Resume:
 			return jobs.Resume(ctx, a.ID)
+		case Reset:
+			return jobs.Reset(ctx, a.ID)
 		case Trigger:
 			return jobs.Trigger(ctx, a.ID)
 		}

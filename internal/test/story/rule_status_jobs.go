@@ -17,10 +17,16 @@ func (c *checker) checkJobStatus(job Job, s status) {
 	r := last(runs)
 	hasEnded := r.To < s.at-noticeTime
 	wasPaused := c.wasAsked(Pause, job.ID, Span{0, s.at})
+	saved, _ := cron.DecodeStatus(s.Checkpoint)
+	mayBeCleared := wasPaused && saved.Paused || c.wasAsked(Reset, job.ID, Span{r.To, s.at})
 	nextTick := job.tickAfter(min(r.To, s.at))
 	switch {
-	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() || s.Failure == nil || s.Failure.Tick.Sub(epoch) != r.Tick):
+	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || s.Failure == nil || s.Failure.Tick.Sub(epoch) != r.Tick):
 		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
+	case s.problem.Kind == problems.RunFailed && saved.Paused:
+		c.failf(job.ID, s.at, "it is paused, but status shows %q", s.problem.Text())
+	case hasEnded && c.isFinal(job, runs) && c.wasReset(job.ID, Span{r.To + noticeTime, s.at - noticeTime}) && s.showsFailedRuns():
+		c.failf(job.ID, s.at, "it was reset, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case r.To > s.at && r.From < s.at-(hangsAfterTicks+1)*job.Every && !wasPaused && s.problem.Kind != problems.RunHangs:
 		c.failf(job.ID, s.at, "its run has hung since %s, but status shows %q", clock(r.From), s.problem.Text())
 	case hasEnded && nextTick < s.at-overdueAfter-noticeTime && !wasPaused && !s.isError():
@@ -34,6 +40,17 @@ func (c *checker) checkJobStatus(job Job, s status) {
 	case s.problem.Kind == problems.RunSlow && (hasEnded || s.at-r.From < max(minSlowRun, slowFactor*job.Takes)-noticeTime):
 		c.failf(job.ID, s.at, "no run is slow, but status shows %q", s.problem.Text())
 	}
+}
+
+// wasReset reports whether a reset of a job has begun and succeeded during a span.
+func (c *checker) wasReset(id string, during Span) bool {
+	return slices.ContainsFunc(c.Commands, func(command *Command) bool {
+		return command.Verb == Reset && command.ID == id && command.Err == nil && during.covers(command.Span)
+	})
+}
+
+func (s status) showsFailedRuns() bool {
+	return s.problem.Kind == problems.RunFailed || s.Failure != nil && s.Failure.InRow > 0 && !s.Failure.Tick.IsZero()
 }
 
 // isSlow reports whether the last run of a job is going at t, and takes far longer than the successes before it.
