@@ -159,7 +159,7 @@ func (h *holder) collectAttempts() {
 // collect records what an attempt has sent, and reports whether it has returned.
 func (h *holder) collect(a *attempt) bool {
 	for len(a.ends) > 0 {
-		end := <-a.ends
+		end := h.explainDrain(<-a.ends)
 		if a.inBackground {
 			h.endBackground(a.run, end)
 			return true
@@ -172,4 +172,13 @@ func (h *holder) collect(a *attempt) bool {
 		a.inBackground, a.run.Outcome = true, end.outcome
 	}
 	return false
+}
+
+// explainDrain names the setting that would have given a run more time. The run itself gets the plain
+// cause, which programs compare with ==.
+func (h *holder) explainDrain(end attemptEnd) attemptEnd {
+	if cause := context.Cause(h.runCtx); h.drained.Load() && cause != nil && end.cause == cause.Error() {
+		end.cause += fmt.Sprintf("; the run outlasted --drain (Job.Drain) of %v", h.plan.Drain)
+	}
+	return end
 }

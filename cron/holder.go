@@ -39,6 +39,7 @@ type holder struct {
 	latest  *atomic.Pointer[plan] // the last result of planFor, for the goroutine of drain
 
 	runCtx        context.Context // ends when the runs have to stop
+	drained       atomic.Bool     // runCtx ends because Job.Drain is up; the goroutine of drain sets it
 	attempts      []*attempt      // the calls of Job.Run that have not returned
 	attemptEnded  chan struct{}   // has an element after a send to an attempt.ends
 	takesTicks    bool            // as of the last step
@@ -97,6 +98,7 @@ func (h *holder) drain(ctx context.Context) error {
 
 	select {
 	case <-time.After(h.latest.Load().Drain):
+		h.drained.Store(true)
 	case <-h.lease.Done():
 		return highlander.ErrLeaseLost
 	case <-h.runCtx.Done():

@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"highlander"
 )
 
 func TestStopEndsTheRunsForGood(t *testing.T) {
@@ -76,4 +78,25 @@ func TestStopIsDecodedFromItsText(t *testing.T) {
 			t.Errorf("%q: stopped by an operator is %t in the state and %t in the report", cause, stored, r.end.byOperator)
 		}
 	}
+}
+
+func TestRunThatOutlastsTheDrainNamesTheSetting(t *testing.T) {
+	inWorld(t, func(w *world) {
+		job := Job{Drain: time.Minute, Run: taking(time.Hour)}
+		stop := w.serve("a", job)
+		w.serve("b", job)
+		w.until("1h10m")
+		stop()
+		w.until("2h10m")
+		w.Expire("job")
+		w.until("2h20m")
+
+		results := w.status().Results
+		if got := results[1].Error; got != "highlander: shutdown; the run outlasted --drain (Job.Drain) of 1m0s" {
+			w.t.Errorf("after a shutdown: %q", got)
+		}
+		if got := results[0].Error; got != highlander.ErrLeaseLost.Error() {
+			w.t.Errorf("after a lost lease: %q", got)
+		}
+	})
 }
