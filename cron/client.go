@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"highlander"
@@ -58,7 +59,11 @@ func NewClient(c highlander.Cluster) *Client {
 // Status returns the status of a job. The error matches highlander.ErrUnknownID or ErrNotJob if
 // there is no such job.
 func (c *Client) Status(ctx context.Context, id string) (Status, error) {
-	s, err := c.read(ctx, id)
+	found, err := c.find(ctx, id)
+	if err != nil {
+		return Status{}, fmt.Errorf("job %q: %w", id, err)
+	}
+	s, err := decodeState(found.Checkpoint)
 	if err != nil {
 		return Status{}, fmt.Errorf("job %q: %w", id, err)
 	}
@@ -116,25 +121,31 @@ func (c *Client) request(ctx context.Context, id string, a action, refusal error
 }
 
 func (c *Client) deliver(ctx context.Context, id string, r request, refusal error) error {
-	checkpoint, err := c.checkpoint(ctx, id)
+	target, err := c.find(ctx, id)
 	if err != nil {
 		return err
 	}
-	if cronline.IsCrontab(checkpoint) {
+	if cronline.IsCrontab(target.Checkpoint) {
 		return c.deliverToCrontab(ctx, id, r.action)
 	}
-	before, err := decodeState(checkpoint)
-	if err != nil && (r.action != actionReset || len(checkpoint) == 0) {
+	before, err := decodeState(target.Checkpoint)
+	if err != nil && (r.action != actionReset || len(target.Checkpoint) == 0) {
 		return err
 	}
 	staysFailing := err == nil && before.status().IsFailing()
 
 	var answer reply
-	err = c.sendUntil(ctx, id, r.String(), errNoReply, func() (found bool) {
-		s, err := c.read(ctx, id)
+	send := func() error { return c.Send(ctx, target.ID, r.String()) }
+	err = sendUntil(ctx, send, errNoReply, func() (found bool) {
+		latest, err := c.find(ctx, id)
 		if err != nil {
 			// An id that has left its crontab is retired, with its replies, as soon as it has no run.
 			return r.action == actionStop && errors.Is(err, highlander.ErrUnknownID)
+		}
+		target = latest
+		s, err := decodeState(target.Checkpoint)
+		if err != nil {
+			return false
 		}
 		answer, found = s.replyTo(r)
 		staysFailing = staysFailing && s.status().IsFailing()
@@ -149,15 +160,15 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 	return refusal
 }
 
-// sendUntil sends a message to the holder of an id until isDone. If ctx ends first, the error has what
+// sendUntil sends a message again and again until isDone. If ctx ends first, the error has what
 // kept the message from being sent, or else unanswered.
-func (c *Client) sendUntil(ctx context.Context, id, message string, unanswered error, isDone func() bool) error {
+func sendUntil(ctx context.Context, send func() error, unanswered error, isDone func() bool) error {
 	var sentAt time.Time
 	var obstacle error
 	for {
 		if time.Since(sentAt) >= resendInterval {
 			sentAt = time.Now()
-			switch err := c.Send(ctx, id, message); {
+			switch err := send(); {
 			case errors.Is(err, errors.ErrUnsupported), errors.Is(err, highlander.ErrClosed), errors.Is(err, fs.ErrPermission):
 				return err
 			case ctx.Err() == nil:
@@ -178,23 +189,27 @@ var (
 	errCannotAcknowledge = errors.New("its holder is of release 0.4 or earlier, which cannot acknowledge a failure; upgrade that node")
 )
 
-func (c *Client) read(ctx context.Context, id string) (*state, error) {
-	checkpoint, err := c.checkpoint(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	return decodeState(checkpoint)
-}
-
-func (c *Client) checkpoint(ctx context.Context, id string) ([]byte, error) {
+// find returns the status of an id. A renamed line of a crontab is served under its former id until
+// it has no run, so that id stands in until the new one is in use.
+func (c *Client) find(ctx context.Context, id string) (highlander.IDStatus, error) {
 	report, err := c.Inspect(ctx)
 	if err != nil {
-		return nil, err
+		return highlander.IDStatus{}, err
 	}
-	for _, status := range report.IDs {
-		if status.ID == id {
-			return status.Checkpoint, nil
+
+	var found highlander.IDStatus
+	if i := slices.IndexFunc(report.IDs, func(s highlander.IDStatus) bool { return s.ID == id }); i >= 0 {
+		found = report.IDs[i]
+	}
+	if found.Holder.Node == "" || len(found.Checkpoint) == 0 {
+		for _, former := range report.IDs {
+			if cronline.OriginOf(former.Checkpoint).Becomes(id) {
+				return former, nil
+			}
 		}
 	}
-	return nil, highlander.ErrUnknownID
+	if found.ID == "" {
+		return found, highlander.ErrUnknownID
+	}
+	return found, nil
 }

@@ -75,7 +75,8 @@ func (c *Client) pauseCrontab(ctx context.Context, name string, paused bool) err
 	if paused {
 		message = cronline.PauseMessage
 	}
-	return c.sendUntil(ctx, name, message, errNoCrontabReply, func() bool {
+	send := func() error { return c.Send(ctx, name, message) }
+	return sendUntil(ctx, send, errNoCrontabReply, func() bool {
 		report, err := c.Inspect(ctx)
 		return err == nil && hasSavedPause(report, name, paused)
 	})

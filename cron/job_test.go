@@ -562,9 +562,8 @@ func TestUnreadableCheckpointIsLeftAlone(t *testing.T) {
 				w.store(data)
 				w.serve("a", Job{})
 				w.until("1h10m")
-				stored, err := w.client.checkpoint(w.t.Context(), "job")
-				if string(stored) != data {
-					w.t.Errorf("checkpoint %q, error %v", stored, err)
+				if stored := w.idStatus().Checkpoint; string(stored) != data {
+					w.t.Errorf("checkpoint %q", stored)
 				}
 
 				ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)

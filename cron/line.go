@@ -113,6 +113,7 @@ func (s *state) inherit(former *state) {
 	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
 	s.LastSuccess, s.AcknowledgedAt = former.LastSuccess, former.AcknowledgedAt
+	s.Replies = former.Replies // a request follows the line to its new id, and must take effect once
 	for i := range s.Results {
 		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here
 			e.Background = ""

@@ -4,6 +4,8 @@ package cronline
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"time"
 
@@ -65,6 +67,15 @@ type Origin struct {
 	Parts   string `json:"parts,omitempty"`   // a digest of each word, or part of a path, of the line and its variables
 	Words   string `json:"words,omitempty"`   // one bit for each whole word; releases 0.3 and 0.4 use it, and drop Parts
 	NewID   string `json:"new_id,omitempty"`  // a digest of the id that the line takes when it is idle
+}
+
+// Becomes reports whether the line is to take an id when it is idle.
+func (o Origin) Becomes(id string) bool { return o.NewID == Digest(id) }
+
+// Digest returns what an [Origin] stores of a command or an id.
+func Digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:4])
 }
 
 // OriginOf returns the origin in the checkpoint of a job.

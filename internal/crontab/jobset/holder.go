@@ -244,7 +244,7 @@ func (h *nameHolder) underFormerID(job Job, former *removedJob) Job {
 	if !h.isOpen(former.ID) || !former.wasToBecome(job) {
 		h.log.Info("a line has a new id, which it takes when it has no run", "job", former.ID, "new", job.ID)
 	}
-	job.origin.NewID = digestOf(job.ID)
+	job.origin.NewID = cronline.Digest(job.ID)
 	job.ID = former.ID
 	return job
 }

@@ -1,7 +1,6 @@
 package jobset
 
 import (
-	"fmt"
 	"time"
 
 	"highlander/cron"
@@ -43,13 +42,11 @@ func (j Job) originIn(name string) cronline.Origin {
 	}
 
 	words := j.words()
-	return cronline.Origin{Crontab: name, Command: digestOf(j.Command), Parts: encodeParts(words), Words: encodeWords(words)}
+	return cronline.Origin{Crontab: name, Command: cronline.Digest(j.Command), Parts: encodeParts(words), Words: encodeWords(words)}
 }
 
 // hasFormerID reports whether the job is served under the id that its line had before.
 func (j Job) hasFormerID() bool { return j.origin.NewID != "" }
-
-func digestOf(text string) string { return fmt.Sprintf("%x", keyOf(text)) }
 
 // schedule is a parsed schedule, with its kind.
 type schedule struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"highlander/cron"
 )
@@ -40,6 +41,29 @@ func TestResetOfTheNameAcknowledgesAllItsJobs(t *testing.T) {
 		}
 		if err := w.client.Reset(t.Context(), "shop"); !errors.Is(err, cron.ErrNotAhead) {
 			t.Errorf("second reset: %v", err)
+		}
+	})
+}
+
+func TestRequestsForTheNewIDReachARunningLine(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		job := hourly("old", 50*time.Minute)
+		a := w.serve("a", job)
+		w.until("1h10m")
+		job.ID = "new"
+		a.reload(job)
+		w.until("1h20m")
+		w.expectIDs("shop shop/old")
+
+		if err := w.client.Trigger(t.Context(), "shop/new"); !errors.Is(err, cron.ErrRunning) {
+			t.Errorf("trigger: %v", err)
+		}
+		must(t, w.client.Pause(t.Context(), "shop/new"))
+		must(t, w.client.Stop(t.Context(), "shop/new")) // the line takes its new id before the reply is read
+		w.until("1h21m")
+		w.expectIDs("shop shop/new")
+		if status := w.status("shop/new"); !status.Paused || status.Counts.Interrupted != 1 {
+			t.Errorf("status %+v", status)
 		}
 	})
 }

@@ -98,7 +98,7 @@ func oneUnless(condition bool) int {
 }
 
 // wasToBecome reports whether r was served for a line that had the id of a job.
-func (r removedJob) wasToBecome(job Job) bool { return r.origin.NewID == digestOf(job.ID) }
+func (r removedJob) wasToBecome(job Job) bool { return r.origin.Becomes(job.ID) }
 
 // isSameLine reports whether a job is certainly r under another id.
 func (r removedJob) isSameLine(job Job) bool {
