@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"highlander"
@@ -35,26 +36,35 @@ type attempt struct {
 	// ends gets the result. If that has BackgroundRunning, the end of the background work follows.
 	ends         chan attemptEnd
 	inBackground bool // the holder has received such a result
+
+	readOutput  atomic.Pointer[func() string] // see [cronline.ShowOutput]
+	savedOutput runOutput                     // by saveOutput
+	outputDue   time.Time
 }
 
 // startAttempt calls Job.Run in a goroutine, which calls wake after each send to attempt.ends.
 func (p *plan) startAttempt(ctx context.Context, run entry, wake func()) *attempt {
 	ctx, stop := context.WithCancelCause(ctx)
-	ends := make(chan attemptEnd, 2)
-	returned := make(chan struct{})
+	a := &attempt{
+		run:       run,
+		stop:      stop,
+		returned:  make(chan struct{}),
+		ends:      make(chan attemptEnd, 2),
+		outputDue: time.Now().Add(firstOutputAfter),
+	}
 	go func() {
-		defer close(returned)
+		defer close(a.returned)
 		defer stop(nil) // ends goroutines that Run leaves behind
-		p.runOnce(ctx, run.Tick.time(), func(end attemptEnd) {
-			ends <- end
+		p.runOnce(ctx, run.Tick.time(), func(read func() string) { a.readOutput.Store(&read) }, func(end attemptEnd) {
+			a.ends <- end
 			wake()
 		})
 	}()
-	return &attempt{run: run, stop: stop, returned: returned, ends: ends}
+	return a
 }
 
 // runOnce calls Job.Run, and reports how it has ended.
-func (p *plan) runOnce(ctx context.Context, tick time.Time, report func(attemptEnd)) {
+func (p *plan) runOnce(ctx context.Context, tick time.Time, onOutput func(read func() string), report func(attemptEnd)) {
 	if p.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, ErrTimeout)
@@ -86,6 +96,7 @@ func (p *plan) runOnce(ctx context.Context, tick time.Time, report func(attemptE
 	}()
 	err = p.Run(cronline.WithAttempt(ctx, cronline.Attempt{
 		Tick:         tick.In(p.Zone),
+		OnOutput:     onOutput,
 		OnBackground: func(err error) { end(err, BackgroundRunning) },
 	}))
 }

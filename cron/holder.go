@@ -176,6 +176,7 @@ func (h *holder) serve(ctx context.Context) error {
 		case ctx.Err() != nil && len(h.attempts) == 0:
 			return nil
 		}
+		h.saveOutput()
 	}
 }
 
@@ -305,6 +306,7 @@ func (h *holder) save(ctx context.Context) error {
 		h.markSaved()
 		return nil
 	}
+	h.noteOutput()
 	data, err := h.encode()
 	if err != nil {
 		return fmt.Errorf("encode the job's state: %w", err)

@@ -112,7 +112,7 @@ func (s *state) inherit(former *state) {
 	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
 	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
-	s.LastSuccess, s.AcknowledgedAt = former.LastSuccess, former.AcknowledgedAt
+	s.LastSuccess, s.AcknowledgedAt, s.Output = former.LastSuccess, former.AcknowledgedAt, former.Output
 	s.Replies = former.Replies // a request follows the line to its new id, and must take effect once
 	for i := range s.Results {
 		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here

@@ -156,6 +156,7 @@ func (l *ledger) correctResult(now time.Time, i int, r report) {
 
 	switch {
 	case r.started:
+		r.end.evidence.Output = cmp.Or(r.end.evidence.Output, e.evidence.Output)
 		e.setEnd(r.end)
 	case e.Attempts > 1:
 		r.undo(&e)

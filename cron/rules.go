@@ -290,6 +290,7 @@ func (l *ledger) applyUnsaved(now time.Time) {
 // endAttempt records how an attempt has ended, and plans another one if the job asks for that.
 func (l *ledger) endAttempt(now time.Time, run *entry, end attemptEnd) {
 	run.setEnd(end)
+	l.settleOutput(run)
 	if end.outcome == Failed || end.outcome == TimedOut {
 		run.Failures++
 	}

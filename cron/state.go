@@ -57,6 +57,7 @@ type state struct {
 	Earlier []*entry     `json:"earlier,omitempty"` // other open runs, the latest first; 0.2 leaves them alone
 	RetryAt unixMilli    `json:"retry,omitempty"`
 	Failing failureCount `json:"failing,omitzero"`
+	Output  runOutput    `json:"output,omitzero"`
 
 	// LastSuccess outlasts the results. Releases up to 0.4 do not update it: see [state.lastSuccess].
 	LastSuccess unixMilli `json:"ok_at,omitempty"`
@@ -218,6 +219,10 @@ func (s *state) encode() ([]byte, error) {
 // shrink gives up the least useful detail, and reports whether there was one. It drops a
 // whole result only to make room for many open runs, or for the fields of a later release.
 func (s *state) shrink() bool {
+	if s.Output.shorten() {
+		return true
+	}
+
 	steps := []struct{ spared, errorLen, nodeLen int }{
 		{spared: 1, errorLen: 40, nodeLen: maxNodeLen},
 		{spared: 1, errorLen: 40, nodeLen: 40},
@@ -239,6 +244,8 @@ func (s *state) shrink() bool {
 	}
 
 	switch {
+	case s.Output.Text != "":
+		s.Output = runOutput{}
 	case len(s.Results) > 0:
 		s.Results = s.Results[:len(s.Results)-1]
 	case s.Origin.Source.Command != "": // the holder sets it again at its next step

@@ -41,6 +41,10 @@ type Result struct {
 	Attempts int           `json:"attempts,omitempty"`
 	Error    string        `json:"error,omitempty"`
 
+	// Output has the last lines of a command of "highlander cron", for the oldest run that is going, or
+	// else for a last run that an operator has stopped. For a failed run, see highlander.Failure.
+	Output string `json:"output,omitempty"`
+
 	// Background is empty unless a command has left processes behind. The other fields describe the
 	// command itself.
 	Background Background `json:"background,omitempty"`
@@ -227,18 +231,18 @@ func (s *state) status() Status {
 	}
 	for i, run := range s.openRuns() {
 		if i == 0 {
-			status.Running = new(run.result())
+			status.Running = new(s.resultOf(*run))
 		} else {
-			status.Earlier = append(status.Earlier, run.result())
+			status.Earlier = append(status.Earlier, s.resultOf(*run))
 		}
 	}
 	for i, e := range s.Results {
-		status.Results[i] = e.result()
+		status.Results[i] = s.resultOf(e)
 	}
 	return status
 }
 
-func (e entry) result() Result {
+func (s *state) resultOf(e entry) Result {
 	return Result{
 		Tick:     e.Tick.time(),
 		Ticks:    max(e.Ticks, 1),
@@ -249,6 +253,7 @@ func (e entry) result() Result {
 		Duration: time.Duration(e.Millis) * time.Millisecond,
 		Attempts: e.Attempts,
 		Error:    e.Error,
+		Output:   s.Output.of(e),
 
 		Background:   e.Background,
 		Acknowledged: e.isAcknowledged(),

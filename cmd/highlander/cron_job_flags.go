@@ -66,7 +66,7 @@ func (f *jobFlags) add(set *pflag.FlagSet) {
 	set.DurationVar(&f.retryDelay, "retry-delay", f.retryDelay, "the delay before the first retry; it doubles with each further retry")
 	set.BoolVar(&f.rerun, "rerun", f.rerun, "start an interrupted run again; only for idempotent jobs")
 	set.BoolVar(&f.rawOutput, "raw-output", f.rawOutput, "pass the output of a crontab's jobs through unchanged, instead of logging it")
-	set.BoolVar(&f.private, "private-output", f.private, "do not store the last output of a failed run, or the command of a crontab line, in the cluster, where anyone who can read its status sees them")
+	set.BoolVar(&f.private, "private-output", f.private, "do not store the last output of a failed or unfinished run, or the command of a crontab line, in the cluster, where anyone who can read its status sees them")
 }
 
 // parse validates the flags. Its errors are usage errors.

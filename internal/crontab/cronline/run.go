@@ -21,8 +21,9 @@ func MeansStopped(storedError string) bool { return storedError == ErrStopped.Er
 
 // Attempt is what the context of one call of a job's function carries.
 type Attempt struct {
-	Tick         time.Time   // in the job's zone
-	OnBackground func(error) // implements [GoOnInBackground]
+	Tick         time.Time                // in the job's zone
+	OnBackground func(error)              // implements [GoOnInBackground]
+	OnOutput     func(read func() string) // implements [ShowOutput]
 }
 
 type attemptKey struct{}
@@ -46,5 +47,13 @@ func AttemptOf(ctx context.Context) Attempt {
 func GoOnInBackground(ctx context.Context, err error) {
 	if report := AttemptOf(ctx).OnBackground; report != nil {
 		report(err)
+	}
+}
+
+// ShowOutput lets the job store the last lines of the attempt that has ctx while it is going. read
+// returns what the attempt has printed last. It is called from another goroutine, and must not block.
+func ShowOutput(ctx context.Context, read func() string) {
+	if show := AttemptOf(ctx).OnOutput; show != nil {
+		show(read)
 	}
 }

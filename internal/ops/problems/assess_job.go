@@ -50,13 +50,16 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if isIdle && tickHasPassed {
 		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
 	}
+	oldest, _ := oldestGoingRun(job)
 	if hang, found := hangingRun(job, now); found {
+		hang.Output = oldest.Output
 		add(hang)
 	}
 	if run := decisiveRun(job); hasFailed(run) && !job.Paused {
 		add(failedRun(id, run))
 	}
 	if slow, found := slowRun(job, now); found {
+		slow.Output = oldest.Output
 		add(slow)
 	}
 	if attempt := job.Running; attempt != nil && attempt.Outcome.IsFailure() && attempt.Attempts > 0 {
@@ -150,7 +153,7 @@ func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 		if run.Error == "" {
 			return p
 		}
-		return withError(p, &highlander.Failure{Error: run.Error})
+		return withError(p, &highlander.Failure{Error: run.Error, Output: run.Output})
 	}
 
 	if last.InRow > 1 {

@@ -23,3 +23,19 @@ func TestFailureOfAJobIsAnErrorUnlessAcknowledgedOrPaused(t *testing.T) {
 		}
 	}
 }
+
+func TestRunWithoutAFailureShowsItsLastLines(t *testing.T) {
+	const run = `"run":{"t":@-10,"n":"a#1","a":1}`
+	for kind, state := range map[Kind]string{
+		RunHangs:  run + `,"results":[{"t":@-9,"c":9,"o":"skipped"}]`,
+		RunSlow:   run + successes(2),
+		RunFailed: `"results":[{"t":@-10,"a":1,"o":"interrupted","e":"stopped by an operator"}]`,
+	} {
+		for tick, want := range map[string]string{"@-10": "waiting", "@-20": ""} { // release 0.4 keeps old output
+			id := job(state + `,"output":{"t":` + tick + `,"a":1,"text":"waiting"}`)
+			if p := problemOf(id, night); p.Kind != kind || p.Output != want {
+				t.Errorf("%q has the output %q, want %q with %q", p.Kind, p.Output, kind, want)
+			}
+		}
+	}
+}

@@ -35,6 +35,8 @@ func (c *checker) checkJobStatus(job Job, s status) {
 		c.failf(job.ID, s.at, "its last run has succeeded, but status shows %q", s.problem.Text())
 	case s.problem.Kind == problems.RunHangs && (hasEnded || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
 		c.failf(job.ID, s.at, "no run hangs, but status shows %q", s.problem.Text())
+	case s.problem.Kind == problems.RunHangs && r.From < s.at-job.Every-noticeTime && s.problem.Output != r.output():
+		c.failf(job.ID, s.at, "run %d hangs, but status shows the output %q", r.Number, s.problem.Output)
 	case isSlow(job, runs, s.at) && s.problem.Kind != problems.RunSlow && !s.isError():
 		c.failf(job.ID, s.at, "its run has been slow since %s, but status shows %q", clock(r.From), s.problem.Text())
 	case s.problem.Kind == problems.RunSlow && (hasEnded || s.at-r.From < max(minSlowRun, slowFactor*job.Takes)-noticeTime):

@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/test/suite"
 )
 
@@ -107,8 +108,12 @@ func (p *process) checkHealth(ctx context.Context, fault Fault, run *Run) error 
 	return errFault
 }
 
+// output returns what the run of a job prints.
+func (r *Run) output() string { return fmt.Sprint("this is run ", r.Number) }
+
 // runJob does the work of a run that has begun.
 func (p *process) runJob(ctx context.Context, j Job, run *Run) error {
+	cronline.ShowOutput(ctx, run.output)
 	switch j.Fault.on(p.Replica) {
 	case Fails:
 		return p.work(ctx, j.Child, run, j.Fault.After, errFault)

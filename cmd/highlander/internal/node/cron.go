@@ -202,11 +202,13 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 	if !job.PrivateOutput {
 		tail = new(pool.Tail)
 	}
+	output := func() string { return safeerr.HidePasswords(tail.String(), n.cluster.URL()) }
+	cronline.ShowOutput(ctx, output)
 	withOutput := func(err error) error {
 		if err == nil && ctx.Err() == nil { // a run that was told to stop has not succeeded
 			return nil
 		}
-		return hooks.OutputError{Err: err, Output: safeerr.HidePasswords(tail.String(), n.cluster.URL())}
+		return hooks.OutputError{Err: err, Output: output()}
 	}
 
 	judge, inBackground := newExitJudge(), false

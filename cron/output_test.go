@@ -1,0 +1,105 @@
+package cron
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
+)
+
+// printing returns a job whose runs take half an hour, and have the output that read returns.
+func printing(read func() string) Job {
+	return Job{Run: func(ctx context.Context) error {
+		cronline.ShowOutput(ctx, read)
+		return taking(30 * time.Minute)(ctx)
+	}}
+}
+
+func waitingForLock() string { return "waiting for lock\n" }
+
+func TestOutputIsStoredOnceAMinuteUntilTheRunSucceeds(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", printing(func() string { return "at " + time.Since(w.begin).String() }))
+		for _, step := range [][2]string{{"1h9s", ""}, {"1h1m9s", "at 1h0m10s"}, {"1h1m11s", "at 1h1m10s"}} {
+			w.until(step[0])
+			if got := w.status().Running.Output; got != step[1] {
+				w.t.Errorf("after %s the output is %q, want %q", step[0], got, step[1])
+			}
+		}
+		w.until("1h40m")
+		if stored := string(w.idStatus().Checkpoint); strings.Contains(stored, "output") {
+			w.t.Errorf("the output of a success is stored: %s", stored)
+		}
+	})
+}
+
+func TestOutputOutlivesItsNode(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", printing(waitingForLock))
+		w.serve("b", Job{})
+		w.until("1h10m")
+		w.Crash("a")
+		w.until("1h20m")
+		if f := w.idStatus().Failure; f == nil || f.Output != "waiting for lock" {
+			w.t.Errorf("failure %+v", f)
+		}
+	})
+}
+
+func TestLongOutputDisplacesNoResultAndHasNoPassword(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.serve("a", printing(func() string { return strings.Repeat(`"`, 4000) + "\npostgres://app:s3cret@db/shop" }))
+		w.until("12h10m")
+		status := w.status()
+		if got := status.Running.Output; len(status.Results) != MaxResults || !strings.HasSuffix(got, "db/shop") || strings.Contains(got, "s3cret") {
+			w.t.Errorf("%d results, and the output %q", len(status.Results), got)
+		}
+	})
+}
+
+// outputRefuser is a cluster that fails each save with output.
+type outputRefuser struct {
+	highlander.Cluster
+	refused *atomic.Int64
+}
+
+type outputRefusingLease struct {
+	highlander.Lease
+	hooks.Checkpointer
+	refused *atomic.Int64
+}
+
+func (c outputRefuser) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
+	lease, err := c.Cluster.Acquire(ctx, id, opts)
+	if err != nil {
+		return nil, err
+	}
+	return outputRefusingLease{lease, lease.(hooks.Checkpointer), c.refused}, nil
+}
+
+func (l outputRefusingLease) Save(ctx context.Context, data []byte) error {
+	if strings.Contains(string(data), "output") {
+		l.refused.Add(1)
+		return errors.New("no space left on device")
+	}
+	return l.Checkpointer.Save(ctx, data)
+}
+
+func TestRunGoesOnIfItsOutputCannotBeSaved(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var refused atomic.Int64
+		w.open = func(name string) highlander.Cluster { return outputRefuser{w.Node(name), &refused} }
+		w.serve("a", printing(waitingForLock))
+		w.until("1h40m")
+		w.expect("a 01:00", "01:00 succeeded")
+		if got := refused.Load(); got != 30 {
+			w.t.Errorf("%d saves were tried in 30 minutes", got)
+		}
+	})
+}
