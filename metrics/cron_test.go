@@ -129,6 +129,9 @@ func TestJobMetricsAgreeWithStatus(t *testing.T) {
 		"an earlier tick succeeds after a failure": {
 			0, `"results":[` + entry(-3, `"o":"succeeded","a":1,"d":170000`) + `,` + entry(-1, `"o":"failed","a":1`) + `]`, "last_run_failed", 1,
 		},
+		"a failing job is paused": {
+			0, `"paused":true,"results":[` + entry(-1, `"o":"failed","a":1`) + `]`, "last_run_failed", 0,
+		},
 		"a job was stopped and paused": {
 			0, `"paused":true,"results":[` + entry(-1, `"o":"interrupted","a":1,"e":"stopped by an operator"`) + `]`, "last_run_failed", 0,
 		},
