@@ -56,7 +56,7 @@ func TestJobListShowsTheProblemsOfStatus(t *testing.T) {
 		"a clock was far ahead":      {storedJob(9*m, 10*m), problems.ClockAhead, `clock ahead; see "highlander cron reset"`},
 		"paused":                     {storedJob(0, m, `"paused":true`), problems.Paused, "paused"},
 		"paused with its crontab":    {storedJob(0, m, `"paused":true,"by_crontab":true`), problems.Paused, "paused with its crontab"},
-		"paused after a failure":     {storedJob(0, m, `"paused":true`, failed), problems.RunFailed, "paused, last run failed"},
+		"paused after a failure":     {storedJob(0, m, `"paused":true`, failed), problems.Paused, "paused"},
 		"stuck":                      {stuck, problems.Stuck, "stuck"},
 		"damaged":                    {damaged, problems.Stuck, "stuck, the job's state is damaged: an open run is null"},
 	} {
