@@ -13,15 +13,20 @@ import (
 // alarmFlags name the commands that send messages.
 type alarmFlags struct{ node.AlarmConfig }
 
-// add adds the flags. Their help names the failures that are reported at once.
+// add adds the flags. when names the failures for which --on-failure runs at once.
 func (f *alarmFlags) add(set *pflag.FlagSet, when string) {
-	set.String("on-failure", "", fmt.Sprintf("shell `COMMAND` that runs on one node when %s, or when any other error in \"highlander status\" has lasted for %v; it gets a description in HIGHLANDER_MESSAGE, and is killed after %v",
-		when, alarm.ReportAfter, node.AlarmTimeout))
+	set.String("notify", "", fmt.Sprintf("shell `COMMAND` that runs on one node when a problem begins, once a day while it lasts, and when it is over; it gets a text in HIGHLANDER_MESSAGE, and problem or recovered in HIGHLANDER_STATE; a call that fails or takes %v is repeated",
+		node.AlarmTimeout))
+	set.String("on-failure", "", fmt.Sprintf("shell `COMMAND` that runs on one node each time %s, or when any other error has lasted for %v; to tell people, use --notify",
+		when, alarm.ReportAfter))
 	set.String("on-recovery", "", "shell `COMMAND` that runs on one node when a problem that --on-failure reported is over")
 }
 
 // parse validates the flags. Its errors are usage errors.
 func (f *alarmFlags) parse(set *pflag.FlagSet) (err error) {
+	if f.Notify, err = parseCheckCommand(set.Lookup("notify")); err != nil {
+		return err
+	}
 	if f.OnFailure, err = parseCheckCommand(set.Lookup("on-failure")); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ restarts the command whenever it exits. An exit within ` + serveMinRunTime.Strin
 as a failure, even with exit code 0. If the command keeps failing, another node
 gets the id, and this node backs off before it tries again. The last lines of a
 failed command's output appear in "highlander status" and are passed to
---on-failure, unless you set --private-output.
+--notify, unless you set --private-output.
 
 For a command that is meant to end, use "highlander run".
 

@@ -1,5 +1,5 @@
-// Package alarm decides when the commands of --on-failure and --on-recovery run. [problems.Assess] says
-// what the problems are; this package only times and reports them.
+// Package alarm decides when the commands of --notify, --on-failure and --on-recovery run.
+// [problems.Assess] says what the problems are; this package only times and reports them.
 //
 // The rules:
 //
@@ -12,6 +12,8 @@
 //     the holder, and its checkpoint tells the next replica what has been reported. While no replica
 //     can get the lease, the last one that had it goes on; if that one is gone, each replica that reaches
 //     the cluster does. A replica that has not reached the cluster since its start reports that itself.
+//   - --on-failure and --on-recovery get each message once. --notify is called until it has heard of
+//     each reported id, and later of its recovery: see [notice].
 //
 // A ledger applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
 package alarm
@@ -38,6 +40,16 @@ const (
 
 // NoAnswer is the problem of a cluster that cannot be inspected.
 const NoAnswer problems.Kind = "cluster does not answer"
+
+// Receivers are where messages go.
+type Receivers struct {
+	// Send takes a message for --on-failure or --on-recovery. It must not block.
+	Send func(Message)
+
+	// Notify runs the command of --notify, and is nil without that flag. It limits its own time: a
+	// shutdown must not interrupt a call, or nobody would know whether the message has arrived.
+	Notify func(Message) error
+}
 
 // Program is the work that the replicas of one command line share.
 type Program struct {
@@ -70,6 +82,15 @@ func OfCrontab(name string, jobs []jobset.Job) Program {
 
 // leaseID returns the id of the program's hidden lease.
 func (p Program) leaseID() string { return hooks.HiddenID("alarm", strings.Join(p.IDs, "\n")) }
+
+// reminderInterval returns the time between two messages about a problem. A program without restarts
+// may exist only for its daily run, which is a little early on some days.
+func (p Program) reminderInterval() time.Duration {
+	if p.NoRestart {
+		return remindAfter - time.Hour
+	}
+	return remindAfter
+}
 
 // owns reports whether an id belongs to the program.
 func (p Program) owns(id highlander.IDStatus) bool {
@@ -105,4 +126,9 @@ func kindOf(f highlander.Failure, isFinal bool) problems.Kind {
 		return problems.RunFailed
 	}
 	return problems.CrashLoop
+}
+
+// isFailure reports whether kindOf returns a kind. The cluster keeps such a failure for any node to report.
+func isFailure(kind problems.Kind) bool {
+	return kind == problems.Failed || kind == problems.RunFailed || kind == problems.CrashLoop
 }

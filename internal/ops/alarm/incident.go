@@ -1,18 +1,16 @@
 package alarm
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"slices"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/ops/problems"
 )
 
-// incident is a message whose recovery is outstanding. The checkpoint of the hidden lease is a JSON
-// array of them.
+// incident is a message whose recovery is outstanding.
 type incident struct {
 	ID    string        `json:"id"`
 	Kind  problems.Kind `json:"kind"`
@@ -20,7 +18,30 @@ type incident struct {
 	Count int           `json:"count"` // of the ids that have shared it
 	Keys  keys          `json:"keys"`  // of the ids that have not recovered
 
-	isStored bool // the next holder of the lease knows of it
+	isStored bool    // the next holder of the lease knows of it
+	message  Message // zero if another node has opened it
+}
+
+// subject returns the key of the id that the recovery describes.
+func (i *incident) subject() key {
+	if len(i.Keys) == 0 || i.Kind == NoAnswer {
+		return cronline.KeyOf(i.ID, nil)
+	}
+	return i.Keys[0]
+}
+
+// isAcknowledged reports whether "cron reset" has ended the problem of a job, rather than a run.
+func (i *incident) isAcknowledged(id highlander.IDStatus) bool {
+	job, err := cron.DecodeStatus(id.Checkpoint)
+	return err == nil && job.AcknowledgedAt.Unix() >= i.Since && job.AcknowledgedAt.After(job.LastSuccess)
+}
+
+// remainsWithout removes the ids that another node has reported too, and reports whether any remain.
+func (i *incident) remainsWithout(isReported func(key) bool) bool {
+	if i.Kind != NoAnswer { // each node that has reported an outage owes its own recovery
+		i.Keys = slices.DeleteFunc(i.Keys, isReported)
+	}
+	return len(i.Keys) > 0
 }
 
 // key stands for an id, and for the later ids of the same line of a crontab. It is so short that a
@@ -47,53 +68,4 @@ func (ks *keys) UnmarshalText(text []byte) error {
 		*ks = append(*ks, key(data))
 	}
 	return err
-}
-
-// encode returns a checkpoint, and the open incidents for which it has room.
-func (l *ledger) encode() (checkpoint []byte, included []*incident) {
-	var parts [][]byte
-	size := len("[")
-	for _, i := range l.open {
-		part, err := json.Marshal(i)
-		if grown := size + len(part) + len(","); err == nil && grown <= highlander.MaxCheckpointLen {
-			parts, included, size = append(parts, part), append(included, i), grown
-		}
-	}
-	return slices.Concat([]byte("["), bytes.Join(parts, []byte(",")), []byte("]")), included
-}
-
-// markStored records which incidents the checkpoint has now.
-func (l *ledger) markStored(stored []*incident) {
-	for _, i := range l.open {
-		i.isStored = slices.Contains(stored, i)
-	}
-}
-
-// load takes over the incidents of a checkpoint. They replace those that this node has stored, since
-// another node may have closed them. Without a readable checkpoint, this node's incidents remain.
-func (l *ledger) load(checkpoint []byte) {
-	l.isFirst = len(checkpoint) == 0
-
-	var stored []*incident
-	if json.Unmarshal(checkpoint, &stored) != nil || slices.Contains(stored, nil) {
-		l.markStored(nil)
-		return
-	}
-
-	l.dropStored()
-	own := l.open
-	l.open = stored
-	l.markStored(stored)
-	for _, i := range own {
-		if i.Kind != NoAnswer { // each node that has reported an outage owes its own recovery
-			i.Keys = slices.DeleteFunc(i.Keys, l.isOpen)
-		}
-		if len(i.Keys) > 0 {
-			l.open = append(l.open, i)
-		}
-	}
-}
-
-func (l *ledger) dropStored() {
-	l.open = slices.DeleteFunc(l.open, func(i *incident) bool { return i.isStored })
 }

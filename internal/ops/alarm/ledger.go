@@ -35,6 +35,7 @@ const (
 type ledger struct {
 	program Program
 	open    []*incident // the oldest first
+	notices []*notice   // of --notify, the oldest first
 	self    string      // this node
 	role    role
 
@@ -44,6 +45,11 @@ type ledger struct {
 	failingSince map[key]time.Time    // of the ids that have a problem, and are not reported yet
 	passingSince map[key]time.Time    // of the reported ids that have no problem any more
 	observed     map[string]time.Time // the time of each id's last failure, as of the last report
+	recoveredAt  map[key]time.Time    // when --notify was told of an id's recovery, for relapseTime
+
+	// The latest report. Both are zero while the cluster does not answer.
+	assessment problems.Assessment
+	listed     map[key]highlander.IDStatus
 }
 
 // standstill is an id whose work is not being done.
@@ -53,14 +59,18 @@ type standstill struct {
 	node    string    // its holder, or the last one
 	since   time.Time // as the problem says, or else as observed
 	problem problems.Problem
+	failure *highlander.Failure // if that is the problem
 }
 
 func newLedger(p Program, self string) *ledger {
-	return &ledger{program: p, self: self, passingSince: map[key]time.Time{}, failingSince: map[key]time.Time{}}
+	return &ledger{
+		program: p, self: self,
+		passingSince: map[key]time.Time{}, failingSince: map[key]time.Time{}, recoveredAt: map[key]time.Time{},
+	}
 }
 
 // isIdle reports whether the ledger needs no reports.
-func (l *ledger) isIdle() bool { return l.role == standby && len(l.open) == 0 }
+func (l *ledger) isIdle() bool { return l.role == standby && len(l.open) == 0 && len(l.notices) == 0 }
 
 // resign leaves the program, with the stored incidents, to another node.
 func (l *ledger) resign() {
@@ -82,6 +92,7 @@ func (l *ledger) observeLease(holder string) {
 
 // observeError takes in that the cluster has not answered.
 func (l *ledger) observeError(now time.Time, err error) []Message {
+	l.assessment, l.listed = problems.Assessment{}, nil
 	clear(l.passingSince)
 	reportsOutage := l.role == inCharge || (l.role == starting && !l.program.GivesUp)
 	if !reportsOutage || l.isOpen(clusterKey) {
@@ -101,31 +112,36 @@ func (l *ledger) observeError(now time.Time, err error) []Message {
 	return l.report([]standstill{{key: clusterKey, id: id, since: since, problem: noAnswer(id, since, err)}})
 }
 
-// observeSent takes in a message of this node's singleton. The cluster may never learn of a crash loop:
+// observeSent takes in a message of this node's singleton. The cluster may never learn of the failure:
 // a worker that uses the cluster's database fails exactly while no failure can be stored.
 func (l *ledger) observeSent(m Message) {
 	k := cronline.KeyOf(m.ID, nil)
 	if l.role == inCharge && !l.isOpen(k) {
-		l.add(m.ID, m.Kind, m.Failure.Since, k)
+		l.add(m, k)
 	}
 }
 
 // observe takes in a report of the whole cluster.
 func (l *ledger) observe(now time.Time, report highlander.Report) []Message {
 	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !l.program.owns(id) })
-	assessment := problems.Assess(report, now)
+	l.assessment, l.listed = problems.Assess(report, now), make(map[key]highlander.IDStatus, len(report.IDs))
+	for _, id := range l.assessment.IDs {
+		if k := keyOf(id); !l.hasError(k) { // the old and the new id of a line may both be listed
+			l.listed[k] = id
+		}
+	}
 
 	var messages []Message
 	switch {
 	case l.role == inCharge:
-		messages = slices.Concat(l.adoptFailures(now, report.IDs), l.reportDeaths(assessment), l.reportStandstills(now, assessment))
+		messages = slices.Concat(l.adoptFailures(now, report.IDs), l.reportDeaths(l.assessment), l.reportStandstills(now, l.assessment))
 		l.isFirst = false
 	case l.role == unclaimed && l.outlivesLastHolder(report):
-		messages = l.reportStandstills(now, assessment)
+		messages = l.reportStandstills(now, l.assessment)
 	default:
 		clear(l.failingSince)
 	}
-	return append(messages, l.reportRecoveries(now, assessment)...)
+	return append(messages, l.reportRecoveries(now, l.assessment)...)
 }
 
 // outlivesLastHolder reports whether the cluster hears from this node, but not from the last holder of
@@ -153,18 +169,24 @@ func (l *ledger) adoptFailures(now time.Time, ids []highlander.IDStatus) (messag
 		}
 		l.observed[id.ID] = f.Time
 
-		// A run may have failed, and the next one succeeded, between two reports.
+		// A run may have failed, and the next one succeeded, between two reports. The earlier one may
+		// be that of another node, which would still have an open incident for so recent a failure.
+		last, known := before[id.ID]
+		if !known {
+			last = now.Add(-recoverAfter)
+		}
 		kind := l.program.reportedFailure(id)
-		if last, known := before[id.ID]; known && f.Time.After(last) && !f.Tick.IsZero() {
+		if f.Time.After(last) && !f.Tick.IsZero() {
 			kind = problems.RunFailed
 			delete(l.passingSince, k)
 		}
 		if kind == "" || l.isOpen(k) {
 			continue
 		}
-		since := cmp.Or(f.Since, f.Time)
-		if isNew := l.add(id.ID, kind, since, k); isNew && l.isFirst && now.Sub(since) >= ReportAfter {
-			messages = append(messages, ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, *f, kind == problems.Failed))
+		m := ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, *f, kind == problems.Failed)
+		m.Failure.Since = cmp.Or(f.Since, f.Time)
+		if isNew := l.add(m, k); isNew && l.isFirst && now.Sub(m.Failure.Since) >= ReportAfter {
+			messages = append(messages, m)
 		}
 	}
 	return messages
@@ -178,7 +200,7 @@ func (l *ledger) reportDeaths(a problems.Assessment) (messages []Message) {
 		if p.Kind != problems.CrashLoop || problems.DeathsInRow(id) < hooks.CrashLoopFailures || l.isOpen(keyOf(id)) {
 			continue
 		}
-		if m := ofDeaths(id); l.add(m.ID, m.Kind, m.Failure.Since, keyOf(id)) {
+		if m := ofDeaths(id); l.add(m, keyOf(id)) {
 			messages = append(messages, m)
 		}
 	}
@@ -201,7 +223,7 @@ func (l *ledger) reportStandstills(now time.Time, a problems.Assessment) (messag
 
 		since := cmp.Or(before[k], now)
 		l.failingSince[k] = since
-		byKind[p.Kind] = append(byKind[p.Kind], standstill{k, id.ID, lastNode(id), cmp.Or(p.Since, since), p})
+		byKind[p.Kind] = append(byKind[p.Kind], standstill{key: k, id: id.ID, node: lastNode(id), since: cmp.Or(p.Since, since), problem: p})
 		if now.Sub(since) >= ReportAfter && !slices.Contains(due, p.Kind) {
 			due = append(due, p.Kind)
 		}
@@ -219,17 +241,17 @@ func (l *ledger) report(ids []standstill) []Message {
 	for _, s := range ids {
 		keys = append(keys, s.key)
 	}
-	if m := ofStandstills(ids); l.add(m.ID, m.Kind, m.Failure.Since, keys...) {
+	if m := ofStandstills(ids); l.add(m, keys...) {
 		return []Message{m}
 	}
 	return nil
 }
 
-// add puts ids into an incident, and reports whether that is a new one.
-func (l *ledger) add(id string, kind problems.Kind, since time.Time, keys ...key) (isNew bool) {
-	alike := slices.DeleteFunc(slices.Clone(l.open), func(i *incident) bool { return i.Kind != kind })
+// add puts the ids of a message into an incident, and reports whether that is a new one.
+func (l *ledger) add(m Message, keys ...key) (isNew bool) {
+	alike := slices.DeleteFunc(slices.Clone(l.open), func(i *incident) bool { return i.Kind != m.Kind })
 	if isNew = len(alike) < maxOpenPerKind; isNew {
-		i := &incident{ID: id, Kind: kind, Since: since.Unix()}
+		i := &incident{ID: m.ID, Kind: m.Kind, Since: m.Failure.Since.Unix(), message: m}
 		alike, l.open = append(alike, i), append(l.open, i)
 	}
 
@@ -244,13 +266,10 @@ func (l *ledger) add(id string, kind problems.Kind, since time.Time, keys ...key
 
 // reportRecoveries closes the incidents whose ids have all recovered, or are no longer listed.
 func (l *ledger) reportRecoveries(now time.Time, a problems.Assessment) (messages []Message) {
-	listed := make(map[key]highlander.IDStatus, len(a.IDs))
 	isFailing := map[key]bool{}
 	for _, id := range a.IDs {
-		k := keyOf(id)
-		listed[k] = id
 		if p, _ := a.ProblemOf(id.ID); p.Severity == problems.Error || l.program.reportedFailure(id) != "" {
-			isFailing[k] = true
+			isFailing[keyOf(id)] = true
 		}
 	}
 
@@ -262,18 +281,15 @@ func (l *ledger) reportRecoveries(now time.Time, a problems.Assessment) (message
 		}
 		since := cmp.Or(before[k], now)
 		l.passingSince[k] = since
-		return now.Sub(since) >= recoverAfter || listed[k].State == highlander.IDFinished // its process may exit now
+		return now.Sub(since) >= recoverAfter || l.listed[k].State == highlander.IDFinished // its process may exit now
 	}
 
 	l.open = slices.DeleteFunc(l.open, func(i *incident) bool {
-		subject := cronline.KeyOf(i.ID, nil)
-		if len(i.Keys) > 0 && i.Kind != NoAnswer {
-			subject = i.Keys[0]
-		}
+		subject := i.subject()
 		if i.Keys = slices.DeleteFunc(i.Keys, hasRecovered); len(i.Keys) > 0 {
 			return false
 		}
-		messages = append(messages, ofRecovery(i, listed[subject]))
+		messages = append(messages, ofRecovery(i, l.listed[subject]))
 		return true
 	})
 	return messages
@@ -281,4 +297,21 @@ func (l *ledger) reportRecoveries(now time.Time, a problems.Assessment) (message
 
 func (l *ledger) isOpen(k key) bool {
 	return slices.ContainsFunc(l.open, func(i *incident) bool { return slices.Contains(i.Keys, k) })
+}
+
+// hasAnswer reports whether the cluster has answered the latest request for a report.
+func (l *ledger) hasAnswer() bool { return l.listed != nil }
+
+// problemOf returns the problem of an id in the latest report, or the zero value.
+func (l *ledger) problemOf(k key) problems.Problem {
+	p, _ := l.assessment.ProblemOf(l.listed[k].ID)
+	return p
+}
+
+// hasError reports whether "status --strict" fails for an id, or for the cluster.
+func (l *ledger) hasError(k key) bool {
+	if k == clusterKey {
+		return !l.hasAnswer()
+	}
+	return l.problemOf(k).Severity == problems.Error
 }

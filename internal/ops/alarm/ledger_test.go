@@ -79,12 +79,17 @@ func (b *bench) pass(d time.Duration) (messages []Message) {
 // expect lets time pass, and compares the beginning of each message.
 func (b *bench) expect(d time.Duration, want ...string) {
 	b.t.Helper()
+	expectTexts(b.t, b.pass(d), want...)
+}
+
+func expectTexts(t *testing.T, messages []Message, want ...string) {
+	t.Helper()
 	var got []string
-	for _, m := range b.pass(d) {
+	for _, m := range messages {
 		got = append(got, m.Text)
 	}
 	if !slices.EqualFunc(got, want, strings.HasPrefix) {
-		b.t.Fatalf("the messages are %q, want %q", got, want)
+		t.Fatalf("the messages are %q, want %q", got, want)
 	}
 }
 
@@ -235,10 +240,10 @@ func TestOutageIsOneIncidentAndHidesPasswords(t *testing.T) {
 }
 
 func TestUnreadableCheckpointKeepsTheOwnIncidents(t *testing.T) {
-	for _, checkpoint := range []string{"", "{", "[null]", `[{"keys":"?"}]`} {
+	for _, checkpoint := range []string{"", "{", "[null]", `[{"keys":"?"}]`, `{"notices":[null]}`} {
 		b := newBench(t, "mailer")
-		b.add("mailer", problems.NoHolder, b.now, keyOf(b.ids["mailer"]))
-		b.markStored(b.open)
+		b.add(Message{ID: "mailer", Kind: problems.NoHolder}, keyOf(b.ids["mailer"]))
+		b.markStored(record{Incidents: b.open})
 		b.load([]byte(checkpoint))
 		b.expect(time.Minute, "mailer: recovered")
 	}

@@ -3,7 +3,6 @@ package alarm
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -17,14 +16,15 @@ import (
 )
 
 const (
-	// maxListed is how many problems a shared message spells out.
+	// maxListed is how many problems a shared message spells out, and maxNamed how many more ids it names.
 	maxListed = 3
+	maxNamed  = 10
 
 	// maxErrorLen limits the error of a cluster that does not answer.
 	maxErrorLen = 300
 )
 
-// Message is one call of --on-failure or --on-recovery.
+// Message is one call of --notify, --on-failure or --on-recovery.
 type Message struct {
 	ID         string // the first one, if ids share the message
 	Kind       problems.Kind
@@ -68,19 +68,29 @@ func ofStandstills(ids []standstill) Message {
 	for _, s := range ids[:min(len(ids), maxListed)] {
 		lines = append(lines, withSource(s.problem.String(), s.problem.Source))
 	}
-	if others := len(ids) - maxListed; others > 0 {
-		lines = append(lines, fmt.Sprintf("and %d more", others))
+	lines[0] = strings.TrimSpace(lines[0] + "\n" + first.problem.Output)
+	if len(ids) > maxListed {
+		lines = append(lines, nameOthers(ids[maxListed:]))
 	}
 
+	// Commands of --on-failure may skip all but the first failure in a row, hence the 1.
 	p := first.problem
-	return Message{
-		ID:   first.id,
-		Kind: p.Kind,
-		Text: strings.TrimSpace(strings.Join(append(lines, p.Output), "\n")),
+	failure := cmp.Or(first.failure, &highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, InRow: 1, Since: first.since})
+	return Message{ID: first.id, Kind: p.Kind, Text: strings.Join(lines, "\n"), Failure: *failure}
+}
 
-		// Commands may skip all but the first failure in a row, as the manual suggests for frequent jobs.
-		Failure: highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, InRow: 1, Since: first.since},
+// nameOthers returns a text such as "and 2 more: backup, sync". It only counts a long list.
+func nameOthers(ids []standstill) string {
+	text := fmt.Sprintf("and %d more", len(ids))
+	if len(ids) > maxNamed {
+		return text
 	}
+
+	var names []string
+	for _, s := range ids {
+		names = append(names, s.id)
+	}
+	return text + ": " + strings.Join(names, ", ")
 }
 
 // withSource adds a line of text that says which line of a crontab a job is, if it is one.
@@ -94,19 +104,16 @@ func noAnswer(id string, since time.Time, err error) problems.Problem {
 	return problems.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
 }
 
-// OfJoin returns the message for a node that has been trying to join its cluster since a time, and the
-// recovery for when it has joined.
-func OfJoin(id string, since time.Time) (failure, recovery Message) {
-	problem := noAnswer(id, since, errors.New("this node has not joined it yet; see its log"))
-	return ofStandstills([]standstill{{id: id, since: since, problem: problem}}),
-		ofRecovery(&incident{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{})
-}
-
 // ofRecovery returns the message for the end of an incident. last is the id that was the last to recover,
 // or the zero value if that is no longer listed.
 func ofRecovery(i *incident, last highlander.IDStatus) Message {
 	since := time.Unix(i.Since, 0)
 	problem := problems.Problem{Kind: i.Kind, Since: since}.Text()
+
+	end := "recovered"
+	if i.isAcknowledged(last) {
+		end = "acknowledged"
+	}
 
 	var text string
 	switch isRemoved := last.ID == ""; {
@@ -115,11 +122,11 @@ func ofRecovery(i *incident, last highlander.IDStatus) Message {
 	case i.Count > 1 && isRemoved:
 		text = fmt.Sprintf("%s and %d more: recovered or removed (%s)", i.ID, i.Count-1, problem)
 	case i.Count > 1:
-		text = fmt.Sprintf("%s and %d more: recovered (%s)", i.ID, i.Count-1, problem)
+		text = fmt.Sprintf("%s and %d more: %s (%s)", i.ID, i.Count-1, end, problem)
 	case isRemoved:
 		text = fmt.Sprintf("%s: removed (%s)", i.ID, problem)
 	default:
-		text = withSource(fmt.Sprintf("%s: recovered (%s)", i.ID, problem), cronline.OriginOf(last.Checkpoint).Source)
+		text = withSource(fmt.Sprintf("%s: %s (%s)", i.ID, end, problem), cronline.OriginOf(last.Checkpoint).Source)
 	}
 	return Message{ID: i.ID, Kind: i.Kind, IsRecovery: true, Text: text, Failure: highlander.Failure{Node: last.Holder.Node, Since: since}}
 }

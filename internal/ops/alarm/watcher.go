@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"highlander"
@@ -33,39 +34,41 @@ type Cluster interface {
 
 // Watcher reports the standstills of a program, and their ends. Each replica runs one.
 type Watcher struct {
-	cluster Cluster
-	program Program
-	leaseID string
-	send    func(Message)
-	woken   chan struct{} // has an element when a round is due early
-	looping chan Message  // has a message about a crash loop that the ledger has yet to take in
+	cluster   Cluster
+	program   Program
+	leaseID   string
+	to        Receivers
+	woken     chan struct{} // has an element when a round is due early
+	failures  chan Message  // has a message of this node's singleton that the ledger has yet to take in
+	hasFailed atomic.Bool   // the child has failed on this node, and is not restarted
 
 	// The goroutine of Run owns these.
 	ledger   *ledger
 	lease    highlander.Lease // nil while this node waits for it
 	isLoaded bool             // the ledger has the checkpoint of this lease
-	saved    []byte           // that checkpoint
+	saved    []byte           // that checkpoint; nil after a failed save
 }
 
-// NewWatcher returns a watcher that passes its messages to send, which must not block.
-func NewWatcher(c Cluster, p Program, send func(Message)) *Watcher {
+// NewWatcher returns the watcher of a program on one node.
+func NewWatcher(c Cluster, p Program, to Receivers) *Watcher {
 	return &Watcher{
-		cluster: c, program: p, leaseID: p.leaseID(), send: send,
-		woken: make(chan struct{}, 1), looping: make(chan Message, 1), ledger: newLedger(p, c.Node()),
+		cluster: c, program: p, leaseID: p.leaseID(), to: to,
+		woken: make(chan struct{}, 1), failures: make(chan Message, 1), ledger: newLedger(p, c.Node()),
 	}
 }
 
 // Wake starts a round now. It may be called concurrently.
-func (w *Watcher) Wake() { notify(w.woken) }
+func (w *Watcher) Wake() { signal(w.woken) }
 
 // NoteSent tells the watcher that a singleton of this node has sent a message of [OfFailure]. It does not
 // block, and may be called concurrently.
 func (w *Watcher) NoteSent(m Message) {
-	if m.Kind != problems.CrashLoop || m.ID != w.program.IDs[0] { // a job stores its failures after an outage
+	if m.Kind == problems.RunFailed || m.ID != w.program.IDs[0] { // a job stores its failures after an outage
 		return
 	}
+	w.hasFailed.Store(m.Kind == problems.Failed)
 	select {
-	case w.looping <- m:
+	case w.failures <- m:
 	default:
 	}
 }
@@ -76,17 +79,18 @@ func (w *Watcher) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		moved := make(chan struct{}, 1)
 		if !w.await(ctx, moved) {
-			return
+			break
 		}
 		w.hold(ctx, moved)
 	}
+	w.finish(context.WithoutCancel(ctx))
 }
 
 // await runs rounds until this node has the lease, and reports false if it will not get it.
 func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 	acquired := make(chan highlander.Lease)
 	go func() {
-		l, err := w.cluster.Acquire(ctx, w.leaseID, highlander.AcquireOptions{OnMove: func() { notify(moved) }})
+		l, err := w.cluster.Acquire(ctx, w.leaseID, highlander.AcquireOptions{OnMove: func() { signal(moved) }})
 		if err != nil { // ctx has ended, or the cluster is closed
 			l = nil
 		}
@@ -97,7 +101,7 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 		select {
 		case w.lease = <-acquired:
 			return w.lease != nil
-		case m := <-w.looping:
+		case m := <-w.failures:
 			w.ledger.observeSent(m)
 		case <-w.woken:
 		case <-time.After(interval):
@@ -105,6 +109,7 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 		w.followHolder(ctx)
 		if !w.ledger.isIdle() {
 			w.round(ctx)
+			w.notifyNext(ctx)
 		}
 	}
 }
@@ -126,36 +131,65 @@ func (w *Watcher) followHolder(ctx context.Context) {
 // hold runs rounds until the lease is lost or has to move, or ctx ends. After a loss this node stays
 // in charge, as it may be the only one that can tell of an outage.
 func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
-	if setter, ok := w.lease.(highlander.ConditionSetter); ok {
-		// Releases that list the id do not take it for work that should run.
-		setter.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
-	}
-	w.ledger.role, w.isLoaded = inCharge, false
-
-	for isOver := false; !isOver; {
+	w.takeCharge()
+	for {
 		w.round(ctx)
+		w.notifyNext(ctx)
 		select {
-		case m := <-w.looping:
+		case m := <-w.failures:
 			w.ledger.observeSent(m)
 		case <-w.woken:
 		case <-time.After(interval):
 		case <-moved:
 			w.ledger.resign()
-			isOver = true
+			w.release(context.WithoutCancel(ctx))
+			return
 		case <-w.lease.Done():
-			isOver = true
+			w.release(context.WithoutCancel(ctx))
+			return
 		case <-ctx.Done():
-			isOver = true
+			return
 		}
 	}
+}
 
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(requestTimeout, hooks.ReleaseTimeout(w.lease)))
+// takeCharge begins a lease.
+func (w *Watcher) takeCharge() {
+	if setter, ok := w.lease.(highlander.ConditionSetter); ok {
+		// Releases that list the id do not take it for work that should run.
+		setter.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
+	}
+	w.ledger.role, w.isLoaded = inCharge, false
+}
+
+func (w *Watcher) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, w.endTimeout())
 	defer cancel()
-	if ctx.Err() != nil && w.ledger.role == inCharge {
+	_ = w.lease.Release(ctx) // the cluster goes on trying
+	w.lease = nil
+}
+
+// endTimeout limits the requests at the end of a lease.
+func (w *Watcher) endTimeout() time.Duration {
+	return min(requestTimeout, hooks.ReleaseTimeout(w.lease))
+}
+
+// finish reports how the program has ended on this node, and releases the lease.
+func (w *Watcher) finish(ctx context.Context) {
+	if w.lease == nil && w.to.Notify != nil {
+		w.acquireForLastRound(ctx)
+	}
+	if len(w.failures) > 0 {
+		w.ledger.observeSent(<-w.failures)
+	}
+
+	if w.lease != nil {
+		defer w.release(ctx)
+		ending, cancel := context.WithTimeout(ctx, w.endTimeout())
+		defer cancel()
 		w.round(ending)
 	}
-	_ = w.lease.Release(ending) // the cluster goes on trying
-	w.lease = nil
+	w.notifyAll(ctx)
 }
 
 // round inspects the cluster, and sends what is due. It saves first, so that a node which dies at
@@ -177,9 +211,10 @@ func (w *Watcher) round(ctx context.Context) {
 		messages = w.ledger.observe(time.Now(), report)
 	}
 
+	w.updateNotices()
 	w.save(ctx)
 	for _, m := range messages {
-		w.send(m)
+		w.to.Send(m)
 	}
 }
 
@@ -228,7 +263,7 @@ func (w *Watcher) save(ctx context.Context) {
 	w.saved = data
 }
 
-func notify(c chan struct{}) {
+func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

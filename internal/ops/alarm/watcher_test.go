@@ -2,6 +2,8 @@ package alarm
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -9,6 +11,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -32,7 +35,7 @@ func TestWatcherAddsNoVisibleID(t *testing.T) {
 				defer running.Wait()
 				ctx, stop := context.WithCancel(t.Context())
 				defer stop()
-				w := NewWatcher(c.(Cluster), Program{IDs: []string{"mailer"}}, func(m Message) { t.Errorf("it sends %q", m.Text) })
+				w := NewWatcher(c.(Cluster), Program{IDs: []string{"mailer"}}, Receivers{Send: func(m Message) { t.Errorf("it sends %q", m.Text) }})
 				running.Go(func() { w.Run(ctx) })
 				time.Sleep(time.Minute)
 
@@ -48,4 +51,69 @@ func TestWatcherAddsNoVisibleID(t *testing.T) {
 			})
 		})
 	}
+}
+
+// runOnce is a process of "highlander run --restart no --notify" whose command returns result.
+// Its watcher starts late, when the command has ended.
+func runOnce(t *testing.T, c highlander.Cluster, result error, notify func(Message) error) {
+	w := NewWatcher(c.(Cluster), Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: notify})
+	ctx, stop := context.WithCancel(t.Context())
+	ctx = hooks.WithAlarm(ctx, func(ctx context.Context, id string, f highlander.Failure, isFinal bool) {
+		w.NoteSent(OfFailure(ctx, id, f, isFinal))
+	})
+
+	command := highlander.ServiceFunc(func(context.Context) error { return result })
+	spec := highlander.ChildSpec{ID: "migrate", Service: command, Restart: highlander.Temporary}
+	_ = highlander.Wrap(c, spec, highlander.WithReleaseWhenDone(), highlander.WithLogger(slog.New(slog.DiscardHandler))).Serve(ctx)
+	stop()
+	w.Run(ctx)
+	suite.Must(t, c.Close())
+}
+
+func TestShortProcessesNotifyBeforeTheyExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, failure := highlandertest.New(), errors.New("exit 5")
+		run := func(result error, refusals int, want ...string) {
+			t.Helper()
+			var calls []Message
+			runOnce(t, cluster.Node("a"), result, func(m Message) error {
+				if refusals--; refusals >= 0 {
+					return errors.New("502")
+				}
+				calls = append(calls, m)
+				return nil
+			})
+			expectTexts(t, calls, want...)
+		}
+
+		run(failure, lastAttempts-1, "migrate: failed")
+		run(failure, 0)
+		time.Sleep(remindAfter - time.Minute)
+		run(failure, 0, "Reminder: migrate: ")
+		run(nil, 0, "migrate: recovered")
+
+		run(failure, lastAttempts)
+		run(nil, 0, "migrate: failed", "migrate: recovered")
+	})
+}
+
+func TestShutdownDuringACallDoesNotRepeatIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
+
+		var calls []Message
+		for _, name := range []string{"b", "c"} {
+			c := cluster.Node(name)
+			ctx, stop := context.WithTimeout(t.Context(), 5*time.Second)
+			NewWatcher(c.(Cluster), Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: func(m Message) error {
+				time.Sleep(15 * time.Second)
+				calls = append(calls, m)
+				return nil
+			}}).Run(ctx)
+			stop()
+			suite.Must(t, c.Close())
+		}
+		expectTexts(t, calls, "migrate: failed")
+	})
 }

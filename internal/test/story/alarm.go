@@ -2,6 +2,7 @@ package story
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 	"highlander/internal/ops/alarm"
 )
 
-// Message is one call of --on-failure or --on-recovery.
+// Message is one call of --notify, --on-failure or --on-recovery.
 type Message struct {
 	alarm.Message
 	At      time.Duration
@@ -44,8 +45,11 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 	var watchers []*alarm.Watcher
 	var running sync.WaitGroup
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	for _, program := range programs {
-		watcher := alarm.NewWatcher(p.node, program, func(m alarm.Message) { send(m, false) })
+	for _, watched := range programs {
+		watcher := alarm.NewWatcher(p.node, watched, alarm.Receivers{
+			Send:   func(m alarm.Message) { send(m, false) },
+			Notify: p.notifier(program.CallsFail),
+		})
 		watchers = append(watchers, watcher)
 		running.Go(func() { watcher.Run(watching) })
 	}
@@ -60,5 +64,19 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 	return ctx, func() {
 		cancel()
 		running.Wait()
+	}
+}
+
+// notifier returns the command of --notify for one watcher. With fails, it fails at every second call.
+func (p *process) notifier(fails bool) func(alarm.Message) error {
+	const takes = 300 * time.Millisecond
+	calls := 0
+	return func(m alarm.Message) error {
+		time.Sleep(takes)
+		if calls++; fails && calls%2 == 1 {
+			return errors.New("502 Bad Gateway")
+		}
+		p.record(func(j *Journal) { j.Calls = append(j.Calls, &Message{Message: m, At: now(), Process: p.Process}) })
+		return nil
 	}
 }

@@ -162,6 +162,22 @@ var plantedFaults = []struct {
 	{"a recovery twice", 8, "follows no message", func(j *Journal, worker, _ []*Run) {
 		plantMessages(j, worker[0], false, true, true)
 	}},
+	{"a problem without a call", 8, `never hears of ""`, func(j *Journal, worker, _ []*Run) {
+		plantCalls(j, worker[0])
+	}},
+	{"a recovery without a call", 8, "never hears of the recovery", func(j *Journal, worker, _ []*Run) {
+		plantCalls(j, worker[0], false)
+	}},
+	{"a call twice", 8, `hears of "" again`, func(j *Journal, worker, _ []*Run) {
+		plantCalls(j, worker[0], false, false, true)
+	}},
+	{"a call for the recovery only", 8, "alone", func(j *Journal, worker, _ []*Run) {
+		plantCalls(j, worker[0], true)
+	}},
+	{"a call without a problem", 8, "does not know", func(j *Journal, worker, _ []*Run) {
+		plantCalls(j, worker[0], false, true)
+		j.Messages = nil
+	}},
 	{"a revision that is ready without a trial", 9, "has never worked", func(j *Journal, _, _ []*Run) {
 		j.Story.Program.Workers = slices.Clone(j.Story.Program.Workers)
 		j.Story.Program.Workers[0].Revisions = true
@@ -174,6 +190,13 @@ func plantMessages(j *Journal, r *Run, isRecovery ...bool) {
 	for _, is := range isRecovery {
 		j.Messages = append(j.Messages, &Message{Message: alarm.Message{ID: r.ID, IsRecovery: is}, At: r.To, Process: r.Process})
 	}
+}
+
+// plantCalls is plantMessages for --notify. The other flags get one message and its recovery.
+func plantCalls(j *Journal, r *Run, isRecovery ...bool) {
+	plantMessages(j, r, isRecovery...)
+	j.Calls, j.Messages = j.Messages, nil
+	plantMessages(j, r, false, true)
 }
 
 func preferring(host Host) Placement {

@@ -26,7 +26,9 @@ var hosts = []Host{"a", "b", "c", "d"}
 // Draw returns the story of a seed.
 func Draw(seed uint64) Story {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
-	return d.story(d.cluster())
+	s := d.story(d.cluster())
+	s.Program.CallsFail = s.Program.Messages && seed%2 == 0
+	return s
 }
 
 func (d dice) story(c Cluster) Story {

@@ -15,6 +15,7 @@ func DrawEmbedded(seed uint64) Story {
 		d.useRevisions(&s)
 	}
 	s.Program.Messages = d.chance(70)
+	s.Program.CallsFail = s.Program.Messages && seed%2 == 0
 	p := &plot{dice: d, Story: s}
 	fault := Event{After: d.between(6*second, 20*second), Aim: p.aim(), Action: d.machineFault()}
 	s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), fault)

@@ -41,7 +41,8 @@ type Journal struct {
 	SwitchOvers []Span          // each is an outage too
 	Silences    []time.Duration // when an embedded cluster began to wait for a silent machine
 	Unmounts    []Unmounted
-	Messages    []*Message
+	Messages    []*Message // of --on-failure and --on-recovery
+	Calls       []*Message // of --notify, if they have succeeded
 	Commands    []*Command
 	Snapshots   []Snapshot // before each event, and at the end
 	Sides       []Side

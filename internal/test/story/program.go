@@ -16,7 +16,8 @@ type Program struct {
 	Crontab *Crontab // may be nil
 	Account *Account // may be nil
 
-	Messages bool // the replicas have --on-failure and --on-recovery
+	Messages  bool // the replicas have --notify, --on-failure and --on-recovery
+	CallsFail bool // every second call of --notify fails
 }
 
 // children returns what the workers and jobs have in common.

@@ -129,6 +129,9 @@ func (j *Journal) lines() []line {
 	for _, m := range j.Messages {
 		add(m.At, m.ID, "%v sends %q", m.Process, m.Text)
 	}
+	for _, m := range j.Calls {
+		add(m.At, m.ID, "%v notifies %q", m.Process, m.Text)
+	}
 	for _, s := range j.Snapshots {
 		for _, status := range s.IDs {
 			add(s.At, status.ID, "inspect: %s", describeStatus(status))

@@ -10,7 +10,7 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// The times of docs/reference/monitoring.md.
+// The times of docs/reference/messages.md.
 const (
 	reportAfter  = 30 * time.Second
 	recoverAfter = 10 * time.Second
@@ -34,6 +34,7 @@ func (c *checker) checkMessages() {
 		c.checkNoRepetition(child.ID)
 		c.checkOutageMessages(child.ID)
 		c.checkEndIsReported(child.ID)
+		c.checkCalls(child.ID)
 	}
 	for _, w := range c.program.Workers {
 		c.checkWorkerMessages(w)
@@ -95,10 +96,10 @@ func (c *checker) checkNoRepetition(id string) {
 }
 
 // lacksQuorum reports whether a message is from a node that has long been without its quorum. Each such
-// node reports for itself: see docs/reference/monitoring.md.
+// node reports for itself: see docs/reference/messages.md.
 func (c *checker) lacksQuorum(m *Message) bool {
-	o := c.outageOf(m.Process, Span{m.At, m.At})
-	return c.cluster.Kind == Embedded && o != nil && o.From <= m.At-reportAfter
+	isOut := func(t time.Duration) bool { return c.outageOf(m.Process, Span{t, t}) != nil }
+	return c.cluster.Kind == Embedded && isOut(m.At-reportAfter) && isOut(m.At) // one outage may follow another
 }
 
 // checkOutageMessages requires one message for a long outage of the server, from the last holder.

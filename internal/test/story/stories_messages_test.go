@@ -11,21 +11,28 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// expectMessages compares the messages of a story, each as "id: kind" or "id: recovered from kind".
+// expectMessages compares the messages of a story, and its calls of --notify.
 func expectMessages(want ...string) func(*testing.T, *Journal) {
 	return func(t *testing.T, j *Journal) {
 		t.Helper()
-		var got []string
-		for _, m := range j.Messages {
-			if m.IsRecovery {
-				got = append(got, fmt.Sprintf("%s: recovered from %s", m.ID, m.Kind))
-			} else {
-				got = append(got, fmt.Sprintf("%s: %s", m.ID, m.Kind))
-			}
+		compareMessages(t, "messages", j.Messages, want...)
+		compareMessages(t, "calls", j.Calls, want...)
+	}
+}
+
+// compareMessages compares each message as "id: kind" or "id: recovered from kind".
+func compareMessages(t *testing.T, name string, messages []*Message, want ...string) {
+	t.Helper()
+	var got []string
+	for _, m := range messages {
+		if m.IsRecovery {
+			got = append(got, fmt.Sprintf("%s: recovered from %s", m.ID, m.Kind))
+		} else {
+			got = append(got, fmt.Sprintf("%s: %s", m.ID, m.Kind))
 		}
-		if !slices.Equal(got, want) {
-			t.Errorf("the messages are %q, want %q", got, want)
-		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the %s are %q, want %q", name, got, want)
 	}
 }
 
@@ -35,7 +42,7 @@ func expectOneIncident(id string, kind problems.Kind) func(*testing.T, *Journal)
 
 // incidentOf returns a story in which three replicas send messages.
 func incidentOf(program Program, events ...Event) Story {
-	program.Messages = true
+	program.Messages, program.CallsFail = true, true
 	return Story{Program: program, Replicas: replicasOn("a", "b", "c"), Events: events, Quiet: 2 * minute}
 }
 
@@ -144,6 +151,29 @@ func TestFailureOfALineOutlastsItsIDs(t *testing.T) {
 		kept, want := last(j.Snapshots).Status("shop/backup-v2").Failure, j.Messages[0].Failure
 		if kept == nil || kept.Error != want.Error || !kept.Time.Equal(want.Time) {
 			t.Errorf("%s: the last failure is %+v, want %+v", kind, kept, want)
+		}
+	}
+}
+
+// This story is not checked against the rules either.
+func TestEightFailingLinesCallNotifyTwiceThroughDeploysAndKills(t *testing.T) {
+	t.Parallel()
+	crontab := &Crontab{}
+	for i := range 8 {
+		fault := Fault{Symptom: Fails, After: time.Duration(i) * second, Version: oldVersion}
+		crontab.Lines = append(crontab.Lines, Line{Job: Job{Child: Child{ID: fmt.Sprint("job", i), Fault: fault}, Every: minute, Takes: 9 * second}})
+	}
+
+	for _, kind := range allKinds {
+		s := incidentOf(Program{Crontab: crontab},
+			Event{After: 69 * second, Action: Kill{RestartAfter: 5 * second}}, // before the first call
+			Event{After: 30 * second, Action: Deploy{Version: oldVersion, Replicas: 3, MinReady: 2 * second}},
+			Event{After: 30 * second, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: 2 * second}},
+		)
+		s.Cluster.Kind = kind
+		j := Play(t, s)
+		if len(j.Calls) != 2 || !strings.Contains(j.Calls[0].Text, "and 5 more") || !strings.Contains(j.Calls[1].Text, "and 7 more: recovered") {
+			t.Fatalf("%s: there are %d calls:\n%v", kind, len(j.Calls), j)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,16 +15,10 @@ import (
 
 	"highlander/cron"
 	"highlander/internal/ops/problems"
-	"highlander/internal/test/manual"
-	"highlander/internal/test/suite"
 )
 
-// The command is that of the manual.
 func TestOnFailureRunsOnceInTheClusterForEachFailedRun(t *testing.T) {
-	_, err := exec.LookPath("curl")
-	suite.Need(t, "curl", err)
-	example := manual.Block(t, "operate/alerts.md", "highlander cron")
-	hook := regexp.MustCompile(`--on-failure '(curl .*) https://\S+'`).FindStringSubmatch(example)[1]
+	post := postOfTheManual(t)
 
 	onEachDeployment(t, func(t *testing.T, d *deployment) {
 		messages := newOutput(t, "the webhook")
@@ -36,7 +29,7 @@ func TestOnFailureRunsOnceInTheClusterForEachFailedRun(t *testing.T) {
 		defer webhook.Close()
 
 		args := []string{
-			"--id", "@report", "--schedule", "@every 1s", "--on-failure", hook + " --noproxy '*' " + webhook.URL,
+			"--id", "@report", "--schedule", "@every 1s", "--on-failure", post + webhook.URL,
 			"--", "sh", "-c", `echo "$HIGHLANDER_TICK \$(touch x)"; exit 3`,
 		}
 		a := d.startCron("a", args...)

@@ -22,7 +22,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// inbox is a file that gets a line from each call of --on-failure and --on-recovery.
+// inbox is a file that gets a line for each message.
 type inbox struct {
 	t    *testing.T
 	path string
@@ -32,10 +32,15 @@ func newInbox(t *testing.T) inbox { return inbox{t, writeFile(t, "inbox", "", 0o
 
 // flags returns the two flags for the replica on a host.
 func (i inbox) flags(host string) []string {
-	write := func(event string) string {
-		return `echo "` + event + `|$HIGHLANDER_ID|$HIGHLANDER_PROBLEM|` + host + `|$(echo "$HIGHLANDER_MESSAGE" | tr '\n' ' ')" >>` + i.path
-	}
-	return []string{"--on-failure", write("failure"), "--on-recovery", write("recovery")}
+	return []string{"--on-failure", i.write("failure", host), "--on-recovery", i.write("recovery", host)}
+}
+
+func (i inbox) notifyFlag(host string) []string {
+	return []string{"--notify", i.write("$HIGHLANDER_STATE", host)}
+}
+
+func (i inbox) write(event, host string) string {
+	return `echo "` + event + `|$HIGHLANDER_ID|$HIGHLANDER_PROBLEM|` + host + `|$(echo "$HIGHLANDER_MESSAGE" | tr '\n' ' ')" >>` + i.path
 }
 
 func (i inbox) lines() []string {
@@ -109,13 +114,14 @@ func TestOutsideMonitorIsPingedWhileTheWorkIsBeingDone(t *testing.T) {
 type trio struct {
 	*deployment
 	inbox    inbox
+	pager    inbox  // of --notify
 	params   string // for the URL
 	replicas map[string]*process
 }
 
 // start starts highlander on a host. The first of args is the subcommand.
 func (r *trio) start(host string, args ...string) {
-	r.replicas[host] = start(r.t, slices.Concat(args[:1], []string{"--cluster", r.url(host) + r.params}, r.inbox.flags(host), args[1:])...)
+	r.replicas[host] = start(r.t, slices.Concat(args[:1], []string{"--cluster", r.url(host) + r.params}, r.inbox.flags(host), r.pager.notifyFlag(host), args[1:])...)
 	if log := r.replicas[host].stderr; r.server == nil { // the cluster forgets all if the old nodes leave first
 		pollUntil(r.t, "the node to join", func() bool { return log.count("joined the cluster")+log.count("found no other") > 0 })
 	}
@@ -145,6 +151,7 @@ func (r *trio) mendOnceReported(message string, mend func()) {
 	r.inbox.await(2)
 	time.Sleep(repeatWithin)
 	r.inbox.expect("failure|"+message, "recovery|"+message)
+	r.pager.expect("problem|"+message, "recovered|"+message)
 }
 
 // These wait in real time. The stories have the same incidents in virtual time.
@@ -203,7 +210,7 @@ func TestEachStandstillSendsOneMessageAndOneRecovery(t *testing.T) {
 	tests := map[string]func(*testing.T){}
 	for name, incident := range incidents {
 		play := func(t *testing.T, d *deployment) {
-			incident(t, &trio{deployment: d, inbox: newInbox(t), replicas: map[string]*process{}})
+			incident(t, &trio{deployment: d, inbox: newInbox(t), pager: newInbox(t), replicas: map[string]*process{}})
 		}
 		tests[name+", embedded"] = func(t *testing.T) { play(t, deployEmbedded(t)) }
 		tests[name+", redis"] = func(t *testing.T) { play(t, deployOnRedis(t, "")) }

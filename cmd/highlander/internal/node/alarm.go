@@ -17,14 +17,16 @@ import (
 	"highlander/internal/ops/alarm"
 )
 
-// AlarmTimeout is how long the command of --on-failure or --on-recovery may take.
+// AlarmTimeout is how long the command for a message may take.
 const AlarmTimeout = 20 * time.Second
 
-// AlarmConfig has the arguments of two commands. Each is nil without its flag.
-type AlarmConfig struct{ OnFailure, OnRecovery []string }
+// AlarmConfig has the arguments of the commands that send messages. Each is nil without its flag.
+type AlarmConfig struct{ Notify, OnFailure, OnRecovery []string }
 
-// Alarm runs the commands of --on-failure and --on-recovery, one after the other. No lease waits for
-// them. Package alarm decides when they run. Without --on-failure, an Alarm does nothing.
+func (c AlarmConfig) isEmpty() bool { return c.Notify == nil && c.OnFailure == nil }
+
+// Alarm runs the commands of --notify, --on-failure and --on-recovery. No work waits for them.
+// Package alarm decides when they run. Without those flags, an Alarm does nothing.
 type Alarm struct {
 	cfg     AlarmConfig
 	cluster highlander.Cluster
@@ -51,42 +53,23 @@ func (n *Node) NewAlarm(ctx context.Context) *Alarm {
 	return a
 }
 
-// ReportSlowJoin runs --on-failure if [Node.Join], which is to be called next, takes too long, and
-// --on-recovery when it has then succeeded. The commands end with the node.
+// ReportSlowJoin sends a message if [Node.Join], which is to be called next, takes too long, and
+// a recovery when it has then succeeded. The commands end with the node.
 func (n *Node) ReportSlowJoin(program alarm.Program) {
-	if n.cfg.Alarm.OnFailure == nil || len(program.IDs) == 0 || program.GivesUp {
+	if n.cfg.Alarm.isEmpty() || len(program.IDs) == 0 || program.GivesUp {
 		return
 	}
 
 	a := n.NewAlarm(n.helping)
 	n.Go(func(context.Context) {
 		defer a.Close()
-		a.awaitJoin(program.IDs[0], n.hasJoined, alarm.ReportAfter)
+		alarm.ReportSlowJoin(a.ctx, program.IDs[0], n.hasJoined, a.receivers())
 	})
-}
-
-// awaitJoin sends a message unless joined is closed within limit, and its recovery when it is closed.
-func (a *Alarm) awaitJoin(id string, joined <-chan struct{}, limit time.Duration) {
-	failure, recovery := alarm.OfJoin(id, time.Now())
-	select {
-	case <-joined:
-		return
-	case <-a.ctx.Done():
-		return
-	case <-time.After(limit):
-		a.deliver(failure)
-	}
-
-	select {
-	case <-joined:
-		a.deliver(recovery)
-	case <-a.ctx.Done():
-	}
 }
 
 // Context returns a context in which singletons report their failures.
 func (a *Alarm) Context(ctx context.Context) context.Context {
-	if a.cfg.OnFailure == nil {
+	if a.cfg.isEmpty() {
 		return ctx
 	}
 	return hooks.WithAlarm(ctx, func(ctx context.Context, id string, failure highlander.Failure, final bool) {
@@ -102,7 +85,7 @@ func (a *Alarm) Context(ctx context.Context) context.Context {
 // must not overlap with each other, or with Close.
 func (a *Alarm) Watch(program alarm.Program) {
 	cluster, ok := a.cluster.(alarm.Cluster)
-	if a.cfg.OnFailure == nil || !ok || slices.Equal(program.IDs, a.watched) {
+	if a.cfg.isEmpty() || !ok || slices.Equal(program.IDs, a.watched) {
 		return
 	}
 
@@ -111,7 +94,7 @@ func (a *Alarm) Watch(program alarm.Program) {
 		return
 	}
 
-	watcher := alarm.NewWatcher(cluster, program, a.send)
+	watcher := alarm.NewWatcher(cluster, program, a.receivers())
 	a.watcher.Store(watcher)
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(a.ctx)
@@ -130,7 +113,30 @@ func (a *Alarm) Observe(e highlander.Event) {
 	}
 }
 
-// send queues the command for a message.
+func (a *Alarm) receivers() alarm.Receivers {
+	to := alarm.Receivers{Send: a.send}
+	if a.cfg.Notify != nil {
+		to.Notify = a.notify
+	}
+	return to
+}
+
+// notify runs the command of --notify.
+func (a *Alarm) notify(m alarm.Message) error {
+	state := "problem"
+	if m.IsRecovery {
+		state = "recovered"
+	}
+
+	if err := a.run(a.cfg.Notify, append(alarmEnviron(m), "HIGHLANDER_STATE="+state)); err != nil {
+		a.log.Error("--notify has failed", "id", m.ID, "problem", m.Kind, "state", state, "error", err)
+		return err
+	}
+	a.log.Info("--notify has run", "id", m.ID, "problem", m.Kind, "state", state)
+	return nil
+}
+
+// send queues the command of --on-failure or --on-recovery.
 func (a *Alarm) send(m alarm.Message) { a.queue.Call(func() { a.deliver(m) }) }
 
 func (a *Alarm) deliver(m alarm.Message) {
@@ -178,9 +184,9 @@ func (a *Alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a
 
 // Close ends the watch, and waits for the commands that are due, but for no longer than one may take.
 func (a *Alarm) Close() {
-	a.stopWatching()
 	defer time.AfterFunc(a.timeout, func() { a.stop(a.timedOut()) }).Stop()
 	defer a.stop(nil)
+	a.stopWatching()
 	a.queue.Flush(a.timeout + async.FlushTime)
 }
 

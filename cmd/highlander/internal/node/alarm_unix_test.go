@@ -4,11 +4,7 @@ package node
 
 import (
 	"log/slog"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -30,30 +26,5 @@ func TestOnFailureIsKilledAtItsTimeOut(t *testing.T) {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, log.String())
 		}
-	}
-}
-
-func TestSlowJoinIsReportedAndSoIsItsEnd(t *testing.T) {
-	suite.NeedCI(t)
-	t.Parallel()
-	joined, file := make(chan struct{}), filepath.Join(t.TempDir(), "messages")
-	write := []string{"/bin/sh", "-c", `echo "$HIGHLANDER_MESSAGE" >>"$0"`, file}
-	n := &Node{cfg: Config{Alarm: AlarmConfig{OnFailure: write, OnRecovery: write}, Log: slog.New(slog.DiscardHandler)}}
-	a := n.NewAlarm(t.Context())
-	defer a.Close()
-
-	var waiting sync.WaitGroup
-	waiting.Go(func() { a.awaitJoin("x", joined, time.Millisecond) })
-	for _, err := os.Stat(file); err != nil; _, err = os.Stat(file) {
-		time.Sleep(10 * time.Millisecond)
-	}
-	close(joined)
-	waiting.Wait()
-	a.awaitJoin("quick", joined, time.Hour)
-
-	messages, err := os.ReadFile(file)
-	suite.Must(t, err)
-	if !regexp.MustCompile(`^x: cluster does not answer .*\nx: cluster answers again .*\n$`).Match(messages) {
-		t.Errorf("the messages are:\n%s", messages)
 	}
 }

@@ -33,7 +33,7 @@ type Config struct {
 	// Leader, if set, answers GET /leader.
 	Leader http.Handler
 
-	// Alarm has the commands of --on-failure and --on-recovery.
+	// Alarm has the commands that send messages.
 	Alarm AlarmConfig
 
 	// Service is nil without --service.

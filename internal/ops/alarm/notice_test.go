@@ -1,0 +1,272 @@
+package alarm
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+)
+
+// pager is a bench whose ledger calls --notify.
+type pager struct {
+	*bench
+	refuses  func(Message) bool
+	attempts int
+}
+
+func newPager(t *testing.T, ids ...string) *pager {
+	p := &pager{bench: newBench(t, ids...), refuses: func(Message) bool { return false }}
+	p.expect(interval)
+	return p
+}
+
+// failRun lets the last run of some jobs fail.
+func (p *pager) failRun(ids ...string) {
+	for _, id := range ids {
+		job := p.ids[id]
+		job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2001-01-01T00:00:00Z","results":[{"t":%d,"o":%q,"a":1}]}`, p.now.UnixMilli(), cron.Failed)
+		p.ids[id] = job
+		p.fail(id, highlander.Failure{Tick: p.now, Since: p.now, InRow: 1, Error: "exit 3", ExitCode: 3, Output: "no database"})
+	}
+}
+
+// mend lets a run succeed after failRun. The failure stays with the id.
+func (p *pager) mend(ids ...string) {
+	for _, id := range ids {
+		job, f := p.ids[id], *p.ids[id].Failure
+		f.InRow, f.Since = 0, time.Time{}
+		job.Checkpoint, job.Failure = nil, &f
+		p.ids[id] = job
+	}
+}
+
+// pass lets time pass, and returns the calls that have succeeded.
+func (p *pager) pass(d time.Duration) (calls []Message) {
+	for end := p.now.Add(d); p.now.Before(end); {
+		now := p.now
+		p.bench.pass(interval)
+		p.updateNotices(now)
+		for n, m := p.nextCall(now, p.err == nil); n != nil; n, m = p.nextCall(now, p.err == nil) {
+			if p.attempts++; p.refuses(m) {
+				p.observeCall(now, n, m, errors.New("502"))
+				continue
+			}
+			p.observeCall(now, n, m, nil)
+			calls = append(calls, m)
+		}
+	}
+	return calls
+}
+
+func (p *pager) expect(d time.Duration, want ...string) []Message {
+	p.t.Helper()
+	calls := p.pass(d)
+	expectTexts(p.t, calls, want...)
+	return calls
+}
+
+func TestNotifyAtTheBeginningOnceADayAndAtTheEnd(t *testing.T) {
+	p := newPager(t, "sync")
+	p.failRun("sync")
+	calls := p.expect(interval, "sync: last run failed")
+	if f := calls[0].Failure; f.ExitCode != 3 || f.Tick.IsZero() || !strings.HasSuffix(calls[0].Text, "exit 3\nno database") {
+		t.Errorf("the message is %+v", calls[0])
+	}
+
+	for range 2 {
+		p.now = p.now.Add(remindAfter - 2*time.Minute)
+		p.failRun("sync")
+		p.handOver()
+		p.expect(time.Minute)
+		calls = append(calls, p.expect(time.Minute, "Reminder: sync: last run failed")...)
+	}
+
+	p.mend("sync")
+	for _, m := range append(calls, p.expect(time.Minute, "sync: recovered")...) {
+		if first := calls[0]; m.ID != first.ID || m.Kind != first.Kind || !m.Failure.Since.Equal(first.Failure.Since) {
+			t.Errorf("%+v does not match %+v", m, first)
+		}
+	}
+}
+
+func TestPausedJobSendsNoReminderAndNoRecovery(t *testing.T) {
+	p := newPager(t, "sync")
+	p.failRun("sync")
+	p.expect(time.Minute, "sync: last run failed")
+
+	job := p.ids["sync"]
+	job.Checkpoint = []byte(`{"cron":1,"last":"2001-01-01T00:00:00Z","paused":true}`)
+	p.ids["sync"] = job
+	p.now = p.now.Add(2 * remindAfter)
+	p.expect(time.Minute)
+}
+
+func TestJobsThatBeginToFailTogetherShareANotice(t *testing.T) {
+	ids := jobIDs(9)
+	p := newPager(t, ids...)
+	p.failRun(ids[:4]...)
+	p.expect(gatherTime - interval)
+	p.failRun(ids[4:8]...)
+	if m := p.expect(time.Minute, "job000: last run failed")[0]; !strings.HasSuffix(m.Text, "\nand 5 more: job003, job004, job005, job006, job007") {
+		t.Errorf("the message is %q", m.Text)
+	}
+
+	// Neither a further job nor the next failure of a member hides behind the others.
+	p.mend(ids[1])
+	p.failRun(ids[8])
+	p.expect(time.Minute, "job008: last run failed")
+	p.failRun(ids[1])
+	p.expect(time.Minute, "job001: last run failed")
+
+	p.mend(ids...)
+	p.expect(time.Minute, "job000 and 7 more: recovered", "job008: recovered", "job001: recovered")
+}
+
+func TestJobThatFailsAtEverySecondTickSendsOnePairAnHour(t *testing.T) {
+	p := newPager(t, "sync")
+	alternate := func(hours int) (calls []Message) {
+		for range 30 * hours {
+			p.failRun("sync")
+			calls = append(calls, p.pass(time.Minute)...)
+			p.mend("sync")
+			calls = append(calls, p.pass(time.Minute)...)
+		}
+		return calls
+	}
+
+	const failed, recovered = "sync: last run failed", "sync: recovered"
+	calls := alternate(1)
+	if expectTexts(t, calls, failed, recovered, failed); !strings.HasSuffix(calls[2].Text, "for an hour.") {
+		t.Errorf("the message does not announce the wait: %q", calls[2].Text)
+	}
+	p.handOver()
+	expectTexts(t, alternate(2), recovered, failed, recovered, failed)
+	p.expect(2*time.Hour, recovered)
+	expectTexts(t, alternate(1), failed, recovered, failed)
+}
+
+func TestResetEndsANoticeWithoutDelay(t *testing.T) {
+	p := newPager(t, "payout")
+	for range 2 {
+		p.failRun("payout")
+		p.expect(time.Minute, "payout: last run failed")
+
+		p.mend("payout")
+		job := p.ids["payout"]
+		job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2001-01-01T00:00:00Z","ack_at":%d}`, p.now.UnixMilli())
+		p.ids["payout"] = job
+		p.expect(time.Minute, "payout: acknowledged")
+	}
+}
+
+func TestWorkerThatFailsAgainRecoversWithoutDelay(t *testing.T) {
+	p := newPager(t, "mailer")
+	for range 2 {
+		p.vacate("mailer")
+		p.expect(time.Minute, "mailer: no holder")
+		p.work("mailer")
+		p.expect(time.Minute, "mailer: recovered")
+	}
+}
+
+func TestFailedCallIsRepeatedAndDelaysOnlyItsOwnRecovery(t *testing.T) {
+	p := newPager(t, "other", "sync")
+	p.refuses = func(m Message) bool { return m.ID == "sync" }
+	p.failRun("sync")
+	if p.expect(time.Hour); p.attempts < 10 || p.attempts > 20 {
+		t.Errorf("%d attempts in an hour", p.attempts)
+	}
+	p.mend("sync")
+	p.vacate("other")
+	p.expect(time.Minute, "other: no holder")
+
+	p.handOver()
+	p.refuses = func(m Message) bool { return m.IsRecovery }
+	p.expect(time.Minute, "sync: last run failed, on a: exit 3\nno database")
+	p.refuses = func(Message) bool { return false }
+	p.expect(2*time.Minute, "sync: recovered")
+}
+
+// Such a message may be refused for its text, as when a command puts it into JSON without escaping.
+func TestLaterFailureDoesNotJoinAMessageThatWasRefused(t *testing.T) {
+	p := newPager(t, "payout", "sync")
+	p.refuses = func(m Message) bool { return m.ID == "sync" }
+	p.failRun("sync")
+	p.expect(time.Minute)
+	p.failRun("payout")
+	p.expect(time.Minute, "payout: last run failed")
+}
+
+func TestNodeWithoutTheRecordNotifiesOnlyOfTheOutage(t *testing.T) {
+	p := newPager(t, "other", "sync")
+	p.failRun("sync")
+	p.expect(interval)
+
+	p.err = errors.New("refused")
+	p.expect(time.Minute, "other: cluster does not answer")
+	p.now = p.now.Add(remindAfter)
+	p.expect(time.Minute, "Reminder: other: cluster does not answer")
+
+	p.err = nil
+	p.observeLease("c#1") // it reports the failed run
+	p.expect(time.Minute, "other: cluster answers again")
+}
+
+func TestRunThatFailsDuringAHandOverIsNotified(t *testing.T) {
+	p := newPager(t, "sync")
+	p.failRun("sync")
+	p.mend("sync")
+	p.handOver()
+	p.expect(time.Minute, "sync: last run failed", "sync: recovered")
+}
+
+func TestRecordHasRoomForFiftySeparateNotices(t *testing.T) {
+	var ids []string
+	for i := range 200 {
+		ids = append(ids, fmt.Sprintf("shop/%.6x", sha256.Sum256([]byte{byte(i)})))
+	}
+	slices.Sort(ids)
+
+	p := newPager(t, ids[:50]...)
+	for _, id := range ids[:50] {
+		p.failRun(id)
+		p.expect(gatherTime+interval, id)
+		p.now = p.now.Add(997 * time.Second)
+	}
+	p.handOver()
+	p.expect(time.Minute)
+
+	var tooMany record
+	for _, id := range ids {
+		tooMany.Notices = append(tooMany.Notices, &notice{incident: incident{ID: id, Keys: keys{keyOf(highlander.IDStatus{ID: id})}}})
+	}
+	checkpoint, included := tooMany.fit()
+	if stored, ok := parseRecord(checkpoint); !ok || len(stored.Notices) != len(included.Notices) || len(stored.Notices) < 50 {
+		t.Errorf("the record has %d of %d notices", len(stored.Notices), len(included.Notices))
+	}
+	if err := highlander.ValidateCheckpoint(checkpoint); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRecordWithNoticesKeepsItsFormat(t *testing.T) {
+	const incident = `{"id":"sync","kind":"last run failed","since":999999000,"count":1,"keys":"dcde"`
+	const stored = `{"incidents":[` + incident + `}],"notices":[` + incident + `,"sent":999999010,"hold":1000000090}]}`
+	p := newPager(t, "sync")
+	p.load([]byte(stored))
+	if checkpoint, _ := p.encode(); string(checkpoint) != stored {
+		t.Errorf("the record is %s", checkpoint)
+	}
+
+	p.expect(time.Minute)
+	p.expect(time.Minute, "sync: recovered")
+	if checkpoint, _ := p.encode(); string(checkpoint) != "[]" {
+		t.Errorf("release 0.4 cannot read %s", checkpoint)
+	}
+}
