@@ -18,7 +18,9 @@ spec:
       containers:
         - name: cron
           image: registry.example/app:1  # yours, with highlander, /bin/sh and the jobs' programs in it
-          command: [highlander, cron, --id, cron, --file, /etc/highlander/crontab, --priority, newest, --http, ":7980"]
+          command: [highlander, cron, --id, cron, --file, /etc/highlander/crontab, --priority, newest,
+                    # --notify, 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" https://ntfy.example.com/cron',
+                    --http, ":7980"]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}

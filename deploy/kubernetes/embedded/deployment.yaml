@@ -18,7 +18,9 @@ spec:
       containers:
         - name: worker
           image: registry.example/app:1  # yours, with highlander in it
-          command: [highlander, serve, --id, embedded, --revision, $(REVISION), --http, ":7980", --, /usr/bin/worker]
+          command: [highlander, serve, --id, embedded, --revision, $(REVISION), --http, ":7980",
+                    # --notify, 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" https://ntfy.example.com/embedded',
+                    --, /usr/bin/worker]
           env:
             # Keep the quorum above half of the replicas.
             - {name: HIGHLANDER_CLUSTER, value: "gossip://0.0.0.0:7946?join=embedded&key-file=/etc/highlander/key&quorum=2"}

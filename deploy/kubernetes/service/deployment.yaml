@@ -21,7 +21,9 @@ spec:
           # The Service reaches the pod once --health-url has answered. A release that never answers
           # interrupts the service for --health-start-period, so keep that just above the time to start.
           command: [highlander, serve, --id, api, --service, api, --revision, $(REVISION), --http, ":7980",
-                    --health-url, "http://127.0.0.1:8080/", --health-interval, 2s, --health-start-period, 30s, --, /usr/bin/api]
+                    --health-url, "http://127.0.0.1:8080/", --health-interval, 2s, --health-start-period, 30s,
+                    # --notify, 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" https://ntfy.example.com/api',
+                    --, /usr/bin/api]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}

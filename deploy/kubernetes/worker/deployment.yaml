@@ -18,7 +18,9 @@ spec:
       containers:
         - name: worker
           image: registry.example/app:1  # yours, with highlander in it
-          command: [highlander, serve, --id, worker, --revision, $(REVISION), --http, ":7980", --, /usr/bin/worker]
+          command: [highlander, serve, --id, worker, --revision, $(REVISION), --http, ":7980",
+                    # --notify, 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" https://ntfy.example.com/worker',
+                    --, /usr/bin/worker]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
             - {name: REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}}

@@ -192,7 +192,10 @@ func testBootWithoutServer(_ *testing.T, a, _ host) {
 func testCrashLoop(t *testing.T, a, _ host) {
 	// As in the manual: the example makes any exit a failure.
 	a.write("/tmp/settings", onRedis, `COMMAND=/bin/echo "nothing to do"`)
-	a.run("cat /etc/highlander/example.env /tmp/settings >/etc/highlander/text.env")
+	a.run("sed s/^#OPTIONS/OPTIONS/ /etc/highlander/example.env /tmp/settings >/etc/highlander/text.env")
+	a.write("/usr/local/bin/curl", "#!/bin/sh", `echo "$HIGHLANDER_STATE: $3" >>/shared/messages`) // for its --notify
+	a.run("chmod +x /usr/local/bin/curl")
+	defer a.run("rm /usr/local/bin/curl")
 	a.write("/etc/highlander/json.env", onRedis, `COMMAND=/bin/sh -c "printf unfinished; exit 1"`, "OPTIONS=--log-format json")
 	a.run("systemctl start highlander@text highlander@json")
 	defer a.run("systemctl stop highlander@text highlander@json")
@@ -205,6 +208,7 @@ func testCrashLoop(t *testing.T, a, _ host) {
 		}
 	}
 	a.await("journalctl --unit highlander@text --output cat | grep -x 'nothing to do'", "")
+	a.await("cat /shared/messages", "problem: text: crash loop")
 	for line := range strings.SplitSeq(a.run(journal+"json"), "\n") {
 		if isOutput := strings.ReplaceAll(line, "unfinished", "") == ""; line == "" || (!isOutput && !json.Valid([]byte(line))) {
 			t.Errorf("the journal has %q", line)
