@@ -107,7 +107,8 @@ func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
 		third.stderr.next("run did not succeed", "outcome=interrupted")
 		ask("list", 0, "paused")
 		ask("resume", 0, "report is resumed")
-		ask("reset", cli.ExitFailure, "not in the future")
+		ask("reset", 0, "report was reset")
+		ask("reset", cli.ExitFailure, "no failure to acknowledge")
 
 		ask("trigger", 0, "report was triggered")
 		third.stdout.next("runs with token")
