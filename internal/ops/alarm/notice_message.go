@@ -72,8 +72,9 @@ func (l *ledger) describe(k key, kind problems.Kind) (_ standstill, found bool) 
 	if p.Kind != kind {
 		s.problem = problems.Problem{
 			Kind: kind, Subject: id.ID, Source: cronline.OriginOf(id.Checkpoint).Source,
-			Detail: fmt.Sprintf("on %s: %s", problems.Host(f.Node), f.Error), Output: f.Output,
+			Detail: fmt.Sprintf("on %s: %s", problems.Host(f.Node), f.Error),
 		}
 	}
+	s.problem.Output = f.Output // the problem has none if the job has saved a further failed run this moment
 	return s, true
 }

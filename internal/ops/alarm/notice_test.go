@@ -95,6 +95,15 @@ func TestNotifyAtTheBeginningOnceADayAndAtTheEnd(t *testing.T) {
 	}
 }
 
+func TestNoticeHasOutputWhileTheNextFailureIsBeingStored(t *testing.T) {
+	p := newPager(t, "sync")
+	p.failRun("sync")
+	p.ids["sync"].Failure.Tick = p.now.Add(-time.Minute)
+	if m := p.expect(interval, "sync: last run failed")[0]; !strings.HasSuffix(m.Text, "\nno database") {
+		t.Errorf("the message is %q", m.Text)
+	}
+}
+
 func TestPausedJobSendsNoReminderAndNoRecovery(t *testing.T) {
 	p := newPager(t, "sync")
 	p.failRun("sync")
