@@ -177,6 +177,9 @@ func (h *holder) collect(a *attempt) bool {
 		}
 
 		h.endOwnAttempt(wallClock(), a.run, end)
+		if end.outcome.IsFailure() {
+			h.line.AttemptFailed()
+		}
 		if end.background == "" {
 			return true
 		}

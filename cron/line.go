@@ -26,6 +26,7 @@ func (standalone) Spec() cronline.Spec[Job]            { return cronline.Spec[Jo
 func (standalone) Joined(*cronline.Join)               {}
 func (standalone) Enter() bool                         { return true }
 func (standalone) Leave(bool)                          {}
+func (standalone) AttemptFailed()                      {}
 func (standalone) Post([]cronline.Turn)                {}
 func (standalone) WaitForTurn(time.Time) time.Duration { return 0 }
 func (standalone) Changed() <-chan struct{}            { return nil }

@@ -90,6 +90,7 @@ type cronFlags struct {
 
 	schedule string
 	file     string
+	checks   checkFlags
 	jobFlags
 
 	// checkOnly is set by "cron next", which may run on another host than the jobs. What this host
@@ -116,6 +117,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	f.add(set)
 
 	f.alarm.add(set, "a run has failed after its retries, timed out or was interrupted")
+	f.checks.addOnlyIf(set, "the holder of a crontab with --id repeats it after a failed run, any other holder before each run, and gives the id up if it fails")
 	f.placement.add(set)
 	set.StringVar(&f.http, "http", "", httpUsage)
 	f.log.add(set)
@@ -134,6 +136,7 @@ func (f *cronFlags) parse(cmd *cobra.Command, args []string) error {
 		checkNotNegative(cmd.Flags()),
 		f.checkMode(cmd, args),
 		f.jobFlags.parse(cmd.Flags()),
+		f.checks.parseOnlyIf(cmd.Flags()),
 		f.log.check(),
 		f.placement.parse(cmd.Flags()),
 		f.alarm.parse(cmd.Flags()),
@@ -191,7 +194,8 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 		}
 		return cli.UsageErrorf("--%w", err)
 	}
-	if _, err := exec.LookPath(args[0]); err != nil {
+	// The program may be on the very volume for which --only-if waits.
+	if _, err := exec.LookPath(args[0]); err != nil && f.checks.OnlyIfArgs == nil {
 		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
 
@@ -252,7 +256,7 @@ func (f *cronFlags) logJobs(log *slog.Logger) {
 
 // config returns what the node runs. The jobs of a crontab log their output to stderr.
 func (f *cronFlags) config(stderr io.Writer) node.CronConfig {
-	cfg := node.CronConfig{Jobs: f.jobs, Crontab: f.tab, Content: f.content, Placement: f.placement.options}
+	cfg := node.CronConfig{ID: f.id, Jobs: f.jobs, Crontab: f.tab, Content: f.content, Checks: f.checks.CheckConfig, Placement: f.placement.options}
 	if f.tab != nil {
 		// The log of the node would drop lines when it falls behind.
 		cfg.Output = async.AtOnce(slog.New(f.log.newHandler(stderr, slog.LevelInfo)))

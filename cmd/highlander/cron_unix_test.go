@@ -189,6 +189,7 @@ func TestCronRefusesBadInputInOneLine(t *testing.T) {
 		"are the quotes":                     {"--id", "a", "--schedule", "30", "2", "x"},
 		`--zone: unknown time zone "CEST"`:   job("--zone", "CEST"),
 		"--drain -1s":                        job("--drain", "-1s"),
+		"without --only-if":                  job("--only-if-timeout", "1s"),
 		"without --retries":                  job("--retry-delay", "1s"),
 		"--id is missing":                    {"--schedule", "@daily", "--", "true"},
 		"the command is missing":             {"--id", "a", "--schedule", "@daily"},

@@ -165,8 +165,12 @@ func (f *checkFlags) add(set *pflag.FlagSet, subject, consequence string) {
 	set.DurationVar(&f.Health.Timeout, "health-timeout", highlander.DefaultHealthTimeout, "time-out of a health check")
 	set.IntVar(&f.Health.Retries, "health-retries", highlander.DefaultHealthRetries, "consecutive failed checks that make "+subject+" unhealthy")
 	set.DurationVar(&f.Health.StartPeriod, "health-start-period", 0, "ignore failed checks for this long after the start, or until a check passes")
+	f.addOnlyIf(set, "it does not stop a holder")
+}
 
-	set.String("only-if", "", "shell `COMMAND` that must exit with 0 for this node to take the id; it does not stop a holder")
+// addOnlyIf adds the flags of the eligibility check. Their help says what it means for a holder.
+func (f *checkFlags) addOnlyIf(set *pflag.FlagSet, forHolder string) {
+	set.String("only-if", "", "shell `COMMAND` that must exit with 0 for this node to take the id; "+forHolder)
 	set.DurationVar(&f.OnlyIf.Interval, "only-if-interval", highlander.DefaultEligibilityInterval, "time between runs of --only-if")
 	set.DurationVar(&f.OnlyIf.Timeout, "only-if-timeout", highlander.DefaultEligibilityTimeout, "time-out of --only-if")
 }
@@ -178,14 +182,18 @@ func (f *checkFlags) parse(set *pflag.FlagSet) (err error) {
 	if f.HealthURL, err = parseCheckURL(set.Lookup("health-url")); err != nil {
 		return err
 	}
-	if f.OnlyIfArgs, err = parseCheckCommand(set.Lookup("only-if")); err != nil {
-		return err
-	}
 
 	for _, name := range []string{"health-interval", "health-timeout", "health-retries", "health-start-period"} {
 		if set.Changed(name) && f.HealthArgs == nil && f.HealthURL == nil {
 			return cli.UsageErrorf("--%s has no effect without --health-cmd or --health-url", name)
 		}
+	}
+	return f.parseOnlyIf(set)
+}
+
+func (f *checkFlags) parseOnlyIf(set *pflag.FlagSet) (err error) {
+	if f.OnlyIfArgs, err = parseCheckCommand(set.Lookup("only-if")); err != nil {
+		return err
 	}
 	for _, name := range []string{"only-if-interval", "only-if-timeout"} {
 		if set.Changed(name) && f.OnlyIfArgs == nil {

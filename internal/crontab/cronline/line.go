@@ -34,6 +34,9 @@ type Line[J any] interface {
 	Enter() bool
 	Leave(idle bool)
 
+	// AttemptFailed reports that an attempt on this node has not succeeded. It does not block.
+	AttemptFailed()
+
 	// Post replaces the turns of the job. Unless it is stopping, the job calls it at least every ten seconds.
 	Post([]Turn)
 

@@ -12,7 +12,8 @@ import (
 
 // No other node waits for a job of a named set, so a job cannot get away from a bad disk by itself.
 // When it backs off because of this node's disk, the whole set moves. Other failures of a job do
-// not move the set: they would recur on the next node, and each move stops the runs of all jobs.
+// not move the set while the node is eligible: they would recur on the next node, and each move stops
+// the runs of all jobs.
 
 // handOverInterval is the least time between two such moves from one node. All disks may be full.
 const handOverInterval = time.Minute

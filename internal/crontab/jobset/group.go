@@ -21,6 +21,7 @@ type group struct {
 	values  context.Context     // for the jobs; it is never canceled
 	lines   map[string]*line    // by id, until they have stopped
 	changed chan struct{}       // receives a value when a line has joined or has been handed over
+	failed  chan struct{}       // receives a value when an attempt has not succeeded
 
 	queue  queue
 	paused atomic.Bool // as a whole
@@ -49,6 +50,7 @@ func newGroup(ctx context.Context, s *Set, l setLease, options []highlander.Opti
 		options: options,
 		values:  context.WithoutCancel(ctx),
 		lines:   map[string]*line{},
+		failed:  make(chan struct{}, 1),
 		changed: make(chan struct{}, 1),
 	}
 }

@@ -60,6 +60,7 @@ func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 		inspector:  inspector,
 		state:      control.State,
 		isLost:     control.IsLost,
+		checkNode:  control.CheckEligibility,
 		log:        n.set.Logger.With("id", lease.ID, "node", lease.Node),
 		successors: map[string]successor{},
 		closed:     map[string]bool{},
@@ -84,6 +85,7 @@ type nameHolder struct {
 	inspector highlander.Inspector
 	state     hooks.Checkpointer
 	isLost    func(id string) bool
+	checkNode func(context.Context) error // for eligibility
 	log       *slog.Logger
 	badDisk   diskErrors
 	messages  <-chan string
@@ -134,6 +136,8 @@ func (h *nameHolder) hold(ctx context.Context) error {
 			}
 		case message := <-h.messages:
 			err = h.handleMessage(ctx, message)
+		case <-h.failed:
+			err = h.checkNode(ctx)
 		case cause := <-h.badDisk:
 			err = h.leaveBadDisk(ctx, cause)
 		case <-time.After(time.Until(retireAt)):

@@ -214,5 +214,6 @@ func (l *line) Unpin() {
 	l.stopIfIdle()
 }
 
+func (l *line) AttemptFailed()            { notify(l.group.failed) }
 func (l *line) Changed() <-chan struct{}  { return l.changed }
 func (l *line) Lifetime() context.Context { return l.group.set.lifetime }

@@ -27,7 +27,8 @@ type Config struct {
 	Name   string // may be empty
 	Logger *slog.Logger
 
-	// Options are those of the name's singleton or, without a name, of each job's.
+	// Options are those of the name's singleton or, without a name, of each job's. The eligibility
+	// check of a name also runs after each failed attempt, and the set leaves a node that fails it.
 	Options []highlander.Option
 
 	// OnChange, if set, is called with what there is to monitor on this node, at first and whenever

@@ -69,8 +69,11 @@ func (c Crontab) idsIn(v Version) []string {
 	return ids
 }
 
+func (c Crontab) needsMount() bool { return c.Lines[0].NeedsMount }
+
 func (p *process) wrapCrontab(c Crontab) *jobset.Set {
-	set := jobset.New(p.node, jobset.Config{Name: crontabName, Logger: suite.Logger(), Options: p.options(Child{Placement: c.Placement})})
+	name := Child{Placement: c.Placement, NeedsMount: c.needsMount()}
+	set := jobset.New(p.node, jobset.Config{Name: crontabName, Logger: suite.Logger(), Options: p.options(name)})
 	set.Update(p.jobsOf(c, p.Version))
 	return set
 }
@@ -93,6 +96,9 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 			Run: func(ctx context.Context) error {
 				run := p.beginRun(ctx, line.ID)
 				p.record(func(*Journal) { run.CrontabVersion = v })
+				if line.NeedsMount && p.checkEligibility(line.Child) != nil {
+					return p.work(ctx, line.Child, run, line.Takes, errNoMount)
+				}
 				return p.runJob(ctx, line.Job, run)
 			},
 		}})

@@ -71,6 +71,10 @@ func (d dice) story(c Cluster) Story {
 	if s.Program.Crontab == nil && d.chance(15) {
 		d.addAccount(&s)
 	}
+	d.addResets(&s)
+	if s.Program.Crontab != nil && d.chance(25) {
+		d.addLostMount(&s)
+	}
 	return s
 }
 

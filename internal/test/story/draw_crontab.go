@@ -19,7 +19,7 @@ func (d dice) addCrontab(s *Story) {
 		if d.chance(30) {
 			action = Request{Verb: Move, ID: crontabName}
 		}
-		s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), Event{After: d.between(2*second, 40*second), Action: action})
+		d.insertEvent(s, action)
 	}
 	if d.chance(30) {
 		s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), Event{After: d.between(2*second, 40*second), Action: Spoil{d.IntN(maxReplicas)}})
@@ -52,6 +52,14 @@ func (d dice) addOperation(s *Story) {
 			insertFrom(paused+1, Request{Verb: Resume, ID: crontabName})
 		}
 	}
+}
+
+// addLostMount makes the crontab depend on a mount, which a host loses for a time.
+func (d dice) addLostMount(s *Story) {
+	for i := range s.Program.Crontab.Lines {
+		s.Program.Crontab.Lines[i].NeedsMount = true
+	}
+	d.insertEvent(s, Unmount{oneOf(d, hosts[:2]...), d.between(20*second, 90*second)})
 }
 
 func (d dice) line(id string) Line {

@@ -108,3 +108,17 @@ func (p *plot) command() Action {
 	}
 	return request
 }
+
+// addResets may have an operator acknowledge the failures of each faulty job.
+func (d dice) addResets(s *Story) {
+	for _, job := range s.Program.Jobs {
+		if job.Fault.Symptom != Healthy && d.chance(40) {
+			d.insertEvent(s, Request{Verb: Reset, ID: job.ID})
+		}
+	}
+}
+
+// insertEvent adds an action at any position.
+func (d dice) insertEvent(s *Story, action Action) {
+	s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), Event{After: d.between(2*second, 40*second), Action: action})
+}

@@ -38,6 +38,7 @@ type Child struct {
 	Shutdown   time.Duration
 	Placement  Placement
 	Ineligible []Host // where the eligibility check fails; no check if empty
+	NeedsMount bool   // of all lines of a crontab or none: its runs fail during an [Unmount], as does its check
 
 	StopTime   time.Duration // how long it takes to return, unless its lease expires first
 	Checkpoint bool          // each run loads the checkpoint and saves one
@@ -46,7 +47,7 @@ type Child struct {
 
 func (c Child) shutdown() time.Duration { return cmp.Or(c.Shutdown, highlander.DefaultShutdown) }
 
-func (c Child) checksEligibility() bool { return len(c.Ineligible) > 0 }
+func (c Child) checksEligibility() bool { return len(c.Ineligible) > 0 || c.NeedsMount }
 
 // isEligible reports whether a replica passes the check, apart from any [Unmount].
 func (c Child) isEligible(r Replica) bool { return !slices.Contains(c.Ineligible, r.Host) }

@@ -19,6 +19,7 @@ func (c *checker) checkCrontab() {
 		c.checkLineCauses(line)
 		c.checkLinePauses(line)
 		c.checkLineOrder(line)
+		c.checkLineLeavesLostMount(line)
 		if line.Only == 0 {
 			c.checkLineTicks(line)
 		} else {
@@ -59,6 +60,7 @@ func (c *checker) checkLineCauses(line Line) {
 		hasDrained := func(as Line) bool {
 			stopped := r.Told - as.drain()
 			return r.Process.Stopping <= stopped ||
+				c.mayBeIneligible(line.Child, r.Process, Span{stopped, stopped}) ||
 				c.wasAsked(Move, crontabName, c.whenAsked(line.Child, r, stopped)) ||
 				c.wasCutOffTooLong(line.Child, r.Process, stopped)
 		}
@@ -68,6 +70,23 @@ func (c *checker) checkLineCauses(line Line) {
 		case r.Cause == highlander.ErrShutdown && slices.ContainsFunc(versions, hasDrained):
 		default:
 			c.failf(line.ID, r.Told, "nothing explains that its run is stopped on %v with %q", r.Process, r.Cause)
+		}
+	}
+}
+
+// checkLineLeavesLostMount requires that, after one failed run, a process starts no other until its mount is back.
+func (c *checker) checkLineLeavesLostMount(line Line) {
+	for _, failed := range filter(c.runs[line.ID], (*Run).isFailure) {
+		for _, u := range c.Unmounts {
+			if !line.NeedsMount || u.Host != failed.Process.Host || !u.contains(failed.To) {
+				continue
+			}
+			startsLater := func(r *Run) bool {
+				return r.CrontabVersion != 0 && r.Process == failed.Process && r.From > failed.To+noticeTime && r.From < u.To
+			}
+			if c.isCalm(crontabName, failed.Span) && slices.ContainsFunc(c.Runs, startsLater) {
+				c.failf(line.ID, failed.To, "it has failed on %v, which lacks its mount and keeps the crontab", failed.Process)
+			}
 		}
 	}
 }
@@ -109,6 +128,7 @@ func (c *checker) mayBeLostToEdit(line Line, tick time.Duration) bool {
 func (c *checker) lineWasBusy(line Line, due Span) bool {
 	return slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
 		mayDrain := r.Process.Stopping <= due.To || c.wasAsked(Move, crontabName, Span{r.From, due.To}) || c.outageOf(r.Process, Span{r.From, due.To}) != nil
+		mayDrain = mayDrain || c.mayBeIneligible(line.Child, r.Process, Span{r.From, due.To})
 		return r.Tick != due.From && r.overlaps(due) && (!line.Overlap || mayDrain)
 	})
 }

@@ -69,8 +69,8 @@ func (c *checker) isFinal(job Job, runs []*Run) bool {
 }
 
 // checkCrontabStatus checks the name of the crontab or one of its jobs. Their commands are sound, so
-// once all has come to rest, only a run that a stop has cut short or that outlasts its ticks is a problem,
-// or a series of holders that have died.
+// once all has come to rest, only a run that a stop or a lost mount has cut short or that outlasts its
+// ticks is a problem, or a series of holders that have died.
 func (c *checker) checkCrontabStatus(s status) {
 	atRest := Span{s.at - stableAfter - 2*c.cluster.ttl(), s.at}
 	serves := func(p *Process) bool { return p.serving().covers(atRest) }
@@ -80,7 +80,7 @@ func (c *checker) checkCrontabStatus(s status) {
 
 	job, _ := cron.DecodeStatus(s.Checkpoint) // the name is no job
 	run, _ := job.LastRun()
-	isCutShort := s.problem.Kind == problems.RunFailed && run.Outcome == cron.Interrupted
+	isCutShort := s.problem.Kind == problems.RunFailed && (run.Outcome == cron.Interrupted || run.Error == errNoMount.Error())
 	isSlow := s.problem.Kind == problems.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)
 	isDeathLoop := s.problem.Kind == problems.CrashLoop && c.mayBeDeathLoop(s.ID, s.at)
 	if !isCutShort && !isSlow && !isDeathLoop && !c.isStuckOnBadCopy(s) {

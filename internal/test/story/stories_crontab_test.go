@@ -92,3 +92,34 @@ func TestPauseStaysWithItsLineInANewReleaseFolder(t *testing.T) {
 		}
 	})
 }
+
+func TestCrontabLeavesAHostThatHasLostItsMount(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program:  Program{Crontab: &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "export", NeedsMount: true}, Every: 15 * second, Takes: second}}}}},
+		Replicas: replicasOn("a", "b"),
+		Events:   []Event{{After: 20 * second, Action: Unmount{"a", 3 * minute}}},
+		Quiet:    minute,
+	}, func(t *testing.T, j *Journal) {
+		if failed := len(filter(j.RunsOf("export"), (*Run).isFailure)); failed != 1 {
+			t.Errorf("%d runs have failed, want 1", failed)
+		}
+	})
+}
+
+func TestResetOutlastsADeployAndAKill(t *testing.T) {
+	playOn(t, allKinds, Story{
+		Program:  Program{Messages: true, Jobs: []Job{{Child: Child{ID: "payout", Fault: Fault{Symptom: Fails}}, Every: 60 * minute}}},
+		Replicas: replicasOn("a", "b", "c"),
+		Events: []Event{
+			{After: 10 * second, Action: Request{Verb: Trigger, ID: "payout"}},
+			{After: 10 * second, Action: Request{Verb: Reset, ID: "payout"}},
+			{After: 5 * second, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: 2 * second}},
+			{After: 5 * second, Action: Kill{Replica: 0, RestartAfter: second}},
+		},
+		Quiet: minute,
+	}, func(t *testing.T, j *Journal) {
+		if f := last(j.Snapshots).Status("payout").Failure; f.InRow != 0 || !last(j.Messages).IsRecovery {
+			t.Errorf("the failure is %+v, and the last message %+v", f, last(j.Messages))
+		}
+	})
+}

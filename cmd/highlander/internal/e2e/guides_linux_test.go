@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -129,7 +130,7 @@ func TestGuideToCrontabs(t *testing.T) {
 	block := manual.Block(t, "guides/crontab.md", "export HIGHLANDER_CLUSTER")
 	holder := r.start(block)
 	holder.stderr.next("job scheduled", "shop/sync")
-	r.start(block)
+	r.start(manual.Block(t, "guides/crontab.md", "highlander cron --id shop")).stderr.next("waiting for the lease")
 	r.check(manual.Block(t, "guides/crontab.md", "$ highlander cron list"))
 
 	effects := []string{"sync works", "TERM", "paused=true", "paused=false"}
@@ -137,6 +138,19 @@ func TestGuideToCrontabs(t *testing.T) {
 		r.start(line).exits(0)
 		holder.stderr.next(effects[i])
 	}
+
+	awaitOutput(t, []string{"status", "--cluster", r.cluster}, 0, "last run failed", "| sync works")
+	r.start(manual.Block(t, "guides/crontab.md", "highlander cron reset")).exits(0)
+
+	// The holder's log stands in for the journal, and the tick is the one that "cron list" shows.
+	list := command(t, "cron", "list", "shop/sync", "--cluster", r.cluster)
+	tick := regexp.MustCompile(`(?m)^\s*(\S+T\d\d:\d\d).*interrupted`).FindStringSubmatch(list)
+	if tick == nil {
+		t.Fatalf("the list lacks the tick:\n%s", list)
+	}
+	journal := "cat " + writeFile(t, "journal", holder.stderr.all(), 0o600)
+	search := strings.NewReplacer("journalctl -u highlander-cron@shop", journal, "2026-12-28T05:15", tick[1])
+	r.start(search.Replace(manual.Block(t, "guides/crontab.md", "journalctl"))).stdout.nextEach("run started", "sync works")
 
 	single := r.start(manual.Block(t, "guides/crontab.md", "highlander cron --id report"))
 	single.stderr.next("job scheduled", "id=report", "zone=Europe/Berlin")

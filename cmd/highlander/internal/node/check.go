@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"highlander"
@@ -62,7 +63,7 @@ func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Ch
 			return nil, fmt.Errorf("--only-if: %w", err)
 		}
 		c.commands = append(c.commands, check)
-		c.onlyIf.Check = check.run
+		c.onlyIf.Check = shared(check.run)
 		c.options = append(c.options, highlander.WithEligibility(c.onlyIf))
 	}
 	return c, nil
@@ -124,6 +125,31 @@ func allOf(checks []func(context.Context) error) func(context.Context) error {
 			}
 		}
 		return nil
+	}
+}
+
+// shared returns a check whose concurrent calls get the result of one run. Each job of a crontab without
+// a name calls the check, and they would time out if they took turns.
+func shared(check func(context.Context) error) func(context.Context) error {
+	turn := make(chan struct{}, 1)
+	var last atomic.Pointer[error]
+	return func(ctx context.Context) error {
+		before := last.Load()
+		select {
+		case turn <- struct{}{}:
+			defer func() { <-turn }()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if result := last.Load(); result != before {
+			return *result
+		}
+
+		err := check(ctx)
+		if ctx.Err() == nil {
+			last.Store(&err)
+		}
+		return err
 	}
 }
 

@@ -30,12 +30,14 @@ import (
 
 // CronConfig says what [Cron] runs.
 type CronConfig struct {
+	ID   string // of the one job or of the crontab; empty if the crontab has no name
 	Jobs []crontab.Job
 
 	// Crontab is the file that the jobs come from, or nil. Content is the text that they were made of.
 	Crontab *crontab.File
 	Content []byte
 
+	Checks    CheckConfig // without health checks
 	Placement []highlander.Option
 
 	// Output logs what the commands print. If it is nil, they have highlander's streams.
@@ -128,6 +130,12 @@ func (n *cronNode) serve(ctx context.Context) error {
 	}
 	defer n.guards.Close()
 
+	checks, err := StartChecks(n.cfg.Checks, "", highlander.LeaseInfo{ID: n.cfg.ID, Node: cluster.Node()})
+	if err != nil {
+		return err
+	}
+	defer checks.Close()
+
 	n.alarms = n.node.NewAlarm(n.kill)
 	defer n.alarms.Close()
 	ctx = n.alarms.Context(ctx)
@@ -139,7 +147,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    name,
 		Logger:  n.log,
-		Options: n.cfg.Placement,
+		Options: slices.Concat(n.cfg.Placement, checks.Options()),
 		OnChange: func(singletons []*highlander.Singleton, jobs []*cron.Scheduler) {
 			own := []prometheus.Collector{metrics.Of(singletons...), metrics.OfJobs(cluster, jobs...)}
 			if reloader != nil {
