@@ -151,12 +151,16 @@ func (s *search) refer(addr string) {
 	s.referral.addr = addr
 }
 
-// visitLost reports whether there is a node where a lost one was. It tells the agent if the lost
+// visitLost reports whether a node answers where a lost one was. It tells the agent if the lost
 // node turns out to have ended, as when its host is back without it.
 func (s *search) visitLost(n lostNode) bool {
 	r := s.visitAddr(n.Addr, n.Name)
-	if !n.ended && (s.isReplaced(n.Peer) || isConnRefused(r.err) && s.c.hasEnded(n.Peer)) {
+	switch {
+	case n.ended:
+	case s.isReplaced(n.Peer), isConnRefused(r.err) && s.c.hasEnded(n.Peer):
 		s.c.agent.post(func() { s.c.agent.node.Ended(n.Name) })
+	case s.c.isMemberAt(n.Addr):
+		return s.c.isMember(n.Name) // another member has not answered, so the next round asks again
 	}
 	return r.kind == found
 }

@@ -1,9 +1,12 @@
 package gossip
 
 import (
+	"context"
 	"io"
 	"net"
+	"os"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,6 +44,58 @@ func TestSearchGoesOnWhileALostNodeHangs(t *testing.T) {
 	defer c.search.mu.Unlock()
 	if len(c.search.lost) != 1 {
 		t.Error("the search has forgotten the node")
+	}
+}
+
+// After a quick reboot, the new process is a member before the old process times out.
+func TestAbsenceEndsWhenAnotherMemberAnswersAtItsAddress(t *testing.T) {
+	t.Parallel()
+	port, err := Config{Bind: "127.0.0.1:0"}.Listen()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var dialsFail atomic.Bool
+	dial := port.Dial
+	port.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if dialsFail.Load() {
+			return nil, os.ErrDeadlineExceeded
+		}
+		return dial(ctx, network, addr)
+	}
+	join := func(cfg Config) *Cluster {
+		cfg.Bind, cfg.Logger = "127.0.0.1:0", suite.Logger()
+		c, err := Join(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	c := join(Config{Port: port}.StartingAlone())
+	rebooted := join(Config{Join: []string{c.Addr()}}.Meeting())
+
+	old := coordinator.Peer{Name: "old#1", Born: time.Now().UnixNano(), Addr: rebooted.Addr()}
+	isMissing := func() bool {
+		silent := make(chan []coordinator.SilentPeer, 1)
+		c.agent.do(func() { silent <- c.agent.node.SilentPeers() })
+		return slices.ContainsFunc(<-silent, func(p coordinator.SilentPeer) bool { return p.Name == old.Name })
+	}
+	dialsFail.Store(true)
+	c.agent.heard(greeting{From: old})
+	for !isMissing() {
+		time.Sleep(10 * time.Millisecond)
+	}
+
+	c.Search()
+	if !isMissing() {
+		t.Fatal("the absence has ended without an answer from the address")
+	}
+	dialsFail.Store(false)
+	for deadline := time.Now().Add(10 * time.Second); isMissing(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the old process is still missing")
+		}
+		c.Search()
 	}
 }
 
