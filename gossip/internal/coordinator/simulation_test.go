@@ -35,7 +35,7 @@ type profile struct {
 	late                                             float64
 	together                                         bool    // all start at once and join the first
 	lasting                                          bool    // one link is broken for good
-	never                                            bool    // there must never be a second holder
+	never                                            bool    // there must never be a second holder, except by isKnownLimit
 	quorum                                           bool    // all nodes have one above half of the hosts, so no second holder may run beside one that is awake
 	avoidable                                        float64 // limit: second holders per 100 runs that could have been avoided
 	smaller                                          float64 // limit: share of splits after which the smaller side's holder stays
@@ -80,10 +80,13 @@ type run struct {
 	healed  time.Duration
 	divided bool
 
+	isolation *isolation // nil unless sharedPorts has cut off a machine
+
 	features *features // nil: the processes only acquire and release
 
 	violations                  []string
 	grants, overlaps, avoidable int
+	excused                     int // overlaps that are known limits
 	heals, smallerStays         int
 	gaps                        []time.Duration
 	settled                     time.Duration
@@ -227,6 +230,7 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 		}
 	}
 	p.joined = true
+	r.noteJoin(p)
 	for _, id := range r.ids {
 		if r.IntN(4) > 0 {
 			r.want(p, id)
@@ -295,9 +299,15 @@ func (r *run) granted(p *process, c Claim) {
 }
 
 // overlap counts a second holder. It was avoidable if all other holders were awake and
-// reachable.
+// reachable, and no known limit explains it.
 func (r *run) overlap(p *process, id string, others []*process) {
 	r.overlaps++
+	others = slices.DeleteFunc(others, func(q *process) bool { return r.isKnownLimit(p, q) })
+	if len(others) == 0 {
+		r.excused++
+		r.logf("THIS IS A KNOWN LIMIT")
+		return
+	}
 	if !slices.ContainsFunc(others, func(q *process) bool { return q.frozen || r.now-q.woke < 3*sec || !r.reach(p.host, q.host) }) {
 		r.avoidable++
 		r.logf("THIS COULD BE AVOIDED")
@@ -555,6 +565,9 @@ func simulate(t *testing.T, p profile, seeds uint64) {
 			if bad++; bad <= 3 {
 				t.Errorf("seed %d: %s", seed+1, r.violations[0])
 			}
+		}
+		if r.excused > 0 {
+			t.Logf("seed %d has met a known limit", seed+1)
 		}
 		sum.grants += r.grants
 		sum.overlaps += r.overlaps

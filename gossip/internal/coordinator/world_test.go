@@ -72,6 +72,8 @@ type process struct {
 	moves  int // how often it was asked to release a lease to another node
 	leases leaseEvents
 
+	onlyLinks []*process // the nodes that it saw when it joined, whose coordinator it did not see: see noteJoin
+
 	basic  bool // it runs the first release, as far as other nodes can tell
 	noJobs bool // likewise release 0.2
 

@@ -1,0 +1,71 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+)
+
+// This file recognizes the second holders that docs/design/embedded-protocol.md lists as known limits.
+
+// isKnownLimit reports whether the protocol cannot keep p from getting an id that holder has.
+func (r *run) isKnownLimit(p, holder *process) bool {
+	return r.isStranded(p, holder) || r.isStranded(holder, p) || r.isForgotten(holder, p)
+}
+
+// noteJoin notes whether p, which has just joined, takes itself for the coordinator only because
+// memberlist has not reported the real coordinator yet.
+func (r *run) noteJoin(p *process) {
+	if !p.node.members.isCoordinator() {
+		return
+	}
+	for _, q := range r.processes() {
+		if c := coordinatorOf(q); p.sees[q] && c != nil && c != p && !p.sees[c] {
+			p.onlyLinks = append(p.onlyLinks, q)
+		}
+	}
+}
+
+// isStranded reports whether the coordinator of p has lost all its links to the cluster before it
+// has heard of other.
+func (r *run) isStranded(p, other *process) bool {
+	c := coordinatorOf(p)
+	if r.profile.quorum || c == nil || len(c.onlyLinks) == 0 {
+		return false
+	}
+	return haveEnded(c.onlyLinks) && c.node.members.find(other.name) == nil
+}
+
+// isolation is a netsplit that cuts off one machine.
+type isolation struct {
+	machine   int
+	since     time.Duration
+	witnesses []*process // that ran on the other machines when it began
+}
+
+func (w *world) newIsolation(machine int) *isolation {
+	isInside := func(p *process) bool { return w.machineOf(p.host) == machine }
+	return &isolation{machine: machine, since: w.now, witnesses: slices.DeleteFunc(slices.Clone(w.processes()), isInside)}
+}
+
+// isForgotten reports whether holder is cut off from p, and all nodes that knew it have been replaced
+// before its time to stop is up.
+func (r *run) isForgotten(holder, p *process) bool {
+	cut := r.isolation
+	if cut == nil || r.machineOf(holder.host) != cut.machine || r.machineOf(p.host) == cut.machine {
+		return false
+	}
+	return haveEnded(cut.witnesses) && r.now <= cut.since+PeerTimeout+TickEvery+stopWithin
+}
+
+// coordinatorOf returns the process that p follows, or nil if that has ended.
+func coordinatorOf(p *process) *process {
+	c := p.node.Coordinator()
+	if q := p.w.hostOf(c).process; q != nil && q.name == c.Name {
+		return q
+	}
+	return nil
+}
+
+func haveEnded(all []*process) bool {
+	return !slices.ContainsFunc(all, func(p *process) bool { return p.alive })
+}
