@@ -1,13 +1,17 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"strings"
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/base/safeerr"
 )
 
 const (
@@ -19,7 +23,7 @@ const (
 type changeFunc func(ctx context.Context, first, second string) error
 
 // change returns a handler that calls f with the named values of a form, or refuses if f is nil.
-func change(f changeFunc, first, second string) http.HandlerFunc {
+func change(log *slog.Logger, f changeFunc, first, second string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if f == nil {
 			http.Error(w, "this page does not allow that change", http.StatusForbidden)
@@ -35,12 +39,38 @@ func change(f changeFunc, first, second string) http.HandlerFunc {
 
 		ctx, cancel := context.WithTimeoutCause(r.Context(), changeTimeout, fmt.Errorf("gave up after %v", changeTimeout))
 		defer cancel()
-		if err := f(ctx, r.FormValue(first), r.FormValue(second)); err != nil {
+		err := f(ctx, r.FormValue(first), r.FormValue(second))
+		logPress(log, r, err, first, second)
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 			return
 		}
 		w.WriteHeader(http.StatusNoContent)
 	}
+}
+
+// logPress records a request with the named values of its form, its sender and its error. Only the
+// peer's address is certain. The page cannot verify headers, so it logs them as claims.
+func logPress(log *slog.Logger, r *http.Request, err error, fields ...string) {
+	var attrs []slog.Attr
+	add := func(key, value string) {
+		if value != "" {
+			attrs = append(attrs, slog.String(key, safeerr.HidePasswords(value)))
+		}
+	}
+
+	add("route", r.URL.Path)
+	for _, field := range fields {
+		add(field, r.FormValue(field))
+	}
+	user, _, _ := r.BasicAuth()
+	add("peer", r.RemoteAddr)
+	add("claimed_user", cmp.Or(user, r.Header.Get("X-Forwarded-User")))
+	add("claimed_address", strings.Join(r.Header.Values("X-Forwarded-For"), ", "))
+	if err != nil {
+		add("error", err.Error())
+	}
+	log.LogAttrs(r.Context(), slog.LevelInfo, "a button was pressed", attrs...)
 }
 
 // controlJob returns the function that applies an action to a job, or nil without a client.

@@ -10,5 +10,6 @@
 //
 //	ui.Options{Move: ui.MoveOf(cluster), Jobs: cron.NewClient(cluster)}
 //
-// they can also move an id to another node, and run, stop, pause and resume jobs.
+// they can also move an id to another node, and run, stop, pause and resume jobs. Set
+// [Options.AllowHosts] too: without it, the page has no guard against DNS rebinding.
 package ui

@@ -6,6 +6,7 @@ import (
 	"embed"
 	"encoding/json"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"highlander/cron"
 	"highlander/internal/base/retry"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/connect/hostguard"
 	"highlander/internal/ops/problems"
 )
 
@@ -36,12 +38,21 @@ type Options struct {
 	// the page offers no moves.
 	Move func(ctx context.Context, id, to string) error
 
-	// Jobs lets whoever opens the page run, stop, pause and resume scheduled jobs: see
-	// [cron.NewClient]. If it is nil, the page offers none of that.
+	// Jobs lets whoever opens the page run, stop, pause and resume scheduled jobs, and acknowledge
+	// their failures: see [cron.NewClient]. If it is nil, the page offers none of that.
 	Jobs *cron.Client
 
 	// Act does what a Node's Actions offer.
 	Act func(ctx context.Context, node, action string) error
+
+	// AllowHosts lists the host names under which browsers open the page, such as "ops.example.com"
+	// for a proxy. If it is set, the page guards against DNS rebinding: it refuses every request that
+	// is not for one of these names, localhost or an IP address. Ports are ignored, and there are no
+	// wildcards. If it is empty, the page has no such guard, and answers under any name.
+	AllowHosts []string
+
+	// Logger gets a record of each press of a button, with its sender; slog.Default by default.
+	Logger *slog.Logger
 }
 
 // Page is the web page. It implements http.Handler. It works under any path, if the prefix is
@@ -71,13 +82,20 @@ func New(source Source, o Options) *Page {
 	}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	files, _ := fs.Sub(static, "static") // it cannot fail: the directory is embedded
+	log := cmp.Or(o.Logger, slog.Default())
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("GET /api/state", p.state)
-	mux.HandleFunc("POST /api/move", change(o.Move, "id", "to"))
-	mux.HandleFunc("POST /api/job", change(controlJob(o.Jobs), "id", "action"))
-	mux.HandleFunc("POST /api/act", change(o.Act, "node", "action"))
-	p.serve = http.NewCrossOriginProtection().Handler(mux)
+	mux.HandleFunc("POST /api/move", change(log, o.Move, "id", "to"))
+	mux.HandleFunc("POST /api/job", change(log, controlJob(o.Jobs), "id", "action"))
+	mux.HandleFunc("POST /api/act", change(log, o.Act, "node", "action"))
+
+	allowed := hostguard.Names(o.AllowHosts)
+	p.serve = allowed.CheckOrigin(mux)
+	if len(allowed) > 0 {
+		p.serve = allowed.CheckHost(p.serve)
+	}
+
 	p.looking.Go(func() {
 		for ok := true; ok; ok = retry.Sleep(p.ctx, lookEvery) {
 			p.mu.Lock()

@@ -120,6 +120,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	f.checks.addOnlyIf(set, "the holder of a crontab with --id repeats it after a failed run, any other holder before each run, and gives the id up if it fails")
 	f.placement.add(set)
 	set.StringVar(&f.http, "http", "", httpUsage)
+	f.hosts.add(set)
 	f.log.add(set)
 	return f
 }

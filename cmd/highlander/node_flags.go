@@ -33,6 +33,7 @@ type nodeFlags struct {
 	stateName string // of its subfolder in $STATE_DIRECTORY, if it has no id
 	http      string
 	service   string // cron does not have the flag
+	hosts     hostFlags
 	placement placementFlags
 	alarm     alarmFlags
 	log       logFlags
@@ -47,9 +48,13 @@ func (f *nodeFlags) addService(set *pflag.FlagSet) {
 // withNode opens the log, the Service and the cluster that the flags name, and calls serve, which
 // starts the node.
 func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) error {
+	if err := f.hosts.check(f.http); err != nil {
+		return err
+	}
+
 	log := f.log.newLogger(cmd.ErrOrStderr())
 	defer async.Flush(log, async.FlushTime)
-	cfg := node.Config{Log: log, HTTP: f.http, Alarm: f.alarm.AlarmConfig}
+	cfg := node.Config{Log: log, HTTP: f.http, AllowHosts: f.hosts.allowed, Alarm: f.alarm.AlarmConfig}
 
 	if cmd.Flags().Changed("service") {
 		publisher, err := endpoint.New(f.service, log.With("id", f.id))

@@ -97,6 +97,7 @@ func addRunFlags(cmd *cobra.Command, defaults node.RunConfig) {
 
 	set.StringVar(&f.Events, "events", "", eventsUsage)
 	set.StringVar(&f.http, "http", "", httpUsage)
+	f.hosts.add(set)
 	f.addService(set)
 	f.log.add(set)
 }

@@ -9,6 +9,7 @@ import (
 	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
+	"highlander/internal/base/async"
 	"highlander/ui"
 )
 
@@ -21,19 +22,29 @@ where each worker and job runs, and what has happened recently. The same data is
 available as JSON at /api/state. Ui does not join the cluster.
 
 The page has no authentication. The buttons that --allow-move and
---allow-job-control add work for anyone who opens the page by its IP address or as
-localhost.`,
+--allow-job-control add work for anyone who opens the page by its IP address, as
+localhost, or under a name that --allow-host gives. To require a password, put a
+proxy in front of it. Each press is logged on standard error with its sender.`,
 		Example: `  highlander ui --cluster postgres://mailer@db.internal/jobs
-  highlander ui --http 0.0.0.0:7980 --allow-move`,
+  highlander ui --http 0.0.0.0:7980 --allow-move
+  highlander ui --allow-job-control --allow-host ops.example.com`,
 		Args: cobra.NoArgs,
 	}
 	addClusterFlag(cmd)
 	addr := cmd.Flags().String("http", "127.0.0.1:7980", "the `ADDRESS` to listen on; a port alone means 127.0.0.1")
 	moves := cmd.Flags().Bool("allow-move", false, "add buttons that move an id")
-	jobs := cmd.Flags().Bool("allow-job-control", false, "add buttons that run, stop, pause and resume a job")
+	jobs := cmd.Flags().Bool("allow-job-control", false, "add buttons that run, stop, pause and resume a job, and acknowledge its failure")
+	var hosts hostFlags
+	hosts.add(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := hosts.check(*addr); err != nil {
+			return err
+		}
+		log := new(logFlags).newLogger(cmd.ErrOrStderr())
+		defer async.Flush(log, async.FlushTime)
+
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
-			options := ui.Options{Cluster: c.Name()}
+			options := ui.Options{Cluster: c.Name(), AllowHosts: hosts.allowed, Logger: log}
 			if *moves {
 				options.Move = c.Move
 			}
@@ -51,7 +62,7 @@ localhost.`,
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "http://%s/\n", ln.Addr())
-			return node.ServeHTTP(ctx, ln, page)
+			return node.ServeHTTP(ctx, ln, page, hosts.allowed)
 		})
 	}
 	return cmd

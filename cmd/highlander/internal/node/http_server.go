@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/internal/connect/hostguard"
 )
 
 const defaultPort = "7980"
@@ -84,11 +85,11 @@ func parseHTTPAddress(value string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// ServeHTTP serves until ctx ends.
-func ServeHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
+// ServeHTTP serves until ctx ends. Allowed has the values of --allow-host.
+func ServeHTTP(ctx context.Context, ln net.Listener, h http.Handler, allowed hostguard.Names) error {
 	addr, isTCP := ln.Addr().(*net.TCPAddr)
 	server := &http.Server{
-		Handler:           limitBody(refuseRebinding(h, isTCP && addr.IP.IsLoopback())),
+		Handler:           limitBody(refuseRebinding(h, allowed, isTCP && addr.IP.IsLoopback())),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnState:         (&connectionLimiter{limit: MaxConnections}).track,
 		MaxHeaderBytes:    MaxHeaderSize,
@@ -117,19 +118,16 @@ func limitBody(h http.Handler) http.Handler {
 	})
 }
 
-// refuseRebinding prevents DNS rebinding: a stranger's web page may send requests here if the
-// stranger lets the host name of that page resolve to the address of this server. So requests for
-// the name of another host are refused: on loopback all, elsewhere those that change something.
-func refuseRebinding(h http.Handler, loopback bool) http.Handler {
+// refuseRebinding refuses requests for host names that are not allowed. A port that other hosts can
+// reach may have names that nobody has listed, so without a list it refuses only changes.
+func refuseRebinding(h http.Handler, allowed hostguard.Names, loopback bool) http.Handler {
+	guarded := allowed.CheckHost(h)
+	if loopback || len(allowed) > 0 {
+		return guarded
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name := r.Host
-		if host, _, err := net.SplitHostPort(name); err == nil {
-			name = host
-		}
-		isProtected := loopback || r.Method == http.MethodPost
-		isDNSName := name != "localhost" && net.ParseIP(strings.Trim(name, "[]")) == nil
-		if isProtected && isDNSName {
-			http.Error(w, "ask for localhost or an IP address, not for "+strconv.Quote(name), http.StatusForbidden)
+		if r.Method == http.MethodPost {
+			guarded.ServeHTTP(w, r)
 			return
 		}
 		h.ServeHTTP(w, r)

@@ -25,12 +25,25 @@ func TestPageIsRefusedToOtherNames(t *testing.T) {
 		{false, "POST", "10.0.0.5:7980", 200},
 		{false, "POST", "evil.example:7980", 403},
 	} {
-		page := refuseRebinding(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), test.loopback)
+		page := refuseRebinding(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil, test.loopback)
 		request := httptest.NewRequest(test.method, "/", nil)
 		request.Host = test.host
 		answer := httptest.NewRecorder()
 		if page.ServeHTTP(answer, request); answer.Code != test.want {
 			t.Errorf("%+v gets %d", test, answer.Code)
+		}
+	}
+}
+
+func TestAllowedNamesLimitEveryPort(t *testing.T) {
+	for _, loopback := range []bool{true, false} {
+		port := refuseRebinding(http.HandlerFunc(joining), []string{"ops.example"}, loopback)
+		for host, want := range map[string]int{"ops.example": 200, "10.0.0.5:7980": 200, "other.example": 403} {
+			answer := httptest.NewRecorder()
+			port.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "http://"+host+"/healthz", nil))
+			if answer.Code != want {
+				t.Errorf("loopback %v: %s gets %d, want %d", loopback, host, answer.Code, want)
+			}
 		}
 	}
 }

@@ -30,6 +30,9 @@ type Config struct {
 	// HTTP is the value of --http. If it is empty, the node serves no pages.
 	HTTP string
 
+	// AllowHosts has the values of --allow-host.
+	AllowHosts []string
+
 	// Leader, if set, answers GET /leader.
 	Leader http.Handler
 
@@ -116,7 +119,7 @@ func (n *Node) servePages(ctx context.Context) error {
 	n.pages = &httpPages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
 	n.cfg.Log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
-		if err := ServeHTTP(ctx, ln, n.pages); err != nil {
+		if err := ServeHTTP(ctx, ln, n.pages, n.cfg.AllowHosts); err != nil {
 			n.cfg.Log.Error("the page of the cluster is not served any more", "error", err)
 		}
 	})

@@ -67,7 +67,7 @@ func PlayOnPage(ctx context.Context, addr string, out io.Writer) error {
 	page := ui.New(s.look, ui.Options{Title: "There can be only one", Jobs: jobs, Act: s.act})
 	defer page.Close()
 	fmt.Fprintf(out, "Open http://%s/ and kill something. Ctrl-C ends it.\n", ln.Addr())
-	return node.ServeHTTP(ctx, ln, page)
+	return node.ServeHTTP(ctx, ln, page, nil)
 }
 
 // begin starts the nodes, and has each run one of the ids.
