@@ -88,7 +88,9 @@ func controlJob(client *cron.Client) changeFunc {
 			return client.Pause(ctx, id)
 		case "resume":
 			return client.Resume(ctx, id)
+		case "reset":
+			return client.Reset(ctx, id)
 		}
-		return fmt.Errorf("action %q: want trigger, stop, pause or resume", action)
+		return fmt.Errorf("action %q: want trigger, stop, pause, resume or reset", action)
 	}
 }

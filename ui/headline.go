@@ -38,7 +38,8 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 			problem = twoHoldersProblem(holders)
 			doubled = append(doubled, problem)
 		}
-		r.Problem, r.Severity, r.ProblemSince, r.ProblemDetail = problem.Kind, problem.Severity, problem.Since, problem.Detail
+		r.Problem, r.Severity, r.ProblemSince = problem.Kind, problem.Severity, problem.Since
+		r.ProblemDetail, r.ProblemOutput = problem.Detail, problem.Output
 	}
 
 	m.Severity, m.Headline, m.Problems = assessment.Severity(), assessment.Headline(), assessment.Problems

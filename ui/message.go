@@ -50,6 +50,7 @@ type row struct {
 	Severity      problems.Severity `json:"severity,omitempty"`
 	ProblemSince  time.Time         `json:"problem_since,omitzero"`
 	ProblemDetail string            `json:"problem_detail,omitempty"`
+	ProblemOutput string            `json:"problem_output,omitempty"`
 
 	// The rest comes from View.IDs.
 	State        highlander.IDState    `json:"state,omitempty"`
@@ -59,8 +60,9 @@ type row struct {
 	NextPriority int64                 `json:"next_priority,omitempty"`
 	History      []highlander.LeaseEnd `json:"history,omitempty"`
 	Job          *cron.Status          `json:"job,omitempty"`
-	JobError     string                `json:"job_error,omitempty"` // why the state of a job cannot be read
-	Crontab      *crontab              `json:"crontab,omitempty"`   // set if the id is the name of one
+	JobFailing   bool                  `json:"job_failing,omitempty"` // it has a failure that can be acknowledged
+	JobError     string                `json:"job_error,omitempty"`   // why the state of a job cannot be read
+	Crontab      *crontab              `json:"crontab,omitempty"`     // set if the id is the name of one
 }
 
 // crontab is the state of a named crontab as a whole.
@@ -173,10 +175,10 @@ func (r *row) setFacts(s sighting) {
 		r.Crontab = &crontab{Paused: cronline.IsPaused(s.status.Checkpoint)}
 	}
 
-	r.Job, r.JobError = nil, ""
+	r.Job, r.JobFailing, r.JobError = nil, false, ""
 	switch job, err := cron.DecodeStatus(s.status.Checkpoint); {
 	case err == nil:
-		r.Job = &job
+		r.Job, r.JobFailing = &job, job.IsFailing()
 	case !errors.Is(err, cron.ErrNotJob):
 		r.JobError = err.Error()
 	}

@@ -1,6 +1,7 @@
 // The buttons: those that open something, and those that ask the server for a change.
 
 import { $, make, update, visible } from "./dom.js";
+import { urlOf } from "./state.js";
 
 const noticeMs = 15_000;
 const opened = new Set();  // keys of what the user has opened
@@ -33,7 +34,7 @@ export function requestButton(text, subject, request) {
 // handleClicks makes all buttons work. It calls redraw when one of them has changed.
 export function handleClicks(redraw) {
   document.addEventListener("click", async (event) => {
-    const { toggle, request } = event.target.dataset;
+    const { toggle, request } = event.target.closest("[data-toggle], [data-request]")?.dataset ?? {};
     if (toggle) {
       if (!opened.delete(toggle)) opened.add(toggle);
       redraw();
@@ -53,7 +54,7 @@ export function handleClicks(redraw) {
 async function post({ url, values, done }) {
   notify("", "");
   try {
-    const answer = await fetch(url, { method: "POST", body: new URLSearchParams(values) });
+    const answer = await fetch(urlOf(url), { method: "POST", body: new URLSearchParams(values) });
     if (answer.ok) notify("", done);
     else notify("bad", (await answer.text()).trim());
   } catch (error) {

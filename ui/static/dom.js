@@ -22,26 +22,43 @@ function fill(element, attributes, children) {
 export const make = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
 export const makeSVG = (tag, attributes, ...children) => fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 
-// update makes the children of an element like the fresh ones. It leaves alone those that are like
-// them already, so a click, the focus or a selection is not lost.
+// keyOf identifies a node among its siblings. A button that does something else has another key, so
+// a click that has begun on the old button is dropped.
+const keyOf = ({ nodeName, dataset = {} }) => `${nodeName} ${dataset.key ?? dataset.request ?? dataset.toggle}`;
+
+// update makes the children of an element like the fresh ones. It reuses the children that have the
+// same keys, so a click, the focus or a selection is not lost.
 export function update(parent, ...children) {
-  const old = [...parent.childNodes], fresh = nodesOf(children);
-  fresh.forEach((child, i) => {
-    const there = old[i];
-    if (!there) parent.append(child);
-    else if (there.isEqualNode(child)) return;
-    else if (there.nodeName !== child.nodeName || !(child instanceof Element) || isOtherButton(there, child)) there.replaceWith(child);
-    else {
-      for (const { name } of [...there.attributes]) if (!child.hasAttribute(name)) there.removeAttribute(name);
-      for (const { name, value } of child.attributes) there.setAttribute(name, value);
-      update(there, [...child.childNodes]);
-    }
+  const unused = Map.groupBy(parent.childNodes, keyOf);
+  const wanted = nodesOf(children).map((fresh) => reuse(unused.get(keyOf(fresh))?.shift(), fresh));
+  for (const node of [...unused.values()].flat()) node.remove();
+  wanted.forEach((node, i) => {
+    if (parent.childNodes[i] !== node) parent.insertBefore(node, parent.childNodes[i] ?? null);
   });
-  old.slice(fresh.length).forEach((child) => child.remove());
 }
 
-// A button is replaced if it does something else, so that a click that has begun on it is dropped.
-const isOtherButton = (a, b) => a.nodeName === "BUTTON" && (a.dataset.request !== b.dataset.request || a.dataset.toggle !== b.dataset.toggle);
+function reuse(old, fresh) {
+  if (!old) return fresh;
+  if (old.isEqualNode(fresh)) return old;
+  if (old instanceof Text) {
+    old.data = fresh.data;
+    return old;
+  }
+
+  for (const { name } of [...old.attributes]) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+  for (const { name, value } of fresh.attributes) old.setAttribute(name, value);
+  update(old, [...fresh.childNodes]);
+  return old;
+}
+
+// updateList is update for a list whose items change places, which would cost them the focus. If the
+// focused button is gone, the first button of its item gets the focus.
+export function updateList(list, items) {
+  const focused = document.activeElement, item = focused?.closest("li");
+  update(list, items);
+  if (document.activeElement === focused) return;
+  (focused.isConnected ? focused : item?.querySelector("button"))?.focus({ preventScroll: true });
+}
 
 export function table(headings, rows) {
   const line = (tag, cells) => make("tr", {}, cells.map((cell) => make(tag, {}, cell)));

@@ -14,13 +14,34 @@ export function duration(ms) {
 // since returns for how long something is known to have lasted.
 export const since = (time) => duration(seen() - Date.parse(time));
 
-const timeOnly = new Intl.DateTimeFormat([], { timeStyle: "medium", hourCycle: "h23" });
-const dateAndTime = new Intl.DateTimeFormat([], { dateStyle: "medium", timeStyle: "medium", hourCycle: "h23" });
+const zones = new Map(); // formats by zone, which are slow to make
 
-// timeText returns a time in the browser's zone, with the date unless it is today.
-export function timeText(time) {
+function formatsOf(timeZone) {
+  if (!zones.has(timeZone)) {
+    const date = { timeZone, year: "numeric", month: "short", day: "numeric" };
+    const time = { timeZone, hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23", timeZoneName: "shortOffset" };
+    zones.set(timeZone, [date, time, { ...date, ...time }].map((options) => new Intl.DateTimeFormat([], options)));
+  }
+  return zones.get(timeZone);
+}
+
+// timeText returns a time with its offset, in a zone or else in the browser's. It has the date unless
+// that is the browser's today.
+export function timeText(time, zone) {
+  const [dateOnly, timeOnly, dateAndTime] = formatsOf(zone), [localDate] = formatsOf();
   const date = new Date(time);
-  return (date.toDateString() === new Date(now()).toDateString() ? timeOnly : dateAndTime).format(date);
+  return (dateOnly.format(date) === localDate.format(now()) ? timeOnly : dateAndTime).format(date);
+}
+
+// timeInBothZones returns a time in a job's zone, and also in the browser's if that differs.
+export function timeInBothZones(time, zone) {
+  const here = timeText(time);
+  try {
+    const there = timeText(time, zone);
+    return there === here ? here : `${there} (your time: ${here})`;
+  } catch { // the browser does not know the zone
+    return here;
+  }
 }
 
 export const clock = (time) => make("time", { datetime: time }, timeText(time));

@@ -15,7 +15,8 @@ export function drawHosts() {
     if (!hosts.has(name)) hosts.set(name, { name, nodes: [], ids: [] });
     hosts.get(name).nodes.push(node);
   }
-  for (const row of state.ids) {
+  // A crontab stands for its jobs.
+  for (const row of state.ids.filter((row) => !row.job?.crontab)) {
     for (const holder of holdersOf(row)) hosts.get(hostOf(holder.node))?.ids.push(row.id);
   }
 

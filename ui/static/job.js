@@ -2,9 +2,10 @@
 
 import { requestButton } from "./buttons.js";
 import { make, table } from "./dom.js";
-import { clock, duration, hostOf, since, timeText } from "./format.js";
+import { clock, duration, hostOf, since, timeInBothZones, timeText } from "./format.js";
 import { holdersOf, now } from "./state.js";
 
+const shownMarks = 10;
 const marks = { succeeded: "✓", failed: "✕", "timed-out": "✕", interrupted: "✕", running: "…", retrying: "↻" };
 
 // resultsOf returns the runs that are going, and the last results, the newest first.
@@ -28,39 +29,59 @@ const outcomeOf = (result) => (result.ticks > 1 ? `${result.ticks.toLocaleString
 function notesOf(result) {
   const attempts = result.attempts > 1 && result.attempts + " attempts";
   const background = result.background && "background processes " + result.background;
-  return [result.manual && "triggered", attempts, background, result.error].filter(Boolean);
+  return [result.manual && "triggered", result.acknowledged && "acknowledged", attempts, background, result.error].filter(Boolean);
 }
 
 const summaryOf = (result) => [outcomeOf(result), runTime(result), hostOf(result.node)].filter(Boolean).join(", ");
 
-function nextTick(job) {
-  if (job.paused) return [job.paused_by_crontab ? "paused with its crontab" : "paused"];
-  if (job.queued) return ["queued behind late runs"];
-  if (job.schedule.toLowerCase() === "@reboot") return ["runs at each take-over"];
-  if (!job.next) return ["no further tick"];
+// nextText says when a job runs next. A duration is the same in every zone.
+function nextText(job) {
+  if (job.paused) return "paused";
+  if (job.queued) return "queued";
+  if (job.schedule.toLowerCase() === "@reboot") return "at each take-over";
+  if (!job.next) return "no further tick";
   const wait = Date.parse(job.next) - now();
-  return ["next tick ", clock(job.next), wait > 0 && `, in ${duration(wait)}`];
+  return wait > 0 ? "in " + duration(wait) : "due";
+}
+
+// drawNext shows that a job is running, or else when it runs next.
+export function drawNext(row) {
+  const { job } = row, [newest] = resultsOf(row);
+  if (newest?.outcome === "running") return make("span", { class: "next running" }, "running " + runTime(newest));
+  if (newest?.outcome === "retrying") return make("span", { class: "next" }, "waits for a retry");
+  return make("span", { class: "next", title: job.next && timeInBothZones(job.next, job.zone) }, nextText(job));
+}
+
+export function drawSchedule({ schedule, zone }) {
+  return make("span", { class: "schedule", title: `${schedule} (${zone})` }, make("code", {}, schedule), " ", make("small", {}, zone));
 }
 
 // drawSource shows which line of a crontab a job is.
 export const drawSource = ({ line, command }) => line && make("p", { class: "source" }, `line ${line}`, command && [": ", make("code", {}, command)]);
 
-export const drawSchedule = (job) => make("p", { class: "note schedule" }, make("code", {}, job.schedule), ` (${job.zone}): `, nextTick(job));
+// drawTicks shows the whole schedule, the next tick and the last success.
+export function drawTicks(job) {
+  return make("p", { class: "note ticks" }, make("code", {}, job.schedule), ` (${job.zone})`,
+    job.next && ", next tick " + timeInBothZones(job.next, job.zone),
+    job.queued && ", queued behind late runs",
+    job.paused_by_crontab && ", paused with its crontab",
+    job.last_success && `, last success ${since(job.last_success)} ago`);
+}
 
-// drawRuns shows a mark for each result with the newest on the right, and that one in words.
-export function drawRuns(row) {
-  const results = resultsOf(row), newest = results[0];
+// drawMarks shows a mark for each of the last results, with the newest on the right.
+export function drawMarks(row) {
   const drawMark = (result) => {
     const title = [timeText(result.tick), summaryOf(result), ...notesOf(result)].join(", ");
-    return make("span", { class: "result " + result.outcome, role: "img", title }, marks[result.outcome] ?? "–");
+    const kind = result.acknowledged ? "acknowledged" : result.outcome;
+    return make("span", { class: "result " + kind, role: "img", title }, marks[result.outcome] ?? "–");
   };
-  return make("div", {},
-    make("p", { class: "results" }, results.toReversed().map(drawMark)),
-    make("p", { class: "note last-run" }, newest ? [clock(newest.tick), ": " + summaryOf(newest)] : "no run yet"));
+  const results = resultsOf(row).slice(0, shownMarks).reverse();
+  return make("span", { class: "results" }, results.length ? results.map(drawMark) : make("small", {}, "no run yet"));
 }
 
 export function drawResults(row) {
-  return table(["tick", "host", "duration", "outcome", ""], resultsOf(row).map((result) =>
+  const results = resultsOf(row);
+  return results.length > 0 && table(["tick", "host", "duration", "outcome", ""], results.map((result) =>
     [clock(result.tick), hostOf(result.node), runTime(result), outcomeOf(result), notesOf(result).join(", ")]));
 }
 
@@ -69,12 +90,14 @@ const actionButton = (id, text, action, done, question) => requestButton(text, i
 // pauseButton pauses or resumes a job, or a whole crontab.
 export const pauseButton = (id, paused) => (paused ? actionButton(id, "resume", "resume", "is resumed") : actionButton(id, "pause", "pause", "is paused"));
 
-// jobButtons returns the same three buttons whatever the job is doing, so that none moves under the
-// pointer. The job's holder refuses what does not apply.
-export function jobButtons({ id, job }) {
+// jobButtons returns the buttons that apply to a job. Those that come and go with its runs are last
+// and ask first, because they may change under the pointer.
+export function jobButtons({ id, job, job_failing: isFailing }) {
+  const canStart = !job.running || job.earlier; // earlier runs show that runs may overlap
   return [
-    actionButton(id, "run now", "trigger", "was triggered", `Run ${id} now?`),
-    pauseButton(id, job.paused && !job.paused_by_crontab),
-    actionButton(id, "stop", "stop", "was told to stop", `Stop the runs of ${id} that are going?`),
+    !job.paused_by_crontab && pauseButton(id, job.paused),
+    isFailing && actionButton(id, "acknowledge", "reset", "is acknowledged", `Acknowledge the failure of ${id}? This starts no run.`),
+    canStart && actionButton(id, "run now", "trigger", "was triggered", `Run ${id} now?`),
+    job.running && actionButton(id, "stop", "stop", "was told to stop", `Stop the runs of ${id} that are going?`),
   ];
 }

@@ -5,7 +5,7 @@ import { $, make, update, visible } from "./dom.js";
 import { clock, shortenNodes } from "./format.js";
 import { drawHosts } from "./hosts.js";
 import { classOf, drawIDs } from "./ids.js";
-import { setState, state } from "./state.js";
+import { setState, state, urlOf } from "./state.js";
 
 const shownLines = 6;     // of problems and of news, until the list is opened
 const patienceMs = 3000;  // after which a late answer makes the page stale
@@ -30,7 +30,7 @@ async function ask() {
   }, patienceMs);
 
   try {
-    const answer = await fetch("api/state", { signal: AbortSignal.timeout(timeoutMs) });
+    const answer = await fetch(urlOf("api/state"), { signal: AbortSignal.timeout(timeoutMs) });
     if (!answer.ok) throw new Error(`status ${answer.status}`);
     const text = await answer.text(), message = JSON.parse(text);
     if (!message.ids) throw new Error("another server has answered");

@@ -2,6 +2,9 @@
 
 export let state = { problems: [], nodes: [], ids: [], news: [] };
 
+// urlOf returns the URL of a route. It leaves out a password in the page's address, which fetch refuses.
+export const urlOf = (route) => new URL(route, location.origin + location.pathname);
+
 let serverAhead = 0; // of this clock, in milliseconds
 
 export function setState(message) {

@@ -5,7 +5,7 @@ import { clock, colourOf, duration, hostOf, shortenNodes, timeText } from "./for
 import { now, seen } from "./state.js";
 
 const shortestMs = 30_000, longestMs = 5 * 60_000; // that the timelines show
-const height = 22;
+const height = 16;
 
 // windowOf returns the time that the timelines of some ids show.
 export function windowOf(rows) {

@@ -48,13 +48,18 @@ func TestPageControlsAJob(t *testing.T) {
 		}
 	}
 	must(t, chromedp.Do(page, chromedp.Navigate(moves)))
-	expectText(t, page, ".id .actions", "^details$")
+	click(t, page, "details of backup")
+	expectTrue(t, page, "the job has no buttons", `document.querySelector(".open .actions:empty") !== null`)
 	expectText(t, page, "#cluster", "^embedded cluster "+label(t)+" at "+d.addrs["web-1"]+"$")
 
 	must(t, chromedp.Do(page, chromedp.Navigate(controls)))
+	click(t, page, "details of backup")
+	ask(t, page, poll[bool](`() => Boolean(window.staleButton = document.querySelector('[aria-label="run now backup"]')?.cloneNode())`))
 	click(t, page, "run now backup")
 	node.stdout.next("dumping")
-	click(t, page, "run now backup")
+	expectText(t, page, "#notice", "was triggered")
+	// A page that has not yet seen the run still has the button.
+	ask(t, page, chromedp.Evaluate[bool](`document.body.appendChild(staleButton).click() ?? staleButton.remove() ?? true`))
 	expectText(t, page, "#notice.bad", "the last run is still going")
 	saveScreenshot(t, page, "refusal")
 	click(t, page, "stop backup")
@@ -88,7 +93,8 @@ func TestPageNamesTheServerAsTheCauseOfAnOutage(t *testing.T) {
 	node.stdout.next("started")
 	down := time.Since(stopped)
 
-	expectText(t, page, "#news", `^[^:]*\d\d:\d\d:\d\dmailer returned to web-1[^:]*: web-1 could not reach the server$`)
+	expectText(t, page, "#news", `^[^:]*\d\d:\d\d:\d\d GMT[-+\d:]*mailer returned to web-1[^:]*: web-1 could not reach the server$`)
+	click(t, page, "details of mailer")
 	expectText(t, page, ".last-gap", "web-1 could not reach the server$")
 	saveScreenshot(t, page, "server-outage")
 	shown := time.Duration(ask(t, page, chromedp.Evaluate[int](`parseInt(document.querySelector(".last-gap").textContent.match(/\d+/))`))) * time.Second

@@ -46,7 +46,7 @@ func asPhone(t *testing.T, page context.Context) {
 	must(t, chromedp.Do(page, chromedp.EmulateViewport(390, 844)))
 }
 
-// saveScreenshot writes the page to files beside that of -screenshot, if that is given: as on a dark
+// saveScreenshot writes the page into the directory of -screenshot, if that is given: as on a dark
 // desktop and on a light phone.
 func saveScreenshot(t *testing.T, page context.Context, name string) {
 	t.Helper()
@@ -56,10 +56,10 @@ func saveScreenshot(t *testing.T, page context.Context, name string) {
 	save := func(suffix, scheme string, width, height int64) {
 		must(t, chromedp.Do(page, chromedp.EmulateViewport(width, height)))
 		ask(t, page, chromedp.Evaluate[string](`document.documentElement.style.colorScheme = "`+scheme+`"`))
-		must(t, os.WriteFile(filepath.Join(filepath.Dir(*screenshot), name+suffix), ask(t, page, chromedp.CaptureScreenshot()), 0o644))
+		must(t, os.WriteFile(filepath.Join(*screenshot, name+suffix), ask(t, page, chromedp.CaptureScreenshot()), 0o644))
 	}
 	save("-phone.png", "light", 390, 1400)
-	save(".png", "dark", 1280, 860)
+	save(".png", "dark", 1440, 900)
 }
 
 // reportPage is a browser that shows reports which a test makes up. Its cluster has three hosts with
@@ -128,6 +128,7 @@ func (p *reportPage) testHealthy(t *testing.T) {
 	expectText(t, page, "#ids", `^mailer running.*priority newest, next web-3 \(priority 5\).*report finished`)
 	expectText(t, page, `.holder[title$="token 9007199254740993"]`, "^web-2$")
 	expectText(t, page, "#hosts", "^web-1 3 nodesstands byweb-2 3 nodesruns mailer, rankedweb-3 3 nodesstands by$")
+	click(t, page, "details of mailer")
 	expectText(t, page, ".last-gap", `^Had no holder for 41 s from .*: web-1 could not reach the server$`)
 	expectTrue(t, page, "the gap is drawn 41 s long, in proportion to the lease after it", `(() => {
 		const width = (selector) => document.querySelector(selector).width.baseVal.value;
@@ -136,8 +137,8 @@ func (p *reportPage) testHealthy(t *testing.T) {
 	})()`)
 	saveScreenshot(t, page, "healthy")
 
-	expectText(t, page, ".last-failure", `^Last error at .* on web-1: no route \(exit code 3\)$`)
-	click(t, page, "details of mailer")
+	expectText(t, page, ".last-failure", `^Last error at .* on web-1$`)
+	expectText(t, page, ".failure b", `^no route \(exit code 3\)$`)
 	expectText(t, page, ".failure pre", "^dialing smtp$")
 	expectText(t, page, "#ids table", "web-1disconnected$")
 	click(t, page, "details of mailer")
@@ -153,7 +154,7 @@ func (p *reportPage) testProblems(t *testing.T) {
 	looping.Failure = &highlander.Failure{Time: time.Now(), Node: nodeOn(2, 0), Error: "exit status 37", ExitCode: 37, InRow: 12, Since: at}
 	p.show(alone, takenOver("mailer", at), looping)
 	expectText(t, page, "#verdict.bad", `^Work keeps failing \(relay: crash loop\).$`)
-	expectText(t, page, "#ids", `^relay crash loop.*Since .*, failed 12 times in a row.* on web-2exit status 37web-2.*alone no standby.*mailer running`)
+	expectText(t, page, "#ids", `^relay crash loop.*Since .*, failed 12 times in a row.* on web-2exit status 37alone no standby.*mailer running`)
 	saveScreenshot(t, page, "problems")
 
 	asPhone(t, page)
@@ -191,13 +192,14 @@ func (p *reportPage) testCrontab(t *testing.T) {
 	resumed := fmt.Sprintf(`,"paused_at":%d,"resumed_at":%d`, at.Add(-2*time.Hour).UnixMilli(), at.Add(-time.Hour).UnixMilli())
 	p.show(line("shop/a", 10, "", resumed), line("shop/b", 9, "./purge", ""), line("shop/c", 12, "./report <img src=x>", failed))
 
-	expectText(t, page, "#ids", `^shop/c last run failed.*line 12: ./report <img src=x>.*failed, 1.5 s, web-2shop/b .*line 9: ./purge.*shop/a .*line 10@daily`)
+	expectText(t, page, "#ids", `^shop/c last run failed.*line 12: ./report <img src=x>.*code 37shop/b ./purge@daily UTC.*shop/a @daily`)
 	ask(t, page, chromedp.Evaluate[bool](`document.querySelector("#news button")?.click() ?? true`))
 	expectText(t, page, "#news", `shop/c \(line 12\) failed on web-2: the command exited with code 37.*resumed shop/a.*paused shop/a`)
 	expectTrue(t, page, "jobs have no timeline, and no text has become markup", `document.querySelector(".timeline, img") === null`)
 
 	asPhone(t, page)
 	click(t, page, "details of shop/c")
+	expectText(t, page, ".open table", "web-21.5 sfailed")
 	expectTrue(t, page, "the error of a run fits a phone", `document.querySelector("td:last-child")?.getBoundingClientRect().right < innerWidth`)
 	saveScreenshot(t, page, "crontab")
 }

@@ -9,21 +9,19 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
 	"highlander/internal/test/suite"
 )
 
-// screenshot is where to write what the page looks like, for docs/page.png. Pictures of other
-// states go into the same directory:
+// screenshot is a directory for pictures of the page. One of them is docs/page.png:
 //
-//	go test -tags ci ./cmd/highlander/internal/e2e -run TestPageShows -screenshot /tmp/page.png
-var screenshot = flag.String("screenshot", "", "write a picture of the page to this file")
+//	go test -tags ci ./cmd/highlander/internal/e2e -run TestPageShowsACrontab -screenshot /tmp
+var screenshot = flag.String("screenshot", "", "write pictures of the page into this directory")
 
 // browser opens a real browser; the test is skipped where there is none.
-func browser(t *testing.T) context.Context {
+func browser(t *testing.T, extra ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	suite.Need(t, "chromium", err)
@@ -34,7 +32,7 @@ func browser(t *testing.T) context.Context {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*suite.Timeout) // for the start and all steps of a test
 	t.Cleanup(cancel)
-	ctx, cancel = chromedp.NewExecAllocator(ctx, options...)
+	ctx, cancel = chromedp.NewExecAllocator(ctx, append(options, extra...)...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
@@ -83,33 +81,16 @@ func TestPageShowsATakeOver(t *testing.T) {
 	expectText(t, page, "#verdict.good", "^All work is being done.$")
 	expectText(t, page, "#news", "mailer moved from "+first+" to [^:]*: "+first+" is gone")
 
-	expectText(t, page, ".schedule", `^@every 3s \(UTC\): next tick `)
+	expectText(t, page, ".schedule", `^@every 3s UTC$`)
 	expectText(t, page, ".results", "✓")
+	click(t, page, "details of report")
 	click(t, page, "pause report")
 	expectText(t, page, "#verdict.warn", "report: paused")
 	click(t, page, "resume report")
 	expectText(t, page, "#verdict.good", "^All work")
 
 	cut := ask(t, page, poll[string]("() => "+holder))
-	press := func(button string, screenshotPause time.Duration) {
-		if *screenshot != "" { // let the timelines grow
-			time.Sleep(screenshotPause)
-		}
-		click(t, page, button)
-	}
-	press("cut off "+cut, 8*time.Second)
+	click(t, page, "cut off "+cut)
 	expectText(t, page, "#verdict.bad", `^Work is being done twice \(\w+: two holders`)
-	if *screenshot != "" {
-		saveScreenshot(t, page, "netsplit")
-		press("heal "+cut, 5*time.Second)
-		expectText(t, page, "#verdict.good", "^All work")
-		frozen := ask(t, page, poll[string]("() => "+holder))
-		press("freeze "+frozen, 6*time.Second)
-		ask(t, page, poll[string](after, frozen))
-		press("kill -9 "+frozen, 2*time.Second)
-		time.Sleep(6 * time.Second)
-		expectText(t, page, "#verdict.good", "^All work")
-		must(t, chromedp.Do(page, chromedp.EmulateViewport(1280, 720)))
-		must(t, os.WriteFile(*screenshot, ask(t, page, chromedp.CaptureScreenshot()), 0o644))
-	}
+	saveScreenshot(t, page, "netsplit")
 }
