@@ -13,6 +13,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
+// nginxConfig has a place for a server block.
 const nginxConfig = `daemon off;
 user root; # ignored unless nginx runs as root, whose files its workers then have to read
 pid nginx.pid;
@@ -26,19 +27,22 @@ http {
 	uwsgi_temp_path tmp;
 	scgi_temp_path tmp;
 	send_timeout 10m;
-	server {
-		listen %s;
-		root .;
-	}
+	%s
 }`
 
-func TestNginxFinishesADownloadDuringAHandOver(t *testing.T) {
-	t.Parallel()
+func findNginx(t *testing.T) string {
+	t.Helper()
 	nginx, err := exec.LookPath("nginx")
 	if err != nil {
 		nginx, err = exec.LookPath("/usr/sbin/nginx")
 	}
 	suite.Need(t, "nginx", err)
+	return nginx
+}
+
+func TestNginxFinishesADownloadDuringAHandOver(t *testing.T) {
+	t.Parallel()
+	nginx := findNginx(t)
 
 	// SIGTERM shows that the download is one that a stop can cut off.
 	for stopSignal, finishes := range map[string]bool{"QUIT": true, "TERM": false} {
@@ -46,7 +50,7 @@ func TestNginxFinishesADownloadDuringAHandOver(t *testing.T) {
 			t.Parallel()
 			const size = 64 << 20 // more than fits into the buffers of a connection
 			addr := freeAddrs(t, 1)[0]
-			config := writeFile(t, "nginx.conf", fmt.Sprintf(nginxConfig, addr), 0o644)
+			config := writeFile(t, "nginx.conf", fmt.Sprintf(nginxConfig, "server { listen "+addr+"; root .; }"), 0o644)
 			dir := filepath.Dir(config)
 			must(t, os.WriteFile(dir+"/large", nil, 0o644))
 			must(t, os.Truncate(dir+"/large", size))
