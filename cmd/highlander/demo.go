@@ -25,9 +25,14 @@ yourself. They then run two workers and a job that is due every three seconds.`,
 	}
 	onPage := cmd.Flags().Bool("ui", false, "serve an interactive page until Ctrl-C")
 	addr := cmd.Flags().String("http", "127.0.0.1:7980", "serve the interactive page at `ADDRESS`; implies --ui")
+	var hosts hostFlags
+	hosts.add(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *onPage || cmd.Flags().Changed("http") {
-			return untilSignal(cmd.Context(), func(ctx context.Context) error { return demo.PlayOnPage(ctx, *addr, cmd.OutOrStdout()) })
+		if err := hosts.check(*addr); err != nil {
+			return err
+		}
+		if *onPage || cmd.Flags().Changed("http") || len(hosts.allowed) > 0 {
+			return untilSignal(cmd.Context(), func(ctx context.Context) error { return demo.PlayOnPage(ctx, *addr, hosts.allowed, cmd.OutOrStdout()) })
 		}
 		return untilSignal(cmd.Context(), func(ctx context.Context) error { return demo.Play(ctx, cmd.OutOrStdout()) })
 	}

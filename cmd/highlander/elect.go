@@ -80,6 +80,7 @@ func addElectFlags(cmd *cobra.Command) *electFlags {
 	set.StringVar(&f.id, "id", "", "the `ID` of the election; of all nodes with the same id, one is the leader (required)")
 	addClusterFlag(cmd)
 	set.StringVar(&f.http, "http", "", "serve /leader, the status page, /metrics, /healthz, /readyz and /holder at `ADDRESS`: 4040 for loopback, :4040 for all interfaces")
+	f.hosts.add(set)
 	f.addService(set)
 
 	f.checks.add(set, "the program", "only a node with a healthy program can be the leader")

@@ -47,7 +47,7 @@ var actions = map[string][]string{
 var errNoNodeAnswers = errors.New("wake or heal a node first")
 
 // PlayOnPage serves the page until ctx ends.
-func PlayOnPage(ctx context.Context, addr string, out io.Writer) error {
+func PlayOnPage(ctx context.Context, addr string, allowHosts []string, out io.Writer) error {
 	ln, err := node.ListenHTTP(ctx, addr)
 	if err != nil {
 		return err
@@ -64,10 +64,10 @@ func PlayOnPage(ctx context.Context, addr string, out io.Writer) error {
 		return err
 	}
 	jobs := &cron.Client{Inspect: s.inspect, Send: s.send}
-	page := ui.New(s.look, ui.Options{Title: "There can be only one", Jobs: jobs, Act: s.act})
+	page := ui.New(s.look, ui.Options{Title: "There can be only one", Jobs: jobs, Act: s.act, AllowHosts: allowHosts})
 	defer page.Close()
 	fmt.Fprintf(out, "Open http://%s/ and kill something. Ctrl-C ends it.\n", ln.Addr())
-	return node.ServeHTTP(ctx, ln, page, nil)
+	return node.ServeHTTP(ctx, ln, page, allowHosts)
 }
 
 // begin starts the nodes, and has each run one of the ids.
