@@ -9,8 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"highlander"
 	"highlander/cmd/highlander/internal/cli/statusview"
 	"highlander/cmd/highlander/internal/cli/target"
+	"highlander/internal/crontab/cronline"
 )
 
 func newCronListCommand() *cobra.Command {
@@ -36,7 +38,7 @@ job that you remove stays listed until you retire it with "highlander forget".`,
 			}
 			for _, id := range ids {
 				if !statusview.IsJobOrCrontab(report, id) {
-					return noSuchJob(id)
+					return notListed(report, id)
 				}
 			}
 
@@ -49,6 +51,16 @@ job that you remove stays listed until you retire it with "highlander forget".`,
 		})
 	}
 	return cmd
+}
+
+// notListed returns the error for an id that is no job, or is not yet the id of its line.
+func notListed(report highlander.Report, id string) error {
+	for _, former := range report.IDs {
+		if cronline.OriginOf(former.Checkpoint).Becomes(id) {
+			return fmt.Errorf("%.80q is listed as %.80q until its run has ended", id, former.ID)
+		}
+	}
+	return noSuchJob(id)
 }
 
 func noSuchJob(id string) error {
