@@ -240,7 +240,8 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	if f.unwritten.len() > 0 || state.Synced.At == 0 {
 		state.Synced = f.state.Synced
 	}
-	if f.stateStale || !slices.Equal(state.Others, f.state.Others) {
+	// A new checkpoint invalidates the written mark, so the two go into one Write.
+	if f.stateStale || state.Synced.supersedes(f.state.Synced) || !slices.Equal(state.Others, f.state.Others) {
 		f.state, f.stateStale = state, false
 		w.Node = new(state)
 	}

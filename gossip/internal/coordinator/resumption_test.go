@@ -69,6 +69,19 @@ func TestQuorumOfFoldersEndsTheWait(t *testing.T) {
 	}
 }
 
+func TestFirstSaveOfAnIDKeepsTheFoldersUpToDate(t *testing.T) {
+	o := &outage{fleet: newSharedFleet(t, 2)}
+	o.disks = o.withDisks(5 * ms)
+	o.nodes = o.bootAll(0, 10, 20)
+	o.queue(o.nodes[0])
+	o.startLoad(o.nodes[0])
+	o.pass(sec)
+	o.fail()
+	if !o.resumesWith(20, 10) {
+		t.Error("the load waits")
+	}
+}
+
 func TestFolderThatMayLackASaveIsNoPartOfAQuorum(t *testing.T) {
 	for name, spoil := range map[string]func(d *disk, restore func()){
 		"empty":                  func(d *disk, _ func()) { *d = disk{records: map[string]Record{}} },
