@@ -74,9 +74,9 @@ func TestFirstSaveOfAnIDKeepsTheFoldersUpToDate(t *testing.T) {
 	o.disks = o.withDisks(5 * ms)
 	o.nodes = o.bootAll(0, 10, 20)
 	o.queue(o.nodes[0])
-	o.startLoad(o.nodes[0])
-	o.pass(sec)
-	o.fail()
+	o.save(o.nodes[0], "new")
+	o.pass(20 * ms) // for the third disk
+	o.killAll()
 	if !o.resumesWith(20, 10) {
 		t.Error("the load waits")
 	}
