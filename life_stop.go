@@ -26,7 +26,11 @@ func (l *life) stopping() step {
 // inheritedReason returns the reason for the release of a job that its crontab has stopped, if
 // that is not a shutdown.
 func (l *life) inheritedReason() Reason {
-	if l.kind.job != nil && errors.Is(context.Cause(l.ctx), ErrMoved) {
+	switch cause := context.Cause(l.ctx); {
+	case l.kind.job == nil:
+	case errors.As(cause, new(hooks.IneligibleError)):
+		return ReasonIneligible
+	case errors.Is(cause, ErrMoved):
 		return ReasonMoved
 	}
 	return ""

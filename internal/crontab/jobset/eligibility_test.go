@@ -33,5 +33,13 @@ func TestSetMovesAfterAFailureOnlyIfItsNodeIsIneligible(t *testing.T) {
 		if counts := w.status("shop/y").Counts; counts.Succeeded != 2 {
 			t.Errorf("the other run has not drained: %+v", counts)
 		}
+
+		report, err := w.operator.Inspect(t.Context())
+		must(t, err)
+		for _, id := range report.IDs {
+			if len(id.History) != 1 || id.History[0].Reason != highlander.ReasonIneligible {
+				t.Errorf("the history of %s is %+v", id.ID, id.History)
+			}
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package jobset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,7 +119,8 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	h.savedPause = cronline.IsPaused(data)
 	h.paused.Store(h.savedPause)
 
-	defer func() { h.end(context.Cause(ctx)) }()
+	var failedCheck error
+	defer func() { h.end(cmp.Or(context.Cause(ctx), failedCheck)) }()
 	hooks.SetStuck(ctx, h.set.reloadError())
 	err = h.activateLatest(ctx)
 	retireAt := time.Now()
@@ -137,7 +139,8 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case message := <-h.messages:
 			err = h.handleMessage(ctx, message)
 		case <-h.failed:
-			err = h.checkNode(ctx)
+			failedCheck = h.checkNode(ctx)
+			err = failedCheck
 		case cause := <-h.badDisk:
 			err = h.leaveBadDisk(ctx, cause)
 		case <-time.After(time.Until(retireAt)):
