@@ -192,7 +192,7 @@ func (h *holder) collect(a *attempt) bool {
 // cause, which programs compare with ==.
 func (h *holder) explainDrain(end attemptEnd) attemptEnd {
 	if cause := context.Cause(h.runCtx); h.drained.Load() && cause != nil && end.cause == cause.Error() {
-		end.cause += fmt.Sprintf("; the run outlasted --drain (Job.Drain) of %v", h.plan.Drain)
+		end.cause += fmt.Sprintf("; the run outlasted --drain of %v", h.plan.Drain)
 	}
 	return end
 }

@@ -107,6 +107,8 @@ func (r cronRequest) command() *cobra.Command {
 				return fmt.Errorf(`%.80q is a crontab, and %s takes one job, as NAME/ID; "highlander cron list" shows the jobs`, id, r.name)
 			case errors.Is(err, highlander.ErrUnknownID), errors.Is(err, cron.ErrNotJob):
 				return noSuchJob(id)
+			case errors.Is(err, cron.ErrNotAhead):
+				return fmt.Errorf(`%.80q has no failure to acknowledge; to end a run that hangs, use "highlander cron stop"`, id)
 			case err != nil:
 				return err
 			}
