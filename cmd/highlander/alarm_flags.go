@@ -2,10 +2,14 @@ package main
 
 import (
 	"fmt"
+	"log/slog"
+	"os"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/ops/alarm"
 )
@@ -24,6 +28,10 @@ func (f *alarmFlags) add(set *pflag.FlagSet, when string) {
 
 // parse validates the flags. Its errors are usage errors.
 func (f *alarmFlags) parse(set *pflag.FlagSet) (err error) {
+	if value := set.Lookup("notify").Value.String(); strings.HasPrefix(value, "http://") || strings.HasPrefix(value, "https://") {
+		// The URL of a webhook is a secret.
+		return cli.UsageErrorf(`--notify is a URL; a command is allowed, such as 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" URL'`)
+	}
 	if f.Notify, err = parseCheckCommand(set.Lookup("notify")); err != nil {
 		return err
 	}
@@ -37,4 +45,14 @@ func (f *alarmFlags) parse(set *pflag.FlagSet) (err error) {
 		return cli.UsageErrorf("--on-recovery has no effect without --on-failure")
 	}
 	return nil
+}
+
+// warnOfMissingPrograms checks the commands at the start, since they may first run in an emergency.
+func (f *alarmFlags) warnOfMissingPrograms(log *slog.Logger) {
+	for flag, args := range map[string][]string{"--notify": f.Notify, "--on-failure": f.OnFailure, "--on-recovery": f.OnRecovery} {
+		command := strings.TrimPrefix(strings.Join(args, " "), "/bin/sh -c ")
+		if program, missing := crontab.MissingProgram(command, os.Getenv("PATH")); missing {
+			log.Warn("messages cannot be sent: a program is not installed here, or is not executable", "flag", flag, "program", program)
+		}
+	}
 }

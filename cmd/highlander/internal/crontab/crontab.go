@@ -190,7 +190,7 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 // checkProgram warns of a program that is not installed. It refuses one that is evidently a user
 // column which the text of the file did not reveal, as no run could succeed.
 func (b *jobBuilder) checkProgram(entry cron.Entry) error {
-	program, missing := missingProgram(entry.Command, cmp.Or(entry.Getenv("PATH"), os.Getenv("PATH")))
+	program, missing := MissingProgram(entry.Command, cmp.Or(entry.Getenv("PATH"), os.Getenv("PATH")))
 	if !missing {
 		return nil
 	}

@@ -17,9 +17,9 @@ var (
 		if kill let printf pwd read set shopt source test time trap true type ulimit umask unset until wait while`)
 )
 
-// missingProgram returns the first program of a shell command, and whether it is certainly missing
+// MissingProgram returns the first program of a shell command, and whether it is certainly missing
 // or not executable. path is the command's PATH.
-func missingProgram(command, path string) (program string, missing bool) {
+func MissingProgram(command, path string) (program string, missing bool) {
 	m := firstProgram.FindStringSubmatch(command)
 	if m == nil || strings.Contains(m[1], "PATH=") {
 		return "", false

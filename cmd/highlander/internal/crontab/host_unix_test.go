@@ -118,7 +118,7 @@ func TestMissingProgram(t *testing.T) {
 		"/srv/*/report":                  false,
 		"2>&1 php":                       false,
 	} {
-		if program, missing := missingProgram(command, bin); missing != want {
+		if program, missing := MissingProgram(command, bin); missing != want {
 			t.Errorf("%q: program %q, missing: %v", command, program, missing)
 		}
 	}
