@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"highlander"
-	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/ops/problems"
 )
@@ -28,12 +27,6 @@ func (i *incident) subject() key {
 		return cronline.KeyOf(i.ID, nil)
 	}
 	return i.Keys[0]
-}
-
-// isAcknowledged reports whether "cron reset" has ended the problem of a job, rather than a run.
-func (i *incident) isAcknowledged(id highlander.IDStatus) bool {
-	job, err := cron.DecodeStatus(id.Checkpoint)
-	return err == nil && job.AcknowledgedAt.Unix() >= i.Since && job.AcknowledgedAt.After(job.LastSuccess)
 }
 
 // remainsWithout removes the ids that another node has reported too, and reports whether any remain.

@@ -47,6 +47,8 @@ type ledger struct {
 	observed     map[string]time.Time // the time of each id's last failure, as of the last report
 	recoveredAt  map[key]time.Time    // when --notify was told of an id's recovery, for relapseTime
 
+	lastSent Message // by this node's singleton
+
 	// The latest report. Both are zero while the cluster does not answer.
 	assessment problems.Assessment
 	listed     map[key]highlander.IDStatus
@@ -115,6 +117,7 @@ func (l *ledger) observeError(now time.Time, err error) []Message {
 // observeSent takes in a message of this node's singleton. The cluster may never learn of the failure:
 // a worker that uses the cluster's database fails exactly while no failure can be stored.
 func (l *ledger) observeSent(m Message) {
+	l.lastSent = m
 	k := cronline.KeyOf(m.ID, nil)
 	if l.role == inCharge && !l.isOpen(k) {
 		l.add(m, k)

@@ -70,7 +70,7 @@ func ofStandstills(ids []standstill) Message {
 	}
 	lines[0] = strings.TrimSpace(lines[0] + "\n" + first.problem.Output)
 	if len(ids) > maxListed {
-		lines = append(lines, nameOthers(ids[maxListed:]))
+		lines = append(lines, withNames(fmt.Sprintf("and %d more", len(ids)-maxListed), ids[maxListed:]))
 	}
 
 	// Commands of --on-failure may skip all but the first failure in a row, hence the 1.
@@ -79,9 +79,8 @@ func ofStandstills(ids []standstill) Message {
 	return Message{ID: first.id, Kind: p.Kind, Text: strings.Join(lines, "\n"), Failure: *failure}
 }
 
-// nameOthers returns a text such as "and 2 more: backup, sync". It only counts a long list.
-func nameOthers(ids []standstill) string {
-	text := fmt.Sprintf("and %d more", len(ids))
+// withNames appends some ids to a text that counts them, unless they are too many.
+func withNames(text string, ids []standstill) string {
 	if len(ids) > maxNamed {
 		return text
 	}
@@ -111,20 +110,22 @@ func ofRecovery(i *incident, last highlander.IDStatus) Message {
 	problem := problems.Problem{Kind: i.Kind, Since: since}.Text()
 
 	end := "recovered"
-	if i.isAcknowledged(last) {
+	switch job, _ := cron.DecodeStatus(last.Checkpoint); {
+	case last.ID == "":
+		end = "removed"
+	case job.AcknowledgedAt.After(since) && job.AcknowledgedAt.After(job.LastSuccess):
 		end = "acknowledged"
+	}
+	if i.Count > 1 && end != "recovered" {
+		end = "recovered or " + end
 	}
 
 	var text string
-	switch isRemoved := last.ID == ""; {
+	switch {
 	case i.Kind == NoAnswer: // the work may have problems of its own
 		text = fmt.Sprintf("%s: cluster answers again (%s)", i.ID, problems.Problem{Kind: "no answer", Since: since}.Text())
-	case i.Count > 1 && isRemoved:
-		text = fmt.Sprintf("%s and %d more: recovered or removed (%s)", i.ID, i.Count-1, problem)
 	case i.Count > 1:
 		text = fmt.Sprintf("%s and %d more: %s (%s)", i.ID, i.Count-1, end, problem)
-	case isRemoved:
-		text = fmt.Sprintf("%s: removed (%s)", i.ID, problem)
 	default:
 		text = withSource(fmt.Sprintf("%s: %s (%s)", i.ID, end, problem), cronline.OriginOf(last.Checkpoint).Source)
 	}

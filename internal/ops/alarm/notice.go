@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"highlander"
+	"highlander/cron"
 	"highlander/internal/base/retry"
 	"highlander/internal/ops/problems"
 )
@@ -49,8 +51,8 @@ func (l *ledger) updateNotices(now time.Time) {
 
 	for _, n := range l.notices {
 		// An id that recovers before the others leaves, so that its next problem gets a message.
-		if l.mayEnd(now, n) && slices.ContainsFunc(n.Keys, l.isFailing) {
-			n.Keys = slices.DeleteFunc(n.Keys, func(k key) bool { return !l.isFailing(k) })
+		if failing := l.stillFailing(n); len(failing) > 0 && l.mayEnd(now, n) {
+			n.Keys = failing
 		}
 	}
 
@@ -84,13 +86,37 @@ func (l *ledger) addToNotice(now time.Time, i *incident, k key, isLocal bool) {
 	l.notices = append(l.notices, n)
 }
 
-// mayEnd reports whether a notice has been sent, and its recovery need not wait.
+// mayEnd reports whether a notice has been sent, and its recovery need not wait. An operator
+// who removes or resets the job ends the wait.
 func (l *ledger) mayEnd(now time.Time, n *notice) bool {
-	return n.Sent != 0 && (now.Unix() >= n.Hold || n.isAcknowledged(l.listed[n.subject()]))
+	if now.Unix() >= n.Hold {
+		return n.Sent != 0
+	}
+	id, isListed := l.listed[n.subject()]
+	job, _ := cron.DecodeStatus(id.Checkpoint)
+	return l.hasAnswer() && (!isListed || job.AcknowledgedAt.Unix() >= n.Sent)
 }
 
-// isFailing reports whether an id has not recovered, or has a new error that is yet to be reported.
-func (l *ledger) isFailing(k key) bool { return l.isOpen(k) || l.hasError(k) }
+// stillFailing returns the ids of a notice that have not recovered, or have a new error that is yet to
+// be reported.
+func (l *ledger) stillFailing(n *notice) (failing keys) {
+	for _, k := range n.Keys {
+		if l.isOpen(k) || l.hasError(k) || n.isHiddenByPause(l.listed[k]) {
+			failing = append(failing, k)
+		}
+	}
+	return failing
+}
+
+// isHiddenByPause reports whether a job has lost its error only because it is paused. A failed run
+// needs no such rule, as its incident stays open.
+func (n *notice) isHiddenByPause(id highlander.IDStatus) bool {
+	if n.Kind != problems.RunHangs && n.Kind != problems.TickMissed {
+		return false
+	}
+	job, _ := cron.DecodeStatus(id.Checkpoint)
+	return job.Paused && max(job.LastSuccess.Unix(), job.AcknowledgedAt.Unix()) <= n.Since
+}
 
 // nextCall returns a notice that is due with its message, or nil. hasRecord says that this node has
 // the lease, and that its checkpoint is saved.
@@ -101,8 +127,8 @@ func (l *ledger) nextCall(now time.Time, hasRecord bool) (*notice, Message) {
 		case !isOurs || now.Before(n.notBefore):
 		case n.Sent == 0:
 			return n, l.ofBeginning(n)
-		case l.mayEnd(now, n) && l.hasAnswer() && !slices.ContainsFunc(n.Keys, l.isFailing):
-			return n, ofRecovery(&n.incident, l.listed[n.subject()])
+		case l.mayEnd(now, n) && l.hasAnswer() && len(l.stillFailing(n)) == 0:
+			return n, l.ofEnd(n)
 		case now.Sub(time.Unix(n.Sent, 0)) >= l.program.reminderInterval() && slices.ContainsFunc(n.Keys, l.hasError):
 			return n, l.ofReminder(n)
 		}

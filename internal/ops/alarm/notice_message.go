@@ -22,7 +22,7 @@ func (l *ledger) ofBeginning(n *notice) Message {
 
 	m := n.messageAbout(ids)
 	if l.isRelapse(n) {
-		m.Text += "\nIt had recovered less than an hour ago, so there is no further message about it for an hour."
+		m.Text += "\nThis problem has come back, so there is no further message about it for an hour."
 	}
 	return m
 }
@@ -36,6 +36,22 @@ func (l *ledger) ofReminder(n *notice) Message {
 		}
 	}
 	return asReminder(n.messageAbout(ids))
+}
+
+// ofEnd returns the recovery of a notice. It must not read as an all-clear while other ids fail.
+func (l *ledger) ofEnd(n *notice) Message {
+	var failing []standstill
+	for _, id := range l.assessment.IDs {
+		if p, _ := l.assessment.ProblemOf(id.ID); p.Severity == problems.Error {
+			failing = append(failing, standstill{id: id.ID})
+		}
+	}
+
+	m := ofRecovery(&n.incident, l.listed[n.subject()])
+	if len(failing) > 0 {
+		m.Text += withNames(fmt.Sprintf("\n%d still failing", len(failing)), failing)
+	}
+	return m
 }
 
 func asReminder(m Message) Message {
@@ -64,6 +80,9 @@ func (l *ledger) describe(k key, kind problems.Kind) (_ standstill, found bool) 
 	s := standstill{key: k, id: id.ID, node: lastNode(id), since: p.Since, problem: p}
 
 	f := id.Failure
+	if own := l.lastSent; own.ID == id.ID && own.ID != "" && (f == nil || own.Failure.Time.After(f.Time)) {
+		f = &own.Failure // the report is a moment behind
+	}
 	if f == nil || kind != kindOf(*f, kind == problems.Failed) || p.Kind == kind && f.InRow == 0 {
 		return s, p.Severity == problems.Error
 	}
@@ -72,7 +91,7 @@ func (l *ledger) describe(k key, kind problems.Kind) (_ standstill, found bool) 
 	if p.Kind != kind {
 		s.problem = problems.Problem{
 			Kind: kind, Subject: id.ID, Source: cronline.OriginOf(id.Checkpoint).Source,
-			Detail: fmt.Sprintf("on %s: %s", problems.Host(f.Node), f.Error),
+			Detail: fmt.Sprintf("at %s on %s: %s", problems.Time(f.Time), problems.Host(f.Node), f.Error),
 		}
 	}
 	s.problem.Output = f.Output // the problem has none if the job has saved a further failed run this moment

@@ -11,6 +11,8 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/ops/problems"
 )
 
 // pager is a bench whose ledger calls --notify.
@@ -116,6 +118,23 @@ func TestPausedJobSendsNoReminderAndNoRecovery(t *testing.T) {
 	p.expect(time.Minute)
 }
 
+func TestPauseDoesNotEndTheNoticeOfAHang(t *testing.T) {
+	p := newPager(t, "sync")
+	setState := func(fields string) {
+		job := p.ids["sync"]
+		job.Checkpoint = []byte(`{"cron":1,"last":"2001-01-01T00:00:00Z",` + fields + `}`)
+		p.ids["sync"] = job
+	}
+
+	const hanging = `"run":{"t":1000,"a":1},"results":[{"t":2000,"o":"skipped","c":3}]`
+	setState(hanging)
+	p.expect(time.Minute, "sync: run hangs")
+	setState(hanging + `,"paused":true`)
+	p.expect(time.Minute)
+	setState(`"paused":true,"ok_at":9000`)
+	p.expect(time.Minute, "sync: recovered")
+}
+
 func TestJobsThatBeginToFailTogetherShareANotice(t *testing.T) {
 	ids := jobIDs(9)
 	p := newPager(t, ids...)
@@ -133,8 +152,12 @@ func TestJobsThatBeginToFailTogetherShareANotice(t *testing.T) {
 	p.failRun(ids[1])
 	p.expect(time.Minute, "job001: last run failed")
 
+	p.mend(slices.Concat(ids[:1], ids[2:8])...)
+	if m := p.expect(time.Minute, "job000 and 7 more: recovered")[0]; !strings.HasSuffix(m.Text, "\n2 still failing: job001, job008") {
+		t.Errorf("the recovery is %q", m.Text)
+	}
 	p.mend(ids...)
-	p.expect(time.Minute, "job000 and 7 more: recovered", "job008: recovered", "job001: recovered")
+	p.expect(time.Minute, "job008: recovered", "job001: recovered")
 }
 
 func TestJobThatFailsAtEverySecondTickSendsOnePairAnHour(t *testing.T) {
@@ -160,7 +183,7 @@ func TestJobThatFailsAtEverySecondTickSendsOnePairAnHour(t *testing.T) {
 	expectTexts(t, alternate(1), failed, recovered, failed)
 }
 
-func TestResetEndsANoticeWithoutDelay(t *testing.T) {
+func TestResetOrRemovalEndsANoticeWithoutDelay(t *testing.T) {
 	p := newPager(t, "payout")
 	for range 2 {
 		p.failRun("payout")
@@ -171,6 +194,23 @@ func TestResetEndsANoticeWithoutDelay(t *testing.T) {
 		job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2001-01-01T00:00:00Z","ack_at":%d}`, p.now.UnixMilli())
 		p.ids["payout"] = job
 		p.expect(time.Minute, "payout: acknowledged")
+	}
+
+	p.failRun("payout")
+	p.expect(time.Minute, "payout: last run failed")
+	delete(p.ids, "payout")
+	p.expect(time.Minute, "payout: removed")
+}
+
+func TestNoticeDescribesAFailureThatTheReportStillLacks(t *testing.T) {
+	p := newPager(t, "migrate")
+	p.fail("migrate", highlander.Failure{Error: "an old one"})
+	p.expect(time.Minute)
+
+	f := highlander.Failure{Error: "exit 6", Time: p.now, Since: p.now, InRow: 1}
+	p.observeSent(ofFailure("migrate", cronline.Source{}, f, true))
+	if m := p.expect(interval, "migrate: failed")[0]; m.Failure != f {
+		t.Errorf("the message has %+v", m.Failure)
 	}
 }
 
@@ -197,7 +237,7 @@ func TestFailedCallIsRepeatedAndDelaysOnlyItsOwnRecovery(t *testing.T) {
 
 	p.handOver()
 	p.refuses = func(m Message) bool { return m.IsRecovery }
-	p.expect(time.Minute, "sync: last run failed, on a: exit 3\nno database")
+	p.expect(time.Minute, "sync: last run failed, at "+problems.Time(p.ids["sync"].Failure.Time)+" on a: exit 3\nno database")
 	p.refuses = func(Message) bool { return false }
 	p.expect(2*time.Minute, "sync: recovered")
 }

@@ -72,7 +72,9 @@ func (c *checker) checkNoCallIsLost(calls, messages []*Message) {
 	}
 
 	if m := last(messages); m.IsRecovery && m.At < settled.From && len(calls) > 0 {
-		if call := last(calls); !call.IsRecovery && !isRelapse(calls, settled.To) && !c.mayDieWithItsNode(call) {
+		call := last(calls)
+		mayWait := isRelapse(calls, settled.To) || call.Kind == problems.RunHangs && c.wasAsked(Pause, m.ID, Span{0, m.At})
+		if !call.IsRecovery && !mayWait && !c.mayDieWithItsNode(call) {
 			c.failf(m.ID, m.At, "--notify never hears of the recovery from %q", call.Kind)
 		}
 	}
