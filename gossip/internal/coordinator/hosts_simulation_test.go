@@ -146,7 +146,7 @@ func (s *sharedPorts) cutOff(h *host) {
 	s.isolate(s.machineOf(h))
 	s.after(s.fault(20*sec), func() {
 		s.logf("healed")
-		s.divided, s.isolation, s.whole = false, nil, -1
+		s.divided, s.whole = false, -1
 		s.isolate()
 	})
 }

@@ -47,7 +47,7 @@ func (w *world) newIsolation(machine int) *isolation {
 	return &isolation{machine: machine, since: w.now, witnesses: slices.DeleteFunc(slices.Clone(w.processes()), isInside)}
 }
 
-// isForgotten reports whether holder is cut off from p, and all nodes that knew it have been replaced
+// isForgotten reports whether holder was cut off from p, and all nodes that knew it have been replaced
 // before its time to stop is up.
 func (r *run) isForgotten(holder, p *process) bool {
 	cut := r.isolation

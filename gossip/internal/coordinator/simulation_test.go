@@ -80,7 +80,7 @@ type run struct {
 	healed  time.Duration
 	divided bool
 
-	isolation *isolation // nil unless sharedPorts has cut off a machine
+	isolation *isolation // the latest one of sharedPorts, or nil
 
 	features *features // nil: the processes only acquire and release
 
