@@ -267,6 +267,28 @@ func TestNodeWithoutTheRecordNotifiesOnlyOfTheOutage(t *testing.T) {
 	p.expect(time.Minute, "other: cluster answers again")
 }
 
+func TestStoredNoticeIsLeftToTheNextNode(t *testing.T) {
+	p := newPager(t, "mailer")
+	p.vacate("mailer")
+	p.expect(time.Minute, "mailer: no holder")
+	if old := p.handOver(); !old.isIdle() {
+		t.Error("the old node would send a recovery, too")
+	}
+}
+
+func TestDelayedRecoveryIsNotSentWhenTheErrorIsBack(t *testing.T) {
+	p := newPager(t, "mailer")
+	p.refuses = func(m Message) bool { return m.IsRecovery }
+	p.vacate("mailer")
+	p.expect(time.Minute, "mailer: no holder")
+	p.work("mailer")
+	p.expect(recoverAfter + interval)
+
+	p.refuses = func(Message) bool { return false }
+	p.vacate("mailer")
+	p.expect(time.Minute)
+}
+
 func TestRunThatFailsDuringAHandOverIsNotified(t *testing.T) {
 	p := newPager(t, "sync")
 	p.failRun("sync")

@@ -117,3 +117,53 @@ func TestShutdownDuringACallDoesNotRepeatIt(t *testing.T) {
 		expectTexts(t, calls, "migrate: failed")
 	})
 }
+
+func TestFailedProcessOutwaitsAReplicaThatIsLeaving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		leaving := cluster.Node("b")
+		_, err := leaving.Acquire(t.Context(), Program{IDs: []string{"migrate"}}.leaseID(), highlander.AcquireOptions{})
+		suite.Must(t, err)
+		time.AfterFunc(interval, func() { _ = leaving.Close() })
+
+		var calls []Message
+		runOnce(t, cluster.Node("a"), errors.New("exit 5"), func(m Message) error {
+			calls = append(calls, m)
+			return nil
+		})
+		expectTexts(t, calls, "migrate: failed")
+	})
+}
+
+// readOnly is a cluster whose leases cannot save.
+type readOnly struct{ Cluster }
+
+func (c readOnly) Acquire(ctx context.Context, id string, o highlander.AcquireOptions) (highlander.Lease, error) {
+	l, err := c.Cluster.Acquire(ctx, id, o)
+	return readOnlyLease{l}, err
+}
+
+type readOnlyLease struct{ highlander.Lease }
+
+func (readOnlyLease) Load(context.Context) ([]byte, error) { return nil, nil }
+func (readOnlyLease) Save(context.Context, []byte) error   { return errors.New("read-only") }
+
+func TestFailureWaitsForTheRecordUntilTheProcessExits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
+
+		var calls []Message
+		c := readOnly{cluster.Node("b").(Cluster)}
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: func(m Message) error {
+			if calls = append(calls, m); ctx.Err() == nil {
+				t.Error("the next replica would repeat this call")
+			}
+			return nil
+		}}).Run(ctx)
+		suite.Must(t, c.Close())
+		expectTexts(t, calls, "migrate: failed")
+	})
+}
