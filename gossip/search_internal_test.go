@@ -99,6 +99,21 @@ func TestAbsenceEndsWhenAnotherMemberAnswersAtItsAddress(t *testing.T) {
 	}
 }
 
+func TestLostNodeOnAnotherLoopbackAddressIsNotTakenForThisNode(t *testing.T) {
+	t.Parallel()
+	port, err := Config{Bind: "127.0.0.1:0"}.Listen()
+	suite.Must(t, err)
+	port.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, os.ErrDeadlineExceeded }
+	c, err := Join(t.Context(), Config{Bind: "127.0.0.1:0", Port: port, Logger: suite.Logger()}.StartingAlone())
+	suite.Must(t, err)
+	defer func() { suite.Must(t, c.Close()) }()
+
+	addr := net.TCPAddr{IP: net.IPv4(127, 0, 1, 2), Port: port.Addr().Port}
+	if c.search.visitLost(lostNode{Peer: coordinator.Peer{Name: "lost#1", Addr: addr.String()}}) {
+		t.Error("the search has ended, although nobody answers")
+	}
+}
+
 func TestAddressToJoinHasThePortOfThisNode(t *testing.T) {
 	for bind, want := range map[string]string{"127.0.0.1:7000": "host:7000", "127.0.0.1:0": "host:7946", "": "host:7946"} {
 		cfg, err := Config{Bind: bind, Join: []string{"host", "host:7001"}}.withDefaults()

@@ -118,7 +118,7 @@ func (s *search) visitAddr(addr, name string) result {
 		return result{kind: silent, err: err}
 	case isErrno(err, syscall.ENETUNREACH, 10051):
 		return result{kind: unreachableHost, err: err}
-	case err != nil && s.isOwnPort(addr):
+	case err != nil && name == "" && s.isOwnPort(addr):
 		return result{kind: found} // on Debian, a host resolves its own name to 127.0.1.1
 	case err != nil:
 		return result{kind: nobody, err: err}
