@@ -82,6 +82,10 @@ func (c *checker) checkNoCallIsLost(calls, messages []*Message) {
 
 // mayDieWithItsNode reports whether no other node may have learned of a message: see docs/caveats.md.
 func (c *checker) mayDieWithItsNode(m *Message) bool {
+	isOfPredecessor := m.IsImmediate && m.Failure.Node != m.Process.Node
+	if isOfPredecessor && m.Process.Stopping <= m.At+noticeTime {
+		return true
+	}
 	return c.mayBeUnsaved(m) && (m.IsImmediate || m.Process.Stopping != Never)
 }
 
