@@ -158,7 +158,7 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 		page := browser(t)
 		must(t, chromedp.Do(page, chromedp.Navigate(start(t, "ui", "--http", "0", "--cluster", url).stdout.next("http://"))))
 		expectText(t, page, "#verdict.bad", `^Work is not being done \(mailer: no holder\)`)
-		expectText(t, page, ".id.bad .problem", `^Since .*\d\d:\d\d:\d\d \(.*\), last on m1, which died, froze or was cut off$`)
+		expectText(t, page, ".id.bad .problem", `^Since .*\d\d:\d\d:\d\d GMT\S* \(.*\), last on m1, which died, froze or was cut off$`)
 		expectText(t, page, "#news", "mailer moved from m0 to m1: m0 was stopped")
 		saveScreenshot(t, page, "outage")
 	})
