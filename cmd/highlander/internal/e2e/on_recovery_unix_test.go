@@ -143,6 +143,7 @@ func (r *trio) deploy(args ...string) {
 }
 
 // mendOnceReported waits for a message, mends its cause, and expects no other message but the recovery.
+// If the message names its sender, the recovery may still come from another host: the next holder.
 func (r *trio) mendOnceReported(message string, mend func()) {
 	const repeatWithin = 40 * time.Second
 	r.inbox.await(1)
@@ -150,8 +151,10 @@ func (r *trio) mendOnceReported(message string, mend func()) {
 	mend()
 	r.inbox.await(2)
 	time.Sleep(repeatWithin)
-	r.inbox.expect("failure|"+message, "recovery|"+message)
-	r.pager.expect("problem|"+message, "recovered|"+message)
+
+	idAndProblem := strings.Join(strings.SplitAfter(message, "|")[:2], "")
+	r.inbox.expect("failure|"+message, "recovery|"+idAndProblem)
+	r.pager.expect("problem|"+message, "recovered|"+idAndProblem)
 }
 
 // These wait in real time. The stories have the same incidents in virtual time.
