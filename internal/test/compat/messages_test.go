@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,11 +30,7 @@ func TestRecordOfMessagesCarriesOver(t *testing.T) {
 
 		dir := t.TempDir()
 		start := func(r *release, name, command string, flags ...string) (*process, string) {
-			cluster := withState(loneURL(name), dir)
-			args := append([]string{"cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay}, flags...)
-			node := r.start(t, append(args, "--", command)...)
-			r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.isOn(name) })
-			return node, cluster
+			return startJobWithState(t, r, name, dir, command, flags)
 		}
 
 		node, cluster := start(from, "from", "false", hooks...)
@@ -62,7 +60,58 @@ func TestRecordOfMessagesCarriesOver(t *testing.T) {
 	})
 }
 
-// checkMessageIsStored checks that a state folder has a message about a failed run. No command shows that.
+// A problem stays open through the manual's upgrade to --notify and its roll-back, in which the
+// record of messages changes its form twice.
+func TestProblemOutlastsTheUseOfNotify(t *testing.T) {
+	runOn(t, []*release{v04}, func(t *testing.T, old *release) {
+		messages := outputFile{filepath.Join(t.TempDir(), "messages")}
+		must(t, os.WriteFile(messages.path, nil, 0o600))
+		write := func(keyword string) string {
+			return "echo " + keyword + ` "$HIGHLANDER_ID|$HIGHLANDER_PROBLEM|$HIGHLANDER_SINCE" >>'` + messages.path + "'"
+		}
+
+		dir := t.TempDir()
+		start := func(r *release, name, command string, flags ...string) (*process, string) {
+			return startJobWithState(t, r, name, dir, command, append(flags, "--on-failure", write("failure"), "--on-recovery", write("recovery")))
+		}
+
+		node, cluster := start(old, "before", "false")
+		old.request(t, cluster, "trigger")
+		want := messages.awaitReports(t, "failure", 1)
+		eventually(t, "the record of messages", func() error { return checkMessageIsStored(dir) })
+		node.stop(t, syscall.SIGTERM)
+
+		node, _ = start(current, "with", "false", "--notify", write("$HIGHLANDER_STATE"))
+		messages.awaitReports(t, "problem", 1)
+		node.stop(t, syscall.SIGTERM)
+
+		node, _ = start(current, "without", "false")
+		eventually(t, "the record of 0.4", func() error { return checkMessageIsStored(dir) })
+		node.stop(t, syscall.SIGTERM)
+
+		_, cluster = start(old, "after", "true")
+		old.request(t, cluster, "trigger")
+		messages.awaitReports(t, "recovery", 1)
+		for _, keyword := range []string{"failure", "problem", "recovery"} {
+			if got := messages.reports(t, keyword); !slices.Equal(got, want) {
+				t.Errorf("%s: got %q, want %q", keyword, got, want)
+			}
+		}
+	})
+}
+
+// startJobWithState starts the only node of a cluster with the state folder dir, and waits until it holds the job.
+func startJobWithState(t *testing.T, r *release, name, dir, command string, flags []string) (node *process, cluster string) {
+	t.Helper()
+	cluster = withState(loneURL(name), dir)
+	args := append([]string{"cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay}, flags...)
+	node = r.start(t, append(args, "--", command)...)
+	r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.isOn(name) })
+	return node, cluster
+}
+
+// checkMessageIsStored checks that a state folder has a message about a failed run, in the format
+// of 0.4. No command shows that.
 func checkMessageIsStored(dir string) error {
 	files, err := filepath.Glob(filepath.Join(dir, "records", "highlander_internal_alarm_*.json"))
 	if err != nil || len(files) == 0 {
@@ -81,8 +130,8 @@ func checkMessageIsStored(dir string) error {
 	if err := json.Unmarshal(text, &file); err != nil {
 		return err
 	}
-	if !bytes.Contains(file.Content.Record.Checkpoint.Data, []byte("last run failed")) {
-		return errors.New("it has no message")
+	if data := file.Content.Record.Checkpoint.Data; !bytes.HasPrefix(data, []byte("[")) || !bytes.Contains(data, []byte("last run failed")) {
+		return fmt.Errorf("the record is %q", data)
 	}
 	return nil
 }
