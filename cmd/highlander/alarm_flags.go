@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
+	"os/exec"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -47,12 +49,21 @@ func (f *alarmFlags) parse(set *pflag.FlagSet) (err error) {
 	return nil
 }
 
-// warnOfMissingPrograms checks the commands at the start, since they may first run in an emergency.
-func (f *alarmFlags) warnOfMissingPrograms(log *slog.Logger) {
+// warnOfBrokenCommands checks the commands at the start, since they may first run in an emergency.
+func (f *alarmFlags) warnOfBrokenCommands(ctx context.Context, log *slog.Logger) {
 	for flag, args := range map[string][]string{"--notify": f.Notify, "--on-failure": f.OnFailure, "--on-recovery": f.OnRecovery} {
-		command := strings.TrimPrefix(strings.Join(args, " "), "/bin/sh -c ")
+		command := strings.Join(args, " ")
+		isScript := len(args) > 2 && args[0] == "/bin/sh" && args[1] == "-c"
+		if isScript {
+			command = args[2]
+		}
+
 		if program, missing := crontab.MissingProgram(command, os.Getenv("PATH")); missing {
 			log.Warn("messages cannot be sent: a program is not installed here, or is not executable", "flag", flag, "program", program)
+		}
+		// With -n, the shell only parses. Its output is dropped, because it may quote a secret.
+		if isScript && exec.CommandContext(ctx, "/bin/sh", "-n", "-c", command).Run() != nil {
+			log.Warn("messages cannot be sent: the command has a syntax error, such as an unclosed quote", "flag", flag)
 		}
 	}
 }

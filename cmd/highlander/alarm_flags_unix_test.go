@@ -18,6 +18,9 @@ func TestNotifyIsCheckedAtTheStart(t *testing.T) {
 		`["/bin/sh", "notify.sh"]`:     "",
 		`no-such-curl --key secret`:    "flag=--notify program=no-such-curl",
 		`["/no/such/curl", "secret"]`:  "program=/no/such/curl",
+		`exit 1`:                       "", // is not run
+		`["echo", "it's"]`:             "",
+		`echo "secret`:                 "syntax error",
 		"https://hooks.example/secret": "--notify is a URL",
 	} {
 		var f alarmFlags
@@ -29,7 +32,7 @@ func TestNotifyIsCheckedAtTheStart(t *testing.T) {
 		if err := f.parse(set); err != nil {
 			output.WriteString(err.Error())
 		}
-		f.warnOfMissingPrograms(slog.New(slog.NewTextHandler(&output, nil)))
+		f.warnOfBrokenCommands(t.Context(), slog.New(slog.NewTextHandler(&output, nil)))
 		if got := output.String(); !strings.Contains(got, want) || (got == "") != (want == "") || strings.Contains(got, "secret") {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}
