@@ -28,7 +28,7 @@ func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, to R
 
 	problem := noAnswer(id, since, errors.New("this node has not joined it yet; see its log"))
 	failure := ofStandstills([]standstill{{id: id, since: since, problem: problem}})
-	recovery := ofRecovery(&incident{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{})
+	recovery := ofRecovery(&incident{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{}, nil)
 
 	var notifying sync.WaitGroup
 	defer notifying.Wait()

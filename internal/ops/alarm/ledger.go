@@ -292,7 +292,7 @@ func (l *ledger) reportRecoveries(now time.Time, a problems.Assessment) (message
 		if i.Keys = slices.DeleteFunc(i.Keys, hasRecovered); len(i.Keys) > 0 {
 			return false
 		}
-		messages = append(messages, ofRecovery(i, l.listed[subject]))
+		messages = append(messages, ofRecovery(i, l.listed[subject], a.IDs))
 		return true
 	})
 	return messages

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -104,21 +105,10 @@ func noAnswer(id string, since time.Time, err error) problems.Problem {
 }
 
 // ofRecovery returns the message for the end of an incident. last is the id that was the last to recover,
-// or the zero value if that is no longer listed.
-func ofRecovery(i *incident, last highlander.IDStatus) Message {
+// or the zero value if that is no longer listed. all has the ids of the program.
+func ofRecovery(i *incident, last highlander.IDStatus, all []highlander.IDStatus) Message {
 	since := time.Unix(i.Since, 0)
-	problem := problems.Problem{Kind: i.Kind, Since: since}.Text()
-
-	end := "recovered"
-	switch job, _ := cron.DecodeStatus(last.Checkpoint); {
-	case last.ID == "":
-		end = "removed"
-	case job.AcknowledgedAt.After(since) && job.AcknowledgedAt.After(job.LastSuccess):
-		end = "acknowledged"
-	}
-	if i.Count > 1 && end != "recovered" {
-		end = "recovered or " + end
-	}
+	problem, end := problems.Problem{Kind: i.Kind, Since: since}.Text(), i.ending(last, all)
 
 	var text string
 	switch {
@@ -130,6 +120,32 @@ func ofRecovery(i *incident, last highlander.IDStatus) Message {
 		text = withSource(fmt.Sprintf("%s: %s (%s)", i.ID, end, problem), cronline.OriginOf(last.Checkpoint).Source)
 	}
 	return Message{ID: i.ID, Kind: i.Kind, IsRecovery: true, Text: text, Failure: highlander.Failure{Node: last.Holder.Node, Since: since}}
+}
+
+// ending says how an incident has ended. An incident forgets the ids that end early, so a shared
+// incident considers all ids.
+func (i *incident) ending(last highlander.IDStatus, all []highlander.IDStatus) string {
+	isNamed := func(id highlander.IDStatus) bool { return id.ID == i.ID }
+	isAcknowledged := func(id highlander.IDStatus) bool {
+		job, _ := cron.DecodeStatus(id.Checkpoint)
+		return job.AcknowledgedAt.After(time.Unix(i.Since, 0)) && job.AcknowledgedAt.After(job.LastSuccess)
+	}
+
+	end := "recovered"
+	switch {
+	case i.Count > 1:
+		if slices.ContainsFunc(all, isAcknowledged) {
+			end += " or acknowledged"
+		}
+		if last.ID == "" || !slices.ContainsFunc(all, isNamed) {
+			end += " or removed"
+		}
+	case last.ID == "":
+		end = "removed"
+	case isAcknowledged(last):
+		end = "acknowledged"
+	}
+	return end
 }
 
 // lastNode returns the holder of an id, or its last holder, or "".

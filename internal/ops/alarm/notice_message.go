@@ -47,7 +47,7 @@ func (l *ledger) ofEnd(n *notice) Message {
 		}
 	}
 
-	m := ofRecovery(&n.incident, l.listed[n.subject()])
+	m := ofRecovery(&n.incident, l.listed[n.subject()], l.assessment.IDs)
 	if len(failing) > 0 {
 		m.Text += withNames(fmt.Sprintf("\n%d still failing", len(failing)), failing)
 	}

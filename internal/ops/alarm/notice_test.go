@@ -48,6 +48,13 @@ func (p *pager) mend(ids ...string) {
 	}
 }
 
+func (p *pager) acknowledge(id string) {
+	p.mend(id)
+	job := p.ids[id]
+	job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2001-01-01T00:00:00Z","ack_at":%d}`, p.now.UnixMilli())
+	p.ids[id] = job
+}
+
 // pass lets time pass, and returns the calls that have succeeded.
 func (p *pager) pass(d time.Duration) (calls []Message) {
 	for end := p.now.Add(d); p.now.Before(end); {
@@ -189,10 +196,7 @@ func TestResetOrRemovalEndsANoticeWithoutDelay(t *testing.T) {
 		p.failRun("payout")
 		p.expect(time.Minute, "payout: last run failed")
 
-		p.mend("payout")
-		job := p.ids["payout"]
-		job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"last":"2001-01-01T00:00:00Z","ack_at":%d}`, p.now.UnixMilli())
-		p.ids["payout"] = job
+		p.acknowledge("payout")
 		p.expect(time.Minute, "payout: acknowledged")
 	}
 
@@ -200,6 +204,23 @@ func TestResetOrRemovalEndsANoticeWithoutDelay(t *testing.T) {
 	p.expect(time.Minute, "payout: last run failed")
 	delete(p.ids, "payout")
 	p.expect(time.Minute, "payout: removed")
+}
+
+func TestSharedRecoveryClaimsNoSuccessForAJobThatEndedEarly(t *testing.T) {
+	for how, end := range map[string]func(*pager){
+		"acknowledged": func(p *pager) { p.acknowledge("payout") },
+		"removed":      func(p *pager) { delete(p.ids, "payout") },
+	} {
+		p := newPager(t, "payout", "sync")
+		p.failRun("payout", "sync")
+		p.expect(time.Minute, "payout: last run failed")
+		end(p)
+		p.expect(time.Minute)
+
+		p.handOver()
+		p.mend("sync")
+		p.expect(time.Minute, "payout and 1 more: recovered or "+how+" (")
+	}
 }
 
 func TestNoticeDescribesAFailureThatTheReportStillLacks(t *testing.T) {
