@@ -49,6 +49,9 @@ type Receivers struct {
 	// Notify runs the command of --notify, and is nil without that flag. It limits its own time: a
 	// shutdown must not interrupt a call, or nobody would know whether the message has arrived.
 	Notify func(Message) error
+
+	// Done is closed when the process has no time for further calls. It may be nil.
+	Done <-chan struct{}
 }
 
 // Program is the work that the replicas of one command line share.

@@ -45,8 +45,22 @@ func (w *Watcher) notifyAll(ctx context.Context) {
 		if isDone || attempt == lastAttempts {
 			return
 		}
-		time.Sleep(time.Second)
+
+		select {
+		case <-time.After(w.lastPause(attempt)):
+		case <-w.to.Done:
+			return
+		}
 	}
+}
+
+// lastPause returns the pause after one of the last attempts. It is short in a deploy, but a command
+// that ends, such as a migration, may have no next replica for weeks.
+func (w *Watcher) lastPause(attempt int) time.Duration {
+	if w.program.NoRestart || w.hasFailed.Load() {
+		return time.Duration(attempt) * 5 * time.Second
+	}
+	return time.Second
 }
 
 func (w *Watcher) nextCall() (*notice, Message) {

@@ -97,6 +97,38 @@ func TestShortProcessesNotifyBeforeTheyExit(t *testing.T) {
 	})
 }
 
+func TestFailedMigrationOutwaitsAShortOutageOfTheWebhook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls []Message
+		start := time.Now()
+		runOnce(t, highlandertest.New().Node("a"), errors.New("exit 5"), func(m Message) error {
+			if time.Since(start) < 14*time.Second {
+				return errors.New("502")
+			}
+			calls = append(calls, m)
+			return nil
+		})
+		expectTexts(t, calls, "migrate: failed")
+	})
+}
+
+func TestLastCallsEndWhenTheProcessHasNoMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
+
+		c, start := cluster.Node("b"), time.Now()
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		to := Receivers{Send: func(Message) {}, Notify: func(Message) error { return errors.New("502") }, Done: ctx.Done()}
+		NewWatcher(c.(Cluster), Program{IDs: []string{"migrate"}, NoRestart: true}, to).Run(ctx)
+		if took := time.Since(start); took != time.Minute {
+			t.Errorf("the watcher has ended after %v", took)
+		}
+		suite.Must(t, c.Close())
+	})
+}
+
 func TestShutdownDuringACallDoesNotRepeatIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := highlandertest.New()

@@ -114,7 +114,7 @@ func (a *Alarm) Observe(e highlander.Event) {
 }
 
 func (a *Alarm) receivers() alarm.Receivers {
-	to := alarm.Receivers{Send: a.send}
+	to := alarm.Receivers{Send: a.send, Done: a.ctx.Done()}
 	if a.cfg.Notify != nil {
 		to.Notify = a.notify
 	}
