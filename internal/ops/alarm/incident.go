@@ -17,8 +17,9 @@ type incident struct {
 	Count int           `json:"count"` // of the ids that have shared it
 	Keys  keys          `json:"keys"`  // of the ids that have not recovered
 
-	isStored bool    // the next holder of the lease knows of it
-	message  Message // zero if another node has opened it
+	isStored   bool    // the next holder of the lease knows of it
+	isLeftOver bool    // it was not stored when another node took charge
+	message    Message // zero if another node has opened it
 }
 
 // subject returns the key of the id that the recovery describes.

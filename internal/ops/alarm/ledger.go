@@ -80,6 +80,9 @@ func (l *ledger) resign() {
 	clear(l.failingSince)
 	clear(l.passingSince)
 	l.dropStored()
+	for _, i := range l.open {
+		i.isLeftOver = true
+	}
 }
 
 // observeLease takes in who has the hidden lease. holder is empty if no node has it.

@@ -57,6 +57,9 @@ func (l *ledger) updateNotices(now time.Time) {
 	}
 
 	for _, i := range l.open {
+		if i.isLeftOver && !i.isStored { // its notice may have ended: see isReportedElsewhere
+			continue
+		}
 		isLocal := !i.isStored && !isFailure(i.Kind)
 		for _, k := range i.Keys {
 			if !l.isNoticed(k) && (isLocal || l.role == inCharge) {
@@ -101,11 +104,20 @@ func (l *ledger) mayEnd(now time.Time, n *notice) bool {
 // be reported.
 func (l *ledger) stillFailing(n *notice) (failing keys) {
 	for _, k := range n.Keys {
-		if l.isOpen(k) || l.hasError(k) || n.isHiddenByPause(l.listed[k]) {
+		isFailing := l.isOpen(k) || l.hasError(k) || n.isHiddenByPause(l.listed[k])
+		if isFailing && !l.isReportedElsewhere(n, k) {
 			failing = append(failing, k)
 		}
 	}
 	return failing
+}
+
+// isReportedElsewhere reports whether an id has a holder again, and a problem that the node in charge
+// reports. A standby's notice ends with its process, so it must not wait for a monthly job.
+func (l *ledger) isReportedElsewhere(n *notice, k key) bool {
+	hasHolderAgain := n.Kind == problems.NoHolder && l.problemOf(k).Kind != problems.NoHolder
+	hasProblem := l.hasError(k) || l.program.reportedFailure(l.listed[k]) != ""
+	return l.role == standby && hasHolderAgain && hasProblem
 }
 
 // isHiddenByPause reports whether a job has lost its error only because it is paused. A failed run

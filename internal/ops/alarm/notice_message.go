@@ -3,6 +3,7 @@ package alarm
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"highlander/internal/crontab/cronline"
@@ -23,6 +24,10 @@ func (l *ledger) ofBeginning(n *notice) Message {
 	m := n.messageAbout(ids)
 	if l.isRelapse(n) {
 		m.Text += "\nThis problem has come back, so there is no further message about it for an hour."
+	}
+	missesNodes := slices.ContainsFunc(l.assessment.Problems, func(p problems.Problem) bool { return p.Kind == problems.Unreachable })
+	if n.isLocal && n.Kind == problems.NoHolder && missesNodes {
+		m.Text += fmt.Sprintf("\nIf %s is cut off, the work may be running elsewhere.", problems.Host(l.self))
 	}
 	return m
 }

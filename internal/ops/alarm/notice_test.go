@@ -288,6 +288,28 @@ func TestNodeWithoutTheRecordNotifiesOnlyOfTheOutage(t *testing.T) {
 	p.expect(time.Minute, "other: cluster answers again")
 }
 
+func TestAlarmOfAStandbyThatWasCutOffEndsWithTheCut(t *testing.T) {
+	p := newPager(t, "backup", "sync")
+	p.observeLease("a#1")
+	p.observeLease("")
+	p.members = []highlander.Member{{Node: p.self}, {Node: "c#1", SilentSince: p.now}}
+	p.vacate("backup", "sync")
+	if m := p.expect(time.Minute, "backup: no holder")[0]; !strings.HasSuffix(m.Text, "If b is cut off, the work may be running elsewhere.") {
+		t.Errorf("the message is %q", m.Text)
+	}
+
+	p.observeLease("a#1")
+	p.work("backup", "sync")
+	p.failRun("backup")
+	if m := p.expect(time.Minute, "backup and 1 more: recovered (no holder")[0]; !strings.HasSuffix(m.Text, "1 still failing: backup") {
+		t.Errorf("the recovery is %q", m.Text)
+	}
+
+	p.observeLease("") // as in a deploy
+	p.mend("backup")
+	p.expect(time.Minute)
+}
+
 func TestStoredNoticeIsLeftToTheNextNode(t *testing.T) {
 	p := newPager(t, "mailer")
 	p.vacate("mailer")
