@@ -18,8 +18,10 @@ type correction struct {
 }
 
 func compareHistories(before, after []highlander.LeaseEnd) (diff historyDiff) {
-	for _, end := range slices.Backward(after) {
-		if !hasEnd(before, end) {
+	for i, end := range slices.Backward(after) {
+		// An old entry returns if the other side of a netsplit had pushed it out.
+		isOld := len(before) >= highlander.MaxHistory && hasEnd(after[:i], before[len(before)-1])
+		if !isOld && !hasEnd(before, end) {
 			diff.added = append(diff.added, end)
 		}
 	}

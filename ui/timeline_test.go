@@ -106,6 +106,10 @@ func TestTimelineAndNewsFollowTheHistory(t *testing.T) {
 			map[int]View{6: held("a", 5, deaths(5, 4, 3, 2, 1)...), 9: held("a", 8, deaths(7, 5, 4, 3, 2)...)},
 			"a 5-7, a 8-, gap 1-1, gap 2-2, gap 3-3, gap 4-4, gap 5-5, gap 7-8", nil,
 		},
+		"an end that the other side of a netsplit had pushed out is not new": {
+			map[int]View{6: held("a", 5, deaths(5, 4, 3, 2, 1)...), 30: vacant(deaths(20, 5, 4, 3, 2)...), 40: held("a", 5, deaths(5, 4, 3, 2, 1)...)},
+			"a 5-, gap 1-1, gap 2-2, gap 3-3, gap 4-4", nil,
+		},
 		"more ends than the history holds": {
 			map[int]View{5: held("a", 0), 60: vacant(deaths(50, 40, 30, 20, 15)...)},
 			"a 0-5, gap 15-15, gap 20-20, gap 30-30, gap 40-40, gap 50-", nil,
