@@ -55,6 +55,7 @@ type state struct {
 	slow              []string           // names of the members that are slow, or were a moment ago
 	seen              int                // how many hosts there were at most at the same time
 	running           bool               // Join has returned, or is about to
+	sideWaits         bool               // this node lacks its quorum, or is on the smaller side
 	runningPeers      []string           // on which Join had returned; some may have ended since
 }
 
@@ -128,6 +129,7 @@ func (a *agent) turn() {
 	a.carryOut(a.node.Ready())
 	a.share()
 	a.sideLog.update(a)
+	a.update(func(s *state) { s.sideWaits = a.node.SideWait().Cause != coordinator.NoWait })
 	a.offset.Store(a.node.Clock() - int64(now))
 	a.turnEnded = boottime.Now()
 }

@@ -59,7 +59,7 @@ type answer struct {
 
 	// Nor does a node of release 0.4 send these.
 	Warnings map[string]highlander.MemberWarnings // with Inspect, by the name of the node
-	Joining  bool                                 // the node that was asked may not have found the cluster yet
+	Isolated bool                                 // the node that was asked is still joining, or is on a side that has to wait
 
 	from string // the address of the node that was asked
 }
@@ -108,9 +108,10 @@ func move(id, to string, ask asker) error {
 func (c *Cluster) takeLookup(q question) (func(*stream), error) {
 	ctx, cancel := context.WithTimeout(c.ctx, lookupWithin)
 	defer cancel()
-	joining := c.isApart() || !c.agent.state().running
+	s := c.agent.state()
+	isolated := c.isApart() || !s.running || s.sideWaits
 	a, err := c.asker(ctx)(q)
-	a.Joining = joining
+	a.Isolated = isolated
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil, c.explainTimeout()
 	}

@@ -21,7 +21,7 @@ const (
 	// nextPortAfter staggers the questions to the ports of a host, as the first usually answers.
 	nextPortAfter = 25 * time.Millisecond
 
-	// memberWithin is how long a member has to answer after a node that is still joining has.
+	// memberWithin is how long other nodes have to answer after an isolated node has.
 	memberWithin = time.Second
 )
 
@@ -86,6 +86,18 @@ func askAt(ctx context.Context, cfg Config, seeds []string, q question) (answer,
 		return answer{}, errors.New("gossip: there is nobody to ask: join names no node, and the bind address no port")
 	}
 
+	ask := func(addr string) (answer, error) {
+		a, err := askNode(from, addr, q)
+		switch {
+		case err != nil:
+		case a.Isolated:
+			time.AfterFunc(memberWithin, cancel)
+		default:
+			cancel() // one answer is enough
+		}
+		return a, err
+	}
+
 	ports := max(cfg.Ports, 1)
 	answers, errs := make([]answer, len(seeds)*ports), make([]error, len(seeds)*ports)
 	var asking sync.WaitGroup
@@ -93,13 +105,9 @@ func askAt(ctx context.Context, cfg Config, seeds []string, q question) (answer,
 		asking.Go(func() {
 			seed, port := seeds[i/ports], i%ports
 			retry.Sleep(ctx, time.Duration(port)*nextPortAfter)
-			answers[i], errs[i] = askSeed(ctx, from, addToPort(seed, port), q)
-			switch {
-			case errs[i] != nil:
-			case answers[i].Joining:
-				time.AfterFunc(memberWithin, cancel)
-			default:
-				cancel() // one answer is enough
+			var addrs []string
+			if addrs, errs[i] = resolve(ctx, addToPort(seed, port)); len(addrs) > 0 {
+				answers[i], errs[i] = askInTurn(addrs, ask)
 			}
 		})
 	}
@@ -107,10 +115,11 @@ func askAt(ctx context.Context, cfg Config, seeds []string, q question) (answer,
 	return bestAnswer(ctx, answers, errs)
 }
 
-// bestAnswer returns the answer of a member, or else any answer, or else the error that says most.
+// bestAnswer returns the answer of a node that is not isolated, or else any answer, or else the error
+// that says most.
 func bestAnswer(ctx context.Context, answers []answer, errs []error) (answer, error) {
 	for i, a := range answers {
-		if errs[i] == nil && !a.Joining {
+		if errs[i] == nil && !a.Isolated {
 			return a, nil
 		}
 	}
@@ -127,13 +136,20 @@ func bestAnswer(ctx context.Context, answers []answer, errs []error) (answer, er
 	return answer{}, fmt.Errorf("gossip: %w", errs[max(refused, 0)])
 }
 
-// askSeed asks the nodes behind a seed, one after the other, until one answers.
-func askSeed(ctx context.Context, from *transport, seed string, q question) (a answer, err error) {
-	addrs, err := resolve(ctx, seed)
+// askInTurn asks one node after the other, until one answers that is not isolated.
+func askInTurn(addrs []string, ask func(addr string) (answer, error)) (a answer, err error) {
+	var isolated answer
 	for _, addr := range addrs {
-		if a, err = askNode(from, addr, q); err == nil {
-			break
+		if a, err = ask(addr); err != nil {
+			continue
 		}
+		if !a.Isolated {
+			return a, nil
+		}
+		isolated = a
+	}
+	if isolated.from != "" {
+		return isolated, nil
 	}
 	return a, err
 }

@@ -37,10 +37,24 @@ func TestNodesOnAllAddressesAreOneHostWhateverTheyAdvertise(t *testing.T) {
 }
 
 func TestAnswerOfAMemberIsPreferred(t *testing.T) {
-	answers := []answer{{from: "apart", Joining: true}, {from: "member"}}
+	answers := []answer{{from: "apart", Isolated: true}, {from: "member"}}
 	for want, errs := range map[string][]error{"member": {nil, nil}, "apart": {nil, errSilent}} {
 		if got, err := bestAnswer(t.Context(), answers, errs); err != nil || got.from != want {
 			t.Errorf("with the errors %v, the answer is from %q, %v; want %s", errs, got.from, err, want)
+		}
+	}
+}
+
+func TestIsolatedNodeDoesNotAnswerForAllAddressesOfAName(t *testing.T) {
+	ask := func(addr string) (answer, error) {
+		if addr == "silent" {
+			return answer{}, errSilent
+		}
+		return answer{from: addr, Isolated: addr == "apart"}, nil
+	}
+	for want, addrs := range map[string][]string{"member": {"apart", "silent", "member", "other"}, "apart": {"apart", "silent"}} {
+		if got, err := askInTurn(addrs, ask); err != nil || got.from != want {
+			t.Errorf("of %v, the answer is from %q, %v; want %s", addrs, got.from, err, want)
 		}
 	}
 }

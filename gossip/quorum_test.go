@@ -41,6 +41,22 @@ func TestLeaseEndsWithTheQuorumBeforeTheNextBegins(t *testing.T) {
 	awaitMissing(t, nodes[0], 2, "waits for its quorum")
 }
 
+func TestLookPrefersTheSideWithTheQuorum(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.config.Quorum = 2
+	alone, first := w.join("alone"), w.join("first")
+	second := w.join("second", first)
+	acquire(t, second, "id")
+
+	for range 5 { // either node may answer first
+		view, err := gossip.Look(t.Context(), gossip.Config{Join: []string{alone.Addr(), second.Addr()}})
+		if err != nil || len(view.Members) != 2 {
+			t.Fatalf("Look returns %+v, %v", view, err)
+		}
+	}
+}
+
 func TestQuorumsThatAllowTwoChildrenAreReported(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
