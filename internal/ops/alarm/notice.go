@@ -113,11 +113,12 @@ func (l *ledger) stillFailing(n *notice) (failing keys) {
 }
 
 // isReportedElsewhere reports whether an id has a holder again, and a problem that the node in charge
-// reports. A standby's notice ends with its process, so it must not wait for a monthly job.
+// reports. A standby's notice ends with its process, so it must not wait for a monthly job. It does
+// wait for the id that it names, because the recovery would be the last word about that id.
 func (l *ledger) isReportedElsewhere(n *notice, k key) bool {
 	hasHolderAgain := n.Kind == problems.NoHolder && l.problemOf(k).Kind != problems.NoHolder
 	hasProblem := l.hasError(k) || l.program.reportedFailure(l.listed[k]) != ""
-	return l.role == standby && hasHolderAgain && hasProblem
+	return l.role == standby && hasHolderAgain && hasProblem && l.listed[k].ID != n.ID
 }
 
 // isHiddenByPause reports whether a job has lost its error only because it is paused. A failed run

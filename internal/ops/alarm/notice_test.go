@@ -300,13 +300,15 @@ func TestAlarmOfAStandbyThatWasCutOffEndsWithTheCut(t *testing.T) {
 
 	p.observeLease("a#1")
 	p.work("backup", "sync")
-	p.failRun("backup")
-	if m := p.expect(time.Minute, "backup and 1 more: recovered (no holder")[0]; !strings.HasSuffix(m.Text, "1 still failing: backup") {
+	p.failRun("backup", "sync")
+	p.expect(time.Minute) // the message has named backup
+	p.mend("backup")
+	if m := p.expect(time.Minute, "backup and 1 more: recovered (no holder")[0]; !strings.HasSuffix(m.Text, "1 still failing: sync") {
 		t.Errorf("the recovery is %q", m.Text)
 	}
 
 	p.observeLease("") // as in a deploy
-	p.mend("backup")
+	p.mend("sync")
 	p.expect(time.Minute)
 }
 
