@@ -81,6 +81,9 @@ func (c *checker) mayHaveEnded(child Child, p *Process, reason highlander.Reason
 	case highlander.ReasonDied:
 		return p.Killed || c.outageOf(p, nearby) != nil || c.wasAsked(Expire, child.ID, nearby)
 	case highlander.ReasonMoved:
+		if c.folderReturns(t) {
+			return true
+		}
 		return child.Placement.Spread || child.Placement.Preempt != nil || c.mayTry(p, Span{0, t + time.Millisecond}) || c.wasAsked(Move, child.ID, Span{0, t + time.Millisecond}) // t is truncated
 	case highlander.ReasonFailed:
 		return ran(func(r *Run) bool { return r.isFailure() || r.Ending == Returned && c.isTroubled(r.ID) })
@@ -109,4 +112,21 @@ func (c *checker) checkCheckpoints(child Child) {
 			confirmed = r.Number
 		}
 	}
+}
+
+// folderReturns reports whether the successor of a killed embedded node joins at t. Its folder may have
+// a save that no other node got, and the holder then releases the id so that the save is loaded.
+func (c *checker) folderReturns(t time.Duration) bool {
+	if c.cluster.Kind != Embedded {
+		return false
+	}
+
+	previous := map[Host]*Process{}
+	for _, p := range c.Processes {
+		if old := previous[p.Host]; old != nil && old.Killed && (p.From-t).Abs() <= noticeTime {
+			return true
+		}
+		previous[p.Host] = p
+	}
+	return false
 }
