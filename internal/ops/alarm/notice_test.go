@@ -312,6 +312,29 @@ func TestAlarmOfAStandbyThatWasCutOffEndsWithTheCut(t *testing.T) {
 	p.expect(time.Minute)
 }
 
+func TestOnlyAStandbyLeavesAFailingJobToTheHolder(t *testing.T) {
+	p := newPager(t, "backup", "sync")
+	p.vacate("backup", "sync")
+	p.expect(time.Minute, "backup: no holder")
+	p.work("backup", "sync")
+	p.failRun("sync")
+	p.expect(time.Minute)
+
+	p.observeLease("a#1")
+	p.vacate("sync")
+	p.expect(time.Minute) // sync has no holder to report it
+	p.work("sync")
+	p.failRun("sync")
+	p.expect(time.Minute, "backup and 1 more: recovered")
+
+	// This node takes charge again before the other node has reported the job.
+	p.role = inCharge
+	p.load([]byte("[]"))
+	_, included := p.encode()
+	p.markStored(included)
+	p.expect(time.Minute, "sync: last run failed")
+}
+
 func TestStoredNoticeIsLeftToTheNextNode(t *testing.T) {
 	p := newPager(t, "mailer")
 	p.vacate("mailer")
