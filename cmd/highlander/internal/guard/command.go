@@ -103,6 +103,9 @@ type Task struct {
 	KeepInput           bool             // as in [Options]
 	Deadline            func() time.Time // as for [Client.Run]
 
+	// Started, if set, is called when the main process runs. It must not block.
+	Started func()
+
 	// Background is called at most once, with the exit of the main process, if that has ended
 	// by itself and other processes keep running. It must not block. If Background is nil, those
 	// processes are stopped.

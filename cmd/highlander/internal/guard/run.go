@@ -142,6 +142,9 @@ func (r *commandRun) onStarted(pid int) {
 	r.group = pid
 	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL} // in case the guard dies
 	r.log.Info("command started", "pid", pid, "command", r.task.Command.Args)
+	if r.task.Started != nil {
+		r.task.Started()
+	}
 }
 
 // onExited handles the report that the main process has ended, and whether others are left.

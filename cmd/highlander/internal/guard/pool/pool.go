@@ -58,6 +58,10 @@ type Request struct {
 	// It is not called on the goroutine of Run.
 	Deadline func() time.Time
 
+	// Started, if set, is called once when the main process runs, before Run returns and on another
+	// goroutine. It must not block. It is not called for a command that does not start.
+	Started func()
+
 	// Background, if set, is called once with the exit of the main process, if that has ended by
 	// itself before the deadline and the end of the context, and other processes are still
 	// running 100 ms later. It is called on the goroutine of Run, and may block.
@@ -122,6 +126,7 @@ func (p *Pool) Run(ctx context.Context, req Request) (exit guard.Exit, err error
 			ErrorOutput: out.stderr,
 			KeepInput:   p.output == nil,
 			Deadline:    req.Deadline,
+			Started:     req.Started,
 			Background:  func(main guard.Exit) { background <- main },
 		})
 	}()
