@@ -62,7 +62,7 @@ func TestUnknownNameIsAnErrorThatSaysWhatIsAllowed(t *testing.T) {
 }
 
 func TestRowHasMedianSlowestAndRounds(t *testing.T) {
-	got := summary([]time.Duration{5 * time.Second, 1 * time.Millisecond, 2 * time.Millisecond})
+	got := summary([]time.Duration{5 * time.Second, 1 * time.Millisecond, 2 * time.Millisecond}, fleet.Format)
 	if want := "2.00 ms | 5.00 s | 3"; got != want {
 		t.Errorf("got %s, not %s", got, want)
 	}

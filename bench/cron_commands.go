@@ -22,8 +22,11 @@ import (
 // manyCommands measures one "highlander cron" whose commands are all due at once.
 type manyCommands struct {
 	jobs, ticks int
-	period      time.Duration // a command sleeps for 60 % of it
+	period      time.Duration
 }
+
+// sleep is how long each command takes.
+func (m manyCommands) sleep() time.Duration { return m.period * 6 / 10 }
 
 func hundredCommands() measurement {
 	m := manyCommands{jobs: 100, ticks: 5, period: 10 * time.Second}
@@ -32,9 +35,9 @@ func hundredCommands() measurement {
 
 // footprint is what highlander and its guards take, without the commands.
 type footprint struct {
-	pss, guardsPrivate, pageTables int // bytes
-	guards                         int
-	cpu                            time.Duration
+	pss, pageTables int // bytes
+	guards          int
+	cpu             time.Duration
 }
 
 func (m manyCommands) measure(ctx context.Context, s *server, program string) (string, error) {
@@ -70,15 +73,16 @@ func (m manyCommands) measure(ctx context.Context, s *server, program string) (s
 	slices.Sort(times)
 
 	// The commands of the last tick are sleeping now.
+	tick := time.Now().Truncate(m.period)
 	retry.Sleep(ctx, m.period/20)
 	before, begin := footprintOf(node.Process.Pid), time.Now()
 	retry.Sleep(ctx, m.period/5)
 	f := footprintOf(node.Process.Pid)
-	if f.guards < m.jobs {
+	if time.Since(tick) >= m.sleep() {
 		return "", errors.New("some commands ended before they were measured")
 	}
-	return fmt.Sprintf("%d MB (%.2f MB per guard) and %d MB of page tables; %.0f %% of a core; the last starts %s after the tick (the slowest of %d ticks: %s)",
-		f.pss/1e6, float64(f.guardsPrivate)/1e6/float64(f.guards), f.pageTables/1e6, 100*(f.cpu-before.cpu).Seconds()/time.Since(begin).Seconds(),
+	return fmt.Sprintf("%d MB with %d guards, and %.1f MB of page tables; %.1f %% of a core; the last starts %s after the tick (the slowest of %d ticks: %s)",
+		f.pss/1e6, f.guards, float64(f.pageTables)/1e6, 100*(f.cpu-before.cpu).Seconds()/time.Since(begin).Seconds(),
 		fleet.Format(times[len(times)/2]), len(times), fleet.Format(slices.Max(times))), nil
 }
 
@@ -87,7 +91,7 @@ func (m manyCommands) command(ctx context.Context, program, url, file string) (*
 	ids := newIDs(m.jobs)
 	var crontab strings.Builder
 	for _, id := range ids {
-		fmt.Fprintf(&crontab, "# id: %s\n@every %v echo $HIGHLANDER_TICK; exec sleep %v\n", id, m.period, 0.6*m.period.Seconds())
+		fmt.Fprintf(&crontab, "# id: %s\n@every %v echo $HIGHLANDER_TICK; exec sleep %v\n", id, m.period, m.sleep().Seconds())
 	}
 	if url == "" {
 		url = "gossip://?label=" + ids[0]
@@ -130,7 +134,6 @@ func footprintOf(pid int) (f footprint) {
 		f.cpu += cpuTime(id)
 		if isGuard {
 			f.guards++
-			f.guardsPrivate += 1024 * procField(status, "RssAnon:")
 		}
 	}
 	return f

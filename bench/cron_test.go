@@ -61,3 +61,11 @@ func TestFootprintIncludesChildren(t *testing.T) {
 		t.Errorf("this process and its children take %+v", f)
 	}
 }
+
+func TestBurstIsToldByItsCommands(t *testing.T) {
+	const reports = "2030-01-01T12:00:01,500000000+00:00\nend\n2030-01-01T12:00:00,250000000+00:00\n"
+	got := countReports(reports, time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC))
+	if want := (burstResult{started: 2, ended: 1, lastStart: 1500 * ms}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

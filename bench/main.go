@@ -135,6 +135,8 @@ func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 			err = b.printFigure(ctx, c, m, s)
 		case m.ofProgram != nil:
 			err = b.printFigureOfPrograms(ctx, c, m, s)
+		case m.burst != nil:
+			err = b.printBurst(ctx, m, s)
 		default:
 			err = b.printTimes(ctx, c, m, s.url)
 		}
@@ -200,17 +202,17 @@ func (b *bench) printTimes(ctx context.Context, c cluster, m measurement, url st
 		}
 	}
 	for i := range programs {
-		if err := b.printRow(titles[i], summary(times[i])); err != nil {
+		if err := b.printRow(titles[i], summary(times[i], fleet.Format)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func summary(times []time.Duration) string {
-	slices.Sort(times)
-	n := len(times)
-	return fmt.Sprintf("%s | %s | %d", fleet.Format(times[n/2]), fleet.Format(times[n-1]), n)
+func summary[T ~int64](values []T, format func(T) string) string {
+	slices.Sort(values)
+	n := len(values)
+	return fmt.Sprintf("%s | %s | %d", format(values[n/2]), format(values[n-1]), n)
 }
 
 // commandLine returns the command line of a node that is highlander run. Its shells print the events

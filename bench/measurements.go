@@ -35,13 +35,15 @@ type measurement struct {
 
 	// ofProgram is like figure, for a highlander program. It is also measured for the baseline.
 	ofProgram func(ctx context.Context, s *server, program string) (string, error)
+
+	burst *burst // if set, it is measured instead, and has several rows
 }
 
 // figure measures something other than the time of a take-over, and returns the text of its cell.
 type figure func(context.Context, *server) (string, error)
 
 func (m measurement) runsCommand() bool {
-	return m.who == command || m.who == checkedCommand || m.ofProgram != nil
+	return m.who == command || m.who == checkedCommand || m.ofProgram != nil || m.burst != nil
 }
 func (m measurement) failsCheck() bool { return m.who == checkedLibrary || m.who == checkedCommand }
 

@@ -1,5 +1,5 @@
-// Package cpulimit limits the CPU time of processes with a cgroup, as a container runtime does.
-// It needs Linux, and the right to create cgroups with the cpu controller.
+// Package cpulimit limits the CPU time of processes with a cgroup, as a container runtime does,
+// or measures what they use. It needs Linux, and the right to create cgroups.
 package cpulimit
 
 import (
@@ -16,8 +16,7 @@ const period = 100 * time.Millisecond
 
 // Group is a cgroup with a CPU limit.
 type Group struct {
-	dir  string
-	root string // of its hierarchy
+	dir string
 }
 
 // New creates a group whose processes share so many CPUs, at least 0.01.
@@ -28,14 +27,22 @@ func New(cpus float64) (*Group, error) {
 		root, file, limit = "/sys/fs/cgroup/cpu", "cpu.cfs_quota_us", fmt.Sprint(quota)
 	}
 
-	dir, err := os.MkdirTemp(root, "highlander-test-")
+	g, err := newGroup(root)
 	if err != nil {
 		return nil, err
 	}
-	if err := write(filepath.Join(dir, file), limit); err != nil {
-		return nil, errors.Join(err, os.Remove(dir))
+	if err := write(filepath.Join(g.dir, file), limit); err != nil {
+		return nil, errors.Join(err, g.Close())
 	}
-	return &Group{dir: dir, root: root}, nil
+	return g, nil
+}
+
+func newGroup(parent string) (*Group, error) {
+	dir, err := os.MkdirTemp(parent, "highlander-test-")
+	if err != nil {
+		return nil, err
+	}
+	return &Group{dir: dir}, nil
 }
 
 // Add moves a process into the group.
@@ -43,13 +50,13 @@ func (g *Group) Add(pid int) error {
 	return write(filepath.Join(g.dir, "cgroup.procs"), strconv.Itoa(pid))
 }
 
-// Close moves the remaining processes to the root of the hierarchy, and removes the group.
+// Close moves the remaining processes to the parent cgroup, and removes the group.
 func (g *Group) Close() (err error) {
 	// A process may fork meanwhile, and one that is exiting cannot be moved.
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		pids, _ := os.ReadFile(filepath.Join(g.dir, "cgroup.procs")) // Remove reports what matters
 		for _, pid := range strings.Fields(string(pids)) {
-			_ = write(filepath.Join(g.root, "cgroup.procs"), pid)
+			_ = write(filepath.Join(g.dir, "..", "cgroup.procs"), pid)
 		}
 		if err = os.Remove(g.dir); err == nil || errors.Is(err, os.ErrNotExist) {
 			return nil
