@@ -30,6 +30,7 @@ type attemptEnd struct {
 type attempt struct {
 	run  entry // at the start; with the outcome of its command once it is in the background
 	stop context.CancelCauseFunc
+	slot cronline.Slot
 
 	returned chan struct{} // closed when Job.Run has returned
 
@@ -43,11 +44,12 @@ type attempt struct {
 }
 
 // startAttempt calls Job.Run in a goroutine, which calls wake after each send to attempt.ends.
-func (p *plan) startAttempt(ctx context.Context, run entry, wake func()) *attempt {
+func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, wake func()) *attempt {
 	ctx, stop := context.WithCancelCause(ctx)
 	a := &attempt{
 		run:       run,
 		stop:      stop,
+		slot:      slot,
 		returned:  make(chan struct{}),
 		ends:      make(chan attemptEnd, 2),
 		outputDue: time.Now().Add(firstOutputAfter),
@@ -55,7 +57,12 @@ func (p *plan) startAttempt(ctx context.Context, run entry, wake func()) *attemp
 	go func() {
 		defer close(a.returned)
 		defer stop(nil) // ends goroutines that Run leaves behind
-		p.runOnce(ctx, run.Tick.time(), func(read func() string) { a.readOutput.Store(&read) }, func(end attemptEnd) {
+		call := cronline.Attempt{
+			Tick:      run.Tick.time().In(p.Zone),
+			OnStarted: slot.Started,
+			OnOutput:  func(read func() string) { a.readOutput.Store(&read) },
+		}
+		p.runOnce(ctx, call, func(end attemptEnd) {
 			a.ends <- end
 			wake()
 		})
@@ -64,7 +71,7 @@ func (p *plan) startAttempt(ctx context.Context, run entry, wake func()) *attemp
 }
 
 // runOnce calls Job.Run, and reports how it has ended.
-func (p *plan) runOnce(ctx context.Context, tick time.Time, onOutput func(read func() string), report func(attemptEnd)) {
+func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(attemptEnd)) {
 	if p.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, ErrTimeout)
@@ -94,11 +101,8 @@ func (p *plan) runOnce(ctx context.Context, tick time.Time, onOutput func(read f
 		}
 		end(err, "")
 	}()
-	err = p.Run(cronline.WithAttempt(ctx, cronline.Attempt{
-		Tick:         tick.In(p.Zone),
-		OnOutput:     onOutput,
-		OnBackground: func(err error) { end(err, BackgroundRunning) },
-	}))
+	call.OnBackground = func(err error) { end(err, BackgroundRunning) }
+	err = p.Run(cronline.WithAttempt(ctx, call))
 }
 
 // judge returns the outcome of an attempt that returned err. If it was told to stop, nil does
@@ -130,7 +134,7 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	h.attempted = true
 	h.markStarted(wallClock())
 	h.log.Info("run started", "tick", h.format(h.Run.Tick.time()), "attempt", h.Run.Attempts, "token", h.lease.Token())
-	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, func() {
+	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, h.ticket.handOut(), func() {
 		select {
 		case h.attemptEnded <- struct{}{}:
 		default:
@@ -177,6 +181,7 @@ func (h *holder) collect(a *attempt) bool {
 		}
 
 		h.endOwnAttempt(wallClock(), a.run, end)
+		h.ticket.handIn(a.slot) // background processes may be daemons, and would keep it for ever
 		if end.outcome.IsFailure() {
 			h.line.AttemptFailed()
 		}

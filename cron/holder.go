@@ -44,6 +44,7 @@ type holder struct {
 	attemptEnded  chan struct{}   // has an element after a send to an attempt.ends
 	takesTicks    bool            // as of the last step
 	attempted     bool            // during this lease
+	checkedAt     time.Time       // the last eligibility check for the attempt that waits in the queue
 	joined        *cronline.Join  // the last one that was applied
 	savedEnds     endQueue
 	reportedAhead bool
@@ -64,6 +65,7 @@ func (h *holder) hold(ctx context.Context) error {
 			<-h.attemptEnded
 			h.collectAttempts()
 		}
+		h.ticket.release()
 		for _, end := range h.savedEnds { // the next holder knows nothing of them
 			h.control.ReportRun(end.RunEnd)
 		}
@@ -163,10 +165,11 @@ func (h *holder) awaitReset(ctx context.Context) error {
 
 // serve returns when ctx has ended and the last result is saved.
 func (h *holder) serve(ctx context.Context) error {
-	defer func() { h.line.Post(h.nextTurn(wallClock())) }() // its runs end with this holder
+	defer func() { h.line.Post(h.nextTurn(wallClock()), false) }() // its runs end with this holder
 	for message := ""; ; message = h.wait(ctx) {
 		err := h.step(ctx, message)
-		h.line.Post(h.turns(wallClock()))
+		h.line.Post(h.turns(wallClock()), h.isWaiting())
+		h.ticket.release()
 		switch {
 		case errors.Is(err, errAskedToMove):
 			<-ctx.Done()
@@ -221,6 +224,9 @@ func (h *holder) mayAdvance(ctx context.Context) bool {
 	return h.takesTicks || ctx.Err() != nil && h.isRunning() && !h.awaitsReport() && !h.plan.Overlap
 }
 
+// isWaiting reports whether this holder waits in the queue of its crontab.
+func (h *holder) isWaiting() bool { return h.takesTicks && h.ticket.isWaiting() }
+
 func (h *holder) advanceNow(ctx context.Context) {
 	h.takesTicks = h.takesTicks && ctx.Err() == nil
 	if now := wallClock(); h.mayAdvance(ctx) {
@@ -247,13 +253,20 @@ func (h *holder) answer(ctx context.Context, r request) {
 
 // checkEligibility runs the check before an attempt is saved, so that a node that dies meanwhile
 // loses no tick. It returns how long that took, which does not make the tick too late.
-func (h *holder) checkEligibility() (time.Duration, error) {
-	if !h.hasBegun() {
-		return 0, nil
+//
+// Jobs that wait in the queue check meanwhile, all at once. Otherwise a slow check would be repeated
+// for every few runs of a burst.
+func (h *holder) checkEligibility() (took time.Duration, err error) {
+	isCurrent := time.Since(h.checkedAt) < clockCheckInterval
+	if (h.hasBegun() || h.isWaiting()) && !isCurrent {
+		start := time.Now()
+		err = h.control.CheckEligibility(h.runCtx)
+		h.checkedAt, took = time.Now(), time.Since(start)
 	}
-	start := time.Now()
-	err := h.control.CheckEligibility(h.runCtx)
-	return time.Since(start), err
+	if !h.isWaiting() {
+		h.checkedAt = time.Time{}
+	}
+	return took, err
 }
 
 // leaveRun gives the attempt that it has begun, and not started, to the next holder.
@@ -329,9 +342,11 @@ func (h *holder) save(ctx context.Context) error {
 		case <-saving.Done():
 		}
 	})()
+	begin := time.Now()
 	if err := h.control.State.Save(saving, data); err != nil {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
+	h.ticket.noteSave(time.Since(begin))
 	h.markSaved()
 	for _, end := range h.ended { // only now: the next holder would report them again
 		h.savedEnds.add(end)

@@ -27,8 +27,9 @@ func (standalone) Joined(*cronline.Join)               {}
 func (standalone) Enter() bool                         { return true }
 func (standalone) Leave(bool)                          {}
 func (standalone) AttemptFailed()                      {}
-func (standalone) Post([]cronline.Turn)                {}
+func (standalone) Post([]cronline.Turn, bool)          {}
 func (standalone) WaitForTurn(time.Time) time.Duration { return 0 }
+func (standalone) TakeSlot(time.Time) cronline.Slot    { return freeSlot{} }
 func (standalone) Changed() <-chan struct{}            { return nil }
 func (s standalone) Lifetime() context.Context         { return s.lifetime }
 

@@ -36,12 +36,17 @@ func (l *ledger) hasRoom() bool {
 
 // beginRun begins an attempt of run, beside those that are going.
 func (l *ledger) beginRun(now time.Time, run *entry) {
+	l.openRun(run)
+	l.beginAttempt(now)
+}
+
+// openRun makes run the latest open run, in place of one that waits for a retry.
+func (l *ledger) openRun(run *entry) {
 	if l.awaitsRetry() {
 		l.closeRun(l.Run)
 	}
 	l.Earlier = slices.DeleteFunc(l.openRuns(), func(open *entry) bool { return open == run })
 	l.Run, l.takeOverRunPending = run, false
-	l.beginAttempt(now)
 }
 
 // earlierRerun returns an earlier run that was interrupted and can start again now, or nil.
@@ -63,7 +68,7 @@ func (l *ledger) rerunEarlier(now time.Time) {
 	case run == nil:
 	case l.Paused || !l.plan.Overlap:
 		l.closeRun(run)
-	default:
+	case l.mayBegin(now, run.Tick.time()):
 		l.beginRun(now, run)
 	}
 }

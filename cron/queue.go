@@ -6,20 +6,33 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// The late runs of a named crontab start in the order of their ticks. Each job posts its turns to the
-// crontab, and asks it before it takes a late tick.
+// The runs of a crontab start in the order of one queue. Each job posts its turns to it, and begins an
+// attempt only with its permission.
 
-// lateAfter is the delay from which a tick counts as late.
-const lateAfter = time.Second
+// mayBegin reports whether an attempt for a tick may begin now. Otherwise the job waits in the queue.
+func (l *ledger) mayBegin(now, tick time.Time) bool {
+	return l.plan.kind.OpenEnded || l.ticket.takeSlot(now, tick)
+}
 
-// queueBehindOthers reports whether a tick that could start has to wait for other jobs. The tick then
-// stays due.
-func (l *ledger) queueBehindOthers(now, tick time.Time) bool {
-	wait := l.timeToTurn(now, tick)
-	if wait > 0 {
-		l.queue(now, tick, wait)
+// queueBehindOthers reports whether the latest of count ticks that are due has to wait for other jobs.
+// That tick then stays due.
+func (l *ledger) queueBehindOthers(now, tick time.Time, count int64) bool {
+	replacesQueued := l.ticket.tick.After(l.Last) && l.ticket.tick.Before(tick)
+	if l.ticket.hasTurn(now, tick) && l.mayBegin(now, tick) {
+		return false
 	}
-	return wait > 0
+
+	if replacesQueued { // recorded now, or a queue that never moves would look healthy
+		l.pass(Missed, l.Next, count-1)
+		l.setLast(l.plan, tick.Add(-time.Nanosecond))
+	}
+	if replacesQueued || now.Sub(tick) >= cronline.LateAfter { // a shorter wait is not worth a save
+		l.markQueued(tick)
+	}
+	if l.plan.MaxLate > 0 {
+		l.ticket.askAgainBy(now, tick.Add(l.plan.MaxLate+time.Millisecond))
+	}
+	return true
 }
 
 // putBackIfOthersGoFirst makes the tick of the run that has begun due again if it has become late during
@@ -31,34 +44,21 @@ func (l *ledger) putBackIfOthersGoFirst(now time.Time) bool {
 	if !isLastTick || run.Attempts > 1 || l.Paused || l.dropped {
 		return false
 	}
-	wait := l.timeToTurn(now, tick)
-	if wait == 0 {
+	if l.ticket.hasTurn(now, tick) {
 		return false
 	}
 
 	l.dropped = true
 	l.dropRun(run) // its report is kept until this is saved
 	l.setLast(l.plan, tick.Add(-time.Nanosecond))
-	l.queue(now, tick, wait)
+	l.markQueued(tick)
 	return true
 }
 
-// timeToTurn returns how long a tick has to wait before the job asks again; zero if its run may start.
-func (l *ledger) timeToTurn(now, tick time.Time) time.Duration {
-	if now.Sub(tick) < lateAfter {
-		return 0
-	}
-	return l.waitForTurn(tick)
-}
-
-// queue notes that a tick which is due waits for other jobs.
-func (l *ledger) queue(now, tick time.Time, wait time.Duration) {
-	l.askAgainAt = now.Add(wait)
-	if next := nextTick(l.plan.schedule, tick); isDue(next, l.askAgainAt) { // it is on time, and replaces this one
-		l.askAgainAt = next
-	}
+// markQueued records that the tick which is due waits for other jobs.
+func (l *ledger) markQueued(tick time.Time) {
 	if !l.isQueued() {
-		l.log.Info("a late run waits for the runs of earlier ticks in its crontab", "tick", l.format(tick))
+		l.log.Info("run is queued behind other runs of its crontab", "tick", l.format(tick))
 		l.Queued = milliOf(l.Next)
 		l.changed = true
 	}
@@ -67,11 +67,17 @@ func (l *ledger) queue(now, tick time.Time, wait time.Duration) {
 // isQueued reports whether the tick that is due waits for other jobs.
 func (s *state) isQueued() bool { return s.Queued != 0 && s.Queued == milliOf(s.Next) }
 
+// hasUnstartedRun reports whether the open run waits for its first attempt.
+func (s *state) hasUnstartedRun() bool { return s.Run != nil && s.Run.Attempts == 0 }
+
 // turns returns the runs that are going, and the next one.
 func (l *ledger) turns(now time.Time) []cronline.Turn {
 	var turns []cronline.Turn
-	for _, run := range l.goingRuns() {
+	for _, run := range l.openRuns() {
 		switch {
+		case run.Outcome == Interrupted && !run.Manual: // its rerun waits for a slot
+			turns = append(turns, cronline.Turn{Tick: run.Tick.time()})
+		case run.Outcome != "":
 		case !l.awaitsReport():
 			turns = append(turns, cronline.Turn{Tick: run.Tick.time(), Started: run.started()})
 		case l.plan.Rerun && !l.Paused:

@@ -93,15 +93,20 @@ func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 	return applied
 }
 
-// trigger begins a run beside the schedule, if there is room for one.
+// trigger opens a run beside the schedule, if there is room for one. While the run waits in the queue, it
+// is stored like a run that was given back, which the holders of all releases start.
 func (l *ledger) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if !l.hasRoom() {
+	if !l.hasRoom() || l.hasUnstartedRun() {
 		run.Outcome = Skipped
 		l.record(run)
 		return false
 	}
-	l.beginRun(now, &run)
+
+	run.Outcome = Interrupted
+	l.openRun(&run)
+	l.RetryAt = milliOf(now)
+	l.beginInTurn(now)
 	return true
 }
 
@@ -113,7 +118,7 @@ func (l *ledger) setPaused(now time.Time, paused bool) {
 			last = latest
 		}
 	}
-	if paused && l.isQueued() { // it was due before the pause
+	if paused && !l.Paused && (l.isQueued() || l.ticket.isWaiting()) { // it was due before the pause
 		if count, latest := ticksBetween(l.plan.schedule, l.Last, now); count > 0 {
 			l.pass(Missed, l.Next, count)
 			last = latest

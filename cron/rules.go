@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander/internal/base/safeerr"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
 
@@ -26,8 +27,7 @@ type ledger struct {
 	node string
 	log  *slog.Logger
 
-	waitForTurn func(tick time.Time) time.Duration // see [cronline.Line]
-	askAgainAt  time.Time                          // set while the last advance has left a tick waiting for other jobs
+	ticket ticket
 
 	reportDue          time.Time // until then, the open runs of an earlier holder wait for their reports
 	dropped            bool      // a tick was dropped or put back after its save, and no attempt has started since
@@ -114,7 +114,7 @@ func (l *ledger) hasBegun() bool {
 
 // advance deals with what is due. It begins one attempt at most.
 func (l *ledger) advance(now time.Time) {
-	l.askAgainAt = time.Time{}
+	l.ticket.askAgainAt = time.Time{}
 	if l.awaitsReport() {
 		// A rerun must wait for the report. A tick need not, as the result can be corrected.
 		runIsDue := l.takeOverRunPending || isDue(l.Next, now)
@@ -127,8 +127,12 @@ func (l *ledger) advance(now time.Time) {
 	l.runAtTakeOver(now)
 	l.retry(now)
 	l.rerunEarlier(now)
-	if isDue(l.Next, now) && (!l.plan.Overlap || !l.hasBegun()) {
+	attemptGoesFirst := l.ticket.isWaiting() || l.plan.Overlap && l.hasBegun()
+	if isDue(l.Next, now) && !attemptGoesFirst {
 		l.takeTicks(now)
+	}
+	if l.ticket.isWaiting() { // the next tick may replace what waits
+		l.ticket.askAgainBy(now, nextTick(l.plan.schedule, now))
 	}
 }
 
@@ -141,14 +145,21 @@ func (l *ledger) retry(now time.Time) {
 	givenBack := l.Run.Attempts == 0
 	switch {
 	case givenBack && l.Run.Manual:
-		l.beginAttempt(now)
+		l.beginInTurn(now)
 	case l.Paused, givenBack && isDue(l.Next, now):
 		l.closeRun(l.Run)
 	case l.Run.Outcome == Interrupted:
-		l.beginAttempt(now)
+		l.beginInTurn(now)
 	case isDue(l.Next, now): // the next tick replaces the retries
 		l.closeRun(l.Run)
 	case isDue(l.RetryAt.time(), now):
+		l.beginInTurn(now)
+	}
+}
+
+// beginInTurn begins the next attempt of the run, unless that has to wait in the queue.
+func (l *ledger) beginInTurn(now time.Time) {
+	if l.mayBegin(now, l.Run.Tick.time()) {
 		l.beginAttempt(now)
 	}
 }
@@ -170,7 +181,7 @@ func (l *ledger) takeTicks(now time.Time) {
 	first := l.Next
 	count, latest := ticksBetween(l.plan.schedule, l.Last, now)
 	couldStart := count > 0 && l.hasRoom() && !l.plan.isTooLate(latest, now)
-	if couldStart && l.queueBehindOthers(now, latest) {
+	if couldStart && l.queueBehindOthers(now, latest, count) {
 		return
 	}
 
@@ -179,7 +190,6 @@ func (l *ledger) takeTicks(now time.Time) {
 		l.setLast(l.plan, l.Last)
 		return
 	}
-	l.setLast(l.plan, latest)
 
 	switch {
 	case !l.hasRoom():
@@ -190,6 +200,7 @@ func (l *ledger) takeTicks(now time.Time) {
 		l.pass(Missed, first, count-1)
 		l.beginRun(now, &entry{Tick: milliOf(latest)})
 	}
+	l.setLast(l.plan, latest)
 }
 
 func (p *plan) isTooLate(tick, now time.Time) bool { return p.MaxLate > 0 && now.Sub(tick) > p.MaxLate }
@@ -214,9 +225,8 @@ func (l *ledger) dropIfLate(now time.Time) bool {
 
 // wakeAt returns when advance has something to do next; zero if never.
 func (l *ledger) wakeAt(now time.Time) time.Time {
-	tickDue := l.Next
-	if l.isQueued() && !l.askAgainAt.IsZero() {
-		tickDue = l.askAgainAt
+	if l.ticket.isWaiting() {
+		return l.ticket.askAgainAt
 	}
 
 	var runDue time.Time
@@ -230,13 +240,13 @@ func (l *ledger) wakeAt(now time.Time) time.Time {
 	case l.awaitsRetry():
 		runDue = l.RetryAt.time()
 	default:
-		return tickDue
+		return l.Next
 	}
 
-	if tickDue.IsZero() || runDue.Before(tickDue) {
+	if l.Next.IsZero() || runDue.Before(l.Next) {
 		return runDue
 	}
-	return tickDue
+	return l.Next
 }
 
 // beginAttempt begins the next attempt of the run. Until markStarted, this node can give it back.
@@ -262,7 +272,7 @@ func (l *ledger) beginAttempt(now time.Time) {
 // markStarted notes that the saved attempt is about to start, and can no longer be given back.
 func (l *ledger) markStarted(now time.Time) {
 	l.dropped = false
-	if now.Sub(l.Run.started()) >= lateAfter { // the save has taken long, so the saved start is wrong
+	if now.Sub(l.Run.started()) >= cronline.LateAfter { // the save has taken long, so the saved start is wrong
 		l.changed = true
 	}
 	l.Run.Late = int64(milliOf(now) - l.Run.Tick)
@@ -399,6 +409,9 @@ func (l *ledger) dropRun(run *entry) {
 func (l *ledger) pass(outcome Outcome, first time.Time, count int64) {
 	if count > 0 {
 		series := entry{Tick: milliOf(first), Ticks: count, Outcome: outcome}
+		if outcome == Missed && milliOf(first) == l.Queued {
+			series.Error = "it was queued behind other runs"
+		}
 		l.record(series)
 		l.passed = append(l.passed, series)
 	}
@@ -410,6 +423,8 @@ func (l *ledger) markSaved() {
 	for _, series := range l.passed {
 		attrs := []any{"tick", l.format(series.Tick.time()), "ticks", series.Ticks}
 		switch {
+		case series.Error != "":
+			l.log.Warn("tick missed", append(attrs, "cause", series.Error)...)
 		case series.Outcome != Skipped:
 			l.log.Warn("tick missed", attrs...)
 		case l.plan.Overlap:
@@ -434,6 +449,7 @@ func (l *ledger) record(e entry) {
 	if e.Ticks > 0 && len(l.Results) > 0 {
 		if newest := &l.Results[0]; newest.Ticks > 0 && newest.Outcome == e.Outcome && !newest.isAcknowledged() {
 			newest.Ticks += e.Ticks
+			newest.Error = e.Error
 			return
 		}
 	}

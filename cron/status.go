@@ -34,7 +34,7 @@ type Result struct {
 	Manual  bool      `json:"manual,omitempty"`  // it was triggered by hand
 
 	// These describe the last attempt of a run. A long Node or Error is shortened. Duration is
-	// zero if the node died.
+	// zero if the node died. A missed tick has an Error if it was queued.
 	Node     string        `json:"node,omitempty"`
 	Started  time.Time     `json:"started,omitzero"`
 	Duration time.Duration `json:"duration_ns,omitempty"`
@@ -118,7 +118,8 @@ type Status struct {
 	// if the job is paused or its schedule has ended.
 	Next time.Time `json:"next,omitzero"`
 
-	// Queued says that Next is in the past because its run waits for late runs of other jobs of the crontab.
+	// Queued says that a run has not started because it waits for other runs of the crontab. It is the run
+	// of Next, which is then in the past, or Running, which then has no Attempts.
 	Queued bool `json:"queued,omitempty"`
 
 	// Running is the run that is going, or nil. If the id has no holder, its node has died. If it
@@ -205,7 +206,7 @@ func (s *state) status() Status {
 		Since:    s.Since.time(),
 		Last:     s.Last,
 		Next:     s.Next,
-		Queued:   s.isQueued(),
+		Queued:   s.isQueued() || s.hasUnstartedRun(),
 		RetryAt:  s.RetryAt.time(),
 		Results:  make([]Result, len(s.Results)),
 		Counts: Counts{

@@ -90,6 +90,7 @@ type cronFlags struct {
 
 	schedule string
 	file     string
+	maxRuns  int
 	checks   checkFlags
 	jobFlags
 
@@ -112,6 +113,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	set.StringVar(&f.id, "id", "", "the `ID` of the job, or with --file the name of the crontab; use the same on every node")
 	set.StringVar(&f.schedule, "schedule", "", "the `SCHEDULE` of the command: five fields as in a crontab, a shorthand such as @daily, or an interval such as @every 90s")
 	set.StringVar(&f.file, "file", "", "run the jobs of this `CRONTAB`, instead of --schedule and a command")
+	set.IntVar(&f.maxRuns, "max-runs", 0, "at most `N` runs go on at once on a node; the others wait, in the order of their ticks and lines (default: no limit)")
 	addSystemFlag(set)
 	addClusterFlag(cmd)
 	f.add(set)
@@ -257,7 +259,7 @@ func (f *cronFlags) logJobs(log *slog.Logger) {
 
 // config returns what the node runs. The jobs of a crontab log their output to stderr.
 func (f *cronFlags) config(stderr io.Writer) node.CronConfig {
-	cfg := node.CronConfig{ID: f.id, Jobs: f.jobs, Crontab: f.tab, Content: f.content, Checks: f.checks.CheckConfig, Placement: f.placement.options}
+	cfg := node.CronConfig{ID: f.id, Jobs: f.jobs, Crontab: f.tab, Content: f.content, MaxRuns: f.maxRuns, Checks: f.checks.CheckConfig, Placement: f.placement.options}
 	if f.tab != nil {
 		// The log of the node would drop lines when it falls behind.
 		cfg.Output = async.AtOnce(slog.New(f.log.newHandler(stderr, slog.LevelInfo)))

@@ -31,7 +31,8 @@ func newCronRequestCommands() (commands []*cobra.Command) {
 		name:  "trigger",
 		short: "Run a job now",
 		long: `Trigger starts a run on the job's holder, even if the job is paused. It does not
-wait for the run to end. It fails if a run is in progress and runs may not overlap.`,
+wait for the run to end. It fails if a run is in progress and runs may not overlap.
+If the holder is at its --max-runs, the run is queued.`,
 		send: (*cron.Client).Trigger,
 		done: "was triggered",
 	}, {

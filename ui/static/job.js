@@ -13,7 +13,8 @@ function resultsOf(row) {
   const open = [row.job.running, ...(row.job.earlier ?? [])].filter(Boolean);
   // Without a holder the runs' node has died, and nobody has recorded that yet.
   const going = holdersOf(row).length ? "running" : "interrupted";
-  return [...open.map((run) => ({ ...run, outcome: run.outcome ? "retrying" : going })), ...row.job.results];
+  const waiting = (run) => (run.attempts ? "retrying" : "queued");
+  return [...open.map((run) => ({ ...run, outcome: run.outcome ? waiting(run) : going })), ...row.job.results];
 }
 
 function runTime(result) {
@@ -36,8 +37,8 @@ const summaryOf = (result) => [outcomeOf(result), runTime(result), hostOf(result
 
 // nextText says when a job runs next. A duration is the same in every zone.
 function nextText(job) {
-  if (job.paused) return "paused";
   if (job.queued) return "queued";
+  if (job.paused) return "paused";
   if (job.schedule.toLowerCase() === "@reboot") return "at each take-over";
   if (!job.next) return "no further tick";
   const wait = Date.parse(job.next) - now();
@@ -63,7 +64,7 @@ export const drawSource = ({ line, command }) => line && make("p", { class: "sou
 export function drawTicks(job) {
   return make("p", { class: "note ticks" }, make("code", {}, job.schedule), ` (${job.zone})`,
     job.next && ", next tick " + timeInBothZones(job.next, job.zone),
-    job.queued && ", queued behind late runs",
+    job.queued && ", queued behind other runs",
     job.paused_by_crontab && ", paused with its crontab",
     job.last_success && `, last success ${since(job.last_success)} ago`);
 }

@@ -21,6 +21,8 @@ type Line[J any] interface {
 	// not move the set, and a job that is removed from the set is not stopped.
 	hooks.Pinner
 
+	Queue
+
 	// Spec returns what the set asks of the job now. It may be called concurrently.
 	Spec() Spec[J]
 
@@ -37,14 +39,7 @@ type Line[J any] interface {
 	// AttemptFailed reports that an attempt on this node has not succeeded. It does not block.
 	AttemptFailed()
 
-	// Post replaces the turns of the job. Unless it is stopping, the job calls it at least every ten seconds.
-	Post([]Turn)
-
-	// WaitForTurn returns how long a late tick has to wait for other jobs before the job asks again. It
-	// returns zero if the run may start, and does not block.
-	WaitForTurn(tick time.Time) time.Duration
-
-	// Changed receives a value when the result of Spec, Enter or WaitForTurn may have changed.
+	// Changed receives a value when the result of Spec, Enter, WaitForTurn or TakeSlot may have changed.
 	Changed() <-chan struct{}
 
 	// Lifetime ends when the node stops serving the set. A job may be stopped long before that.

@@ -22,6 +22,7 @@ func MeansStopped(storedError string) bool { return storedError == ErrStopped.Er
 // Attempt is what the context of one call of a job's function carries.
 type Attempt struct {
 	Tick         time.Time                // in the job's zone
+	OnStarted    func()                   // implements [ReportStarted]
 	OnBackground func(error)              // implements [GoOnInBackground]
 	OnOutput     func(read func() string) // implements [ShowOutput]
 }
@@ -37,6 +38,14 @@ func WithAttempt(ctx context.Context, a Attempt) context.Context {
 func AttemptOf(ctx context.Context) Attempt {
 	a, _ := ctx.Value(attemptKey{}).(Attempt)
 	return a
+}
+
+// ReportStarted says that the command of the attempt that has ctx is running. A set starts only a few
+// attempts at a time, so each of its jobs must call this. It does not block.
+func ReportStarted(ctx context.Context) {
+	if report := AttemptOf(ctx).OnStarted; report != nil {
+		report()
+	}
 }
 
 // GoOnInBackground makes err the result of the attempt that has ctx, although its function has not

@@ -23,7 +23,7 @@ type group struct {
 	changed chan struct{}       // receives a value when a line has joined or has been handed over
 	failed  chan struct{}       // receives a value when an attempt has not succeeded
 
-	queue  queue
+	queue  *queue      // of the set
 	paused atomic.Bool // as a whole
 
 	mu     sync.Mutex
@@ -46,6 +46,7 @@ func (noLease) isHeld() bool { return true }
 func newGroup(ctx context.Context, s *Set, l setLease, options []highlander.Option) *group {
 	return &group{
 		set:     s,
+		queue:   s.queue,
 		lease:   l,
 		options: options,
 		values:  context.WithoutCancel(ctx),
@@ -58,8 +59,11 @@ func newGroup(ctx context.Context, s *Set, l setLease, options []highlander.Opti
 // open lets a job take ticks, and returns its scheduler. If join is nil, the job goes on from
 // its own last tick.
 func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
-	if l := g.lines[job.ID]; l != nil && l.open(job, join) {
-		return l.scheduler
+	if l := g.lines[job.ID]; l != nil {
+		if l.open(job, join) {
+			return l.scheduler
+		}
+		defer g.queue.post(l, nil) // once its replacement has posted
 	}
 
 	ctx, stop := context.WithCancelCause(g.values)
@@ -113,6 +117,11 @@ func (g *group) end(cause error) {
 	for _, l := range g.lines {
 		l.shutDown(cause)
 	}
+	defer func() { // not earlier, or a job would start a run that had to wait for these turns
+		for _, l := range g.lines {
+			g.queue.post(l, nil)
+		}
+	}()
 	if !g.lease.isHeld() {
 		return
 	}

@@ -7,7 +7,8 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// Job is one line of a crontab. Its Schedule must be set, not its Custom.
+// Job is one line of a crontab. Its Schedule must be set, not its Custom, and its Run must call
+// [cronline.ReportStarted].
 type Job struct {
 	cron.Job
 
@@ -20,6 +21,8 @@ type Job struct {
 
 	// Definition is all that the file says about the job. Only [Copy.Digest] is published.
 	Definition string
+
+	index int // among the jobs of [Set.Update]
 
 	// Set by inSet.
 	origin   cronline.Origin

@@ -3,6 +3,7 @@ package jobset
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander/cron"
@@ -17,6 +18,7 @@ type line struct {
 	stop      context.CancelCauseFunc // of the scheduler
 	changed   chan struct{}
 	released  chan struct{} // closed when the scheduler has returned
+	index     atomic.Int64  // of the job in its set; the queue reads it
 
 	mu      sync.Mutex
 	left    sync.Cond // entered has become false
@@ -48,6 +50,7 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 		return l.readyToRename && job.hasFormerID()
 	}
 
+	l.index.Store(int64(job.index))
 	if l.closed || l.spec.Job == nil {
 		l.group.queue.post(l, unknownTurns())
 	}
@@ -140,6 +143,8 @@ func (l *line) hasStopped() bool {
 	return l.stopped
 }
 
+func (l *line) placeOf(tick time.Time) place { return place{tick: tick, index: l.index.Load()} }
+
 // The remaining methods implement [cronline.Line].
 
 func (l *line) Spec() cronline.Spec[cron.Job] {
@@ -182,11 +187,14 @@ func (l *line) Leave(idle bool) {
 	l.stopIfIdle()
 }
 
-func (l *line) Post(turns []cronline.Turn) {
+func (l *line) Post(turns []cronline.Turn, waiting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed { // one that is handed over keeps its place until it is opened under its new id
 		l.group.queue.post(l, turns)
+	}
+	if !waiting {
+		l.group.queue.leave(l)
 	}
 }
 
@@ -196,6 +204,8 @@ func (l *line) WaitForTurn(tick time.Time) time.Duration {
 	}
 	return l.group.queue.wait(l, tick)
 }
+
+func (l *line) TakeSlot(tick time.Time) cronline.Slot { return l.group.queue.takeSlot(l, tick) }
 
 func (l *line) Pin() bool {
 	l.mu.Lock()

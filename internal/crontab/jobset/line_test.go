@@ -13,7 +13,7 @@ func (lapsed) isHeld() bool { return false }
 
 // openLine returns a group with one open line, which no scheduler serves.
 func openLine(t *testing.T, lease setLease) (*group, *line) {
-	g := newGroup(t.Context(), &Set{}, lease, nil)
+	g := newGroup(t.Context(), New(nil, Config{Logger: quiet}), lease, nil)
 	l := newLine(g, nil, func(error) {})
 	l.open(same, nil)
 	g.lines[same.ID] = l

@@ -27,6 +27,9 @@ type Config struct {
 	Name   string // may be empty
 	Logger *slog.Logger
 
+	// MaxRuns is how many runs may go on at once on this node, apart from those of @reboot. No limit if zero.
+	MaxRuns int
+
 	// Options are those of the name's singleton or, without a name, of each job's. The eligibility
 	// check of a name also runs after each failed attempt, and the set leaves a node that fails it.
 	Options []highlander.Option
@@ -41,6 +44,7 @@ type Set struct {
 	Config
 	cluster   highlander.Cluster
 	singleton *highlander.Singleton // of the name; nil without one
+	queue     *queue
 
 	// Set by Serve.
 	lifetime context.Context
@@ -63,7 +67,7 @@ type Set struct {
 // New returns a set without jobs. Call [Set.Update] before [Set.Serve]: a named set retires the
 // jobs that it lacks.
 func New(c highlander.Cluster, cfg Config) *Set {
-	s := &Set{Config: cfg, cluster: c, updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
+	s := &Set{Config: cfg, cluster: c, queue: newQueue(cfg.MaxRuns), updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
 	s.Logger = async.Logger(cfg.Logger)
 	if s.Name != "" {
 		s.singleton = s.wrapName()
@@ -86,6 +90,7 @@ func (s *Set) Update(jobs []Job) {
 	jobs = slices.Clone(jobs)
 	for i := range jobs {
 		jobs[i] = jobs[i].inSet(s.Name)
+		jobs[i].index = i
 		jobs[i].Logger = s.Logger
 	}
 

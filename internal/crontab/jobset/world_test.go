@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -22,14 +23,16 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // world is a cluster on a server in virtual time, which begins at midnight.
 type world struct {
-	t        *testing.T
-	server   *storetest.Server
-	operator *store.Cluster
-	client   *cron.Client
-	begin    time.Time
-	ttl      time.Duration                 // of the next nodes; a long one makes idle hours cheap
-	rideOut  time.Duration                 // of the next nodes
-	wrap     func(store.Store) store.Store // for the next nodes; may be nil
+	t         *testing.T
+	server    *storetest.Server
+	operator  *store.Cluster
+	client    *cron.Client
+	begin     time.Time
+	ttl       time.Duration                 // of the next nodes; a long one makes idle hours cheap
+	rideOut   time.Duration                 // of the next nodes
+	wrap      func(store.Store) store.Store // for the next nodes; may be nil
+	maxRuns   int                           // of the next nodes
+	startTime time.Duration                 // how long it takes to start a command
 
 	mu     sync.Mutex
 	starts []string
@@ -74,6 +77,7 @@ func (w *world) serve(node string, jobs ...Job) *replica {
 
 func (w *world) serveSet(node string, cfg Config, jobs ...Job) *replica {
 	cfg.Logger = cmp.Or(cfg.Logger, quiet)
+	cfg.MaxRuns = w.maxRuns
 	r := &replica{world: w, node: node, client: w.server.Open()}
 	r.Set = New(w.openNode(node, r.client), cfg)
 	r.reload(jobs...)
@@ -99,6 +103,8 @@ func (r *replica) reload(jobs ...Job) {
 			r.world.mu.Lock()
 			r.world.starts = append(r.world.starts, fmt.Sprintf("%s@%s/%s", job.ID, cron.TickOf(ctx).Format("15:04"), r.node))
 			r.world.mu.Unlock()
+			time.Sleep(r.world.startTime)
+			cronline.ReportStarted(ctx)
 			return job.Run(ctx)
 		}
 	}

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -69,7 +70,8 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if job.Paused {
 		add(pausedJob(job))
 	} else if missed, found := missedTicks(job); found {
-		add(Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: "no node could start it in time"})
+		detail := cmp.Or(missed.Error, "no node could start it in time")
+		add(Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: detail})
 	}
 	return problems
 }

@@ -37,6 +37,7 @@ type CronConfig struct {
 	Crontab *crontab.File
 	Content []byte
 
+	MaxRuns   int         // see [jobset.Config]
 	Checks    CheckConfig // without health checks
 	Placement []highlander.Option
 
@@ -146,6 +147,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	}
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    name,
+		MaxRuns: n.cfg.MaxRuns,
 		Logger:  n.log,
 		Options: slices.Concat(n.cfg.Placement, checks.Options()),
 		OnChange: func(singletons []*highlander.Singleton, jobs []*cron.Scheduler) {
@@ -226,6 +228,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		Command:   command,
 		RawOutput: job.RawOutput,
 		Tail:      tail,
+		Started:   func() { cronline.ReportStarted(ctx) },
 		Deadline: func() time.Time {
 			if n.kill.Err() != nil {
 				return time.Now()

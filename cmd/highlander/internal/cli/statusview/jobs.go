@@ -151,8 +151,8 @@ func age(d time.Duration) string {
 // no judgement of its own.
 func (j Job) state(now time.Time) string {
 	state := []string{j.activity(now)}
-	if len(j.Earlier) > 0 {
-		state = append(state, fmt.Sprintf("%d runs at once", len(j.Earlier)+1))
+	if going := len(j.goingRuns()); going > 1 {
+		state = append(state, fmt.Sprintf("%d runs at once", going))
 	}
 	if j.Paused && j.Problem != problems.Paused {
 		state = append(state, j.pauseText())
@@ -168,15 +168,30 @@ func (j Job) activity(now time.Time) string {
 	switch {
 	case j.Holder == "" && j.Problem != problems.NoHolder: // as while it follows its crontab to another node
 		return "not held"
-	case j.Holder != "" && j.Running == nil && j.Queued:
-		return "queued behind late runs"
-	case j.Holder == "", j.Running == nil:
+	case j.Holder == "":
 		return ""
-	case j.Running.Outcome != "":
-		return "retrying at " + j.format(j.RetryAt)
 	}
-	oldest := slices.MinFunc(append(slices.Clip(j.Earlier), *j.Running), func(a, b cron.Result) int { return a.Started.Compare(b.Started) })
-	return "running for " + max(0, now.Sub(oldest.Started)).Round(time.Second).String()
+
+	var running, waiting string
+	if going := j.goingRuns(); len(going) > 0 {
+		oldest := slices.MinFunc(going, func(a, b cron.Result) int { return a.Started.Compare(b.Started) })
+		running = "running for " + max(0, now.Sub(oldest.Started)).Round(time.Second).String()
+	}
+	switch awaitsRetry := j.Running != nil && j.Running.Outcome != ""; {
+	case j.Queued, awaitsRetry && j.RetryAt.Before(now):
+		waiting = "queued"
+	case awaitsRetry:
+		waiting = "retrying at " + j.format(j.RetryAt)
+	}
+	return joinNonEmpty(running, waiting)
+}
+
+// goingRuns returns the open runs that do not wait for an attempt.
+func (j Job) goingRuns() []cron.Result {
+	if j.Running == nil {
+		return nil
+	}
+	return slices.DeleteFunc(append([]cron.Result{*j.Running}, j.Earlier...), func(r cron.Result) bool { return r.Outcome != "" })
 }
 
 func (j Job) problemText(now time.Time) string {
@@ -218,6 +233,8 @@ func (j Job) formatResults() string {
 		switch {
 		case outcome == "" && j.Holder == "": // the next holder will record that
 			outcome = string(cron.Interrupted)
+		case r.Outcome == cron.Interrupted && r.Attempts == 0:
+			outcome = "queued"
 		case outcome == "":
 			outcome = "running"
 		case r.Attempts > 0 && (r.Duration > 0 || r.Outcome != cron.Interrupted):

@@ -1,0 +1,124 @@
+package jobset
+
+import (
+	"cmp"
+	"time"
+
+	"highlander/internal/crontab/cronline"
+)
+
+// maxStarting is how many runs may be between the save of their tick and the start of their command.
+// Hundreds at once would leave a small node no CPU time to renew its leases, and all of their ticks
+// would be lost with it. One at a time would cost each run a round trip to the server.
+const maxStarting = 16
+
+// place orders the runs that wait for a slot.
+type place struct {
+	tick  time.Time
+	index int64 // of the line in its set
+}
+
+func (p place) isBefore(other place) bool {
+	return cmp.Or(p.tick.Compare(other.tick), cmp.Compare(p.index, other.index)) < 0
+}
+
+// takeSlot returns a slot for a line, or nil. It then notifies the line when its turn has come.
+func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.hasSlotFor(q.enter(l, tick)) {
+		return nil
+	}
+
+	delete(q.waiters, l)
+	q.taken++
+	q.starting++
+	q.wakeFirst()
+	return &slot{queue: q}
+}
+
+func (q *queue) freeSlots() int {
+	free := maxStarting - q.starting
+	if q.maxRuns > 0 {
+		return min(free, q.maxRuns-q.taken)
+	}
+	return free
+}
+
+// hasSlotFor reports whether a slot is left for w when all that are ahead of it have taken theirs.
+func (q *queue) hasSlotFor(w *waiter) bool {
+	free := q.freeSlots()
+	for _, other := range q.waiters {
+		if free <= 0 {
+			return false
+		}
+		if other.isAheadOf(w) {
+			free--
+		}
+	}
+	if q.maxRuns > 0 { // otherwise nothing depends on the exact order
+		free -= q.expectedBefore(w.place)
+	}
+	return free > 0
+}
+
+// isAheadOf reports whether w gets its slot before other, which is not held up.
+func (w *waiter) isAheadOf(other *waiter) bool {
+	// Late runs of one tick are held up by the same runs, so w has only yet to learn that it may go.
+	isAboutToAsk := other.late && w.tick.Equal(other.tick)
+	return w.place.isBefore(other.place) && (!w.heldUp || isAboutToAsk)
+}
+
+// expectedBefore counts the lines before a place whose tick has just come, and which are not waiting.
+// The timers of one tick fire in any order.
+func (q *queue) expectedBefore(p place) (lines int) {
+	now := time.Now()
+	for l, post := range q.posts {
+		next := post.turns[len(post.turns)-1]
+		hasJustCome := next.Started.IsZero() && now.Sub(next.Tick) < cronline.LateAfter
+		if hasJustCome && q.waiters[l] == nil && l.placeOf(next.Tick).isBefore(p) {
+			lines++
+		}
+	}
+	return lines
+}
+
+// wakeFirst notifies the first waiter if there is a slot for it. Taking that slot wakes the next.
+func (q *queue) wakeFirst() {
+	if q.freeSlots() <= 0 {
+		return
+	}
+	var first *waiter
+	for _, w := range q.waiters {
+		if !w.heldUp && (first == nil || w.place.isBefore(first.place)) {
+			first = w
+		}
+	}
+	if first != nil && q.hasSlotFor(first) {
+		notify(first.line.changed)
+	}
+}
+
+// slot implements [cronline.Slot]. The lock of its queue guards its fields.
+type slot struct {
+	queue             *queue
+	started, released bool
+}
+
+func (s *slot) Started() { s.uncount(&s.started, &s.queue.starting) }
+
+func (s *slot) Release() {
+	s.Started()
+	s.uncount(&s.released, &s.queue.taken)
+}
+
+// uncount takes the slot out of one count of its queue, unless that is done.
+func (s *slot) uncount(done *bool, count *int) {
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	if !*done {
+		*done = true
+		*count--
+		s.queue.wakeFirst()
+	}
+}
