@@ -54,10 +54,11 @@ func Check(j *Journal) []Violation {
 
 type checker struct {
 	*Journal
-	cluster  Cluster
-	program  Program
-	children []Child
-	runs     map[string][]*Run // by id
+	fullSpans []Span // set by checkCrontab
+	cluster   Cluster
+	program   Program
+	children  []Child
+	runs      map[string][]*Run // by id
 
 	rule       int // the one that is being applied
 	violations []Violation

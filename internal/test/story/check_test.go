@@ -115,6 +115,9 @@ var plantedFaults = []struct {
 	{"a tick of an edited line twice", 6, "starts again", func(j *Journal, _, _ []*Run) {
 		last(j.RunsOf("edited")).Tick = j.RunsOf("edited")[0].Tick
 	}},
+	{"more runs than the limit", 6, "more than 1 runs", func(j *Journal, _, _ []*Run) {
+		j.Story.Program.Crontab = &Crontab{MaxRuns: 1, Lines: j.Story.Program.Crontab.Lines}
+	}},
 	{"a lost tick of an edited line", 6, "has not started", func(j *Journal, _, _ []*Run) {
 		lost := j.RunsOf("edited")[4] // the first tick after the reload
 		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return r == lost })

@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
 	"highlander/internal/test/suite"
 )
@@ -21,6 +22,7 @@ const crontabName = "shop"
 // its own copy of the file.
 type Crontab struct {
 	Placement Placement // without Spread
+	MaxRuns   int
 	Lines     []Line
 }
 
@@ -73,7 +75,7 @@ func (c Crontab) needsMount() bool { return c.Lines[0].NeedsMount }
 
 func (p *process) wrapCrontab(c Crontab) *jobset.Set {
 	name := Child{Placement: c.Placement, NeedsMount: c.needsMount()}
-	set := jobset.New(p.node, jobset.Config{Name: crontabName, Logger: suite.Logger(), Options: p.options(name)})
+	set := jobset.New(p.node, jobset.Config{Name: crontabName, MaxRuns: c.MaxRuns, Logger: suite.Logger(), Options: p.options(name)})
 	set.Update(p.jobsOf(c, p.Version))
 	return set
 }
@@ -94,6 +96,7 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 			Shutdown: line.Shutdown,
 			Overlap:  line.Overlap,
 			Run: func(ctx context.Context) error {
+				cronline.ReportStarted(ctx)
 				run := p.beginRun(ctx, line.ID)
 				p.record(func(*Journal) { run.CrontabVersion = v })
 				if line.NeedsMount && p.checkEligibility(line.Child) != nil {

@@ -75,6 +75,9 @@ func (d dice) story(c Cluster) Story {
 	if s.Program.Crontab != nil && d.chance(25) {
 		d.addLostMount(&s)
 	}
+	if s.Program.Crontab != nil && d.chance(35) {
+		s.Program.Crontab.MaxRuns = oneOf(d, 1, 1, 2)
+	}
 	return s
 }
 

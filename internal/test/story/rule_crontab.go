@@ -14,6 +14,7 @@ func (c *checker) checkCrontab() {
 	if c.program.Crontab == nil {
 		return
 	}
+	c.fullSpans = c.findFullSpans()
 	for _, line := range c.program.Crontab.Lines {
 		c.checkLineOnce(line)
 		c.checkLineCauses(line)
@@ -30,6 +31,7 @@ func (c *checker) checkCrontab() {
 		c.checkPauseShown(s)
 		c.checkNoneOverdue(s)
 	}
+	c.checkMaxRuns()
 	c.checkRetired()
 }
 

@@ -17,7 +17,7 @@ func (r *Run) releases(tick time.Duration) time.Duration { return min(r.To, r.Fr
 // checkLineOrder requires that a late run waits for the runs of other lines with earlier ticks.
 func (c *checker) checkLineOrder(line Line) {
 	for _, r := range c.runs[line.ID] {
-		if r.From < r.Tick+lateAfter+noticeTime || c.mayHaveWaitedForServer(r) {
+		if r.From < r.Tick+lateAfter+noticeTime || c.mayHaveWaitedForServer(r) || c.mayHaveWaitedForSlot(r) {
 			continue
 		}
 		for _, other := range c.program.Crontab.Lines {
@@ -51,6 +51,7 @@ func (c *checker) mayHaveWaitedForServer(r *Run) bool {
 
 // turnOf returns by when a tick must start that would be due by a deadline if no other line were late.
 func (c *checker) turnOf(line Line, tick, deadline time.Duration, available availability) time.Duration {
+	deadline = c.freeSlotAfter(deadline, available)
 	saving := Span{tick, tick + noticeTime} // a tick becomes late if an outage holds up its save
 	isOnTime := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
 		return r.Tick >= tick && r.LeaseSince < tick-handOverTime && c.outageOf(r.Process, saving) == nil
@@ -61,7 +62,7 @@ func (c *checker) turnOf(line Line, tick, deadline time.Duration, available avai
 
 	for _, r := range c.Runs {
 		if r.CrontabVersion != 0 && r.ID != line.ID && r.Tick < tick && r.From <= deadline {
-			deadline = max(deadline, available.deadline(r.releases(tick)))
+			deadline = c.freeSlotAfter(max(deadline, available.deadline(r.releases(tick))), available)
 		}
 	}
 	return deadline

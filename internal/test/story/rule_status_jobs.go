@@ -70,7 +70,7 @@ func (c *checker) isFinal(job Job, runs []*Run) bool {
 
 // checkCrontabStatus checks the name of the crontab or one of its jobs. Their commands are sound, so
 // once all has come to rest, only a run that a stop or a lost mount has cut short or that outlasts its
-// ticks is a problem, or a series of holders that have died.
+// ticks is a problem, or a queue that is too long, or a series of holders that have died.
 func (c *checker) checkCrontabStatus(s status) {
 	atRest := Span{s.at - stableAfter - 2*c.cluster.ttl(), s.at}
 	serves := func(p *Process) bool { return p.serving().covers(atRest) }
@@ -83,7 +83,8 @@ func (c *checker) checkCrontabStatus(s status) {
 	isCutShort := s.problem.Kind == problems.RunFailed && (run.Outcome == cron.Interrupted || run.Error == errNoMount.Error())
 	isSlow := s.problem.Kind == problems.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)
 	isDeathLoop := s.problem.Kind == problems.CrashLoop && c.mayBeDeathLoop(s.ID, s.at)
-	if !isCutShort && !isSlow && !isDeathLoop && !c.isStuckOnBadCopy(s) {
+	isOverloaded := s.problem.Kind == problems.TickMissed && c.program.Crontab.MaxRuns > 0 && job.Queued
+	if !isCutShort && !isSlow && !isOverloaded && !isDeathLoop && !c.isStuckOnBadCopy(s) {
 		c.failf(s.ID, s.at, "the crontab is served, but status shows %q", s.problem.Text())
 	}
 }
