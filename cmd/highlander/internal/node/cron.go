@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,7 @@ type cronNode struct {
 	guards *pool.Pool
 	alarms *Alarm
 	set    *jobset.Set
+	stalls *starvation
 
 	// Set by update.
 	jobCount    atomic.Int64
@@ -140,6 +142,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	n.alarms = n.node.NewAlarm(n.kill)
 	defer n.alarms.Close()
 	ctx = n.alarms.Context(ctx)
+	n.stalls = n.node.watchStarvation(", or limit the runs with --max-runs")
 
 	var reloader *crontab.Reloader
 	if tab := n.cfg.Crontab; tab != nil {
@@ -252,7 +255,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 	case killed:
 		err = fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
 	}
-	return withOutput(err)
+	return withOutput(cmp.Or(n.stalls.explain(context.Cause(ctx), err), err))
 }
 
 // jobEnviron returns the environment of one run of a job.

@@ -199,6 +199,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 	service := &commandService{
 		run:        r.runCommand,
 		output:     func() string { return safeerr.HidePasswords(r.program.output.Tail(), r.clusterURL) },
+		starved:    r.node.watchStarvation("").explain,
 		input:      input,
 		restart:    r.cfg.Restart,
 		minRunTime: r.cfg.MinRunTime,

@@ -20,6 +20,7 @@ import (
 type commandService struct {
 	run        func(context.Context) (guard.Exit, error) // runs the command once, as [program.run] does
 	output     func() string                             // returns the end of the output of the latest run
+	starved    func(cause, err error) error              // as [starvation.explain]
 	input      *guard.Input
 	restart    RestartPolicy
 	minRunTime time.Duration           // as in [RunConfig]
@@ -41,10 +42,15 @@ func (s *commandService) Serve(ctx context.Context) error {
 		err = nil // the command is done, though highlander or the guard may have failed since
 	}
 
+	starved := s.starved(context.Cause(ctx), err)
 	switch {
 	case errors.Is(err, guard.ErrDeadline) && ctx.Err() == nil:
-		lease, _ := highlander.FromContext(ctx)
-		s.log.Warn("highlander was frozen, and the command has ended", "id", lease.ID)
+		if starved != nil {
+			err = starved
+		} else {
+			lease, _ := highlander.FromContext(ctx)
+			s.log.Warn("highlander was frozen, and the command has ended", "id", lease.ID)
+		}
 		retry.Sleep(ctx, WaitAfterFreeze)
 	case err == nil && (exit.Code != 0 || s.restart == RestartAlways):
 		// If highlander gets a signal, too, the command was shut down and has not failed.

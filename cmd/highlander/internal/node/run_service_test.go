@@ -70,6 +70,7 @@ func TestExitWithZeroIsAFailureOnlyIfAWorkerExitsAtOnce(t *testing.T) {
 			ctx, stop := context.WithCancelCause(t.Context())
 			defer stop(nil)
 			s := &commandService{restart: test.restart, minRunTime: test.minRunTime, input: input, output: func() string { return "why" }}
+			s.starved = func(_, _ error) error { return nil }
 			s.run = func(context.Context) (guard.Exit, error) {
 				time.Sleep(test.ran)
 				if test.stop != nil {
