@@ -111,6 +111,8 @@ func (p *plan) judge(stopped, err error) (outcome Outcome, cause string) {
 	switch {
 	case stopped == ErrTimeout:
 		return TimedOut, fmt.Sprintf("stopped after %v", p.Timeout)
+	case errors.As(err, new(hooks.StarvedError)):
+		return Interrupted, err.Error()
 	case stopped != nil:
 		return Interrupted, stopped.Error()
 	case err == nil:
