@@ -108,6 +108,26 @@ func TestAPollAfterAChangeTransfersOnlyTheChange(t *testing.T) {
 	}
 }
 
+func TestAPollInABurstDoesNotTransferEarlierWritesAgain(t *testing.T) {
+	t.Parallel()
+	source, db, other, last := filledSource(t, 500)
+	_, err := db.Exec("update " + source.Table() + " set written_at = written_at + interval 1 hour") // so they stay recent
+	must(t, err)
+
+	// A write that takes over a second to commit causes a full read, so the best poll counts.
+	var sizes []int
+	for _, key := range []string{"id/a", "id/b", "id/c", "id/d"} {
+		other.put(key, "changed")
+		before := sessionStatus(t, db)["Bytes_sent"]
+		last, err = source.Read(t.Context(), last.Digest)
+		must(t, err)
+		sizes = append(sizes, sessionStatus(t, db)["Bytes_sent"]-before)
+	}
+	if slices.Min(sizes) > 5000 || len(last.Records) != 505 {
+		t.Errorf("the server has sent %v bytes, and the snapshot has %d records", sizes, len(last.Records))
+	}
+}
+
 func TestALargeTableIsScannedLessOften(t *testing.T) {
 	t.Parallel()
 	const ttl = store.DefaultTTL

@@ -141,16 +141,16 @@ var errIncomplete = errors.New("not all changes were read")
 
 // query reads a snapshot with a single statement, which InnoDB answers from one read view.
 func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, scope scope, digest string) (store.Snapshot, error) {
-	cached, cursor := s.cache.Load(), ""
+	cached, from := s.cache.Load(), cursor{}
 	if scope == recentRecords {
 		if !cached.IsAt(digest) {
 			return store.Snapshot{}, errIncomplete
 		}
-		cursor = cached.Cursor
+		from = parseCursor(cached.Cursor)
 	}
 
 	startedAt := time.Now()
-	rows, err := queryRows(ctx, conn, s.selectStatement(d, scope, cursor))
+	rows, err := queryRows(ctx, conn, s.selectStatement(d, scope, from))
 	if err != nil {
 		return store.Snapshot{}, err
 	}
@@ -182,11 +182,12 @@ func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, scope sc
 	snapshot.Digest = marker + " " + checksum
 
 	var table *sqlstore.Table
+	next := from.next(header[0], snapshot.Server, others).String()
 	switch scope {
 	case allRecords:
-		table = sqlstore.NewTable(snapshot.Digest, header[0], others)
+		table = sqlstore.NewTable(snapshot.Digest, next, others)
 	case recentRecords:
-		table = cached.With(snapshot.Digest, header[0], others)
+		table = cached.With(snapshot.Digest, next, others)
 		isSameServer := strings.HasSuffix(cached.Digest, "/"+snapshot.Server) // which is part of the revisions
 		if !isSameServer || strconv.FormatInt(table.Sum(), 10) != header[2] {
 			return store.Snapshot{}, errIncomplete
@@ -221,8 +222,8 @@ func parseRecords(rows [][]string, server string) (sessions []store.Record, othe
 }
 
 // selectStatement returns a query whose rows have a key, a revision, a value, null and a checksum.
-// The header has the next cursor, the number and checksum of the records, the identity and the settings.
-func (s *source) selectStatement(d *dialect, scope scope, cursor string) string {
+// The header has the cursorTime, the number and checksum of the records, the identity and the settings.
+func (s *source) selectStatement(d *dialect, scope scope, from cursor) string {
 	totals := "select 0 as n, 0 as total"
 	if scope != sessionsOnly {
 		totals = fmt.Sprintf("select count(*) as n, sum(%s) as total from %v where not %s", rowChecksum, s.table, isSession)
@@ -233,12 +234,10 @@ func (s *source) selectStatement(d *dialect, scope scope, cursor string) string 
 		records += fmt.Sprintf(" where record_key = %s or %s", literal(markerKey), isSession)
 	}
 	if scope == recentRecords {
-		records += fmt.Sprintf(" or written_at >= cast(%s as datetime(6))", literal(cursor))
+		records += " or " + from.condition()
 	}
 
-	// A row has the time at which its statement began, so the cursor allows a second for the commit.
-	const nextCursor = "cast(now(6) - interval 1 second as binary)"
 	return fmt.Sprintf("select %s %s as k, cast(n as binary) as r, cast(total as binary) as v, %s, %s from (%s) totals"+
 		" union all select record_key, %s, value, null, cast(%s as binary), null, null, null, null, null from %s%s",
-		d.readHint, nextCursor, d.identityColumns(), d.settingsColumns(), totals, rowRevision, rowChecksum, records, noLimit)
+		d.readHint, cursorTime, d.identityColumns(), d.settingsColumns(), totals, rowRevision, rowChecksum, records, noLimit)
 }
