@@ -15,8 +15,6 @@ import (
 // has an allowed form, as in "./backup hunter", is shown.
 func Command(command string) string {
 	syntax := shellPatterns()
-	unquote := strings.NewReplacer(`"`, "", "'", "")
-
 	var shown []string
 	allowed := syntax.program
 	for _, token := range syntax.token.FindAllString(command, -1) {
@@ -37,6 +35,8 @@ func Command(command string) string {
 	}
 	return strings.Join(slices.CompactFunc(shown, func(a, b string) bool { return a == mark && b == mark }), " ")
 }
+
+var unquote = strings.NewReplacer(`"`, "", "'", "")
 
 // shellSyntax only approximates the syntax of the shell, which is enough for text that is never run.
 type shellSyntax struct {
