@@ -5,11 +5,13 @@
 package proc
 
 import (
-	"os"
 	"slices"
 	"strconv"
-	"syscall"
+	"time"
 )
+
+// Tick is the unit of the times in /proc.
+const Tick = 10 * time.Millisecond
 
 // Process is what /proc/PID/stat says.
 type Process struct {
@@ -19,22 +21,13 @@ type Process struct {
 	Parent  int
 	Group   int
 	Session int
+	Started time.Duration // on the boot clock, rounded down to a Tick
 }
 
 // Read returns a process; false if there is none.
 func Read(pid int) (Process, bool) {
-	// Package os does the same at several times the cost.
-	fd, err := syscall.Open("/proc/"+strconv.Itoa(pid)+"/stat", syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
-	if err != nil {
-		return Process{}, false
-	}
-	defer func() { _ = syscall.Close(fd) }()
-	var stat [1024]byte
-	n, err := syscall.Read(fd, stat[:])
-	if err != nil {
-		return Process{}, false
-	}
-	return parseStat(pid, stat[:n])
+	stat, _ := readFile(path(pid, "stat"), make([]byte, 0, 1024))
+	return parseStat(pid, stat)
 }
 
 // parseStat parses "PID (NAME) STATE PARENT GROUP SESSION ...", where the name may hold anything.
@@ -49,38 +42,46 @@ func parseStat(pid int, stat []byte) (Process, bool) {
 	p := Process{PID: pid, Name: string(stat[begin+1 : end]), State: stat[end+len(") ")]}
 
 	rest := stat[end+len(") S "):]
-	for _, field := range []*int{&p.Parent, &p.Group, &p.Session} {
-		space := slices.Index(rest, ' ')
-		if space < 0 {
+	var fields [19][]byte // from the parent to the start time
+	for i := range fields {
+		var found bool
+		if fields[i], rest, found = cut(rest, ' '); !found {
 			return Process{}, false
 		}
-		*field, _ = strconv.Atoi(string(rest[:space]))
-		rest = rest[space+1:]
 	}
+	for i, field := range []*int{&p.Parent, &p.Group, &p.Session} {
+		*field, _ = strconv.Atoi(string(fields[i]))
+	}
+	ticks, _ := strconv.ParseInt(string(fields[len(fields)-1]), 10, 64)
+	p.Started = time.Duration(ticks) * Tick
 	return p, true
+}
+
+// Cgroup returns the cgroup of version 2 that a process is in, without the mount point, or "".
+func Cgroup(pid int) string { return lineAfter(path(pid, "cgroup"), "0::") }
+
+// LockLimit returns the soft RLIMIT_LOCKS of a process, or 0 if that is unlimited or unknown.
+func LockLimit(pid int) uint64 {
+	var soft []byte
+	for rest := []byte(lineAfter(path(pid, "limits"), "Max file locks")); len(soft) == 0 && len(rest) > 0; {
+		soft, rest, _ = cut(rest, ' ')
+	}
+	limit, _ := strconv.ParseUint(string(soft), 10, 64)
+	return limit
 }
 
 // All returns all processes of this machine.
 func All() []Process {
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return nil
-	}
-	defer dir.Close()
-	names, _ := dir.Readdirnames(-1)
 	var all []Process
-	for _, name := range names {
-		if pid, err := strconv.Atoi(name); err == nil {
-			if p, ok := Read(pid); ok {
-				all = append(all, p)
-			}
+	for _, pid := range numberedEntries("/proc") {
+		if p, ok := Read(pid); ok {
+			all = append(all, p)
 		}
 	}
 	return all
 }
 
-// Children returns the children of a process. It does not read /proc/PID/task/TID/children:
-// not every kernel has that file, and the file may leave some children out.
+// Children returns the children of any process. It reads all of /proc, unlike a [Family].
 func Children(parent int) []Process {
 	var children []Process
 	for _, p := range All() {

@@ -3,13 +3,14 @@
 //
 // Between highlander and the command stands one more process, the guard: this binary in
 // a hidden mode, which package guardproc implements. A [Client] starts its guard while highlander
-// still waits for its lease, and keeps it for one command after another. A [Group] starts one for
-// each command.
+// still waits for its lease, and keeps it for one command after another. A [Group] starts up to
+// eight guards on demand and keeps them. Further commands share those.
 //
 //	highlander --> guard --> command --> whatever it forks
 //
-// A pipe tells highlander and the guard of each other's death. On Linux both are
-// subreapers: they become the parent of orphaned processes, daemons included.
+// Orders go through a socket and reports through a pipe, which also tell each side of the other's
+// death. On Linux both are subreapers: they become the parent of orphaned processes, daemons
+// included.
 //
 //	highlander is killed       the guard ends the command
 //	highlander is frozen       the guard ends the command at the deadline
@@ -28,6 +29,14 @@
 //
 // When the main process of a command ends, a Client stops the others. In a Group they may keep
 // running, and all of the above still applies to them.
+//
+// Commands that share a guard have their own deadlines, and are stopped one by one. Sharing has
+// three limits:
+//   - When the guard is killed, all its commands are.
+//   - A start that hangs delays the guard's later starts, but no deadline.
+//   - The guard recognizes an orphan by an inherited mark, its cgroup or its process group. An orphan
+//     that has lost all three, such as a daemon behind su where there are no cgroups, belongs to every
+//     run of the guard that began before it. They all last while it does, and stopping one stops it.
 //
 // Where highlander may make a cgroup (cgroup v2, Linux 5.14, as root or in a subtree that
 // was delegated), the command runs in one of its own. The kernel then kills all of it at
@@ -103,7 +112,8 @@ type Task struct {
 	KeepInput           bool             // as in [Options]
 	Deadline            func() time.Time // as for [Client.Run]
 
-	// Started, if set, is called when the main process runs. It must not block.
+	// Started, if set, is called when the main process runs. It must not block. From then on, the
+	// caller may close Output and ErrorOutput.
 	Started func()
 
 	// Background is called at most once, with the exit of the main process, if that has ended

@@ -3,10 +3,12 @@
 package guard
 
 import (
+	"cmp"
 	"os"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 )
 
 // ClaimInherited returns the descriptors above 2 that this process was started with, for
@@ -42,6 +44,30 @@ func keepFromChildren() (inherited []int) {
 		}
 	}
 	return inherited
+}
+
+// streams returns the standard input, output and error of the task's command. As in package os/exec,
+// Fd makes a pipe of this process blocking, which commands expect.
+func (t Task) streams(emptyInput *os.File) []int {
+	stdin, stdout, stderr := os.Stdin, os.Stdout, os.Stderr
+	if t.Output != nil {
+		stdout, stderr = t.Output, cmp.Or(t.ErrorOutput, t.Output)
+		allowReopening(t.Output)
+		allowReopening(t.ErrorOutput)
+	}
+	// Only the foreground process group may read from a terminal.
+	if t.Output != nil && !t.KeepInput || term.IsTerminal(int(stdin.Fd())) {
+		stdin = emptyInput
+	}
+	return []int{int(stdin.Fd()), int(stdout.Fd()), int(stderr.Fd())}
+}
+
+// allowReopening lets a command of another user open a pipe as /dev/stdout. It leaves a terminal
+// alone, since that has a name by which anybody could open it. output may be nil.
+func allowReopening(output *os.File) {
+	if info, err := output.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+		_ = output.Chmod(0o666) // the command still has the descriptor
+	}
 }
 
 // duplicate returns a duplicate of a socket. The Fd of a file that comes from package net would

@@ -3,10 +3,12 @@ package guard
 import (
 	"errors"
 	"log/slog"
+	"syscall"
 	"testing"
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/test/suite"
 )
 
 func TestGroupEndsTheSessionAfterItsLastGuard(t *testing.T) {
@@ -17,21 +19,20 @@ func TestGroupEndsTheSessionAfterItsLastGuard(t *testing.T) {
 	}
 	defer group.keeper.life.Close()
 	defer group.Close()
-	member, err := group.start(Task{})
+	member, err := group.members.choose()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer member.Close()
+	member.awaitReady()
 
 	// To the keeper this is the death of highlander. The member lives on, as if its command did.
-	_ = group.keeper.process.Load().pipe.Close()
+	_ = syscall.Shutdown(group.keeper.all()[0].orders.socket, syscall.SHUT_WR)
 	_ = group.keeper.opts.Port.Close()
-	_ = group.opts.Port.Close()
-	_ = member.opts.Port.Close()
+	_ = group.members.opts.Port.Close()
 	time.Sleep(300 * time.Millisecond) // time to do the wrong thing
 	s.mustHaveHeardNothing(t)
 
-	_ = member.process.Load().pipe.Close()
+	_ = syscall.Shutdown(member.orders.socket, syscall.SHUT_WR)
 	s.answer(t, s.asked(t))
 }
 
@@ -48,13 +49,37 @@ func TestGroupStartsNothingIfTheDeadlinePassesWhileTheGuardStarts(t *testing.T) 
 	_, err = group.Run(t.Context(), Task{Command: newListener(t).command(t, "exit:0"), Deadline: func() time.Time {
 		switch calls++; calls {
 		case 1:
-			return time.Now().Add(guardproc.CheckInterval / 2)
+			return time.Now().Add(guardproc.CheckInterval)
 		case 2:
+			time.Sleep(guardproc.CheckInterval) // highlander is frozen
 			guards.Unlock()
 		}
 		return inAnHour()
 	}})
 	if !errors.Is(err, ErrDeadline) {
 		t.Errorf("Run returned %v, want ErrDeadline", err)
+	}
+}
+
+func TestGroupSharesGuardsOnlyAtItsLimit(t *testing.T) {
+	group, err := StartGroup(Options{Logger: discard})
+	suite.Must(t, err)
+	t.Cleanup(group.Close)
+	for range 3 {
+		want(t, await(t, startJob(t, group.members, 0, "exit:3").ended), 3, nil)
+	}
+	if n := len(group.members.all()); n != 1 {
+		t.Errorf("three runs in a row have started %d guards", n)
+	}
+
+	for perGuard := 1; perGuard <= 2; perGuard++ {
+		for range maxGuards {
+			startJob(t, group.members, 1, "join", "hold")
+		}
+		for _, p := range group.members.all() {
+			if _, started := p.runs.count(); started != perGuard {
+				t.Errorf("a guard has %d runs, want %d", started, perGuard)
+			}
+		}
 	}
 }

@@ -79,7 +79,11 @@ func (l startLog) awaitStart(t testing.TB) {
 	}
 }
 
-func (c *Client) pid() int { return c.process.Load().process.Pid }
+func (c *Client) pid() int {
+	p := c.all()[0]
+	<-p.spawned
+	return p.pid
+}
 
 func inAnHour() time.Time { return time.Now().Add(time.Hour) }
 

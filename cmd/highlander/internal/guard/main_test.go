@@ -214,6 +214,11 @@ func (p commandProcess) run(words []string) {
 			if p.isParent {
 				os.Exit(n)
 			}
+		case "parent-wait":
+			if p.isParent {
+				_, _ = syscall.Wait4(-1, nil, 0, nil)
+				os.Exit(0)
+			}
 		case "fork-when-told": // the children carry out the rest of the words
 			told := make(chan os.Signal, 16)
 			signal.Notify(told, syscall.SIGUSR1)
@@ -229,6 +234,10 @@ func (p commandProcess) run(words []string) {
 			p.join()
 		case "become-root":
 			if err := syscall.Setuid(0); err != nil {
+				panic(err)
+			}
+		case "unmark": // as su does
+			if err := unix.Setrlimit(unix.RLIMIT_LOCKS, &unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}); err != nil {
 				panic(err)
 			}
 		case "ignore-term":
@@ -434,7 +443,7 @@ func highlanderMain() {
 	if err != nil {
 		panic(err)
 	}
-	first := g.process.Load()
+	first := g.all()[0]
 	fmt.Fprintln(report, "ready", g.pid())
 	ended := make(chan string, 1)
 	alive := inAnHour
@@ -452,13 +461,17 @@ func highlanderMain() {
 			case "run-and-kill-successor": // the test may kill the guard before Run has begun
 				go func() {
 					exit, err := g.Run(context.Background(), c, func() time.Time {
-						if p := g.process.Load(); p != first {
+						if p := g.all()[0]; p != first {
 							p.kill()
 						}
 						return alive()
 					})
 					ended <- fmt.Sprintf("ended %d %v", exit.Code, err)
 				}()
+			case "run-three":
+				for range 3 {
+					go func() { _, _ = g.run(context.Background(), Task{Command: c, Deadline: alive}) }()
+				}
 			case "keep":
 				go func() {
 					for {

@@ -3,6 +3,7 @@ package guard
 import (
 	"os"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -17,19 +18,23 @@ func maySignalOthers() bool {
 	return err == nil && sets[0].Effective&(1<<unix.CAP_KILL) != 0
 }
 
+// killCommand kills the cgroup of a command whose guard has died.
+func killCommand(_ int, c guardproc.Cgroup) { c.Kill() }
+
 // endOrphans kills the processes that a dead guard has left behind, which become children
 // of this process.
-func endOrphans(_ int, c guardproc.Cgroup) {
-	c.Kill()
+func endOrphans() {
 	for {
 		left := orphans()
 		if len(left) == 0 {
 			return
 		}
-		for _, p := range left {
-			_ = unix.Kill(p.PID, unix.SIGKILL)
+		// Waiting for a process that may not be signaled would spare the children of the others.
+		killed := slices.DeleteFunc(left, func(p proc.Process) bool { return unix.Kill(p.PID, unix.SIGKILL) == unix.EPERM && p.State != 'Z' })
+		if len(killed) == 0 {
+			time.Sleep(guardproc.CheckInterval)
 		}
-		for _, p := range left {
+		for _, p := range killed {
 			if child, err := os.FindProcess(p.PID); err == nil {
 				_, _ = child.Wait()
 			}

@@ -3,8 +3,7 @@
 package guard
 
 import (
-	"cmp"
-	"errors"
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -13,8 +12,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/term"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
 )
@@ -26,84 +23,115 @@ var guards = struct {
 	pids map[int]bool
 }{pids: map[int]bool{}}
 
-// guardProcess is a guard that this process has started.
+// guardProcess is a guard of this process. It takes orders at once, while its process is still being
+// started, so the deadlines of its runs are renewed however long that takes.
 type guardProcess struct {
-	process *os.Process
-	pipe    *os.File               // for orders
-	reports chan guardproc.Message // closed when the guard is gone
-	ready   bool                   // its first report was taken
+	orders  *orderQueue
+	runs    *runTable
+	ctx     context.Context // ends when the guard has died or is being killed
+	cancel  context.CancelFunc
+	cleaned sync.Once
+
+	spawned  chan struct{} // closed when pid or spawnErr is set
+	pid      int
+	spawnErr error
+	ready    chan struct{} // closed when the guard reads orders
+	gone     chan struct{} // closed when the guard and its goroutines have ended
 }
 
-func (c *Client) startGuard() (*guardProcess, error) {
-	ordersR, ordersW, ordersErr := os.Pipe()
-	reportsR, reportsW, reportsErr := os.Pipe()
-	if err := errors.Join(ordersErr, reportsErr); err != nil {
-		return nil, err
+func newGuardProcess(opts Options) (*guardProcess, error) {
+	orders, guardsEnd, err := newOrderQueue()
+	if err != nil {
+		return nil, fmt.Errorf("start the guard: %w", err)
 	}
+	p := &guardProcess{
+		orders:  orders,
+		runs:    newRunTable(orders),
+		spawned: make(chan struct{}),
+		ready:   make(chan struct{}),
+		gone:    make(chan struct{}),
+	}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.send(guardproc.Message{Kind: guardproc.MsgSetup, Session: opts.Session, Inherited: opts.inheritedNumbers()})
+	go p.serve(opts, guardsEnd)
+	return p, nil
+}
+
+func (o Options) inheritedNumbers() []int { return slices.Sorted(maps.Keys(o.Inherited)) }
+
+// serve starts the process, and passes orders and reports until it has ended.
+func (p *guardProcess) serve(opts Options, guardsEnd *os.File) {
+	defer close(p.gone)
+	defer p.runs.close()
+	defer p.orders.close()
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	defer p.cancel()
+	helpers.Go(func() { p.runs.followDeadlines(p.ctx) })
+
+	cmd, reports, err := spawn(opts, guardsEnd)
+	if err != nil {
+		p.spawnErr = fmt.Errorf("start the guard: %w", err)
+		close(p.spawned)
+		return
+	}
+	p.pid = cmd.Process.Pid
+	context.AfterFunc(p.ctx, func() { _ = cmd.Process.Kill() })
+	helpers.Go(func() {
+		defer p.kill()          // a guard that does not read is frozen
+		err := p.orders.flush() // the guard has its session before Start returns
+		close(p.spawned)
+		if err == nil {
+			p.orders.deliver(p.ctx)
+		}
+	})
+
+	var r guardproc.Receiver
+	for r.Receive(reports.Read, p.onReport) == nil {
+	}
+	_ = reports.Close()
+	_ = cmd.Wait() // ReapOrphans may have been first
+	unregister(p.pid)
+}
+
+func (p *guardProcess) onReport(m guardproc.Message) {
+	if m.Kind == guardproc.MsgReady {
+		close(p.ready)
+	} else {
+		p.runs.dispatch(m)
+	}
+}
+
+// spawn starts the process of a guard, and returns the pipe of its reports. It closes orders.
+func spawn(opts Options, orders *os.File) (*exec.Cmd, *os.File, error) {
+	defer func() { _ = orders.Close() }()
+	reports, guardsEnd, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = guardsEnd.Close() }()
 	keepFromChildren()
 
 	cmd := exec.Command(guardproc.Self())
 	cmd.Args = []string{os.Args[0], guardproc.GuardMode}
-	if c.opts.Session.Server != "" {
+	if opts.Session.Server != "" {
 		cmd.Args = append(cmd.Args, guardproc.SessionMode)
 	}
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1") // each processor costs memory
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	if term.IsTerminal(int(os.Stdin.Fd())) || c.opts.Output != nil && !c.opts.KeepInput {
-		cmd.Stdin = nil // only the foreground process group may read from a terminal
+	cmd.Env = guardproc.Environ()
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.ExtraFiles = []*os.File{orders, guardsEnd, opts.Port}
+	if opts.Port == nil {
+		cmd.ExtraFiles[2] = orders // a placeholder
 	}
-	if c.opts.Output != nil {
-		stdout, stderr := c.opts.Output, cmp.Or(c.opts.ErrorOutput, c.opts.Output)
-		allowReopening(stdout)
-		allowReopening(stderr)
-		cmd.Stdout, cmd.Stderr = stdout, stderr
-	}
-	cmd.ExtraFiles = []*os.File{ordersR, reportsW, c.opts.Port}
-	if c.opts.Port == nil {
-		cmd.ExtraFiles[2] = ordersR // a placeholder
-	}
-	inherited := slices.Sorted(maps.Keys(c.opts.Inherited))
-	for _, fd := range inherited {
-		cmd.ExtraFiles = append(cmd.ExtraFiles, c.opts.Inherited[fd])
+	for _, fd := range opts.inheritedNumbers() {
+		cmd.ExtraFiles = append(cmd.ExtraFiles, opts.Inherited[fd])
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	err := startRegistered(cmd)
-	_, _ = ordersR.Close(), reportsW.Close() // else reportsR never ends
-	if err != nil {
-		_, _ = ordersW.Close(), reportsR.Close()
-		return nil, fmt.Errorf("start the guard: %w", err)
+	if err := startRegistered(cmd); err != nil {
+		_ = reports.Close()
+		return nil, nil, err
 	}
-	p := &guardProcess{process: cmd.Process, pipe: ordersW, reports: make(chan guardproc.Message)}
-	go func() {
-		defer close(p.reports)
-		var r guardproc.Receiver
-		for r.Receive(reportsR.Read, func(m guardproc.Message) { p.reports <- m }) == nil {
-		}
-		_ = reportsR.Close()
-		_ = cmd.Wait() // ReapOrphans may have been first
-		unregister(cmd.Process.Pid)
-		_ = ordersW.Close()
-	}()
-	p.send(guardproc.Message{Kind: guardproc.MsgSetup, Session: c.opts.Session, Inherited: inherited})
-	c.process.Store(p)
-	return p, nil
-}
-
-// allowReopening lets a command of another user open a pipe as /dev/stdout. It leaves a terminal
-// alone, since that has a name by which anybody could open it.
-func allowReopening(output *os.File) {
-	if info, err := output.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
-		_ = output.Chmod(0o666) // the command still has the descriptor
-	}
-}
-
-// awaitReady waits until the guard takes messages, or has died.
-func (p *guardProcess) awaitReady() {
-	if !p.ready {
-		defer time.AfterFunc(startGrace, p.kill).Stop()
-		<-p.reports // MsgReady
-		p.ready = true
-	}
+	return cmd, reports, nil
 }
 
 func startRegistered(guard *exec.Cmd) error {
@@ -122,11 +150,28 @@ func unregister(pid int) {
 	delete(guards.pids, pid)
 }
 
-// send sends a message to the guard. A guard that does not read is frozen: send kills it.
-func (p *guardProcess) send(m guardproc.Message) {
-	if guardproc.Send(orderWriter{p.pipe}, m) != nil {
-		p.kill()
+// awaitReady waits until the guard reads orders, or has died.
+func (p *guardProcess) awaitReady() {
+	defer time.AfterFunc(startGrace, p.kill).Stop()
+	select {
+	case <-p.ready:
+	case <-p.gone:
 	}
 }
 
-func (p *guardProcess) kill() { _ = p.process.Kill() }
+func (p *guardProcess) send(m guardproc.Message) { p.orders.add(order{data: guardproc.Append(nil, m)}) }
+func (p *guardProcess) kill()                    { p.cancel() }
+func (p *guardProcess) isDead() bool             { return p.ctx.Err() != nil }
+
+func (p *guardProcess) hasStartedCommands() bool {
+	_, started := p.runs.count()
+	return started > 0
+}
+
+func (p *guardProcess) cleanUp() error {
+	if p.spawnErr != nil {
+		return p.spawnErr
+	}
+	p.cleaned.Do(endOrphans)
+	return ErrGuardDied
+}

@@ -5,7 +5,6 @@ package guard
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,26 +12,22 @@ import (
 	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
-// fakeGuard records what a run does to it. It never reports by itself, like a frozen guard.
+// fakeGuard never reports by itself, like a frozen guard.
 type fakeGuard struct {
-	deadlines []guardproc.Instant
-	reports   chan guardproc.Message // closed when it is killed
+	shared  bool                   // it runs other commands
+	reports chan guardproc.Message // closed when it is killed
 }
 
-func (g *fakeGuard) send(m guardproc.Message) {
-	if m.Kind == guardproc.MsgDeadline {
-		g.deadlines = append(g.deadlines, m.Deadline)
-	}
-}
-
-func (g *fakeGuard) kill() { close(g.reports) }
+func (g *fakeGuard) send(guardproc.Message)   {}
+func (g *fakeGuard) hasStartedCommands() bool { return g.shared }
+func (g *fakeGuard) kill()                    { close(g.reports) }
+func (g *fakeGuard) cleanUp() error           { return ErrGuardDied }
 
 // startFakeRun returns a run that waits for the report of the start. Its deadline is an hour away.
 func startFakeRun() (*commandRun, *fakeGuard) {
 	g := &fakeGuard{reports: make(chan guardproc.Message, 1)}
 	task := Task{Command: Command{Shutdown: time.Minute}, Deadline: inAnHour}
-	r := &commandRun{task: task, guard: g, log: discard, deadline: guardproc.InstantOf(inAnHour())}
-	r.start(nil, "")
+	r := &commandRun{task: task, guard: g, log: discard, deadline: newDeadline(inAnHour), startDue: time.After(startGrace)}
 	return r, g
 }
 
@@ -42,20 +37,24 @@ func TestGuardIsKilledWhenItsReportIsLate(t *testing.T) {
 	type event func(*commandRun)
 	started := func(r *commandRun) { r.onStarted(0) }
 	stop := (*commandRun).onStop
-	expire := func(r *commandRun) { r.deadline = passedDeadline(); r.onCheck() }
+	expire := func(r *commandRun) { r.deadline.set(passedDeadline()); r.deadline.renew() }
+	killed := (*commandRun).onKilling
+	shared := func(r *commandRun) { r.guard.(*fakeGuard).shared = true }
 
 	for name, tc := range map[string]struct {
 		events []event
 		limit  time.Duration
 		err    error
 	}{
-		"start":                     {nil, startGrace, ErrGuardDied},
-		"stop":                      {[]event{started, stop}, time.Minute + stopGrace, ErrGuardDied},
-		"stop before the start":     {[]event{stop, started}, time.Minute + stopGrace, ErrGuardDied},
-		"deadline":                  {[]event{started, expire}, guardproc.CheckInterval, ErrDeadline},
-		"deadline before the start": {[]event{expire, started}, guardproc.CheckInterval, ErrDeadline},
-		"deadline before the stop":  {[]event{started, expire, stop}, guardproc.CheckInterval, ErrDeadline},
-		"deadline during the stop":  {[]event{started, stop, expire}, guardproc.CheckInterval, ErrDeadline},
+		"start":                       {nil, startGrace, ErrGuardDied},
+		"start beside other commands": {[]event{shared}, 2 * time.Minute, ErrGuardDied},
+		"silence after SIGKILL":       {[]event{started, expire, killed}, stopGrace, ErrDeadline},
+		"stop":                        {[]event{started, stop}, time.Minute + stopGrace, ErrGuardDied},
+		"stop before the start":       {[]event{stop, started}, time.Minute + stopGrace, ErrGuardDied},
+		"deadline":                    {[]event{started, expire}, guardproc.CheckInterval, ErrDeadline},
+		"deadline before the start":   {[]event{expire, started}, guardproc.CheckInterval, ErrDeadline},
+		"deadline before the stop":    {[]event{started, expire, stop}, guardproc.CheckInterval, ErrDeadline},
+		"deadline during the stop":    {[]event{started, stop, expire}, guardproc.CheckInterval, ErrDeadline},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -63,7 +62,7 @@ func TestGuardIsKilledWhenItsReportIsLate(t *testing.T) {
 				for _, happen := range tc.events {
 					happen(r)
 				}
-				defer time.AfterFunc(time.Hour, g.kill).Stop() // ends a run without a limit
+				defer time.AfterFunc(2*time.Minute, g.kill).Stop() // ends a run without a limit
 
 				begin := time.Now()
 				_, err := r.wait(t.Context(), g.reports)
@@ -86,11 +85,11 @@ func TestGuardOwesNoReportWhileTheCommandRuns(t *testing.T) {
 	})
 }
 
-func TestDeadlineIsSentOnlyWhenItHasChanged(t *testing.T) {
-	r, g := startFakeRun()
+func TestDeadlineMovesOnlyWhenItHasChanged(t *testing.T) {
+	d := newDeadline(inAnHour)
 	for _, tc := range []struct {
-		move time.Duration
-		sent bool
+		move  time.Duration
+		moved bool
 	}{
 		{0, false},
 		{deadlineTolerance / 2, false},
@@ -100,39 +99,25 @@ func TestDeadlineIsSentOnlyWhenItHasChanged(t *testing.T) {
 		{time.Second, true},
 		{-2 * time.Hour, true},
 	} {
-		before := r.deadline
-		next := before + guardproc.Instant(tc.move)
-		g.deadlines = nil
-		r.moveDeadline(next)
-
-		want, wantSent := before, []guardproc.Instant(nil)
-		if tc.sent {
-			want, wantSent = next, []guardproc.Instant{next}
+		want, next := d.get(), d.get()+guardproc.Instant(tc.move)
+		if tc.moved {
+			want = next
 		}
-		if r.deadline != want || !slices.Equal(g.deadlines, wantSent) {
-			t.Errorf("after a move by %v the deadline is %v and %v was sent, want %v and %v", tc.move, r.deadline, g.deadlines, want, wantSent)
+		if moved := d.move(next); moved != tc.moved || d.get() != want {
+			t.Errorf("a move by %v returns %v and leaves %v, want %v and %v", tc.move, moved, d.get(), tc.moved, want)
 		}
-	}
-}
-
-func TestPassedDeadlineIsNotExtended(t *testing.T) {
-	r, g := startFakeRun()
-	r.deadline = passedDeadline()
-	r.onCheck()
-	if len(g.deadlines) > 0 || !r.deadline.Passed() {
-		t.Errorf("the guard was sent %v, and the deadline is %v", g.deadlines, r.deadline)
 	}
 }
 
 func TestDeadlineThatPassesDuringTheCheckIsNotExtended(t *testing.T) {
-	current := guardproc.InstantOf(time.Now().Add(10 * time.Millisecond))
-	frozen := func() time.Time {
-		for !current.Passed() {
+	d := newDeadline(func() time.Time { return time.Now().Add(10 * time.Millisecond) })
+	d.read = func() time.Time {
+		for !d.passed() { // highlander is frozen
 			time.Sleep(time.Millisecond)
 		}
 		return inAnHour()
 	}
-	if _, ok := nextDeadline(current, frozen); ok {
+	if _, moved := d.renew(); moved || !d.passed() {
 		t.Error("the deadline was extended")
 	}
 }
@@ -142,7 +127,7 @@ func TestRunFailsIfEitherSideSawTheDeadlinePass(t *testing.T) {
 	if _, err := r.onGone(guardproc.Message{Expired: true}); !errors.Is(err, ErrDeadline) {
 		t.Errorf("the guard saw it, and the run ended with %v", err)
 	}
-	r.deadline = passedDeadline()
+	r.deadline.set(passedDeadline())
 	if _, err := r.onGone(guardproc.Message{}); !errors.Is(err, ErrDeadline) {
 		t.Errorf("highlander saw it, and the run ended with %v", err)
 	}
@@ -167,7 +152,7 @@ func TestBackgroundProcessesAreReportedOnlyIfTheyMayKeepRunning(t *testing.T) {
 				stop()
 			}
 			if tc.deadlinePassed {
-				r.deadline = passedDeadline()
+				r.deadline.set(passedDeadline())
 			}
 			r.onBackgroundDue(ctx)
 			if reported != tc.want {

@@ -29,8 +29,11 @@ func (readWatch) close()         {}
 func newCgroup(*slog.Logger) guardproc.Cgroup { return "" }
 func maySignalOthers() bool                   { return os.Geteuid() == 0 }
 
-// endOrphans ends the process group of the command of a guard that died.
-func endOrphans(group int, _ guardproc.Cgroup) {
+// endOrphans does nothing: only a subreaper inherits orphans.
+func endOrphans() {}
+
+// killCommand ends the process group of a command whose guard has died.
+func killCommand(group int, _ guardproc.Cgroup) {
 	for group != 0 && unix.Kill(-group, 0) != unix.ESRCH {
 		_ = unix.Kill(-group, unix.SIGKILL)
 		time.Sleep(10 * time.Millisecond)

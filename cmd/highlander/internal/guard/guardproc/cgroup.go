@@ -2,7 +2,10 @@
 
 package guardproc
 
-import "os"
+import (
+	"os"
+	"syscall"
+)
 
 // Cgroup is the directory of a control group in which a command runs, and with it
 // everything it forks: a process leaves its session and its parents as it likes, but its
@@ -20,4 +23,4 @@ func (c Cgroup) KillFile() string { return string(c) + "/cgroup.kill" }
 func (c Cgroup) Kill() bool { return c != "" && os.WriteFile(c.KillFile(), []byte("1"), 0) == nil }
 
 // Remove removes the cgroup, unless it still has processes.
-func (c Cgroup) Remove() { _ = os.Remove(string(c)) }
+func (c Cgroup) Remove() { _ = syscall.Rmdir(string(c)) }

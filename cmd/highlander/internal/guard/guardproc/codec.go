@@ -8,16 +8,15 @@ import (
 	"slices"
 )
 
-// Send writes a message in one call of Write.
-func Send(w io.Writer, m Message) error {
-	var c codec
+// Append appends an encoded message to data.
+func Append(data []byte, m Message) []byte {
+	c := codec{data: data}
 	m.fields(&c)
-	_, err := w.Write(c.data)
-	return err
+	return c.data
 }
 
-// Receiver reads messages. Short ones allocate nothing: deadlines come up to ten times a second,
-// and their garbage would grow each guard by 4 MB.
+// Receiver reads messages. Short ones allocate nothing: deadlines come up to ten times a second
+// for each run.
 type Receiver struct {
 	buffer []byte // the start of a message that is not complete yet
 }

@@ -1,7 +1,7 @@
 // Package guardproc is the guard process, and the messages that highlander exchanges with it.
 // Package guard is highlander's side, and describes what the two promise.
 //
-// A node may have hundreds of guards, and initializing all packages of the highlander binary takes
+// A node may have a dozen guards, and initializing all packages of the highlander binary takes
 // 5 MB in each. So a guard that needs no store runs in this package's init function and never
 // returns from it. Go initializes a package as soon as its imports are initialized and no package
 // with an alphabetically earlier path is ready. With the few imports of this package, that is

@@ -5,7 +5,6 @@ package guardproc
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"math/rand"
 	"os"
 	"reflect"
@@ -20,73 +19,83 @@ import (
 
 // Most tests of the guard are in package guard, with real processes.
 
-// guardWithCommand returns a guard whose command runs. At each step, it reads the same deadline.
-func guardWithCommand(t *testing.T, deadline, next Instant) *guard {
+// testGuard is a guard with one command, and the test takes its steps.
+type testGuard struct {
+	*guard
+	run  *run
+	peer int // highlander's end of the socket for both orders and reports
+}
+
+func guardWithCommand(t *testing.T, deadline Instant) testGuard {
 	t.Helper()
-	tree, err := startTree(Command{Path: "/bin/sh", Args: []string{"sh", "-c", "exec sleep 60"}}, commandFiles(nil), "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := &guard{reports: io.Discard, bootTimer: newBootTimer(), pollTimer: time.NewTimer(time.Hour), tree: tree, deadline: deadline, killAt: never}
-	g.pollTimer.Stop()
+	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
+	suite.Must(t, err)
+	launches := make(chan *launch, 1)
+	g := &guard{orders: orderSocket{fd: ends[0]}, reports: outbox{fd: ends[0]}, launches: launches, bootTimer: newBootTimer(), pollTimer: time.NewTimer(time.Hour)}
 	t.Cleanup(func() {
-		for g.killAt = now(); g.tree != nil; runtime.Gosched() {
-			g.check()
+		for _ = syscall.Close(ends[1]); len(g.runs) > 0; runtime.Gosched() {
+			g.step()
 		}
+		_ = syscall.Close(ends[0])
 	})
 
-	var order bytes.Buffer
-	_ = Send(&order, Message{Kind: MsgDeadline, Deadline: next})
-	reads := 0
-	g.read = func(b []byte) (int, error) {
-		if reads++; reads%2 == 0 {
-			return -1, syscall.EAGAIN
-		}
-		return copy(b, order.Bytes()), nil
-	}
-	return g
+	start := Message{Kind: MsgStart, Deadline: never, Command: Command{Path: "/bin/sh", Args: []string{"sh", "-c", "exec sleep 60"}}}
+	suite.Must(t, syscall.Sendmsg(ends[1], Append(nil, start), syscall.UnixRights(0, 1, 2), nil, 0))
+	g.step()
+	result := (<-launches).start()
+	g.onLaunched(result)
+	suite.Must(t, result.err)
+	g.forest.outdated = false // the command is no child of the main thread, so no list would have it
+	g.step()
+	g.pollTimer.Stop()
+	g.runs[0].deadline = deadline
+	return testGuard{guard: g, run: g.runs[0], peer: ends[1]}
 }
 
-// As after a freeze of the whole machine, when highlander wakes before its guard.
-func TestNewDeadlineDoesNotSaveACommandWhoseOldOneHasPassed(t *testing.T) {
-	g := guardWithCommand(t, now(), never)
-	if g.step(); !g.expired {
-		t.Error("the command lives on")
+func (g testGuard) stepAfter(order []byte) {
+	_, _ = syscall.Write(g.peer, order)
+	g.step()
+}
+
+func TestDeadlineThatIsReadLateCountsOnlyIfItWasIssuedInTime(t *testing.T) {
+	for name, delay := range map[string]Instant{"in time": -1, "too late": 0} {
+		t.Run(name, func(t *testing.T) {
+			passed := Now()
+			g := guardWithCommand(t, passed)
+			g.stepAfter(Append(nil, Message{Kind: MsgDeadline, Deadline: never, Issued: passed + delay}))
+			if want := delay >= 0; g.run.expired != want {
+				t.Errorf("expired is %v, want %v", g.run.expired, want)
+			}
+		})
 	}
 }
 
-// The test seeks the deadline that passes in the middle of a check. A command that is killed without
-// having expired would count as one that has ended by itself.
+// A command that is killed without having expired would count as one that has ended by itself.
 func TestCommandThatIsKilledAtItsDeadlineHasExpired(t *testing.T) {
-	g := guardWithCommand(t, never, never)
-	g.tree.cgroup = Cgroup(t.TempDir()) // takes the first kill, and spares the command
-
-	const step = 50 * time.Nanosecond
-	var left time.Duration
-	for range 100 {
-		g.expired, g.killAt, g.tree.killed = false, never, false
-		g.deadline = now() + Instant(left)
-		g.check()
-		switch {
-		case g.tree.killed != g.expired:
-			t.Fatalf("%v before the deadline: killed is %v, and expired is %v", left, g.tree.killed, g.expired)
-		case g.expired:
-			left += step
-		default:
-			left -= step
+	deadline := Now()
+	r := guardWithCommand(t, deadline).run
+	r.tree.cgroup = Cgroup(t.TempDir()) // takes the first kill, and spares the command
+	for _, at := range []Instant{deadline - 1, deadline} {
+		if r.check(at); r.tree.killed != (at == deadline) || r.expired != r.tree.killed {
+			t.Errorf("%d ns before the deadline: killed is %v, and expired is %v", deadline-at, r.tree.killed, r.expired)
 		}
+	}
+	r.moveDeadline(never, deadline-1)
+	if r.check(deadline); !r.expired {
+		t.Error("the deadline of a killed command was extended")
 	}
 }
 
 func TestWatchingACommandMakesNoGarbage(t *testing.T) {
-	g := guardWithCommand(t, never-1, never)
-	if allocations := testing.AllocsPerRun(100, g.step); allocations > 0 || g.deadline != never {
-		t.Errorf("%v allocations for each deadline, which is now %v", allocations, g.deadline)
+	g := guardWithCommand(t, never)
+	order := Append(nil, Message{Kind: MsgDeadline, Deadline: never - 1})
+	if allocations := testing.AllocsPerRun(100, func() { g.stepAfter(order) }); allocations > 0 || g.run.deadline != never-1 {
+		t.Errorf("%v allocations for each deadline, which is now %v", allocations, g.run.deadline)
 	}
 }
 
 func TestGuardSleepsUntilItsDeadline(t *testing.T) {
-	g := guardWithCommand(t, never, now()+Instant(time.Hour))
+	g := guardWithCommand(t, Now()+Instant(time.Hour))
 	g.step()
 	if g.pollTimer.Stop() {
 		t.Error("the guard polls")
@@ -103,7 +112,7 @@ func TestGuardSleepsUntilItsDeadline(t *testing.T) {
 }
 
 func TestGuardWithoutABootTimerPolls(t *testing.T) {
-	g := guardWithCommand(t, never, never)
+	g := guardWithCommand(t, never-1)
 	g.bootTimer = bootTimer{}
 	g.step()
 	select {
@@ -119,7 +128,7 @@ func emptyAsNil[T any](list []T) []T { return append([]T(nil), list...) }
 func TestEachFieldOfAMessageArrives(t *testing.T) {
 	arrives := func(m Message) bool {
 		if m.Kind == MsgDeadline {
-			m = Message{Kind: m.Kind, Deadline: m.Deadline}
+			m = Message{Kind: m.Kind, Run: m.Run, Deadline: m.Deadline, Issued: m.Issued}
 		}
 		m.Inherited, m.Paths = emptyAsNil(m.Inherited), emptyAsNil(m.Paths)
 		m.Command.Args, m.Command.Env = emptyAsNil(m.Command.Args), emptyAsNil(m.Command.Env)
@@ -130,7 +139,7 @@ func TestEachFieldOfAMessageArrives(t *testing.T) {
 		// The sender dies in the middle of a third message.
 		var pipe bytes.Buffer
 		for _, m := range []Message{m, {}, m} {
-			_ = Send(&pipe, m)
+			pipe.Write(Append(nil, m))
 		}
 		pipe.Truncate(pipe.Len() - 1)
 

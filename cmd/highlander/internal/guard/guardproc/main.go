@@ -29,7 +29,7 @@ const (
 const (
 	fdOrders    = 3 // messages from highlander; ends when highlander is gone
 	fdReports   = 4 // messages to highlander; ends when the guard is gone
-	fdPort      = 5 // stays open until the command is gone; may be a duplicate of fdOrders
+	fdPort      = 5 // stays open until all commands are gone; may be a duplicate of fdOrders
 	fdInherited = 6 // the first descriptor that commands inherit; the others follow
 )
 
@@ -58,6 +58,13 @@ func HasSession() bool {
 	return len(os.Args) == 3 && os.Args[1] == GuardMode && os.Args[2] == SessionMode
 }
 
+// Environ returns the environment of a guard.
+//
+// A fork occupies one of Go's processors until the program is loaded, and a garbage collection that
+// began meanwhile would stop all goroutines for that long. So a guard has a second processor, and
+// collects its garbage itself, between starts. More processors would only cost memory.
+func Environ() []string { return append(os.Environ(), "GOMAXPROCS=2", "GOGC=off", "GOMEMLIMIT=off") }
+
 // Self returns the path of this binary. On Linux it stays valid when the file is replaced.
 func Self() string {
 	if runtime.GOOS == "linux" {
@@ -78,24 +85,23 @@ func Serve() Session {
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
 	_ = BecomeSubreaper() // highlander has done the same without an error
+	_ = syscall.SetNonblock(fdReports, true)
 
-	// A goroutine that is locked to its thread is expensive to wake, so another one serves.
-	calls, returned := make(chan func()), make(chan struct{})
+	launches, launched := make(chan *launch, 1), make(chan launchResult, 1)
 	g := &guard{
-		read:       func(b []byte) (int, error) { return syscall.Read(fdOrders, b) },
-		reports:    os.NewFile(fdReports, "reports"),
-		mainThread: func(f func()) { calls <- f; <-returned },
-		bootTimer:  newBootTimer(),
-		pollTimer:  time.NewTimer(CheckInterval),
+		orders:    orderSocket{fd: fdOrders},
+		reports:   outbox{fd: fdReports},
+		launches:  launches,
+		bootTimer: newBootTimer(),
+		pollTimer: time.NewTimer(CheckInterval),
 	}
-	g.report(Message{Kind: MsgReady})
+	g.reports.add(Message{Kind: MsgReady})
 	go func() {
-		defer close(calls)
-		g.serve(watchReadable(fdOrders), children)
+		defer close(launches)
+		g.serve(watchReadable(fdOrders), children, launched)
 	}()
-	for f := range calls {
-		f()
-		returned <- struct{}{}
+	for l := range launches {
+		launched <- l.start()
 	}
 
 	port := os.NewFile(fdPort, "port")
@@ -103,7 +109,6 @@ func Serve() Session {
 		_, _ = io.Copy(io.Discard, port) // until highlander and all other guards have closed the pipe
 	}
 	_ = port.Close() // an embedded cluster now sees that this node has ended
-	g.cgroup.Remove()
 	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
 		_ = stream.Close() // a reader of the output may wait for its end
 	}

@@ -10,9 +10,13 @@ import (
 	"highlander/internal/sys/boottime"
 )
 
-// Message goes through the pipes between highlander and the guard.
+// RunID identifies a run among those of its guard.
+type RunID int64
+
+// Message is an order from highlander to the guard, or a report from the guard.
 type Message struct {
 	Kind Kind
+	Run  RunID // all but MsgSetup, MsgSignal and MsgReady
 
 	Session   Session        // MsgSetup
 	Inherited []int          // MsgSetup: the numbers that commands expect for the descriptors from fdInherited on
@@ -22,6 +26,7 @@ type Message struct {
 	Cgroup    Cgroup         // MsgStart: of the command
 	LifeLink  string         // MsgStart: the command's link to the life file of the node, or ""
 	Deadline  Instant        // MsgStart, MsgDeadline
+	Issued    Instant        // MsgDeadline: when highlander had read Deadline
 	Signal    syscall.Signal // MsgSignal
 	PID       int            // MsgStarted: the command, and its process group
 	Exit      Exit           // MsgExited
@@ -33,7 +38,9 @@ type Message struct {
 // fields passes each field to c, which encodes or decodes it.
 func (m *Message) fields(c *codec) {
 	number(c, &m.Kind)
+	number(c, &m.Run)
 	number(c, &m.Deadline)
+	number(c, &m.Issued)
 	if m.Kind == MsgDeadline {
 		return
 	}
@@ -85,15 +92,16 @@ type Kind uint8
 const (
 	// From highlander.
 	MsgSetup    Kind = iota + 1 // the first message: what does not change
-	MsgStart                    // start a command
+	MsgStart                    // start a command; its three standard streams come with the message
 	MsgDeadline                 // until when the command may live
-	MsgSignal                   // signal the main process; SIGKILL ends all of the command
+	MsgSignal                   // signal each main process; SIGKILL ends all processes
 	MsgStop                     // send the stop signal, and SIGKILL when the time is up
 
 	// From the guard.
 	MsgReady   // the guard takes messages
 	MsgStarted // the command runs
 	MsgExited  // the main process of the command ended
+	MsgKilling // the command was sent SIGKILL; repeated until it is gone
 	MsgGone    // nothing of the command is left
 )
 
@@ -105,9 +113,9 @@ const never Instant = math.MaxInt64
 
 // InstantOf converts t. A freeze between the readings of the two clocks makes the result earlier.
 func InstantOf(t time.Time) Instant {
-	boot := now()
+	boot := Now()
 	return boot + Instant(boottime.Until(t))
 }
 
 // Passed reports whether i is now or in the past.
-func (i Instant) Passed() bool { return now() >= i }
+func (i Instant) Passed() bool { return Now() >= i }

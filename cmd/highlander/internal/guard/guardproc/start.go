@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -14,6 +15,44 @@ const (
 	executable = 1    // X_OK of access(2)
 	maxPath    = 4096 // PATH_MAX on Linux; other systems allow less
 )
+
+var errTooLate = errors.New("too late to start the command")
+
+// launch is the start of a command. The main thread carries it out, as a file system may block it
+// for any length of time. Only notAfter changes meanwhile.
+type launch struct {
+	order     Message
+	streams   []int        // standard input, output and error
+	inherited []int        // as in [Message]
+	notAfter  atomic.Int64 // the Instant from which the command must not start
+}
+
+type launchResult struct {
+	pid    int
+	cgroup Cgroup // "" unless it has taken the process
+	err    error
+}
+
+func (l *launch) start() launchResult {
+	if len(l.streams) != streamCount {
+		return launchResult{err: syscall.EMFILE}
+	}
+	markChildren(l.order.Run) // resolve may fork too
+	command, err := resolve(l.order.Command, l.order.Paths, len(l.inherited) > 0)
+	if Instant(l.notAfter.Load()).Passed() {
+		err = errTooLate
+	}
+	if err != nil {
+		return launchResult{err: err}
+	}
+	return fork(command, l.files(), l.order.Cgroup)
+}
+
+func (l *launch) close() {
+	for _, fd := range l.streams {
+		_ = syscall.Close(fd)
+	}
+}
 
 // resolve looks up the directory and the program of c by name, so that a start uses what a
 // deployment has put there since highlander was started.
@@ -46,12 +85,14 @@ func isProgram(path string) bool {
 	return err == nil && !info.IsDir() && syscall.Access(path, executable) == nil
 }
 
-// commandFiles returns the syscall.ProcAttr.Files with which the guard gives each inherited
-// descriptor the number that it has in highlander.
-func commandFiles(numbers []int) []uintptr {
+// files returns the syscall.ProcAttr.Files of the command. Each inherited descriptor gets the number
+// that it has in highlander.
+func (l *launch) files() (files []uintptr) {
 	const closed = ^uintptr(0)
-	files := []uintptr{0, 1, 2}
-	for i, number := range numbers {
+	for _, fd := range l.streams {
+		files = append(files, uintptr(fd))
+	}
+	for i, number := range l.inherited {
 		for len(files) <= number {
 			files = append(files, closed)
 		}

@@ -8,8 +8,8 @@ import (
 	"highlander/internal/sys/boottime"
 )
 
-// now reads CLOCK_BOOTTIME, which is the same in all processes.
-func now() Instant { return Instant(boottime.Now()) }
+// Now reads CLOCK_BOOTTIME, which is the same in all processes.
+func Now() Instant { return Instant(boottime.Now()) }
 
 // BecomeSubreaper makes this process, instead of init, the parent of descendants that lose theirs.
 func BecomeSubreaper() error {
@@ -26,4 +26,9 @@ func unblockSignals() {
 	const setMask = 2 // SIG_SETMASK
 	var none uint64
 	_, _, _ = syscall.RawSyscall6(syscall.SYS_RT_SIGPROCMASK, setMask, uintptr(unsafe.Pointer(&none)), 0, unsafe.Sizeof(none), 0, 0)
+}
+
+// receiveCloseOnExec is [receive] for descriptors that a concurrent fork must not pass on.
+func receiveCloseOnExec(socket int, data, control []byte) (n int, fds []int, truncated bool, err error) {
+	return receive(socket, data, control, syscall.MSG_CMSG_CLOEXEC)
 }

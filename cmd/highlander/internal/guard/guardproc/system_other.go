@@ -2,11 +2,15 @@
 
 package guardproc
 
-import "golang.org/x/sys/unix"
+import (
+	"syscall"
 
-// now does not use boottime.Now, which counts from the start of each process on these systems:
-// highlander and the guard must mean the same moment.
-func now() Instant {
+	"golang.org/x/sys/unix"
+)
+
+// Now returns the current instant. It does not use boottime.Now, which counts from the start
+// of each process on these systems: highlander and the guard must mean the same moment.
+func Now() Instant {
 	var ts unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) // it cannot fail, and on darwin it runs on in sleep
 	return Instant(ts.Nano())
@@ -22,3 +26,14 @@ type bootTimer struct{ fired <-chan struct{} }
 
 func newBootTimer() bootTimer      { return bootTimer{} }
 func (bootTimer) set(Instant) bool { return false }
+
+// receiveCloseOnExec is [receive] for descriptors that a concurrent fork must not pass on.
+func receiveCloseOnExec(socket int, data, control []byte) (n int, fds []int, truncated bool, err error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	n, fds, truncated, err = receive(socket, data, control, 0)
+	for _, fd := range fds {
+		syscall.CloseOnExec(fd)
+	}
+	return n, fds, truncated, err
+}

@@ -74,10 +74,13 @@ func (o *output) pipeTo(s sink, tail io.Writer) (*os.File, error) {
 	return w, nil
 }
 
+// closeWriters closes highlander's copies of the command's ends. They may be nil, or closed already.
+func (o *output) closeWriters() { _, _ = o.stdout.Close(), o.stderr.Close() }
+
 // finishOutput waits until the output of a run that has ended is copied. If nobody reads it, or a
 // process elsewhere was handed the pipe, the job must not wait: the copy then continues in the backlog.
 func (p *Pool) finishOutput(out *output) {
-	_, _ = out.stdout.Close(), out.stderr.Close() // they may be nil
+	out.closeWriters()
 	copied := make(chan struct{})
 	p.copying.Go(func() {
 		out.copying.Wait()

@@ -1,5 +1,5 @@
-// Package pool runs the commands of "highlander cron": any number at once, each under a guard of
-// its own, with its output logged or passed through.
+// Package pool runs the commands of "highlander cron": any number at once, under the guards of a
+// [guard.Group], with their output logged or passed through.
 //
 // As under cron, what a command starts in the background keeps running when its main process has
 // ended. It stays under the guard, and belongs to the run until it is gone.
@@ -55,7 +55,7 @@ type Request struct {
 	Tail *Tail
 
 	// Deadline returns when all processes of the command are killed: see [guard.Client.Run].
-	// It is not called on the goroutine of Run.
+	// It is not called on the goroutine of Run, and must not block.
 	Deadline func() time.Time
 
 	// Started, if set, is called once when the main process runs, before Run returns and on another
@@ -116,7 +116,14 @@ func (p *Pool) Run(ctx context.Context, req Request) (exit guard.Exit, err error
 	}
 	defer p.finishOutput(out)
 
-	// The guard needs new deadlines while req.Background runs.
+	started := func() {
+		out.closeWriters() // halves the open files of a run
+		if req.Started != nil {
+			req.Started()
+		}
+	}
+
+	// The command must remain supervised while req.Background blocks.
 	background := make(chan guard.Exit, 1)
 	go func() {
 		defer close(background)
@@ -126,7 +133,7 @@ func (p *Pool) Run(ctx context.Context, req Request) (exit guard.Exit, err error
 			ErrorOutput: out.stderr,
 			KeepInput:   p.output == nil,
 			Deadline:    req.Deadline,
-			Started:     req.Started,
+			Started:     started,
 			Background:  func(main guard.Exit) { background <- main },
 		})
 	}()

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	maxLogLine = 16 << 10 // a longer line is logged in pieces
-	maxRawLine = 4 << 20  // a longer line is written in pieces, and other lines may come between them
+	firstBuffer = 512      // most runs print little, and hundreds may run at once
+	maxLogLine  = 16 << 10 // a longer line is logged in pieces
+	maxRawLine  = 4 << 20  // a longer line is written in pieces, and other lines may come between them
 )
 
 // turn is a lock for which a run does not have to wait forever.
@@ -37,12 +38,13 @@ type logSink struct {
 }
 
 func (s *logSink) copy(ctx context.Context, run runName, pipe io.Reader) {
-	lines := bufio.NewReaderSize(pipe, maxLogLine)
-	for {
-		line, _, err := lines.ReadLine()
-		if err != nil {
-			return
-		}
+	lines := bufio.NewScanner(pipe)
+	lines.Buffer(make([]byte, firstBuffer), maxLogLine)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		return bufio.ScanLines(data, atEOF || len(data) == maxLogLine)
+	})
+	for lines.Scan() {
+		line := lines.Bytes()
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}

@@ -1,0 +1,117 @@
+package guardproc
+
+import (
+	"slices"
+	"syscall"
+
+	"highlander/internal/sys/proc"
+)
+
+// forest has the processes of all runs of a guard.
+//
+// The guard is a subreaper, so every process of a run is a child of the guard or descends from one.
+// A child that dies passes its own children to the guard, and stays a zombie until the guard reaps
+// it. So the guard first reaps, and then lists its children, zombies included: a run that owns none
+// of them has no process left, however fast it forks.
+type forest struct {
+	trees  []*tree         // in the order of their starts
+	owners map[int][]*tree // of each known child of the guard: see ownersOf
+
+	// early has the children that were reaped during a start. One may turn out to be the main process.
+	early map[int]syscall.WaitStatus
+
+	hasChildren bool
+	outdated    bool        // a child may have died since the last complete list
+	listed      bool        // the children have been listed since the last reap
+	family      proc.Family // of that list
+}
+
+// add returns the tree of a command that is about to start. Only one command starts at a time.
+func (f *forest) add(id RunID, cgroup Cgroup) *tree {
+	if f.owners == nil {
+		f.owners, f.early = map[int][]*tree{}, map[int]syscall.WaitStatus{}
+	}
+	clear(f.early)
+	t := &tree{forest: f, cgroup: cgroup, mark: markOf(id), began: Now(), told: map[int]bool{}, groups: map[int]bool{}}
+	f.trees = append(f.trees, t)
+	return t
+}
+
+// reap reaps the children that have ended, and brings all trees up to date.
+func (f *forest) reap() {
+	for _, t := range f.trees {
+		t.changed = t.exit != nil
+	}
+	for {
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
+		if pid > 0 {
+			f.onReaped(pid, status)
+		} else if err != syscall.EINTR {
+			f.hasChildren = err == nil
+			break
+		}
+	}
+
+	f.listed = false
+	if f.outdated && f.hasChildren {
+		for _, t := range f.list() {
+			t.changed = true
+		}
+	}
+}
+
+func (f *forest) onReaped(pid int, status syscall.WaitStatus) {
+	for _, t := range f.trees {
+		if t.leader == 0 {
+			f.early[pid] = status
+		} else if t.leader == pid && !t.ended {
+			t.onMainReaped(status)
+		}
+	}
+	f.forget(pid)
+	f.outdated = true
+}
+
+// list finds the owners of new children, and returns them. It does so at most once after each reap.
+func (f *forest) list() (grown []*tree) {
+	if f.listed {
+		return nil
+	}
+	f.listed, f.family = true, proc.Family{}
+	children := f.family.Own()
+	f.outdated = len(children) == 0 // if the guard has children, /proc cannot be read
+
+	// The main thread reaps the child of a failed start by itself.
+	wasReaped := func(pid int) bool { return syscall.Kill(pid, 0) == syscall.ESRCH }
+	for pid := range f.owners {
+		if !slices.Contains(children, pid) && wasReaped(pid) {
+			f.forget(pid)
+		}
+	}
+	for _, pid := range children {
+		if f.owners[pid] != nil {
+			continue
+		}
+		if owners := ownersOf(pid, f.trees); !wasReaped(pid) {
+			f.assign(pid, owners...)
+			grown = append(grown, owners...)
+		}
+	}
+	return grown
+}
+
+func (f *forest) assign(pid int, owners ...*tree) {
+	f.owners[pid] = owners
+	for _, t := range owners {
+		t.children = append(t.children, pid)
+	}
+}
+
+func (f *forest) forget(pid int) {
+	for _, t := range f.owners[pid] {
+		t.children = slices.DeleteFunc(t.children, func(child int) bool { return child == pid })
+		t.changed = true
+	}
+	delete(f.owners, pid)
+}

@@ -1,0 +1,197 @@
+//go:build unix
+
+package guardproc
+
+import (
+	"cmp"
+	"syscall"
+	"time"
+)
+
+// run is one command of a guard, from the order to start it until nothing of it is left. Orders only
+// change its fields, and check acts on them.
+type run struct {
+	id         RunID
+	reports    *outbox
+	cgroup     Cgroup
+	link       lifeLink
+	keep       bool // what the main process leaves behind keeps running
+	stopSignal syscall.Signal
+	signalMain bool
+	shutdown   time.Duration
+
+	launch *launch // nil once the command has started
+	tree   *tree   // nil while the run waits for the main thread
+	gone   bool
+
+	deadline Instant
+	expired  bool             // the deadline has passed
+	signals  []syscall.Signal // still to be sent to the main process
+	stopDue  bool             // the stop signal is still to be sent
+	killAt   Instant          // never until the command is to stop
+	repeatAt Instant          // when SIGKILL is repeated
+}
+
+func newRun(l *launch, reports *outbox) *run {
+	m := &l.order
+	return &run{
+		id:         m.Run,
+		reports:    reports,
+		cgroup:     m.Cgroup,
+		link:       holdLifeLink(m.LifeLink),
+		keep:       m.Keep,
+		stopSignal: cmp.Or(m.Command.StopSignal, syscall.SIGTERM),
+		signalMain: m.Command.SignalMain,
+		shutdown:   max(m.Command.Shutdown, 0),
+		launch:     l,
+		deadline:   m.Deadline,
+		killAt:     never,
+	}
+}
+
+func (r *run) isWaiting() bool    { return r.tree == nil }
+func (r *run) isStopping() bool   { return r.killAt != never }
+func (r *run) waitsForMain() bool { return r.signalMain && !r.tree.ended }
+
+func (r *run) report(m Message) {
+	m.Run = r.id
+	r.reports.add(m)
+}
+
+// moveDeadline takes a deadline that was issued before the current one had passed, however late the
+// guard reads it. After that moment, another node may have taken over.
+func (r *run) moveDeadline(next, issued Instant) {
+	if issued < r.deadline && !r.expired {
+		r.deadline = next
+	}
+}
+
+func (r *run) orderSignal(sig syscall.Signal) {
+	if sig == syscall.SIGKILL {
+		r.killAt = 0
+	} else {
+		r.signals = append(r.signals, sig)
+	}
+}
+
+func (r *run) orderStop() {
+	if !r.isStopping() {
+		r.stopDue, r.killAt = true, Now()+Instant(r.shutdown)
+	}
+}
+
+func (r *run) onStarted(pid int, cgroup Cgroup) {
+	r.launch.close()
+	r.launch = nil
+	r.tree.setLeader(pid, cgroup)
+	r.report(Message{Kind: MsgStarted, PID: pid})
+}
+
+// check does what is due at the given instant, and returns when to check again at the latest.
+func (r *run) check(at Instant) (next Instant) {
+	if r.launch == nil {
+		r.follow()
+	}
+	if r.gone {
+		return never
+	}
+
+	r.expired = at >= r.deadline // highlander has neither renewed the lease nor ended the command
+	end := min(r.killAt, r.deadline)
+	if r.launch != nil {
+		r.launch.notAfter.Store(int64(end))
+	}
+	switch {
+	case at < end:
+		return end
+	case r.isWaiting():
+		r.cancel()
+		return never
+	case at >= r.repeatAt || r.tree.changed:
+		r.kill(at)
+	}
+	return r.repeatAt
+}
+
+// follow reports what has become of a command that has started, and sends it the signals that are due.
+func (r *run) follow() {
+	exit, left := r.tree.exit, r.tree.hasProcesses()
+	if exit != nil {
+		r.tree.exit = nil
+		exit.BeforeDeadline = !r.expired
+		r.report(Message{Kind: MsgExited, Exit: *exit, Others: left})
+	}
+	if !left {
+		r.finish(0)
+		return
+	}
+
+	for _, sig := range r.signals {
+		r.tree.signalMain(sig)
+	}
+	r.signals = nil
+	if exit != nil && !r.keep {
+		r.orderStop()
+	}
+	if r.isStopping() {
+		r.stop(exit != nil)
+	}
+}
+
+// stop sends the stop signal to the processes whose turn it is.
+func (r *run) stop(mainJustEnded bool) {
+	switch {
+	case r.stopDue:
+		r.stopDue = false
+		r.tree.noteGroups()
+		r.sendStopSignal()
+		if r.keep && r.tree.ended {
+			r.tree.stopOtherGroups(r.stopSignal)
+		}
+	case mainJustEnded && r.signalMain:
+		r.sendStopSignal()
+	}
+	if r.tree.changed && !r.waitsForMain() && !r.killAt.Passed() {
+		r.tree.stopOrphans(r.stopSignal)
+	}
+}
+
+// sendStopSignal signals the process group, or the main process while that is to stop first.
+func (r *run) sendStopSignal() {
+	if r.waitsForMain() {
+		r.tree.signalMain(r.stopSignal)
+	} else {
+		r.tree.signalGroup(r.stopSignal)
+	}
+	r.tree.signalGroup(syscall.SIGCONT) // a suspended process handles no signal
+}
+
+func (r *run) kill(at Instant) {
+	r.tree.kill()
+	r.killAt, r.repeatAt = at, at+Instant(CheckInterval)
+	if !r.reports.full { // else these would pile up while highlander is frozen
+		r.report(Message{Kind: MsgKilling})
+	}
+}
+
+// cancel ends a run whose time is up before its start. If it was stopped, it counts as killed.
+func (r *run) cancel() {
+	if !r.expired {
+		r.report(Message{Kind: MsgExited, Exit: Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL, BeforeDeadline: true}})
+	}
+	r.finish(0)
+}
+
+// finish tells highlander, and the other nodes of this host, that nothing of the command is left.
+func (r *run) finish(startError syscall.Errno) {
+	if r.launch != nil {
+		r.launch.close()
+	}
+	if r.tree != nil {
+		r.tree.remove()
+	}
+	r.link.remove()
+	r.cgroup.Remove()
+	r.gone = true
+	r.report(Message{Kind: MsgGone, Errno: startError, Expired: r.expired})
+}

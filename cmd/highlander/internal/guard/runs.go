@@ -1,0 +1,113 @@
+//go:build unix
+
+package guard
+
+import (
+	"context"
+	"sync"
+
+	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/base/retry"
+)
+
+// runTable has the runs of one guard. It passes the guard's reports to them, and their deadlines to
+// the guard. Its methods may be called concurrently.
+type runTable struct {
+	orders *orderQueue
+	added  chan struct{}
+
+	mu      sync.Mutex
+	entries map[guardproc.RunID]*runEntry // nil once the guard has died
+}
+
+type runEntry struct {
+	deadline *deadline
+	reports  chan guardproc.Message
+	started  bool
+}
+
+func newRunTable(orders *orderQueue) *runTable {
+	return &runTable{orders: orders, added: make(chan struct{}, 1), entries: map[guardproc.RunID]*runEntry{}}
+}
+
+// start sends the order that starts a run, and returns the run's reports. Receive them until MsgGone,
+// or until the channel is closed because the guard has died. Keep the order's descriptors open until
+// MsgStarted or that end.
+func (t *runTable) start(id guardproc.RunID, o order, d *deadline) <-chan guardproc.Message {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	reports := make(chan guardproc.Message, 1)
+	if t.entries == nil {
+		close(reports)
+		return reports
+	}
+	t.entries[id] = &runEntry{deadline: d, reports: reports}
+	t.orders.add(o)
+	notify(t.added)
+	return reports
+}
+
+// count returns how many commands are still to start, and how many have started.
+func (t *runTable) count() (starting, started int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.entries {
+		if e.started {
+			started++
+		}
+	}
+	return len(t.entries) - started, started
+}
+
+// dispatch passes a report to its run.
+func (t *runTable) dispatch(m guardproc.Message) {
+	t.mu.Lock()
+	e := t.entries[m.Run]
+	switch m.Kind {
+	case guardproc.MsgStarted:
+		e.started = true
+	case guardproc.MsgGone:
+		delete(t.entries, m.Run)
+	}
+	t.mu.Unlock()
+	e.reports <- m
+}
+
+// close tells all runs that the guard has died. Call it after the last dispatch.
+func (t *runTable) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.entries {
+		close(e.reports)
+	}
+	t.entries = nil
+}
+
+// followDeadlines renews the deadlines until ctx ends. It sleeps while there are no runs.
+func (t *runTable) followDeadlines(ctx context.Context) {
+	for {
+		select {
+		case <-t.added:
+		case <-ctx.Done():
+			return
+		}
+		for retry.Sleep(ctx, untilNextCheck()) && t.renewDeadlines() {
+		}
+	}
+}
+
+// renewDeadlines sends the deadlines that have moved in one write, and reports whether there are runs.
+func (t *runTable) renewDeadlines() (hasRuns bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var data []byte
+	for id, e := range t.entries {
+		if issued, moved := e.deadline.renew(); moved {
+			data = guardproc.Append(data, guardproc.Message{Kind: guardproc.MsgDeadline, Run: id, Deadline: e.deadline.get(), Issued: issued})
+		}
+	}
+	if data != nil {
+		t.orders.add(order{data: data})
+	}
+	return len(t.entries) > 0
+}
