@@ -73,11 +73,8 @@ func (s *state) hasUnstartedRun() bool { return s.Run != nil && s.Run.Attempts =
 // turns returns the runs that are going, and the next one.
 func (l *ledger) turns(now time.Time) []cronline.Turn {
 	var turns []cronline.Turn
-	for _, run := range l.openRuns() {
+	for _, run := range l.goingRuns() {
 		switch {
-		case run.Outcome == Interrupted && !run.Manual: // its rerun waits for a slot
-			turns = append(turns, cronline.Turn{Tick: run.Tick.time()})
-		case run.Outcome != "":
 		case !l.awaitsReport():
 			turns = append(turns, cronline.Turn{Tick: run.Tick.time(), Started: run.started()})
 		case l.plan.Rerun && !l.Paused:

@@ -246,3 +246,33 @@ func TestJobThatCannotStartGivesItsSlotBack(t *testing.T) {
 		n.expectStarts("x@00:01/a")
 	})
 }
+
+func TestTickDoesNotDisplaceAQueuedTrigger(t *testing.T) {
+	inNight(t, func(t *testing.T, n *night) {
+		n.maxRuns = 1
+		y := n.line("y", "01:05", time.Second)
+		y.MaxLate = time.Second
+		n.serve("a", n.atOne("x")[0], y)
+		n.until("1m2s")
+		must(t, n.client.Trigger(t.Context(), "shop/y"))
+		n.until("2m")
+		if got := n.status("shop/y").Counts; got != (cron.Counts{Succeeded: 1, Triggered: 1, Skipped: 1}) {
+			t.Errorf("the line has %+v", got)
+		}
+	})
+}
+
+// The job is saving a skipped tick when its lease ends, and so it stops before its run has ended.
+func TestLostLeaseGivesTheSlotBack(t *testing.T) {
+	inNight(t, func(t *testing.T, n *night) {
+		n.maxRuns, n.ttl = 1, 15*time.Second
+		x := n.line("x", "01:00", time.Hour)
+		x.Schedule, x.MaxLate = "0,3 1 * * * * *", time.Second
+		a := n.serve("a", x, n.line("y", "03:00", 0))
+		n.until("1m2s")
+		heal := a.cutOff()
+		n.until("2m")
+		heal()
+		n.expect("4m", "01:00 x, 03:00 y")
+	})
+}

@@ -127,3 +127,26 @@ func TestJobListMarksAnAcknowledgedFailure(t *testing.T) {
 		t.Errorf("the table or the result lacks the mark:\n%s", text)
 	}
 }
+
+func TestJobListShowsWhatIsQueued(t *testing.T) {
+	going := cron.Result{Started: noon.Add(-time.Minute), Attempts: 1}
+	failed := cron.Result{Outcome: cron.Failed, Attempts: 1}
+	triggered := cron.Result{Outcome: cron.Interrupted, Manual: true}
+	for name, c := range map[string]struct {
+		status cron.Status
+		want   string
+	}{
+		"a tick":                 {cron.Status{Queued: true}, "queued"},
+		"a retry that is due":    {cron.Status{Running: &failed, RetryAt: noon.Add(-time.Second)}, "queued"},
+		"a later retry":          {cron.Status{Running: &failed, RetryAt: noon.Add(time.Second)}, "retrying at 2027-03-01T12:00:01Z"},
+		"a trigger beside a run": {cron.Status{Queued: true, Running: &triggered, Earlier: []cron.Result{going}}, "running for 1m0s, queued"},
+	} {
+		job := Job{Holder: "a#1", Status: &c.status}
+		if got := job.state(noon); got != c.want {
+			t.Errorf("%s: the state is %q, want %q", name, got, c.want)
+		}
+		if results := job.formatResults(); strings.Contains(results, "Z  interrupted") {
+			t.Errorf("%s: nothing was interrupted:%s", name, results)
+		}
+	}
+}
