@@ -169,7 +169,44 @@ func (m unixMilli) time() time.Time {
 
 var errNewerFormat = errors.New("a newer release has written the job's state; upgrade this node")
 
-func decodeState(data []byte) (*state, error) {
+func decodeState(data []byte) (s *state, err error) {
+	if s = decodeKnownState(data); s == nil {
+		if s, err = decodeAnyState(data); err != nil {
+			return nil, err
+		}
+	}
+	if s.Last.IsZero() {
+		return nil, errors.New("the job's state is damaged: it has no last tick")
+	}
+	if slices.Contains(s.Earlier, nil) {
+		return nil, errors.New("the job's state is damaged: an open run is null")
+	}
+	return s, nil
+}
+
+// decodeKnownState is a faster decodeAnyState for a state without unknown fields, and returns nil
+// for other data. A node with --notify decodes all jobs every two seconds.
+func decodeKnownState(data []byte) *state {
+	var known struct {
+		state
+		Results []plainEntry `json:"results"`
+	}
+	strict := json.NewDecoder(bytes.NewReader(data))
+	strict.DisallowUnknownFields()
+	if strict.Decode(&known) != nil || strict.InputOffset() != int64(len(data)) || known.Format != stateFormat {
+		return nil
+	}
+
+	s := known.state
+	s.Results = make([]entry, len(known.Results))
+	for i, e := range known.Results {
+		s.Results[i] = entry(e)
+		s.Results[i].restoreByOperator()
+	}
+	return &s
+}
+
+func decodeAnyState(data []byte) (*state, error) {
 	var head struct {
 		Format int `json:"cron"`
 	}
@@ -184,12 +221,6 @@ func decodeState(data []byte) (*state, error) {
 	var err error
 	if s.unknown, err = unmarshalKeeping(data, s); err != nil {
 		return nil, fmt.Errorf("the job's state is damaged: %w", err)
-	}
-	if s.Last.IsZero() {
-		return nil, errors.New("the job's state is damaged: it has no last tick")
-	}
-	if slices.Contains(s.Earlier, nil) {
-		return nil, errors.New("the job's state is damaged: an open run is null")
 	}
 	return s, nil
 }
@@ -272,8 +303,12 @@ func (e entry) MarshalJSON() ([]byte, error) { return marshalKeeping(plainEntry(
 
 func (e *entry) UnmarshalJSON(data []byte) (err error) {
 	e.unknown, err = unmarshalKeeping(data, (*plainEntry)(e))
-	e.byOperator = e.Outcome == Interrupted && cronline.MeansStopped(e.Error)
+	e.restoreByOperator()
 	return err
+}
+
+func (e *entry) restoreByOperator() {
+	e.byOperator = e.Outcome == Interrupted && cronline.MeansStopped(e.Error)
 }
 
 // unknownFields are the members of a JSON object that a later release has added.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,22 @@ func TestStoredStateIsReadAndUnknownDataKept(t *testing.T) {
 	for _, kept := range []string{`"owner":{"team":"a"}`, `"vetoed":7`, `"rss":42`, `"succeeded":1`} {
 		if !strings.Contains(string(data), kept) {
 			t.Errorf("%s is not in %s", kept, data)
+		}
+	}
+}
+
+func TestOnlyAStateWithoutUnknownFieldsIsDecodedInOnePass(t *testing.T) {
+	const inState, inResult = `"owner":{"team":"a"},`, `,"rss":42`
+	known := strings.NewReplacer(inState, "", inResult, "", `"o":"failed"`, `"o":"interrupted"`, "boom", cronline.ErrStopped.Error()).Replace(storedState)
+	want, err := decodeAnyState([]byte(known))
+	must(t, err)
+	if got := decodeKnownState([]byte(known)); got == nil || !reflect.DeepEqual(got.status(), want.status()) || !got.Results[0].byOperator {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+
+	for _, data := range []string{strings.Replace(storedState, inState, "", 1), strings.Replace(storedState, inResult, "", 1), known + "}"} {
+		if decodeKnownState([]byte(data)) != nil {
+			t.Errorf("a part of %s was dropped", data)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package cronline
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 )
@@ -14,7 +15,8 @@ func KeyOf(id string, checkpoint []byte) Key {
 	var state struct {
 		Key []byte `json:"line_key"`
 	}
-	if json.Unmarshal(checkpoint, &state) == nil && len(state.Key) == len(Key{}) {
+	mayHaveKey := bytes.Contains(checkpoint, []byte(`"line_key"`)) // most have none, and decoding is slow
+	if mayHaveKey && json.Unmarshal(checkpoint, &state) == nil && len(state.Key) == len(Key{}) {
 		return Key(state.Key)
 	}
 	sum := sha256.Sum256([]byte(id))

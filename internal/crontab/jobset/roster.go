@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 
@@ -48,14 +49,22 @@ func (r roster) encode(paused bool) []byte {
 	return data
 }
 
-func decodeRoster(data []byte) (roster, error) {
+// storedKeys returns the keys in the checkpoint of a name.
+func storedKeys(data []byte) (iter.Seq[[]byte], error) {
 	keys, ok := bytes.CutPrefix(data, []byte(cronline.Header))
 	if len(data) > 0 && !ok || len(keys)%len(jobKey{}) != 0 {
 		return nil, errNotRoster
 	}
+	return slices.Chunk(bytes.TrimPrefix(keys, []byte(cronline.PauseMark)), len(jobKey{})), nil
+}
 
+func decodeRoster(data []byte) (roster, error) {
+	keys, err := storedKeys(data)
+	if err != nil {
+		return nil, err
+	}
 	r := roster{}
-	for key := range slices.Chunk(bytes.TrimPrefix(keys, []byte(cronline.PauseMark)), len(jobKey{})) {
+	for key := range keys {
 		r[jobKey(key)] = struct{}{}
 	}
 	return r, nil
@@ -67,6 +76,15 @@ func IsCrontab(checkpoint []byte) bool { return cronline.IsCrontab(checkpoint) }
 // IsRemoved reports whether the job with an id is not in the active version of a named set, given
 // the checkpoint of the name. That is also so for a moment while a job joins.
 func IsRemoved(checkpoint []byte, id string) bool {
-	r, err := decodeRoster(checkpoint)
-	return err == nil && IsCrontab(checkpoint) && !r.has(id)
+	keys, err := storedKeys(checkpoint) // callers ask for every job, so this builds no roster
+	if err != nil || !IsCrontab(checkpoint) {
+		return false
+	}
+	wanted := keyOf(id)
+	for key := range keys {
+		if jobKey(key) == wanted {
+			return false
+		}
+	}
+	return true
 }
