@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -260,14 +259,14 @@ func parseMessage(payload string) (m message, err error) {
 	return m, nil
 }
 
-var revisionAndValue = regexp.MustCompile(`^([\d.]+) (.+)$`)
-
 // parseRecord returns a record as it is stored. A value that was written by hand has no
 // revision, and counts as deleted, also in swap.lua.
 func parseRecord(key, stored string) store.Record {
-	r := store.Record{Key: key}
-	if parts := revisionAndValue.FindStringSubmatch(stored); parts != nil {
-		r.Revision, r.Value = parts[1], parts[2]
+	revision, value, _ := strings.Cut(stored, " ")
+	hasRevision := revision != "" && strings.Trim(revision, "0123456789.") == ""
+	isOneLine := value != "" && !strings.Contains(value, "\n")
+	if !hasRevision || !isOneLine {
+		return store.Record{Key: key}
 	}
-	return r
+	return store.Record{Key: key, Revision: revision, Value: value}
 }
