@@ -33,7 +33,8 @@
 // Commands that share a guard have their own deadlines, and are stopped one by one. Sharing has
 // three limits:
 //   - When the guard is killed, all its commands are.
-//   - A start that hangs delays the guard's later starts, but no deadline.
+//   - A start that hangs delays the guard's later starts, but no deadline. After 10 s, the guard is
+//     killed as soon as none of its commands runs.
 //   - The guard recognizes an orphan by an inherited mark, its cgroup or its process group. An orphan
 //     that has lost all three, such as a daemon behind su where there are no cgroups, belongs to every
 //     run of the guard that began before it. They all last while it does, and stopping one stops it.

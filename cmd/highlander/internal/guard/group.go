@@ -9,7 +9,7 @@ import (
 )
 
 // maxGuards is the number of commands that a [Group] runs at once before they share guards. A guard
-// costs about 1 MB, and wakes ten times a second while it has runs in an embedded cluster.
+// costs about 2 MB, and wakes ten times a second while it has runs in an embedded cluster.
 const maxGuards = 8
 
 // Group has the guards of a node that runs several commands at once. When highlander is killed,
