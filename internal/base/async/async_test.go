@@ -133,12 +133,12 @@ func TestLogThatHangsBlocksNobodyAndSaysHowManyLinesItMissed(t *testing.T) {
 		var text bytes.Buffer
 		mayReturn := make(chan struct{})
 		log := async.Logger(slog.New(hangingHandler{slog.NewTextHandler(&text, nil), mayReturn}))
-		for i := range 2000 {
+		for i := range 6000 {
 			log.Info("line", "number", i)
 		}
 		close(mayReturn)
 		synctest.Wait()
-		if want := "level=WARN msg=\"the log was too slow, and lines were dropped\" lines=976\n"; !strings.HasSuffix(text.String(), want) {
+		if want := "level=WARN msg=\"the log was too slow, and lines were dropped\" lines=1000\n"; !strings.HasSuffix(text.String(), want) {
 			t.Errorf("the log does not end with %q:\n%s", want, text.String()[max(0, text.Len()-500):])
 		}
 	})

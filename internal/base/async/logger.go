@@ -20,6 +20,7 @@ func Logger(log *slog.Logger) *slog.Logger {
 		return log
 	}
 	queue := NewQueue(func(n int) { log.Warn("the log was too slow, and lines were dropped", "lines", n) })
+	queue.limit = logLimit
 	return slog.New(&handler{Handler: log.Handler(), queue: queue})
 }
 

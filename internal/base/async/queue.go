@@ -8,8 +8,14 @@ import (
 	"time"
 )
 
-// limit is how many functions a Queue holds.
-const limit = 1024
+const (
+	// defaultLimit is how many functions a Queue holds.
+	defaultLimit = 1024
+
+	// logLimit is how many lines a Logger holds. A node that loses and regains a crontab of 500 jobs
+	// logs about eight lines for each, faster than it can write them under a CPU limit.
+	logLimit = 5000
+)
 
 // FlushTime is how long a program that ends waits for its last lines and events.
 const FlushTime = time.Second
@@ -19,6 +25,7 @@ const FlushTime = time.Second
 // does, the queue goes on with the next one. All methods may be called
 // concurrently.
 type Queue struct {
+	limit   int
 	dropped func(n int)
 
 	mu      sync.Mutex
@@ -30,13 +37,13 @@ type Queue struct {
 
 // NewQueue returns an empty queue. A full queue drops functions until the queue is
 // empty, then calls dropped with their number.
-func NewQueue(dropped func(n int)) *Queue { return &Queue{dropped: dropped} }
+func NewQueue(dropped func(n int)) *Queue { return &Queue{limit: defaultLimit, dropped: dropped} }
 
 // Call adds f to the queue, and returns at once.
 func (q *Queue) Call(f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.missed > 0 || len(q.calls) == limit {
+	if q.missed > 0 || len(q.calls) == q.limit {
 		q.missed++
 		return
 	}
