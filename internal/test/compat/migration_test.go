@@ -67,7 +67,7 @@ func newMigration(t *testing.T, kind string, from, to *release) *migration {
 		// With this patience, a busy machine does not split the cluster and its data.
 		m.fromURL = "gossip://" + servers.FreeAddr() + "?patience=1m&expect=1"
 	} else {
-		m.fromURL = clusterKinds[kind](t)[0]
+		m.fromURL = startCluster(t, kind)[0]
 	}
 	m.fromURL = withName(m.fromURL, "from")
 	m.toURL = m.successorURL("to")

@@ -31,7 +31,7 @@ func TestMonitoringStays(t *testing.T) {
 	} {
 		t.Run(kind.name, func(t *testing.T) {
 			forEachRelease(t, v01, func(t *testing.T, r *release) {
-				urls, dir := clusterKinds[kind.name](t), t.TempDir()
+				urls, dir := startCluster(t, kind.name), t.TempDir()
 				events := filepath.Join(dir, "events")
 				nodes := map[string]string{"a": servers.FreeAddr(), "b": servers.FreeAddr()}
 				r.startNode(t, withName(urls[0], "a"), dir, "--http", nodes["a"], "--events", events)

@@ -20,7 +20,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 		for _, kind := range old.mixedOn {
 			t.Run(kind, func(t *testing.T) {
 				t.Parallel()
-				d := &deployment{t: t, urls: clusterKinds[kind](t), dir: t.TempDir(), releases: [2]*release{old, current}}
+				d := &deployment{t: t, urls: startCluster(t, kind), dir: t.TempDir(), releases: [2]*release{old, current}}
 
 				d.startAll(old)
 				d.roll(current)

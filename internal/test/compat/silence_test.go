@@ -27,7 +27,7 @@ func TestTwoReleasesFormAQuorum(t *testing.T) {
 // To other nodes, a frozen holder looks like a holder that cannot reach the server.
 func TestRideOutOfTheOtherReleaseIsKnown(t *testing.T) {
 	forEachDirection(t, v04, func(t *testing.T, from, to *release) {
-		url := withName(startRedis(t)[0], "from") + "&ride-out=1h"
+		url := withName(startCluster(t, "redis")[0], "from") + "&ride-out=1h"
 		holder := from.startNode(t, url, t.TempDir())
 		to.awaitStatus(t, url, "a holder", func(s listedStatus) bool { return s.isOn("from") })
 
