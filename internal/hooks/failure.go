@@ -29,13 +29,14 @@ func WithOutput(err error, service any) error {
 }
 
 // StarvedError is the error of a run that was interrupted because its node lacked CPU time. It is
-// recorded in place of the lost lease, which is only a symptom.
+// recorded in place of the lost lease, which is only a symptom. Keep its text within 75 bytes, or the
+// report to the next holder shortens it.
 type StarvedError struct {
 	Err    error // nil if the command has stopped when it was told to
 	Remedy string
 }
 
-func (e StarvedError) Error() string { return "the node was starved of CPU time: " + e.Remedy }
+func (e StarvedError) Error() string { return "starved of CPU: " + e.Remedy }
 func (e StarvedError) Unwrap() error { return e.Err }
 
 // Evidence is what an error says about the command that has caused it.

@@ -142,7 +142,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	n.alarms = n.node.NewAlarm(n.kill)
 	defer n.alarms.Close()
 	ctx = n.alarms.Context(ctx)
-	n.stalls = n.node.watchStarvation(", or limit the runs with --max-runs")
+	n.stalls = n.node.watchStarvation(", or use --max-runs")
 
 	var reloader *crontab.Reloader
 	if tab := n.cfg.Crontab; tab != nil {

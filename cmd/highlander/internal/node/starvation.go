@@ -56,9 +56,9 @@ type stall struct {
 
 // watchStarvation watches for stalls until the node is closed. advice is appended to the remedy.
 func (n *Node) watchStarvation(advice string) *starvation {
-	setting := "its ttl"
+	setting := "ttl"
 	if n.cfg.Cluster.Patience() != 0 {
-		setting = "its patience"
+		setting = "patience"
 	}
 	s := &starvation{root: os.DirFS("/"), log: n.cfg.Log, alternatives: setting + advice}
 	n.Go(s.watch)
@@ -125,9 +125,9 @@ func (s *starvation) explain(cause, err error) error {
 
 func (s *starvation) remedy() string {
 	if cores := readCPULimit(s.root); cores > 0 {
-		return fmt.Sprintf("raise its CPU limit (%.3g) or %s", cores, s.alternatives)
+		return fmt.Sprintf("raise the CPU limit (%.3g) or %s", cores, s.alternatives)
 	}
-	return "raise its share of the host's CPUs or " + s.alternatives
+	return "raise the CPU share or " + s.alternatives
 }
 
 // readCPUWaits returns how long each thread of this process has been ready to run without a CPU, which
