@@ -115,7 +115,7 @@ type Task struct {
 
 	// Started, if set, is called when the main process runs. It must not block. From then on, the
 	// caller may close Output and ErrorOutput.
-	Started func()
+	Started func(pid int)
 
 	// Background is called at most once, with the exit of the main process, if that has ended
 	// by itself and other processes keep running. It must not block. If Background is nil, those

@@ -139,7 +139,7 @@ func (r *commandRun) onStarted(pid int) {
 	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL} // in case the guard dies
 	r.log.Info("command started", "pid", pid, "command", r.task.Command.Args)
 	if r.task.Started != nil {
-		r.task.Started()
+		r.task.Started(pid)
 	}
 }
 

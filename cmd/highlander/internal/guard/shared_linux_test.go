@@ -35,7 +35,7 @@ func orderJob(t *testing.T, s *guardSet, c Command) *job {
 	c.Shutdown = 50 * time.Millisecond
 	go func() {
 		defer close(j.ended)
-		exit, err := s.run(ctx, Task{Command: c, Deadline: j.deadline, Started: func() { close(j.started) }, Background: func(Exit) { close(j.background) }})
+		exit, err := s.run(ctx, Task{Command: c, Deadline: j.deadline, Started: func(int) { close(j.started) }, Background: func(Exit) { close(j.background) }})
 		j.ended <- outcome{exit, err}
 	}()
 	t.Cleanup(func() { await(t, j.ended) })

@@ -231,7 +231,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		Command:   command,
 		RawOutput: job.RawOutput,
 		Tail:      tail,
-		Started:   func() { cronline.ReportStarted(ctx) },
+		Started:   func(int) { cronline.ReportStarted(ctx) },
 		Deadline: func() time.Time {
 			if n.kill.Err() != nil {
 				return time.Now()

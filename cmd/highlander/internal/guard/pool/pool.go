@@ -60,7 +60,7 @@ type Request struct {
 
 	// Started, if set, is called once when the main process runs, before Run returns and on another
 	// goroutine. It must not block. It is not called for a command that does not start.
-	Started func()
+	Started func(pid int)
 
 	// Background, if set, is called once with the exit of the main process, if that has ended by
 	// itself before the deadline and the end of the context, and other processes are still
@@ -116,10 +116,10 @@ func (p *Pool) Run(ctx context.Context, req Request) (exit guard.Exit, err error
 	}
 	defer p.finishOutput(out)
 
-	started := func() {
+	started := func(pid int) {
 		out.closeWriters() // halves the open files of a run
 		if req.Started != nil {
-			req.Started()
+			req.Started(pid)
 		}
 	}
 
