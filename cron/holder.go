@@ -60,7 +60,11 @@ func (h *holder) hold(ctx context.Context) error {
 	defer leave(nil)
 	draining.Go(func() { stopRun(h.drain(ctx)) })
 	defer func() {
-		stopRun(highlander.ErrShutdown)
+		if hooks.IsHeld(h.lease) {
+			stopRun(highlander.ErrShutdown)
+		} else { // a save can fail for that before ctx ends
+			stopRun(highlander.ErrLeaseLost)
+		}
 		for len(h.attempts) > 0 { // for the reports
 			<-h.attemptEnded
 			h.collectAttempts()
