@@ -25,21 +25,36 @@ func readOOMKills(root fs.FS) int {
 	return 0
 }
 
-// readCPULimit returns the lowest limit, in cores, at which the kernel has throttled a cgroup of this
-// process. It returns zero if there is none.
-func readCPULimit(root fs.FS) (cores float64) {
+// cpuLimit is a cgroup that limits the CPU time of this process.
+type cpuLimit struct {
+	dir   string
+	cores float64
+}
+
+func readCPULimits(root fs.FS) (limits []cpuLimit) {
 	for _, dir := range cgroupDirs(root, "cpu") {
-		limit := readText(root, dir, "cpu.max")
-		if limit == "" { // v1
-			limit = readText(root, dir, "cpu.cfs_quota_us") + readText(root, dir, "cpu.cfs_period_us")
+		text := readText(root, dir, "cpu.max")
+		if text == "" { // v1
+			text = readText(root, dir, "cpu.cfs_quota_us") + readText(root, dir, "cpu.cfs_period_us")
 		}
 		var quota, period float64
-		if _, err := fmt.Sscan(limit, &quota, &period); err != nil || quota < 0 { // "max" and -1 mean no limit
-			continue
+		if _, err := fmt.Sscan(text, &quota, &period); err == nil && quota > 0 { // "max" and -1 mean no limit
+			limits = append(limits, cpuLimit{dir: dir, cores: quota / period})
 		}
-		throttled := counterIn(readText(root, dir, "cpu.stat"), "nr_throttled") > 0
-		if throttled && (cores == 0 || quota/period < cores) {
-			cores = quota / period
+	}
+	return limits
+}
+
+// throttledPeriods returns in how many periods the cgroup has used up its CPU time.
+func (l cpuLimit) throttledPeriods(root fs.FS) int {
+	return counterIn(readText(root, l.dir, "cpu.stat"), "nr_throttled")
+}
+
+// lowestReachedLimit returns the lowest CPU limit at which this process has been throttled, or zero.
+func lowestReachedLimit(root fs.FS) (cores float64) {
+	for _, limit := range readCPULimits(root) {
+		if limit.throttledPeriods(root) > 0 && (cores == 0 || limit.cores < cores) {
+			cores = limit.cores
 		}
 	}
 	return cores

@@ -50,7 +50,7 @@ func TestCPULimitIsTheLowestThatHasThrottled(t *testing.T) {
 		for file, text := range c.files {
 			root["sys/fs/cgroup/"+file] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := readCPULimit(root); got != c.want {
+		if got := lowestReachedLimit(root); got != c.want {
 			t.Errorf("%s: the limit is %v, want %v", name, got, c.want)
 		}
 	}

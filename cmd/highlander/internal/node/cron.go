@@ -68,6 +68,7 @@ type cronNode struct {
 	alarms *Alarm
 	set    *jobset.Set
 	stalls *starvation
+	pacer  *startPacer
 
 	// Set by update.
 	jobCount    atomic.Int64
@@ -143,6 +144,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	defer n.alarms.Close()
 	ctx = n.alarms.Context(ctx)
 	n.stalls = n.node.watchStarvation(", or use --max-runs")
+	n.pacer = newStartPacer(os.DirFS("/"))
 
 	var reloader *crontab.Reloader
 	if tab := n.cfg.Crontab; tab != nil {
@@ -231,7 +233,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		Command:   command,
 		RawOutput: job.RawOutput,
 		Tail:      tail,
-		Started:   func(int) { cronline.ReportStarted(ctx) },
+		Started:   func(pid int) { n.reportStarted(ctx, pid) },
 		Deadline: func() time.Time {
 			if n.kill.Err() != nil {
 				return time.Now()
@@ -256,6 +258,15 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		err = fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
 	}
 	return withOutput(cmp.Or(n.stalls.explain(context.Cause(ctx), err), err))
+}
+
+// reportStarted lets the next run start as soon as the pacer allows it. It does not block. ctx ends
+// with the run, and so before the node is closed.
+func (n *cronNode) reportStarted(ctx context.Context, pid int) {
+	n.node.Go(func(context.Context) {
+		n.pacer.await(ctx, func() bool { return isComputing(pid) })
+		cronline.ReportStarted(ctx)
+	})
 }
 
 // jobEnviron returns the environment of one run of a job.

@@ -124,7 +124,7 @@ func (s *starvation) explain(cause, err error) error {
 }
 
 func (s *starvation) remedy() string {
-	if cores := readCPULimit(s.root); cores > 0 {
+	if cores := lowestReachedLimit(s.root); cores > 0 {
 		return fmt.Sprintf("raise the CPU limit (%.3g) or %s", cores, s.alternatives)
 	}
 	return "raise the CPU share or " + s.alternatives
