@@ -40,7 +40,7 @@ FAULTS ?= 1000
 LABS := 8
 
 # The race detector would see nothing in these tests: they run programs that they build, or one goroutine.
-BLACK_BOX := bench examples internal/test/compat internal/test/lab internal/test/portable internal/test/publish
+BLACK_BOX := bench examples internal/test/burst internal/test/compat internal/test/lab internal/test/portable internal/test/publish
 PROTOCOLS := gossip/internal/coordinator store/internal/leasing
 # These tests import all of client-go, which takes minutes to compile for the race detector. CI runs
 # the Kubernetes store under it through the tests of the command, and the soak check runs the rest.
