@@ -25,7 +25,7 @@ spec:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
           readinessProbe: {httpGet: {path: /readyz, port: 7980}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /healthz, port: 7980}, timeoutSeconds: 5}
-          resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs
+          resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your jobs need, and 64Mi for hundreds of lines
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: crontab, mountPath: /etc/highlander}  # with a subPath, edits would not arrive
