@@ -9,8 +9,9 @@ import (
 
 // maxStarting is how many runs may be between the save of their tick and the start of their command.
 // Hundreds at once would leave a small node no CPU time to renew its leases, and all of their ticks
-// would be lost with it. One at a time would cost each run a round trip to the server.
-const maxStarting = 16
+// would be lost with it. One at a time would cost each run a round trip to the server. Sixteen
+// commands that compute can already stall a node with a quarter of a core for over a second.
+const maxStarting = 8
 
 // place orders the runs that wait for a slot.
 type place struct {
