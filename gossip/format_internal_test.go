@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -84,6 +85,31 @@ func TestSilenceIsNotLoggedAsAWrongKey(t *testing.T) {
 	go server.take(there, time.Millisecond)
 	if answer, _ := io.ReadAll(here); len(answer) > 0 || log.Len() > 0 {
 		t.Errorf("the answer is %q, and the log says %q", answer, log.String())
+	}
+}
+
+func TestGreetingThatTimesOutIsNotLoggedAsAWrongKey(t *testing.T) {
+	var log strings.Builder
+	keys, err := newKeys(t.Context(), Config{Keys: [][]byte{make([]byte, 32)}}, suite.Logger())
+	suite.Must(t, err)
+	server := &transport{keys: keys, log: slog.New(slog.NewTextHandler(&log, nil)), refused: reminder{next: time.Now()}}
+	here, there := net.Pipe()
+	taken := make(chan struct{})
+	go func() {
+		defer close(taken)
+		server.take(there, suite.Timeout)
+	}()
+
+	cfg, _ := keys.current()
+	client := tls.Client(here, cfg)
+	suite.Must(t, client.Handshake())
+	suite.Must(t, client.SetDeadline(time.Now()))
+	if _, err := client.Write([]byte("{}\n")); err == nil {
+		t.Error("the greeting has not timed out")
+	}
+	_ = client.Close()
+	if <-taken; log.Len() > 0 {
+		t.Errorf("the log says %q", log.String())
 	}
 }
 

@@ -149,6 +149,12 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
+// hasProvedKey reports whether the other end has shown that it has one of the keys.
+func (s *stream) hasProvedKey() bool {
+	conn, isEncrypted := s.Conn.(*tls.Conn)
+	return isEncrypted && conn.ConnectionState().HandshakeComplete
+}
+
 // greet sends a greeting: a line of JSON, so that another kind of server answers at once.
 func (s *stream) greet(g greeting) error { return json.NewEncoder(s).Encode(g) }
 
@@ -264,6 +270,8 @@ func (t *transport) take(conn net.Conn, within time.Duration) {
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded),
 		isErrno(err, syscall.ECONNRESET, 10054), errors.Is(err, syscall.EPIPE):
 		// A health check has only opened the port, or one end was too slow. That says nothing about keys.
+	case s.hasProvedKey():
+		// If a write of the other end times out, TLS cannot decrypt the record with which it closes.
 	default:
 		t.logRefusal(conn, fmt.Errorf("the key differs, or this is no node: %w", err))
 		_, _ = conn.Write([]byte(tlsAlert))
