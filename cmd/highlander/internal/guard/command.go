@@ -38,6 +38,7 @@
 //   - The guard recognizes an orphan by an inherited mark, its cgroup or its process group. An orphan
 //     that has lost all three, such as a daemon behind su where there are no cgroups, belongs to every
 //     run of the guard that began before it. They all last while it does, and stopping one stops it.
+//     So a command that names su does not share its guard.
 //
 // Where highlander may make a cgroup (cgroup v2, Linux 5.14, as root or in a subtree that
 // was delegated), the command runs in one of its own. The kernel then kills all of it at

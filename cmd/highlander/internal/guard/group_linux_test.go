@@ -3,6 +3,8 @@ package guard
 import (
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -80,6 +82,28 @@ func TestGroupSharesGuardsOnlyAtItsLimit(t *testing.T) {
 			if _, started := p.runs.count(); started != perGuard {
 				t.Errorf("a guard has %d runs, want %d", started, perGuard)
 			}
+		}
+	}
+}
+
+func TestCommandThatNamesSuSharesNoGuard(t *testing.T) {
+	group, err := StartGroup(Options{})
+	suite.Must(t, err)
+	defer group.Close()
+	guardOf := func(line string) string {
+		file := filepath.Join(t.TempDir(), "guard")
+		command := Command{Path: "sh", Args: []string{"sh", "-c", `echo $PPID >"$0" # ` + line, file}}
+		_, err := group.Run(t.Context(), Task{Command: command, Deadline: inAnHour})
+		suite.Must(t, err)
+		pid, err := os.ReadFile(file)
+		suite.Must(t, err)
+		return string(pid)
+	}
+
+	shared := guardOf("backup")
+	for line, want := range map[string]bool{"sum up": true, "cd /; /bin/su - app -c work": false, "runuser app work": false} {
+		if got := guardOf(line) == shared; got != want {
+			t.Errorf("%q uses the shared guard: %t, want %t", line, got, want)
 		}
 	}
 }
