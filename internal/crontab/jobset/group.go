@@ -121,6 +121,7 @@ func (g *group) end(cause error) {
 		for _, l := range g.lines {
 			g.queue.post(l, nil)
 		}
+		g.queue.clearFailures()
 	}()
 	if !g.lease.isHeld() {
 		return

@@ -139,7 +139,9 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case message := <-h.messages:
 			err = h.handleMessage(ctx, message)
 		case <-h.failed:
-			failedCheck = h.checkNode(ctx)
+			if failedCheck = h.checkNode(ctx); failedCheck == nil {
+				h.queue.clearFailures()
+			}
 			err = failedCheck
 		case cause := <-h.badDisk:
 			err = h.leaveBadDisk(ctx, cause)

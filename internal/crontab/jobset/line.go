@@ -224,6 +224,14 @@ func (l *line) Unpin() {
 	l.stopIfIdle()
 }
 
-func (l *line) AttemptFailed()            { notify(l.group.failed) }
+func (l *line) AttemptFailed() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.group.set.Name != "" && !l.closed { // only then is a check certain to follow
+		l.group.queue.countFailure()
+	}
+	notify(l.group.failed)
+}
+
 func (l *line) Changed() <-chan struct{}  { return l.changed }
 func (l *line) Lifetime() context.Context { return l.group.set.lifetime }

@@ -32,6 +32,7 @@ type queue struct {
 	waiters  map[*line]*waiter
 	taken    int // slots that have not been released
 	starting int // taken slots whose attempts have not started
+	failed   int // attempts that count towards maxRuns until the node has been checked
 }
 
 func newQueue(maxRuns int) *queue {

@@ -41,7 +41,7 @@ func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
 func (q *queue) freeSlots() int {
 	free := maxStarting - q.starting
 	if q.maxRuns > 0 {
-		return min(free, q.maxRuns-q.taken)
+		return min(free, q.maxRuns-q.taken-q.failed)
 	}
 	return free
 }
@@ -98,6 +98,22 @@ func (q *queue) wakeFirst() {
 	if first != nil && q.hasSlotFor(first) {
 		notify(first.line.changed)
 	}
+}
+
+// countFailure keeps the slot of a failed attempt from the next run until the node has been checked.
+// Otherwise the whole queue could fail on a node that has lost its mount.
+func (q *queue) countFailure() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.failed++
+}
+
+// clearFailures frees the slots of all failed attempts.
+func (q *queue) clearFailures() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.failed = 0
+	q.wakeFirst()
 }
 
 // slot implements [cronline.Slot]. The lock of its queue guards its fields.

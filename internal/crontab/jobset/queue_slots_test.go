@@ -276,3 +276,24 @@ func TestLostLeaseGivesTheSlotBack(t *testing.T) {
 		n.expect("4m", "01:00 x, 03:00 y")
 	})
 }
+
+func TestQueueWaitsForTheCheckAfterAFailure(t *testing.T) {
+	inNight(t, func(t *testing.T, n *night) {
+		n.maxRuns = 1
+		checkMount := func(context.Context) error {
+			time.Sleep(time.Second)
+			if time.Since(n.begin).Truncate(time.Minute) == time.Minute {
+				return errors.New("no mount")
+			}
+			return nil
+		}
+		lines := n.atOne("x", "y")
+		lines[0].Run, lines[1].Run = checkMount, checkMount
+		onlyIf := highlander.WithEligibility(highlander.Eligibility{Check: checkMount})
+		n.serveSet("a", Config{Name: "shop", Options: []highlander.Option{onlyIf}}, lines...)
+		n.until("5m")
+		if got := n.status("shop/y").Counts; got != (cron.Counts{Succeeded: 1}) {
+			t.Errorf("the queued line has %+v", got)
+		}
+	})
+}
