@@ -16,7 +16,7 @@ import (
 
 var (
 	// ErrRunning is matched by the error of Client.Trigger if a run is going.
-	ErrRunning = errors.New("the last run is still going")
+	ErrRunning = errors.New("the last run is still going, or is queued")
 
 	// ErrNotRunning is matched by the error of [Client.Stop] if there is nothing to stop.
 	ErrNotRunning = errors.New("no run is going")

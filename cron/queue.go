@@ -64,6 +64,20 @@ func (l *ledger) markQueued(tick time.Time) {
 	}
 }
 
+// missQueuedTicks records the ticks that wait in the queue as missed, and reports whether there were any.
+func (l *ledger) missQueuedTicks(now time.Time) bool {
+	waits := l.isQueued() || l.ticket.isWaiting()
+	if !waits || !isDue(l.Next, now) {
+		return false
+	}
+	count, latest := ticksBetween(l.plan.schedule, l.Last, now)
+	if count > 0 {
+		l.pass(Missed, l.Next, count)
+		l.setLast(l.plan, latest)
+	}
+	return count > 0
+}
+
 // isQueued reports whether the tick that is due waits for other jobs.
 func (s *state) isQueued() bool { return s.Queued != 0 && s.Queued == milliOf(s.Next) }
 

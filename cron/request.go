@@ -82,7 +82,7 @@ func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 	case actionReset:
 		applied = l.reset(now)
 	case actionStop: // the holder stops the attempts
-		applied = len(l.openRuns()) > 0 || l.inBackground > 0
+		applied = len(l.openRuns()) > 0 || l.inBackground > 0 || l.missQueuedTicks(now)
 		l.endRetries()
 	default: // of a later release
 		return false
@@ -97,7 +97,10 @@ func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 // is stored like a run that was given back, which the holders of all releases start.
 func (l *ledger) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if !l.hasRoom() || l.hasUnstartedRun() {
+	if l.ticket.isWaiting() && !l.mayBegin(now, now) { // the run that is queued will do the work
+		return false
+	}
+	if !l.hasRoom() {
 		run.Outcome = Skipped
 		l.record(run)
 		return false
@@ -111,16 +114,13 @@ func (l *ledger) trigger(now time.Time) bool {
 }
 
 func (l *ledger) setPaused(now time.Time, paused bool) {
+	if paused {
+		l.missQueuedTicks(now) // they were due before the pause
+	}
 	last := l.Last
 	if l.Paused && !paused { // no catch-up
 		if count, latest := ticksBetween(l.plan.schedule, l.Last, now); count > 0 {
 			l.count(countPaused, count)
-			last = latest
-		}
-	}
-	if paused && !l.Paused && (l.isQueued() || l.ticket.isWaiting()) { // it was due before the pause
-		if count, latest := ticksBetween(l.plan.schedule, l.Last, now); count > 0 {
-			l.pass(Missed, l.Next, count)
 			last = latest
 		}
 	}

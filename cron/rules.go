@@ -127,7 +127,8 @@ func (l *ledger) advance(now time.Time) {
 	l.runAtTakeOver(now)
 	l.retry(now)
 	l.rerunEarlier(now)
-	attemptGoesFirst := l.ticket.isWaiting() || l.plan.Overlap && l.hasBegun()
+	rerunWaits := l.ticket.isWaiting() && (l.awaitsRetry() || l.earlierRerun() != nil)
+	attemptGoesFirst := rerunWaits || l.plan.Overlap && l.hasBegun()
 	if isDue(l.Next, now) && !attemptGoesFirst {
 		l.takeTicks(now)
 	}
@@ -145,7 +146,9 @@ func (l *ledger) retry(now time.Time) {
 	givenBack := l.Run.Attempts == 0
 	switch {
 	case givenBack && l.Run.Manual:
-		l.beginInTurn(now)
+		if l.beginInTurn(now); l.ticket.isWaiting() && isDue(l.Next, now) { // the tick takes its place
+			l.closeRun(l.Run)
+		}
 	case l.Paused, givenBack && isDue(l.Next, now):
 		l.closeRun(l.Run)
 	case l.Run.Outcome == Interrupted:

@@ -40,8 +40,8 @@ If the holder is at its --max-runs, the run is queued.`,
 		short: "Stop the current runs of a job",
 		long: `Stop sends the stop signal to all runs of a job and to their background processes,
 and SIGKILL after the job's --shutdown time. The runs are recorded as interrupted,
-and are neither retried nor rerun. The next tick runs as usual. Stop fails if
-there is nothing to stop.`,
+and are neither retried nor rerun. The next tick runs as usual. If the job only
+has a queued run, that run is missed. Stop fails if there is nothing to stop.`,
 		send: (*cron.Client).Stop,
 		done: "was told to stop",
 	}, {

@@ -247,17 +247,24 @@ func TestJobThatCannotStartGivesItsSlotBack(t *testing.T) {
 	})
 }
 
-func TestTickDoesNotDisplaceAQueuedTrigger(t *testing.T) {
+func TestQueuedRunIsReplacedOnlyByATickAndCanBeStopped(t *testing.T) {
 	inNight(t, func(t *testing.T, n *night) {
 		n.maxRuns = 1
-		y := n.line("y", "01:05", time.Second)
-		y.MaxLate = time.Second
-		n.serve("a", n.atOne("x")[0], y)
+		n.serve("a", n.atOne("x")[0], n.line("y", "01:05", 0))
 		n.until("1m2s")
 		must(t, n.client.Trigger(t.Context(), "shop/y"))
-		n.until("2m")
-		if got := n.status("shop/y").Counts; got != (cron.Counts{Succeeded: 1, Triggered: 1, Skipped: 1}) {
-			t.Errorf("the line has %+v", got)
+		n.until("1m7s")
+		if err := n.client.Trigger(t.Context(), "shop/y"); !errors.Is(err, cron.ErrRunning) {
+			t.Errorf("a trigger beside the queued tick returns %v", err)
+		}
+		if s := n.status("shop/y"); !s.Queued || s.Running != nil || s.Counts != (cron.Counts{Missed: 1, Triggered: 1}) {
+			t.Errorf("the line has %+v", s)
+		}
+
+		must(t, n.client.Stop(t.Context(), "shop/y"))
+		n.expect("2m", "01:00 x")
+		if s := n.status("shop/y"); s.Queued || s.Counts.Missed != 2 {
+			t.Errorf("after the stop, the line has %+v", s)
 		}
 	})
 }
