@@ -124,6 +124,8 @@ var jobFamilies = families[assessedJob]{
 		func(j assessedJob) (float64, bool) { return oneIf(j.Paused), true }},
 	{gauge, "cron_running", "1 if a run is going or waits for a retry, else 0.",
 		func(j assessedJob) (float64, bool) { return oneIf(j.Running != nil), true }},
+	{gauge, "cron_queued", "1 if a run waits for other runs of its crontab, else 0.",
+		func(j assessedJob) (float64, bool) { return oneIf(j.Queued), true }},
 	{gauge, "cron_clock_ahead", "1 if the job's last tick is more than a minute in the future, else 0.",
 		func(j assessedJob) (float64, bool) { return oneIf(j.has[problems.ClockAhead]), true }},
 	{gauge, "cron_due_timestamp_seconds", "The next tick, or the first one that was skipped for the run that is going; absent while the job is paused or queued.",

@@ -193,7 +193,7 @@ func TestQueuedJobIsNotDue(t *testing.T) {
 	registry.MustRegister(metrics.OfJobs(cluster, cron.Wrap(cluster, cron.Job{ID: "purge"})))
 
 	got := gatherJobs(t, registry)
-	if _, isDue := got["highlander_cron_due_timestamp_seconds purge"]; isDue || len(got) == 0 {
+	if _, isDue := got["highlander_cron_due_timestamp_seconds purge"]; isDue || got["highlander_cron_queued purge"] != 1 {
 		t.Errorf("the metrics are %v", got)
 	}
 }

@@ -113,7 +113,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	set.StringVar(&f.id, "id", "", "the `ID` of the job, or with --file the name of the crontab; use the same on every node")
 	set.StringVar(&f.schedule, "schedule", "", "the `SCHEDULE` of the command: five fields as in a crontab, a shorthand such as @daily, or an interval such as @every 90s")
 	set.StringVar(&f.file, "file", "", "run the jobs of this `CRONTAB`, instead of --schedule and a command")
-	set.IntVar(&f.maxRuns, "max-runs", 0, "at most `N` runs go on at once on a node; the others wait, in the order of their ticks and lines (default: no limit)")
+	set.IntVar(&f.maxRuns, "max-runs", 0, "at most `N` runs go on at once on a node; the others wait, in the order of their ticks and lines (default: 0, no limit)")
 	addSystemFlag(set)
 	addClusterFlag(cmd)
 	f.add(set)
