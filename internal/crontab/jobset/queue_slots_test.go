@@ -304,3 +304,23 @@ func TestQueueWaitsForTheCheckAfterAFailure(t *testing.T) {
 		}
 	})
 }
+
+// A late tick has to wait for the runs of earlier ticks. The rerun of its job must not.
+func TestLateTickDoesNotHoldUpAQueuedRerun(t *testing.T) {
+	inNight(t, func(t *testing.T, n *night) {
+		lines := n.burst()[:maxStarting+1]
+		for i := range lines {
+			lines[i].Schedule, lines[i].Rerun, lines[i].Drain = "0 1,2 * * * * *", true, -1
+		}
+		a := n.serve("a", lines...)
+		n.until("1m5s")
+		a.stop()
+		n.until("3m")
+		n.startTime = 2 * time.Second
+		n.serve("b", lines...)
+		n.until("3m3s")
+		if got := n.count("shop", lines, func(s cron.Status) bool { return hasRun(s) && s.Running.Attempts == 2 }); got != len(lines) {
+			t.Errorf("%d of %d reruns have begun", got, len(lines))
+		}
+	})
+}
