@@ -105,6 +105,21 @@ func TestTopLevelHelpNamesEachCommandWithTheUsualOnesFirst(t *testing.T) {
 	}
 }
 
+func TestUnknownHelpTopicIsAUsageError(t *testing.T) {
+	var stdout, stderr strings.Builder
+	code := execute([]string{"help", "cluster"}, &stdout, &stderr)
+	want := regexp.MustCompile(`^highlander: help "cluster": the topics are serve, .*clusters.*\n$`)
+	if code != cli.ExitUsage || stdout.Len() > 0 || !want.MatchString(stderr.String()) {
+		t.Errorf("it exits with %d, prints %q and says %q", code, stdout.String(), stderr.String())
+	}
+}
+
+func TestHelpFlagMayComeBeforeTheCommand(t *testing.T) {
+	if got, want := command(t, "--help", "serve"), command(t, "serve", "--help"); got != want {
+		t.Errorf("--help serve prints:\n%s", got)
+	}
+}
+
 func TestRemovedCommandsNameTheirReplacement(t *testing.T) {
 	for name, want := range map[string]string{"bench": "go run ./bench", "witness": "etcd"} {
 		var log bytes.Buffer

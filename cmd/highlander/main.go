@@ -98,32 +98,12 @@ COMMAND" has all of its help. "highlander help clusters" explains the URL.`,
 		},
 	}
 	root.SetFlagErrorFunc(flagError)
-	root.SetHelpFunc(printHelp)
 	addGroup(root, "Run on every host", newServeCommand(), newCronCommand(), newRunCommand(), newElectCommand())
 	addGroup(root, "Inspect and control", newStatusCommand(), newUICommand(), newMoveCommand(), newForgetCommand())
 	root.AddCommand(newDemoCommand(), newSchemaCommand(), newCopyCommand(), newClustersHelp(), newManCommand())
 	root.AddCommand(formerCommands()...)
+	setUpHelp(root)
 	return root
-}
-
-func init() { cobra.EnableCommandSorting = false } // the help lists the usual commands first
-
-// addGroup adds commands that the help lists under a title.
-func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
-	root.AddGroup(&cobra.Group{ID: title, Title: title})
-	for _, cmd := range commands {
-		cmd.GroupID = title
-		root.AddCommand(cmd)
-	}
-}
-
-// printHelp prints a first look for "COMMAND --help", and everything for "help COMMAND".
-func printHelp(cmd *cobra.Command, _ []string) {
-	text := help.Whole
-	if cmd.Flags().Changed("help") {
-		text = help.FirstLook
-	}
-	cmd.Print(text(cmd, help.Width(cmd.OutOrStdout())))
 }
 
 // untilSignal calls f with a context that ends at SIGINT or SIGTERM. A second signal ends the
@@ -137,20 +117,6 @@ func untilSignal(ctx context.Context, f func(context.Context) error) error {
 		return context.Cause(ctx)
 	}
 	return err
-}
-
-// newManCommand returns the hidden command with which packages get their man pages.
-func newManCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "man DIRECTORY",
-		Short:   "Write the help of each command as a man page",
-		Example: "  highlander man /usr/local/share/man/man1",
-		Hidden:  true,
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return help.WriteManPages(cmd.Root(), args[0])
-		},
-	}
 }
 
 // formerCommands returns the hidden subcommands of earlier builds.

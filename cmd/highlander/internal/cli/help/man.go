@@ -22,7 +22,7 @@ func WriteManPages(root *cobra.Command, dir string) error {
 
 // writeTree writes the page of a command, and every page that it lists under COMMANDS.
 func writeTree(parent *cobra.Command, dir string) error {
-	for _, cmd := range documentedCommands(parent) {
+	for _, cmd := range DocumentedCommands(parent) {
 		if err := writeTree(cmd, dir); err != nil {
 			return err
 		}
@@ -30,7 +30,8 @@ func writeTree(parent *cobra.Command, dir string) error {
 	return os.WriteFile(filepath.Join(dir, manName(parent)+".1"), []byte(manPage(parent)), 0o644)
 }
 
-func documentedCommands(parent *cobra.Command) []*cobra.Command {
+// DocumentedCommands returns the visible subcommands and the help topics of a command.
+func DocumentedCommands(parent *cobra.Command) []*cobra.Command {
 	var commands []*cobra.Command
 	for _, cmd := range parent.Commands() {
 		if cmd.IsAvailableCommand() || cmd.IsAdditionalHelpTopicCommand() {
@@ -85,7 +86,7 @@ func manParagraphs(text string) string {
 
 func manCommands(parent *cobra.Command) string {
 	var body strings.Builder
-	for _, cmd := range documentedCommands(parent) {
+	for _, cmd := range DocumentedCommands(parent) {
 		body.WriteString(".TP\n.BR " + manName(cmd) + " (1)\n" + roff(cmd.Short))
 	}
 	return body.String()
