@@ -21,11 +21,12 @@ var notifyHelp = `Messages
 --------
 
 Give --notify to every node. One of them runs it when a problem begins, once a day
-while it lasts, and when it is over. A problem is a worker that fails three times in
-a row, a run that fails for good, or another error of "highlander status" that lasts
-for ` + alarm.ReportAfter.String() + `. A take-over is no problem. The command gets a text in
+while it lasts, and about 10s after it is over. A problem is a worker that fails three
+times in a row, a run that fails for good, or another error of "highlander status"
+that lasts for ` + alarm.ReportAfter.String() + `. A take-over sends no message. The command gets a text in
 HIGHLANDER_MESSAGE, and "problem" or "recovered" in HIGHLANDER_STATE. A call that
-fails or takes ` + node.AlarmTimeout.String() + ` is repeated. To try your command, let something fail:
+fails or takes ` + node.AlarmTimeout.String() + ` is repeated. To send one test message, put your command in
+place of echo, and keep this URL, which leaves your real cluster alone:
 
   highlander run --cluster gossip:// --id test --restart no \
     --notify 'echo "$HIGHLANDER_MESSAGE"' -- false

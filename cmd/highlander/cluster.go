@@ -66,9 +66,9 @@ func newSchemaCommand() *cobra.Command {
 		Use:   "schema",
 		Short: "Print the SQL that creates the lease table in PostgreSQL or MySQL",
 		Long: `A node normally creates the table when it is missing. If the node's database user
-may not create tables, have an administrator run this SQL and grant the privileges
-listed in docs/clusters/postgres.md or docs/clusters/mysql.md. This command does not
-connect to the server.`,
+may not create tables, have an administrator run this SQL. The user then needs
+SELECT, INSERT, UPDATE and DELETE on the table, and in PostgreSQL also USAGE on its
+schema. This command does not connect to the server.`,
 		Example: `  highlander schema --cluster postgres://db/app | psql -h db -U postgres app
   highlander schema --cluster mysql://db/app | mysql -h db -u root -p app`,
 		Args: cobra.NoArgs,

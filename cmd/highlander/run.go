@@ -49,7 +49,7 @@ const commandHelp = `The command
 The command is executed without a shell, and must stay in the foreground. It
 inherits highlander's output and other open files, and its input unless that is a
 terminal. HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN are added to its
-environment.
+environment. The token is a number that grows with each new holder.
 
 At SIGINT, SIGTERM or the --stop-signal, or when its terminal is closed, highlander
 stops the command, releases the lease and exits with the command's exit code. A

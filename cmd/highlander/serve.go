@@ -22,7 +22,7 @@ func newServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --id ID [flags] -- COMMAND [ARG...]",
 		Short: "Keep a worker running on one host at a time",
-		Example: `  # On every host:
+		Example: `  # On every host (without a database, see "highlander help clusters"):
   highlander serve --id mailer --cluster postgres://app@db/app \
     --notify 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" https://ntfy.example' \
     -- /usr/bin/mailer
