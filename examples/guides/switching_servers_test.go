@@ -27,6 +27,7 @@ func TestSwitchOnPostgres(t *testing.T) {
 
 	t.Run("sql.DB", func(t *testing.T) { checkSQLDB(t, server) })
 	t.Run("pgxpool", func(t *testing.T) { checkPgxPool(t, server) })
+	t.Run("old lock", func(t *testing.T) { checkOldLock(t, server) })
 	t.Run("tokens", func(t *testing.T) { checkTokens(t, server) }) // last, as it changes the password
 }
 
@@ -53,6 +54,55 @@ func checkPgxPool(t *testing.T, server *servers.Postgres) {
 		return cluster, err
 	})
 	suite.Must(t, pool.Ping(t.Context()))
+}
+
+func withOldLock(pool *pgxpool.Pool, key int64, work highlander.ServiceFunc) highlander.ServiceFunc {
+	return func(ctx context.Context) error {
+		pooled, err := pool.Acquire(ctx)
+		if err != nil {
+			return err
+		}
+		conn := pooled.Hijack()
+		defer func() { _ = conn.Close(ctx) }() // releases the lock
+		if _, err := conn.Exec(ctx, "select pg_advisory_lock($1)", key); err != nil {
+			return err
+		}
+		return work(ctx)
+	}
+}
+
+// checkOldLock checks that the release between the two locks excludes an old replica while it works,
+// and only then.
+func checkOldLock(t *testing.T, server *servers.Postgres) {
+	const key = 42
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	defer cancel()
+	oldReplica, err := pgx.Connect(ctx, server.URL())
+	suite.Must(t, err)
+	defer func() { suite.Must(t, oldReplica.Close(ctx)) }()
+	pool, err := pgxpool.New(ctx, server.URL())
+	suite.Must(t, err)
+	defer pool.Close()
+	cluster, err := postgres.New(pool, postgres.DefaultSchema)
+	suite.Must(t, err)
+	defer func() { suite.Must(t, cluster.Close()) }()
+
+	serving, stop := context.WithCancel(ctx)
+	defer stop()
+	lockWasFree := true
+	work := func(leaseCtx context.Context) error {
+		err := oldReplica.QueryRow(ctx, "select pg_try_advisory_lock($1)", key).Scan(&lockWasFree)
+		stop()
+		<-leaseCtx.Done()
+		return err
+	}
+	suite.Must(t, highlander.Serve(serving, cluster, "worker", withOldLock(pool, key, work)))
+	if lockWasFree {
+		t.Error("an old replica could take the lock during the work")
+	}
+	if _, err := oldReplica.Exec(ctx, "select pg_advisory_lock($1)", key); err != nil {
+		t.Errorf("an old replica cannot take the lock after the work: %v", err)
+	}
 }
 
 // checkTokens checks that a cluster reconnects after the token of its first login has expired.
