@@ -2,7 +2,7 @@ package story
 
 import "slices"
 
-// forgetTime is how long a removed id may stay listed: see docs/reference/supervisors.md.
+// forgetTime is how long a removed id may stay listed: see Supervisor.Remove.
 const forgetTime = 5*second + handOverTime
 
 // checkAccount is the rule that added children run once, and removed children leave nothing behind.
