@@ -125,7 +125,7 @@ func TestHolderWhoseAddressIsAwayForAMomentKeepsIt(t *testing.T) {
 	d.end()
 }
 
-// docs/figures.md says how to repeat it many times.
+// docs/design/tests.md says how to repeat it many times.
 func TestStartsAndRollingRestartsLeaveNoGapAndNoSecondChild(t *testing.T) {
 	t.Parallel()
 	for name, join := range map[string]string{"join one node": "10.77.0.1", "join all": "10.77.0.1,10.77.0.2,10.77.0.3", "join a DNS name": "all.lab"} {
