@@ -238,6 +238,9 @@ func (h *nameHolder) activate(ctx context.Context) error {
 
 // aliasOf returns a job under the id of its predecessor, if that is certainly the same line and has
 // not become idle yet. For a predecessor that is only a guess, admit decides.
+//
+// An id that the same edit gives to another line is not removed, so it is nobody's predecessor. Its
+// former line can then start beside its own run.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
 	if !former.recent || !former.isSameLine(job) || former.readyToRename {
 		return Job{}, false

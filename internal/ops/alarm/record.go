@@ -20,7 +20,8 @@ type record struct {
 	Notices   []*notice   `json:"notices"`
 }
 
-// fit returns the checkpoint of a record, and the part of the record for which it has room.
+// fit returns the checkpoint of a record, and the part of the record for which it has room: about 50
+// open messages, and about 400 failing jobs. The next holder may repeat a message that is left out.
 func (r record) fit() (checkpoint []byte, included record) {
 	var parts [][]byte
 	size := len("[")

@@ -5,6 +5,10 @@
 // for as long as nodes of the old release are there: a failure gives the id back to them, and takes
 // the pass away. Passes and failures are ordered by the nodes' clocks.
 //
+// Only running nodes know of a pass. So an old node that starts after all others of its revision have
+// left is tried like a new release, and keeps the work. A trial may stall while the eligibility check
+// fails on the revision's oldest node.
+//
 // All this is placement, built from an eligibility check, moves and the hints of nodes. It never takes
 // a lease, so a hint that is missing or late costs a move at most.
 package rollout
