@@ -3,6 +3,7 @@ package guides
 import (
 	"context"
 	"database/sql"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -28,6 +29,7 @@ func TestSwitchOnPostgres(t *testing.T) {
 	t.Run("sql.DB", func(t *testing.T) { checkSQLDB(t, server) })
 	t.Run("pgxpool", func(t *testing.T) { checkPgxPool(t, server) })
 	t.Run("old lock", func(t *testing.T) { checkOldLock(t, server) })
+	t.Run("lost old lock", func(t *testing.T) { checkLostOldLock(t, server) })
 	t.Run("tokens", func(t *testing.T) { checkTokens(t, server) }) // last, as it changes the password
 }
 
@@ -67,6 +69,12 @@ func withOldLock(pool *pgxpool.Pool, key int64, work highlander.ServiceFunc) hig
 		if _, err := conn.Exec(ctx, "select pg_advisory_lock($1)", key); err != nil {
 			return err
 		}
+
+		ctx, cancel := context.WithCancel(ctx)
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		defer cancel()
+		watcher.Go(func() { _, _ = conn.WaitForNotification(ctx); cancel() }) // returns if the lock is lost
 		return work(ctx)
 	}
 }
@@ -91,10 +99,9 @@ func checkOldLock(t *testing.T, server *servers.Postgres) {
 	defer stop()
 	lockWasFree := true
 	work := func(leaseCtx context.Context) error {
-		err := oldReplica.QueryRow(ctx, "select pg_try_advisory_lock($1)", key).Scan(&lockWasFree)
 		stop()
-		<-leaseCtx.Done()
-		return err
+		<-leaseCtx.Done() // the lock must also last while the work stops
+		return oldReplica.QueryRow(ctx, "select pg_try_advisory_lock($1)", key).Scan(&lockWasFree)
 	}
 	suite.Must(t, highlander.Serve(serving, cluster, "worker", withOldLock(pool, key, work)))
 	if lockWasFree {
@@ -102,6 +109,28 @@ func checkOldLock(t *testing.T, server *servers.Postgres) {
 	}
 	if _, err := oldReplica.Exec(ctx, "select pg_advisory_lock($1)", key); err != nil {
 		t.Errorf("an old replica cannot take the lock after the work: %v", err)
+	}
+}
+
+// checkLostOldLock checks that the work is told to stop when the old lock's connection ends. The
+// lease would outlast that, and an old replica would take the lock.
+func checkLostOldLock(t *testing.T, server *servers.Postgres) {
+	const key = 43
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	defer cancel()
+	pool, err := pgxpool.New(ctx, server.URL())
+	suite.Must(t, err)
+	defer pool.Close()
+
+	work := func(workCtx context.Context) error {
+		if _, err := pool.Exec(ctx, "select pg_terminate_backend(pid) from pg_locks where locktype = 'advisory' and objid = $1", key); err != nil {
+			return err
+		}
+		<-workCtx.Done()
+		return ctx.Err()
+	}
+	if err := withOldLock(pool, key, work)(ctx); err != nil {
+		t.Errorf("the work was not stopped when the lock was lost: %v", err)
 	}
 }
 
