@@ -205,7 +205,7 @@ func (cfg Config) checkAddresses() error {
 			return fmt.Errorf("bind address %q: %w", cfg.Bind, err)
 		}
 		if !addr.Addr().IsLoopback() && !cfg.hasKeys() && !cfg.Insecure {
-			return fmt.Errorf("bind address %s is reachable from other machines, and there is no key; set key-file, or insecure=true to do without", cfg.Bind)
+			return fmt.Errorf("bind address %s is reachable from other machines, and there is no key; set key-file (in a shell, quote the URL), or insecure=true to do without", cfg.Bind)
 		}
 	}
 	if cfg.Advertise != "" {

@@ -36,7 +36,7 @@ func TestConfigSaysWhatIsWrong(t *testing.T) {
 		{gossip.Config{Bind: "localhost:7946"}, `bind address "localhost:7946": IP:PORT is allowed, such as 127.0.0.1:7946`},
 		{gossip.Config{Bind: "127.0.0.1:x"}, `bind address "127.0.0.1:x": IP:PORT is allowed, such as 127.0.0.1:7946`},
 		{gossip.Config{Bind: "127.0.0.1:65536"}, `bind address "127.0.0.1:65536": IP:PORT is allowed, such as 127.0.0.1:7946`},
-		{gossip.Config{Bind: "0.0.0.0:0"}, `bind address 0.0.0.0:0 is reachable from other machines, and there is no key; set key-file, or insecure=true to do without`},
+		{gossip.Config{Bind: "0.0.0.0:0"}, `bind address 0.0.0.0:0 is reachable from other machines, and there is no key; set key-file (in a shell, quote the URL), or insecure=true to do without`},
 		{gossip.Config{Bind: "192.0.2.1:7946", Insecure: true}, `cannot listen on address 192.0.2.1:7946: cannot assign requested address`},
 
 		{gossip.Config{Bind: loopback, Advertise: "10.0.0.1"}, `advertise "10.0.0.1": IP:PORT is allowed, such as 127.0.0.1:7946`},

@@ -57,7 +57,7 @@ func TestParseURLSaysWhatIsWrong(t *testing.T) {
 		"gossip://db:7946":                 `bind address "db:7946": IP:PORT is allowed, such as 127.0.0.1:7946`,
 		"gossip://127.0.0.1:port":          `invalid port ":port" after host`,
 		"gossip://u:secret@127.0.0.1:port": `invalid port ":port" after host`,
-		"gossip://0.0.0.0:7946":            `bind address 0.0.0.0:7946 is reachable from other machines, and there is no key; set key-file, or insecure=true to do without`,
+		"gossip://0.0.0.0:7946":            `bind address 0.0.0.0:7946 is reachable from other machines, and there is no key; set key-file (in a shell, quote the URL), or insecure=true to do without`,
 		"gossip://?voters=2":               `unknown parameter "voters"; ` + allowed,
 		"gossip://?quorum=half":            `quorum=half: a number of nodes, 0 to 65535, is allowed`,
 		"gossip://?ports=7946-7953":        `ports=7946-7953: the number of ports, 1 to 64, is allowed, such as 8`,

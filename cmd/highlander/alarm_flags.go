@@ -31,8 +31,8 @@ place of echo, and keep this URL, which leaves your real cluster alone:
   highlander run --cluster gossip:// --id test --restart no \
     --notify 'echo "$HIGHLANDER_MESSAGE"' -- false
 
-Nobody sends a message when all nodes are down, so also run "highlander status
---strict" from your monitoring.`
+A node reports only its own work, so nobody sends a message when all nodes of an id
+are down. Also run "highlander status --strict" from your monitoring.`
 
 // alarmFlags name the commands that send messages.
 type alarmFlags struct{ node.AlarmConfig }

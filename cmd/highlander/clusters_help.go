@@ -26,8 +26,8 @@ Make one key, copy it to each host, and use this URL:
   (umask 077; head -c 32 /dev/urandom | base64 > app.key)
   gossip://:7946?join=h1,h2,h3&key-file=app.key&quorum=2&ports=8
 
-For "highlander cron", add &state=DIR, so that jobs keep their records when all
-hosts restart.
+If the cluster runs a crontab, add &state=DIR, with a folder that each host has on
+its own disk. Jobs then keep their records when all hosts restart.
 
 Quote the URL in a shell, which would otherwise cut it at the first &. A TIME is
 written as in 250ms, 12s or 5m. In a user name or password, write %2F for /, %3F

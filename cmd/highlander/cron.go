@@ -164,7 +164,7 @@ func (f *cronFlags) checkMode(cmd *cobra.Command, args []string) error {
 	case !given("id") && !given("schedule") && len(args) > 0 && cmd.ArgsLenAtDash() < 0:
 		return cli.UsageErrorf("unknown command %.40q; next, list, trigger, stop, pause, resume and reset are allowed, and a crontab follows --file", args[0])
 	case !given("schedule"):
-		return cli.UsageErrorf("--schedule or --file is missing, %s", example)
+		return cli.UsageErrorf("--file or --schedule is missing, as in: highlander cron --id NAME --file CRONTAB")
 	case !given("id"):
 		return cli.UsageErrorf("--id is missing, %s", example)
 	case len(args) == 0:

@@ -73,8 +73,9 @@ cannot resume a single job while its whole crontab is paused.`,
 		long: `Reset acknowledges that a job has failed, timed out, was interrupted or has missed
 a tick, for example after you have done its work by hand. It starts and stops
 nothing. The history keeps the failure, but status, the page and the metrics no
-longer report it. The next failure is reported again. If ID is the name of a
-crontab, each of its jobs that needs it is reset.
+longer report it, and --notify sends a recovery that says "acknowledged". The next
+failure is reported again. If ID is the name of a crontab, each of its jobs that
+needs it is reset.
 
 Reset also unblocks a job whose last tick is in the future, because a clock was
 far ahead. Correct the clocks first. The job then continues from the current time,
