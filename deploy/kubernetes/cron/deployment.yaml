@@ -29,5 +29,7 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: crontab, mountPath: /etc/highlander}  # with a subPath, edits would not arrive
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: crontab, configMap: {name: crontab}}
+        - {name: tmp, emptyDir: {}}

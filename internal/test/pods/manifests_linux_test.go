@@ -94,6 +94,7 @@ func testCron(n namespace) {
 		n.t.Errorf("the edit replaced the pods\n%s\nby\n%s", pods, now)
 	}
 	n.checkStatus(first, "cron")
+	n.kubectl("exec", first.Pod, "--", "/bin/sh", "-c", "echo >/tmp/scratch")
 
 	old := n.rollOut("cron")
 	n.killAndRecover(n.onNewPod("cron/added", old), "cron")
