@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -209,7 +210,14 @@ func (n *Node) Freeze(parts ...Part) (thaw func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := targets.signal(unix.SIGSTOP); err != nil {
+	err = targets.signal(unix.SIGSTOP)
+	if err == nil && slices.Contains(parts, Server) {
+		// A backend that was forked since find would go on serving one node, and cut off the others.
+		again, _ := n.find([]Part{Server}) // fails only if the server was killed meanwhile
+		targets = append(targets, again...)
+		err = again.signal(unix.SIGSTOP)
+	}
+	if err != nil {
 		targets.close()
 		return nil, err
 	}
