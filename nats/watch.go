@@ -206,9 +206,10 @@ func (s *natsStore) note(number uint64) {
 	}
 }
 
-// state returns what is in the bucket, and whether the server has forgotten something that a
-// Watch has told of.
+// state returns what is in the bucket, and whether the server has forgotten a message that a
+// Watch reported before this call.
 func (s *natsStore) state(ctx context.Context, c *connection) (state jetstream.StreamState, forgot bool, err error) {
+	told := s.told.Load() // another Watch may go on to report messages that are newer than the answer
 	for range lagTries {
 		info, err := request(ctx, c, func(ctx context.Context) (*jetstream.StreamInfo, error) {
 			return c.stream.Info(ctx, jetstream.WithSubjectFilter(s.subject(">")))
@@ -217,7 +218,7 @@ func (s *natsStore) state(ctx context.Context, c *connection) (state jetstream.S
 			return state, false, err
 		}
 		state = info.State
-		if forgot = state.LastSeq < s.told.Load(); !forgot || !retry.Sleep(ctx, lagPause) {
+		if forgot = state.LastSeq < told; !forgot || !retry.Sleep(ctx, lagPause) {
 			break
 		}
 	}
