@@ -3,6 +3,8 @@ package guides
 import (
 	"context"
 	"database/sql"
+	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -70,12 +72,19 @@ func withOldLock(pool *pgxpool.Pool, key int64, work highlander.ServiceFunc) hig
 			return err
 		}
 
-		ctx, cancel := context.WithCancel(ctx)
+		locked, cancel := context.WithCancelCause(ctx)
 		var watcher sync.WaitGroup
 		defer watcher.Wait()
-		defer cancel()
-		watcher.Go(func() { _, _ = conn.WaitForNotification(ctx); cancel() }) // returns if the lock is lost
-		return work(ctx)
+		defer cancel(nil)
+		watcher.Go(func() {
+			_, err := conn.WaitForNotification(locked) // returns when the connection ends
+			cancel(fmt.Errorf("lost the old lock: %w", err))
+		})
+		err = work(locked)
+		if locked.Err() != nil && ctx.Err() == nil {
+			return context.Cause(locked)
+		}
+		return err
 	}
 }
 
@@ -112,8 +121,8 @@ func checkOldLock(t *testing.T, server *servers.Postgres) {
 	}
 }
 
-// checkLostOldLock checks that the work is told to stop when the old lock's connection ends. The
-// lease would outlast that, and an old replica would take the lock.
+// checkLostOldLock checks that the work is told to stop when the old lock's connection ends, and that
+// the error says why. The lease would outlast the connection, and an old replica would take the lock.
 func checkLostOldLock(t *testing.T, server *servers.Postgres) {
 	const key = 43
 	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
@@ -127,10 +136,10 @@ func checkLostOldLock(t *testing.T, server *servers.Postgres) {
 			return err
 		}
 		<-workCtx.Done()
-		return ctx.Err()
+		return nil // as a loop does that is told to stop
 	}
-	if err := withOldLock(pool, key, work)(ctx); err != nil {
-		t.Errorf("the work was not stopped when the lock was lost: %v", err)
+	if err := withOldLock(pool, key, work)(ctx); err == nil || !strings.HasPrefix(err.Error(), "lost the old lock: ") {
+		t.Errorf("got the error %v, want one that names the lost lock", err)
 	}
 }
 
