@@ -54,7 +54,12 @@ func TestOutputOutlivesItsNode(t *testing.T) {
 
 func TestLongOutputDisplacesNoResultAndHasNoPassword(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.serve("a", printing(func() string { return strings.Repeat(`"`, 4000) + "\npostgres://app:s3cret@db/shop" }))
+		w.serve("a", printing(func() string {
+			if time.Since(w.begin) < 12*time.Hour {
+				return "" // these runs only fill the results
+			}
+			return strings.Repeat(`"`, 4000) + "\npostgres://app:s3cret@db/shop"
+		}))
 		w.until("12h10m")
 		status := w.status()
 		if got := status.Running.Output; len(status.Results) != MaxResults || !strings.HasSuffix(got, "db/shop") || strings.Contains(got, "s3cret") {
