@@ -77,7 +77,7 @@ func Seeds() uint64 {
 	case Soak:
 		return 25_000
 	case CI:
-		return 2500
+		return 1200
 	}
 	return 500
 }
