@@ -146,11 +146,18 @@ func (c *client) await(r store.Record) {
 	c.until(r.Key, fmt.Sprintf("revision %q, value %.40q", r.Revision, r.Value), func(now store.Record) bool { return now == r })
 }
 
+// trySwap calls Swap with a deadline. Without one, a client library may apply a short one of its own.
+func (c *client) trySwap(records ...store.Record) error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+	return c.Swap(ctx, records...)
+}
+
 // swap writes records whose revisions are the stored ones, and returns them as the Watch
 // then tells of them.
 func (c *client) swap(records ...store.Record) []store.Record {
 	c.t.Helper()
-	if err := c.Swap(c.t.Context(), records...); err != nil {
+	if err := c.trySwap(records...); err != nil {
 		c.t.Fatalf("Swap failed: %v", err)
 	}
 	written := make([]store.Record, len(records))
@@ -201,7 +208,7 @@ func oldRevision(t *testing.T, s *suite) {
 		{Key: deleted},
 	} {
 		right := store.Record{Key: fmt.Sprint("old/right/", n), Value: "written"}
-		if err := a.Swap(t.Context(), wrong, right); err != nil {
+		if err := a.trySwap(wrong, right); err != nil {
 			t.Errorf("Swap(%+v) failed, but an old revision is no error: %v", wrong, err)
 		}
 		right = a.until(right.Key, "what was written beside an old revision", func(now store.Record) bool { return now.Value == right.Value })

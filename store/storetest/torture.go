@@ -82,7 +82,7 @@ func (c *client) successor(key string) store.Record {
 func (c *client) settle(key string) store.Record {
 	for {
 		r := c.successor(key)
-		if err := c.Swap(c.t.Context(), r); err != nil {
+		if err := c.trySwap(r); err != nil {
 			c.t.Fatalf("Swap failed: %v", err)
 		}
 		now := c.until(key, fmt.Sprintf("what took the place of revision %q", r.Revision), func(now store.Record) bool { return now.Revision != r.Revision })

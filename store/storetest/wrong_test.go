@@ -41,6 +41,7 @@ func (w wrongStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 const (
 	inVain   = "the Watch was to tell"
 	noReturn = "has not returned"
+	noAnswer = "Swap failed: context deadline exceeded"
 )
 
 // wrongStores are mistakes that real stores make, with the check that has to find
@@ -149,6 +150,12 @@ var wrongStores = []struct {
 			return c.Watch(ctx, tell)
 		},
 	}},
+	{"never answers a Swap", "every_store", noAnswer, wrongStore{
+		swap: func(_ *Client, ctx context.Context, _ []store.Record) error {
+			<-ctx.Done()
+			return ctx.Err()
+		},
+	}},
 	{"watches on after its context is done", "Swap_and_Watch_return", noReturn, wrongStore{
 		watch: func(c *Client, ctx context.Context, tell func(store.Changes)) error {
 			return c.Watch(context.WithoutCancel(ctx), tell)
@@ -199,7 +206,7 @@ func TestWrongStore(t *testing.T) {
 	for _, wrong := range wrongStores {
 		if wrong.name == os.Getenv(wrongStoreVariable) {
 			patience = 10 * time.Second
-			if wrong.says == inVain || wrong.says == noReturn {
+			if slices.Contains([]string{inVain, noReturn, noAnswer}, wrong.says) {
 				patience = 3 * time.Second
 			}
 			server := NewServer()
