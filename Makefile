@@ -45,7 +45,10 @@ PROTOCOLS := gossip/internal/coordinator store/internal/leasing
 # These tests import all of client-go, which takes minutes to compile for the race detector. CI runs
 # the Kubernetes store under it through the tests of the command, and the soak check runs the rest.
 CLIENT_GO := kubernetes kubernetes/clientgo
-# This one runs by itself: its cluster would starve the nodes of other tests.
+# This test has three NATS servers in its process. Under the race detector they are too slow to answer
+# pings on a busy machine, and TestStore runs the same store under it.
+NATS_REPLICAS := '^TestStoreWithReplicas$$'
+# This package runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
 # So does this one, and only in the soak check.
 SYSTEMD := internal/test/systemd
@@ -69,7 +72,7 @@ test-ci: test-race test-plain simulate test-pods
 
 # Tests with servers mostly wait, so more packages run at once than there are cores.
 test-race: compile-race
-	$(RACE) $(TEST) -race -p 5 $(RACED)
+	$(RACE) $(TEST) -race -p 5 -skip $(NATS_REPLICAS) $(RACED)
 
 # Five compilers at once would starve the first tests.
 compile-race:
@@ -77,6 +80,7 @@ compile-race:
 
 test-plain:
 	$(TEST) -p 3 $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
+	$(TEST) -run $(NATS_REPLICAS) ./nats
 
 simulate:
 	$(TEST) $(addprefix ./,$(PROTOCOLS) internal/test/story)
