@@ -20,7 +20,8 @@ var patience = 60 * time.Second
 
 // TestStore checks that a Store does what store.Store says, on a server that is well.
 // Each call of open opens one more Store on the same set of records, which is empty
-// at first. TestStore closes them. With -short, it writes less.
+// at first. TestStore closes them. Each step, such as a Swap, may take a minute. With
+// -short, it writes less.
 func TestStore(t *testing.T, open func(t *testing.T) store.Store) {
 	s := &suite{open: open, told: map[string]string{}}
 	for _, check := range []struct {
