@@ -25,9 +25,10 @@ import (
 const (
 	crontabName = "shop"
 
-	// crontabRecords has the records that writeCrontab leaves with release 0.3, by key. Never
-	// generate it again: it stands for the data on users' servers.
-	crontabRecords = "testdata/records-0.3.json"
+	// These files have the records that writeCrontab leaves with a release, by key. Never generate
+	// them again: they stand for the data on users' servers.
+	recordsOf03 = "testdata/records-0.3.json"
+	recordsOf05 = "testdata/records-0.5.json"
 )
 
 // writeCrontab serves a named crontab for the first 150 s of a synctest bubble, and returns the
@@ -45,12 +46,14 @@ func writeCrontab(t *testing.T) (records map[string]string) {
 	return records
 }
 
-func TestNamedCrontabIsWrittenAsIn03(t *testing.T) {
+func TestNamedCrontabIsWrittenAsInEarlierReleases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		written := writeCrontab(t)
-		for key, want := range readCrontabRecords(t) {
-			if err := checkRecord(written[key], want); err != nil {
-				t.Errorf("%s: %v", key, err)
+		for _, file := range []string{recordsOf03, recordsOf05} {
+			for key, want := range readCrontabRecords(t, file) {
+				if err := checkRecord(written[key], want); err != nil {
+					t.Errorf("%s: %s: %v", file, key, err)
+				}
 			}
 		}
 	})
@@ -72,7 +75,8 @@ func checkRecord(got, want string) error {
 		if err := hasFieldsOf(gotData, wantData); err != nil {
 			return err
 		}
-		gotData, wantData = identityOf(gotRecord.Data), identityOf(wantRecord.Data)
+		withParts := strings.Contains(wantData, `"parts":`) // since 0.5
+		gotData, wantData = identityOf(gotRecord.Data, withParts), identityOf(wantRecord.Data, withParts)
 	}
 	if gotData != wantData {
 		return fmt.Errorf("the checkpoint has %q, want %q", gotData, wantData)
@@ -89,29 +93,41 @@ func hasFieldsOf(got, want string) error {
 }
 
 // identityOf returns the values in a job's state by which a node recognizes the format and the line.
-func identityOf(state []byte) string {
+func identityOf(state []byte, withParts bool) string {
 	var identity struct {
 		Cron                   int
 		Schedule, Zone, Digest string
-		Origin                 struct{ Crontab, Command, Words string }
+		Origin                 struct{ Crontab, Command, Words, Parts string }
 	}
 	if err := json.Unmarshal(state, &identity); err != nil {
 		return err.Error()
+	}
+	if !withParts {
+		identity.Origin.Parts = ""
 	}
 	return fmt.Sprintf("%+v", identity)
 }
 
 func TestNamedCrontabOf03IsContinued(t *testing.T) {
+	testNamedCrontabIsContinued(t, recordsOf03, "a#dec840b7544a59cf")
+}
+
+func TestNamedCrontabOf05IsContinued(t *testing.T) {
+	testNamedCrontabIsContinued(t, recordsOf05, "a#4a18a4fcd3b06563")
+}
+
+// testNamedCrontabIsContinued serves an edited crontab on the records that the node writer has left.
+func testNamedCrontabIsContinued(t *testing.T, file, writer string) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now().UTC()
 		server := storetest.NewServer()
-		server.Edit(func(values map[string]string) { maps.Copy(values, readCrontabRecords(t)) })
+		server.Edit(func(values map[string]string) { maps.Copy(values, readCrontabRecords(t, file)) })
 		time.Sleep(4*time.Minute + 10*time.Second) // two ticks pass without a node
 		node := openNodeInBubble(t, server)
 
 		stored := inspect(t, node)["failing"].Failure
 		want := highlander.Failure{
-			Time: start.Add(2 * time.Minute), Node: "a#dec840b7544a59cf", Tick: start.Add(2 * time.Minute),
+			Time: start.Add(2 * time.Minute), Node: writer, Tick: start.Add(2 * time.Minute),
 			Error: "disk full", ExitCode: 7, InRow: 2, Since: start.Add(time.Minute),
 		}
 		if stored == nil || *stored != want {
@@ -158,9 +174,9 @@ func TestNamedCrontabOf03IsContinued(t *testing.T) {
 	})
 }
 
-func readCrontabRecords(t *testing.T) map[string]string {
+func readCrontabRecords(t *testing.T, file string) map[string]string {
 	t.Helper()
-	text, err := os.ReadFile(crontabRecords)
+	text, err := os.ReadFile(file)
 	must(t, err)
 	var values map[string]json.RawMessage
 	must(t, json.Unmarshal(text, &values))

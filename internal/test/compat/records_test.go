@@ -126,6 +126,7 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		problems.BadRevision: "bad revision", problems.BadCrontab: "bad crontab", problems.EmptyCrontab: "empty crontab",
 		problems.CopiesDiffer: "copies differ", problems.WorkPaused: "new work paused", problems.RidingOut: "riding out",
 		problems.Unreachable: "unreachable", alarm.NoAnswer: "cluster does not answer",
+		problems.ClosedPort: "closed port", problems.UnsafeQuorum: "unsafe quorum", problems.BadFolder: "bad state folder",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)
@@ -145,11 +146,12 @@ func TestNamesOfRareFieldsStay(t *testing.T) {
 	text, err := json.Marshal(map[string]any{
 		"history": highlander.LeaseEnd{OverlapSince: now},
 		"failure": highlander.Failure{LongestRun: time.Second, Stuck: true},
+		"member":  highlander.Member{Warnings: highlander.MemberWarnings{Port: "closed"}},
 		"job":     cron.Status{PausedByCrontab: true, PausedAt: now, ResumedAt: now, CrontabPausedAt: now, CrontabResumedAt: now, Queued: true},
 	})
 	must(t, err)
 	must(t, hasFields(string(text),
-		"history.overlap_since string", "failure.longest_run_ns float64", "failure.stuck bool",
+		"history.overlap_since string", "failure.longest_run_ns float64", "failure.stuck bool", "member.warnings.port string",
 		"job.paused_by_crontab bool", "job.paused_at string", "job.resumed_at string",
 		"job.crontab_paused_at string", "job.crontab_resumed_at string", "job.queued bool",
 	))
