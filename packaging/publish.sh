@@ -37,7 +37,7 @@ git ls-files -z ':!*.png' | xargs -0 perl -0pi -e '
 git ls-files -z '*.go' | xargs -0 gofmt -w
 
 # The checkout has to build before these versions exist.
-tags=$version
+tags=
 go work edit -replace="$new@$version=." go.work
 for module in $(sed -n 's,^	\./,,p' go.work); do
 	go mod edit -fmt "$module/go.mod"
@@ -46,10 +46,13 @@ for module in $(sed -n 's,^	\./,,p' go.work); do
 done
 ! git diff --quiet || fail "the checkout is $new $version already"
 
+# GitHub starts no workflow for a push of more than three tags, so the tag that starts the release
+# has a push of its own. It goes first, because the other modules require the root module.
 cat <<END
 # The checkout is rewritten: see git diff. These commands publish it:
 git commit --quiet --all --message 'Publish $new $version'
-for tag in $tags; do git tag \$tag; done
-git push --atomic origin HEAD $tags
+for tag in $version$tags; do git tag \$tag; done
+git push --atomic origin HEAD $version
+git push --atomic origin$tags
 # Then anybody can: go get $new@$version
 END

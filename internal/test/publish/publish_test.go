@@ -86,6 +86,31 @@ func TestPublishedModulesCanBeUsed(t *testing.T) {
 	command(t, user, "go", "install", "-n", module+"/cmd/highlander@latest")
 }
 
+// GitHub starts no workflow for a push of more than three tags.
+func TestTheTagOfTheReleaseIsPushedAlone(t *testing.T) {
+	checkout := copyCheckout(t)
+	steps, err := publish(checkout, "example.com/pear", "v0.1.0")
+	if err != nil {
+		t.Fatal(err, steps)
+	}
+	if changed := command(t, checkout, "git", "diff", "--name-only", ".github"); changed != "" {
+		t.Errorf("these files depend on the module path:\n%s", changed)
+	}
+
+	// The hook writes the tags of each push on one line.
+	const hook = "#!/bin/sh\necho $(sed -n 's,.* refs/tags/,,p') >>pushes\n"
+	repository := t.TempDir()
+	command(t, repository, "git", "init", "--quiet", "--bare")
+	suite.Must(t, os.WriteFile(filepath.Join(repository, "hooks", "pre-receive"), []byte(hook), 0o755))
+	command(t, checkout, "git", "remote", "add", "origin", repository)
+	command(t, checkout, "sh", "-ec", steps)
+
+	first, rest, _ := strings.Cut(readFile(t, filepath.Join(repository, "pushes")), "\n")
+	if first != "v0.1.0" || !strings.Contains(rest, "etcd/v0.1.0") {
+		t.Errorf("the first push has the tags %q, and the others %q; want the root module's tag alone, then the others", first, rest)
+	}
+}
+
 func TestOnlyPackagePathsAreRewritten(t *testing.T) {
 	checkout := copyCheckout(t)
 	const module = "example.com/pear"
