@@ -71,5 +71,10 @@ for platform; do
 done
 
 cd dist
+# The packages of a pre-release have a tilde in their names. GitHub would change it to a dot, and
+# SHA256SUMS would then name files that the release does not have.
+for file in *; do
+	[[ $file != *~* ]] || mv "$file" "${file//\~/.}"
+done
 shasum -a 256 highlander* >SHA256SUMS
 cat SHA256SUMS
