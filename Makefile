@@ -8,7 +8,9 @@
 # make test-old-servers  each store on an old server; make test-old-redis tests one
 # make soak        the long check: older releases, dependencies and servers, the .deb under systemd, many seeds, and labs of 1,000 faults
 # make soak-parts  list its parts, such as soak-stories, which take at most half an hour each
-# make lint        gofmt and golangci-lint; make lint PKG=./store/... checks less
+# make fuzz        each fuzz target, for FUZZTIME
+# make vulncheck   govulncheck on the command and the library modules
+# make lint        gofmt, golangci-lint and actionlint; make lint PKG=./store/... checks less
 # make vet         go vet for Linux, macOS and Windows
 # make tidy        go mod tidy in every module, and complete go.work.sum
 # make check-sums  fail if a go command could add to go.work.sum
@@ -26,18 +28,24 @@ SHELL := bash
 TOOLS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/highlander-tools
 GOLANGCI_LINT_VERSION := 2.12.2
 GOLANGCI_LINT := $(TOOLS)/golangci-lint-$(GOLANGCI_LINT_VERSION)/bin/golangci-lint
+ACTIONLINT_VERSION := 1.7.12
+ACTIONLINT := $(TOOLS)/actionlint-$(ACTIONLINT_VERSION)/bin/actionlint
+GOVULNCHECK_VERSION := 1.11.0
+GOVULNCHECK := $(TOOLS)/govulncheck-$(GOVULNCHECK_VERSION)/bin/govulncheck
 NFPM_VERSION := 2.48.0
 NFPM := $(TOOLS)/nfpm-$(NFPM_VERSION)/bin/nfpm
 
 # The directories of the modules in go.work.
 MODULES = $(patsubst $(CURDIR)%,.%,$(realpath $(shell go list -m -f '{{.Dir}}')))
 PKG ?= $(addsuffix /...,$(MODULES))
-# The modules that programs import.
+# The modules that programs import. .github/workflows/pull-request.yml lists them too.
 LIBRARIES ?= . etcd kubernetes metrics mysql nats postgres redis
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 FAULTS ?= 1000
 LABS := 8
+FUZZTIME ?= 1m
+VULNDB ?= https://vuln.go.dev
 
 # The race detector would see nothing in these tests: they run programs that they build, or one goroutine.
 BLACK_BOX := bench examples internal/test/burst internal/test/compat internal/test/lab internal/test/portable internal/test/publish
@@ -63,7 +71,7 @@ TIMEOUT := 20m
 TEST = go test -tags $(CHECK) -count=1 -timeout $(TIMEOUT) -vet=off
 RACE := CGO_ENABLED=1
 
-.PHONY: test test-ci test-race compile-race test-plain simulate test-pods test-oldest test-old-servers soak lint vet tidy check-sums bench bench-pods dist
+.PHONY: test test-ci test-race compile-race test-plain simulate test-pods test-oldest test-old-servers soak fuzz vulncheck lint lint-workflows vet tidy check-sums bench bench-pods dist
 
 test:
 	go test work
@@ -194,10 +202,38 @@ soak-ports: LABS := 4
 soak-ports:
 	$(LAB) ^TestSharedPortsFaults
 
-lint: $(GOLANGCI_LINT)
+# Go fuzzes one target at a time. A target that fails does not stop the others.
+fuzz: TIMEOUT := 0
+fuzz:
+	@targets=$$(grep -rEo --include '*_test.go' '^func Fuzz[[:alnum:]_]*' .); status=0; \
+	while IFS=': ' read -r file _ name; do \
+		echo "== $$name in $${file%/*}"; \
+		$(TEST) "$${file%/*}" -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) </dev/null || status=1; \
+	done <<<"$$targets"; \
+	exit $$status
+
+# The command is checked with the versions of the workspace, which "make dist" builds it with.
+# A library module is checked with the versions of its own go.mod, as in test-oldest.
+vulncheck: $(GOVULNCHECK)
+	@status=0; echo "== cmd/highlander"; \
+	$(GOVULNCHECK) -db $(VULNDB) -C cmd/highlander ./... || status=1; \
+	export GOWORK=off; root=$$(go list -m); copy=$$(mktemp -d); trap 'rm -r "$$copy"' EXIT; \
+	for module in $(LIBRARIES); do \
+		echo "== $$module"; \
+		cp "$$module"/go.{mod,sum} "$$copy"; \
+		go mod edit -replace "$$root=$(CURDIR)" "$$copy/go.mod"; \
+		GOFLAGS="$$(go env GOFLAGS) -modfile=$$copy/go.mod" $(GOVULNCHECK) -db $(VULNDB) -C "$$module" ./... || status=1; \
+	done; \
+	exit $$status
+
+lint: $(GOLANGCI_LINT) lint-workflows
 	@unformatted=$$(go list -f '{{.Dir}}' $(PKG) | while read -r dir; do gofmt -l "$$dir"/*.go; done); \
 	if [ -n "$$unformatted" ]; then printf 'not formatted:\n%s\n' "$$unformatted"; exit 1; fi
 	$(GOLANGCI_LINT) run $(PKG)
+
+# It also checks the scripts in the workflows, if .ci/install has put a pinned shellcheck beside it.
+lint-workflows: $(ACTIONLINT)
+	$(ACTIONLINT) -shellcheck=$(wildcard $(<D)/shellcheck) .github/workflows/*.yml
 
 vet:
 	for os in linux darwin windows; do GOOS=$$os go vet $(PKG); done
@@ -228,6 +264,12 @@ dist: $(NFPM)
 
 $(GOLANGCI_LINT):
 	GOBIN=$(@D) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_LINT_VERSION)
+
+$(ACTIONLINT):
+	GOBIN=$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@v$(ACTIONLINT_VERSION)
+
+$(GOVULNCHECK):
+	GOBIN=$(@D) go install golang.org/x/vuln/cmd/govulncheck@v$(GOVULNCHECK_VERSION)
 
 $(NFPM):
 	GOBIN=$(@D) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v$(NFPM_VERSION)
