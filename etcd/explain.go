@@ -18,6 +18,9 @@ import (
 
 // explain adds to an error how an administrator can fix it.
 func (s *etcdStore) explain(ctx context.Context, err error) error {
+	if refusal := proxyRefusal(err); refusal != nil { // first, as the proxy's response may have any text
+		return s.withProxy(redial.Unreachable(fmt.Errorf("no member of etcd can be reached: %w", refusal)), err)
+	}
 	err = serverError(err)
 	answer, isAnswer := errors.AsType[rpctypes.EtcdError](err)
 	switch {
@@ -33,13 +36,14 @@ func (s *etcdStore) explain(ctx context.Context, err error) error {
 		return redial.Unreachable(err)
 	case ctx.Err() != nil, status.Code(err) == codes.DeadlineExceeded:
 		cause := cmp.Or(context.Cause(ctx), context.DeadlineExceeded)
-		return fmt.Errorf("no answer from %s: %w", strings.Join(s.members.dialer.endpoints(), ", "), cause)
+		return s.withProxy(fmt.Errorf("no answer from %s: %w", strings.Join(s.members.dialer.endpoints(), ", "), cause), err)
 	case status.Code(err) == codes.Unavailable:
 		message := status.Convert(err).Message()
-		err = fmt.Errorf("no member of etcd can be reached: %s%s", message, s.tlsAdvice(message))
-		if !strings.Contains(message, "tls: ") { // which is a refusal by one side
-			return redial.Unreachable(err)
+		explained := fmt.Errorf("no member of etcd can be reached: %s%s", message, s.tlsAdvice(message))
+		if strings.Contains(message, "tls: ") { // which is a refusal by one side
+			return explained
 		}
+		return s.withProxy(redial.Unreachable(explained), err)
 	}
 	return err
 }
@@ -68,6 +72,8 @@ func (s *etcdStore) tlsAdvice(message string) string {
 	closed := says("server preface", "broken pipe", "connection reset")
 	usesTLS := slices.ContainsFunc(s.members.dialer.endpoints(), func(e string) bool { return strings.HasPrefix(e, secure) })
 	switch {
+	case says("Error while dialing"): // before TLS, as when a proxy resets the connection
+		return ""
 	case says("unknown authority"):
 		return ": set ca-file to the certificate of its CA"
 	case says("does not look like a TLS handshake"), says("handshake failed") && says("EOF", "connection reset"):
