@@ -120,7 +120,7 @@ func TestIneligibleHolderDrainsItsEarlierRuns(t *testing.T) {
 	inWorld(t, func(w *world) {
 		job := Job{Overlap: true, Drain: time.Hour, Run: slowAt(70*time.Minute, 1)}
 		w.serve("a", job, highlander.WithEligibility(highlander.Eligibility{Check: func(context.Context) error {
-			if time.Now().Hour() == 2 {
+			if time.Now().UTC().Hour() == 2 {
 				return errors.New("no disk")
 			}
 			return nil

@@ -146,13 +146,14 @@ func TestRideIsLoggedOnceWithItsEnd(t *testing.T) {
 			b.Fatal(err)
 		}
 		lease := b.acquire(c, "id")
+		until := time.Now().Add(time.Minute).Format("until=2006-01-02T15:04:") + "0" // within ten seconds
 		resume := b.server.Hang()
 		<-lease.Done()
 		resume()
 		_ = c.Close()
 
 		log := b.log.String()
-		if !errors.Is(lease.Err(), highlander.ErrLeaseLost) || strings.Count(log, "riding out") != 1 || !strings.Contains(log, "until=2000-01-01T00:01:0") {
+		if !errors.Is(lease.Err(), highlander.ErrLeaseLost) || strings.Count(log, "riding out") != 1 || !strings.Contains(log, until) {
 			b.Errorf("the lease ends with %v, and the log has:\n%s", lease.Err(), log)
 		}
 	})
