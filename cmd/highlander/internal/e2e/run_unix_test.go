@@ -4,11 +4,12 @@ package e2e
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
+	"runtime"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -22,21 +23,27 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// What the tests run as the command. A shell hears a signal while it waits, but
-// not while it sleeps.
-const (
-	forever = `trap 'exit 7' TERM
-		echo "$HIGHLANDER_ID runs on $HIGHLANDER_NODE with $HIGHLANDER_TOKEN"
-		while :; do sleep 1 & wait; done`
+// forever is what most tests run as the command. A shell handles a signal while it waits, but not
+// while it sleeps.
+const forever = `trap 'exit 7' TERM
+	echo "$HIGHLANDER_ID runs on $HIGHLANDER_NODE with $HIGHLANDER_TOKEN"
+	while :; do sleep 1 & wait; done`
 
-	// It ignores SIGTERM. So does its grandchild, which has a session of its own and
-	// holds the pulse open, too.
-	foreverWithPulse = `exec 9<>"$PULSE"; echo up >&9
-		echo "$HIGHLANDER_ID runs on $HIGHLANDER_NODE"
-		trap '' TERM
-		setsid sleep 1000 &
-		while :; do sleep 1; done`
-)
+// foreverWithPulse ignores SIGTERM. So does its child, which holds the pulse open too.
+var foreverWithPulse = `exec 9<>"$PULSE"; echo up >&9
+	echo "$HIGHLANDER_ID runs on $HIGHLANDER_NODE"
+	trap '' TERM
+	` + setsid() + ` sleep 1000 &
+	while :; do sleep 1; done`
+
+// setsid returns the program that runs its arguments in a new session. It returns "" if that is not
+// installed, and outside of Linux, where the guard cannot stop such a process.
+func setsid() string {
+	if _, err := exec.LookPath("setsid"); err != nil || runtime.GOOS != "linux" {
+		return ""
+	}
+	return "setsid"
+}
 
 // pulse is a pipe that the processes of a command hold open: it ends when the
 // last of them is gone.
@@ -296,7 +303,7 @@ func TestSIGTERMToTheCommandTooIsAnOrdinaryStop(t *testing.T) {
 		must(t, err)
 		must(t, servers.Freeze(p.cmd.Process.Pid))
 		must(t, syscall.Kill(command, syscall.SIGTERM))
-		for exists(fmt.Sprintf("/proc/%d", command)) { // until the guard has reaped it
+		for syscall.Kill(command, 0) == nil { // until the guard has reaped it
 			time.Sleep(time.Millisecond)
 		}
 		p.signal(syscall.SIGTERM)
@@ -615,35 +622,6 @@ func oneRuns(t *testing.T, nodes ...*process) *process {
 	}
 }
 
-// A command that takes a lock which the one before it must have given up, with
-// its last process: it fails if two overlap. The lock is held by grandchildren
-// that ignore SIGTERM, in a session of their own, as long as one of them lives.
-const lockedForever = `exec 9>>"$LOCK"
-	flock ${LOCK_WAIT:--n} 9 || {
-		echo "OVERLAP on $HIGHLANDER_NODE"
-		for f in /proc/[0-9]*/fd/9; do
-			[ "$(readlink "$f")" = "$LOCK" ] && echo "held by $(cut -c 1-60 "${f%/fd/9}/stat")"
-		done
-		exit 99
-	}
-	trap '' TERM
-	setsid sh -c 'trap "" TERM; sleep 1000 & wait' &
-	echo "runs on $HIGHLANDER_NODE with $HIGHLANDER_TOKEN"
-	while :; do sleep 1; done`
-
-// guardMayStall is a variable for lockedForever on the successor of a frozen node. That take-over
-// rests on timing: it overlaps if the frozen node's guard stalls for longer than [node.KillMargin].
-const guardMayStall = "LOCK_WAIT=-w 2"
-
-// startLocked starts a node that runs lockedForever, with more variables.
-func startLocked(t *testing.T, url, lock string, env ...string) *process {
-	t.Helper()
-	p := prepareNode(t, url, lockedForever, "--shutdown", "500ms", "--max-restarts", "1000")
-	p.cmd.Env = slices.Concat(p.cmd.Env, env, []string{"LOCK=" + lock})
-	p.start()
-	return p
-}
-
 // tokenIn returns the token that the command of a node printed last.
 func tokenIn(t *testing.T, p *process) uint64 {
 	t.Helper()
@@ -658,13 +636,4 @@ func tokenIn(t *testing.T, p *process) uint64 {
 	}
 	t.Fatalf("no token in %q", lines)
 	return 0
-}
-
-func mustNotOverlap(t *testing.T, nodes ...*process) {
-	t.Helper()
-	for _, p := range nodes {
-		if n := p.stdout.count("OVERLAP"); n > 0 {
-			t.Errorf("two commands overlap: %s", p.stdout.all())
-		}
-	}
 }
