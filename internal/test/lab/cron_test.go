@@ -37,10 +37,10 @@ func TestCronRollingRestarts(t *testing.T) {
 		period = 3 * time.Second
 	}
 	onCronClusters(t, 30*time.Second, *restartsFlag, 2, func(t *testing.T, cfg Config, restarts int) cron.Counts {
-		j := startCronLab(t, cfg, period)
+		j, random := startCronLab(t, cfg, period), rand.New(rand.NewPCG(cfg.Seed, 4))
 		for range restarts {
 			for _, n := range j.Nodes {
-				must(t, pause(t.Context(), rand.N(time.Second)))
+				must(t, pause(t.Context(), time.Duration(random.Int64N(int64(time.Second)))))
 				j.restart(n)
 			}
 		}

@@ -134,9 +134,11 @@ func TestStartsAndRollingRestartsLeaveNoGapAndNoSecondChild(t *testing.T) {
 			names := &Names{}
 			names.Set("all.lab", nodeAddr(0), nodeAddr(1), nodeAddr(2))
 			d := newEmbeddedLab(t, Config{Nodes: 3, Names: names}, "join="+join)
-			for _, i := range rand.Perm(len(d.Nodes)) {
+			t.Log("-seed", *seedFlag)
+			random := rand.New(rand.NewPCG(*seedFlag, uint64(len(join))))
+			for _, i := range random.Perm(len(d.Nodes)) {
 				d.start(d.Nodes[i])
-				must(t, pause(t.Context(), rand.N(500*time.Millisecond)))
+				must(t, pause(t.Context(), time.Duration(random.IntN(500))*time.Millisecond))
 			}
 			d.settle()
 			for _, n := range d.Nodes {
