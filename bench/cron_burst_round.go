@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/test/cpulimit"
+	"highlander/internal/test/cgroups"
 )
 
 const (
@@ -24,15 +24,15 @@ const (
 
 // burstResult is one round of one scheduler.
 type burstResult struct {
-	started, ended int            // lines, as told by their commands
-	lastStart      time.Duration  // after the tick
-	startUp, total cpulimit.Usage // not measured under a limit
+	started, ended int           // lines, as told by their commands
+	lastStart      time.Duration // after the tick
+	startUp, total cgroups.Usage // not measured under a limit
 }
 
 // round runs the crontab once, in a new cgroup.
 func (b burst) round(ctx context.Context, who scheduler, url string) (r burstResult, err error) {
 	if b.cpus > 0 {
-		limit, err := cpulimit.New(b.cpus)
+		limit, err := cgroups.LimitCPU(b.cpus)
 		if err != nil {
 			return r, fmt.Errorf("create a cgroup: %w", err)
 		}
@@ -40,7 +40,7 @@ func (b burst) round(ctx context.Context, who scheduler, url string) (r burstRes
 		return r, errors.Join(err, limit.Close())
 	}
 
-	meter, err := cpulimit.NewMeter()
+	meter, err := cgroups.NewMeter()
 	if err != nil {
 		return r, fmt.Errorf("create a cgroup: %w", err)
 	}
@@ -51,12 +51,12 @@ func (b burst) round(ctx context.Context, who scheduler, url string) (r burstRes
 // cgroup holds a scheduler and its commands.
 type cgroup interface {
 	Add(pid int) error
-	Usage() (cpulimit.Usage, error)
+	Usage() (cgroups.Usage, error)
 }
 
-type unmetered struct{ *cpulimit.Group }
+type unmetered struct{ *cgroups.Group }
 
-func (unmetered) Usage() (cpulimit.Usage, error) { return cpulimit.Usage{}, nil }
+func (unmetered) Usage() (cgroups.Usage, error) { return cgroups.Usage{}, nil }
 
 func (b burst) run(ctx context.Context, who scheduler, url string, group cgroup) (r burstResult, err error) {
 	dir, err := os.MkdirTemp("", "highlander-bench-*")

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/test/cpulimit"
+	"highlander/internal/test/cgroups"
 	"highlander/internal/test/suite"
 )
 
@@ -46,7 +46,7 @@ type node struct {
 
 func startNode(t *testing.T, args ...string) *node {
 	t.Helper()
-	group, err := cpulimit.New(0.25)
+	group, err := cgroups.LimitCPU(0.25)
 	suite.Need(t, "cpu-limit", err)
 	t.Cleanup(func() { must(t, group.Close()) })
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

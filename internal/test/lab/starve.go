@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"highlander/internal/test/cpulimit"
+	"highlander/internal/test/cgroups"
 )
 
 // Throttle makes highlander share a hundredth of a CPU with a busy process, until end is called.
@@ -20,7 +20,7 @@ func (n *Node) Throttle() (end func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	group, err := cpulimit.New(0.01)
+	group, err := cgroups.LimitCPU(0.01)
 	if err != nil {
 		return nil, err
 	}

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/test/cpulimit"
+	"highlander/internal/test/cgroups"
 	"highlander/internal/test/suite"
 )
 
 // canThrottle returns why this machine cannot limit the CPU time of a process, or nil.
 func canThrottle() error {
-	group, err := cpulimit.New(1)
+	group, err := cgroups.LimitCPU(1)
 	if err != nil {
 		return err
 	}

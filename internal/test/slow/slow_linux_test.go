@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/internal/test/cpulimit"
+	"highlander/internal/test/cgroups"
 	"highlander/internal/test/suite"
 )
 
@@ -44,7 +44,7 @@ func TestThrottledReplicasRunOneChild(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			replicas := startReplicas(t, 3, "patience=2m") // the machine of the test may be overloaded, too
 			for _, r := range replicas {
-				group, err := cpulimit.New(0.1)
+				group, err := cgroups.LimitCPU(0.1)
 				suite.Need(t, "cpu-limit", err)
 				t.Cleanup(func() {
 					_ = r.cmd.Process.Kill() // before it gets a whole CPU

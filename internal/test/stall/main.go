@@ -5,33 +5,27 @@
 //
 //	go test -tags ci -exec "go run highlander/internal/test/stall" ./gossip
 //
-// It needs root, and the freezer of cgroup v1. Signals would not do, since tests send them, too.
+// It needs root, for the freezer of cgroup v1 or v2. Signals would not do, since tests send them, too.
 package main
 
 import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"log"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"highlander/internal/test/cgroups"
 )
 
-const (
-	root group = "/sys/fs/cgroup/freezer"
-
-	// groupCount is how many groups stall independently of each other.
-	groupCount = 8
-)
+// groupCount is how many groups stall independently of each other.
+const groupCount = 8
 
 func main() {
 	longest := flag.Duration("for", 500*time.Millisecond, "the longest stall")
@@ -48,14 +42,12 @@ func main() {
 }
 
 func run(args []string, longest, every time.Duration) (err error) {
-	groups := make([]group, groupCount)
+	groups := make([]*cgroups.Group, groupCount)
 	for i := range groups {
-		dir, mkdirErr := os.MkdirTemp(string(root), "highlander-stall-")
-		if mkdirErr != nil {
-			return mkdirErr
+		if groups[i], err = cgroups.NewFreezer(); err != nil {
+			return err
 		}
-		groups[i] = group(dir)
-		defer func() { err = errors.Join(err, groups[i].remove()) }()
+		defer func() { err = errors.Join(err, groups[i].Close()) }()
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -69,24 +61,24 @@ func run(args []string, longest, every time.Duration) (err error) {
 	var stalling sync.WaitGroup
 	errs := make([]error, len(groups))
 	for i, g := range groups {
-		stalling.Go(func() { errs[i] = g.stall(ctx, longest, every) })
+		stalling.Go(func() { errs[i] = stall(ctx, g, longest, every) })
 	}
 	stalling.Go(func() { scatter(ctx, groups) })
 
-	err = errors.Join(groups[0].add(strconv.Itoa(cmd.Process.Pid)), cmd.Wait())
+	err = errors.Join(groups[0].Add(cmd.Process.Pid), cmd.Wait())
 	stop()
 	stalling.Wait()
 	return errors.Join(err, errors.Join(errs...))
 }
 
 // scatter moves each new process, which begins in the group of its parent, to a random one.
-func scatter(ctx context.Context, groups []group) {
-	for known := map[string]bool{}; sleep(ctx, 300*time.Millisecond); {
-		seen := map[string]bool{}
+func scatter(ctx context.Context, groups []*cgroups.Group) {
+	for known := map[int]bool{}; sleep(ctx, 300*time.Millisecond); {
+		seen := map[int]bool{}
 		for _, g := range groups {
-			for _, pid := range g.pids() {
+			for _, pid := range g.Processes() {
 				if !known[pid] && !seen[pid] {
-					_ = groups[rand.N(len(groups))].add(pid) // it may have ended
+					_ = groups[rand.N(len(groups))].Add(pid) // it may have ended
 				}
 				seen[pid] = true
 			}
@@ -95,46 +87,18 @@ func scatter(ctx context.Context, groups []group) {
 	}
 }
 
-// group is the directory of a cgroup.
-type group string
-
-// stall freezes the group again and again until ctx ends, and leaves it thawed.
-func (g group) stall(ctx context.Context, longest, every time.Duration) error {
+// stall freezes a group again and again until ctx ends, and leaves it thawed.
+func stall(ctx context.Context, g *cgroups.Group, longest, every time.Duration) error {
 	for sleep(ctx, rand.N(2*every)) {
-		if err := g.write("freezer.state", "FROZEN"); err != nil {
+		if err := g.SetFrozen(true); err != nil {
 			return err
 		}
 		sleep(ctx, rand.N(longest))
-		if err := g.write("freezer.state", "THAWED"); err != nil {
+		if err := g.SetFrozen(false); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (g group) add(pid string) error { return g.write("cgroup.procs", pid) }
-
-func (g group) pids() []string {
-	text, _ := os.ReadFile(filepath.Join(string(g), "cgroup.procs")) // remove reports a lasting error
-	return strings.Fields(string(text))
-}
-
-// remove lets the remaining processes go, and removes the group.
-func (g group) remove() (err error) {
-	for range 100 { // a process that is exiting cannot be moved
-		for _, pid := range g.pids() {
-			_ = root.add(pid)
-		}
-		if err = os.Remove(string(g)); err == nil {
-			return nil
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	return fmt.Errorf("remove the cgroup: %w", err)
-}
-
-func (g group) write(file, text string) error {
-	return os.WriteFile(filepath.Join(string(g), file), []byte(text), 0o600)
 }
 
 // sleep reports false if ctx ends first.

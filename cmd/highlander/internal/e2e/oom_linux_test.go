@@ -1,35 +1,21 @@
 package e2e
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"testing"
 
 	"highlander"
+	"highlander/internal/test/cgroups"
 	"highlander/internal/test/suite"
 )
 
-// limitMemory moves a process into a new cgroup of version 1, below that of the test.
+// limitMemory makes a process start in a new cgroup with a memory limit.
 func limitMemory(t *testing.T, p *process, bytes int) {
 	t.Helper()
-	own, err := os.ReadFile("/proc/self/cgroup")
-	must(t, err)
-	match := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own)
-	if match == nil {
-		suite.Need(t, "memory-limit", errors.New("the memory controller is not of cgroup version 1"))
-	}
-	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", string(match[1])), "highlander-test-")
+	group, err := cgroups.LimitMemory(bytes)
 	suite.Need(t, "memory-limit", err)
-	t.Cleanup(func() {
-		eventually(t, func() error { return os.Remove(dir) }) // a process closes its pipes before it leaves its cgroup
-	})
+	t.Cleanup(func() { must(t, group.Close()) })
 
-	must(t, os.WriteFile(filepath.Join(dir, "memory.limit_in_bytes"), []byte(strconv.Itoa(bytes)), 0))
-	must(t, os.WriteFile(filepath.Join(dir, "memory.swappiness"), []byte("0"), 0))
-	p.cmd.Args = append([]string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, dir}, p.cmd.Args...)
+	p.cmd.Args = append([]string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group.Dir()}, p.cmd.Args...)
 	p.cmd.Path = "/bin/sh"
 }
 

@@ -1,11 +1,10 @@
-package cpulimit
+package cgroups
 
 import (
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 )
@@ -24,26 +23,17 @@ type Usage struct {
 
 // NewMeter creates a meter. With cgroup v2, it needs Linux 5.19.
 func NewMeter() (*Meter, error) {
-	own, err := os.ReadFile("/proc/self/cgroup")
+	memory, err := newGroupWith("memory", nil)
 	if err != nil {
 		return nil, err
 	}
-	ownMemory := regexp.MustCompile(`:memory:(.*)`).FindStringSubmatch(string(own))
-	if ownMemory == nil { // cgroup v2
-		group, err := newGroup("/sys/fs/cgroup")
-		if err != nil {
-			return nil, err
-		}
-		return &Meter{cpu: group, memory: group}, nil
+	if isV2() {
+		return &Meter{cpu: memory, memory: memory}, nil
 	}
 
-	cpu, err := newGroup("/sys/fs/cgroup/cpuacct")
+	cpu, err := newGroupWith("cpuacct", nil)
 	if err != nil {
-		return nil, err
-	}
-	memory, err := newGroup("/sys/fs/cgroup/memory" + ownMemory[1]) // so that our own limit still applies
-	if err != nil {
-		return nil, errors.Join(err, cpu.Close())
+		return nil, errors.Join(err, memory.Close())
 	}
 	return &Meter{cpu: cpu, memory: memory}, nil
 }

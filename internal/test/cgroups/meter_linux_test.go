@@ -1,17 +1,17 @@
-package cpulimit_test
+package cgroups_test
 
 import (
 	"errors"
 	"os/exec"
 	"testing"
 
-	"highlander/internal/test/cpulimit"
+	"highlander/internal/test/cgroups"
 	"highlander/internal/test/suite"
 )
 
 func TestMeterCountsDescendants(t *testing.T) {
 	suite.NeedCI(t)
-	meter, err := cpulimit.NewMeter()
+	meter, err := cgroups.NewMeter()
 	suite.Need(t, "memory-limit", err)
 	t.Cleanup(func() {
 		if err := meter.Close(); err != nil {
