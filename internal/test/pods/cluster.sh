@@ -39,7 +39,7 @@ check() {
 		type -P "$program" >/dev/null || fail "needs $program"
 	done
 	! ldd "$(type -P busybox)" &>/dev/null || fail "needs a static busybox"
-	[ -w /sys/fs/cgroup/memory/cgroup.procs ] || fail "needs cgroup v1"
+	[ -w /sys/fs/cgroup/memory/cgroup.procs ] || fail "needs cgroup v1, as its kubelet is not set up for cgroup v2"
 	unshare --cgroup --mount --net --pid --fork true || fail "needs the right to create namespaces"
 }
 
