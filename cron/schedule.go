@@ -18,12 +18,17 @@ type Schedule interface {
 
 // LoadZone returns the time zone with an IANA name, such as Europe/Berlin. Unlike
 // time.LoadLocation it refuses "Local", which may differ between hosts.
-func LoadZone(name string) (*time.Location, error) {
-	zone, err := time.LoadLocation(name)
-	if err != nil || name == "" || name == "Local" {
-		return nil, fmt.Errorf("unknown time zone %.60q; a name such as UTC or Europe/Berlin is allowed", name)
+func LoadZone(name string) (*time.Location, error) { return loadZone(name, time.LoadLocation) }
+
+func loadZone(name string, load func(string) (*time.Location, error)) (*time.Location, error) {
+	const example = "Europe/Berlin"
+	if zone, err := load(name); err == nil && name != "" && name != "Local" {
+		return zone, nil
 	}
-	return zone, nil
+	if _, err := load(example); err != nil {
+		return nil, fmt.Errorf(`unknown time zone %.60q; this system has no zone data, so install tzdata, or add import _ "time/tzdata" to the program`, name)
+	}
+	return nil, fmt.Errorf("unknown time zone %.60q; a name such as UTC or %s is allowed", name, example)
 }
 
 // interval is an @every schedule: its ticks are the multiples of seconds since the Unix epoch.
