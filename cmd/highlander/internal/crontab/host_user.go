@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os/exec"
 	"os/user"
+	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -62,5 +64,17 @@ func newUser(uid, gid string, groups []string, home string) (User, error) {
 		}
 		ids = append(ids, uint32(id))
 	}
-	return User{UID: ids[0], GID: ids[1], Groups: ids[2:], Home: home}, nil
+	return User{UID: ids[0], GID: ids[1], Groups: usableGroups(runtime.GOOS, ids[1], ids[2:]), Home: home}, nil
+}
+
+// usableGroups returns the groups that a system lets a process have. On macOS, setgroups(2) refuses
+// more than 16, and an administrator often has more.
+func usableGroups(system string, primary uint32, groups []uint32) []uint32 {
+	const maxOnMacOS = 16
+	if system != "darwin" || len(groups) <= maxOnMacOS {
+		return groups
+	}
+	others := slices.DeleteFunc(slices.Clone(groups), func(gid uint32) bool { return gid == primary })
+	usable := append([]uint32{primary}, others...)
+	return usable[:min(len(usable), maxOnMacOS)]
 }
