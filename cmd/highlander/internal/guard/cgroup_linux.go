@@ -17,6 +17,9 @@ var cgroupRoots = []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"}
 // newCgroup makes a cgroup inside the one that highlander runs in, if it can. No
 // controllers are enabled in it, so that this is allowed.
 func newCgroup(log *slog.Logger) guardproc.Cgroup {
+	if becomeSubreaper() != nil { // the guard could not tell when the cgroup is empty
+		return ""
+	}
 	own, _ := os.ReadFile("/proc/self/cgroup")
 	_, path, ok := strings.Cut("\n"+string(own), "\n0::")
 	if !ok { // this process is in no cgroup of version 2

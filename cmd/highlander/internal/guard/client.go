@@ -22,6 +22,11 @@ type Client struct{ *guardSet }
 // The node closes that file. Such a guard takes as long to start as highlander does. Only the first Run
 // waits for that, since a restarted node may have to prove the death of its predecessor.
 func Start(opts Options) (*Client, error) {
+	adoptOrphans(opts.Logger)
+	return startClient(opts)
+}
+
+func startClient(opts Options) (*Client, error) {
 	set, err := newGuardSet(opts, 1)
 	if err != nil {
 		return nil, err

@@ -30,6 +30,7 @@ type Group struct {
 
 // StartGroup returns a group for the Port or the Session of opts. It takes over Port.
 func StartGroup(opts Options) (*Group, error) {
+	adoptOrphans(opts.Logger)
 	port := opts.Port
 	var keepersEnd *os.File
 	var err error
@@ -50,7 +51,7 @@ func StartGroup(opts Options) (*Group, error) {
 	}
 
 	opts.Session.AfterGroup = true
-	keeper, err := Start(Options{Logger: opts.Logger, Session: opts.Session, Port: keepersEnd})
+	keeper, err := startClient(Options{Logger: opts.Logger, Session: opts.Session, Port: keepersEnd})
 	if err != nil {
 		members.close()
 		return nil, err

@@ -1,8 +1,10 @@
 package guard
 
 import (
+	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,8 +20,24 @@ func maySignalOthers() bool {
 	return err == nil && sets[0].Effective&(1<<unix.CAP_KILL) != 0
 }
 
-// killCommand kills the cgroup of a command whose guard has died.
-func killCommand(_ int, c guardproc.Cgroup) { c.Kill() }
+// becomeSubreaper makes this process a subreaper at its first call. A guard gets the same result.
+var becomeSubreaper = sync.OnceValue(guardproc.BecomeSubreaper)
+
+// adoptOrphans makes this process a subreaper, or warns that it cannot.
+func adoptOrphans(log *slog.Logger) {
+	if err := becomeSubreaper(); err != nil {
+		log.Warn("only the process group of a command can be stopped on this system; processes that leave it keep running", "error", err)
+	}
+}
+
+// killCommand kills the cgroup of a command whose guard has died, and its process group unless
+// endOrphans will find that.
+func killCommand(group int, c guardproc.Cgroup) {
+	c.Kill()
+	if becomeSubreaper() != nil {
+		killGroup(group)
+	}
+}
 
 // endOrphans kills the processes that a dead guard has left behind, which become children
 // of this process.

@@ -11,12 +11,22 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"highlander/cmd/highlander/internal/guard/guardproc"
 	"highlander/internal/base/retry"
 )
 
 // reapDelay gives package os/exec time to collect a child that it started, such as the
 // credential plugin of a kubeconfig. It would fail if the exit status were gone.
 const reapDelay = 250 * time.Millisecond
+
+// killGroup kills a process group, and returns when it is gone. The group 0 is none.
+func killGroup(group int) {
+	var watch guardproc.GroupWatch
+	for group != 0 && watch.HasProcesses(group) {
+		_ = unix.Kill(-group, unix.SIGKILL)
+		time.Sleep(10 * time.Millisecond)
+	}
+}
 
 // ReapOrphans reaps the children of this process that nobody waits for, until ctx ends. The
 // guard reaps what the command leaves. These are the others: what PID 1 inherits from "docker

@@ -36,9 +36,6 @@ type guardSet struct {
 func newGuardSet(opts Options, limit int) (*guardSet, error) {
 	port := opts.Port
 	defer func() { _ = port.Close() }() // it may be nil
-	if err := guardproc.BecomeSubreaper(); err != nil {
-		return nil, err
-	}
 	emptyInput, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ package guard
 import (
 	"log/slog"
 	"os"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -29,13 +28,9 @@ func (readWatch) close()         {}
 func newCgroup(*slog.Logger) guardproc.Cgroup { return "" }
 func maySignalOthers() bool                   { return os.Geteuid() == 0 }
 
-// endOrphans does nothing: only a subreaper inherits orphans.
-func endOrphans() {}
+// Only Linux has subreapers, which inherit orphans.
+func adoptOrphans(*slog.Logger) {}
+func endOrphans()               {}
 
 // killCommand ends the process group of a command whose guard has died.
-func killCommand(group int, _ guardproc.Cgroup) {
-	for group != 0 && unix.Kill(-group, 0) != unix.ESRCH {
-		_ = unix.Kill(-group, unix.SIGKILL)
-		time.Sleep(10 * time.Millisecond)
-	}
-}
+func killCommand(group int, _ guardproc.Cgroup) { killGroup(group) }

@@ -26,8 +26,7 @@ type forest struct {
 	family      proc.Family // of that list
 }
 
-// add returns the tree of a command that is about to start. Only one command starts at a time.
-func (f *forest) add(id RunID, cgroup Cgroup) *tree {
+func (f *forest) add(id RunID, cgroup Cgroup) processSet {
 	if f.owners == nil {
 		f.owners, f.early = map[int][]*tree{}, map[int]syscall.WaitStatus{}
 	}
@@ -37,7 +36,6 @@ func (f *forest) add(id RunID, cgroup Cgroup) *tree {
 	return t
 }
 
-// reap reaps the children that have ended, and brings all trees up to date.
 func (f *forest) reap() {
 	for _, t := range f.trees {
 		t.changed = t.exit != nil

@@ -29,7 +29,7 @@ type guard struct {
 	steps     int         // since the last garbage collection
 
 	runs     []*run // in the order of their arrival
-	forest   forest
+	tracker  tracker
 	starting *run           // the run that the main thread is starting, or nil
 	launches chan<- *launch // to the main thread
 }
@@ -54,7 +54,7 @@ func (g *guard) step() {
 	// whose next deadline has arrived.
 	at := Now()
 	g.readOrders()
-	g.forest.reap()
+	g.tracker.reap()
 
 	next := never
 	for _, r := range g.runs {
@@ -124,7 +124,7 @@ func (g *guard) find(id RunID) *run {
 func (g *guard) startNext() {
 	if i := slices.IndexFunc(g.runs, (*run).isWaiting); i >= 0 {
 		r := g.runs[i]
-		r.tree = g.forest.add(r.id, r.cgroup)
+		r.tree = g.tracker.add(r.id, r.cgroup)
 		g.starting = r
 		g.launches <- r.launch
 	}

@@ -31,7 +31,8 @@ func guardWithCommand(t *testing.T, deadline Instant) testGuard {
 	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
 	suite.Must(t, err)
 	launches := make(chan *launch, 1)
-	g := &guard{orders: orderSocket{fd: ends[0]}, reports: outbox{fd: ends[0]}, launches: launches, bootTimer: newBootTimer(), pollTimer: time.NewTimer(time.Hour)}
+	f := &forest{}
+	g := &guard{tracker: f, orders: orderSocket{fd: ends[0]}, reports: outbox{fd: ends[0]}, launches: launches, bootTimer: newBootTimer(), pollTimer: time.NewTimer(time.Hour)}
 	t.Cleanup(func() {
 		for _ = syscall.Close(ends[1]); len(g.runs) > 0; runtime.Gosched() {
 			g.step()
@@ -45,7 +46,7 @@ func guardWithCommand(t *testing.T, deadline Instant) testGuard {
 	result := (<-launches).start()
 	g.onLaunched(result)
 	suite.Must(t, result.err)
-	g.forest.outdated = false // the command is no child of the main thread, so no list would have it
+	f.outdated = false // the command is no child of the main thread, so no list would have it
 	g.step()
 	g.pollTimer.Stop()
 	g.runs[0].deadline = deadline
@@ -74,10 +75,11 @@ func TestDeadlineThatIsReadLateCountsOnlyIfItWasIssuedInTime(t *testing.T) {
 func TestCommandThatIsKilledAtItsDeadlineHasExpired(t *testing.T) {
 	deadline := Now()
 	r := guardWithCommand(t, deadline).run
-	r.tree.cgroup = Cgroup(t.TempDir()) // takes the first kill, and spares the command
+	processes := r.tree.(*tree)
+	processes.cgroup = Cgroup(t.TempDir()) // takes the first kill, and spares the command
 	for _, at := range []Instant{deadline - 1, deadline} {
-		if r.check(at); r.tree.killed != (at == deadline) || r.expired != r.tree.killed {
-			t.Errorf("%d ns before the deadline: killed is %v, and expired is %v", deadline-at, r.tree.killed, r.expired)
+		if r.check(at); processes.killed != (at == deadline) || r.expired != processes.killed {
+			t.Errorf("%d ns before the deadline: killed is %v, and expired is %v", deadline-at, processes.killed, r.expired)
 		}
 	}
 	r.moveDeadline(never, deadline-1)

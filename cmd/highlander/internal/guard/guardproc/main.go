@@ -84,7 +84,7 @@ func Serve() Session {
 	unblockSignals()
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
-	_ = BecomeSubreaper() // highlander has done the same without an error
+	tracker, bootTimer := newTracker()
 	_ = syscall.SetNonblock(fdReports, true)
 
 	launches, launched := make(chan *launch, 1), make(chan launchResult, 1)
@@ -92,7 +92,8 @@ func Serve() Session {
 		orders:    orderSocket{fd: fdOrders},
 		reports:   outbox{fd: fdReports},
 		launches:  launches,
-		bootTimer: newBootTimer(),
+		tracker:   tracker,
+		bootTimer: bootTimer,
 		pollTimer: time.NewTimer(CheckInterval),
 	}
 	g.reports.add(Message{Kind: MsgReady})

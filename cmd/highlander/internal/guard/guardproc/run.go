@@ -20,8 +20,8 @@ type run struct {
 	signalMain bool
 	shutdown   time.Duration
 
-	launch *launch // nil once the command has started
-	tree   *tree   // nil while the run waits for the main thread
+	launch *launch    // nil once the command has started
+	tree   processSet // nil while the run waits for the main thread
 	gone   bool
 
 	deadline Instant
@@ -51,7 +51,7 @@ func newRun(l *launch, reports *outbox) *run {
 
 func (r *run) isWaiting() bool    { return r.tree == nil }
 func (r *run) isStopping() bool   { return r.killAt != never }
-func (r *run) waitsForMain() bool { return r.signalMain && !r.tree.ended }
+func (r *run) waitsForMain() bool { return r.signalMain && !r.tree.mainHasEnded() }
 
 func (r *run) report(m Message) {
 	m.Run = r.id
@@ -107,7 +107,7 @@ func (r *run) check(at Instant) (next Instant) {
 	case r.isWaiting():
 		r.cancel()
 		return never
-	case at >= r.repeatAt || r.tree.changed:
+	case at >= r.repeatAt || r.tree.hasChanged():
 		r.kill(at)
 	}
 	return r.repeatAt
@@ -115,9 +115,8 @@ func (r *run) check(at Instant) (next Instant) {
 
 // follow reports what has become of a command that has started, and sends it the signals that are due.
 func (r *run) follow() {
-	exit, left := r.tree.exit, r.tree.hasProcesses()
+	exit, left := r.tree.takeExit(), r.tree.hasProcesses()
 	if exit != nil {
-		r.tree.exit = nil
 		exit.BeforeDeadline = !r.expired
 		r.report(Message{Kind: MsgExited, Exit: *exit, Others: left})
 	}
@@ -143,15 +142,15 @@ func (r *run) stop(mainJustEnded bool) {
 	switch {
 	case r.stopDue:
 		r.stopDue = false
-		r.tree.noteGroups()
+		r.tree.prepareStop()
 		r.sendStopSignal()
-		if r.keep && r.tree.ended {
+		if r.keep && r.tree.mainHasEnded() {
 			r.tree.stopOtherGroups(r.stopSignal)
 		}
 	case mainJustEnded && r.signalMain:
 		r.sendStopSignal()
 	}
-	if r.tree.changed && !r.waitsForMain() && !r.killAt.Passed() {
+	if r.tree.hasChanged() && !r.waitsForMain() && !r.killAt.Passed() {
 		r.tree.stopOrphans(r.stopSignal)
 	}
 }

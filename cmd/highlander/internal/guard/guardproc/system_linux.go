@@ -12,12 +12,22 @@ import (
 func Now() Instant { return Instant(boottime.Now()) }
 
 // BecomeSubreaper makes this process, instead of init, the parent of descendants that lose theirs.
+// QEMU's emulation of programs refuses that, and so do older releases of gVisor.
 func BecomeSubreaper() error {
 	const setChildSubreaper = 36 // PR_SET_CHILD_SUBREAPER
 	if _, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, setChildSubreaper, 1, 0); errno != 0 {
 		return os.NewSyscallError("become a subreaper", errno)
 	}
 	return nil
+}
+
+// newTracker makes the guard a subreaper if it can. Otherwise it returns no boot timer, so that the
+// guard polls.
+func newTracker() (tracker, bootTimer) {
+	if BecomeSubreaper() != nil { // highlander has warned of that
+		return &groupTracker{}, bootTimer{}
+	}
+	return &forest{}, newBootTimer()
 }
 
 // unblockSignals clears the signal mask of this thread, which the commands that it forks inherit.

@@ -16,15 +16,27 @@ func Now() Instant {
 	return Instant(ts.Nano())
 }
 
-// BecomeSubreaper does nothing: only Linux has subreapers.
-func BecomeSubreaper() error { return nil }
+// newTracker returns the only tracker of systems that have no subreapers.
+func newTracker() (tracker, bootTimer) { return &groupTracker{}, bootTimer{} }
 
-func unblockSignals() {}
+// GroupWatch follows one process group.
+type GroupWatch struct{}
+
+// HasProcesses reports whether the group still has a process.
+func (*GroupWatch) HasProcesses(group int) bool { return syscall.Kill(-group, 0) != syscall.ESRCH }
+
+func fork(c Command, files []uintptr, _ Cgroup) launchResult {
+	attr := &syscall.SysProcAttr{Setpgid: true, Credential: c.User.credential()}
+	pid, err := syscall.ForkExec(c.Path, c.Args, &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: attr})
+	return launchResult{pid: pid, err: err}
+}
+
+func markChildren(RunID) {}
+func unblockSignals()    {}
 
 // bootTimer cannot be set, and never fires: only Linux has timers on the boot clock.
 type bootTimer struct{ fired <-chan struct{} }
 
-func newBootTimer() bootTimer      { return bootTimer{} }
 func (bootTimer) set(Instant) bool { return false }
 
 // receiveCloseOnExec is [receive] for descriptors that a concurrent fork must not pass on.

@@ -4,7 +4,36 @@ package guardproc
 
 import "syscall"
 
-// treeState is the part of a [tree] that all systems have.
+// tracker follows the processes of all runs of a guard. It is a forest if the guard is a subreaper,
+// and a [groupTracker] otherwise.
+type tracker interface {
+	// add returns the set of a command that is about to start. Only one command starts at a time.
+	add(RunID, Cgroup) processSet
+
+	// reap reaps the children that have ended, and brings all sets up to date.
+	reap()
+}
+
+// processSet is a command and what it forks, as far as its tracker can follow that.
+type processSet interface {
+	setLeader(pid int, cgroup Cgroup)
+	remove()
+
+	takeExit() *Exit
+	mainHasEnded() bool
+	hasChanged() bool
+	hasProcesses() bool
+
+	// prepareStop is called before the first signal that may end a process.
+	prepareStop()
+	signalMain(syscall.Signal)
+	signalGroup(syscall.Signal)
+	stopOrphans(syscall.Signal)
+	stopOtherGroups(syscall.Signal)
+	kill()
+}
+
+// treeState is the part that every [processSet] has.
 type treeState struct {
 	leader  int   // the main process and its process group; 0 while the command is starting
 	ended   bool  // the main process was reaped: another process may have its PID
@@ -12,7 +41,16 @@ type treeState struct {
 	changed bool  // the last reap found that a process has died or lost its parent
 }
 
-func (t *treeState) hasLeader() bool { return t.leader != 0 && !t.ended }
+func (t *treeState) hasLeader() bool    { return t.leader != 0 && !t.ended }
+func (t *treeState) mainHasEnded() bool { return t.ended }
+func (t *treeState) hasChanged() bool   { return t.changed }
+
+// takeExit returns the exit of the main process once, and otherwise nil.
+func (t *treeState) takeExit() *Exit {
+	exit := t.exit
+	t.exit = nil
+	return exit
+}
 
 // signalMain sends sig to the main process, if there is one.
 func (t *treeState) signalMain(sig syscall.Signal) {

@@ -101,6 +101,8 @@ func (t *tree) noteGroups() map[int][]int {
 	return groups
 }
 
+func (t *tree) prepareStop() { t.noteGroups() }
+
 // signalGroup sends sig to the group of the main process. Once that process was reaped, another group
 // may have its number, unless a child of the guard is still in the group.
 func (t *tree) signalGroup(sig syscall.Signal) {
