@@ -17,8 +17,13 @@ func TestFlagsAndTheirDefaultsStay(t *testing.T) {
 	forEachPublished(t, v01, func(t *testing.T, old *release) {
 		for _, command := range old.commands {
 			want := flagsOf(t, old, command)
-			if len(want) == 0 {
+			if len(want) == 0 && command != "copy-to" { // its only flag is --help, which 0.5 does not list
 				t.Errorf("found no flags of %q", command)
+			}
+			if command == "cron" && old.atLeast(v05) { // the help is in sections, and each must be read
+				must(t, containsAll(want, []string{
+					"--max-runs takes a value", "--only-if takes a value", "--notify takes a value", "--allow-host takes a value",
+				}))
 			}
 			_, err := current.run(t, strings.Fields(command+" -h --help")...)
 			must(t, err)
@@ -144,6 +149,13 @@ func TestExitCodesStay(t *testing.T) {
 			if got := r.startWith(t, "HIGHLANDER_CONFIG_EXIT_CODE=78", node("serve")...).wait(t); got != 78 {
 				t.Errorf("exit code %d for a bad setting, want the 78 of HIGHLANDER_CONFIG_EXIT_CODE", got)
 			}
+		}
+		if r.atLeast(v05) {
+			tests = append(tests, []exit{
+				{"the topic of the help is unknown", []string{"help", "no-such-topic"}, 2},
+				{"--allow-host lacks --http", run("--allow-host", "ops.example.com", "--", "true"), 2},
+				{"--max-runs is negative", node("cron", "--file", crontabFile, "--max-runs", "-1"), 2},
+			}...)
 		}
 		for _, test := range tests {
 			if got := r.start(t, test.args...).wait(t); got != test.want {

@@ -46,6 +46,11 @@ func TestJobMonitoringStays(t *testing.T) {
 			return hasFields(text, "ids.problem string", "problems.kind string", "problems.subject string",
 				"problems.count float64", "problems.detail string")
 		})
+		if r.atLeast(v05) {
+			eventually(t, "the metrics of 0.5", func() error {
+				return hasMetrics(addr, "highlander_cron_queued gauge {id}", "highlander_cron_last_success_timestamp_seconds gauge {id}")
+			})
+		}
 		eventually(t, "/metrics", func() error {
 			return hasMetrics(addr,
 				"highlander_running gauge {id}",

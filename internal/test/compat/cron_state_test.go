@@ -38,7 +38,9 @@ func TestJobStateCarriesOver(t *testing.T) {
 		if other.LastSuccess.IsZero() && after.LastSuccess.IsZero() {
 			t.Error("the current release lists no last success")
 		}
-		other.LastSuccess = after.LastSuccess // releases up to 0.4 do not list it
+		if !m.from.atLeast(v05) || !m.to.atLeast(v05) {
+			other.LastSuccess = after.LastSuccess // only one of them lists it
+		}
 		if !reflect.DeepEqual(other, after) {
 			t.Errorf("%s lists\n%+v\nbut %s lists\n%+v", m.from.name, other, m.to.name, after)
 		}

@@ -5,6 +5,9 @@ package compat
 import (
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,6 +46,50 @@ func TestFailureCarriesOver(t *testing.T) {
 				t.Errorf("the failures began at %v, but %s says %v", last.Since, m.to.name, f.Since)
 			}
 			last, name, m = f, next, m.back()
+		}
+	})
+}
+
+// The job has a success, an acknowledged failure, and the output of a run that an operator has stopped.
+// The requests come from the release that does not hold the job.
+func TestAcknowledgementAndOutputCarryOver(t *testing.T) {
+	forEachDirection(t, v05, func(t *testing.T, from, to *release) {
+		m, script := newMigration(t, "redis", from, to), filepath.Join(t.TempDir(), "script")
+		start := func(r *release, url string) *process {
+			return r.start(t, "cron", "--id", jobID, "--cluster", url, "--schedule", leapDay, "--raw-output", "--", "sh", script)
+		}
+		trigger := func(text string) {
+			must(t, os.WriteFile(script, []byte(text), 0o600))
+			to.request(t, m.fromURL, "trigger")
+		}
+
+		first := start(from, m.fromURL)
+		from.awaitJob(t, m.fromURL, "the job has a holder", func(j listedJob) bool { return j.isOn("from") })
+		trigger("true")
+		from.awaitJob(t, m.fromURL, "a success", func(j listedJob) bool { return j.Counts.Succeeded == 1 })
+		trigger("exit 7")
+		from.awaitFailure(t, m.fromURL, "from")
+		to.request(t, m.fromURL, "reset")
+		trigger("echo child started; exec sleep 1000")
+		first.awaitReports(t, "child", 1)
+		to.request(t, m.fromURL, "stop")
+		before := from.awaitJob(t, m.fromURL, "the run ends", func(j listedJob) bool { return j.Counts.Interrupted == 1 })
+
+		// A pause makes the second holder rewrite the state.
+		m.replace(first, syscall.SIGTERM, func() *process { return start(to, m.toURL) })
+		to.awaitJob(t, m.toURL, "a take-over", func(j listedJob) bool { return j.isOn("to") })
+		from.request(t, m.toURL, "pause")
+		for _, r := range []*release{from, to} {
+			text, err := r.run(t, "cron", "list", "--json", "--cluster", m.toURL)
+			must(t, err)
+			must(t, hasFields(text, withPrefix("jobs.",
+				"last_success string", "acknowledged_at string", "results.acknowledged bool", "results.output string")...))
+
+			after := r.awaitJob(t, m.toURL, "the pause", func(j listedJob) bool { return j.Paused })
+			hasSameTimes := after.LastSuccess.Equal(before.LastSuccess) && after.AcknowledgedAt.Equal(before.AcknowledgedAt)
+			if !hasSameTimes || !slices.Equal(after.Results, before.Results) {
+				t.Errorf("the job was\n%+v\nbut %s now lists\n%+v", before, r.name, after)
+			}
 		}
 	})
 }

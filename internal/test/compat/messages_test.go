@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 // One release reports a failure, and the other its recovery. In between, a node without the flags
@@ -61,8 +63,9 @@ func TestRecordOfMessagesCarriesOver(t *testing.T) {
 }
 
 // A problem stays open through the manual's upgrade to --notify and its roll-back, in which the
-// record of messages changes its form twice.
+// record of messages changes its form twice. Release 0.4 is the only one that has the record but not the flag.
 func TestProblemOutlastsTheUseOfNotify(t *testing.T) {
+	suite.NeedSoak(t)
 	runOn(t, []*release{v04}, func(t *testing.T, old *release) {
 		messages := outputFile{filepath.Join(t.TempDir(), "messages")}
 		must(t, os.WriteFile(messages.path, nil, 0o600))
@@ -100,12 +103,39 @@ func TestProblemOutlastsTheUseOfNotify(t *testing.T) {
 	})
 }
 
+// One release tells --notify of a problem, and the other of its end. If the second could not read the
+// stored notice, it would repeat the problem or send no recovery.
+func TestNoticeCarriesOver(t *testing.T) {
+	forEachDirection(t, v05, func(t *testing.T, from, to *release) {
+		dir := t.TempDir()
+		messages, environment := outputFile{filepath.Join(t.TempDir(), "messages")}, filepath.Join(t.TempDir(), "environment")
+		must(t, os.WriteFile(messages.path, nil, 0o600))
+		notify := []string{"--notify", "env >'" + environment + "'; " +
+			`echo "$HIGHLANDER_STATE $HIGHLANDER_ID|$HIGHLANDER_PROBLEM|$HIGHLANDER_SINCE" >>'` + messages.path + "'"}
+
+		node, cluster := startJobWithState(t, from, "from", dir, "echo disk full; exit 7", notify)
+		from.request(t, cluster, "trigger")
+		want := messages.awaitReports(t, "problem", 1)
+		must(t, checkAlarm(environment, jobID))
+		node.stop(t, syscall.SIGTERM) // it stores the result of the call first
+
+		_, cluster = startJobWithState(t, to, "to", dir, "true", notify)
+		to.request(t, cluster, "trigger")
+		messages.awaitReports(t, "recovered", 1)
+		for _, state := range []string{"problem", "recovered"} {
+			if got := messages.reports(t, state); !slices.Equal(got, want) {
+				t.Errorf("%s: got %q, want %q", state, got, want)
+			}
+		}
+	})
+}
+
 // startJobWithState starts the only node of a cluster with the state folder dir, and waits until it holds the job.
 func startJobWithState(t *testing.T, r *release, name, dir, command string, flags []string) (node *process, cluster string) {
 	t.Helper()
 	cluster = withState(loneURL(name), dir)
 	args := append([]string{"cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay}, flags...)
-	node = r.start(t, append(args, "--", command)...)
+	node = r.start(t, append(args, "--", "sh", "-c", command)...)
 	r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.isOn(name) })
 	return node, cluster
 }

@@ -69,7 +69,33 @@ func TestProblemMonitoringStays(t *testing.T) {
 			return hasMetrics(addr, "highlander_problem gauge {id,kind,severity}", "highlander_cron_reload_failed gauge")
 		})
 		eventually(t, "--on-failure", func() error { return checkAlarm(alarm, backup) })
+
+		if r.atLeast(v05) {
+			eventually(t, "the failing job on the page", func() error {
+				text, err := get(addr, "/api/state", http.StatusOK)
+				if err != nil {
+					return err
+				}
+				return hasFields(text, "ids.problem_output string", "ids.job_failing bool")
+			})
+			checkExitCode(0, "cron", "reset", crontabName)
+			checkExitCode(1, "cron", "reset", backup) // nothing is left to acknowledge
+			eventually(t, "the acknowledgement", func() error { return checkAcknowledgement(t, r, cluster, addr) })
+		}
 	})
+}
+
+// checkAcknowledgement checks what 0.5 has added for a job whose failure "cron reset" has acknowledged.
+func checkAcknowledgement(t *testing.T, r *release, cluster, addr string) error {
+	_, strictErr := r.run(t, "status", "--strict", "--cluster", cluster)
+	list, listErr := r.run(t, "cron", "list", "--json", "--cluster", cluster)
+	state, stateErr := get(addr, "/api/state", http.StatusOK)
+	fields := []string{"acknowledged_at string", "results.acknowledged bool"}
+	return errors.Join(strictErr, listErr, stateErr,
+		hasFields(list, withPrefix("jobs.", fields...)...),
+		hasFields(state, withPrefix("ids.job.", fields...)...),
+		hasMetrics(addr, "highlander_cron_acknowledged_timestamp_seconds gauge {id}"),
+	)
 }
 
 // checkLineFields checks the fields that 0.4 has added for a line of a crontab that has failed.
@@ -98,7 +124,7 @@ func failureFields(prefix string) []string {
 		"output string", "in_row float64", "since string")
 }
 
-// checkAlarm checks the environment that the command of --on-failure has written to a file.
+// checkAlarm checks the environment that the command of --on-failure or --notify has written to a file.
 func checkAlarm(file, id string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -148,5 +174,35 @@ func TestJobControlStays(t *testing.T) {
 		control("trigger", isRunning)
 		r.request(t, cluster, "stop")
 		r.awaitJob(t, cluster, "cron stop takes effect", func(j listedJob) bool { return j.Counts.Interrupted == 3 })
+	})
+}
+
+// The page answers under the name of --allow-host, and its button acknowledges a failure.
+func TestPageBehindAProxyStays(t *testing.T) {
+	forEachRelease(t, v05, func(t *testing.T, r *release) {
+		const allowed = "ops.example.com"
+		cluster, ui := loneURL("a"), servers.FreeAddr()
+		r.start(t, "cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay, "--", "false")
+		r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.isOn("a") })
+		r.start(t, "ui", "--cluster", cluster, "--http", ui, "--allow-job-control", "--allow-host", allowed)
+		r.request(t, cluster, "trigger")
+		r.awaitFailure(t, cluster, "a")
+
+		reset := func(host string, status int) error {
+			form := url.Values{"id": {jobID}, "action": {"reset"}}
+			request, err := http.NewRequest(http.MethodPost, "http://"+ui+"/api/job", strings.NewReader(form.Encode()))
+			must(t, err)
+			request.Host = host
+			request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+			response, err := client.Do(request)
+			if err != nil {
+				return err
+			}
+			_, err = readBody(response, status)
+			return err
+		}
+		eventually(t, "another name is refused", func() error { return reset("other.example.com", http.StatusForbidden) })
+		must(t, reset(allowed, http.StatusNoContent))
+		r.awaitJob(t, cluster, "reset takes effect", func(j listedJob) bool { return !j.AcknowledgedAt.IsZero() })
 	})
 }

@@ -50,10 +50,16 @@ var (
 		commands: slices.Concat(v03.commands, []string{"serve", "copy-to"}),
 		mixedOn:  v03.mixedOn,
 	}
+	v05 = &release{
+		name:     "0.5",
+		commit:   "47a931402d57182af45e9827e9591b198027ac1b",
+		commands: v04.commands,
+		mixedOn:  v04.mixedOn,
+	}
 	current = &release{name: "current"}
 
 	// published are the supported releases, the oldest first. See docs/reference/compatibility.md.
-	published = []*release{v01, v02, v03, v04}
+	published = []*release{v01, v02, v03, v04, v05}
 )
 
 // publishedSince returns first and the published releases after it.

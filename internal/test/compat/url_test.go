@@ -13,6 +13,9 @@ func TestURLParametersStay(t *testing.T) {
 	forEachPublished(t, v04, func(t *testing.T, old *release) {
 		want := urlSyntaxOf(t, old)
 		must(t, containsAll(want, []string{"ride-out=", "gossip://quorum=", "gossip://state=", "nats://password-file=", "valkey://"}))
+		if old.atLeast(v05) {
+			must(t, containsAll(want, []string{"gossip://ports="}))
+		}
 		must(t, containsAll(urlSyntaxOf(t, current), want))
 	})
 }
