@@ -3,13 +3,20 @@
 package compat
 
 import (
+	"errors"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 // quorumURLs returns the URLs of three hosts with a quorum and state folders, without and with ports.
 func quorumURLs(t *testing.T) (plain, shared clusterURLs) {
+	if runtime.GOOS != "linux" {
+		t.Skip("each host needs a loopback address of its own")
+	}
 	for i, url := range startEmbedded(t) {
 		plain[i] = withState(strings.Replace(url, "expect=2", "quorum=2", 1), t.TempDir())
 		shared[i] = plain[i] + "&ports=8"
@@ -20,6 +27,7 @@ func quorumURLs(t *testing.T) (plain, shared clusterURLs) {
 // The two deploys of docs/design/older-releases.md: first the upgrade, and then the parameter. Workers
 // carry the checkpoint of their id along without saving it.
 func TestClusterWithAQuorumIsRolledToSharedPorts(t *testing.T) {
+	suite.NeedSoak(t) // the latest release has shared ports, and CI runs the next test with it
 	forEachPublished(t, v04, func(t *testing.T, old *release) {
 		plain, shared := quorumURLs(t)
 		saveWithQuorum(t, old, plain, "01")
@@ -34,33 +42,99 @@ func TestClusterWithAQuorumIsRolledToSharedPorts(t *testing.T) {
 		d.stopAll()
 		d.startAll(current) // from the folders alone
 
-		// A second process of a host takes over, and has no folder that could have the checkpoint.
-		url, _, _ := strings.Cut(shared[0], "&state=")
-		neighbor := current.startProgram(t, withName(url+"&ports=8", "neighbor"), "checkpoint", "02")
-		eventually(t, "the move to the neighbor", func() error {
-			_, err := current.run(t, "move", jobID, "--to", "neighbor", "--cluster", shared[0])
-			return err
-		})
-		checkLoadsAndSaves(t, neighbor, "01")
+		checkNeighborLoads(t, current, shared[0], "01")
 		d.stopAll()
 		d.checkStarts()
 	})
 }
 
+// This checkout starts from the subfolders that a published release has left, and is then rolled back.
+func TestClusterWithSharedPortsIsUpgradedAndRolledBack(t *testing.T) {
+	forEachPublished(t, v05, func(t *testing.T, old *release) {
+		plain, shared := quorumURLs(t)
+		saveWithQuorum(t, old, plain, "01")
+
+		d := &deployment{t: t, urls: shared, dir: t.TempDir(), releases: [2]*release{old, current}}
+		d.startAll(old) // it moves the records into its subfolders
+		d.stopAll()
+		d.startAll(current)
+		d.roll(old)
+
+		checkNeighborLoads(t, current, shared[0], "01")
+		d.stopAll()
+		d.checkStarts()
+	})
+}
+
+// Two nodes of a host remain when the other host is gone. They are no quorum.
+func TestSiblingsOfTwoReleasesCountAsOneHost(t *testing.T) {
+	forEachDirection(t, v05, func(t *testing.T, from, to *release) {
+		_, urls := quorumURLs(t)
+		dir := t.TempDir()
+		from.startNode(t, withName(urls[0], "from"), dir)
+		otherHost := from.startNode(t, withName(urls[1], "other"), dir)
+		from.awaitStatus(t, urls[0], "a holder and a standby", listedStatus.hasStandby)
+		to.startNode(t, withName(withoutState(urls[0]), "to"), dir)
+		eventually(t, "the move to the sibling", func() error {
+			_, err := from.run(t, "move", jobID, "--to", "to", "--cluster", urls[0])
+			return err
+		})
+
+		otherHost.stop(t, syscall.SIGKILL)
+		for _, r := range []*release{from, to} {
+			r.awaitStatus(t, urls[0], "the quorum is lost", func(s listedStatus) bool {
+				return len(s.Members) == 2 && len(s.Holders) == 0 && s.hasFields("pause.cause string")
+			})
+		}
+	})
+}
+
+// withoutState returns a URL with ports from quorumURLs, without its state folder.
+func withoutState(url string) string {
+	url, _, _ = strings.Cut(url, "&state=")
+	return url + "&ports=8"
+}
+
+// checkNeighborLoads moves the id to a second process of a host, and checks what that process loads. It
+// has no state folder, so the checkpoint must come from the cluster.
+func checkNeighborLoads(t *testing.T, r *release, url, want string) {
+	t.Helper()
+	neighbor := r.startProgram(t, withName(withoutState(url), "neighbor"), "checkpoint", "02")
+	eventually(t, "the move to the neighbor", func() error {
+		_, err := r.run(t, "move", jobID, "--to", "neighbor", "--cluster", url)
+		return err
+	})
+	checkLoadsAndSaves(t, neighbor, want)
+}
+
 // saveWithQuorum leaves a checkpoint in the folders of a new cluster.
 func saveWithQuorum(t *testing.T, r *release, urls clusterURLs, data string) {
-	var nodes []*process
-	for _, url := range urls {
-		nodes = append(nodes, r.startProgram(t, url, "checkpoint", data))
-	}
-	eventually(t, "a save", func() error {
-		var saved []string
-		for _, node := range nodes {
-			saved = append(saved, node.reports(t, "saved")...)
-		}
-		return containsAll(saved, []string{data})
-	})
+	nodes := r.startPrograms(t, urls, data)
+	awaitFirstReport(t, nodes, "saved")
 	for _, node := range nodes {
 		node.stop(t, syscall.SIGTERM)
 	}
+}
+
+// startPrograms starts a node for each URL. The holder saves data as its checkpoint.
+func (r *release) startPrograms(t *testing.T, urls clusterURLs, data string) (nodes []*process) {
+	for _, url := range urls {
+		nodes = append(nodes, r.startProgram(t, url, "checkpoint", data))
+	}
+	return nodes
+}
+
+// awaitFirstReport waits until any of the nodes has a report with a keyword, and returns that node's first.
+func awaitFirstReport(t *testing.T, nodes []*process, keyword string) (report string) {
+	t.Helper()
+	eventually(t, "a line with "+keyword, func() error {
+		for _, node := range nodes {
+			if reports := node.reports(t, keyword); len(reports) > 0 {
+				report = reports[0]
+				return nil
+			}
+		}
+		return errors.New("no node has written one")
+	})
+	return report
 }

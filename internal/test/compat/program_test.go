@@ -13,16 +13,22 @@ import (
 // startProgram starts testdata/node in one of its modes, built against the release.
 func (r *release) startProgram(t *testing.T, url string, modeAndArgument ...string) *process {
 	t.Helper()
+	return r.startBinary(t, r.program(t), append([]string{url, jobID}, modeAndArgument...)...)
+}
+
+// program returns the path of testdata/node, built against the release. The file has the same name for
+// all releases, because a node with shared ports derives its state folder from that name.
+func (r *release) program(t *testing.T) string {
+	t.Helper()
 	source := r.source(t)
 	main, err := filepath.Abs("testdata/node/main.go")
 	must(t, err)
 
 	// The program changes with this checkout, so it is not cached. Go resolves the imports of
 	// a file that is named on the command line in the workspace of the current directory.
-	binary := createOnce(t, filepath.Join(scratch, "node-"+r.name), func(path string) error {
+	return createOnce(t, filepath.Join(scratch, "program-"+r.name, "node"), func(path string) error {
 		return build(source, main, path)
 	})
-	return r.startBinary(t, binary, append([]string{url, jobID}, modeAndArgument...)...)
 }
 
 // outputFile is a file to which processes append lines.

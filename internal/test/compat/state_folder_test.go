@@ -3,7 +3,11 @@
 package compat
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"syscall"
@@ -92,6 +96,84 @@ func TestNewerStateFolderIsAwaited(t *testing.T) {
 		checkLoadsAndSaves(t, first, "02")
 		if time.Now().After(waiting.Pause.Until) {
 			t.Error("the wait has expired: the return of the newer folder did not end it")
+		}
+	})
+}
+
+// Three hosts lose power, and two return, one of them with the other release. The marks in their folders
+// prove that they have every save, so they do not wait for the third.
+func TestQuorumOfMarkedFoldersResumes(t *testing.T) {
+	const folderWait = 30 * time.Second
+
+	forEachDirection(t, v05, func(t *testing.T, from, to *release) {
+		to.program(t) // the build must not count as a wait
+		_, urls := quorumURLs(t)
+		nodes := from.startPrograms(t, urls, "01")
+		awaitFirstReport(t, nodes, "saved")
+		for _, cluster := range urls[:2] {
+			eventually(t, "the mark of a folder", func() error { return checkFolderIsMarked(cluster) })
+		}
+		for _, node := range nodes { // so that no node outlives another for long
+			node.freeze(t)
+		}
+		for _, node := range nodes {
+			node.stop(t, syscall.SIGKILL)
+		}
+
+		restart := time.Now()
+		nodes = []*process{to.startProgram(t, urls[0], "checkpoint", "01"), from.startProgram(t, urls[1], "checkpoint", "01")}
+		if got := awaitFirstReport(t, nodes, "loaded"); got != "01" {
+			t.Errorf("loaded %q, want 01", got)
+		}
+		if waited := time.Since(restart); waited >= folderWait {
+			t.Errorf("the nodes have waited %v for the third folder", waited)
+		}
+	})
+}
+
+// checkFolderIsMarked checks that the folder of testdata/node lists two other folders, and has a mark in
+// the format of 0.5 for one checkpoint and a quorum of two. No command shows that.
+func checkFolderIsMarked(cluster string) error {
+	u, err := url.Parse(cluster)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(filepath.Join(u.Query().Get("state"), "highlander-node", "highlander.json"))
+	if err != nil {
+		return err
+	}
+
+	var file struct {
+		Content struct {
+			Node struct {
+				Others []struct{}
+				Synced struct{ Checkpoints, Quorum int }
+			}
+		}
+	}
+	if err := json.Unmarshal(text, &file); err != nil {
+		return err
+	}
+	if node := file.Content.Node; len(node.Others) != 2 || node.Synced.Checkpoints != 1 || node.Synced.Quorum != 2 {
+		return fmt.Errorf("the folder has %s", text)
+	}
+	return nil
+}
+
+// The second node has a damaged file, and a quorum that the coordinator lacks.
+func TestWarningsOfTheOtherReleaseAreShown(t *testing.T) {
+	forEachDirection(t, v05, func(t *testing.T, from, to *release) {
+		m, dir, state := newMigration(t, "embedded", from, to), t.TempDir(), t.TempDir()
+		must(t, os.WriteFile(filepath.Join(state, "highlander.json.damaged"), nil, 0o600))
+		from.startNode(t, m.fromURL, dir)
+		from.awaitStatus(t, m.fromURL, "a holder", func(s listedStatus) bool { return s.isOn("from") })
+		to.startNode(t, withState(m.toURL, state)+"&quorum=2", dir)
+
+		for _, r := range []*release{from, to} {
+			r.awaitStatus(t, m.fromURL, "the warnings", func(s listedStatus) bool {
+				return s.hasProblem("bad state folder") && s.hasProblem("unsafe quorum") &&
+					s.hasFields("members.warnings.folder string", "members.warnings.quorum string")
+			})
 		}
 	})
 }
