@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/rest"
 
+	"highlander/internal/connect/httpproxy"
 	"highlander/internal/connect/redial"
 )
 
@@ -83,13 +84,13 @@ func (c promptClient) Delete() *rest.Request { return c.Interface.Delete().Throt
 // list lists the objects that match a selector. A dial that began during an outage may hang long
 // after it, so list does not wait for one dial alone. net/http keeps dialing for a cancelled
 // request, and gives the first connection that succeeds to the request that waits then.
-func (s *kubernetesStore) list(ctx context.Context, selector string) (*coordination.LeaseList, error) {
+func (s *kubernetesStore) list(ctx context.Context, selector string) (all *coordination.LeaseList, err error) {
 	for range maxDials {
-		if all, err := s.listIfConnected(ctx, selector); !errors.Is(err, errNoConnection) {
-			return all, err
+		if all, err = s.listIfConnected(ctx, selector); !errors.Is(err, errNoConnection) {
+			break
 		}
 	}
-	return nil, errNoConnection
+	return all, err
 }
 
 // listIfConnected returns errNoConnection if it has waited redialAfter for a connection.
@@ -105,6 +106,9 @@ func (s *kubernetesStore) listIfConnected(ctx context.Context, selector string) 
 	})
 	all, err := s.leases.List(ctx, meta.ListOptions{LabelSelector: selector})
 	if err != nil && ctx.Err() != nil {
+		if proxied, ok := errors.AsType[*httpproxy.Error](err); ok && errors.Is(proxied, context.Cause(ctx)) {
+			return nil, proxied
+		}
 		return nil, context.Cause(ctx)
 	}
 	return all, err

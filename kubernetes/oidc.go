@@ -16,6 +16,7 @@ import (
 	"golang.org/x/oauth2"
 	"k8s.io/client-go/rest"
 
+	"highlander/internal/connect/httpproxy"
 	"highlander/internal/connect/redial"
 	"highlander/internal/connect/smallfile"
 )
@@ -201,7 +202,14 @@ func (s oidcSettings) issuerClient() (_ *http.Client, err error) {
 		return nil, err
 	}
 	settings, err := rest.TLSConfigFor(&rest.Config{TLSClientConfig: trust})
-	return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: settings}}, err
+	connections := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: settings}
+	return &http.Client{Transport: httpproxy.Wrap(connections, "", isOAuthError)}, err
+}
+
+// isOAuthError reports whether a body is an issuer's error response, as in RFC 6749.
+func isOAuthError(body []byte) bool {
+	var response struct{ Error string }
+	return json.Unmarshal(body, &response) == nil && response.Error != ""
 }
 
 // discoverTokenURL asks an issuer for its token endpoint, by OpenID Connect Discovery.

@@ -13,6 +13,7 @@ import (
 
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/smallfile"
+	"highlander/kubernetes/internal/apiproxy"
 	"highlander/store"
 )
 
@@ -49,10 +50,11 @@ func NewWithPrefix(leases Leases, prefix string, opts ...store.Option) (*store.C
 			return nil, err
 		}
 	}
+	route := apiproxy.Route(leases)
 	if l, ok := leases.(generatedClient); ok {
 		leases = newLeases(l.GetClient(), l.GetNamespace())
 	}
-	s := &kubernetesStore{leases: leases, layout: layout{prefix}}
+	s := &kubernetesStore{leases: leases, layout: layout{prefix}, route: route}
 	return store.New(s, store.Options{TTL: defaultTTL}.With(opts...))
 }
 
@@ -133,6 +135,8 @@ func kubeconfigError(err error) error {
 		err = errors.New("this pod has no service account token: set automountServiceAccountToken: true in its spec, or give kubeconfig=FILE")
 	case empty:
 		err = errors.New("this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG")
+	case strings.Contains(err.Error(), "invalid 'proxy-url'"): // client-go quotes it with its password
+		err = errors.New("kubeconfig: proxy-url is invalid: an http://, https:// or socks5:// URL is allowed, with the special characters of its password escaped")
 	case strings.Contains(err.Error(), "no Auth Provider found"): // it has no type
 		err = fmt.Errorf("kubeconfig: %w; as in kubectl, only oidc is allowed: use an exec plug-in, such as gke-gcloud-auth-plugin for gcp or kubelogin for azure", err)
 	default:

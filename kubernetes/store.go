@@ -26,6 +26,8 @@ import (
 	"k8s.io/klog/v2"
 
 	"highlander/internal/connect/driver"
+	"highlander/internal/connect/httpproxy"
+	"highlander/kubernetes/internal/apiproxy"
 	"highlander/store"
 )
 
@@ -35,7 +37,8 @@ import (
 type kubernetesStore struct {
 	leases    Leases
 	layout    layout
-	transport *transport // nil if the client is the program's
+	transport *transport       // nil if the client is the program's
+	route     *httpproxy.Route // of the program's client; a transport names the proxy itself
 
 	seen            seenMetadata
 	updateForbidden atomic.Bool // the server has refused the last update
@@ -64,7 +67,7 @@ func (s *kubernetesStore) Swap(ctx context.Context, records ...store.Record) err
 	for _, r := range records {
 		writes.Go(func() error { return s.swap(ctx, s.layout.object(r)) })
 	}
-	return explain(writes.Wait())
+	return s.explain(writes.Wait())
 }
 
 // swap writes an object, or deletes it if it has no value.
@@ -129,11 +132,11 @@ func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) e
 		return fmt.Errorf("the server has no Lease API (coordination.k8s.io/v1); it must be the API server of Kubernetes 1.14 or later: %w", err)
 	}
 	if err != nil {
-		return explain(err)
+		return s.explain(err)
 	}
 	changes, err := s.leases.Watch(ctx, meta.ListOptions{LabelSelector: selector, ResourceVersion: all.ResourceVersion})
 	if err != nil {
-		return explain(err)
+		return s.explain(err)
 	}
 	defer changes.Stop()
 	var records []store.Record
@@ -148,7 +151,7 @@ func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) e
 	for event := range changes.ResultChan() {
 		o, ok := event.Object.(*coordination.Lease)
 		if !ok {
-			return explain(apierrors.FromObject(event.Object))
+			return s.explain(apierrors.FromObject(event.Object))
 		}
 		s.seen.note(o, event.Type == watch.Deleted)
 		r, ok := s.layout.record(o)
@@ -170,8 +173,9 @@ func (s *kubernetesStore) Close() error {
 	return nil
 }
 
-// explain adds the remedy to an error of authentication or authorization.
-func explain(err error) error {
+// explain adds the remedy to an error of a proxy, of authentication or of authorization.
+func (s *kubernetesStore) explain(err error) error {
+	err = apiproxy.Explain(s.route, err)
 	switch {
 	case apierrors.IsUnauthorized(err):
 		return fmt.Errorf("the API server does not accept the credentials, which may have expired: %w", err)

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"crypto/tls"
 	"net/http"
+	"regexp"
 	"sync"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/connrotation"
 
+	"highlander/internal/connect/httpproxy"
 	"highlander/internal/connect/redial"
 )
 
@@ -22,6 +24,9 @@ const (
 	// idleTimeout ends the connections of a retired pool that were still in use when it retired.
 	idleTimeout = 30 * time.Second
 )
+
+// statusObject matches the body of the API server's errors, in protobuf or JSON.
+var statusObject = regexp.MustCompile(`^k8s\x00|"kind":\s*"Status"`)
 
 // transport sends requests with the credentials. After an error it reads the kubeconfig and its
 // files again, and continues on new connections.
@@ -61,7 +66,11 @@ func (t *transport) newPool(access *rest.Config, settings *tls.Config) (*pool, e
 		DialContext:         t.dialer.DialContext,
 		HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 	})
-	authenticated, err := rest.HTTPWrappersForConfig(access, connections)
+	proxySetting := "" // the environment
+	if access.Proxy != nil {
+		proxySetting = "the kubeconfig's proxy-url"
+	}
+	authenticated, err := rest.HTTPWrappersForConfig(access, httpproxy.Wrap(connections, proxySetting, statusObject.Match))
 	if err != nil {
 		return nil, err
 	}
