@@ -77,7 +77,7 @@ func TestBadURLsAreRefusedInOneLine(t *testing.T) {
 		"etcd://a?ttl=1h":                        "TTL is 1h0m0s; 1s to 10m0s are allowed",
 		"etcd://a?user=u":                        "user and password-file go together",
 		"etcd://a?cert-file=c":                   "cert-file and key-file are needed together",
-		"etcd://a?ca-file=/no/ca":                "ca-file: open /no/ca: no such file or directory",
+		"etcd://a?ca-file=/no/ca":                "ca-file: open /no/ca: ",
 		"etcd://a?user=u&password-file=" + empty: "password-file: " + empty + " is empty",
 		"etcd://a?user=u&password-file=/no/pw":   "password-file: open /no/pw",
 	} {

@@ -8,17 +8,26 @@ import (
 	"net"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"highlander/gossip"
 	"highlander/internal/test/suite"
 )
 
+// systemText returns the operating system's part of an error's text, which differs on Windows.
+func systemText(err error) string {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return errno.Error()
+}
+
 func TestConfigSaysWhatIsWrong(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 300)
 	key := make([]byte, 16)
 	loopback := "127.0.0.1:0"
+	_, missing := os.Open("/does/not/exist")
+	_, foreign := net.Listen("tcp", "192.0.2.1:7946")
 	for _, test := range []struct {
 		cfg  gossip.Config
 		want string
@@ -37,7 +46,7 @@ func TestConfigSaysWhatIsWrong(t *testing.T) {
 		{gossip.Config{Bind: "127.0.0.1:x"}, `bind address "127.0.0.1:x": IP:PORT is allowed, such as 127.0.0.1:7946`},
 		{gossip.Config{Bind: "127.0.0.1:65536"}, `bind address "127.0.0.1:65536": IP:PORT is allowed, such as 127.0.0.1:7946`},
 		{gossip.Config{Bind: "0.0.0.0:0"}, `bind address 0.0.0.0:0 is reachable from other machines, and there is no key; set key-file (in a shell, quote the URL), or insecure=true to do without`},
-		{gossip.Config{Bind: "192.0.2.1:7946", Insecure: true}, `cannot listen on address 192.0.2.1:7946: cannot assign requested address`},
+		{gossip.Config{Bind: "192.0.2.1:7946", Insecure: true}, "cannot listen on address 192.0.2.1:7946: " + systemText(foreign)},
 
 		{gossip.Config{Bind: loopback, Advertise: "10.0.0.1"}, `advertise "10.0.0.1": IP:PORT is allowed, such as 127.0.0.1:7946`},
 		{gossip.Config{Bind: loopback, Advertise: "host:7946"}, `advertise "host:7946": IP:PORT is allowed, such as 127.0.0.1:7946`},
@@ -56,7 +65,7 @@ func TestConfigSaysWhatIsWrong(t *testing.T) {
 		{gossip.Config{Bind: loopback, Keys: [][]byte{key, make([]byte, 15)}}, `key 2 has 15 bytes; 16, 24 and 32 are allowed`},
 		{gossip.Config{Bind: loopback, Keys: [][]byte{{}}}, `key 1 has 0 bytes; 16, 24 and 32 are allowed`},
 		{gossip.Config{Bind: loopback, Keys: [][]byte{key}, KeyFile: "f"}, `keys and key-file are both set; one of them is allowed`},
-		{gossip.Config{Bind: loopback, KeyFile: "/does/not/exist"}, `key-file /does/not/exist: no such file or directory`},
+		{gossip.Config{Bind: loopback, KeyFile: "/does/not/exist"}, "key-file /does/not/exist: " + systemText(missing)},
 		{gossip.Config{Bind: "0.0.0.0:0", KeyFile: "/"}, `key-file /: it is not a regular file`},
 		{gossip.Config{Bind: loopback, Expect: -1}, `expect is -1; it must not be negative`},
 	} {

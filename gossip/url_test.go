@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -113,6 +114,9 @@ func TestKeyFileSaysWhatIsWrong(t *testing.T) {
 		{strings.Repeat("\n", 64<<10+1), 0o600, "it has 65537 bytes; at most 65536 are allowed"},
 		{good, 0o666, "its mode is 0666, all users can replace the keys; run: chmod 600 FILE"},
 	} {
+		if test.mode == 0o666 && runtime.GOOS == "windows" { // the mode says nothing there
+			continue
+		}
 		file := keyFile(t, test.text, test.mode)
 		_, err := gossip.ParseURL("gossip://?key-file=" + file)
 		want := "gossip: cluster URL: key-file " + file + ": " + strings.ReplaceAll(test.want, "FILE", file)

@@ -32,6 +32,7 @@ func TestBadURLs(t *testing.T) {
 	good := "kubeconfig=" + writeKubeconfig(t)
 	broken := filepath.Join(t.TempDir(), "broken")
 	must(t, os.WriteFile(broken, []byte("{"), 0o600))
+	_, missing := os.Stat("/no") // the text depends on the system
 	for url, want := range map[string]string{
 		"gossip://x":                                `kubernetes://NAMESPACE/PREFIX is allowed`,
 		"kubernetes:x":                              `kubernetes://NAMESPACE/PREFIX is allowed`,
@@ -47,7 +48,7 @@ func TestBadURLs(t *testing.T) {
 		"kubernetes://x?name=a%23b&" + good:         `Name "a#b": '#', spaces and control characters are not allowed`,
 		"kubernetes://x":                            `this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG`,
 		"kubernetes://":                             `this is no pod, and there is no kubeconfig: give one as kubeconfig=FILE, or in KUBECONFIG`,
-		"kubernetes://x?kubeconfig=/no":             `kubeconfig: stat /no: no such file or directory`,
+		"kubernetes://x?kubeconfig=/no":             "kubeconfig: " + missing.Error(),
 		"kubernetes://Bad_one?" + good:              `namespace "Bad_one": a lowercase RFC 1123 label must consist of`,
 		"kubernetes://x?context=other&" + good:      `context "other" does not exist`,
 		"kubernetes://x?kubeconfig=" + broken:       `error loading config file "` + broken + `"`,

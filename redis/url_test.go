@@ -2,6 +2,7 @@ package redis
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 )
@@ -49,6 +50,7 @@ func TestParseURL(t *testing.T) {
 
 func TestBadURL(t *testing.T) {
 	const unescaped = "'@' is not allowed after the host; in a user or a password '/', '?', '#' and '@' are written %2F, %3F, %23 and %40"
+	_, missing := os.Open("/no/file") // the text depends on the system
 	for url, want := range map[string]string{
 		"http://a":                             "the scheme must be redis, rediss, valkey or valkeys, with or without +sentinel or +cluster, or redis+unix",
 		"redis://a/x":                          `redis: invalid database number: "x"`,
@@ -65,7 +67,7 @@ func TestBadURL(t *testing.T) {
 		"redis://a?ca-file=x":                  "ca-file, cert-file and key-file need TLS: use rediss:// or valkeys://",
 		"redis://u:p@a?password-file=x":        "both a password and password-file are given; one is allowed",
 		"redis://a?password=p&password-file=x": "both a password and password-file are given; one is allowed",
-		"redis://a?password-file=/no/file":     "password-file: open /no/file: no such file or directory",
+		"redis://a?password-file=/no/file":     "password-file: " + missing.Error(),
 		"rediss://a?cert-file=x":               "cert-file and key-file are needed together",
 		"rediss://a?ca-file=go.mod":            "ca-file: go.mod has no certificate in PEM format",
 	} {
