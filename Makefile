@@ -156,6 +156,8 @@ SOAK_PARTS := $(addprefix soak-,$(SOAK_TESTS) $(SOAK_SEEDS) $(SOAK_LABS))
 .PHONY: soak-parts $(SOAK_PARTS)
 $(SOAK_PARTS): CHECK := soak
 $(SOAK_PARTS): TIMEOUT := 0
+# A zone west of Greenwich, with daylight saving time. .ci/run takes one in the east.
+$(SOAK_PARTS): export TZ := America/Los_Angeles
 
 # A part that fails does not stop the others.
 soak:
@@ -212,17 +214,19 @@ fuzz:
 	done <<<"$$targets"; \
 	exit $$status
 
-# The command is checked with the versions of the workspace, which "make dist" builds it with.
-# A library module is checked with the versions of its own go.mod, as in test-oldest.
+# The command is checked with the versions of the workspace, which "make dist" builds it with. A
+# library module is checked with its own versions, as in test-oldest, but govulncheck fails with
+# -modfile. So each module gets a workspace of its own.
 vulncheck: $(GOVULNCHECK)
 	@status=0; echo "== cmd/highlander"; \
 	$(GOVULNCHECK) -db $(VULNDB) -C cmd/highlander ./... || status=1; \
-	export GOWORK=off; root=$$(go list -m); copy=$$(mktemp -d); trap 'rm -r "$$copy"' EXIT; \
+	root=$$(go list .); dir=$$(mktemp -d); trap 'rm -r "$$dir"' EXIT; export GOWORK=$$dir/go.work; \
 	for module in $(LIBRARIES); do \
 		echo "== $$module"; \
-		cp "$$module"/go.{mod,sum} "$$copy"; \
-		go mod edit -replace "$$root=$(CURDIR)" "$$copy/go.mod"; \
-		GOFLAGS="$$(go env GOFLAGS) -modfile=$$copy/go.mod" $(GOVULNCHECK) -db $(VULNDB) -C "$$module" ./... || status=1; \
+		rm -f "$$GOWORK"; \
+		go work init "$(CURDIR)/$$module"; \
+		[ "$$module" = . ] || go work edit -replace "$$root=$(CURDIR)"; \
+		$(GOVULNCHECK) -db $(VULNDB) -C "$$module" ./... || status=1; \
 	done; \
 	exit $$status
 
