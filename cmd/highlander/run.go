@@ -114,7 +114,15 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if err := f.parse(cmd, args); err != nil {
 		return err
 	}
-	return f.withNode(cmd, func(cfg node.Config) error { return node.Run(cmd.Context(), cfg, f.RunConfig) })
+	return f.withNode(cmd, func(cfg node.Config) error {
+		// A command that only takes its turn may be meant to leave work behind on every host, as
+		// "docker compose up -d" does in a rolling deploy.
+		keepsID := cmd.Name() == "serve" || f.Restart == node.RestartAlways || f.HoldWhenDone
+		if keepsID {
+			warnOfDaemonClient(cfg.Log, args)
+		}
+		return node.Run(cmd.Context(), cfg, f.RunConfig)
+	})
 }
 
 // parse validates the flags and the command. Its errors are usage errors.
