@@ -172,6 +172,27 @@ func TestGuideToLeaderElection(t *testing.T) {
 	r.check(manual.Block(t, "guides/leader-election.md", "$ curl"))
 }
 
+// containerSpec is the command line of an image or of a container definition.
+type containerSpec struct{ EntryPoint, Command []string }
+
+// commandLine returns what a container runtime would execute.
+func (c containerSpec) commandLine() string {
+	return strings.Join(slices.Concat(c.EntryPoint, c.Command), " ")
+}
+
+// checkOtherCommand overrides the command of a container, as a release command or "compose run" does.
+// That command must run at once and end, while another container holds the worker's id.
+func (r *reader) checkOtherCommand(c containerSpec) {
+	r.t.Helper()
+	writeScript(r.t, filepath.Join(r.dir, "migrate"), "echo migrated")
+	c.Command = []string{"./migrate"}
+	other := r.start(c.commandLine() + " 2>&1")
+	if line := other.stdout.next(); !strings.Contains(line, "migrated") {
+		r.t.Fatalf("%q does not run the migration directly: %s", c.commandLine(), line)
+	}
+	other.exits(0)
+}
+
 // No image is built: the binary must be static, and the Dockerfile's command must run the worker.
 func TestGuideToImages(t *testing.T) {
 	r := newReaderOnPostgres(t)
@@ -191,15 +212,17 @@ func TestGuideToImages(t *testing.T) {
 		t.Error("the binary is linked dynamically")
 	}
 
-	var command []string
+	var image containerSpec
 	for line := range strings.Lines(manual.Block(t, "guides/kubernetes.md", "COPY")) {
-		if instruction, value, _ := strings.Cut(line, " "); instruction != "COPY" {
-			var args []string
-			must(t, json.Unmarshal([]byte(value), &args))
-			command = append(command, args...)
+		switch instruction, value, _ := strings.Cut(line, " "); instruction {
+		case "ENTRYPOINT":
+			must(t, json.Unmarshal([]byte(value), &image.EntryPoint))
+		case "CMD":
+			must(t, json.Unmarshal([]byte(value), &image.Command))
 		}
 	}
-	r.start("./" + strings.Join(command, " ")).stdout.next("worker works")
+	r.start("./" + image.commandLine()).stdout.next("worker works")
+	r.checkOtherCommand(image)
 }
 
 func TestGuideToECS(t *testing.T) {
@@ -207,14 +230,14 @@ func TestGuideToECS(t *testing.T) {
 	r.install("worker")
 	addr := freeAddrs(t, 1)[0]
 	ownAddr := strings.NewReplacer("127.0.0.1/7980", strings.Replace(addr, ":", "/", 1), "7980", addr)
-	var container struct {
-		EntryPoint, Command []string
-		HealthCheck         struct{ Command []string }
+	var task struct {
+		containerSpec
+		HealthCheck struct{ Command []string }
 	}
 	definition := ownAddr.Replace(manual.Block(t, "guides/kubernetes.md", "{"))
-	must(t, json.Unmarshal([]byte(definition), &container))
+	must(t, json.Unmarshal([]byte(definition), &task))
 	healthCheck := func() error {
-		args := container.HealthCheck.Command[1:] // after "CMD"
+		args := task.HealthCheck.Command[1:] // after "CMD"
 		return exec.CommandContext(t.Context(), args[0], args[1:]...).Run()
 	}
 
@@ -223,7 +246,8 @@ func TestGuideToECS(t *testing.T) {
 	}
 	holder := r.start("highlander serve --id worker -- ./worker")
 	holder.stdout.next("worker works")
-	standby := r.start(strings.Join(slices.Concat(container.EntryPoint, container.Command), " "))
+	r.checkOtherCommand(task.containerSpec)
+	standby := r.start(task.commandLine())
 	eventually(t, healthCheck)
 
 	holder.signal(syscall.SIGTERM)
