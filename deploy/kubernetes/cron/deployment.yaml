@@ -7,7 +7,10 @@ spec:
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}  # no old pod goes before a new one is ready
   selector: {matchLabels: {app: cron}}
   template:
-    metadata: {labels: {app: cron}}
+    metadata:
+      labels: {app: cron}
+      # An emptyDir that is not listed here keeps the cluster autoscaler from removing the machine.
+      annotations: {cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: "tmp"}
     spec:
       serviceAccountName: highlander
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}

@@ -8,7 +8,10 @@ spec:
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}  # no old pod goes before a new one is ready
   selector: {matchLabels: {app: vendor}}
   template:
-    metadata: {labels: {app: vendor}}
+    metadata:
+      labels: {app: vendor}
+      # An emptyDir that is not listed here keeps the cluster autoscaler from removing the machine.
+      annotations: {cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: "highlander"}
     spec:
       serviceAccountName: highlander
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
