@@ -3,6 +3,7 @@ package store_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"highlander/internal/test/suite"
 	"highlander/store"
@@ -11,7 +12,9 @@ import (
 
 func TestHintShowsThoughItsNodeHasNeverAskedForALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node, err := store.New(storetest.NewServer().Open(), store.Options{Name: "a", Logger: suite.Logger()})
+		start := time.Now()
+		clock := func() time.Duration { return time.Since(start) }
+		node, err := store.New(storetest.NewServer().Open(), store.Options{Name: "a", Clock: clock, Logger: suite.Logger()})
 		suite.Must(t, err)
 		defer func() { suite.Must(t, node.Close()) }()
 
