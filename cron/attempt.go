@@ -23,6 +23,7 @@ type attemptEnd struct {
 	cause      string
 	byOperator bool // the cause is [cronline.ErrStopped]
 	background Background
+	detached   bool // Job.Run goes on for its daemons: see [cronline.Detach]
 	evidence   hooks.Evidence
 }
 
@@ -32,6 +33,7 @@ type attempt struct {
 	stop context.CancelCauseFunc
 	slot cronline.Slot
 
+	over     chan struct{} // closed when Job.Run has returned, or has only daemons left
 	returned chan struct{} // closed when Job.Run has returned
 
 	// ends gets the result. If that has BackgroundRunning, the end of the background work follows.
@@ -50,6 +52,7 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 		run:       run,
 		stop:      stop,
 		slot:      slot,
+		over:      make(chan struct{}),
 		returned:  make(chan struct{}),
 		ends:      make(chan attemptEnd, 2),
 		outputDue: time.Now().Add(firstOutputAfter),
@@ -59,11 +62,15 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 		defer stop(nil) // ends goroutines that Run leaves behind
 		call := cronline.Attempt{
 			Tick:      run.Tick.time().In(p.Zone),
+			OpenEnded: p.kind.OpenEnded,
 			OnStarted: slot.Started,
 			OnOutput:  func(read func() string) { a.readOutput.Store(&read) },
 		}
 		p.runOnce(ctx, call, func(end attemptEnd) {
 			a.ends <- end
+			if end.background == "" {
+				close(a.over)
+			}
 			wake()
 		})
 	}()
@@ -72,13 +79,14 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 
 // runOnce calls Job.Run, and reports how it has ended.
 func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(attemptEnd)) {
+	withoutTimeout := ctx
 	if p.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, ErrTimeout)
 		defer cancel()
 	}
 
-	started := time.Now()
+	started, detached := time.Now(), false
 	end := func(err error, background Background) {
 		err = safeerr.Of(err)
 		stopped := context.Cause(ctx)
@@ -89,6 +97,7 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 			cause:      safeerr.HidePasswords(cause),
 			byOperator: errors.Is(stopped, cronline.ErrStopped),
 			background: background,
+			detached:   detached,
 			evidence:   hooks.EvidenceOf(err),
 		})
 	}
@@ -99,8 +108,15 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 			err = &highlander.PanicError{Value: value}
 			p.Logger.Error("run panicked", "id", p.ID, "error", err, "stack", string(debug.Stack()))
 		}
-		end(err, "")
+		if !detached {
+			end(err, "")
+		}
 	}()
+	call.OnDetach = func(err error) context.Context {
+		detached = true
+		end(err, "")
+		return withoutTimeout
+	}
 	call.OnBackground = func(err error) { end(err, BackgroundRunning) }
 	err = p.Run(cronline.WithAttempt(ctx, call))
 }
@@ -173,17 +189,20 @@ func (h *holder) collectAttempts() {
 	}
 }
 
-// collect records what an attempt has sent, and reports whether it has returned.
+// collect records what an attempt has sent, and reports whether it is over.
 func (h *holder) collect(a *attempt) bool {
 	for len(a.ends) > 0 {
 		end := h.explainDrain(<-a.ends)
+		if end.detached {
+			h.daemons.add(a)
+		}
 		if a.inBackground {
 			h.endBackground(a.run, end)
 			return true
 		}
 
 		h.endOwnAttempt(wallClock(), a.run, end)
-		h.ticket.handIn(a.slot) // background processes may be daemons, and would keep it for ever
+		h.ticket.handIn(a.slot) // background processes may never end
 		if end.outcome.IsFailure() {
 			h.line.AttemptFailed()
 		}

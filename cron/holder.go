@@ -40,17 +40,18 @@ type holder struct {
 
 	runCtx        context.Context // ends when the runs have to stop
 	drained       atomic.Bool     // runCtx ends because Job.Drain is up; the goroutine of drain sets it
-	attempts      []*attempt      // the calls of Job.Run that have not returned
-	attemptEnded  chan struct{}   // has an element after a send to an attempt.ends
-	takesTicks    bool            // as of the last step
-	attempted     bool            // during this lease
-	checkedAt     time.Time       // the last eligibility check for the attempt that waits in the queue
-	joined        *cronline.Join  // the last one that was applied
+	attempts      []*attempt      // the calls of Job.Run that are not over
+	daemons       daemons
+	attemptEnded  chan struct{}  // has an element after a send to an attempt.ends
+	takesTicks    bool           // as of the last step
+	attempted     bool           // during this lease
+	checkedAt     time.Time      // the last eligibility check for the attempt that waits in the queue
+	joined        *cronline.Join // the last one that was applied
 	savedEnds     endQueue
 	reportedAhead bool
 }
 
-// hold returns when ctx has ended or the job cannot go on here, and no run is going.
+// hold returns when ctx has ended or the job cannot go on here, and no run or daemon is left.
 func (h *holder) hold(ctx context.Context) error {
 	var draining sync.WaitGroup
 	defer draining.Wait()
@@ -73,6 +74,7 @@ func (h *holder) hold(ctx context.Context) error {
 		for _, end := range h.savedEnds { // the next holder knows nothing of them
 			h.control.ReportRun(end.RunEnd)
 		}
+		h.daemons.wait()
 	}()
 
 	err := h.load(ctx)
@@ -248,10 +250,12 @@ func (h *holder) answer(ctx context.Context, r request) {
 		return
 	}
 
+	h.hasDaemons = h.daemons.exist()
 	if applied := h.handleRequest(wallClock(), r); applied && r.action == actionStop {
 		for _, a := range h.attempts {
 			a.stop(cronline.ErrStopped)
 		}
+		h.daemons.stop()
 	}
 }
 
@@ -335,7 +339,7 @@ func (h *holder) save(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() {
 		for _, a := range attempts { // giving up would cut their drain short
 			select {
-			case <-a.returned:
+			case <-a.over:
 			case <-h.runCtx.Done():
 			case <-saving.Done():
 			}

@@ -82,7 +82,7 @@ func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 	case actionReset:
 		applied = l.reset(now)
 	case actionStop: // the holder stops the attempts
-		applied = len(l.openRuns()) > 0 || l.inBackground > 0 || l.missQueuedTicks(now)
+		applied = len(l.openRuns()) > 0 || l.inBackground > 0 || l.missQueuedTicks(now) || l.hasDaemons
 		l.endRetries()
 	default: // of a later release
 		return false

@@ -36,6 +36,7 @@ type ledger struct {
 	knowsCrontab       bool      // crontabPaused has been set
 	leaving            bool      // the runs were told to stop because this holder ends
 	inBackground       int       // attempts of this holder whose background processes are running
+	hasDaemons         bool      // as of the request that is being handled
 
 	// Since the last save.
 	unsaved []report // what this node knows of its attempts beyond the saved state

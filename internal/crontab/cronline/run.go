@@ -21,10 +21,12 @@ func MeansStopped(storedError string) bool { return storedError == ErrStopped.Er
 
 // Attempt is what the context of one call of a job's function carries.
 type Attempt struct {
-	Tick         time.Time                // in the job's zone
-	OnStarted    func()                   // implements [ReportStarted]
-	OnBackground func(error)              // implements [GoOnInBackground]
-	OnOutput     func(read func() string) // implements [ShowOutput]
+	Tick         time.Time                   // in the job's zone
+	OpenEnded    bool                        // see [Kind]
+	OnStarted    func()                      // implements [ReportStarted]
+	OnBackground func(error)                 // implements [GoOnInBackground]
+	OnDetach     func(error) context.Context // implements [Detach]
+	OnOutput     func(read func() string)    // implements [ShowOutput]
 }
 
 type attemptKey struct{}
@@ -57,6 +59,19 @@ func GoOnInBackground(ctx context.Context, err error) {
 	if report := AttemptOf(ctx).OnBackground; report != nil {
 		report(err)
 	}
+}
+
+// Detach ends the attempt that has ctx as if its function had returned err. The function goes on to
+// supervise the daemons that the attempt has left, and must return soon after the returned context ends:
+// with the lease, or with [ErrStopped]. No tick, time-out, drain or move waits for that, and what the
+// function then returns is ignored.
+//
+// Detach does not block. Call it at most once, from the goroutine of the attempt.
+func Detach(ctx context.Context, err error) context.Context {
+	if detach := AttemptOf(ctx).OnDetach; detach != nil {
+		return detach(err)
+	}
+	return ctx
 }
 
 // ShowOutput lets the job store the last lines of the attempt that has ctx while it is going. read

@@ -57,6 +57,9 @@ var plantedFaults = []struct {
 	{"a tick twice", 1, "starts again", func(_ *Journal, _, job []*Run) {
 		job[1].Tick = job[0].Tick
 	}},
+	{"a daemon that outlasts its lease", 1, "has outlasted its lease", func(_ *Journal, _, job []*Run) {
+		job[0].Daemon = Daemon{To: job[0].To, Cause: highlander.ErrShutdown, LeaseLost: true}
+	}},
 	{"a lease lost without an outage", 2, "lease lost", func(_ *Journal, worker, _ []*Run) {
 		worker[0].Cause = highlander.ErrLeaseLost
 	}},

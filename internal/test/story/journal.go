@@ -84,6 +84,7 @@ type Run struct {
 	Tick       time.Duration // of a job
 
 	CrontabVersion Version // of a line
+	Daemon         Daemon  // of a job
 
 	Ending    Ending
 	Told      time.Duration // when its context ended, or Never
@@ -99,6 +100,13 @@ type Run struct {
 	Loaded        int // zero for an empty checkpoint
 	Saved         bool
 	CheckpointErr error // other than the end of the context or of the lease
+}
+
+// Daemon says how the daemon of a run has ended. It is zero if there was none, or if it was killed.
+type Daemon struct {
+	To        time.Duration
+	Cause     error
+	LeaseLost bool
 }
 
 // Ending says how a run has ended.

@@ -1,6 +1,9 @@
 package story
 
-import "highlander/cron"
+import (
+	"highlander"
+	"highlander/cron"
+)
 
 // checkOnce is the rule that an id never has two children, and that a tick starts once unless the
 // job asks for more.
@@ -12,6 +15,10 @@ func (c *checker) checkOnce() {
 		}
 	}
 
+	for _, run := range c.Runs {
+		c.checkDaemon(run)
+	}
+
 	for _, job := range c.program.Jobs {
 		for _, attempts := range c.attemptsByTick(job) {
 			for n := 1; n < len(attempts); n++ {
@@ -20,6 +27,16 @@ func (c *checker) checkOnce() {
 				}
 			}
 		}
+	}
+}
+
+// checkDaemon checks that a daemon has no time-out, and is gone before its lease is released.
+func (c *checker) checkDaemon(run *Run) {
+	switch d := run.Daemon; {
+	case d.Cause == cron.ErrTimeout:
+		c.failf(run.ID, d.To, "the daemon of run %d has timed out", run.Number)
+	case d.LeaseLost && (d.Cause == highlander.ErrShutdown || d.Cause == highlander.ErrMoved) && c.outageOf(run.Process, Span{d.To, d.To}) == nil:
+		c.failf(run.ID, d.To, "the daemon of run %d has outlasted its lease", run.Number)
 	}
 }
 

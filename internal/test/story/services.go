@@ -120,7 +120,20 @@ func (p *process) runJob(ctx context.Context, j Job, run *Run) error {
 	case Hangs:
 		return p.work(ctx, j.Child, run, Never, nil)
 	}
-	return p.work(ctx, j.Child, run, j.Takes, nil)
+	err := p.work(ctx, j.Child, run, j.Takes, nil)
+	if ctx.Err() == nil && run.Number%3 == 0 {
+		p.runDaemon(cronline.Detach(ctx, err), run)
+	}
+	return err
+}
+
+// runDaemon is the daemon that a run has left behind. It takes a moment to stop.
+func (p *process) runDaemon(ctx context.Context, run *Run) {
+	<-ctx.Done()
+	time.Sleep(time.Millisecond)
+	lease, _ := highlander.FromContext(ctx)
+	lost := isClosed(lease.Done())
+	p.record(func(*Journal) { run.Daemon = Daemon{To: now(), Cause: context.Cause(ctx), LeaseLost: lost} })
 }
 
 func (p *process) wrapJob(j Job) highlander.Service {
