@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
@@ -46,4 +47,42 @@ func TestDaemonOfACronJobDiesWithHighlander(t *testing.T) {
 	p.stdout.next("alone")
 	p.signal(os.Kill)
 	p.exits(-1) // nobody has the pipes any more
+}
+
+func TestDaemonsOfACrontabEndAtStopAndWithTheLease(t *testing.T) {
+	t.Parallel()
+	file := writeFile(t, "crontab", `# id: agent
+@yearly setsid sleep 1000 &
+# id: master
+@yearly setsid sleep 1000 &
+# id: mixed
+# highlander: --timeout 3s
+@yearly setsid sleep 1000 & sleep 1000 &
+# id: server
+# highlander: --drain 0s
+@reboot setsid sleep 1000 &
+`, 0o600)
+	url := deployEmbedded(t).url("a")
+	p := start(t, "cron", "--id", "shop", "--file", file, "--cluster", url, "--drain", "1h")
+	p.stderr.has("run succeeded", "id=shop/server", "background=running")
+	for _, id := range []string{"shop/agent", "shop/master", "shop/mixed"} {
+		p.stderr.has("job scheduled", "id="+id)
+		command(t, "cron", "trigger", id, "--cluster", url)
+		p.stderr.has("run succeeded", "id="+id)
+	}
+	p.stderr.has("background processes of a run were stopped", "id=shop/mixed")
+
+	command(t, "cron", "stop", "shop/agent", "--cluster", url)
+	p.stderr.has("ending a daemon", "id=shop/agent", "name=sleep")
+	if n := p.stderr.count("ending a daemon"); n != 1 {
+		t.Errorf("%d daemons were ended", n)
+	}
+
+	p.signal(syscall.SIGTERM)
+	p.exits(0) // long before --drain
+	p.stderr.has("ending a daemon", "id=shop/master")
+	p.stderr.has("ending a daemon", "id=shop/mixed")
+	if n := p.stderr.count("ending a daemon"); n != 3 {
+		t.Errorf("%d daemons were ended, want 3: @reboot has none", n)
+	}
 }

@@ -28,22 +28,23 @@
 // counts the time for which the machine is suspended. Elsewhere it polls its clock.
 //
 // When the main process of a command ends, a Client stops the others. In a Group they may keep
-// running, and all of the above still applies to them.
+// running, and all of the above still applies to them. Those that a successful command leaves in
+// other sessions are its daemons, which the stop of the run spares: see [Daemons].
 //
-// Commands that share a guard have their own deadlines, and are stopped one by one. Sharing has
-// three limits:
-//   - When the guard is killed, all its commands are.
+// Commands that share a guard have their own deadlines, and are stopped one by one. A guard that has
+// only daemons counts as idle. Sharing has three limits:
+//   - When the guard is killed, all its commands and daemons are.
 //   - A start that hangs delays the guard's later starts, but no deadline. After 10 s, the guard is
-//     killed as soon as none of its commands runs.
-//   - The guard recognizes an orphan by an inherited mark, its cgroup or its process group. An orphan
-//     that has lost all three, such as a daemon behind su where there are no cgroups, belongs to every
-//     run of the guard that began before it. They all last while it does, and stopping one stops it.
-//     So a command that names su does not share its guard.
+//     killed as soon as it has no other processes.
+//   - The guard recognizes an orphan by an inherited mark, its cgroup or its session. An orphan that
+//     has lost all three, such as a daemon behind sudo where there are no cgroups, is attributed to
+//     the runs that were going when it started. If those are several, it is a daemon of each: it ends
+//     with the first of their leases, or when the daemons of all of them have been stopped.
 //
-// Where highlander may make a cgroup (cgroup v2, Linux 5.14, as root or in a subtree that
-// was delegated), the command runs in one of its own. The kernel then kills all of it at
-// once, processes of other users included, however fast it forks. Without it, a
-// process that highlander has no permission to signal is waited for, not ended.
+// Where highlander may make a cgroup (cgroup v2, Linux 5.14, as root or in a subtree that was
+// delegated, and not below a limit), the command runs in one of its own. The kernel then kills all
+// of it at once, processes of other users included, however fast it forks. Without it, a process
+// that highlander has no permission to signal is reported and waited for.
 //
 // When highlander was killed, other nodes take over only once nothing of the command is
 // left: until then the guard keeps the port of an embedded cluster open. Then it ends the
@@ -54,8 +55,8 @@
 // killed at once, the other nodes wait for the TTL, unless no command ran or the container has
 // ended too. Commands do not get the file: they could close it, and outlive it.
 //
-// The guard has a session of its own, and the command a process group: Ctrl-C and the end
-// of a terminal reach highlander alone, which decides what to pass on.
+// The guard and each command have a session of their own: Ctrl-C and the end of a terminal reach
+// highlander alone, which decides what to pass on.
 //
 // Without subreapers, as on macOS or under QEMU, what leaves the process group is out of reach.
 // Other systems than Linux also lack parent-death signals, so a guard that is killed while it
@@ -64,7 +65,9 @@
 package guard
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"time"
@@ -81,6 +84,19 @@ var (
 	// then, or had ended by itself, or was not started. Another node may run it.
 	ErrDeadline = errors.New("the command was killed, as highlander was frozen or had lost its lease")
 )
+
+// hangError describes a start that has not finished. It matches [ErrGuardDied], because such a start is
+// ended by killing the guard.
+type hangError struct{ place string }
+
+func (e hangError) Error() string {
+	return fmt.Sprintf("the start of the command hung for %v at %s; check that file system", startGrace, e.place)
+}
+
+func (hangError) Is(target error) bool { return target == ErrGuardDied }
+
+// startGrace is how long the start of a guard, or of a command, may take.
+const startGrace = 10 * time.Second
 
 // Options go with Start.
 type Options struct {
@@ -122,6 +138,27 @@ type Task struct {
 	// by itself and other processes keep running. It must not block. If Background is nil, those
 	// processes are stopped.
 	Background func(Exit)
+
+	// Daemons, if set, lets daemons outlast the context of the run. Otherwise they are stopped after it.
+	Daemons *Daemons
+
+	// Logger takes the errors of the run, and the names of the daemons that are ended. It must not block.
+	Logger *slog.Logger
+}
+
+// Daemons says what becomes of the daemons of a [Task].
+type Daemons struct {
+	// Allowed makes daemons of what a successful command leaves behind in other sessions. Even without
+	// it, an orphan that may belong to several runs is a daemon.
+	Allowed bool
+
+	// Detach is called at most once, when only daemons are left, with the exit of the main process.
+	// They are stopped when the context that it returns ends. It must not block.
+	Detach func(Exit) context.Context
+
+	// KeepsLease reports whether the lease outlasts a stop with that cause. Such a stop spares the
+	// daemons that may belong to another run.
+	KeepsLease func(cause error) bool
 }
 
 // The types that highlander and the guard exchange.

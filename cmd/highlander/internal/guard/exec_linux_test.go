@@ -3,6 +3,7 @@ package guard
 import (
 	"errors"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -55,6 +56,20 @@ func TestCommandDoesNotSurviveAFreezeOfHighlanderWhileItStarts(t *testing.T) {
 	}))
 	if !errors.Is(ended.err, ErrDeadline) {
 		t.Errorf("Run returned %v, want ErrDeadline", ended.err)
+	}
+}
+
+func TestStartThatHangsIsNamedWithItsPlace(t *testing.T) {
+	t.Parallel()
+	c := newListener(t).command(t, "exit:0")
+	c.Path = filepath.Join(t.TempDir(), "command")
+	copyOfThis(t, c.Path)
+	holdExec(t, c.Path)
+	h := launch(t, c, nil)
+	h.ready(t)
+	h.tell(t, "run")
+	if got, want := h.report(t), "the start of the command hung for 10s at "+c.Path; !strings.Contains(got, want) {
+		t.Errorf("highlander reported %q, want %q", got, want)
 	}
 }
 

@@ -6,17 +6,11 @@ import (
 	"context"
 	"log/slog"
 	"os"
-	"regexp"
-	"slices"
 )
 
 // maxGuards is the number of commands that a [Group] runs at once before they share guards. A guard
 // costs about 2 MB, and wakes ten times a second while it has runs in an embedded cluster.
 const maxGuards = 8
-
-// namesSu matches a command that gets a guard of its own. These programs reset the mark of a run and
-// leave its process group, so a shared guard may be unable to tell whose orphans they leave.
-var namesSu = regexp.MustCompile(`\b(su|runuser)(\s|$)`)
 
 // Group has the guards of a node that runs several commands at once. When highlander is killed,
 // other nodes take over only once the commands of all of them are gone.
@@ -61,22 +55,9 @@ func StartGroup(opts Options) (*Group, error) {
 }
 
 // Run runs a task, and may be called concurrently. It is like [Client.Run], except that with
-// Task.Background, what the main process leaves behind is not stopped until ctx ends.
-func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
-	if !slices.ContainsFunc(task.Command.Args, namesSu.MatchString) {
-		return g.members.run(ctx, task)
-	}
-
-	opts := g.members.opts
-	opts.Port = duplicate(opts.Port)
-	own, err := newGuardSet(opts, 1)
-	if err != nil {
-		return Exit{}, err
-	}
-	defer own.close()
-	own.life = g.members.life
-	return own.run(ctx, task)
-}
+// Task.Background, what the main process leaves behind is not stopped until ctx ends, and that daemons
+// may outlast ctx.
+func (g *Group) Run(ctx context.Context, task Task) (Exit, error) { return g.members.run(ctx, task) }
 
 // Close ends the group. Call it after the last Run has returned.
 func (g *Group) Close() {

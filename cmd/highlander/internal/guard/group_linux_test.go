@@ -3,8 +3,6 @@ package guard
 import (
 	"errors"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -79,31 +77,21 @@ func TestGroupSharesGuardsOnlyAtItsLimit(t *testing.T) {
 			startJob(t, group.members, 1, "join", "hold")
 		}
 		for _, p := range group.members.all() {
-			if _, started := p.runs.count(); started != perGuard {
+			if started := p.runs.load().running; started != perGuard {
 				t.Errorf("a guard has %d runs, want %d", started, perGuard)
 			}
 		}
 	}
 }
 
-func TestCommandThatNamesSuSharesNoGuard(t *testing.T) {
-	group, err := StartGroup(Options{})
+func TestDaemonsDoNotUseUpTheGuards(t *testing.T) {
+	group, err := StartGroup(Options{Logger: discard})
 	suite.Must(t, err)
-	defer group.Close()
-	guardOf := func(line string) string {
-		file := filepath.Join(t.TempDir(), "guard")
-		command := Command{Path: "sh", Args: []string{"sh", "-c", `echo $PPID >"$0" # ` + line, file}}
-		_, err := group.Run(t.Context(), Task{Command: command, Deadline: inAnHour})
-		suite.Must(t, err)
-		pid, err := os.ReadFile(file)
-		suite.Must(t, err)
-		return string(pid)
+	t.Cleanup(group.Close)
+	for range maxGuards + 1 {
+		startDaemon(t, group.members)
 	}
-
-	shared := guardOf("backup")
-	for line, want := range map[string]bool{"sum up": true, "cd /; /bin/su - app -c work": false, "runuser app work": false} {
-		if got := guardOf(line) == shared; got != want {
-			t.Errorf("%q uses the shared guard: %t, want %t", line, got, want)
-		}
+	if n := len(group.members.all()); n != 1 {
+		t.Errorf("runs in a row have started %d guards", n)
 	}
 }

@@ -232,6 +232,11 @@ func (p commandProcess) run(words []string) {
 			p.hop()
 		case "join":
 			p.join()
+		case "setsid-when-told":
+			_, _ = p.conn.Read(make([]byte, 1))
+			if _, err := syscall.Setsid(); err != nil {
+				panic(err)
+			}
 		case "become-root":
 			if err := syscall.Setuid(0); err != nil {
 				panic(err)
@@ -402,9 +407,11 @@ func (h *highlander) waitAllGone(t testing.TB) {
 	}
 }
 
+// left returns highlander, the guard and the processes of the command, which all have its output.
 func (h *highlander) left() (left []proc.Process) {
+	output, _ := h.output.Stat()
 	for _, p := range proc.All() {
-		if p.State != 'Z' && (p.PID == h.cmd.Process.Pid || p.Session == h.guard) {
+		if its, err := os.Stat(fmt.Sprintf("/proc/%d/fd/1", p.PID)); err == nil && os.SameFile(its, output) {
 			left = append(left, p)
 		}
 	}

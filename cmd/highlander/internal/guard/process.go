@@ -164,8 +164,8 @@ func (p *guardProcess) kill()                    { p.cancel() }
 func (p *guardProcess) isDead() bool             { return p.ctx.Err() != nil }
 
 func (p *guardProcess) hasStartedCommands() bool {
-	_, started := p.runs.count()
-	return started > 0
+	l := p.runs.load()
+	return l.running+l.detached > 0
 }
 
 func (p *guardProcess) cleanUp() error {

@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	startGrace = 10 * time.Second // how long the start of a guard, or of a command, may take
-	stopGrace  = 5 * time.Second  // how long after Command.Shutdown the command may take to be gone
+	stopGrace = 5 * time.Second // how long after Command.Shutdown the command may take to be gone
 
 	// stragglerTime is how long processes may outlast the main process without counting as
 	// background processes. The reader of a process substitution is one that does.
@@ -28,19 +27,24 @@ const (
 //   - The run ends only when the guard has reported that the command is gone, or when the guard has
 //     died and highlander has killed what it left behind.
 //   - Once the deadline has passed, the run ends with ErrDeadline, and reports no background processes.
-//   - phase only advances. In every phase but running the guard owes a report, and is killed if the
-//     report is late. So a frozen guard cannot keep a command alive.
+//   - phase only advances, until the run is detached and begins anew for its daemons.
+//   - In every phase but running the guard owes a report, and is killed if the report is late. So a
+//     frozen guard cannot keep a command alive.
 type commandRun struct {
 	id       guardproc.RunID
 	task     Task
 	guard    supervisedGuard
 	cgroup   guardproc.Cgroup
-	log      *slog.Logger
+	log      *slog.Logger // of the start and the end; see also Task.Logger
 	deadline *deadline
 
 	phase phase
 	group int  // the command's process group; 0 until it has started
 	exit  Exit // of the main process
+
+	detached bool       // only daemons are left
+	hang     *hangError // the last report of a start that has not finished
+	stuck    stuckReport
 
 	startDue      <-chan time.Time // nil once the command has started
 	reportDue     <-chan time.Time // nil while the guard owes no report
@@ -90,6 +94,7 @@ func (r *commandRun) startMessage(paths []string, lifeLink string) guardproc.Mes
 		Command:  r.task.Command,
 		Paths:    paths,
 		Keep:     r.keepsBackground(),
+		Detaches: r.task.Daemons != nil && r.task.Daemons.Allowed,
 		Cgroup:   r.cgroup,
 		LifeLink: lifeLink,
 		Deadline: r.deadline.get(),
@@ -101,6 +106,9 @@ func (r *commandRun) keepsBackground() bool { return r.task.Background != nil }
 
 // wait handles events until nothing of the command is left. Its results are those of [Client.Run].
 func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message) (Exit, error) {
+	r.stuck = stuckReport{child: ctx, log: r.task.Logger}
+	defer r.stuck.clear()
+
 	stop := ctx.Done()
 	for {
 		select {
@@ -108,12 +116,21 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 			switch {
 			case !alive:
 				return r.onGuardDied()
+			case m.Kind == guardproc.MsgHanging:
+				r.hang = &hangError{m.Place}
 			case m.Kind == guardproc.MsgStarted:
 				r.onStarted(m.PID)
 			case m.Kind == guardproc.MsgExited:
 				r.onExited(m.Exit, m.Others)
+			case m.Kind == guardproc.MsgDetached:
+				ctx = r.onDetached(ctx)
+				stop = ctx.Done()
+			case m.Kind == guardproc.MsgEnding:
+				r.onEnding(m.Processes)
 			case m.Kind == guardproc.MsgKilling:
 				r.onKilling()
+			case m.Kind == guardproc.MsgSurviving:
+				r.stuck.show(guardproc.SurvivorsError(m.Processes))
 			case m.Kind == guardproc.MsgGone:
 				return r.onGone(m)
 			}
@@ -123,7 +140,7 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 			r.onStartOverdue()
 		case <-stop:
 			stop = nil
-			r.onStop()
+			r.onStop(context.Cause(ctx))
 		case <-r.backgroundDue:
 			r.onBackgroundDue(ctx)
 		case <-r.reportDue:
@@ -134,7 +151,8 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 
 // onStarted handles the report that the main process runs.
 func (r *commandRun) onStarted(pid int) {
-	r.startDue = nil
+	r.startDue, r.hang = nil, nil
+	r.stuck.clear()
 	r.group = pid
 	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL} // in case the guard dies
 	r.log.Info("command started", "pid", pid, "command", r.task.Command.Args)
@@ -154,6 +172,28 @@ func (r *commandRun) onExited(exit Exit, others bool) {
 		r.backgroundDue = time.After(stragglerTime)
 	} else {
 		r.log.Info("ending what the command left behind", "grace", r.task.Command.Shutdown)
+	}
+}
+
+// onDetached handles the report that only daemons are left, and returns the context that stops them.
+func (r *commandRun) onDetached(ctx context.Context) context.Context {
+	r.detached, r.backgroundDue = true, nil
+	r.stuck.clear()
+	if r.deadline.passed() { // the guard is about to kill them
+		return ctx
+	}
+
+	r.phase, r.reportDue = running, nil
+	if r.task.Daemons == nil {
+		return ctx
+	}
+	return r.task.Daemons.Detach(r.exit)
+}
+
+// onEnding handles the report that daemons are being stopped or killed.
+func (r *commandRun) onEnding(daemons []guardproc.Process) {
+	for _, p := range daemons {
+		r.task.Logger.Info("ending a daemon", "pid", p.PID, "name", p.Name)
 	}
 }
 
@@ -182,12 +222,19 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 	if r.deadline.passed() {
 		return r.exit, ErrDeadline
 	}
+	if r.hang != nil {
+		return r.exit, *r.hang
+	}
 	return r.exit, err
 }
 
-// onStop tells the guard to stop the command.
-func (r *commandRun) onStop() {
-	r.guard.send(guardproc.Message{Kind: guardproc.MsgStop, Run: r.id})
+// onStop tells the guard to stop the command, or its daemons.
+func (r *commandRun) onStop(cause error) {
+	order := guardproc.Message{Kind: guardproc.MsgStop, Run: r.id}
+	if r.detached {
+		order.Kind, order.OwnOnly = guardproc.MsgStopDaemons, r.task.Daemons == nil || r.task.Daemons.KeepsLease(cause)
+	}
+	r.guard.send(order)
 	r.advance(stopping)
 }
 
@@ -199,18 +246,23 @@ func (r *commandRun) onBackgroundDue(ctx context.Context) {
 	}
 }
 
-// onStartOverdue gives up a start that hangs, unless that would kill the commands of other runs.
+// onStartOverdue gives up a start that hangs, unless that would kill the processes of other runs.
 func (r *commandRun) onStartOverdue() {
-	if r.guard.hasStartedCommands() {
-		r.startDue = time.After(startGrace)
-	} else {
+	if !r.guard.hasStartedCommands() {
 		r.onReportOverdue()
+		return
+	}
+	r.startDue = time.After(startGrace)
+	if r.hang != nil {
+		r.stuck.show(*r.hang)
 	}
 }
 
 // onReportOverdue kills the guard, which may be frozen. onGuardDied follows.
 func (r *commandRun) onReportOverdue() {
-	r.log.Warn("killing guard and command: the guard has not reported in time")
+	if r.hang == nil { // otherwise the error of the run says what is wrong
+		r.log.Warn("killing guard and command: the guard has not reported in time")
+	}
 	r.guard.kill()
 }
 

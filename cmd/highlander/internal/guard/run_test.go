@@ -5,11 +5,14 @@ package guard
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/hooks"
 )
 
 // fakeGuard never reports by itself, like a frozen guard.
@@ -26,7 +29,7 @@ func (g *fakeGuard) cleanUp() error           { return ErrGuardDied }
 // startFakeRun returns a run that waits for the report of the start. Its deadline is an hour away.
 func startFakeRun() (*commandRun, *fakeGuard) {
 	g := &fakeGuard{reports: make(chan guardproc.Message, 1)}
-	task := Task{Command: Command{Shutdown: time.Minute}, Deadline: inAnHour}
+	task := Task{Command: Command{Shutdown: time.Minute}, Deadline: inAnHour, Logger: discard}
 	r := &commandRun{task: task, guard: g, log: discard, deadline: newDeadline(inAnHour), startDue: time.After(startGrace)}
 	return r, g
 }
@@ -36,7 +39,7 @@ func passedDeadline() guardproc.Instant { return guardproc.InstantOf(time.Now().
 func TestGuardIsKilledWhenItsReportIsLate(t *testing.T) {
 	type event func(*commandRun)
 	started := func(r *commandRun) { r.onStarted(0) }
-	stop := (*commandRun).onStop
+	stop := func(r *commandRun) { r.onStop(nil) }
 	expire := func(r *commandRun) { r.deadline.set(passedDeadline()); r.deadline.renew() }
 	killed := (*commandRun).onKilling
 	shared := func(r *commandRun) { r.guard.(*fakeGuard).shared = true }
@@ -72,6 +75,28 @@ func TestGuardIsKilledWhenItsReportIsLate(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestStartThatHangsBesideOtherCommandsShowsInTheStatusUntilItSucceeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, g := startFakeRun()
+		g.shared = true
+		g.reports <- guardproc.Message{Kind: guardproc.MsgHanging, Place: "/home/app"}
+		holder := newFakeHolder()
+		go func() {
+			defer g.kill()
+			if err := <-holder.stuck; !strings.Contains(fmt.Sprint(err), "hung for 10s at /home/app") {
+				t.Errorf("the status has the error %v", err)
+			}
+			g.reports <- guardproc.Message{Kind: guardproc.MsgStarted}
+			if err := <-holder.stuck; err != nil {
+				t.Errorf("after the start, the status has the error %v", err)
+			}
+		}()
+		if _, err := r.wait(hooks.WithHolder(t.Context(), holder), g.reports); err != ErrGuardDied {
+			t.Errorf("the run ended with %v", err)
+		}
+	})
 }
 
 func TestGuardOwesNoReportWhileTheCommandRuns(t *testing.T) {

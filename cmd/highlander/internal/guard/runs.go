@@ -24,6 +24,14 @@ type runEntry struct {
 	deadline *deadline
 	reports  chan guardproc.Message
 	started  bool
+	detached bool
+}
+
+// load counts the runs of a guard by their stage.
+type load struct {
+	starting int
+	running  int
+	detached int // only their daemons are left
 }
 
 func newRunTable(orders *orderQueue) *runTable {
@@ -47,16 +55,20 @@ func (t *runTable) start(id guardproc.RunID, o order, d *deadline) <-chan guardp
 	return reports
 }
 
-// count returns how many commands are still to start, and how many have started.
-func (t *runTable) count() (starting, started int) {
+func (t *runTable) load() (l load) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.entries {
-		if e.started {
-			started++
+		switch {
+		case e.detached:
+			l.detached++
+		case e.started:
+			l.running++
+		default:
+			l.starting++
 		}
 	}
-	return len(t.entries) - started, started
+	return l
 }
 
 // dispatch passes a report to its run.
@@ -66,6 +78,8 @@ func (t *runTable) dispatch(m guardproc.Message) {
 	switch m.Kind {
 	case guardproc.MsgStarted:
 		e.started = true
+	case guardproc.MsgDetached:
+		e.detached = true
 	case guardproc.MsgGone:
 		delete(t.entries, m.Run)
 	}

@@ -48,6 +48,7 @@ func newGuardSet(opts Options, limit int) (*guardSet, error) {
 func (s *guardSet) run(ctx context.Context, task Task) (Exit, error) {
 	deadline := newDeadline(task.Deadline) // first, so that a freeze after the check of ctx is noticed
 	cmd := task.Command
+	task.Logger = cmp.Or(task.Logger, s.opts.Logger)
 	if ctx.Err() != nil {
 		return Exit{}, context.Cause(ctx)
 	}
@@ -94,7 +95,7 @@ func (s *guardSet) choose() (*guardProcess, error) {
 	s.guards = slices.DeleteFunc(s.guards, (*guardProcess).isDead)
 	if len(s.guards) > 0 {
 		best := slices.MinFunc(s.guards, compareLoad)
-		if starting, started := best.runs.count(); starting+started == 0 || len(s.guards) == s.limit {
+		if l := best.runs.load(); l.starting+l.running == 0 || len(s.guards) == s.limit {
 			return best, nil
 		}
 	}
@@ -107,9 +108,8 @@ func (s *guardSet) choose() (*guardProcess, error) {
 
 // compareLoad compares pending starts first: a guard starts one command at a time, and a start may hang.
 func compareLoad(a, b *guardProcess) int {
-	aStarting, aStarted := a.runs.count()
-	bStarting, bStarted := b.runs.count()
-	return cmp.Or(cmp.Compare(aStarting, bStarting), cmp.Compare(aStarted, bStarted))
+	x, y := a.runs.load(), b.runs.load()
+	return cmp.Or(cmp.Compare(x.starting, y.starting), cmp.Compare(x.running, y.running), cmp.Compare(x.detached, y.detached))
 }
 
 func (s *guardSet) all() []*guardProcess {

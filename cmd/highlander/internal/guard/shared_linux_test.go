@@ -2,6 +2,8 @@ package guard
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,28 +16,43 @@ import (
 	"golang.org/x/sys/unix"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/hooks"
 	"highlander/internal/sys/proc"
 	"highlander/internal/test/suite"
 )
 
 // job is a run whose background processes keep running, as under cron.
 type job struct {
-	members    []*member
-	stop       context.CancelFunc
-	lost       atomic.Bool // its deadline has passed
-	started    chan outcome
-	background chan outcome
-	ended      chan outcome
+	members     []*member
+	stop        context.CancelFunc
+	stopDaemons context.CancelCauseFunc // with errByOperator, or else as the end of the lease does
+	lost        atomic.Bool             // its deadline has passed
+	started     chan outcome
+	background  chan outcome
+	detached    chan outcome
+	ended       chan outcome
 }
+
+var errByOperator = errors.New("stopped by an operator")
 
 // orderJob runs a command in the background, at most until the test ends.
 func orderJob(t *testing.T, s *guardSet, c Command) *job {
-	ctx, stop := context.WithCancel(t.Context())
-	j := &job{stop: stop, started: make(chan outcome), background: make(chan outcome), ended: make(chan outcome, 1)}
+	lease, stopDaemons := context.WithCancelCause(t.Context())
+	ctx, stop := context.WithCancel(lease)
+	j := &job{
+		stop: stop, stopDaemons: stopDaemons,
+		started: make(chan outcome), background: make(chan outcome), detached: make(chan outcome), ended: make(chan outcome, 1),
+	}
 	c.Shutdown = 50 * time.Millisecond
+	task := Task{Command: c, Deadline: j.deadline, Started: func(int) { close(j.started) }, Background: func(Exit) { close(j.background) }}
+	task.Daemons = &Daemons{
+		Allowed:    true,
+		Detach:     func(Exit) context.Context { close(j.detached); return lease },
+		KeepsLease: func(cause error) bool { return cause == errByOperator },
+	}
 	go func() {
 		defer close(j.ended)
-		exit, err := s.run(ctx, Task{Command: c, Deadline: j.deadline, Started: func(int) { close(j.started) }, Background: func(Exit) { close(j.background) }})
+		exit, err := s.run(ctx, task)
 		j.ended <- outcome{exit, err}
 	}()
 	t.Cleanup(func() { await(t, j.ended) })
@@ -150,32 +167,6 @@ func TestOrphanOfAStoppedRunIsNotShared(t *testing.T) {
 	})
 }
 
-func TestUnmarkedDaemonBelongsToItsCgroupOrToAllEarlierRuns(t *testing.T) {
-	inSharedGuard(t, func(t *testing.T, s *guardSet) {
-		earlier := startJob(t, s, 1, "join", "hold")
-		owner := startJob(t, s, 1, "unmark", "fork-setsid", "parent-wait", "join", "hold")
-		time.Sleep(proc.Tick) // start times are no finer
-		later := startJob(t, s, 1, "join", "hold")
-		daemon, _ := proc.Read(owner.members[0].pid)
-		killAtOnce(t, daemon.Parent)
-		await(t, owner.background)
-
-		later.stop()
-		await(t, later.ended)
-		_ = earlier.members[0].conn.Close()
-		if cgroupRoots != nil {
-			earlier.mustEnd(t, 0, nil)
-		} else {
-			await(t, earlier.background)
-		}
-		owner.mustRun(t)
-
-		owner.stop()
-		owner.mustEnd(t, 128+9, nil)
-		await(t, earlier.ended)
-	})
-}
-
 func TestRunLastsWhileItsDaemonForksAllTheTime(t *testing.T) {
 	inSharedGuard(t, func(t *testing.T, s *guardSet) {
 		other, listener := startJob(t, s, 1, "join", "hold"), newListener(t)
@@ -184,13 +175,23 @@ func TestRunLastsWhileItsDaemonForksAllTheTime(t *testing.T) {
 		if len(hopping.ended) > 0 {
 			t.Fatal("the run has ended before its daemon")
 		}
-		hopping.stop()
+		hopping.stopDaemons(errByOperator)
 		await(t, hopping.ended)
 		if left := proc.Children(s.all()[0].pid); len(left) != 1 {
 			t.Errorf("the guard has the children %v", left)
 		}
 		other.mustRun(t)
 	})
+}
+
+// awaitChildren waits until a guard has so many children.
+func awaitChildren(t *testing.T, guard, n int) {
+	t.Helper()
+	for begin := time.Now(); len(proc.Children(guard)) != n; time.Sleep(time.Millisecond) {
+		if time.Since(begin) > suite.Timeout {
+			t.Fatalf("the guard has the children %v, want %d", proc.Children(guard), n)
+		}
+	}
 }
 
 func TestBadStartsSpareTheOthersInTheGuard(t *testing.T) {
@@ -202,11 +203,7 @@ func TestBadStartsSpareTheOthersInTheGuard(t *testing.T) {
 		suite.Must(t, os.WriteFile(slow.Path, []byte("#!/bin/sh\n"), 0o755))
 		holdExec(t, slow.Path)
 		hanging := orderJob(t, s, slow)
-		for begin := time.Now(); len(proc.Children(s.all()[0].pid)) < 3; time.Sleep(time.Millisecond) {
-			if time.Since(begin) > suite.Timeout {
-				t.Fatal("the guard has not forked")
-			}
-		}
+		awaitChildren(t, s.all()[0].pid, 3)
 
 		// These orders wait behind the start, and are large enough to trigger a garbage collection.
 		var waiting []*job
@@ -214,7 +211,7 @@ func TestBadStartsSpareTheOthersInTheGuard(t *testing.T) {
 			waiting = append(waiting, orderJob(t, s, Command{Path: "/missing", Env: largeEnv}))
 		}
 		for starting := 0; starting <= len(waiting) && len(hanging.ended) == 0; time.Sleep(time.Millisecond) {
-			starting, _ = s.all()[0].runs.count()
+			starting = s.all()[0].runs.load().starting
 		}
 		expireInGuard(s, 1)
 		expired.mustEnd(t, 128+9, ErrDeadline)
@@ -282,20 +279,52 @@ func TestGuardKillsThoughNobodyReadsItsReports(t *testing.T) {
 }
 
 // The guard cannot reap a process while its tracer does not wait for it, so SIGKILL seems to fail.
-func TestProcessThatOutlastsSIGKILLSparesTheOthersInItsGuard(t *testing.T) {
+func TestProcessThatOutlastsSIGKILLIsNamedAndSparesTheOthersInItsGuard(t *testing.T) {
 	t.Parallel()
-	s := startGuard(t).guardSet
-	stuck, other := startJob(t, s, 1, "join", "hold"), startJob(t, s, 1, "join", "hold")
-	pid := stuck.members[0].pid
+	s, holder, listener := startGuard(t).guardSet, newFakeHolder(), newListener(t)
+	other := startJob(t, s, 1, "join", "hold")
+	c := listener.command(t, "join", "hold")
+	c.Shutdown = 0
+	ctx, stop := context.WithCancel(hooks.WithHolder(t.Context(), holder))
+	ended := (&Client{s}).inBackground(ctx, c)
+	stuck := listener.wait(t, 1)
+	pid := stuck[0].pid
 	suite.Need(t, "ptrace", unix.PtraceSeize(pid))
 
-	stuck.stop()
-	time.Sleep(stopGrace + time.Second) // time to do the wrong thing
+	stop()
+	for range 2 { // the second report comes after stopGrace
+		if err := holder.next(t); !strings.Contains(fmt.Sprint(err), fmt.Sprintf("process %d (guard.test) outlived SIGKILL", pid)) {
+			t.Errorf("the status has the error %v", err)
+		}
+	}
 	other.mustRun(t)
-	if len(stuck.ended) > 0 {
+	if len(ended) > 0 {
 		t.Error("the run has ended before its process")
 	}
-	waitEnd(t, stuck.members)
+
+	waitEnd(t, stuck)
 	_, _ = unix.Wait4(pid, nil, unix.WALL, nil)
-	suite.Must(t, await(t, stuck.ended).err)
+	suite.Must(t, await(t, ended).err)
+	for holder.next(t) != nil { // until the error is cleared
+	}
+}
+
+// fakeHolder gets the errors that the status of an id would show.
+type fakeHolder struct {
+	hooks.Holder
+	stuck chan error
+}
+
+func newFakeHolder() fakeHolder         { return fakeHolder{stuck: make(chan error, 100)} }
+func (h fakeHolder) SetStuck(err error) { h.stuck <- err }
+
+func (h fakeHolder) next(t *testing.T) error {
+	t.Helper()
+	select {
+	case err := <-h.stuck:
+		return err
+	case <-time.After(suite.Timeout):
+		t.Fatal("the status has not changed")
+		return nil
+	}
 }

@@ -227,7 +227,22 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 	}
 
 	judge, inBackground := newExitJudge(), false
-	exit, err := n.guards.Run(ctx, pool.Request{
+	result := func(exit guard.Exit, err error) error {
+		killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)
+		switch {
+		case inBackground: // the exit has been reported
+			return err
+		case err == nil, killed && exit.BeforeDeadline: // it had ended by itself
+			err = judge.errorOf(exit)
+		case killed && n.kill.Err() != nil:
+			err = fmt.Errorf("%w by a second signal", cron.ErrInterrupted)
+		case killed:
+			err = fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
+		}
+		return withOutput(cmp.Or(n.stalls.explain(context.Cause(ctx), err), err))
+	}
+
+	return result(n.guards.Run(ctx, pool.Request{
 		ID:        lease.ID,
 		Tick:      cron.TickOf(ctx),
 		Command:   command,
@@ -244,20 +259,12 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 			inBackground = true
 			cronline.GoOnInBackground(ctx, withOutput(judge.errorOf(exit)))
 		},
-	})
-
-	killed := errors.Is(err, guard.ErrDeadline) || errors.Is(err, guard.ErrGuardDied)
-	switch {
-	case inBackground: // the exit has been reported
-		return err
-	case err == nil, killed && exit.BeforeDeadline: // it had ended by itself
-		err = judge.errorOf(exit)
-	case killed && n.kill.Err() != nil:
-		err = fmt.Errorf("%w by a second signal", cron.ErrInterrupted)
-	case killed:
-		err = fmt.Errorf("%w: %w", cron.ErrInterrupted, err)
-	}
-	return withOutput(cmp.Or(n.stalls.explain(context.Cause(ctx), err), err))
+		Daemons: &guard.Daemons{
+			Allowed:    !cronline.AttemptOf(ctx).OpenEnded,
+			Detach:     func(exit guard.Exit) context.Context { return cronline.Detach(ctx, result(exit, nil)) },
+			KeepsLease: func(cause error) bool { return errors.Is(cause, cronline.ErrStopped) },
+		},
+	}))
 }
 
 // reportStarted lets the next run start as soon as the pacer allows it. It does not block. ctx ends

@@ -56,6 +56,39 @@ type User struct {
 	Groups   []uint32
 }
 
+// Process names a process for people.
+type Process struct {
+	PID  int
+	Name string // empty if the system does not tell it
+}
+
+func (p Process) String() string {
+	if p.Name == "" {
+		return strconv.Itoa(p.PID)
+	}
+	return strconv.Itoa(p.PID) + " (" + p.Name + ")"
+}
+
+// maxNamed is how many processes an error names.
+const maxNamed = 3
+
+// SurvivorsError has processes that have outlived SIGKILL. It is not empty.
+type SurvivorsError []Process
+
+func (e SurvivorsError) Error() string {
+	names := "process " + e[0].String()
+	if len(e) > 1 {
+		names = "processes " + e[0].String()
+	}
+	for _, p := range e[1:min(len(e), maxNamed)] {
+		names += ", " + p.String()
+	}
+	if len(e) > maxNamed {
+		names += " and " + strconv.Itoa(len(e)-maxNamed) + " more"
+	}
+	return names + " outlived SIGKILL; look for sudo in the command, or for a mount that hangs"
+}
+
 // Exit says how the command's main process ended. It is an error if Code is not zero.
 type Exit struct {
 	// Code is the exit code, or 128 + Signal as a shell has it.

@@ -46,9 +46,10 @@ func receive(socket int, data, control []byte, flags int) (n int, fds []int, tru
 
 // outbox keeps reports until their non-blocking pipe takes them. A frozen highlander reads none.
 type outbox struct {
-	fd      int
-	pending []byte
-	full    bool // the last flush has left some
+	fd        int
+	pending   []byte
+	full      bool // the last flush has left some
+	abandoned bool // highlander has died
 }
 
 func (o *outbox) add(m Message) { o.pending = Append(o.pending, m) }

@@ -20,6 +20,9 @@ type forest struct {
 	// early has the children that were reaped during a start. One may turn out to be the main process.
 	early map[int]syscall.WaitStatus
 
+	// undecided says that the tree that is starting has children that may turn out to be another's.
+	undecided bool
+
 	hasChildren bool
 	outdated    bool        // a child may have died since the last complete list
 	listed      bool        // the children have been listed since the last reap
@@ -31,9 +34,17 @@ func (f *forest) add(id RunID, cgroup Cgroup) processSet {
 		f.owners, f.early = map[int][]*tree{}, map[int]syscall.WaitStatus{}
 	}
 	clear(f.early)
-	t := &tree{forest: f, cgroup: cgroup, mark: markOf(id), began: Now(), told: map[int]bool{}, groups: map[int]bool{}}
+	t := &tree{forest: f, cgroup: cgroup, mark: markOf(id), began: Now(), told: map[int]bool{}, sessions: map[int]role{}}
 	f.trees = append(f.trees, t)
 	return t
+}
+
+// endStart has the next list find the owners of the children that were given to t during its start.
+func (f *forest) endStart(t *tree) {
+	for _, pid := range slices.Clone(t.children) {
+		f.forget(pid)
+	}
+	f.undecided, f.outdated = false, true // the start may also have reaped children
 }
 
 func (f *forest) reap() {
@@ -91,24 +102,42 @@ func (f *forest) list() (grown []*tree) {
 		if f.owners[pid] != nil {
 			continue
 		}
-		if owners := ownersOf(pid, f.trees); !wasReaped(pid) {
-			f.assign(pid, owners...)
-			grown = append(grown, owners...)
+		owners := ownersOf(pid, f.trees)
+		if wasReaped(pid) {
+			continue
 		}
+		// A command that is starting is unknown by its PID, and must not pass for a daemon of others.
+		if i := slices.IndexFunc(owners, func(t *tree) bool { return t.leader == 0 }); i >= 0 && len(owners) > 1 {
+			owners, f.undecided = owners[i:i+1], true
+		}
+		f.assign(pid, owners...)
+		grown = append(grown, owners...)
 	}
 	return grown
 }
 
+// assign gives a child to its owners. If there are several, it is a daemon of each, so that the end
+// of one run spares it.
 func (f *forest) assign(pid int, owners ...*tree) {
 	f.owners[pid] = owners
+	session := sessionOf(pid)
 	for _, t := range owners {
+		isDaemon := len(owners) > 1 || t.sessions[session] == roleDaemon
+		if isDaemon && !t.detached {
+			t.addDaemon(pid)
+			continue
+		}
 		t.children = append(t.children, pid)
+		if t.leader != 0 { // otherwise the child may still be in the guard's session
+			t.sessions[session] = roleWork
+		}
 	}
 }
 
 func (f *forest) forget(pid int) {
+	isIt := func(child int) bool { return child == pid }
 	for _, t := range f.owners[pid] {
-		t.children = slices.DeleteFunc(t.children, func(child int) bool { return child == pid })
+		t.children, t.daemons = slices.DeleteFunc(t.children, isIt), slices.DeleteFunc(t.daemons, isIt)
 		t.changed = true
 	}
 	delete(f.owners, pid)

@@ -51,6 +51,15 @@ func (g *processGroup) signalGroup(sig syscall.Signal) {
 	}
 }
 
+func (g *processGroup) processes() []Process { return groupMembers(g.leader) }
+
+// These methods are about processes that have left the group.
+func (g *processGroup) setDaemonsAside()               {}
+func (g *processGroup) roots() []Process               { return nil }
+func (g *processGroup) daemonsAside() []Process        { return nil }
+func (g *processGroup) includeDaemons()                {}
+func (g *processGroup) detach()                        {}
+func (g *processGroup) disownShared()                  {}
 func (g *processGroup) prepareStop()                   {}
 func (g *processGroup) stopOrphans(syscall.Signal)     {}
 func (g *processGroup) stopOtherGroups(syscall.Signal) {}

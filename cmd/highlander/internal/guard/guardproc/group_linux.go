@@ -31,3 +31,13 @@ func (w *GroupWatch) HasProcesses(group int) bool {
 	}
 	return !hasZombies // without any, /proc hides the group
 }
+
+// groupMembers returns the processes of a group that /proc shows.
+func groupMembers(group int) (members []Process) {
+	for _, p := range proc.All() {
+		if p.Group == group && p.State != 'Z' {
+			members = append(members, Process{PID: p.PID, Name: p.Name})
+		}
+	}
+	return members
+}

@@ -15,12 +15,14 @@ import (
 // stepsPerCollection is how often a guard collects its garbage: see [Environ].
 const stepsPerCollection = 200
 
+// hangInterval is how often a guard reports a start that has not finished.
+const hangInterval = Instant(time.Second)
+
 // guard is the state of a guard process. The goroutine that calls serve owns it, and never waits
 // for a command or for highlander, so that one run cannot delay the deadline of another.
 type guard struct {
 	orders    orderSocket
 	receiver  Receiver
-	abandoned bool // the orders have ended: highlander has died
 	reports   outbox
 	session   Session
 	inherited []int       // the numbers that commands expect for the inherited descriptors
@@ -31,12 +33,13 @@ type guard struct {
 	runs     []*run // in the order of their arrival
 	tracker  tracker
 	starting *run           // the run that the main thread is starting, or nil
+	hangsAt  Instant        // when to report that start
 	launches chan<- *launch // to the main thread
 }
 
 // serve returns when highlander has died, and all commands are gone.
 func (g *guard) serve(readable <-chan struct{}, children <-chan os.Signal, launched <-chan launchResult) {
-	for g.step(); !g.abandoned || len(g.runs) > 0; g.step() {
+	for g.step(); !g.reports.abandoned || len(g.runs) > 0; g.step() {
 		select {
 		case <-readable:
 		case <-children:
@@ -56,6 +59,7 @@ func (g *guard) step() {
 	g.readOrders()
 	g.tracker.reap()
 
+	g.reportHangingStart(at)
 	next := never
 	for _, r := range g.runs {
 		next = min(next, r.check(at))
@@ -64,24 +68,42 @@ func (g *guard) step() {
 	if g.reports.flush(); g.reports.full {
 		next = min(next, at+Instant(CheckInterval))
 	}
-	if next != never {
-		g.wakeAt(next)
-	}
 
 	if g.steps++; g.starting == nil {
 		g.collectGarbage()
 		g.startNext()
 	}
+	if g.starting != nil {
+		next = min(next, g.hangsAt)
+	}
+	if next != never {
+		g.wakeAt(next)
+	}
+}
+
+// reportHangingStart tells the runs that have not started what the main thread waits for.
+func (g *guard) reportHangingStart(at Instant) {
+	if g.starting == nil || at < g.hangsAt {
+		return
+	}
+
+	g.hangsAt = at + hangInterval
+	place := g.starting.launch.place.Load()
+	for _, r := range g.runs {
+		if r.launch != nil && place != nil {
+			r.repeat(Message{Kind: MsgHanging, Place: *place})
+		}
+	}
 }
 
 func (g *guard) readOrders() {
-	for !g.abandoned {
+	for !g.reports.abandoned {
 		err := g.receiver.Receive(g.orders.read, g.handle)
 		if err == syscall.EAGAIN {
 			return
 		}
 		if err != nil && err != syscall.EINTR {
-			g.abandoned = true
+			g.reports.abandoned = true
 			g.handle(Message{Kind: MsgSignal, Signal: syscall.SIGKILL})
 		}
 	}
@@ -106,7 +128,12 @@ func (g *guard) handle(m Message) {
 			r.moveDeadline(m.Deadline, m.Issued)
 		}
 	case MsgStop:
+		if r := g.find(m.Run); r != nil && !r.daemons.detached { // the order may have crossed MsgDetached
+			r.orderStop()
+		}
+	case MsgStopDaemons:
 		if r := g.find(m.Run); r != nil {
+			r.daemons.ownOnly = m.OwnOnly
 			r.orderStop()
 		}
 	}
@@ -125,7 +152,7 @@ func (g *guard) startNext() {
 	if i := slices.IndexFunc(g.runs, (*run).isWaiting); i >= 0 {
 		r := g.runs[i]
 		r.tree = g.tracker.add(r.id, r.cgroup)
-		g.starting = r
+		g.starting, g.hangsAt = r, Now()+hangInterval
 		g.launches <- r.launch
 	}
 }

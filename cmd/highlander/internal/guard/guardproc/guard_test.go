@@ -132,7 +132,7 @@ func TestEachFieldOfAMessageArrives(t *testing.T) {
 		if m.Kind == MsgDeadline {
 			m = Message{Kind: m.Kind, Run: m.Run, Deadline: m.Deadline, Issued: m.Issued}
 		}
-		m.Inherited, m.Paths = emptyAsNil(m.Inherited), emptyAsNil(m.Paths)
+		m.Inherited, m.Paths, m.Processes = emptyAsNil(m.Inherited), emptyAsNil(m.Paths), emptyAsNil(m.Processes)
 		m.Command.Args, m.Command.Env = emptyAsNil(m.Command.Args), emptyAsNil(m.Command.Env)
 		if user := m.Command.User; user != nil {
 			user.Groups = emptyAsNil(user.Groups)

@@ -23,6 +23,7 @@ type Message struct {
 	Command   Command        // MsgStart
 	Paths     []string       // MsgStart: the directories in which to look for Command.Path; none if that is a path
 	Keep      bool           // MsgStart: what the main process leaves behind keeps running
+	Detaches  bool           // MsgStart: with Keep, a command that succeeds may leave daemons
 	Cgroup    Cgroup         // MsgStart: of the command
 	LifeLink  string         // MsgStart: the command's link to the life file of the node, or ""
 	Deadline  Instant        // MsgStart, MsgDeadline
@@ -30,7 +31,10 @@ type Message struct {
 	Signal    syscall.Signal // MsgSignal
 	PID       int            // MsgStarted: the command, and its process group
 	Exit      Exit           // MsgExited
-	Others    bool           // MsgExited: processes that the command forked are still there
+	Others    bool           // MsgExited: processes that the command forked are still there, besides daemons
+	OwnOnly   bool           // MsgStopDaemons: spare the daemons that may belong to another run
+	Place     string         // MsgHanging: the directory or program for which the start waits
+	Processes []Process      // MsgEnding, MsgSurviving
 	Errno     syscall.Errno  // MsgGone: why it could not be started
 	Expired   bool           // MsgGone: killed at the deadline, or too late to start
 }
@@ -52,6 +56,7 @@ func (m *Message) fields(c *codec) {
 	m.Command.fields(c)
 	list(c, &m.Paths, func(dir *string) { text(c, dir) })
 	flag(c, &m.Keep)
+	flag(c, &m.Detaches)
 	text(c, &m.Cgroup)
 	text(c, &m.LifeLink)
 	number(c, &m.Signal)
@@ -60,6 +65,9 @@ func (m *Message) fields(c *codec) {
 	number(c, &m.Exit.Signal)
 	flag(c, &m.Exit.BeforeDeadline)
 	flag(c, &m.Others)
+	flag(c, &m.OwnOnly)
+	text(c, &m.Place)
+	list(c, &m.Processes, func(p *Process) { number(c, &p.PID); text(c, &p.Name) })
 	number(c, &m.Errno)
 	flag(c, &m.Expired)
 }
@@ -91,18 +99,23 @@ type Kind uint8
 // The kinds of messages.
 const (
 	// From highlander.
-	MsgSetup    Kind = iota + 1 // the first message: what does not change
-	MsgStart                    // start a command; its three standard streams come with the message
-	MsgDeadline                 // until when the command may live
-	MsgSignal                   // signal each main process; SIGKILL ends all processes
-	MsgStop                     // send the stop signal, and SIGKILL when the time is up
+	MsgSetup       Kind = iota + 1 // the first message: what does not change
+	MsgStart                       // start a command; its three standard streams come with the message
+	MsgDeadline                    // until when the command may live
+	MsgSignal                      // signal each main process; SIGKILL ends all processes
+	MsgStop                        // send the stop signal, and SIGKILL when the time is up; daemons are spared
+	MsgStopDaemons                 // the same for the daemons, after MsgDetached
 
 	// From the guard.
-	MsgReady   // the guard takes messages
-	MsgStarted // the command runs
-	MsgExited  // the main process of the command ended
-	MsgKilling // the command was sent SIGKILL; repeated until it is gone
-	MsgGone    // nothing of the command is left
+	MsgReady     // the guard takes messages
+	MsgHanging   // a start has not finished, and holds up this run; repeated
+	MsgStarted   // the command runs
+	MsgExited    // the main process of the command ended
+	MsgDetached  // only daemons are left
+	MsgEnding    // these daemons are being stopped or killed
+	MsgKilling   // the command was sent SIGKILL; repeated until it is gone
+	MsgSurviving // these processes have outlived SIGKILL; repeated
+	MsgGone      // nothing of the command is left
 )
 
 // Instant is a moment on the boot clock, in nanoseconds: the same for all processes of

@@ -4,12 +4,20 @@ package guardproc
 
 import (
 	"cmp"
+	"os"
 	"syscall"
 	"time"
 )
 
+// survivalTime is how long a process may outlive SIGKILL before that is reported. The kernel may need
+// seconds to tear down processes that are many or large.
+const survivalTime = Instant(3 * time.Second)
+
 // run is one command of a guard, from the order to start it until nothing of it is left. Orders only
 // change its fields, and check acts on them.
+//
+// A run with daemons has two stages: first the command's other processes end or are stopped, and then
+// the daemons. Only the deadline and SIGKILL end both at once.
 type run struct {
 	id         RunID
 	reports    *outbox
@@ -20,16 +28,19 @@ type run struct {
 	signalMain bool
 	shutdown   time.Duration
 
-	launch *launch    // nil once the command has started
-	tree   processSet // nil while the run waits for the main thread
-	gone   bool
+	launch  *launch    // nil once the command has started
+	tree    processSet // nil while the run waits for the main thread
+	daemons daemonState
+	gone    bool
 
 	deadline Instant
 	expired  bool             // the deadline has passed
 	signals  []syscall.Signal // still to be sent to the main process
 	stopDue  bool             // the stop signal is still to be sent
 	killAt   Instant          // never until the command is to stop
+	aborted  bool             // SIGKILL was ordered
 	repeatAt Instant          // when SIGKILL is repeated
+	goneBy   Instant          // when processes that have outlived SIGKILL are reported; 0 before the first kill
 }
 
 func newRun(l *launch, reports *outbox) *run {
@@ -44,6 +55,7 @@ func newRun(l *launch, reports *outbox) *run {
 		signalMain: m.Command.SignalMain,
 		shutdown:   max(m.Command.Shutdown, 0),
 		launch:     l,
+		daemons:    daemonState{allowed: m.Detaches, lookAt: never},
 		deadline:   m.Deadline,
 		killAt:     never,
 	}
@@ -58,6 +70,13 @@ func (r *run) report(m Message) {
 	r.reports.add(m)
 }
 
+// repeat sends a report that is sent again and again. Those must not pile up while highlander is frozen.
+func (r *run) repeat(m Message) {
+	if !r.reports.full {
+		r.report(m)
+	}
+}
+
 // moveDeadline takes a deadline that was issued before the current one had passed, however late the
 // guard reads it. After that moment, another node may have taken over.
 func (r *run) moveDeadline(next, issued Instant) {
@@ -68,7 +87,7 @@ func (r *run) moveDeadline(next, issued Instant) {
 
 func (r *run) orderSignal(sig syscall.Signal) {
 	if sig == syscall.SIGKILL {
-		r.killAt = 0
+		r.killAt, r.aborted = 0, true
 	} else {
 		r.signals = append(r.signals, sig)
 	}
@@ -90,7 +109,7 @@ func (r *run) onStarted(pid int, cgroup Cgroup) {
 // check does what is due at the given instant, and returns when to check again at the latest.
 func (r *run) check(at Instant) (next Instant) {
 	if r.launch == nil {
-		r.follow()
+		r.follow(at)
 	}
 	if r.gone {
 		return never
@@ -103,25 +122,32 @@ func (r *run) check(at Instant) (next Instant) {
 	}
 	switch {
 	case at < end:
-		return end
+		return min(end, r.daemons.lookAt)
 	case r.isWaiting():
 		r.cancel()
 		return never
-	case at >= r.repeatAt || r.tree.hasChanged():
+	}
+
+	hasMore := (r.expired || r.aborted) && r.includeDaemons()
+	if hasMore || at >= r.repeatAt || r.tree.hasChanged() {
 		r.kill(at)
 	}
 	return r.repeatAt
 }
 
 // follow reports what has become of a command that has started, and sends it the signals that are due.
-func (r *run) follow() {
-	exit, left := r.tree.takeExit(), r.tree.hasProcesses()
+func (r *run) follow(at Instant) {
+	exit := r.tree.takeExit()
+	r.followDaemons(at, exit)
+	left := r.tree.hasProcesses()
 	if exit != nil {
 		exit.BeforeDeadline = !r.expired
 		r.report(Message{Kind: MsgExited, Exit: *exit, Others: left})
 	}
 	if !left {
-		r.finish(0)
+		if !r.detach() {
+			r.finish(0)
+		}
 		return
 	}
 
@@ -142,6 +168,7 @@ func (r *run) stop(mainJustEnded bool) {
 	switch {
 	case r.stopDue:
 		r.stopDue = false
+		r.reportEndingDaemons()
 		r.tree.prepareStop()
 		r.sendStopSignal()
 		if r.keep && r.tree.mainHasEnded() {
@@ -166,10 +193,28 @@ func (r *run) sendStopSignal() {
 }
 
 func (r *run) kill(at Instant) {
+	r.reportEndingDaemons()
 	r.tree.kill()
-	r.killAt, r.repeatAt = at, at+Instant(CheckInterval)
-	if !r.reports.full { // else these would pile up while highlander is frozen
-		r.report(Message{Kind: MsgKilling})
+	r.killAt, r.repeatAt, r.goneBy = at, at+Instant(CheckInterval), cmp.Or(r.goneBy, at+survivalTime)
+	r.repeat(Message{Kind: MsgKilling})
+	if at >= r.goneBy {
+		r.goneBy = at + survivalTime
+		r.reportSurvivors()
+	}
+}
+
+// reportSurvivors names the processes that have outlived SIGKILL. If highlander has died, the guard's
+// standard error is the only log that is left.
+func (r *run) reportSurvivors() {
+	survivors := r.tree.processes()
+	switch {
+	case len(survivors) == 0:
+	case r.reports.abandoned:
+		r.goneBy = never
+		line := "highlander has died, and its command may run twice: " + SurvivorsError(survivors).Error() + "\n"
+		go func() { _, _ = os.Stderr.WriteString(line) }() // it may block until the guard exits
+	default:
+		r.repeat(Message{Kind: MsgSurviving, Processes: survivors})
 	}
 }
 

@@ -19,12 +19,13 @@ const (
 var errTooLate = errors.New("too late to start the command")
 
 // launch is the start of a command. The main thread carries it out, as a file system may block it
-// for any length of time. Only notAfter changes meanwhile.
+// for any length of time. Only notAfter and place change meanwhile.
 type launch struct {
 	order     Message
-	streams   []int        // standard input, output and error
-	inherited []int        // as in [Message]
-	notAfter  atomic.Int64 // the Instant from which the command must not start
+	streams   []int                  // standard input, output and error
+	inherited []int                  // as in [Message]
+	notAfter  atomic.Int64           // the Instant from which the command must not start
+	place     atomic.Pointer[string] // the directory or program that the main thread is using
 }
 
 type launchResult struct {
@@ -38,15 +39,19 @@ func (l *launch) start() launchResult {
 		return launchResult{err: syscall.EMFILE}
 	}
 	markChildren(l.order.Run) // resolve may fork too
-	command, err := resolve(l.order.Command, l.order.Paths, len(l.inherited) > 0)
+	command, err := l.resolve()
 	if Instant(l.notAfter.Load()).Passed() {
 		err = errTooLate
 	}
 	if err != nil {
 		return launchResult{err: err}
 	}
+	l.use(command.Path)
 	return fork(command, l.files(), l.order.Cgroup)
 }
+
+// use notes a path before the call that may block on it.
+func (l *launch) use(path string) { l.place.Store(&path) }
 
 func (l *launch) close() {
 	for _, fd := range l.streams {
@@ -54,17 +59,21 @@ func (l *launch) close() {
 	}
 }
 
-// resolve looks up the directory and the program of c by name, so that a start uses what a
+// resolve looks up the directory and the program of the command by name, so that a start uses what a
 // deployment has put there since highlander was started.
-func resolve(c Command, paths []string, hasInherited bool) (Command, error) {
+func (l *launch) resolve() (Command, error) {
+	c, paths := l.order.Command, l.order.Paths
 	if c.User.isOwn() && errors.Is(c.User.enter(""), syscall.EPERM) {
 		c.User = nil
 	}
-	if c.User.enter(c.Dir) != nil {
+	if l.use(c.Dir); c.User.enter(c.Dir) != nil {
 		c.Dir = "" // renamed, or below a directory that the user may not enter
 	}
 	if len(paths) > 0 {
-		i := slices.IndexFunc(paths, func(dir string) bool { return isProgram(dir+"/"+c.Path) && c.User.enter(dir) == nil })
+		i := slices.IndexFunc(paths, func(dir string) bool {
+			l.use(dir)
+			return isProgram(dir+"/"+c.Path) && c.User.enter(dir) == nil
+		})
 		if i < 0 {
 			return c, syscall.ENOENT
 		}
@@ -73,7 +82,7 @@ func resolve(c Command, paths []string, hasInherited bool) (Command, error) {
 
 	// Socket activation names the process for which the descriptors are meant. Go runs no
 	// code between fork and exec, so a process in between has to fill in its own PID.
-	if hasInherited && slices.Contains(c.Env, "LISTEN_PID="+strconv.Itoa(os.Getppid())) {
+	if len(l.inherited) > 0 && slices.Contains(c.Env, "LISTEN_PID="+strconv.Itoa(os.Getppid())) {
 		c.Args = append([]string{os.Args[0], ExecMode, c.Path}, c.Args...)
 		c.Path = Self()
 	}

@@ -25,8 +25,10 @@ type GroupWatch struct{}
 // HasProcesses reports whether the group still has a process.
 func (*GroupWatch) HasProcesses(group int) bool { return syscall.Kill(-group, 0) != syscall.ESRCH }
 
+func groupMembers(int) []Process { return nil }
+
 func fork(c Command, files []uintptr, _ Cgroup) launchResult {
-	attr := &syscall.SysProcAttr{Setpgid: true, Credential: c.User.credential()}
+	attr := &syscall.SysProcAttr{Setsid: true, Credential: c.User.credential()}
 	pid, err := syscall.ForkExec(c.Path, c.Args, &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: attr})
 	return launchResult{pid: pid, err: err}
 }

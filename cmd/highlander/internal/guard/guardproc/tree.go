@@ -23,6 +23,17 @@ type processSet interface {
 	mainHasEnded() bool
 	hasChanged() bool
 	hasProcesses() bool
+	processes() []Process
+	roots() []Process // the processes whose parent is the guard
+
+	// The other methods ignore the daemons that are set aside, until those are included again.
+	setDaemonsAside()
+	daemonsAside() []Process
+	includeDaemons()
+
+	// detach says that only daemons are left, so that none are set aside any more.
+	detach()
+	disownShared()
 
 	// prepareStop is called before the first signal that may end a process.
 	prepareStop()

@@ -8,25 +8,38 @@ import (
 )
 
 // tree is a command and all it forks, as the guard sees them.
+//
+// It consists of children of the guard, with their descendants: the main process, and the processes
+// that have lost their parent.
 type tree struct {
 	treeState
 	forest   *forest
-	children []int // of the guard: the main process, and the processes that have lost their parent
+	children []int
+	daemons  []int // set aside
+	detached bool  // children has the daemons, and none are set aside any more
 
 	// What tells its processes from those of other trees: see ownersOf.
-	mark   uint64
-	cgroup Cgroup
-	groups map[int]bool // see noteGroups
-	began  Instant
+	mark     uint64
+	cgroup   Cgroup
+	sessions map[int]role // in which its processes were seen
+	began    Instant
 
 	told   map[int]bool // processes that got the stop signal
 	killed bool         // the cgroup was killed once
 }
 
+// role is what the processes of a session are to a tree. It is zero for an unknown session.
+type role uint8
+
+const (
+	roleWork role = iota + 1
+	roleDaemon
+)
+
 // fork starts the main process. Call it on the main thread: the kernel kills the process when the
-// thread that forked it ends.
+// thread that forked it ends. As under cron and systemd, the process leads a session.
 func fork(c Command, files []uintptr, cgroup Cgroup) launchResult {
-	sys := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: c.User.credential()}
+	sys := &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: c.User.credential()}
 	attr := &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: sys}
 	if dir, err := syscall.Open(string(cgroup), syscall.O_RDONLY|syscall.O_CLOEXEC, 0); err == nil {
 		defer func() { _ = syscall.Close(dir) }()
@@ -42,9 +55,9 @@ func fork(c Command, files []uintptr, cgroup Cgroup) launchResult {
 
 // setLeader records the main process, and the cgroup that has taken it.
 func (t *tree) setLeader(pid int, cgroup Cgroup) {
-	t.leader, t.cgroup = pid, cgroup
 	f := t.forest
-	f.outdated = true // the start may have reaped children
+	f.endStart(t)
+	t.leader, t.cgroup, t.sessions[pid] = pid, cgroup, roleWork
 	if status, reaped := f.early[pid]; reaped {
 		t.onMainReaped(status)
 		return
@@ -56,17 +69,33 @@ func (t *tree) setLeader(pid int, cgroup Cgroup) {
 // remove removes a tree that has no processes.
 func (t *tree) remove() {
 	f := t.forest
-	f.trees = slices.DeleteFunc(f.trees, func(other *tree) bool { return other == t })
 	if t.leader == 0 {
-		f.outdated = true // the failed start has reaped its child
+		f.endStart(t)
 	}
+	f.trees = slices.DeleteFunc(f.trees, func(other *tree) bool { return other == t })
 }
 
 // hasProcesses reports whether anything of the command may be left. The only tree of a guard does
 // not depend on /proc for that.
 func (t *tree) hasProcesses() bool {
 	f := t.forest
-	return f.hasChildren && (len(t.children) > 0 || len(f.trees) == 1 || f.outdated)
+	ownsAll := len(f.trees) == 1 && len(t.daemons) == 0
+	return f.hasChildren && (len(t.children) > 0 || ownsAll || f.outdated || f.undecided)
+}
+
+// processes returns all processes of the tree.
+func (t *tree) processes() (all []Process) {
+	t.forest.list()
+	for _, child := range t.children {
+		family := t.forest.family.Tree(child)
+		if family == nil { // /proc hides it
+			all = append(all, Process{PID: child})
+		}
+		for _, p := range family {
+			all = append(all, Process{PID: p.PID, Name: p.Name})
+		}
+	}
+	return all
 }
 
 // currentChildren returns the children of the guard that belong to the tree.
@@ -80,8 +109,8 @@ func (t *tree) currentChildren() (children []proc.Process) {
 	return children
 }
 
-// noteGroups returns the processes of the tree by their process groups, and remembers those groups.
-// Call it before a signal: when su dies, only the group tells whose orphan its child is.
+// noteGroups returns the processes of the tree by their process groups, and remembers their sessions.
+// Call it before a signal: when su dies, only the session tells whose orphan its child is.
 func (t *tree) noteGroups() map[int][]int {
 	f := t.forest
 	f.list()
@@ -93,9 +122,7 @@ func (t *tree) noteGroups() map[int][]int {
 				continue
 			}
 			groups[p.Group] = append(groups[p.Group], p.PID)
-			if len(f.owners[child]) == 1 {
-				t.groups[p.Group] = true
-			}
+			t.sessions[p.Session] = roleWork
 		}
 	}
 	return groups
@@ -136,9 +163,9 @@ func (t *tree) stopOtherGroups(sig syscall.Signal) {
 }
 
 // kill kills the cgroup or, without one, all processes that it finds. Call kill again after each
-// change, as it may have missed some.
+// change, as it may have missed some. A cgroup with daemons that are set aside is of no use here.
 func (t *tree) kill() {
-	if t.cgroup.Kill() && !t.killed {
+	if len(t.daemons) == 0 && t.cgroup.Kill() && !t.killed {
 		t.killed = true
 		return // what has left the cgroup is killed the next time
 	}

@@ -2,7 +2,7 @@
 // [guard.Group], with their output logged or passed through.
 //
 // As under cron, what a command starts in the background keeps running when its main process has
-// ended. It stays under the guard, and belongs to the run until it is gone.
+// ended. It stays under the guard, and belongs to the run until it is gone, unless it is a daemon.
 //
 // The one command of "highlander serve" needs no pool. A [Relay] passes its output through.
 package pool
@@ -58,14 +58,10 @@ type Request struct {
 	// It is not called on the goroutine of Run, and must not block.
 	Deadline func() time.Time
 
-	// Started, if set, is called once when the main process runs, before Run returns and on another
-	// goroutine. It must not block. It is not called for a command that does not start.
-	Started func(pid int)
-
-	// Background, if set, is called once with the exit of the main process, if that has ended by
-	// itself before the deadline and the end of the context, and other processes are still
-	// running 100 ms later. It is called on the goroutine of Run, and may block.
+	// These are as in [guard.Task]. Their functions are called on the goroutine of Run.
+	Started    func(pid int)
 	Background func(guard.Exit)
+	Daemons    *guard.Daemons
 }
 
 // Pool runs commands. Its methods may be called concurrently.
@@ -107,42 +103,32 @@ func isSameFile(a, b io.Writer) bool {
 	return os.SameFile(stat(a), stat(b))
 }
 
-// Run runs a command, and returns when nothing of it is left. When ctx ends, all its processes get
-// the stop signal, and SIGKILL after Command.Shutdown. The results are those of [guard.Client.Run].
-func (p *Pool) Run(ctx context.Context, req Request) (exit guard.Exit, err error) {
+// Run runs a command, and returns when nothing of it is left. When ctx ends, all its processes but the
+// daemons get the stop signal, and SIGKILL after Command.Shutdown. The results are those of
+// [guard.Client.Run].
+func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 	out, err := p.openOutput(req)
 	if err != nil {
 		return guard.Exit{}, err
 	}
 	defer p.finishOutput(out)
 
-	started := func(pid int) {
-		out.closeWriters() // halves the open files of a run
-		if req.Started != nil {
-			req.Started(pid)
-		}
-	}
-
-	// The command must remain supervised while req.Background blocks.
-	background := make(chan guard.Exit, 1)
-	go func() {
-		defer close(background)
-		exit, err = p.group.Run(ctx, guard.Task{
-			Command:     req.Command,
-			Output:      out.stdout,
-			ErrorOutput: out.stderr,
-			KeepInput:   p.output == nil,
-			Deadline:    req.Deadline,
-			Started:     started,
-			Background:  func(main guard.Exit) { background <- main },
-		})
-	}()
-	for main := range background {
-		if req.Background != nil {
-			req.Background(main)
-		}
-	}
-	return exit, err
+	return p.group.Run(ctx, guard.Task{
+		Command:     req.Command,
+		Output:      out.stdout,
+		ErrorOutput: out.stderr,
+		KeepInput:   p.output == nil,
+		Deadline:    req.Deadline,
+		Started: func(pid int) {
+			out.closeWriters() // halves the open files of a run
+			if req.Started != nil {
+				req.Started(pid)
+			}
+		},
+		Background: req.Background,
+		Daemons:    req.Daemons,
+		Logger:     p.log.With("id", out.run.id, "tick", out.run.tick),
+	})
 }
 
 // Close ends the pool. It waits only briefly for output that nobody reads.

@@ -135,30 +135,6 @@ func TestBackgroundIsNotCalled(t *testing.T) {
 	mustEndWithoutCall(stopped, 128+15)
 }
 
-// Background may wait for a server.
-func TestDeadlineMovesWhileBackgroundBlocks(t *testing.T) {
-	t.Parallel()
-	p := startPool(t)
-	asked, returned := make(chan struct{}), make(chan struct{})
-	req := script("sleep 600 &")
-	req.Deadline = func() time.Time {
-		select {
-		case asked <- struct{}{}:
-		default:
-		}
-		return time.Now().Add(time.Hour)
-	}
-	req.Background = func(guard.Exit) {
-		<-asked
-		close(returned)
-	}
-
-	r := p.start(t, req)
-	await(t, returned)
-	r.stop()
-	r.mustEnd(t, 0, nil)
-}
-
 func TestEndOfOneRunLeavesTheOthersAlone(t *testing.T) {
 	t.Parallel()
 	p := startPool(t)
