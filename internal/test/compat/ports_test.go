@@ -58,9 +58,10 @@ func TestClusterWithSharedPortsIsUpgradedAndRolledBack(t *testing.T) {
 		d.startAll(old) // it moves the records into its subfolders
 		d.stopAll()
 		d.startAll(current)
-		d.roll(old)
+		checkNeighborLoads(t, old, shared[0], "01") // before the old release can open its subfolders again
 
-		checkNeighborLoads(t, current, shared[0], "01")
+		d.roll(old)
+		checkNeighborLoads(t, current, shared[0], "02")
 		d.stopAll()
 		d.checkStarts()
 	})
@@ -96,7 +97,7 @@ func withoutState(url string) string {
 }
 
 // checkNeighborLoads moves the id to a second process of a host, and checks what that process loads. It
-// has no state folder, so the checkpoint must come from the cluster.
+// has no state folder, so the checkpoint must come from the cluster. It saves "02", and is stopped.
 func checkNeighborLoads(t *testing.T, r *release, url, want string) {
 	t.Helper()
 	neighbor := r.startProgram(t, withName(withoutState(url), "neighbor"), "checkpoint", "02")
@@ -105,6 +106,7 @@ func checkNeighborLoads(t *testing.T, r *release, url, want string) {
 		return err
 	})
 	checkLoadsAndSaves(t, neighbor, want)
+	neighbor.stop(t, syscall.SIGTERM)
 }
 
 // saveWithQuorum leaves a checkpoint in the folders of a new cluster.
