@@ -8,7 +8,7 @@ import (
 )
 
 // testOneURL follows the guide of the embedded cluster with two workers and a crontab on three hosts.
-// It leaves only the key behind.
+// Host c joins with release 0.5, and is upgraded on the way. The test leaves only the key behind.
 func testOneURL(t *testing.T, a, b host) {
 	units := []string{"highlander@indexer", "highlander@sender", "highlander-cron@reports"}
 	allUnits := strings.Join(units, " ")
@@ -23,7 +23,7 @@ func testOneURL(t *testing.T, a, b host) {
 	}
 
 	c.control("reboot", c.name)
-	c.run("dpkg --install /shared/current.deb")
+	c.run("dpkg --install /shared/released-c.deb")
 	c.write("/usr/local/bin/worker", worker)
 	a.run(manual.Block(t, "clusters/embedded.md", "head -c 32 /dev/urandom | base64 | install"))
 	a.run("cp /etc/highlander/cluster.key /shared")
@@ -47,6 +47,11 @@ func testOneURL(t *testing.T, a, b host) {
 	a.await(checkWork, "")
 	a.run("systemctl start " + allUnits)
 	awaitAllUnits()
+
+	// The upgrade restarts nothing, so 0.5 writes the state folders from which c starts below.
+	pids := c.run(show("MainPID", allUnits))
+	c.run("dpkg --install /shared/current.deb")
+	c.expect(show("MainPID", allUnits), pids)
 
 	// Only the state folders have the pause. After a reboot, a host must still count as one.
 	a.run(highlander + "cron pause reports/tick")

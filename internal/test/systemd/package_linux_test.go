@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// The releases that the hosts start from. The unit of 0.3 calls "highlander run" instead of "serve".
+	// The releases that the hosts a, b and c start from. The unit of 0.3 calls "highlander run" instead
+	// of "serve".
 	commitOf03 = "1e96db5"
 	commitOf04 = "ebdf8e0b"
+	commitOf05 = "47a93140"
 
 	onRedis = "HIGHLANDER_CLUSTER=redis://db:6379?ttl=6s"
 
@@ -24,11 +26,12 @@ note start
 while :; do sleep 0.2; done`
 )
 
-// TestPackage follows two hosts from the packages of two releases through an upgrade to the removal.
+// TestPackage follows three hosts from the packages of three releases through an upgrade to the removal.
 func TestPackage(t *testing.T) {
 	dir := startHosts(t)
 	buildPackage(t, "git archive "+commitOf03, "0.3.0", filepath.Join(dir, "shared", "released-a.deb"))
 	buildPackage(t, "git archive "+commitOf04, "0.4.0", filepath.Join(dir, "shared", "released-b.deb"))
+	buildPackage(t, "git archive "+commitOf05, "0.5.0", filepath.Join(dir, "shared", "released-c.deb"))
 	buildPackage(t, "git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T -",
 		"1.0.0", filepath.Join(dir, "shared", "current.deb"))
 
