@@ -38,10 +38,11 @@ If the holder is at its --max-runs, the run is queued.`,
 	}, {
 		name:  "stop",
 		short: "Stop the current runs of a job",
-		long: `Stop sends the stop signal to all runs of a job and to their background processes,
-and SIGKILL after the job's --shutdown time. The runs are recorded as interrupted,
-and are neither retried nor rerun. The next tick runs as usual. If the job only
-has a queued run, that run is missed. Stop fails if there is nothing to stop.`,
+		long: `Stop sends the stop signal to all runs of a job, to their background processes and
+to the daemons that its runs have left, and SIGKILL after the job's --shutdown
+time. The runs are recorded as interrupted, and are neither retried nor rerun. The
+next tick runs as usual. If the job only has a queued run, that run is missed.
+Stop fails if there is nothing to stop.`,
 		send: (*cron.Client).Stop,
 		done: "was told to stop",
 	}, {
