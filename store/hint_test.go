@@ -3,7 +3,6 @@ package store_test
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"highlander/internal/test/suite"
 	"highlander/store"
@@ -12,9 +11,7 @@ import (
 
 func TestHintShowsThoughItsNodeHasNeverAskedForALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		start := time.Now()
-		clock := func() time.Duration { return time.Since(start) }
-		node, err := store.New(storetest.NewServer().Open(), store.Options{Name: "a", Clock: clock, Logger: suite.Logger()})
+		node, err := store.New(storetest.NewServer().Open(), store.Options{Name: "a", Logger: suite.Logger()})
 		suite.Must(t, err)
 		defer func() { suite.Must(t, node.Close()) }()
 

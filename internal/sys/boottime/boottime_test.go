@@ -2,6 +2,7 @@ package boottime_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"highlander/internal/sys/boottime"
@@ -26,4 +27,12 @@ func TestNowNeverGoesBack(t *testing.T) {
 		}
 		last = now
 	}
+}
+
+func TestNowIsPositiveInVirtualTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if now := boottime.Now(); now <= 0 {
+			t.Errorf("it is %v", now)
+		}
+	})
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Now returns the current instant. It does not use boottime.Now, which counts from the start
-// of each process on these systems: highlander and the guard must mean the same moment.
+// Now returns the current instant. It does not use boottime.Now, which each process derives
+// from its own start on these systems: highlander and the guard must mean the same moment.
 func Now() Instant {
 	var ts unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) // it cannot fail, and on darwin it runs on in sleep
