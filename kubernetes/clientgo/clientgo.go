@@ -78,6 +78,7 @@ func (h *holder) serveTerm(ctx context.Context) error {
 		Interface: h.lock,
 		safeFor:   h.leaseDuration*98/100 - h.shutdown, // 2 % for clocks that run at different rates
 		onExpiry:  func() { endTerm(errLockLost) },
+		route:     routeOf(h.lock),
 	}
 	leading := make(chan struct{})
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{

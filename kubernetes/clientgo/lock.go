@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"highlander/internal/connect/httpproxy"
+	"highlander/kubernetes/internal/apiproxy"
 )
 
 // timedLock calls onExpiry when its last successful write was sent safeFor ago. client-go itself
@@ -14,8 +17,23 @@ type timedLock struct {
 	resourcelock.Interface
 	safeFor  time.Duration
 	onExpiry func()
+	route    *httpproxy.Route // named in the errors, which client-go logs
 
 	timer *time.Timer // nil before the first successful write
+}
+
+// routeOf returns the route of a lock's client, or nil if it is direct or unknown.
+func routeOf(lock resourcelock.Interface) *httpproxy.Route {
+	if l, ok := lock.(*resourcelock.LeaseLock); ok && l.Client != nil {
+		return apiproxy.Route(l.Client.Leases(l.LeaseMeta.Namespace))
+	}
+	return nil
+}
+
+// Get implements resourcelock.Interface.
+func (l *timedLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	record, raw, err := l.Interface.Get(ctx)
+	return record, raw, apiproxy.Explain(l.route, err)
 }
 
 // Create implements resourcelock.Interface.
@@ -33,7 +51,7 @@ func (l *timedLock) write(ctx context.Context, record resourcelock.LeaderElectio
 	// within a second.
 	noticed := record.RenewTime.Add(-time.Duration(record.RenewTime.Nanosecond()))
 	if err := send(ctx, record); err != nil {
-		return err
+		return apiproxy.Explain(l.route, err)
 	}
 	l.stopTimer()
 	left := time.Until(noticed.Add(l.safeFor))
