@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"highlander/etcd"
-	"highlander/internal/connect/httpproxy/proxytest"
+	"highlander/internal/test/proxytest"
 	"highlander/store"
 )
 

@@ -18,8 +18,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"highlander/internal/connect/httpproxy/proxytest"
 	"highlander/internal/connect/kubeapi"
+	"highlander/internal/test/proxytest"
 	"highlander/internal/test/servers"
 	"highlander/kubernetes"
 	"highlander/store"

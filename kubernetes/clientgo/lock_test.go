@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
-	"highlander/internal/connect/httpproxy/proxytest"
+	"highlander/internal/test/proxytest"
 	"highlander/internal/test/suite"
 )
 
