@@ -48,6 +48,15 @@ func LimitMemory(bytes int) (*Group, error) {
 	return newGroupWith("memory", map[string]string{"memory.limit_in_bytes": strconv.Itoa(bytes), "memory.swappiness": "0"})
 }
 
+// NewV2 creates a group with the given values in its files, such as memory.max and cpu.max. It needs
+// a machine with version 2 alone.
+func NewV2(settings map[string]string) (*Group, error) {
+	if !isV2() {
+		return nil, errors.New("this machine does not have cgroup v2 alone")
+	}
+	return newGroupWith("", settings)
+}
+
 // NewFreezer creates a group for [Group.SetFrozen].
 func NewFreezer() (*Group, error) {
 	if isV2() {
