@@ -48,10 +48,11 @@ func (p *process) withoutSubreaper() *process {
 	return p.under(os.Args[0])
 }
 
-// stubbornChild prints the PID of the main process, which has a child that only SIGKILL ends.
-const stubbornChild = `(trap '' TERM; echo $$; exec sleep 1000) & wait`
+// stubbornChild prints the PID of the main process. It has a descendant that only SIGKILL ends, in the
+// process group that timeout creates.
+const stubbornChild = `timeout 1000 sh -c 'trap "" TERM; echo $0; exec sleep 1000' $$ & wait`
 
-func TestProcessGroupIsStoppedWithoutASubreaper(t *testing.T) {
+func TestSessionIsStoppedWithoutASubreaper(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(p *process, main proc.Process){
 		"highlander is stopped": func(p *process, _ proc.Process) { p.signal(syscall.SIGTERM) },
@@ -65,7 +66,7 @@ func TestProcessGroupIsStoppedWithoutASubreaper(t *testing.T) {
 			p := prepareNode(t, patientAlone, `exec 9>"$PULSE"; `+stubbornChild, "--shutdown", "100ms", "--restart", "no").withoutSubreaper()
 			p.cmd.Env = append(p.cmd.Env, "PULSE="+pulse.path)
 			p.start()
-			p.stderr.next("level=WARN", "only the process group", "become a subreaper: invalid argument")
+			p.stderr.next("level=WARN", "daemons escape", "become a subreaper: invalid argument")
 			p.stderr.next("command started")
 			pid, err := strconv.Atoi(p.stdout.next())
 			must(t, err)
@@ -92,7 +93,7 @@ func TestCrontabRunsWithoutASubreaper(t *testing.T) {
 	p := prepare(t, "cron", "--cluster", patientAlone, "--id", "job", "--schedule", "@every 1s", "--timeout", "2s", "--", "sh", "-c", "sleep 1000 &")
 	p.withoutSubreaper().start()
 	p.stderr.nextEach("run succeeded", "the background processes of a run were stopped")
-	if n := p.stderr.count("only the process group"); n != 1 {
+	if n := p.stderr.count("daemons escape"); n != 1 {
 		t.Errorf("the log has the warning %d times", n)
 	}
 }

@@ -58,10 +58,10 @@
 // The guard and each command have a session of their own: Ctrl-C and the end of a terminal reach
 // highlander alone, which decides what to pass on.
 //
-// Without subreapers, as on macOS or under QEMU, what leaves the process group is out of reach.
-// Other systems than Linux also lack parent-death signals, so a guard that is killed while it
-// starts a command leaves it behind. There, a guard is started from the path of the binary, so
-// highlander has to be restarted when that file is replaced.
+// Where Linux refuses subreapers, as under QEMU, what leaves the command's session is out of reach.
+// Other Unix systems have neither subreapers nor parent-death signals. There, what leaves the process
+// group is out of reach, and a guard that is killed while it starts a command leaves it behind. A guard
+// is started from the path of the binary, so highlander has to be restarted when that file is replaced.
 package guard
 
 import (

@@ -26,16 +26,16 @@ var becomeSubreaper = sync.OnceValue(guardproc.BecomeSubreaper)
 // adoptOrphans makes this process a subreaper, or warns that it cannot.
 func adoptOrphans(log *slog.Logger) {
 	if err := becomeSubreaper(); err != nil {
-		log.Warn("only the process group of a command can be stopped on this system; processes that leave it keep running", "error", err)
+		log.Warn("this system lets a command's daemons escape; a process that leaves its session is never stopped", "error", err)
 	}
 }
 
-// killCommand kills the cgroup of a command whose guard has died, and its process group unless
-// endOrphans will find that.
+// killCommand kills the cgroup of a command whose guard has died, and its session unless endOrphans
+// will find that.
 func killCommand(group int, c guardproc.Cgroup) {
 	c.Kill()
 	if becomeSubreaper() != nil {
-		killGroup(group)
+		killMembers(group)
 	}
 }
 

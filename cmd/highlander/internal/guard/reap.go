@@ -19,11 +19,12 @@ import (
 // credential plugin of a kubeconfig. It would fail if the exit status were gone.
 const reapDelay = 250 * time.Millisecond
 
-// killGroup kills a process group, and returns when it is gone. The group 0 is none.
-func killGroup(group int) {
-	var watch guardproc.GroupWatch
-	for group != 0 && watch.HasProcesses(group) {
-		_ = unix.Kill(-group, unix.SIGKILL)
+// killMembers kills the [guardproc.Members] of a main process, and returns when they are gone. The
+// process 0 is none.
+func killMembers(leader int) {
+	members := guardproc.Members{Leader: leader}
+	for leader != 0 && members.Exist() {
+		members.Signal(unix.SIGKILL)
 		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -33,4 +33,4 @@ func adoptOrphans(*slog.Logger) {}
 func endOrphans()               {}
 
 // killCommand ends the process group of a command whose guard has died.
-func killCommand(group int, _ guardproc.Cgroup) { killGroup(group) }
+func killCommand(group int, _ guardproc.Cgroup) { killMembers(group) }

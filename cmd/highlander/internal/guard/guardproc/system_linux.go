@@ -25,7 +25,7 @@ func BecomeSubreaper() error {
 // guard polls.
 func newTracker() (tracker, bootTimer) {
 	if BecomeSubreaper() != nil { // highlander has warned of that
-		return &groupTracker{}, bootTimer{}
+		return &directTracker{}, bootTimer{}
 	}
 	return &forest{}, newBootTimer()
 }

@@ -17,15 +17,20 @@ func Now() Instant {
 }
 
 // newTracker returns the only tracker of systems that have no subreapers.
-func newTracker() (tracker, bootTimer) { return &groupTracker{}, bootTimer{} }
+func newTracker() (tracker, bootTimer) { return &directTracker{}, bootTimer{} }
 
-// GroupWatch follows one process group.
-type GroupWatch struct{}
+// Members are the processes of a command that can be found: its process group.
+type Members struct {
+	Leader int // the main process, which need not exist any more
+}
 
-// HasProcesses reports whether the group still has a process.
-func (*GroupWatch) HasProcesses(group int) bool { return syscall.Kill(-group, 0) != syscall.ESRCH }
+// Exist reports whether the group still has a process.
+func (m *Members) Exist() bool { return syscall.Kill(-m.Leader, 0) != syscall.ESRCH }
 
-func groupMembers(int) []Process { return nil }
+// Signal sends sig to the group.
+func (m *Members) Signal(sig syscall.Signal) { _ = syscall.Kill(-m.Leader, sig) }
+
+func (*Members) list() []Process { return nil }
 
 func fork(c Command, files []uintptr, _ Cgroup) launchResult {
 	attr := &syscall.SysProcAttr{Setsid: true, Credential: c.User.credential()}

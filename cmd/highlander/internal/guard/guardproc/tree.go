@@ -5,7 +5,7 @@ package guardproc
 import "syscall"
 
 // tracker follows the processes of all runs of a guard. It is a forest if the guard is a subreaper,
-// and a [groupTracker] otherwise.
+// and a [directTracker] otherwise.
 type tracker interface {
 	// add returns the set of a command that is about to start. Only one command starts at a time.
 	add(RunID, Cgroup) processSet

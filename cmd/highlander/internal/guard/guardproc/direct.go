@@ -1,0 +1,70 @@
+//go:build unix
+
+package guardproc
+
+import (
+	"slices"
+	"syscall"
+)
+
+// directTracker is the [tracker] of a guard that is no subreaper, as on macOS. Such a guard hears only
+// of the end of its direct children, the main processes, so it has to poll for the others.
+type directTracker struct{ sets []*directSet }
+
+// directSet is a main process with its [Members]. It has no daemons, since those cannot be found.
+type directSet struct {
+	treeState
+	tracker *directTracker
+	members Members
+}
+
+func (t *directTracker) add(RunID, Cgroup) processSet {
+	s := &directSet{tracker: t}
+	t.sets = append(t.sets, s)
+	return s
+}
+
+// reap reaps the main processes that have ended.
+func (t *directTracker) reap() {
+	for _, s := range t.sets {
+		if !s.hasLeader() {
+			continue
+		}
+		var status syscall.WaitStatus
+		if pid, _ := syscall.Wait4(s.leader, &status, syscall.WNOHANG, nil); pid == s.leader {
+			s.onMainReaped(status)
+		}
+	}
+}
+
+func (s *directSet) remove() {
+	s.tracker.sets = slices.DeleteFunc(s.tracker.sets, func(other *directSet) bool { return other == s })
+}
+
+func (s *directSet) setLeader(pid int, _ Cgroup) { s.leader, s.members = pid, Members{Leader: pid} }
+func (s *directSet) hasProcesses() bool          { return !s.ended || s.members.Exist() }
+func (s *directSet) kill()                       { s.signalGroup(syscall.SIGKILL) }
+
+func (s *directSet) signalGroup(sig syscall.Signal) {
+	if s.leader != 0 {
+		s.members.Signal(sig)
+	}
+}
+
+func (s *directSet) processes() []Process {
+	if s.leader == 0 {
+		return nil
+	}
+	return s.members.list()
+}
+
+// These methods are about orphans, which the guard does not inherit.
+func (s *directSet) setDaemonsAside()               {}
+func (s *directSet) roots() []Process               { return nil }
+func (s *directSet) daemonsAside() []Process        { return nil }
+func (s *directSet) includeDaemons()                {}
+func (s *directSet) detach()                        {}
+func (s *directSet) disownShared()                  {}
+func (s *directSet) prepareStop()                   {}
+func (s *directSet) stopOrphans(syscall.Signal)     {}
+func (s *directSet) stopOtherGroups(syscall.Signal) {}
