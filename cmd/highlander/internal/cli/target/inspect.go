@@ -41,7 +41,7 @@ func (c *Cluster) Coordinator(ctx context.Context) (string, error) {
 
 // query calls ask with a time-out. Its error says where the cluster was looked for.
 func query[T any](ctx context.Context, c *Cluster, ask func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, queryTimeout, fmt.Errorf("no answer within %v", queryTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, queryTimeout, fmt.Errorf("no answer within %v%s", queryTimeout, proxyHint(c.url)))
 	defer cancel()
 	answer, err := ask(ctx)
 	switch {
