@@ -22,10 +22,11 @@ func LoadZone(name string) (*time.Location, error) { return loadZone(name, time.
 
 func loadZone(name string, load func(string) (*time.Location, error)) (*time.Location, error) {
 	const example = "Europe/Berlin"
-	if zone, err := load(name); err == nil && name != "" && name != "Local" {
+	zone, err := load(name)
+	if err == nil && name != "" && name != "Local" {
 		return zone, nil
 	}
-	if _, err := load(example); err != nil {
+	if _, noData := load(example); err != nil && noData != nil {
 		return nil, fmt.Errorf(`unknown time zone %.60q; this system has no zone data, so install tzdata, or add import _ "time/tzdata" to the program`, name)
 	}
 	return nil, fmt.Errorf("unknown time zone %.60q; a name such as UTC or %s is allowed", name, example)
