@@ -11,9 +11,10 @@ tools=$RUNNER_TEMP/micromamba
 "$CONDA/bin/conda" create --quiet --yes --prefix "$tools" --override-channels --channel conda-forge micromamba=2.9.0
 
 options=(
-	--privileged  # the tests create namespaces, cgroups and network devices
-	--init        # orphaned processes must be reaped, or they seem to be still running
-	--volume /tmp # the systemd hosts write to overlays there, which cannot be on Docker's own overlay
+	--privileged    # the tests create namespaces, cgroups and network devices
+	--cgroupns host # the top of a container's own cgroups has no controllers for CPU and memory limits
+	--init          # orphaned processes must be reaped, or they seem to be still running
+	--volume /tmp   # the systemd hosts write to overlays there, which cannot be on Docker's own overlay
 	--shm-size 1g
 	--volume "$PWD:/checkout:ro"
 	--volume "$(go env GOROOT):/usr/local/go:ro"
