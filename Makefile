@@ -6,7 +6,7 @@
 # make test-pods   the manifests in real pods
 # make test-oldest the library modules without the workspace; make test-oldest LIBRARIES=redis tests less
 # make test-old-servers  each store on an old server; make test-old-redis tests one
-# make soak        the long check: older releases, dependencies and servers, the .deb under systemd, many seeds, and labs of 1,000 faults
+# make soak        the long check: older releases, dependencies and servers, the .deb under systemd, real programs, many seeds, and labs of 1,000 faults
 # make soak-parts  list its parts, such as soak-stories, which take at most half an hour each
 # make fuzz        each fuzz target, for FUZZTIME
 # make vulncheck   govulncheck on the command and the library modules
@@ -58,11 +58,12 @@ CLIENT_GO := kubernetes kubernetes/clientgo
 NATS_REPLICAS := '^TestStoreWithReplicas$$'
 # This package runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
-# So does this one, and only in the soak check.
+# So do these, and only in the soak check.
 SYSTEMD := internal/test/systemd
+PROGRAMS := internal/test/programs
 
 TESTED = $(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' work)
-RACED = $(filter-out $(shell go list $(addprefix ./,$(BLACK_BOX) $(PROTOCOLS) $(CLIENT_GO) $(PODS) $(SYSTEMD))),$(TESTED))
+RACED = $(filter-out $(shell go list $(addprefix ./,$(BLACK_BOX) $(PROTOCOLS) $(CLIENT_GO) $(PODS) $(SYSTEMD) $(PROGRAMS))),$(TESTED))
 
 # CHECK is the build tag that selects the tests: see internal/test/suite. Go's test cache does not
 # notice changes in a program that a test builds, hence -count=1. The quick check has run go vet.
@@ -148,7 +149,7 @@ test-old-valkey:
 	$(call test-on,redis,valkey-server,9.0.3,redis-server)
 
 # The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
-SOAK_TESTS := vet race plain pods systemd oldest-root oldest-others old-servers
+SOAK_TESTS := vet race plain pods systemd programs oldest-root oldest-others old-servers
 SOAK_SEEDS := properties leasing coordinator stories
 SOAK_LABS := $(addprefix faults-,embedded postgres mysql etcd) $(addprefix cron-,embedded postgres etcd) \
 	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports
@@ -173,6 +174,8 @@ soak-plain: test-plain
 soak-pods: test-pods
 soak-systemd:
 	$(TEST) ./$(SYSTEMD)
+soak-programs:
+	. .ci/install; install_programs; $(TEST) ./$(PROGRAMS)
 soak-oldest-root:
 	$(MAKE) test-oldest LIBRARIES=.
 soak-oldest-others:
