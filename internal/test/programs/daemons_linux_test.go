@@ -22,10 +22,10 @@ const (
 	daemonize = `setsid -f sh -c 'echo $$; exec sleep infinity >/dev/null 2>&1'`
 
 	startMaster = ssh + ` -o ControlMaster=auto -o ControlPersist=1h server true`
-	sudoDaemon  = `sudo -u alice ` + daemonize + ` | cat`
+	sudoDaemon  = `sudo -u plain ` + daemonize + ` | cat`
 )
 
-var everyAccount = []account{root, rootWithoutCgroups, alice}
+var everyAccount = []account{root, rootWithoutCgroups, plain}
 
 // Each script leaves a daemon behind, and prints its PID.
 var daemons = []struct {
@@ -35,7 +35,7 @@ var daemons = []struct {
 	{"gpg", `echo dump | ` + gpg + ` -c >dump.gpg; gpg-connect-agent --no-autostart 'getinfo pid' /bye`, "gpg-agent", everyAccount},
 	{"ssh", startMaster + `; ` + ssh + ` -O check server 2>&1`, "ssh", everyAccount},
 	{"sudo", sudoDaemon, "sleep", everyAccount},
-	{"su", `su -- alice -c 'exec "$@"' sh ` + daemonize + ` | cat`, "sleep", []account{root, rootWithoutCgroups}},
+	{"su", `su -- plain -c 'exec "$@"' sh ` + daemonize + ` | cat`, "sleep", []account{root, rootWithoutCgroups}},
 }
 
 func TestDaemonOutlivesItsRun(t *testing.T) {
@@ -165,15 +165,15 @@ func TestStopSparesTheDaemonsOfOtherJobs(t *testing.T) {
 	}
 }
 
-// sudo passes the stop signal to the script alone, and alice may not signal bob's pipeline.
+// sudo passes the stop signal to the script alone, and an ordinary user may not signal the pipeline of another.
 func TestProcessThatOutlivesSIGKILLIsReported(t *testing.T) {
 	if !enterSandbox(t) {
 		return
 	}
 	const text = "outlived SIGKILL"
-	h := newHost(t, alice)
+	h := newHost(t, plain)
 	h.write("backup", "#!/bin/sh\n"+`sh -c 'echo $$; exec sleep infinity' | sh -c 'read pid; echo $pid $$; exec cat'`)
-	node := h.startCron(job{"job", "--shutdown 1s", "sudo -u bob ./backup"})
+	node := h.startCron(job{"job", "--shutdown 1s", "sudo -u other ./backup"})
 	node.request("trigger", "job")
 	pids := node.awaitPIDs(2)
 	node.request("stop", "job")
@@ -183,7 +183,7 @@ func TestProcessThatOutlivesSIGKILLIsReported(t *testing.T) {
 		names := func(pid int, name string) bool {
 			return slices.Contains(pidsIn(message), pid) && strings.Contains(message, name)
 		}
-		if !strings.Contains(message, text) || !(names(pids[0], "sleep") || names(pids[1], "cat")) {
+		if !strings.Contains(message, text) || !names(pids[0], "sleep") && !names(pids[1], "cat") {
 			t.Errorf("got %q, want %q and sleep (%d) or cat (%d)", message, text, pids[0], pids[1])
 		}
 	}

@@ -25,9 +25,9 @@ type account struct {
 
 var (
 	root  = account{name: "root"}
-	alice = account{"alice", 61001, []string{"setpriv", "--reuid=alice", "--regid=nogroup", "--clear-groups"}}
+	plain = account{"plain", 61001, []string{"setpriv", "--reuid=plain", "--regid=nogroup", "--clear-groups"}}
 
-	// As in a container. Unless a test delegates a cgroup to alice, she cannot create any either.
+	// As in a container. Unless a test delegates a cgroup to plain, that user cannot create any either.
 	rootWithoutCgroups = account{"root without cgroups", 0, []string{
 		"unshare", "--mount", "sh", "-c", `mount -t tmpfs -o ro tmpfs /sys/fs/cgroup && exec "$@"`, "sh",
 	}}
@@ -175,7 +175,7 @@ func (h *host) run(script string) string {
 	return p.output()
 }
 
-// startSSHD starts a server on loopback, on which "ssh -F ssh_config server" logs in as bob.
+// startSSHD starts a server on loopback, on which "ssh -F ssh_config server" logs in as other.
 func (h *host) startSSHD() {
 	h.t.Helper()
 	addr := servers.FreeAddr()
@@ -183,12 +183,12 @@ func (h *host) startSSHD() {
 	must(h.t, err)
 	h.run(`ssh-keygen -q -t ed25519 -N '' -f key; chmod 644 key.pub; echo "server $(cat key.pub)" >known_hosts`)
 	h.write("ssh_config", strings.Join([]string{
-		"HostName " + ip, "Port " + port, "User bob", "BatchMode yes", "IdentityFile key",
+		"HostName " + ip, "Port " + port, "User other", "BatchMode yes", "IdentityFile key",
 		"HostKeyAlias server", "UserKnownHostsFile known_hosts", "ControlPath master",
 	}, "\n"))
 	h.write("sshd_config", strings.Join([]string{
 		"ListenAddress " + addr, "HostKey " + h.dir + "/key", "PidFile none", "StrictModes no",
-		"AllowUsers bob", "AuthenticationMethods publickey", "AuthorizedKeysFile " + h.dir + "/key.pub",
+		"AllowUsers other", "AuthenticationMethods publickey", "AuthorizedKeysFile " + h.dir + "/key.pub",
 	}, "\n"))
 
 	server := &host{t: h.t, account: root, dir: h.dir}

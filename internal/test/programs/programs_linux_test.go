@@ -52,8 +52,8 @@ var programs = []program{
 		while (true) sleep(1);'`, stops},
 
 	{"gpg", `echo dump | ` + gpg + ` -c >dump.gpg; ` + gpg + ` -d dump.gpg`, "dump\n"},
-	{"ssh", `echo dump | ` + ssh + ` server 'whoami; cat; exit 3' || echo $?`, "bob\ndump\n3\n"},
-	{"sudo", `echo dump | sudo -u bob sh -c 'whoami; cat; exit 3' || echo $?`, "bob\ndump\n3\n"},
+	{"ssh", `echo dump | ` + ssh + ` server 'whoami; cat; exit 3' || echo $?`, "other\ndump\n3\n"},
+	{"sudo", `echo dump | sudo -u other sh -c 'whoami; cat; exit 3' || echo $?`, "other\ndump\n3\n"},
 }
 
 const (
@@ -66,7 +66,7 @@ func TestProgramsBehaveAsWithoutHighlander(t *testing.T) {
 		return
 	}
 	for _, p := range programs {
-		for _, a := range []account{root, alice} {
+		for _, a := range []account{root, plain} {
 			t.Run(p.name+"/"+a.name, func(t *testing.T) {
 				t.Parallel()
 				p.compare(t, func(t *testing.T) *host { return newHostFor(t, a, p.script) })

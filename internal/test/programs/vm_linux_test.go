@@ -43,7 +43,7 @@ func TestCgroupV2(t *testing.T) {
 	}
 
 	for _, p := range limitedPrograms {
-		for _, a := range []account{root, alice} {
+		for _, a := range []account{root, plain} {
 			t.Run(p.name+"/"+a.name, func(t *testing.T) {
 				p.compare(t, func(t *testing.T) *host { return newUnit(t, a, unitLimits) })
 			})
@@ -62,7 +62,7 @@ func TestCgroupV2(t *testing.T) {
 		{"cpu.max", map[string]string{"cpu.max": "200000 100000"}, false},
 	} {
 		t.Run("cgroup of the command/"+c.name, func(t *testing.T) {
-			h := newUnit(t, alice, c.limits)
+			h := newUnit(t, plain, c.limits)
 			node := h.serve("cat /proc/self/cgroup")
 			node.wait()
 			below, inUnit := strings.CutPrefix(node.output(), "0::/"+filepath.Base(h.cgroup))
@@ -73,7 +73,7 @@ func TestCgroupV2(t *testing.T) {
 	}
 
 	t.Run("OOM report", func(t *testing.T) {
-		node := newUnit(t, alice, unitLimits).serve("exec " + exceedMemory)
+		node := newUnit(t, plain, unitLimits).serve("exec " + exceedMemory)
 		if code := node.wait(); code != 137 || !strings.Contains(node.log(), "the command ran out of memory (OOM kill)") {
 			t.Errorf("the node has exited with %d, want 137 and a report of the OOM kill", code)
 		}
