@@ -42,8 +42,9 @@ func AttemptOf(ctx context.Context) Attempt {
 	return a
 }
 
-// ReportStarted says that the command of the attempt that has ctx is running. A set starts only a few
-// attempts at a time, so each of its jobs must call this. It does not block.
+// ReportStarted says that the command of the attempt that has ctx is running, or that its start
+// hangs. A set starts only a few attempts at a time, so each of its jobs must call this. It does not
+// block, and may be called again.
 func ReportStarted(ctx context.Context) {
 	if report := AttemptOf(ctx).OnStarted; report != nil {
 		report()

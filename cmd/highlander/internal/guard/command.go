@@ -134,6 +134,9 @@ type Task struct {
 	// caller may close Output and ErrorOutput.
 	Started func(pid int)
 
+	// Hanging, if set, is called once if the start hangs. It must not block.
+	Hanging func()
+
 	// Background is called at most once, with the exit of the main process, if that has ended
 	// by itself and other processes keep running. It must not block. If Background is nil, those
 	// processes are stopped.

@@ -4,6 +4,7 @@ package guard
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os/exec"
 	"syscall"
@@ -13,7 +14,8 @@ import (
 )
 
 const (
-	stopGrace = 5 * time.Second // how long after Command.Shutdown the command may take to be gone
+	stopGrace  = 5 * time.Second // how long after Command.Shutdown the command may take to be gone
+	hangRepeat = 3 * time.Second // how often a start that is overdue is looked at
 
 	// stragglerTime is how long processes may outlast the main process without counting as
 	// background processes. The reader of a process substitution is one that does.
@@ -42,8 +44,10 @@ type commandRun struct {
 	group int  // the command's process group; 0 until it has started
 	exit  Exit // of the main process
 
-	detached bool       // only daemons are left
-	hang     *hangError // the last report of a start that has not finished
+	detached bool                // only daemons are left
+	daemons  []guardproc.Process // those that were left then, until the guard names the ones that it ends
+	place    string              // for which the start waits, as last reported
+	hang     error               // set while the start is overdue
 	stuck    stuckReport
 
 	startDue      <-chan time.Time // nil once the command has started
@@ -56,6 +60,7 @@ type supervisedGuard interface {
 	send(guardproc.Message)
 	hasStartedCommands() bool
 	kill()
+	isDead() bool
 
 	// cleanUp kills what a dead guard has left behind, and returns the error for its runs.
 	cleanUp() error
@@ -106,7 +111,7 @@ func (r *commandRun) keepsBackground() bool { return r.task.Background != nil }
 
 // wait handles events until nothing of the command is left. Its results are those of [Client.Run].
 func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message) (Exit, error) {
-	r.stuck = stuckReport{child: ctx, log: r.task.Logger}
+	r.stuck = stuckReport{child: ctx, logger: r.task.Logger}
 	defer r.stuck.clear()
 
 	stop := ctx.Done()
@@ -117,13 +122,13 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 			case !alive:
 				return r.onGuardDied()
 			case m.Kind == guardproc.MsgHanging:
-				r.hang = &hangError{m.Place}
+				r.place = m.Place
 			case m.Kind == guardproc.MsgStarted:
 				r.onStarted(m.PID)
 			case m.Kind == guardproc.MsgExited:
 				r.onExited(m.Exit, m.Others)
 			case m.Kind == guardproc.MsgDetached:
-				ctx = r.onDetached(ctx)
+				ctx = r.onDetached(ctx, m.Processes)
 				stop = ctx.Done()
 			case m.Kind == guardproc.MsgEnding:
 				r.onEnding(m.Processes)
@@ -176,8 +181,8 @@ func (r *commandRun) onExited(exit Exit, others bool) {
 }
 
 // onDetached handles the report that only daemons are left, and returns the context that stops them.
-func (r *commandRun) onDetached(ctx context.Context) context.Context {
-	r.detached, r.backgroundDue = true, nil
+func (r *commandRun) onDetached(ctx context.Context, daemons []guardproc.Process) context.Context {
+	r.detached, r.daemons, r.backgroundDue = true, daemons, nil
 	r.stuck.clear()
 	if r.deadline.passed() { // the guard is about to kill them
 		return ctx
@@ -192,6 +197,7 @@ func (r *commandRun) onDetached(ctx context.Context) context.Context {
 
 // onEnding handles the report that daemons are being stopped or killed.
 func (r *commandRun) onEnding(daemons []guardproc.Process) {
+	r.daemons = nil
 	for _, p := range daemons {
 		r.task.Logger.Info("ending a daemon", "pid", p.PID, "name", p.Name)
 	}
@@ -219,11 +225,14 @@ func (r *commandRun) onGone(m guardproc.Message) (Exit, error) {
 func (r *commandRun) onGuardDied() (Exit, error) {
 	killCommand(r.group, r.cgroup)
 	err := r.guard.cleanUp()
-	if r.deadline.passed() {
-		return r.exit, ErrDeadline
+	if len(r.daemons) > 0 {
+		r.task.Logger.Warn("the guard has died, and the daemons of a run were killed", "daemons", fmt.Sprint(r.daemons))
 	}
-	if r.hang != nil {
-		return r.exit, *r.hang
+	switch {
+	case r.hang != nil: // first, since a killed guard that takes long to die gets no deadlines
+		return r.exit, r.hang
+	case r.deadline.passed():
+		return r.exit, ErrDeadline
 	}
 	return r.exit, err
 }
@@ -246,22 +255,30 @@ func (r *commandRun) onBackgroundDue(ctx context.Context) {
 	}
 }
 
-// onStartOverdue gives up a start that hangs, unless that would kill the processes of other runs.
+// onStartOverdue reports a start that hangs, and gives it up unless that would kill the processes of
+// other runs. It is repeated while the run lasts, since some file systems keep even a killed guard
+// from ending.
 func (r *commandRun) onStartOverdue() {
-	if !r.guard.hasStartedCommands() {
-		r.onReportOverdue()
-		return
+	r.startDue = time.After(hangRepeat)
+	switch {
+	case r.hang != nil:
+		r.stuck.show(r.hang)
+	case r.place != "":
+		r.hang = hangError{r.place}
+		r.stuck.log(r.hang) // the status gets the result of the run, unless that does not come
+		if r.task.Hanging != nil {
+			r.task.Hanging()
+		}
 	}
-	r.startDue = time.After(startGrace)
-	if r.hang != nil {
-		r.stuck.show(*r.hang)
+	if !r.guard.isDead() && !r.guard.hasStartedCommands() {
+		r.onReportOverdue()
 	}
 }
 
 // onReportOverdue kills the guard, which may be frozen. onGuardDied follows.
 func (r *commandRun) onReportOverdue() {
-	if r.hang == nil { // otherwise the error of the run says what is wrong
-		r.log.Warn("killing guard and command: the guard has not reported in time")
+	if r.hang == nil { // otherwise the log says what is wrong
+		r.task.Logger.Warn("killing guard and command: the guard has not reported in time")
 	}
 	r.guard.kill()
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,14 +18,23 @@ import (
 
 // fakeGuard never reports by itself, like a frozen guard.
 type fakeGuard struct {
-	shared  bool                   // it runs other commands
-	reports chan guardproc.Message // closed when it is killed
+	killed, unkillable bool
+	shared             bool                   // it runs other commands
+	reports            chan guardproc.Message // closed when it is killed
 }
 
 func (g *fakeGuard) send(guardproc.Message)   {}
 func (g *fakeGuard) hasStartedCommands() bool { return g.shared }
-func (g *fakeGuard) kill()                    { close(g.reports) }
 func (g *fakeGuard) cleanUp() error           { return ErrGuardDied }
+
+func (g *fakeGuard) isDead() bool { return g.killed }
+
+func (g *fakeGuard) kill() {
+	g.killed = true
+	if !g.unkillable {
+		close(g.reports)
+	}
+}
 
 // startFakeRun returns a run that waits for the report of the start. Its deadline is an hour away.
 func startFakeRun() (*commandRun, *fakeGuard) {
@@ -65,7 +75,7 @@ func TestGuardIsKilledWhenItsReportIsLate(t *testing.T) {
 				for _, happen := range tc.events {
 					happen(r)
 				}
-				defer time.AfterFunc(2*time.Minute, g.kill).Stop() // ends a run without a limit
+				defer time.AfterFunc(2*time.Minute, func() { close(g.reports) }).Stop() // ends a run without a limit
 
 				begin := time.Now()
 				_, err := r.wait(t.Context(), g.reports)
@@ -84,7 +94,7 @@ func TestStartThatHangsBesideOtherCommandsShowsInTheStatusUntilItSucceeds(t *tes
 		g.reports <- guardproc.Message{Kind: guardproc.MsgHanging, Place: "/home/app"}
 		holder := newFakeHolder()
 		go func() {
-			defer g.kill()
+			defer close(g.reports)
 			if err := <-holder.stuck; !strings.Contains(fmt.Sprint(err), "hung for 10s at /home/app") {
 				t.Errorf("the status has the error %v", err)
 			}
@@ -97,6 +107,37 @@ func TestStartThatHangsBesideOtherCommandsShowsInTheStatusUntilItSucceeds(t *tes
 			t.Errorf("the run ended with %v", err)
 		}
 	})
+}
+
+func TestStartThatHangsIsReportedThoughItsGuardDoesNotDie(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, g := startFakeRun()
+		g.unkillable = true
+		g.reports <- guardproc.Message{Kind: guardproc.MsgHanging, Place: "/home/app"}
+		holder, calls := newFakeHolder(), 0
+		r.task.Hanging = func() { calls++ }
+		time.AfterFunc(time.Minute+time.Second, func() {
+			if len(holder.stuck) == 0 {
+				t.Error("the status shows nothing")
+			}
+			r.deadline.set(passedDeadline())
+			close(g.reports)
+		})
+		if _, err := r.wait(hooks.WithHolder(t.Context(), holder), g.reports); err != (hangError{"/home/app"}) || calls != 1 {
+			t.Errorf("the run ended with %v, after %d calls of Hanging", err, calls)
+		}
+	})
+}
+
+func TestDaemonsOfADeadGuardAreNamed(t *testing.T) {
+	r, g := startFakeRun()
+	var log strings.Builder
+	r.task.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	g.reports <- guardproc.Message{Kind: guardproc.MsgDetached, Processes: []guardproc.Process{{PID: 7, Name: "gpg-agent"}}}
+	g.kill()
+	if _, err := r.wait(t.Context(), g.reports); err != ErrGuardDied || !strings.Contains(log.String(), "7 (gpg-agent)") {
+		t.Errorf("the run ended with %v, and the log has %q", err, log.String())
+	}
 }
 
 func TestGuardOwesNoReportWhileTheCommandRuns(t *testing.T) {

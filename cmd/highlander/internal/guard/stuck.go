@@ -11,24 +11,30 @@ import (
 
 // stuckReport shows why a run can neither go on nor end, in the log and in the status of its id.
 type stuckReport struct {
-	child context.Context // of the lease's child
-	log   *slog.Logger
-	shown bool
+	child         context.Context // of the lease's child
+	logger        *slog.Logger
+	logged, shown bool
 }
 
-// show logs only the first error. Call it repeatedly all the same, because the result of another run
-// of the id may replace the error in the status.
-func (s *stuckReport) show(err error) {
-	if !s.shown {
-		s.log.Error("the command is stuck", "error", err)
+// log logs the first error.
+func (s *stuckReport) log(err error) {
+	if !s.logged {
+		s.logged = true
+		s.logger.Error("the command is stuck", "error", err)
 	}
+}
+
+// show also puts the error into the status. Call it repeatedly, because the result of another run of
+// the id may replace it there.
+func (s *stuckReport) show(err error) {
+	s.log(err)
 	s.shown = true
 	hooks.SetStuck(s.child, err)
 }
 
 func (s *stuckReport) clear() {
 	if s.shown {
-		s.shown = false
 		hooks.SetStuck(s.child, nil)
 	}
+	s.logged, s.shown = false, false
 }

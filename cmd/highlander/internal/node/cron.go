@@ -249,6 +249,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		RawOutput: job.RawOutput,
 		Tail:      tail,
 		Started:   func(pid int) { n.reportStarted(ctx, pid) },
+		Hanging:   func() { cronline.ReportStarted(ctx) }, // or a dead mount would hold up the starts of all jobs
 		Deadline: func() time.Time {
 			if n.kill.Err() != nil {
 				return time.Now()

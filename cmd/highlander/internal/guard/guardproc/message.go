@@ -34,7 +34,7 @@ type Message struct {
 	Others    bool           // MsgExited: processes that the command forked are still there, besides daemons
 	OwnOnly   bool           // MsgStopDaemons: spare the daemons that may belong to another run
 	Place     string         // MsgHanging: the directory or program for which the start waits
-	Processes []Process      // MsgEnding, MsgSurviving
+	Processes []Process      // MsgDetached, MsgEnding, MsgSurviving
 	Errno     syscall.Errno  // MsgGone: why it could not be started
 	Expired   bool           // MsgGone: killed at the deadline, or too late to start
 }
@@ -111,7 +111,7 @@ const (
 	MsgHanging   // a start has not finished, and holds up this run; repeated
 	MsgStarted   // the command runs
 	MsgExited    // the main process of the command ended
-	MsgDetached  // only daemons are left
+	MsgDetached  // only these daemons are left
 	MsgEnding    // these daemons are being stopped or killed
 	MsgKilling   // the command was sent SIGKILL; repeated until it is gone
 	MsgSurviving // these processes have outlived SIGKILL; repeated

@@ -56,7 +56,7 @@ func (r *run) detach() bool {
 	r.tree.detach()
 	r.daemons.detached, r.daemons.lookAt = true, never
 	r.signals, r.stopDue, r.killAt, r.repeatAt, r.goneBy = nil, false, never, 0, 0
-	r.report(Message{Kind: MsgDetached})
+	r.report(Message{Kind: MsgDetached, Processes: r.tree.roots()})
 	return true
 }
 

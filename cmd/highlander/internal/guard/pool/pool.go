@@ -60,6 +60,7 @@ type Request struct {
 
 	// These are as in [guard.Task]. Their functions are called on the goroutine of Run.
 	Started    func(pid int)
+	Hanging    func()
 	Background func(guard.Exit)
 	Daemons    *guard.Daemons
 }
@@ -125,6 +126,7 @@ func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 				req.Started(pid)
 			}
 		},
+		Hanging:    req.Hanging,
 		Background: req.Background,
 		Daemons:    req.Daemons,
 		Logger:     p.log.With("id", out.run.id, "tick", out.run.tick),
