@@ -237,6 +237,8 @@ func (p commandProcess) run(words []string) {
 			if _, err := syscall.Setsid(); err != nil {
 				panic(err)
 			}
+		case "trace":
+			p.report(fmt.Sprint(unix.PtraceSeize(n)))
 		case "become-root":
 			if err := syscall.Setuid(0); err != nil {
 				panic(err)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/internal/base/retry"
 	"highlander/internal/sys/proc"
 )
 
@@ -39,25 +40,29 @@ func killCommand(group int, c guardproc.Cgroup) {
 	}
 }
 
-// endOrphans kills the processes that a dead guard has left behind, which become children
-// of this process.
+// endOrphans kills the processes that a dead guard has left behind, which become children of this
+// process. It waits for no single one, since that may outlive SIGKILL and would spare the others.
 func endOrphans() {
-	for {
-		left := orphans()
-		if len(left) == 0 {
-			return
+	pauses := retry.Backoff{First: time.Millisecond, Max: guardproc.CheckInterval}
+	for left := orphans(); len(left) > 0; left = orphans() {
+		for _, p := range left {
+			_ = unix.Kill(p.PID, unix.SIGKILL)
 		}
-		// Waiting for a process that may not be signaled would spare the children of the others.
-		killed := slices.DeleteFunc(left, func(p proc.Process) bool { return unix.Kill(p.PID, unix.SIGKILL) == unix.EPERM && p.State != 'Z' })
-		if len(killed) == 0 {
-			time.Sleep(guardproc.CheckInterval)
-		}
-		for _, p := range killed {
-			if child, err := os.FindProcess(p.PID); err == nil {
-				_, _ = child.Wait()
+		time.Sleep(pauses.Next())
+		for _, p := range left {
+			if reaped, _ := unix.Wait4(p.PID, nil, unix.WNOHANG, nil); reaped > 0 {
+				pauses.Reset() // its children are next
 			}
 		}
 	}
+}
+
+// survivors names the processes for which endOrphans waits.
+func survivors() (left []guardproc.Process) {
+	for _, p := range orphans() {
+		left = append(left, guardproc.Process{PID: p.PID, Name: p.Name})
+	}
+	return left
 }
 
 // orphans returns the children of this process that are neither guards nor in its own session.

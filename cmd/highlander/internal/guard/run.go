@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	stopGrace  = 5 * time.Second // how long after Command.Shutdown the command may take to be gone
-	hangRepeat = 3 * time.Second // how often a start that is overdue is looked at
+	stopGrace   = 5 * time.Second // how long after Command.Shutdown the command may take to be gone
+	stuckRepeat = 3 * time.Second // how often a run that is stuck is reported
 
 	// stragglerTime is how long processes may outlast the main process without counting as
 	// background processes. The reader of a process substitution is one that does.
@@ -223,8 +223,7 @@ func (r *commandRun) onGone(m guardproc.Message) (Exit, error) {
 
 // onGuardDied kills what the guard has left behind, and returns the result of the run.
 func (r *commandRun) onGuardDied() (Exit, error) {
-	killCommand(r.group, r.cgroup)
-	err := r.guard.cleanUp()
+	err := r.cleanUp()
 	if len(r.daemons) > 0 {
 		r.task.Logger.Warn("the guard has died, and the daemons of a run were killed", "daemons", fmt.Sprint(r.daemons))
 	}
@@ -235,6 +234,28 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 		return r.exit, ErrDeadline
 	}
 	return r.exit, err
+}
+
+// cleanUp kills what the dead guard has left behind, and reports meanwhile what does not die. It
+// returns the error for the guard's runs.
+func (r *commandRun) cleanUp() error {
+	done := make(chan error)
+	go func() {
+		killCommand(r.group, r.cgroup)
+		done <- r.guard.cleanUp()
+	}()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(stuckRepeat):
+		}
+		if r.hang != nil {
+			r.stuck.show(r.hang)
+		} else if left := survivors(); len(left) > 0 {
+			r.stuck.show(guardproc.SurvivorsError(left))
+		}
+	}
 }
 
 // onStop tells the guard to stop the command, or its daemons.
@@ -259,7 +280,7 @@ func (r *commandRun) onBackgroundDue(ctx context.Context) {
 // other runs. It is repeated while the run lasts, since some file systems keep even a killed guard
 // from ending.
 func (r *commandRun) onStartOverdue() {
-	r.startDue = time.After(hangRepeat)
+	r.startDue = time.After(stuckRepeat)
 	switch {
 	case r.hang != nil:
 		r.stuck.show(r.hang)

@@ -8,12 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
 	"highlander/internal/hooks"
@@ -289,7 +288,7 @@ func TestProcessThatOutlastsSIGKILLIsNamedAndSparesTheOthersInItsGuard(t *testin
 	ended := (&Client{s}).inBackground(ctx, c)
 	stuck := listener.wait(t, 1)
 	pid := stuck[0].pid
-	suite.Need(t, "ptrace", unix.PtraceSeize(pid))
+	release := holdZombie(t, pid)
 
 	stop()
 	for range 2 { // the second report comes after stopGrace
@@ -303,10 +302,41 @@ func TestProcessThatOutlastsSIGKILLIsNamedAndSparesTheOthersInItsGuard(t *testin
 	}
 
 	waitEnd(t, stuck)
-	_, _ = unix.Wait4(pid, nil, unix.WALL, nil)
+	release()
 	suite.Must(t, await(t, ended).err)
 	for holder.next(t) != nil { // until the error is cleared
 	}
+}
+
+func TestProcessThatOutlastsItsGuardAndSIGKILLIsNamed(t *testing.T) {
+	g, holder, listener := startGuard(t), newFakeHolder(), newListener(t)
+	ended := g.inBackground(hooks.WithHolder(t.Context(), holder), listener.command(t, "join", "hold"))
+	pid := listener.wait(t, 1)[0].pid
+	release := holdZombie(t, pid)
+
+	killAtOnce(t, g.pid())
+	if err := holder.next(t); !strings.Contains(fmt.Sprint(err), fmt.Sprintf("process %d (guard.test) outlived SIGKILL", pid)) {
+		t.Errorf("the status has the error %v", err)
+	}
+	release()
+	if err := await(t, ended).err; !errors.Is(err, ErrGuardDied) {
+		t.Errorf("Run returned %v", err)
+	}
+}
+
+// holdZombie has another process trace a process, which cannot be reaped until release is called.
+func holdZombie(t *testing.T, pid int) (release func()) {
+	t.Helper()
+	listener := newListener(t)
+	c := listener.command(t, "join", fmt.Sprint("trace:", pid), "hold")
+	tracer := &exec.Cmd{Path: c.Path, Args: c.Args, Env: c.Env}
+	suite.Must(t, tracer.Start())
+	release = sync.OnceFunc(func() { _, _ = tracer.Process.Kill(), tracer.Wait() })
+	t.Cleanup(release)
+	if result := listener.wait(t, 1)[0].next(t); result != "<nil>" {
+		suite.Need(t, "ptrace", errors.New(result))
+	}
+	return release
 }
 
 // fakeHolder gets the errors that the status of an id would show.

@@ -29,8 +29,9 @@ func newCgroup(*slog.Logger) guardproc.Cgroup { return "" }
 func maySignalOthers() bool                   { return os.Geteuid() == 0 }
 
 // Only Linux has subreapers, which inherit orphans.
-func adoptOrphans(*slog.Logger) {}
-func endOrphans()               {}
+func adoptOrphans(*slog.Logger)      {}
+func endOrphans()                    {}
+func survivors() []guardproc.Process { return nil }
 
 // killCommand ends the process group of a command whose guard has died.
 func killCommand(group int, _ guardproc.Cgroup) { killMembers(group) }
