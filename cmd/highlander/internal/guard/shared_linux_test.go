@@ -72,8 +72,11 @@ func (j *job) deadline() time.Time {
 	if j.lost.Load() {
 		return time.Now()
 	}
-	return inAnHour()
+	return tomorrow
 }
+
+// tomorrow is a deadline that does not move, so that no renewal wakes the guard.
+var tomorrow = time.Now().Add(24 * time.Hour)
 
 func (j *job) mustEnd(t *testing.T, code int, err error) {
 	t.Helper()
