@@ -39,7 +39,12 @@ func Steps(block string) []Step {
 // which include dates, and times with their zones.
 var varying = regexp.MustCompile(`[\w.-]+#[0-9a-f]+|\d\d:\d\d:\d\d (UTC|[+-]\d\d:\d\d)|\d[\d.:T+-]*(ms|µs|[hmsZ])?(\d[\d.]*[ms])*`)
 
+// slowMove matches the duration that status adds to a move that has taken a second or more, as it may on
+// a busy machine.
+var slowMove = regexp.MustCompile(`(moved from \S+ to \S+) after \w+`)
+
 func normalize(line string) string {
+	line = slowMove.ReplaceAllString(line, "$1")
 	return strings.Join(strings.Fields(varying.ReplaceAllString(line, "*")), " ")
 }
 

@@ -19,3 +19,13 @@ func TestOutputMustHaveTheLinesThatAreShown(t *testing.T) {
 		}
 	}
 }
+
+func TestMoveMayBeSlow(t *testing.T) {
+	step := Step{Output: []string{"worker moved from web-1 to web-2: web-1 died"}}
+	if err := step.Check("worker moved from web-1 to web-3 after 1s: web-1 died\n"); err != nil {
+		t.Error(err)
+	}
+	if step.Check("worker moved from web-1 to web-3 after 1s: web-1 stopped\n") == nil {
+		t.Error("another cause was accepted")
+	}
+}
