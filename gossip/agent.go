@@ -161,11 +161,12 @@ func (a *agent) do(input func()) bool {
 	}
 }
 
-// leave ends all leases, stops the goroutine, and tells the nodes that have a link with this
-// one. It waits until the links have sent that, but no longer than within.
+// leave ends all leases, stops the goroutine, and tells the other nodes. It waits until the links have
+// sent that, but no longer than within.
 func (a *agent) leave(within time.Duration) {
 	close(a.quit)
 	<-a.stopped
+	defer a.sayGoodbye()
 	late := time.After(within)
 	for _, l := range a.links {
 		select {
@@ -231,9 +232,6 @@ func (a *agent) carryOut(r coordinator.Ready) {
 	}
 	for _, p := range r.Check {
 		a.startCheck(p)
-	}
-	for _, p := range r.Connect {
-		a.startConnect(p)
 	}
 	for _, p := range r.Slow {
 		a.logSlow(p)

@@ -16,7 +16,8 @@ import (
 // node answers. One lasting connection does not fill the node's listen queue, as repeated ones
 // would, and TCP keep-alives end it if the machine becomes unreachable.
 type check struct {
-	acceptedAt atomic.Int64 // boottime.Now; zero while no connection is open
+	acceptedAt atomic.Int64  // boottime.Now; zero while no connection is open
+	askedAt    time.Duration // when the last connection was opened; only for the check's goroutine
 }
 
 // setAccepted notes whether a connection waits for its answer. c may be nil.
@@ -24,7 +25,8 @@ func (c *check) setAccepted(accepted bool) {
 	switch {
 	case c == nil:
 	case accepted:
-		c.acceptedAt.Store(int64(boottime.Now()))
+		c.askedAt = boottime.Now()
+		c.acceptedAt.Store(int64(c.askedAt))
 	default:
 		c.acceptedAt.Store(0)
 	}
@@ -61,12 +63,11 @@ func (a *agent) startCheck(p coordinator.Peer) {
 			}
 			awaited.Store(true)
 			delete(a.checks, p.Name) // before meet, which may be slow: without further checks the node would be given up
-			switch {
-			case err == nil:
+			if err == nil {
 				a.node.Heard(s.peer.From, s.peer.Clock)
-			case errors.Is(err, errEnded):
-				a.node.Ended(p.Name)
+				a.node.Answered(p.Name, ck.askedAt)
 			}
+			a.noteFailure(p.Name, err)
 		})
 		if awaited.Load() && err == nil {
 			_ = a.c.meet(s.peer) // if this fails, the next check tries again
@@ -74,13 +75,12 @@ func (a *agent) startCheck(p coordinator.Peer) {
 	})
 }
 
-// startConnect finds out whether the machine of a slow node is still within reach.
-func (a *agent) startConnect(p coordinator.Peer) {
-	a.c.running.Go(func() {
-		dialedAt := boottime.Now()
-		if conn, err := a.c.connect(p.Addr); err == nil {
-			_ = conn.Close()
-			a.post(func() { a.node.Connected(p.Name, dialedAt) })
-		}
-	})
+// noteFailure tells the node what an error of Cluster.reach, which may be nil, says about a peer.
+func (a *agent) noteFailure(name string, err error) {
+	switch bySibling := errors.Is(err, errSiblingEnded); {
+	case errors.Is(err, errEnded):
+		a.node.Ended(name)
+	case bySibling, errors.Is(err, errPortRefuses):
+		a.node.Refused(name, bySibling)
+	}
 }

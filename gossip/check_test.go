@@ -5,10 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/test/suite"
 )
 
-func TestFrozenNodeSustainsTheQuorum(t *testing.T) {
+// A proxy accepts connections during a netsplit, and so does the machine of a frozen node.
+func TestAcceptedConnectionDoesNotSustainTheQuorum(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
 	w := newDetectingWorld(t)
@@ -22,11 +24,66 @@ func TestFrozenNodeSustainsTheQuorum(t *testing.T) {
 	w.faults[nodes[0]].Redirect(nodes[1].Addr(), frozen.Addr().String())
 	w.cut(nodes[:1], nodes[1:])
 
-	for extended := lease.Expires().Add(3 * time.Second); lease.Expires().Before(extended); {
+	receive(t, lease.Done(), "the end of the lease")
+}
+
+// Nodes of release 0.5 or earlier answer no ping.
+func TestChecksSustainTheQuorumWithoutPings(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	w := newDetectingWorld(t)
+	w.config.Quorum = 2
+	nodes := w.cluster(3)
+	lease := acquire(t, nodes[0], "id")
+	w.faults[nodes[0]].SetNoise(noise{Lost: 1})
+
+	for extended := lease.Expires().Add(coordinator.PeerTimeout); lease.Expires().Before(extended); {
 		select {
 		case <-lease.Done():
 			t.Fatalf("the lease has ended: %v", lease.Err())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
+}
+
+// The follower has no stream with the next coordinator, so its refusal would prove nothing.
+func TestNodesThatLeaveTogetherAreNotWaitedFor(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t) // a wait would outlast the test
+	w.config.Quorum = 3
+	nodes := w.cluster(5)
+	oldest, follower := nodes[0], nodes[4]
+	acquire(t, follower, "id")
+
+	w.faults[follower].Refuse(oldest.Addr(), nodes[1].Addr(), nodes[2].Addr(), nodes[3].Addr())
+	suite.Must(t, oldest.Close())
+	suite.Must(t, follower.Close())
+	acquire(t, nodes[1], "id")
+}
+
+func TestOnlyTheEndOfAProcessHangsUp(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.config.Quorum = 2
+	nodes := w.cluster(3)
+	oldest, holder := nodes[0], nodes[2]
+	lease := acquire(t, holder, "id")
+
+	// The holder closes its stream and cannot open another, while a firewall makes it look dead.
+	w.faults[holder].Refuse(oldest.Addr(), nodes[1].Addr())
+	w.faults[oldest].Refuse(holder.Addr(), nodes[1].Addr())
+	w.faults[oldest].port.RefuseProbes()
+	holder.Reconnect()
+	if !w.faults[oldest].AwaitRefusals(t.Context(), 6) {
+		t.Fatal("the coordinator does not check the holder")
+	}
+	if lines := w.logged("has ended"); len(lines) > 0 {
+		t.Errorf("the log says %q", lines)
+	}
+
+	w.faults[holder].Refuse()
+	acquire(t, holder, "other")
+	held(t, lease)
+	holder.Crash()
+	acquire(t, oldest, "id")
 }

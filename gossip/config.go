@@ -91,9 +91,9 @@ type Config struct {
 	// Quorum is how many nodes this one must reach, itself included, to run children: more than
 	// half of the replicas, and the same on all. Zero: each side of a netsplit runs the child.
 	//
-	// A node that has not reached its quorum for 4 seconds stops its children with
-	// highlander.ErrLeaseLost. The other side takes over when their time to stop is up, too. This
-	// rests on timing: if two children must never run, use a server.
+	// A node that too few others have answered for 4 seconds stops its children with
+	// highlander.ErrLeaseLost. The other side takes over when their time to stop is up, too. A new
+	// cluster waits as long while fewer than 2*Quorum-1 nodes are present.
 	Quorum int
 
 	// Patience is how long the other nodes wait for this one when it stops answering while

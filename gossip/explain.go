@@ -29,7 +29,7 @@ func (a *agent) pause() highlander.Pause {
 	case wait.Cause == coordinator.SmallerSide:
 		return highlander.Pause{Cause: host + " is on the smaller side, and waits for the nodes that it cannot reach", Until: wait.Until}
 	case wait.Cause == coordinator.HolderStopping:
-		return highlander.Pause{Cause: "an unreachable node may not have stopped its children yet", Until: wait.Until}
+		return highlander.Pause{Cause: "an absent or unreachable node may not have stopped its children yet", Until: wait.Until}
 	}
 	if folders, until := a.node.MissingFolders(); len(folders) > 0 {
 		return highlander.Pause{Cause: "jobs and checkpoints wait for the nodes with the state folders " + strings.Join(folders, ", "), Until: until, CheckpointsOnly: true}

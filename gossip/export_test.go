@@ -55,7 +55,7 @@ func (c *Cluster) Waiting() (count int) {
 }
 
 // FindsEnded says whether c, after node has refused a stream, finds that its process has ended.
-func (c *Cluster) FindsEnded(node *Cluster) bool { return c.hasEnded(node.agent.state().self) }
+func (c *Cluster) FindsEnded(node *Cluster) bool { return c.refusesPackets(node.agent.state().self) }
 
 // Reach reports whether c can open a stream to node, and whether it concludes that node has ended.
 func (c *Cluster) Reach(node *Cluster) (reached, ended bool) {
@@ -63,12 +63,27 @@ func (c *Cluster) Reach(node *Cluster) (reached, ended bool) {
 	if err == nil {
 		_ = s.Close()
 	}
-	return err == nil, errors.Is(err, errEnded)
+	return err == nil, errors.Is(err, errEnded) || errors.Is(err, errSiblingEnded) || errors.Is(err, errPortRefuses)
 }
 
 // DropProbes keeps the node on p from learning that a port refuses packets.
 func (p *Port) DropProbes() {
 	p.dialUDP = func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
+}
+
+// RefuseProbes makes all ports refuse the packets with which the node on p probes them.
+func (p *Port) RefuseProbes() {
+	dial := p.dialUDP
+	p.dialUDP = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		host, _, _ := net.SplitHostPort(addr)
+		return dial(ctx, network, net.JoinHostPort(host, "1"))
+	}
+}
+
+// Reconnect makes c close its stream to the coordinator, and open a new one.
+func (c *Cluster) Reconnect() {
+	addr := c.Addr()
+	c.agent.do(func() { c.agent.node.SetAddr(addr) })
 }
 
 // LookForLost does what the search does for a lost node.

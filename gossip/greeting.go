@@ -38,6 +38,7 @@ type greeting struct {
 	For      string   // what the stream is for
 	To       string   // the name of the node that has to answer; empty: any node
 	RelayTo  string   // the address to which a relay passes the stream on
+	Relayed  bool     `json:",omitempty"` // a relay passes this stream on
 	Question question // for a lookup
 
 	Format  int    // release.Format of the sender; zero means 1
@@ -68,8 +69,7 @@ func (e *refusedError) Is(target error) bool {
 // Answered lets the command tell a refusal from a node that cannot be reached.
 func (*refusedError) Answered() {}
 
-// errEnded says that the process of a node has ended. A node that is only silent causes
-// another error.
+// errEnded says that a node is leaving, or that another node answers at its address.
 var errEnded = errors.New("its process has ended")
 
 // errSilent says that a connection was accepted, but the greeting was not answered in time.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/gob"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -26,6 +27,7 @@ type link struct {
 	agent  *agent
 	stream coordinator.Stream
 	ended  chan struct{} // closed when nothing more is sent
+	hungUp bool          // see coordinator.Node.HungUp; set by serve
 
 	warnings atomic.Pointer[nodeWarnings] // of the other end, from its last heartbeat
 
@@ -44,6 +46,7 @@ type packet struct {
 	Answer   *answer       // to the oldest open question
 	Left     string        // the name of a node that has released its leases and ends
 	Warnings *nodeWarnings // in a heartbeat; nodes of release 0.4 or earlier send none
+	Last     bool          // the sender closes the link, and may run on; nodes of release 0.5 or earlier do not say so
 }
 
 func newLink(a *agent, s coordinator.Stream) *link {
@@ -55,9 +58,8 @@ func (l *link) dial(to coordinator.Peer) {
 	conn, err := l.agent.c.reach(to, forLink, nil)
 	if err == nil {
 		l.serve(conn)
-	}
-	if errors.Is(err, errEnded) {
-		l.agent.do(func() { l.agent.node.Ended(to.Name) })
+	} else {
+		l.agent.do(func() { l.agent.noteFailure(to.Name, err) })
 	}
 	l.end()
 }
@@ -74,7 +76,7 @@ func (c *Cluster) takeLink(s *stream) {
 }
 
 // serve receives and sends packets until the link ends. It closes conn.
-func (l *link) serve(conn net.Conn) {
+func (l *link) serve(conn *stream) {
 	l.mu.Lock()
 	closed := l.closed
 	l.mu.Unlock()
@@ -85,15 +87,18 @@ func (l *link) serve(conn net.Conn) {
 	var writing sync.WaitGroup
 	writing.Go(func() { l.write(conn) })
 	packets := newDecoder(quietConn{conn, l.grace})
+	mayRunOn := conn.isRelayed // the end of such a stream may be the end of the relay
 	for {
 		var p packet
 		if err := packets.Decode(&p); err != nil {
 			if errors.Is(err, errTooLarge) {
 				l.agent.c.transport.logRefusal(conn, err)
 			}
+			l.hungUp = !mayRunOn && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF))
 			conn.Close() // nobody takes what is still queued
 			break
 		}
+		mayRunOn = mayRunOn || p.Last
 		if !l.receive(p) {
 			break
 		}
@@ -184,6 +189,9 @@ func (l *link) write(conn net.Conn) {
 		queue, closed := l.queue, l.closed
 		l.queue = nil
 		l.mu.Unlock()
+		if closed {
+			queue = append(queue, packet{Last: true})
+		}
 		for _, p := range queue {
 			if packets.Encode(p) != nil {
 				return
@@ -235,6 +243,9 @@ func (l *link) end() {
 	close(l.ended)
 	l.agent.do(func() {
 		delete(l.agent.links, l.stream)
+		if l.hungUp {
+			l.agent.node.HungUp(l.stream)
+		}
 		l.agent.node.Closed(l.stream)
 	})
 }

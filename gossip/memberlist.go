@@ -14,9 +14,13 @@ import (
 	"highlander/gossip/internal/coordinator"
 )
 
+// packetQueue is how many packets may wait for memberlist. On a starved node, each wait for its goroutine
+// can take a second, and would hold up the answers to pings.
+const packetQueue = 256
+
 // startMemberlist starts memberlist, then the goroutines that serve the port.
 func (c *Cluster) startMemberlist() (err error) {
-	c.network = &memberlistTransport{c: c, streams: make(chan net.Conn), packets: make(chan *memberlist.Packet)}
+	c.network = &memberlistTransport{c: c, streams: make(chan net.Conn), packets: make(chan *memberlist.Packet, packetQueue)}
 	if c.memberlist, err = memberlist.Create(c.memberlistConfig()); err != nil {
 		return fmt.Errorf("gossip: start membership: %w", err)
 	}
@@ -144,7 +148,11 @@ func (t *memberlistTransport) receive() {
 		if err != nil { // on Windows, an earlier packet was refused
 			continue
 		}
-		if packet := t.c.keys.open(buffer[:n]); len(packet) > 0 && t.c.takesGossip() {
+		switch packet := t.c.keys.open(buffer[:n]); {
+		case len(packet) == 0, !t.c.takesGossip():
+		case isPing(packet):
+			t.c.receivePing(packet)
+		default:
 			t.packets <- &memberlist.Packet{Buf: packet, From: from, Timestamp: time.Now()}
 		}
 	}

@@ -232,7 +232,8 @@ func TestSecondProcessOfAProgramRunsWithoutItsFolder(t *testing.T) {
 
 func TestQuorumStartsDespiteAStrangerOnTheThirdHost(t *testing.T) {
 	t.Parallel()
-	hosts := newWorld(t).hosts(2, "a", "b", "c")
+	suite.NeedCI(t) // the nodes wait for the third host
+	hosts := newDetectingWorld(t).hosts(2, "a", "b", "c")
 	hosts[2].cfg.Label = "other"
 	hosts[2].start()
 

@@ -1,8 +1,6 @@
 package gossip
 
 import (
-	"net"
-	"net/netip"
 	"time"
 
 	"highlander"
@@ -45,21 +43,8 @@ func (a *agent) carryOutQuorum(r coordinator.Ready) {
 	a.lapseAt.Store(int64(a.node.LeasesLapseAt()))
 
 	for _, p := range r.Ping {
-		a.c.running.Go(func() {
-			if a.c.ping(p) {
-				a.post(func() { a.node.Answered(p.Name) })
-			}
-		})
+		a.c.sendPing(p, ping{Kind: pingRequest, SentAt: a.turnBegan})
 	}
-}
-
-// ping reports whether a member answers a packet. Nodes of all releases do.
-func (c *Cluster) ping(p coordinator.Peer) bool {
-	addr, err := netip.ParseAddrPort(p.Addr)
-	if err == nil {
-		_, err = c.memberlist.Ping(p.Name, net.UDPAddrFromAddrPort(addr))
-	}
-	return err == nil
 }
 
 // sideLog logs when this node begins and ends to wait for other nodes, and what is wrong with its

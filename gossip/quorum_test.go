@@ -47,11 +47,11 @@ func TestLookPrefersTheSideWithTheQuorum(t *testing.T) {
 	w.config.Quorum = 2
 	alone, first := w.join("alone"), w.join("first")
 	second := w.join("second", first)
-	acquire(t, second, "id")
+	acquire(t, w.join("third", first), "id")
 
 	for range 5 { // either node may answer first
 		view, err := gossip.Look(t.Context(), gossip.Config{Join: []string{alone.Addr(), second.Addr()}})
-		if err != nil || len(view.Members) != 2 {
+		if err != nil || len(view.Members) != 3 {
 			t.Fatalf("Look returns %+v, %v", view, err)
 		}
 	}

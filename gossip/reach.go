@@ -17,6 +17,9 @@ const (
 	refuseWithin = 50 * time.Millisecond // how long a host may take to refuse a packet
 )
 
+// errPortRefuses says that a port refuses connections and packets: see coordinator.Node.Refused.
+var errPortRefuses = errors.New("its port refuses connections and packets")
+
 // errSiblingEnded is the answer of a relay on whose own host the port is free. Its text is part of the protocol.
 var errSiblingEnded = &refusedError{"no process of the relay's host has that port"}
 
@@ -53,18 +56,18 @@ func (c *Cluster) patienceFor(p coordinator.Peer) time.Duration {
 	return max(p.Patience, c.cfg.Patience)
 }
 
-// reach opens a stream to a member. The error is errEnded if its process has ended. ck, which may
-// be nil, is told while a connection waits for the answer.
+// reach opens a stream to a member. The error is errEnded, errSiblingEnded or errPortRefuses if its
+// process has ended, or seems to. ck, which may be nil, is told while a connection waits for the answer.
 func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stream, err error) {
-	handshake := func(conn net.Conn) (*stream, error) {
+	handshake := func(conn net.Conn, isRelayed bool) (*stream, error) {
 		ck.setAccepted(true)
 		defer ck.setAccepted(false)
-		return c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, greeting{For: purpose, To: to.Name})
+		return c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, greeting{For: purpose, To: to.Name, Relayed: isRelayed})
 	}
 
 	conn, err := c.connect(to.Addr)
 	if err == nil {
-		s, err = handshake(conn)
+		s, err = handshake(conn, false)
 	}
 	if err == nil || errors.Is(err, errEnded) || c.ctx.Err() != nil {
 		return s, err
@@ -73,18 +76,18 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 	for _, relay := range c.agent.state().relaysTo(to, isConnRefused(err)) {
 		through, relayErr := c.transport.dial(handshakeTimeout, relay.Addr, greeting{For: forRelay, To: relay.Name, RelayTo: to.Addr})
 		if errors.Is(relayErr, errSiblingEnded) {
-			return nil, errEnded
+			return nil, errSiblingEnded
 		}
 		if relayErr != nil {
 			continue
 		}
 		// Both ends still prove to each other that they have a key.
-		if s, relayErr = handshake(through); relayErr == nil || errors.Is(relayErr, errEnded) {
+		if s, relayErr = handshake(through, true); relayErr == nil || errors.Is(relayErr, errEnded) {
 			return s, relayErr
 		}
 	}
-	if isConnRefused(err) && c.hasEnded(to) {
-		err = errEnded
+	if isConnRefused(err) && c.refusesPackets(to) {
+		err = errPortRefuses
 	}
 	return nil, err
 }
@@ -92,7 +95,7 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 // relaysTo returns the members to try as relays: a few on different third hosts, and a sibling of the
 // node. A slow one would delay the news that a process has ended.
 //
-// After a refusal the sibling goes first, as it can tell an ended process from a firewall. hasEnded
+// After a refusal the sibling goes first, as it can tell an ended process from a firewall. refusesPackets
 // cannot if the firewall rejects packets too, and it needs an ICMP error, of which Linux sends only
 // one a second to all processes of a host.
 func (s state) relaysTo(to coordinator.Peer, wasRefused bool) []coordinator.Peer {
@@ -118,10 +121,9 @@ func (s state) relaysTo(to coordinator.Peer, wasRefused bool) []coordinator.Peer
 	return append(third, sibling)
 }
 
-// hasEnded says whether the process of a node that has refused a stream has ended. If so, its
-// host refuses packets, too. Otherwise a firewall rejects its streams, and the node answers a
-// ping, unless packets are lost.
-func (c *Cluster) hasEnded(node coordinator.Peer) bool {
+// refusesPackets reports whether the port of a node that has refused a stream refuses packets, too.
+// Otherwise a firewall rejects only its streams, and the node answers a ping, unless packets are lost.
+func (c *Cluster) refusesPackets(node coordinator.Peer) bool {
 	conn, err := c.cfg.Port.dialUDP(c.ctx, "udp", node.Addr)
 	if err != nil {
 		return false
@@ -150,7 +152,7 @@ func (c *Cluster) relay(addr string) (func(*stream), error) {
 		return nil, errors.New("the relay knows no such node")
 	}
 	conn, err := c.transport.connect(dialTimeout, addr)
-	if isOwnHost && isConnRefused(err) && c.hasEnded(coordinator.Peer{Addr: addr}) {
+	if isOwnHost && isConnRefused(err) && c.refusesPackets(coordinator.Peer{Addr: addr}) {
 		return nil, errSiblingEnded
 	}
 	if err != nil {

@@ -152,13 +152,15 @@ func (s *search) refer(addr string) {
 }
 
 // visitLost reports whether a node answers where a lost one was. It tells the agent if the lost
-// node turns out to have ended, as when its host is back without it.
+// node seems to have ended, as when its host is back without it.
 func (s *search) visitLost(n lostNode) bool {
 	r := s.visitAddr(n.Addr, n.Name)
 	switch {
 	case n.ended:
-	case s.isReplaced(n.Peer), isConnRefused(r.err) && s.c.hasEnded(n.Peer):
+	case s.isReplaced(n.Peer):
 		s.c.agent.post(func() { s.c.agent.node.Ended(n.Name) })
+	case isConnRefused(r.err) && s.c.refusesPackets(n.Peer):
+		s.c.agent.post(func() { s.c.agent.node.Refused(n.Name, false) })
 	case s.c.isMemberAt(n.Addr):
 		return s.c.isMember(n.Name) // another member has not answered, so the next round asks again
 	}

@@ -128,6 +128,8 @@ type stream struct {
 	reader *bufio.Reader
 	forget func() bool // unties the connection from the keys
 	peer   greeting    // what the other end has sent
+
+	isRelayed bool // a third node passes it on
 }
 
 // newStream returns conn as a stream, which is encrypted if there are keys. end is tls.Client or
@@ -205,6 +207,7 @@ func (t *transport) connect(within time.Duration, addr string) (net.Conn, error)
 
 func (t *transport) handshake(within time.Duration, conn net.Conn, g greeting) (*stream, error) {
 	s := t.newStream(conn, tls.Client)
+	s.isRelayed = g.Relayed
 	s.SetDeadline(time.Now().Add(within))
 	err := s.greet(t.introduce(conn, g))
 	if err == nil {
@@ -260,6 +263,7 @@ func (t *transport) take(conn net.Conn, within time.Duration) {
 	t.handshakes.finish(conn)
 	if err == nil {
 		s.SetDeadline(time.Time{})
+		s.isRelayed = s.peer.Relayed
 		t.serve(s)
 		return
 	}

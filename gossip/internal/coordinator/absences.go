@@ -8,7 +8,7 @@ import (
 // MissFor is how long a node remembers a missing node.
 const MissFor = 24 * time.Hour
 
-// absences remembers the missing nodes, and decides how long grants wait for them. A missing node
+// absences remembers the missing nodes, and decides whether this side is the smaller one. A missing node
 // has timed out. Unlike a node that has ended, it may still run its children on the other side of a
 // netsplit.
 type absences struct {
@@ -24,7 +24,6 @@ type absence struct {
 	timedOutAt  time.Duration
 	contactAt   time.Duration // its last sign of life
 	clusterSize int           // how many hosts the cluster had with it
-	followed    bool          // it was on this node's list, so this node knows all its leases
 }
 
 func newAbsences(timeout time.Duration) absences {
@@ -32,12 +31,10 @@ func newAbsences(timeout time.Duration) absences {
 }
 
 // add notes that p has timed out. m must already have p as gone.
-func (as *absences) add(p *peer, followed bool, m *members, now time.Duration) {
-	contactAt := max(p.contact.answeredAt, p.contact.lastMessageAt, p.arrivedAt)
-
+func (as *absences) add(p *peer, contactAt time.Duration, m *members, now time.Duration) {
 	// A missing node times out again if another node has named it meanwhile.
 	if i := slices.IndexFunc(as.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
-		as.missing[i].contactAt, as.missing[i].followed = contactAt, followed
+		as.missing[i].contactAt = contactAt
 		return
 	}
 	cluster := append(m.present(), p.Peer)
@@ -45,7 +42,7 @@ func (as *absences) add(p *peer, followed bool, m *members, now time.Duration) {
 		cluster = append(cluster, a.Peer)
 	}
 	size := CountHosts(cluster)
-	as.missing = append(as.missing, absence{Peer: p.Peer, timedOutAt: now, contactAt: contactAt, followed: followed, clusterSize: size})
+	as.missing = append(as.missing, absence{Peer: p.Peer, timedOutAt: now, contactAt: contactAt, clusterSize: size})
 }
 
 // notePresent ends the absence of q. A missing node with the same address must have ended.
@@ -56,8 +53,6 @@ func (as *absences) notePresent(q Peer) {
 func (as *absences) noteEnded(name string) {
 	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return a.Name == name })
 }
-
-func (as *absences) isEmpty() bool { return len(as.missing) == 0 }
 
 // unreplaced returns the missing nodes that new hosts have not replaced. A node counts as replaced
 // when its host is gone, and the cluster has as many hosts as it had with that node.
@@ -121,33 +116,3 @@ func lostHosts(missing []absence, present []Peer) (lostAt []time.Duration, remai
 }
 
 func (as *absences) isSmallerSide(now time.Duration) bool { return now < as.smallerUntil }
-
-// vacancy is what the coordinator knows of a free id.
-type vacancy struct {
-	record     Record
-	since      time.Duration // when its last lease is known to have ended; longAgo if that is unknown
-	stopWithin time.Duration // how long its child may take to stop
-}
-
-// stoppedBy returns the time by which all missing nodes must have stopped the child of a free id,
-// for lack of a quorum. This node has had its own quorum since quorumSince.
-func (as *absences) stoppedBy(v vacancy, quorumSince time.Duration) time.Duration {
-	// Each side counts from its own last contact. The margin covers the difference.
-	margin := as.timeout / 4
-
-	stopped := longAgo
-	for _, a := range as.missing {
-		// While this node had no quorum, the missing node may have had one.
-		hadQuorumAt := max(a.contactAt, quorumSince) + margin
-
-		// Another coordinator may have granted the id to the missing node, and the record of that grant
-		// may not have arrived. A lease on this side that ended later rules that out.
-		mayHaveFollowedAnother := !a.followed || quorumSince > a.contactAt
-		mayHoldUnrecorded := mayHaveFollowedAnother && v.since <= hadQuorumAt
-
-		if v.record.isUnreleasedBy(a.Name) || mayHoldUnrecorded {
-			stopped = max(stopped, hadQuorumAt+as.timeout+v.stopWithin)
-		}
-	}
-	return stopped
-}

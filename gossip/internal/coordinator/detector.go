@@ -24,15 +24,16 @@ type contact struct {
 	claimsDueSince time.Duration // for the claims
 
 	// The last signs of life.
-	answeredAt    time.Duration // an answer to a ping or a greeting, or a greeting
+	contactAt     time.Duration // anything has arrived from it
+	confirmedAt   time.Duration // when this node sent the newest ping or check that it has answered
 	acceptedAt    time.Duration // a check that its machine has accepted was still open
-	connectedAt   time.Duration // its machine has accepted a new connection
 	lastMessageAt time.Duration // a message on a stream; zero if there was none
+
+	hungUp bool // see Node.HungUp; until it greets or sends a message again
 
 	// The last probes.
 	checkedAt time.Duration // zero if the next check need not wait
 	pingedAt  time.Duration
-	dialedAt  time.Duration // for connectedAt
 
 	slow         bool
 	slowReported bool          // in Ready, since it became slow; implies slow
@@ -42,7 +43,7 @@ type contact struct {
 func newContact(now time.Duration) contact {
 	return contact{
 		heardAt: now, claimsDueSince: now,
-		answeredAt: longAgo, acceptedAt: longAgo, connectedAt: longAgo, pingedAt: longAgo, dialedAt: longAgo, slowAt: longAgo,
+		contactAt: longAgo, confirmedAt: longAgo, acceptedAt: longAgo, pingedAt: longAgo, slowAt: longAgo,
 	}
 }
 
@@ -52,13 +53,32 @@ func (c *contact) resetClaimsTimer(now time.Duration) { c.claimsDueSince = now }
 
 func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 
-func (c *contact) noteAnswer(now time.Duration) { c.answeredAt = now }
+func (c *contact) noteContact(now time.Duration) { c.contactAt = now }
+
+func (c *contact) noteAnswer(askedAt, now time.Duration) {
+	c.contactAt, c.confirmedAt = now, max(c.confirmedAt, askedAt)
+}
 
 func (c *contact) noteAccepted(now time.Duration) { c.acceptedAt = now }
 
-func (c *contact) noteConnected(at time.Duration) { c.connectedAt = max(c.connectedAt, at) }
+// noteHeard notes a greeting or a message.
+func (c *contact) noteHeard(now time.Duration) { c.contactAt, c.heardAt, c.hungUp = now, now, false }
 
-func (c *contact) noteMessage(now time.Duration) { c.lastMessageAt, c.heardAt = now, now }
+func (c *contact) noteMessage(now time.Duration) {
+	c.noteHeard(now)
+	c.lastMessageAt = now
+}
+
+func (c *contact) noteHungUp() { c.hungUp = true }
+
+// tryPing reports whether a ping may be sent now, which is four times a second, and notes it.
+func (c *contact) tryPing(timeout, now time.Duration) bool {
+	if now-c.pingedAt < timeout/16 {
+		return false
+	}
+	c.pingedAt = now
+	return true
+}
 
 // tryCheck reports whether a check may start now, which is once a tick, and notes the start.
 func (c *contact) tryCheck(now time.Duration) bool {
@@ -90,27 +110,37 @@ func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now 
 	return isUnlisted && now-p.since > d.timeout
 }
 
-// probe decides how a node with a quorum keeps in contact with p. It pings p twice a second. If no
-// answer comes, it also checks p: unlike a ping, a check finds a slow node, and a node that is only
-// reachable through a third node.
-func (d *detector) probe(p *peer, now time.Duration) (ping, check bool) {
-	silence := now - p.contact.answeredAt
-	ping = silence >= d.timeout/8 && now-p.contact.pingedAt >= d.timeout/16
-	if ping {
-		p.contact.pingedAt = now
+// probe decides how a node with a quorum keeps in contact with another host. It pings one node of the
+// host twice a second, and the others only if that node is late. The nodes of this host have different
+// ranks, which spreads their pings.
+//
+// A check follows if no ping is answered. Unlike a ping, it reaches a node through a third node, and
+// nodes of release 0.5 or earlier answer it.
+func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, check []*peer) {
+	i := rank % len(host)
+	one := host[i : i+1]
+	switch silence := now - host.confirmedAt(); {
+	case silence > d.timeout/2:
+		return host, host
+	case silence > d.timeout/4:
+		return host, one
+	case silence > d.timeout*3/16:
+		return host, nil
+	case silence >= d.timeout/8:
+		return one, nil
 	}
-	return ping, silence > d.timeout/4
+	return nil, nil
 }
 
-// tryConnect reports whether a node with a quorum should connect to the slow peer p now, and notes the
-// attempt. The open check proves no contact, because it outlasts a netsplit by seconds. Each connection
-// stays in the listen queue of p, so there is one a second, and only while its whole host is silent.
-func (d *detector) tryConnect(p *peer, host siblings, now time.Duration) bool {
-	if !d.isAccepting(p, now) || now-max(host.reachedAt(), p.contact.dialedAt) < d.timeout/4 {
-		return false
+// answerTime returns from when an answer counts for the quorum: from its question, because it may have
+// been on its way for long. A starved node sends a ping in one turn and reads the answer in the next,
+// seconds later, and would lose its quorum among idle nodes. It counts from the reading, and so may stop
+// its children that much too late.
+func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
+	if d.isStarved(now) && now-askedAt < d.timeout {
+		return now
 	}
-	p.contact.dialedAt = now
-	return true
+	return askedAt
 }
 
 // updateSlow decides whether p is slow. It returns whether to report p as slow now, and whether p

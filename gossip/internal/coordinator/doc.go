@@ -17,8 +17,9 @@
 //	members        which nodes are present, on which hosts, and which is the coordinator
 //	detector       which peers to check, which are slow, and which have timed out
 //	groups         on which side of a netsplit each node has been
-//	absences       the missing nodes, and how long grants wait for them
+//	absences       the missing nodes, and whether this side is the smaller one
 //	quorum         whether this node may keep its leases, and how many copies a save needs
+//	outsiders      with a quorum, how long grants wait for the nodes outside this side
 //
 // This node as a holder or standby:
 //

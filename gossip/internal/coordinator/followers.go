@@ -1,6 +1,9 @@
 package coordinator
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // followers has the streams that other nodes have opened to this node, because they consider it
 // their coordinator. This node may not agree yet.
@@ -20,8 +23,9 @@ type follower struct {
 	// Of the newest stream, even if it has ended.
 	generation generation
 	feed       feed
-	uploaded   bool   // the peer has sent its checkpoints
-	named      []Peer // Message.Peers of its last Hello
+	uploaded   bool          // the peer has sent its checkpoints
+	named      []Peer        // Message.Peers of its last Hello
+	helloAt    time.Duration // when it sent that Hello
 
 	// If the peer's state folder listed no other folder at its start, it was the last node to stop,
 	// and this is NodeState.Clock of that folder. Otherwise it is zero.
@@ -83,7 +87,7 @@ func (f *follower) setHint(text string) (changed bool) {
 	return changed
 }
 
-func (f *follower) noteNamed(peers []Peer) { f.named = peers }
+func (f *follower) noteHello(named []Peer, sentAt time.Duration) { f.named, f.helloAt = named, sentAt }
 
 func (f *follower) hasNamed(p *peer) bool {
 	return slices.ContainsFunc(f.named, func(q Peer) bool { return q.Name == p.Name })

@@ -110,12 +110,12 @@ func groupByHost(peers []*peer) []siblings {
 	return hosts
 }
 
-// reachedAt returns the last contact with any node of the host. A slow node counts: its machine
-// accepts new connections, so it is on this side of any netsplit.
-func (s siblings) reachedAt() time.Duration {
+// confirmedAt returns when this node sent the newest ping or check that the host has answered. An
+// accepted connection does not count: a proxy accepts connections during a netsplit, too.
+func (s siblings) confirmedAt() time.Duration {
 	at := longAgo
 	for _, p := range s {
-		at = max(at, p.contact.answeredAt, p.contact.connectedAt)
+		at = max(at, p.contact.confirmedAt)
 	}
 	return at
 }

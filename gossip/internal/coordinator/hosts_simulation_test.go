@@ -142,7 +142,7 @@ func (s *sharedPorts) cutOff(h *host) {
 		return
 	}
 	s.logf("machine %d is cut off", s.machineOf(h))
-	s.divided, s.isolation = true, s.newIsolation(s.machineOf(h))
+	s.divided = true
 	s.isolate(s.machineOf(h))
 	s.after(s.fault(20*sec), func() {
 		s.logf("healed")
@@ -233,9 +233,6 @@ func TestSimulationWithSharedPorts(t *testing.T) {
 		s.checkEnd()
 		if len(s.violations) > 0 {
 			t.Errorf("seed %d: %s", seed, s.violations[0])
-		}
-		if s.excused > 0 {
-			t.Logf("seed %d has met a known limit", seed)
 		}
 		afterAll, shortened = afterAll+s.afterAll, shortened+s.shortened
 	}

@@ -52,13 +52,16 @@ func newSharedFleet(t *testing.T, quorum int) *fleet {
 	return f
 }
 
-// bootAll starts nodes, and returns them by port.
+// bootAll starts nodes, and returns them by port when they may get leases.
 func (f *fleet) bootAll(ports ...int) map[int]*process {
 	nodes := map[int]*process{}
 	for _, port := range ports {
 		nodes[port] = f.boot(port)
 	}
 	f.pass(sec)
+	if f.quorum > 1 {
+		f.pass(silence) // a host may be absent
+	}
 	return nodes
 }
 

@@ -1,15 +1,13 @@
 package coordinator
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
-// This file recognizes the second holders that docs/design/embedded-protocol.md lists as known limits.
+// This file recognizes the second holders that docs/design/embedded-protocol.md lists as known limits
+// without a quorum.
 
 // isKnownLimit reports whether the protocol cannot keep p from getting an id that holder has.
 func (r *run) isKnownLimit(p, holder *process) bool {
-	return r.isStranded(p, holder) || r.isStranded(holder, p) || r.isForgotten(holder, p)
+	return r.isStranded(p, holder) || r.isStranded(holder, p)
 }
 
 // noteJoin notes whether p, which has just joined, takes itself for the coordinator only because
@@ -33,28 +31,6 @@ func (r *run) isStranded(p, other *process) bool {
 		return false
 	}
 	return haveEnded(c.onlyLinks) && c.node.members.find(other.name) == nil
-}
-
-// isolation is a netsplit that cuts off one machine.
-type isolation struct {
-	machine   int
-	since     time.Duration
-	witnesses []*process // that ran on the other machines when it began
-}
-
-func (w *world) newIsolation(machine int) *isolation {
-	isInside := func(p *process) bool { return w.machineOf(p.host) == machine }
-	return &isolation{machine: machine, since: w.now, witnesses: slices.DeleteFunc(slices.Clone(w.processes()), isInside)}
-}
-
-// isForgotten reports whether holder was cut off from p, and all nodes that knew it have been replaced
-// before its time to stop is up.
-func (r *run) isForgotten(holder, p *process) bool {
-	cut := r.isolation
-	if cut == nil || r.machineOf(holder.host) != cut.machine || r.machineOf(p.host) == cut.machine {
-		return false
-	}
-	return haveEnded(cut.witnesses) && r.now <= cut.since+PeerTimeout+TickEvery+stopWithin
 }
 
 // coordinatorOf returns the process that p follows, or nil if that has ended.

@@ -202,13 +202,36 @@ func (m *members) present() (all []Peer) {
 	return all
 }
 
-// others iterates over the peers that are not gone, except this node.
-func (m *members) others(yield func(*peer) bool) {
-	for _, p := range m.peers {
-		if p != m.self && p.presence != gone && !yield(p) {
-			return
+// accountsFor reports whether a node is present, or is known to have ended. Another node at its
+// address proves its end.
+func (m *members) accountsFor(name, addr string) bool {
+	return m.hasEnded(name) || slices.ContainsFunc(m.peers, func(p *peer) bool {
+		isConfirmed := p.presence == met || p.presence == listed
+		return (p.Name == name && p.presence != gone) || (p.Addr == addr && isConfirmed)
+	})
+}
+
+// lastContact returns when p may last have been in contact with this node's host. Most nodes of
+// another host never exchange a ping with this node, so their siblings stand in for them until they are
+// found to be silent. A node that has just learnt of p cannot know what happened before.
+func (m *members) lastContact(p *peer) time.Duration {
+	at := max(p.contact.contactAt, p.arrivedAt)
+	for _, q := range m.peers {
+		if q.SameHost(p.Peer) {
+			at = max(at, min(q.contact.contactAt, p.contact.heardAt))
 		}
 	}
+	return at
+}
+
+// rankOnHost returns how many older siblings this node has.
+func (m *members) rankOnHost() int {
+	for _, host := range m.hosts() {
+		if i := slices.Index(host, m.self); i >= 0 {
+			return i
+		}
+	}
+	return 0
 }
 
 // hosts returns the peers that are not gone, including this node, by host.

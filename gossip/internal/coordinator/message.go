@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -97,6 +98,34 @@ type Message struct {
 
 	// A node of release 0.4 ignores this.
 	Synced *SyncMark // with Uploaded: peer.follower.synced of the sender
+
+	// A node of release 0.5 ignores these. They are only sent with a quorum.
+	Contacts *Contacts // with a Hello, and with Group
+	Ended    []string  // from the coordinator: the nodes whose end it has just proved
+}
+
+// Contacts is what a node knows about the nodes that may hold leases: see outsiders.
+type Contacts struct {
+	Nodes         []Contact
+	CompleteSince int64 // outsiders.completeSince, by the clock of the cluster; zero for never
+}
+
+// Contact is the last sign of life of a node.
+type Contact struct {
+	Name, Addr string
+	At         int64 // by the clock of the cluster
+	Missing    bool  // the node is an outsider for the sender
+	HasLapsed  bool  // outsider.hasLapsed
+}
+
+// find returns the contact with a node, or the zero Contact. r may be nil.
+func (r *Contacts) find(name string) Contact {
+	if r != nil {
+		if i := slices.IndexFunc(r.Nodes, func(c Contact) bool { return c.Name == name }); i >= 0 {
+			return r.Nodes[i]
+		}
+	}
+	return Contact{}
 }
 
 // Hello introduces a node to its coordinator.

@@ -14,6 +14,9 @@ import (
 // blip is the longest cut that starts no second child.
 const blip = 25 * sec
 
+// silence is how long the side with the quorum waits for an outsider, beyond the time to stop.
+const silence = 5 * sec
+
 // netsplit is a scenario whose children take a set time to stop when their lease lapses.
 type netsplit struct {
 	*scenario
@@ -234,7 +237,7 @@ func TestNoChildStartsBeforeTheQuorumIsThere(t *testing.T) {
 		t.Fatal("two nodes with a quorum of three have started a child")
 	}
 	s.node(s.nodes[0])
-	s.pass(2 * sec)
+	s.pass(silence + stopWithin + 2*sec)
 	s.runsOn(s.nodes[1])
 }
 
@@ -339,44 +342,23 @@ func TestOnlyTheIDsOfAMissingNodeWaitForIt(t *testing.T) {
 	}
 }
 
-func TestIDsOfAMissingNodeMoveWhenItHasEnded(t *testing.T) {
-	for name, end := range map[string]func(s *netsplit){
-		"its port refuses":          func(s *netsplit) { s.nodes[0].gone(s.nodes[2].node.members.self.Peer) },
-		"another node has its port": func(s *netsplit) { s.node(s.nodes[0]) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newNetsplit(t, 3, 2, 1)
-			s.stopWithin = time.Hour
-			holder := s.wantAll(2)
-			holder.host.on = false
-			holder.kill()
-			s.pass(20 * sec)
-			holder.host.on = true
-			end(s)
-			s.pass(2 * sec)
-			s.runsOn(s.nodes[0])
-		})
-	}
-}
-
-func TestSlowNodesCountTowardsTheQuorum(t *testing.T) {
+func TestIDsOfAMissingNodeMoveWhenAnotherNodeHasItsPort(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
+	s.stopWithin = time.Hour
 	holder := s.wantAll(2)
-	s.nodes[0].frozen, s.nodes[1].frozen = true, true
-	s.pass(patience - 5*sec)
-	s.runsOn(holder)
-	if s.lapsedAt != 0 {
-		t.Errorf("the lease has lapsed at %v", s.lapsedAt)
-	}
+	holder.host.on = false
+	holder.kill()
+	s.pass(20 * sec)
+	holder.host.on = true
+	s.node(s.nodes[0])
+	s.pass(2 * sec)
+	s.runsOn(s.nodes[0])
 }
 
-func TestCheckThatOutlastsACutExtendsNoLease(t *testing.T) {
-	s := newNetsplit(t, 5, 3, 1)
-	s.keepAlive = 10 * sec
-	s.wantAll(4)
-	s.nodes[2].frozen = true
-	s.pass(3 * sec)
-	s.cutOff([]int{3, 4})
+func TestHolderStopsWhenTooManyNodesAreFrozen(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.wantAll(2)
+	s.nodes[0].frozen, s.nodes[1].frozen = true, true
 	s.pass(PeerTimeout + TickEvery)
 	if s.lapsedAt == 0 {
 		t.Error("the lease has not lapsed")

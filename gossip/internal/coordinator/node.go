@@ -22,11 +22,12 @@ type Node struct {
 	clock clock
 
 	// The other nodes.
-	members  members
-	detector detector
-	groups   groups
-	absences absences
-	quorum   quorum
+	members   members
+	detector  detector
+	groups    groups
+	absences  absences
+	quorum    quorum
+	outsiders outsiders
 
 	// This node as a holder or standby.
 	upstream upstream
@@ -63,6 +64,7 @@ func New(self Peer, now, peerTimeout time.Duration) *Node {
 		groups:        groups{self: members.self},
 		absences:      newAbsences(peerTimeout),
 		quorum:        newQuorum(self.Quorum, peerTimeout),
+		outsiders:     newOutsiders(peerTimeout),
 		claims:        newOwnClaims(),
 		requests:      newOwnRequests(),
 		followers:     newFollowers(),
@@ -89,6 +91,7 @@ func (n *Node) Ready() Ready {
 	// Find out which nodes are present, before any decision depends on that.
 	n.checkPeers()
 	n.absences.update(&n.members, n.clock.now)
+	n.outsiders.expire(n.clock.now)
 	n.checkQuorum()
 	n.followOldest()
 
@@ -135,6 +138,14 @@ func (n *Node) send(s Stream, m Message) {
 	m.Extended = true
 	m.Resumed = n.resumption.done
 	n.outbox.add(s, m)
+}
+
+func (n *Node) sendToFollowers(m Message) {
+	for _, p := range n.members.peers {
+		if p.follower.isConnected() {
+			n.send(p.follower.stream, m)
+		}
+	}
 }
 
 // close has the driver close a stream, unless s is zero.

@@ -52,6 +52,7 @@ func (n *Node) decide() {
 	if !complete {
 		return
 	}
+	n.confirmContacts()
 	if n.groups.hasNewcomers() {
 		n.list.markForRenewal(n.members.peers, len(groupSizes) > 1)
 	}
@@ -69,11 +70,8 @@ func (n *Node) decide() {
 
 func (n *Node) mergeGroups() {
 	announcement := n.groups.merge(n.members.peers)
-	for _, p := range n.members.peers {
-		if p.follower.isConnected() {
-			n.send(p.follower.stream, announcement)
-		}
-	}
+	announcement.Contacts = n.contacts(nil)
+	n.sendToFollowers(announcement)
 }
 
 // chooseHolder resolves a conflict between the holders of an id, or grants the id if it is free.
@@ -116,14 +114,14 @@ func (n *Node) mayGrant(next *claim) bool {
 	return !n.grantsNothing() && n.clock.now >= n.stoppedBy(next)
 }
 
-// stoppedBy returns the time by which all missing nodes must have stopped the child of a free id,
+// stoppedBy returns the time by which all outsiders must have stopped the child of a free id,
 // for which next waits. Without a quorum they never stop, and there is nothing to wait for.
 func (n *Node) stoppedBy(next *claim) time.Duration {
-	if !n.quorum.isRequired() || n.absences.isEmpty() {
+	if !n.quorum.isRequired() {
 		return longAgo
 	}
 	n.updateRecord(next.ID)
-	return n.absences.stoppedBy(n.history.vacancyFor(next, &n.members, n.clock), n.quorum.since)
+	return n.outsiders.stoppedBy(n.history.vacancyFor(next, &n.members, n.clock))
 }
 
 // grant gives a claim a token above all others, and tells its node.

@@ -3,17 +3,15 @@ package coordinator
 import (
 	"slices"
 	"time"
-
-	"highlander"
 )
 
 // This file routes news of other nodes, and the passing of time, to members, detector, absences
-// and quorum.
+// and outsiders.
 
 // Listed reports that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
 	p := n.members.markListed(q, n.clock.now)
-	n.absences.notePresent(p.Peer)
+	n.notePresent(p)
 	n.setAddr(p, q.Addr)
 }
 
@@ -50,8 +48,41 @@ func (n *Node) Failed(name string) { n.members.markFailed(name, n.clock.now) }
 // Ended reports that the process of a node has ended.
 func (n *Node) Ended(name string) {
 	n.absences.noteEnded(name)
-	if p := n.members.markEnded(name, n.clock.now); p != nil {
-		n.dropPeer(p)
+	wasOutsider := n.outsiders.noteEnded(name)
+	p := n.members.markEnded(name, n.clock.now)
+	if p != nil {
+		n.dropPeer(p, n.clock.now)
+	}
+
+	// The followers have had no stream with that node, so a refusal would not convince them.
+	if (p != nil || wasOutsider) && n.quorum.isRequired() && n.members.isCoordinator() {
+		n.sendToFollowers(Message{Ended: []string{name}})
+	}
+}
+
+// Refused reports that the port of a node refuses connections and packets. bySibling says that it
+// refuses another node of its own host, too.
+//
+// A firewall can do that to a node that runs on. So a refusal means nothing while the node's stream is
+// open, and with a quorum it proves an end only if that stream has ended with its process, or if no
+// firewall between the hosts can be the cause.
+func (n *Node) Refused(name string, bySibling bool) {
+	p := n.members.find(name)
+	isProof := bySibling || (p != nil && (p.contact.hungUp || p.SameHost(n.members.self.Peer)))
+	switch {
+	case p != nil && n.hasStreamWith(p):
+	case isProof || !n.quorum.isRequired():
+		n.Ended(name)
+	default:
+		n.absences.noteEnded(name) // it is not reported as missing any more, but stays an outsider
+	}
+}
+
+// Leaving reports that a node has said in a packet that it shuts down. If there is a stream, the node's
+// last messages may still be on their way, and end with the same news.
+func (n *Node) Leaving(name string) {
+	if p := n.members.find(name); p != nil && !n.hasStreamWith(p) {
+		n.Left(name)
 	}
 }
 
@@ -67,22 +98,19 @@ func (n *Node) Heard(q Peer, clock int64) {
 	p := n.members.learn(q, n.clock.now)
 	n.setAddr(p, q.Addr)
 	n.heardFrom(p)
-	p.contact.noteAnswer(n.clock.now)
 }
 
 func (n *Node) heardFrom(p *peer) {
 	if p.presence == gone || p.presence == rumored {
 		n.members.setPresence(p, met, n.clock.now)
-		n.absences.notePresent(p.Peer)
+		n.notePresent(p)
 	}
-	p.contact.resetAnswerTimer(n.clock.now)
+	p.contact.noteHeard(n.clock.now)
 }
 
-// Answered reports that a node has answered a ping.
-func (n *Node) Answered(name string) {
-	if p := n.members.find(name); p != nil {
-		p.contact.noteAnswer(n.clock.now)
-	}
+func (n *Node) notePresent(p *peer) {
+	n.absences.notePresent(p.Peer)
+	n.outsiders.notePresent(p.Peer)
 }
 
 // Accepted reports that the machine of a node has accepted a check, which the node has not
@@ -93,13 +121,6 @@ func (n *Node) Accepted(name string) {
 	}
 }
 
-// Connected reports that the machine of a node has accepted a connection that was dialed at a time.
-func (n *Node) Connected(name string, dialedAt time.Duration) {
-	if p := n.members.find(name); p != nil {
-		p.contact.noteConnected(dialedAt)
-	}
-}
-
 // Starved reports that this process lacks CPU time or file descriptors, so that the silence
 // of other nodes proves little. The driver repeats the report while that lasts.
 func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
@@ -107,6 +128,9 @@ func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
 // Idled reports how long the driver has not run. During a stall, other nodes may have taken over this
 // node's leases, so this node belongs to no group until a stream shows that it has not timed out.
 func (n *Node) Idled(pause time.Duration) {
+	if pause > n.detector.timeout {
+		n.outsiders.noteCutOff()
+	}
 	switch n.detector.notePause(pause, n.members.peers, n.clock.now) {
 	case shortStall:
 		// The streams stay open, and the other ends have to show that they have kept them, too.
@@ -163,62 +187,22 @@ func (n *Node) check(p *peer) {
 
 // timeOut makes a peer that has not answered in time a missing node.
 func (n *Node) timeOut(p *peer) {
-	followed := n.members.isCoordinator() && n.groups.leads(p)
+	contactAt := n.members.lastContact(p)
+	n.outsiders.add(p, contactAt, n.members.isCoordinator() && n.groups.leads(p))
 	n.members.markGone(p, n.clock.now)
-	n.absences.add(p, followed, &n.members, n.clock.now)
-	n.dropPeer(p)
+	n.absences.add(p, contactAt, &n.members, n.clock.now)
+	if !n.quorum.isPossibleAmong(&n.members) {
+		n.outsiders.noteCutOff()
+	}
+	n.dropPeer(p, contactAt)
 }
 
 // dropPeer removes the group, the stream and the claims of a peer that is gone.
-func (n *Node) dropPeer(p *peer) {
+func (n *Node) dropPeer(p *peer, contactAt time.Duration) {
+	if !slices.ContainsFunc(n.members.present(), p.SameHost) {
+		n.outsiders.noteHostLost(contactAt)
+	}
 	n.groups.remove(p)
 	n.close(n.followers.detach(p))
 	n.list.removeAll(p)
-}
-
-// checkQuorum lets the leases lapse if the quorum has been out of reach for too long. Then it pings
-// the other nodes, and counts those that have answered.
-func (n *Node) checkQuorum() {
-	if !n.quorum.isRequired() {
-		return
-	}
-	if n.quorum.endPeriod(n.clock.now) {
-		for _, c := range n.claims.submitted() {
-			n.lapseWithoutQuorum(c)
-		}
-	}
-	for _, number := range n.claims.checkExpiries(n.clock.now) {
-		n.failRequests(number, highlander.ErrLeaseLost)
-	}
-
-	for p := range n.members.others {
-		n.probe(p)
-	}
-	n.connectToSlowHosts()
-	n.quorum.count(&n.members, n.clock.now)
-	if n.quorum.isReached() {
-		for _, c := range n.claims.stopWithholding() {
-			n.submitClaim(c)
-		}
-	}
-}
-
-func (n *Node) probe(p *peer) {
-	ping, check := n.detector.probe(p, n.clock.now)
-	if ping {
-		n.ready.Ping = append(n.ready.Ping, p.Peer)
-	}
-	if check {
-		n.check(p)
-	}
-}
-
-func (n *Node) connectToSlowHosts() {
-	for _, host := range n.members.hosts() {
-		for _, p := range host {
-			if !slices.Contains(host, n.members.self) && n.detector.tryConnect(p, host, n.clock.now) {
-				n.ready.Connect = append(n.ready.Connect, p.Peer)
-			}
-		}
-	}
 }

@@ -54,11 +54,7 @@ func (n *Node) SlowPeers() (names []string) {
 // StreamGrace returns for how much longer than usual a stream may be silent. It is zero unless one
 // of its ends is slow: a slow node takes very long to open another stream.
 func (n *Node) StreamGrace(s Stream) time.Duration {
-	p := n.followers.byStream[s]
-	if s == n.upstream.stream {
-		p = n.members.coordinator
-	}
-	return n.detector.streamGrace(p, n.clock.now)
+	return n.detector.streamGrace(n.peerOn(s), n.clock.now)
 }
 
 // LeasesLapseAt returns when the leases of this node lapse, unless it reaches its quorum again
@@ -139,7 +135,7 @@ const (
 	NoWait         WaitCause = iota
 	BelowQuorum              // it reaches fewer hosts than its quorum
 	SmallerSide              // it has lost more hosts than it still has
-	HolderStopping           // a missing node may still run the child of a free id; other ids are granted
+	HolderStopping           // an outsider may still run the child of a free id; other ids are granted
 )
 
 // Wait is the reason why free ids are not granted.

@@ -18,6 +18,27 @@ func (n *Node) Closed(s Stream) {
 	}
 }
 
+// HungUp reports, before Closed, that the machine at the other end has closed a stream while its node
+// has not. That happens when a process ends. A firewall can reset a stream, but does not close it.
+func (n *Node) HungUp(s Stream) {
+	if p := n.peerOn(s); p != nil {
+		p.contact.noteHungUp()
+	}
+}
+
+// peerOn returns the other end of a stream, or nil if that is unknown.
+func (n *Node) peerOn(s Stream) *peer {
+	if s == n.upstream.stream {
+		return n.members.coordinator
+	}
+	return n.followers.byStream[s]
+}
+
+// hasStreamWith reports whether a stream on which p has spoken is still open.
+func (n *Node) hasStreamWith(p *peer) bool {
+	return p.follower.isConnected() || (p == n.members.coordinator && n.upstream.isOpen() && n.upstream.answered)
+}
+
 // Receive handles a message. It ignores messages on a stream that this node has closed.
 func (n *Node) Receive(s Stream, m Message) {
 	from, isAccepted := n.followers.byStream[s]
@@ -28,6 +49,9 @@ func (n *Node) Receive(s Stream, m Message) {
 
 	n.clock.catchUp(m.Clock)
 	for _, q := range m.Peers {
+		if m.Contacts.find(q.Name).Missing {
+			continue // see possibleHolders
+		}
 		p := n.members.learn(q, n.clock.now)
 		if n.groups.isForeign(m.Hello) {
 			n.mayHaveLeft(p, from != nil && from.follower.hasNamed(p))
@@ -92,15 +116,16 @@ func (n *Node) disconnect() {
 func (n *Node) sayHello() {
 	self := n.members.self
 	n.send(n.upstream.stream, Message{
-		Hello:  &Hello{self.Peer, n.groups.own()},
-		Claims: n.claims.submitted(),
-		Peers:  n.possibleHolders(),
-		Hint:   &Hint{self.follower.hint},
+		Hello:    &Hello{self.Peer, n.groups.own()},
+		Claims:   n.claims.submitted(),
+		Peers:    n.possibleHolders(),
+		Hint:     &Hint{self.follower.hint},
+		Contacts: n.contacts(n.members.peers),
 	})
 }
 
-// possibleHolders returns the nodes that a coordinator has to know of: the members and, with a
-// quorum, the nodes that have just timed out, whose children may not have stopped yet.
+// possibleHolders returns the members and, with a quorum, the nodes that have just timed out. Those are
+// for a coordinator of release 0.5 or earlier, which ignores Message.Contacts.
 func (n *Node) possibleHolders() []Peer {
 	if !n.quorum.isRequired() {
 		return n.members.present()
@@ -136,6 +161,13 @@ func (n *Node) receiveUpstream(m Message) {
 func (n *Node) receiveFromCoordinator(m Message) {
 	if m.Group != "" {
 		n.groups.join(m.Group)
+	}
+	for _, name := range m.Ended {
+		n.Ended(name)
+	}
+	if m.Contacts != nil {
+		n.receiveContacts(m.Contacts, false)
+		n.outsiders.adoptLapses(m.Contacts)
 	}
 	for _, c := range m.Claims {
 		n.applyDecision(c)
@@ -176,7 +208,10 @@ func (n *Node) receiveHello(s Stream, m Message) {
 		n.close(n.followers.detach(p))
 	}
 	n.followers.attach(p, s, generationOf(m))
-	p.follower.noteNamed(m.Peers)
+	p.follower.noteHello(m.Peers, n.clock.toLocal(m.Clock))
+	if m.Contacts != nil {
+		n.receiveContacts(m.Contacts, n.groups.leads(p))
+	}
 	n.setClaims(p, m.Claims)
 
 	// A new node may already be in a group, with the other new nodes of its host.

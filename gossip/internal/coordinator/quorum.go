@@ -6,14 +6,14 @@ import (
 )
 
 // quorum decides whether this node reaches enough hosts to keep its leases. There are no votes: each
-// node pings all others, and counts for itself.
+// node pings the other hosts, and counts for itself.
 //
-//	last answer     + timeout              + StopWithin          + margin
-//	of a quorum     the leases lapse:      they expire:          the other side
-//	                the children are       the children          grants the ids
+//	last ping       + timeout              + StopWithin          + margin
+//	that a quorum   the leases lapse:      they expire:          the other side
+//	has answered    the children are       the children          grants the ids
 //	                told to stop           must have stopped
 //
-// The other side's wait is in absences.stoppedBy.
+// The other side's wait is in outsiders.stoppedBy.
 type quorum struct {
 	size    int           // Peer.Quorum of this node
 	timeout time.Duration // see PeerTimeout
@@ -21,8 +21,8 @@ type quorum struct {
 	reached int // how many hosts were within reach at the last count, including this node's
 
 	// The newest period in which this node has had its quorum without a gap. until never decreases.
-	since, until time.Duration
-	inPeriod     bool // the period has begun, and endPeriod has not ended it
+	until    time.Duration
+	inPeriod bool // the period has begun, and endPeriod has not ended it
 }
 
 func newQuorum(size int, timeout time.Duration) quorum {
@@ -32,6 +32,13 @@ func newQuorum(size int, timeout time.Duration) quorum {
 func (q *quorum) isRequired() bool { return q.size > 1 }
 
 func (q *quorum) isReached() bool { return !q.isRequired() || q.reached >= q.size }
+
+// isPossibleAmong reports whether enough hosts are present, whether or not they answer.
+func (q *quorum) isPossibleAmong(m *members) bool { return len(m.hosts()) >= q.size }
+
+// hasAllHosts reports whether the quorum would be no majority with one more host than are present.
+// Nothing else says how many hosts a cluster has.
+func (q *quorum) hasAllHosts(m *members) bool { return len(m.hosts()) >= 2*q.size-1 }
 
 // sustainsLeases reports whether the leases of this node may continue.
 func (q *quorum) sustainsLeases() bool { return !q.isRequired() || q.inPeriod }
@@ -51,7 +58,7 @@ func (q *quorum) endPeriod(now time.Duration) bool {
 func (q *quorum) count(m *members, now time.Duration) {
 	var reachedAt []time.Duration
 	for _, host := range m.hosts() {
-		if at := host.reachedAt(); now-at < q.timeout && !slices.Contains(host, m.self) {
+		if at := host.confirmedAt(); now-at < q.timeout && !slices.Contains(host, m.self) {
 			reachedAt = append(reachedAt, at)
 		}
 	}
@@ -62,9 +69,7 @@ func (q *quorum) count(m *members, now time.Duration) {
 
 	slices.Sort(reachedAt)
 	q.until = max(q.until, reachedAt[q.reached-q.size]+q.timeout)
-	if !q.inPeriod {
-		q.inPeriod, q.since = true, now
-	}
+	q.inPeriod = true
 }
 
 // areEnoughCopies reports whether a save may be confirmed once some nodes have stored it. It must be

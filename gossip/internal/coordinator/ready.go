@@ -5,9 +5,8 @@ type Ready struct {
 	Dial    []Dial
 	Send    []Send
 	Close   []Stream
-	Check   []Peer   // nodes that may be gone: greet them, and report the answer with Heard or Ended
+	Check   []Peer   // nodes that may be gone: greet them, and call Heard and Answered, or Ended, or Refused
 	Ping    []Peer   // report an answer with Answered
-	Connect []Peer   // open and close a connection to their ports, and report success with Connected
 	Slow    []Peer   // nodes that have stopped answering, and that this node now waits for
 	Granted []Claim  // leases of this node that are new or have a new token
 	Lost    []Claim  // leases that this node has lost to another node

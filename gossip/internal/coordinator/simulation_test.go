@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -29,10 +28,12 @@ const (
 type profile struct {
 	name                                             string
 	kill, killMany, stop, freeze, split, link, stall time.Duration
-	reset, throttle, exhaust                         time.Duration
+	reset, throttle, exhaust, flap, reject           time.Duration
+	stopWithin                                       time.Duration // zero: the constant
 	patience                                         time.Duration // zero: 3 s, which is hardly longer than it takes to notice a silent node
 	ports                                            int           // see world.ports
 	late                                             float64
+	proxy                                            bool    // see world.proxy
 	together                                         bool    // all start at once and join the first
 	lasting                                          bool    // one link is broken for good
 	never                                            bool    // there must never be a second holder, except by isKnownLimit
@@ -64,6 +65,12 @@ var profiles = []profile{
 	{name: "slow and dying", throttle: 10 * sec, exhaust: 15 * sec, kill: 8 * sec, stop: 8 * sec, patience: 30 * sec, avoidable: 1},
 	{name: "quorum and split", quorum: true, split: 6 * sec},
 	{name: "quorum and kill", quorum: true, kill: 6 * sec, stop: 6 * sec, freeze: 12 * sec},
+	{name: "quorum and deploys in a split", quorum: true, split: 6 * sec, stop: 1500 * ms, stopWithin: 10 * sec},
+	{name: "quorum and broken links", quorum: true, link: 2 * sec, freeze: 15 * sec, patience: 30 * sec},
+	{name: "quorum and flapping links", quorum: true, flap: 5 * sec},
+	{name: "quorum and late messages", quorum: true, late: 0.05, split: 10 * sec, kill: 8 * sec},
+	{name: "quorum and rejects", quorum: true, reject: 5 * sec, stop: 6 * sec},
+	{name: "quorum behind a proxy", quorum: true, proxy: true, split: 8 * sec, link: 5 * sec, stop: 10 * sec},
 	{name: "all at once", kill: 8 * sec, stop: 8 * sec, freeze: 10 * sec, split: 15 * sec, link: 8 * sec, stall: 4 * sec, reset: 4 * sec, late: 0.01, avoidable: 10, smaller: 0.12},
 }
 
@@ -79,8 +86,6 @@ type run struct {
 	sides   []int                    // of the last split, if nothing has happened since
 	healed  time.Duration
 	divided bool
-
-	isolation *isolation // the latest one of sharedPorts, or nil
 
 	features *features // nil: the processes only acquire and release
 
@@ -102,10 +107,12 @@ func newRun(p profile, seed uint64) *run {
 		world: newWorld(seed, machines*max(p.ports, 1)), profile: p, faults: faults, whole: -1,
 		ids: []string{"a", "b"}[:1+faults.IntN(2)], top: map[string]uint64{}, ended: map[string]time.Duration{},
 	}
-	r.world.late, r.world.ports = p.late, p.ports
+	r.world.late, r.world.ports, r.world.proxy = p.late, p.ports, p.proxy
+	r.stopWithin = cmp.Or(p.stopWithin, stopWithin)
 	r.world.patience = cmp.Or(p.patience, r.world.patience)
 	if p.quorum {
 		r.world.quorum, r.onLapse = machines/2+1, r.stopChild
+		r.after(0, r.search)
 	}
 	for _, h := range r.hosts {
 		if p.ports > 0 {
@@ -139,21 +146,9 @@ func newRun(p profile, seed uint64) *run {
 	r.every(p.split, r.divide)
 	r.every(p.link, r.breakLink)
 	r.every(p.stall, r.falseAlarm)
-	r.every(p.reset, func(h *host) {
-		if p := h.process; p != nil {
-			for _, s := range slices.Sorted(maps.Keys(p.ends)) {
-				e := p.ends[s]
-				if e == nil {
-					continue // its other end is here, too
-				}
-				e.queue, e.other.queue = nil, nil
-				e.broken()
-				if e.other.owner != nil {
-					e.other.broken()
-				}
-			}
-		}
-	})
+	r.every(p.reset, func(h *host) { h.process.resetStreams(func(*end) bool { return true }) })
+	r.every(p.flap, r.flapLinks)
+	r.every(p.reject, r.rejectPort)
 	if last := len(r.hosts) - 1; p.lasting && last > 1 {
 		r.after(5*sec, func() { r.cut[0][last], r.cut[last][0] = true, true })
 	}
@@ -210,7 +205,7 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 	var found []*process
 	for _, q := range r.processes() {
 		isSeed := q.host.number == 0
-		if q != p && (q.joined || isSeed) && !q.frozen && !q.exhausted && r.reach(p.host, q.host) && (isSeed || !r.together || !first) {
+		if q != p && (q.joined || isSeed) && !q.frozen && !q.exhausted && !p.host.rejects && !q.host.rejects && r.reach(p.host, q.host) && (isSeed || !r.together || !first) {
 			found = append(found, q)
 		}
 	}
@@ -243,7 +238,7 @@ func (r *run) want(p *process, id string) {
 		l := &simLease{asked: r.now}
 		p.wants[id] = l
 		p.input(func() {
-			l.number = p.node.AcquireWith(id, highlander.AcquireOptions{Placement: r.features.placement(p), StopWithin: stopWithin})
+			l.number = p.node.AcquireWith(id, highlander.AcquireOptions{Placement: r.features.placement(p), StopWithin: r.stopWithin})
 		})
 	}
 }
@@ -312,7 +307,7 @@ func (r *run) overlap(p *process, id string, others []*process) {
 		r.avoidable++
 		r.logf("THIS COULD BE AVOIDED")
 	}
-	isAwake := func(q *process) bool { return !q.frozen && r.now-q.woke > stopWithin }
+	isAwake := func(q *process) bool { return !q.frozen && r.now-q.woke > r.stopWithin }
 	if r.never || r.calm() || (r.profile.quorum && slices.ContainsFunc(others, isAwake)) {
 		r.violation("%s was given %s, which %s has", p.name, id, names(others))
 	}
@@ -333,7 +328,7 @@ func (r *run) release(p *process, id string) {
 // stopChild releases a lease that has lapsed, at the latest when it expires.
 func (r *run) stopChild(p *process, c Claim) {
 	l := p.wants[c.ID]
-	r.after(min(r.upTo(2*stopWithin), stopWithin), func() {
+	r.after(min(r.upTo(2*r.stopWithin), r.stopWithin), func() {
 		p.run(func() {
 			if p.wants[c.ID] == l {
 				r.release(p, c.ID)
@@ -476,6 +471,44 @@ func (r *run) breakLink(h *host) {
 	})
 }
 
+// flapLinks makes some links of h fail again and again, with moments in between in which they work.
+func (r *run) flapLinks(h *host) {
+	others := slices.DeleteFunc(slices.Clone(r.hosts), func(o *host) bool { return o == h || r.faults.IntN(4) == 0 })
+	until := r.now + r.fault(15*sec)
+	var set func(isCut bool)
+	set = func(isCut bool) {
+		isCut = isCut && r.now < until
+		r.logf("%d links of host %d are cut: %t", len(others), h.number, isCut)
+		for _, o := range others {
+			r.cut[h.number][o.number], r.cut[o.number][h.number] = isCut, isCut
+		}
+		switch r.whole = -1; {
+		case isCut:
+			r.after(r.fault(10*sec), func() { set(false) })
+		case r.now < until:
+			r.after(r.fault(150*ms), func() { set(true) })
+		}
+	}
+	set(true)
+}
+
+// rejectPort puts the port of h behind a firewall. The streams to that port are spared, are reset, or
+// time out.
+func (r *run) rejectPort(h *host) {
+	if h.rejects {
+		return
+	}
+	r.logf("host %d rejects", h.number)
+	h.rejects = true
+	r.after(r.fault(15*sec), func() {
+		r.logf("host %d accepts again", h.number)
+		h.rejects, r.whole = false, -1
+	})
+	r.after([]time.Duration{endAt, 0, PeerTimeout}[r.faults.IntN(3)], func() {
+		h.process.resetStreams(func(e *end) bool { return h.rejects && e.stream != e.owner.node.Upstream() })
+	})
+}
+
 // falseAlarm freezes a process for a moment, and makes memberlist report it dead.
 func (r *run) falseAlarm(h *host) {
 	o := r.hosts[r.faults.IntN(len(r.hosts))]
@@ -486,11 +519,24 @@ func (r *run) falseAlarm(h *host) {
 	}
 }
 
+// search lets each coordinator look for its missing nodes, as package gossip does. Two nodes may have
+// timed each other out though memberlist has reported neither.
+func (r *run) search() {
+	for _, p := range r.processes() {
+		for _, a := range p.node.absences.missing {
+			if p.node.members.isCoordinator() && !p.frozen && r.reach(p.host, r.hostOf(a.Peer)) {
+				p.check(a.Peer)
+			}
+		}
+	}
+	r.after(2*sec, r.search)
+}
+
 // watch updates r.whole.
 func (r *run) watch() {
 	whole := true
 	for _, p := range r.processes() {
-		whole = whole && !p.frozen && !p.exhausted && p.joined && len(p.sees) == len(r.processes())-1
+		whole = whole && !p.frozen && !p.exhausted && !p.host.rejects && p.joined && len(p.sees) == len(r.processes())-1
 		for _, q := range r.processes() {
 			whole = whole && (p == q || r.reach(p.host, q.host) && p.sees[q])
 		}
@@ -506,10 +552,11 @@ func (r *run) watch() {
 // run runs the simulation until endAt.
 func (r *run) run() {
 	settled := time.Duration(-1)
-	for r.next(endAt) {
-		if r.now < calmAt {
+	for checkedAt := calmAt - sec; r.next(endAt); {
+		if r.now < max(calmAt, checkedAt+10*ms) {
 			continue
 		}
+		checkedAt = r.now
 		good := true
 		for _, id := range r.ids {
 			wanted := slices.ContainsFunc(r.processes(), func(p *process) bool { return p.wants[id] != nil })

@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
-	"container/heap"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -25,6 +23,7 @@ type world struct {
 	ports   int        // if not zero, that many consecutive hosts are the shared ports of one machine
 	cut     [][]bool   // cut[i][j]: host i cannot send to host j
 	late    float64    // share of the messages that take up to 2 s
+	proxy   bool       // each host has a proxy, which accepts every connection and dials afterwards
 	starts  int        // of processes
 	running []*process // cache of processes; nil: it is out of date
 	trace   *strings.Builder
@@ -48,6 +47,7 @@ type world struct {
 type host struct {
 	number  int
 	on      bool
+	rejects bool          // a firewall refuses packets and new connections from other machines
 	skew    time.Duration // of its clock
 	process *process      // that runs there, or nil
 }
@@ -81,6 +81,7 @@ type process struct {
 	backlog   []func()                 // connections that it accepts when it has descriptors again
 	awaits    map[string]int           // checks that a machine has accepted and its node has not answered, by node
 	openUntil map[string]time.Duration // when those checks end if the machine stays unreachable
+	proxied   map[string]time.Duration // until when the proxy holds a check that it cannot pass on, by node
 }
 
 // leaseEvents is told when a process gets or loses a lease.
@@ -149,6 +150,15 @@ func (w *world) reachAround(a, b *host) bool {
 	})
 }
 
+// connects reports whether a stream between two hosts works. Behind a proxy, a node does not see that
+// its connection has failed, and tries no relay.
+func (w *world) connects(a, b *host) bool { return w.reach(a, b) || (!w.proxy && w.reachAround(a, b)) }
+
+// isRejected reports whether a firewall refuses what one host sends to the port of another.
+func (w *world) isRejected(from, to *host) bool {
+	return to.rejects && w.machineOf(from) != w.machineOf(to)
+}
+
 // processes returns the running processes, in the order of their hosts.
 func (w *world) processes() []*process {
 	if w.running == nil {
@@ -167,7 +177,7 @@ func (w *world) start(h *host, leases leaseEvents) *process {
 	p := &process{
 		w: w, host: h, name: fmt.Sprintf("n%03d", w.starts), alive: true, woke: -time.Hour, worked: w.now, leases: leases,
 		ends: map[Stream]*end{}, sees: map[*process]bool{}, news: map[*process]time.Duration{}, wants: map[string]*simLease{},
-		awaits: map[string]int{}, openUntil: map[string]time.Duration{},
+		awaits: map[string]int{}, openUntil: map[string]time.Duration{}, proxied: map[string]time.Duration{},
 	}
 	if w.hostNames {
 		p.name = fmt.Sprintf("h%d#%s", w.machineOf(h), p.name)
@@ -254,6 +264,11 @@ func (p *process) input(f func()) {
 			p.node.Accepted(q.name)
 		}
 	}
+	for name, until := range p.proxied {
+		if p.w.now <= until {
+			p.node.Accepted(name)
+		}
+	}
 	f()
 	before := p.node.Coordinator()
 	r := p.node.Ready()
@@ -275,9 +290,6 @@ func (p *process) input(f func()) {
 	}
 	for _, q := range r.Ping {
 		p.ping(q)
-	}
-	for _, q := range r.Connect {
-		p.connect(q)
 	}
 	p.moves += len(r.Moved)
 	for _, d := range r.Dial {
@@ -312,7 +324,7 @@ func (p *process) dial(d Dial) {
 			return
 		}
 		if q == nil || q.name != d.To.Name {
-			p.gone(d.To)
+			p.notFound(d.To, q)
 			mine.broken()
 			return
 		}
@@ -343,7 +355,9 @@ func (p *process) try(to *host, answered func(q *process), silence func()) {
 	arrive = func() {
 		switch {
 		case !p.alive:
-		case (to.process == nil || !to.process.paused) && (w.reach(p.host, to) || w.now-begin > 300*ms && w.reachAround(p.host, to)):
+		case w.isRejected(p.host, to) && w.reach(p.host, to):
+			answered(nil)
+		case !w.isRejected(p.host, to) && (to.process == nil || !to.process.paused) && (w.reach(p.host, to) || (w.now-begin > 300*ms && w.connects(p.host, to))):
 			answered(to.process)
 		case w.now-begin > time.Second:
 			silence()
@@ -354,21 +368,36 @@ func (p *process) try(to *host, answered func(q *process), silence func()) {
 	w.after(2*w.delay(), arrive)
 }
 
-// gone reports to the node that the process of q has ended.
-func (p *process) gone(q Peer) {
+// notFound reports to the node that another process answers at the address of q, or that its port
+// refuses if other is nil. A proxy turns a refusal into a connection that ends at once.
+func (p *process) notFound(q Peer, other *process) {
+	w, port := p.w, p.w.hostOf(q)
+	bySibling := !port.rejects && slices.ContainsFunc(w.processes(), func(s *process) bool {
+		return w.machineOf(s.host) == w.machineOf(port) && !s.frozen
+	})
 	p.run(func() {
-		p.w.logf("%s knows that %s has ended", p.name, q.Name)
-		p.input(func() { p.node.Ended(q.Name) })
+		switch {
+		case other != nil:
+			w.logf("%s knows that %s has ended", p.name, q.Name)
+			p.input(func() { p.node.Ended(q.Name) })
+		case !w.proxy:
+			w.logf("the port of %s refuses %s", q.Name, p.name)
+			p.input(func() { p.node.Refused(q.Name, bySibling) })
+		}
 	})
 }
 
 // check sends a greeting to a node. Both nodes then know that the other is there.
 func (p *process) check(to Peer) {
+	if p.w.proxy && !p.w.reach(p.host, p.w.hostOf(to)) {
+		p.proxied[to.Name] = p.w.now + 2*TickEvery
+	}
 	p.try(p.w.hostOf(to), func(q *process) {
 		if q == nil || q.name != to.Name {
-			p.gone(to)
+			p.notFound(to, q)
 			return
 		}
+		askedAt := p.w.now
 		p.awaits[q.name]++
 		q.accept(func() {
 			if p.awaits[q.name]--; p.awaits[q.name] == 0 {
@@ -377,31 +406,38 @@ func (p *process) check(to Peer) {
 			q.input(func() { q.node.Heard(p.node.members.self.Peer, p.node.Clock()) })
 			answer, clock := q.node.members.self.Peer, q.node.Clock()
 			p.w.after(p.w.delay(), func() {
-				p.run(func() { p.input(func() { p.node.Heard(answer, clock) }) })
+				p.run(func() {
+					p.input(func() {
+						p.node.Heard(answer, clock)
+						p.node.Answered(answer.Name, askedAt)
+					})
+				})
 			})
 		})
 	}, func() {})
 }
 
-// connect opens a connection to the port of a node, and closes it.
-func (p *process) connect(to Peer) {
-	w, q, began := p.w, p.w.hostOf(to).process, p.w.now
-	if q != nil && !q.paused && !p.exhausted && w.reach(p.host, q.host) {
-		w.after(2*w.delay(), func() { p.run(func() { p.input(func() { p.node.Connected(to.Name, began) }) }) })
-	}
+// ping sends a packet to a node, which answers if it takes the sender for a member.
+func (p *process) ping(to Peer) {
+	askedAt := p.w.now
+	p.sendPacket(to, func(q *process) {
+		if sender, answer := q.node.Pinged(p.name); answer {
+			q.sendPacket(sender, func(*process) { p.node.Answered(q.name, askedAt) })
+		}
+	})
 }
 
-// ping sends a packet to a node, which answers if it takes the sender for a member. An answer
-// counts only if it comes in time.
-func (p *process) ping(to Peer) {
-	w, q := p.w, p.w.hostOf(to).process
-	roundTrip := w.delay() + w.delay()
-	if q == nil || q.name != to.Name || q.frozen || !w.reach(p.host, q.host) || roundTrip > PeerTimeout/20 {
+// sendPacket calls receive as an input of a node, unless the packet is lost.
+func (p *process) sendPacket(to Peer, receive func(q *process)) {
+	w, port := p.w, p.w.hostOf(to)
+	if w.cut[p.host.number][port.number] || w.isRejected(p.host, port) {
 		return
 	}
-	if sender := q.node.members.find(p.name); sender != nil && sender.presence != gone {
-		w.after(roundTrip, func() { p.run(func() { p.input(func() { p.node.Answered(q.name) }) }) })
-	}
+	w.after(w.delay(), func() {
+		if q := port.process; q != nil && q.name == to.Name && !q.paused {
+			q.run(func() { q.input(func() { receive(q) }) })
+		}
+	})
 }
 
 // send delivers a message to the other end, in order, once the link works.
@@ -439,7 +475,7 @@ func (e *end) arrive() {
 	w, q := e.owner.w, e.other.owner
 	switch {
 	case e.other.closed || len(e.queue) == 0 || q == nil && e.closed:
-	case q == nil || q.alive && !e.other.accepted || !w.reach(e.owner.host, q.host) && !w.reachAround(e.owner.host, q.host):
+	case q == nil || q.alive && !e.other.accepted || !w.connects(e.owner.host, q.host):
 		w.after(20*ms, e.arrive)
 	case !q.alive: // its host resets the stream
 		e.queue = nil
@@ -455,11 +491,36 @@ func (e *end) arrive() {
 func (e *end) close() {
 	e.closed = true
 	delete(e.owner.ends, e.stream)
+	byKernel := !e.owner.alive
 	e.deliver(func(q *process, s Stream) {
+		if byKernel {
+			q.node.HungUp(s)
+		}
 		e.other.closed = true
 		delete(q.ends, s)
 		q.node.Closed(s)
 	})
+}
+
+// resetStreams resets some streams of p, which may be nil.
+func (p *process) resetStreams(isHit func(*end) bool) {
+	if p == nil {
+		return
+	}
+	for _, s := range slices.Sorted(maps.Keys(p.ends)) {
+		if e := p.ends[s]; e != nil && isHit(e) { // nil: its other end was here, too
+			e.reset()
+		}
+	}
+}
+
+// reset breaks the stream at both ends. The messages on their way are lost.
+func (e *end) reset() {
+	e.queue, e.other.queue = nil, nil
+	e.broken()
+	if e.other.owner != nil {
+		e.other.broken()
+	}
 }
 
 // broken tells the owner that the stream has ended.
@@ -502,6 +563,7 @@ func (w *world) detect() {
 		}
 		for _, q := range w.known(p) {
 			there := q.alive && q.joined && !q.frozen && (w.reach(p.host, q.host) || w.reachAround(p.host, q.host))
+			there = there && !w.isRejected(p.host, q.host) && !w.isRejected(q.host, p.host)
 			at, planned := p.news[q]
 			switch {
 			case p.sees[q] == there:
@@ -619,23 +681,41 @@ type event struct {
 	do    func()
 }
 
+func (e event) isBefore(other event) bool {
+	return e.at < other.at || (e.at == other.at && e.count < other.count)
+}
+
+// events is a binary heap. With container/heap, it took a third of the simulation's time.
 type events []event
 
-func (e events) Len() int { return len(e) }
-func (e events) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(e[i].at, e[j].at), e[i].count-e[j].count) < 0
+func (h *events) push(e event) {
+	*h = append(*h, e)
+	all := *h
+	for i := len(all) - 1; i > 0 && all[i].isBefore(all[(i-1)/2]); i = (i - 1) / 2 {
+		all[i], all[(i-1)/2] = all[(i-1)/2], all[i]
+	}
 }
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
-	last := (*e)[len(*e)-1]
-	*e = (*e)[:len(*e)-1]
-	return last
+
+func (h *events) pop() event {
+	all := *h
+	first, last := all[0], len(all)-1
+	all[0], all = all[last], all[:last]
+	*h = all
+	for i, child := 0, 1; child < last; i, child = child, 2*child+1 {
+		if child+1 < last && all[child+1].isBefore(all[child]) {
+			child++
+		}
+		if !all[child].isBefore(all[i]) {
+			break
+		}
+		all[i], all[child] = all[child], all[i]
+	}
+	return first
 }
 
 func (w *world) after(d time.Duration, do func()) {
 	w.count++
-	heap.Push(&w.events, event{w.now + max(d, 0), w.count, do})
+	w.events.push(event{w.now + max(d, 0), w.count, do})
 }
 
 // next runs the next event, unless that is after until.
@@ -643,7 +723,7 @@ func (w *world) next(until time.Duration) bool {
 	if len(w.events) == 0 || w.events[0].at > until {
 		return false
 	}
-	e := heap.Pop(&w.events).(event)
+	e := w.events.pop()
 	w.now = e.at
 	e.do()
 	return true

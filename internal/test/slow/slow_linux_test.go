@@ -72,6 +72,26 @@ func TestThrottledReplicasRunOneChild(t *testing.T) {
 	}
 }
 
+// The holder reads the answers to its pings a second late, behind the goroutines of its child.
+func TestStarvedHolderKeepsItsQuorum(t *testing.T) {
+	suite.NeedSoak(t)
+	forHolders(t, "quorum=2", func(t *testing.T, holder, standby *replica) {
+		group, err := cgroups.LimitCPU(0.1)
+		suite.Need(t, "cpu-limit", err)
+		t.Cleanup(func() {
+			_ = holder.cmd.Process.Kill() // before it gets a whole CPU
+			must(t, group.Close())
+		})
+		must(t, group.Add(holder.cmd.Process.Pid))
+		holder.do("serve load 12")
+		holder.await("started load\n")
+
+		time.Sleep(20 * time.Second) // the duration of the fault
+		holder.mustNotHaveSaid("stopped work")
+		standby.mustNotHaveSaid("started work")
+	})
+}
+
 func TestFrozenHolderKeepsItsChildWithinItsPatience(t *testing.T) {
 	forHolders(t, endlessPatience, func(_ *testing.T, holder, standby *replica) {
 		holder.signal(syscall.SIGSTOP)

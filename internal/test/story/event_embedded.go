@@ -62,8 +62,10 @@ func (a PowerFailure) do(w *world) {
 	case 2: // for all that the survivor knows, the machine that stays away had a quorum until now
 		w.recordLackOfQuorum(Span{from, firstBack})
 		w.recordSilence(firstBack + idleDelay)
-	default:
-		w.recordLackOfQuorum(Span{from, from + a.For[byReturn[1]] + w.waitForLostFolder()})
+	default: // and so it had for all that two new machines know
+		secondBack := from + a.For[byReturn[1]]
+		w.recordLackOfQuorum(Span{from, secondBack + w.waitForLostFolder()})
+		w.recordSilence(secondBack + idleDelay)
 	}
 
 	for _, host := range byReturn {

@@ -1,0 +1,273 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+)
+
+// restart replaces a node as a deploy does, after a pause. The new node joins all nodes within its reach,
+// and waits for the id.
+func (s *netsplit) restart(i int, pause time.Duration) {
+	old := s.nodes[i]
+	old.kill()
+	s.pass(pause)
+	p := s.start(old.host, s.scenario)
+	s.nodes[i], p.joined = p, true
+	for _, q := range s.nodes {
+		if q != p && q.alive && s.reach(p.host, q.host) {
+			p.join(q)
+		}
+	}
+	s.pass(moment)
+	s.want(p)
+}
+
+func (s *netsplit) setLink(a, b int, isCut bool) { s.cut[a][b], s.cut[b][a] = isCut, isCut }
+
+func TestDeployBesideAHolderThatIsCutOffStartsNoSecondChild(t *testing.T) {
+	for _, after := range []time.Duration{0, 2 * sec, 10 * sec, 40 * sec} {
+		for _, order := range [][]int{{0, 1}, {1, 0}, {0, 1, 0, 1}} {
+			s := newNetsplit(t, 3, 2, 1)
+			s.stopWithin, s.stopsIn = maxUnknownStop+time.Minute, maxUnknownStop+time.Minute
+			holder := s.wantAll(2)
+			s.cutOff([]int{2})
+			s.pass(after)
+			for _, i := range order {
+				s.restart(i, 100*ms)
+				s.pass(sec)
+			}
+			s.untilItRunsBeside(holder)
+			if s.neverTwo(); t.Failed() {
+				t.Fatalf("with the restarts %v after %v", order, after)
+			}
+			s.trace.Reset()
+		}
+	}
+}
+
+func TestColdStartWaitsOnlyForAnAbsentHost(t *testing.T) {
+	for _, isHolderCutOff := range []bool{false, true} {
+		s := newNetsplit(t, 3, 2, 1)
+		s.stopWithin, s.stopsIn = 20*sec, 20*sec
+		holder := s.wantAll(2)
+		s.nodes[0].kill()
+		s.nodes[1].kill()
+		if isHolderCutOff {
+			s.cutOff([]int{2})
+		} else {
+			holder.kill()
+			s.restart(2, 0)
+		}
+		s.restart(0, 0)
+		s.restart(1, 0)
+		if took := s.untilItRunsBeside(holder); (took > sec) != isHolderCutOff {
+			t.Errorf("with a host cut off: %t, the child has started after %v", isHolderCutOff, took)
+		}
+		s.neverTwo()
+	}
+}
+
+func TestChildWithUnlimitedTimeToStopStartsThoughAHostIsAbsent(t *testing.T) {
+	s := newNetsplit(t, 2, 2, 1)
+	s.stopWithin = 365 * 24 * time.Hour
+	s.wantAll(0)
+	s.pass(maxUnknownStop + silence)
+	s.runsOn(s.nodes[0])
+}
+
+func TestDeployDoesNotWaitForAHostThatHasLongBeenGone(t *testing.T) {
+	for _, hasLostPower := range []bool{false, true} {
+		for _, pause := range []time.Duration{100 * ms, 3 * PeerTimeout} { // the long pause costs the quorum
+			s := newNetsplit(t, 3, 2, 1)
+			s.wantAll(0)
+			s.nodes[2].host.on = !hasLostPower
+			s.nodes[2].kill()
+			s.pass(silence + stopWithin + sec)
+			for _, i := range []int{0, 1, 0, 1} {
+				s.restart(i, pause)
+				if s.pass(sec); len(s.holders()) != 1 {
+					t.Fatalf("power lost: %t; no child runs 1 s after node %d was away for %v", hasLostPower, i, pause)
+				}
+			}
+		}
+	}
+}
+
+// For a moment, the holder's ping gets through, but not the coordinator's.
+func TestCoordinatorWaitsFromTheLastAnswerOfAnyNode(t *testing.T) {
+	for answering := range 2 {
+		s := newNetsplit(t, 3, 2, 1)
+		holder := s.wantAll(2)
+		s.cutOff([]int{2})
+		s.pass(1900 * ms)
+		holder.input(func() { holder.node.Answered(s.nodes[answering].name, s.now) })
+		s.nodes[answering].input(func() { s.nodes[answering].node.Pinged(holder.name) })
+		s.untilItRunsBeside(holder)
+		s.neverTwo()
+	}
+}
+
+// Behind a proxy, no stream goes around a broken link.
+func TestHolderThatOnlyAThirdNodeReachesIsKept(t *testing.T) {
+	for name, then := range map[string]func(s *netsplit){
+		"for as long as that lasts": func(*netsplit) {},
+		"until that node has ended": func(s *netsplit) {
+			s.cutOff([]int{2})
+			s.restart(1, 100*ms)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for lasts := 40 * sec; lasts < 44*sec; lasts += sec {
+				s := newNetsplit(t, 3, 2, 1)
+				s.proxy = true
+				holder := s.wantAll(2)
+				s.setLink(0, 2, true)
+				s.pass(lasts)
+				s.runsOn(holder)
+				then(s)
+				s.pass(20 * sec)
+				s.neverTwo()
+			}
+		})
+	}
+}
+
+func TestOtherIDsMoveBesideANodeThatOnlyAThirdNodeReaches(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.proxy = true
+	s.wantAll(0)
+	s.setLink(0, 2, true)
+	s.pass(2 * patience)
+	s.release(s.nodes[0])
+	s.pass(moment)
+	s.runsOn(s.nodes[1])
+}
+
+func TestNextCoordinatorWaitsForANodeThatOnlyTheLastOneHasReached(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.proxy = true
+	holder := s.wantAll(2)
+	s.setLink(1, 2, true)
+	s.nodes[1].input(func() { s.nodes[1].node.timeOut(s.nodes[1].node.members.find(holder.name)) })
+	s.pass(time.Minute)
+	s.cutOff([]int{2})
+	s.restart(0, 100*ms)
+	s.untilItRunsBeside(holder)
+	s.neverTwo()
+}
+
+func TestNetsplitBehindAProxyStopsTheHolder(t *testing.T) {
+	holderCutOff.run(t, true, func(s *netsplit, holder *process) {
+		s.proxy = true
+		if s.pass(PeerTimeout + TickEvery); s.lapsedAt == 0 {
+			s.t.Error("the lease has not lapsed")
+		}
+		s.untilItRunsBeside(holder)
+		s.neverTwo()
+	})
+}
+
+func TestRefusalAloneProvesNoDeath(t *testing.T) {
+	for _, holderIndex := range []int{0, 2} {
+		for name, then := range map[string]func(s *netsplit, holder *process){
+			"the streams stay open": func(*netsplit, *process) {},
+			"the streams are reset": func(_ *netsplit, holder *process) {
+				holder.resetStreams(func(*end) bool { return true })
+			},
+			"another node is restarted": func(s *netsplit, _ *process) { s.restart((holderIndex+1)%3, 100*ms) },
+		} {
+			s := newNetsplit(t, 3, 2, 1)
+			holder := s.wantAll(holderIndex)
+			holder.host.rejects = true
+			s.pass(5 * sec)
+			then(s, holder)
+			s.pass(2 * patience)
+			if s.neverTwo(); t.Failed() {
+				t.Fatalf("node %d holds the id, and %s", holderIndex, name)
+			}
+			s.trace.Reset()
+		}
+	}
+}
+
+func TestRefusalOfANodeWithAnOpenStreamIsIgnoredWithoutAQuorum(t *testing.T) {
+	s := newNetsplit(t, 3, 0, 1)
+	holder := s.wantAll(2)
+	holder.host.rejects = true
+	s.pass(10 * sec)
+	s.runsOn(holder)
+	s.neverTwo()
+}
+
+func TestKilledHolderIsReplacedAtOnceAndMissedByNoNode(t *testing.T) {
+	for i := range 3 {
+		s := newNetsplit(t, 3, 2, 1)
+		holder := s.wantAll(i)
+		holder.kill()
+		if took := s.untilItRunsBeside(holder); took > moment {
+			t.Errorf("the take-over from node %d has taken %v", i, took)
+		}
+		s.pass(10 * sec)
+		for _, p := range s.processes() {
+			s.expectWait(p, NoWait)
+		}
+	}
+}
+
+func TestEachNodeSendsTheSameNumberOfPingsHoweverManyShareAHost(t *testing.T) {
+	const lasts = 30 * sec
+	for _, perHost := range []int{1, 4, 8} {
+		f := newSharedFleet(t, 2)
+		for port := range perHost {
+			f.bootAll(port, 10+port, 20+port)
+		}
+		sent, answered, checks := map[string]int{}, map[string]int{}, 0
+		f.onReady = func(p *process, r Ready) {
+			checks += len(r.Check)
+			for _, q := range r.Ping {
+				sent[p.name]++
+				answered[q.Name]++
+			}
+		}
+		f.pass(lasts)
+
+		const want = 2 * 2 * int(lasts/sec) // two hosts, twice a second
+		for _, p := range f.processes() {
+			if most := max(sent[p.name], answered[p.name]); most > want+2 || sent[p.name] < want*3/4 || checks > 0 {
+				t.Fatalf("with %d nodes on each host, %s has sent %d pings and answered %d, want %d; there were %d checks",
+					perHost, p.name, sent[p.name], answered[p.name], want, checks)
+			}
+		}
+	}
+}
+
+func TestFrozenNodeDoesNotCostTheQuorumItsHost(t *testing.T) {
+	for _, frozen := range []int{10, 11} {
+		f := newSharedFleet(t, 2)
+		nodes := f.bootAll(0, 10, 11)
+		f.queue(nodes[0])
+		nodes[frozen].frozen = true
+		f.pass(3 * PeerTimeout)
+		f.runsOn(nodes[0])
+	}
+}
+
+func TestLateAnswerCountsFromItsPingUnlessTheNodeIsStarved(t *testing.T) {
+	const late = 2 * sec
+	for isStarved, want := range map[bool]time.Duration{false: PeerTimeout, true: late + PeerTimeout} {
+		s := newNetsplit(t, 3, 2, 1)
+		holder := s.wantAll(2)
+		s.cutOff([]int{2})
+		askedAt := s.now
+		s.pass(late)
+		holder.input(func() {
+			if isStarved {
+				holder.node.Starved()
+			}
+			holder.node.Answered(s.nodes[0].name, askedAt)
+		})
+		if got := holder.node.LeasesLapseAt() - askedAt; got != want {
+			t.Errorf("starved: %t; the leases lapse %v after the ping, want %v", isStarved, got, want)
+		}
+	}
+}
