@@ -179,39 +179,18 @@ func (c *checker) overlaps(rule string, excuses func(later *life) []Span) {
 
 // excuses are the times in which the embedded cluster may have two children: while
 // something is broken, and until the cluster has recovered. In a stall of the machine
-// every node is frozen. With a quorum, a fault counts only if the cluster may have forgotten its
-// holder meanwhile. On a server nothing counts.
+// every node is frozen, and with a quorum only that counts. On a server nothing counts.
 func (c *checker) excuses() []Span {
 	if c.TTL > 0 {
 		return nil
 	}
 	spans := slices.Clone(c.Stalls)
 	for _, f := range c.Faults {
-		if f.Kind.mayOverlap() && (!c.HasQuorum || c.replacesAllButOne(f.Span)) {
+		if f.Kind.mayOverlap() && !c.HasQuorum {
 			spans = append(spans, f.Span)
 		}
 	}
 	return c.untilSettled(spans)
-}
-
-// replacesAllButOne reports whether all hosts but one got only new processes during a span, or within a
-// second of it. New processes do not wait for a silent holder that they have never met.
-func (c *checker) replacesAllButOne(during Span) bool {
-	during = Span{during.From - time.Second, during.Until + time.Second}
-	nodes, replaced := map[string]bool{}, map[string]bool{}
-	for _, p := range c.Processes {
-		if nodes[p.Node] && during.has(p.Started) {
-			replaced[p.Node] = true
-		}
-		nodes[p.Node] = true
-	}
-	remembering := map[string]bool{}
-	for _, p := range c.Processes {
-		if !replaced[p.Node] {
-			remembering[cmp.Or(p.Host, p.Node)] = true
-		}
-	}
-	return len(remembering) <= 1
 }
 
 // untilSettled extends spans by the time to settle, and merges those that overlap then.

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ type embeddedLab struct {
 	goOn   bool   // after two children ran, too: end reports them
 	leave  func() // tells that the nodes have started
 
+	behavior Child // of the children that start from now on
+
 	looked  int // lines of the ledger that seenOverlap has looked at
 	overlap bool
 }
@@ -35,7 +38,7 @@ func newEmbeddedLab(t *testing.T, cfg Config, params string) *embeddedLab {
 	if suite.Race {
 		t.Skip("the processes of the lab have no race detector in them")
 	}
-	cfg.Shutdown = time.Second
+	cfg.Shutdown = cmp.Or(cfg.Shutdown, time.Second)
 	leave := queue(cfg.Nodes * (1 + cfg.Neighbors))
 	t.Cleanup(leave)
 	d := &embeddedLab{Lab: newLab(t, cfg), t: t, leave: leave}
@@ -74,7 +77,7 @@ func (d *embeddedLab) start(nodes ...*Node) {
 	failed := make([]error, len(nodes))
 	var starting sync.WaitGroup
 	for i, n := range nodes {
-		starting.Go(func() { failed[i] = n.Start(Child{}) })
+		starting.Go(func() { failed[i] = n.Start(d.behavior) })
 	}
 	starting.Wait()
 	must(d.t, errors.Join(failed...))

@@ -31,6 +31,8 @@ var scripts = map[Kind]script{
 	OneWay:         oneWay,
 	Loss:           loss,
 	Delay:          delay,
+	Flap:           flap,
+	Reject:         reject,
 	Rolling:        rolling,
 	KillAll:        killAll(Highlander),
 	TerminateAll:   terminateAll,
@@ -458,6 +460,35 @@ func delay(ctx context.Context, f *ongoing) error {
 	l := Link{Delay: between(f.random, 10*time.Millisecond, 300*time.Millisecond), Jitter: between(f.random, 0, 300*time.Millisecond)}
 	f.begin(f.r.lab.Nodes, "%v and up to %v more, for %v", l.Delay, l.Jitter, f.For)
 	return f.while(ctx, func(_, _ *Node) Link { return l })
+}
+
+// flap cuts a host off again and again. In between, its links work for less than the time between two pings.
+func flap(ctx context.Context, f *ongoing) error {
+	host := f.one(f.r.lab.Nodes)[0].host()
+	f.begin(f.r.lab.nodesOn(host), "the links of %s flap for %v", f.role(host), f.For)
+	defer f.disturb(nil)
+	for end := now() + f.For; now() < end; {
+		f.disturb(cutBetween([]*Node{host}))
+		if err := pause(ctx, min(between(f.random, time.Second, 6*time.Second), end-now())); err != nil {
+			return err
+		}
+		f.disturb(nil)
+		if err := pause(ctx, between(f.random, 0, 200*time.Millisecond)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func reject(ctx context.Context, f *ongoing) error {
+	host := f.one(f.r.lab.Nodes)[0].host()
+	how := Rejections[f.random.IntN(len(Rejections))]
+	f.begin(f.r.lab.nodesOn(host), "the host of %s rejects with %q for %v", f.role(host), how, f.For)
+	end, err := host.Reject(how)
+	if err != nil {
+		return err
+	}
+	return errors.Join(pause(ctx, f.For), end())
 }
 
 // logged returns the lines with all these words that the node has logged since

@@ -34,6 +34,8 @@ type Config struct {
 	Dir      string        // for logs, events and the ledger; it must exist
 	IsBusy   bool          // other tests share the machine; see Record.IsBusy
 
+	OlderBinary string // if set, half of the starts run this highlander
+
 	RideOut time.Duration // on a server: the URL's ride-out; it must outlast every fault
 	Quorum  int           // in the embedded cluster: the URL's quorum; above half of the nodes
 	State   bool          // in the embedded cluster: each node has a state folder

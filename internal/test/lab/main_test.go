@@ -86,6 +86,7 @@ func newLab(t *testing.T, cfg Config) *Lab {
 	t.Helper()
 	needLab(t)
 	cfg.Binary, cfg.Dir = highlander.build(t), t.TempDir()
+	cfg.OlderBinary = *olderFlag
 	cfg.IsBusy = *faultsFlag == 0
 	l, err := New(cfg)
 	if err != nil {

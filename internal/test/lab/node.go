@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -47,6 +48,7 @@ type Node struct {
 	events string
 
 	isNeighbor bool // ns belongs to the first node of the host
+	starts     atomic.Int64
 
 	mu      sync.Mutex
 	current *instance
@@ -69,16 +71,26 @@ func (n *Node) Start(how Child) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(n.lab.binary, "run", "--id", n.id(), "--cluster", cmp.Or(n.Cluster, n.lab.clusterURL(n)), "--events", n.events,
+	binary := n.nextBinary()
+	cmd := exec.Command(binary, "run", "--id", n.id(), "--cluster", cmp.Or(n.Cluster, n.lab.clusterURL(n)), "--events", n.events,
 		"--shutdown", n.lab.cfg.Shutdown.String(), "--restart", "always", "--max-restarts", "1000000", "--",
 		exe, childMode, "-ledger="+n.lab.path("ledger"), "-lock="+n.lab.path("lock"+n.Lock))
 	cmd.Args = append(cmd.Args, how.args()...)
 	if n.Args != nil {
-		cmd = exec.Command(n.lab.binary, n.Args...)
+		cmd = exec.Command(binary, n.Args...)
 	}
 	cmd.Env = append(os.Environ(), markEnv+"="+n.lab.mark)
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
-	return n.run(cmd, fmt.Sprintf("highlander starts, its child: %v", how))
+	return n.run(cmd, fmt.Sprintf("%s starts, its child: %v", binary, how))
+}
+
+// nextBinary returns the highlander for the next start. The nodes do not all begin with the same one.
+func (n *Node) nextBinary() string {
+	turn := slices.Index(n.lab.Nodes, n) + int(n.starts.Add(1))
+	if n.lab.cfg.OlderBinary != "" && turn%2 == 0 {
+		return n.lab.cfg.OlderBinary
+	}
+	return n.lab.binary
 }
 
 func (n *Node) id() string { return cmp.Or(n.ID, "lab") }
@@ -94,7 +106,7 @@ func (n *Node) run(cmd *exec.Cmd, note string) error {
 	}
 	fmt.Fprintf(n.log, startMark+"%v: %s\n", n.lab.stamp(now()), note)
 	i := &instance{node: n, cmd: cmd, ended: make(chan struct{})}
-	i.Node, i.Host, i.Started = n.Name, n.host().Name, now()
+	i.Node, i.Started = n.Name, now()
 	if err := n.ns.start(cmd); err != nil {
 		return fmt.Errorf("%s: start %s: %w", n.Name, cmd.Path, err)
 	}

@@ -68,6 +68,8 @@ const (
 	OneWay         Kind = "one-way loss"
 	Loss           Kind = "packet loss"
 	Delay          Kind = "delay and jitter"
+	Flap           Kind = "flapping links"        // only drawn with a quorum
+	Reject         Kind = "firewall that rejects" // likewise
 	Rolling        Kind = "rolling restart"
 	KillAll        Kind = "kill -9 all highlanders"
 	TerminateAll   Kind = "SIGTERM to all"
@@ -105,7 +107,7 @@ func (k Kind) isRoutine() bool { return k.hitsServer() || slices.Contains(Deploy
 // it splits the network or makes a node miss messages.
 func (k Kind) mayOverlap() bool {
 	switch k {
-	case Split, SplitUntilWon, Partial, OneWay, Loss, Delay, FreezeOne, FreezeBoth, FreezeAll, Throttle, Exhaust, PowerOff:
+	case Split, SplitUntilWon, Partial, OneWay, Loss, Delay, Flap, Reject, FreezeOne, FreezeBoth, FreezeAll, Throttle, Exhaust, PowerOff:
 		return true
 	}
 	return false
@@ -119,7 +121,6 @@ func (k Kind) freezes() bool {
 // Process is the life of one highlander process. What did not happen is zero.
 type Process struct {
 	Node    string // without incarnation
-	Host    string // the first node of its host; empty: Node
 	PID     int
 	Started time.Duration
 	Termed  time.Duration // when the lab sent SIGTERM ...

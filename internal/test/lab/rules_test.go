@@ -168,10 +168,6 @@ func TestCheckAcceptsWhatIsRight(t *testing.T) {
 		{"a holder that is cut off rides out", ridingOut, twoChildren + "fault 20-30 cut-off n1"},
 		{"it learns of the next one only after an outage", ridingOut, twoChildren + "fault 15-20 cut-off n1\nfault 24-30 outage s1"},
 		{"a rider is killed during an outage", ridingOut, handOver + "fault 2-6 outage s1\nfault 3-6 kill n1"},
-		{"with a quorum, all nodes that know a frozen holder are replaced", withQuorum, twoChildren + `
-			fault 20-30 freeze n1
-			highlander n2 21-99 term=98
-			highlander n3 22-99 term=98`},
 		{"the side with the quorum waits for a silent node", withQuorum, lateHandOver},
 		{"a netsplit in the embedded cluster, after which the larger side is kept", embedded, twoChildren + `
 			fault 20-30 split n1 | n2 n3
@@ -261,7 +257,10 @@ func TestCheckRejectsWhatIsWrong(t *testing.T) {
 			5.3 dead n3#c 300 9`, RuleOne},
 		{"on a server, two during a split", server, twoChildren + "fault 20-30 split n1 | n2 n3", RuleOne},
 		{"with a quorum, two during a split", withQuorum, twoChildren + "fault 20-30 split n1 | n2 n3", RuleOne},
-		{"with a quorum, two though a node knows the holder", withQuorum, twoChildren + "fault 20-30 freeze n1\nhighlander n2 21-99 term=98", RuleOne},
+		{"with a quorum, two after all other nodes were replaced", withQuorum, twoChildren + `
+			fault 20-30 freeze n1
+			highlander n2 21-99 term=98
+			highlander n3 22-99 term=98`, RuleOne},
 		{"with a quorum, tokens that shrink in a split", withQuorum, strings.ReplaceAll(handOver, "n2#b 200 8", "n2#b 200 6") + "fault 2-6 split n1 | n2 n3", RuleTokens},
 		{"with ride-out, two after an outage alone", ridingOut, twoChildren + "fault 15-22 outage s1", RuleCutOff},
 		{"with ride-out, two while a standby is cut off", ridingOut, twoChildren + "fault 20-30 cut-off n3", RuleCutOff},
@@ -420,19 +419,6 @@ func TestPlansRepeatAndHaveEveryKind(t *testing.T) {
 	for _, k := range Kinds {
 		if count[k] < 3 {
 			t.Errorf("%d times %q, want 3 at least", count[k], k)
-		}
-	}
-}
-
-func TestHostRemembersTheHolderWhileOneOfItsNodesRuns(t *testing.T) {
-	var c checker
-	for _, node := range []string{"n1", "n1b", "n2", "n2b", "n3", "n3b"} {
-		c.Processes = append(c.Processes, Process{Node: node, Host: node[:2]})
-	}
-	for _, node := range []string{"n1", "n2", "n3", "n2b", "n3b"} {
-		c.Processes = append(c.Processes, Process{Node: node, Host: node[:2], Started: time.Minute})
-		if got := c.replacesAllButOne(Span{time.Minute, time.Minute}); got != (node == "n3b") {
-			t.Errorf("after the restart of %s, the excuse for a second child is %t", node, got)
 		}
 	}
 }

@@ -308,6 +308,8 @@ func lasts(kind Kind, random *rand.Rand) time.Duration {
 		return time.Second // until the next fault may come over this node
 	case KillHighlander, KillAll, Terminate, TerminateAll, KillServer, RestartServer:
 		return between(random, 0, 3*time.Second)
+	case Flap, Reject:
+		return between(random, 2*time.Second, 12*time.Second)
 	case Rolling:
 		return between(random, 300*time.Millisecond, time.Second) // at each node
 	}

@@ -21,6 +21,7 @@ var (
 	faultsFlag = flag.Int("faults", 0, "how many faults the tests whose names end in Faults have in each mode")
 	labsFlag   = flag.Int("labs", 0, "how many labs, side by side, share these faults; each has a seed of its own")
 	seedFlag   = flag.Uint64("seed", defaultSeed(), "seed of the first lab")
+	olderFlag  = flag.String("older", "", "path of an older highlander `program`, which the nodes run at every other start")
 )
 
 // defaultSeed is fixed in CI, where an old fault must not fail an unrelated change. The soak check
@@ -67,13 +68,13 @@ func TestRideOutFaults(t *testing.T) {
 
 func TestQuorumFaults(t *testing.T) {
 	t.Parallel()
-	runLabs(t, Config{Quorum: 2, State: true}, allKinds(), 12, 1)
+	runLabs(t, Config{Quorum: 2, State: true}, quorumKinds(t), 12, 1)
 }
 
 // Each host has two nodes. All six compete for one id, so any second cluster shows as a second child.
 func TestSharedPortsFaults(t *testing.T) {
 	t.Parallel()
-	runLabs(t, Config{Neighbors: 1, Quorum: 2, State: true}, slices.Concat(allKinds(), []Kind{PowerOff, PowerOff}), 8, 1)
+	runLabs(t, Config{Neighbors: 1, Quorum: 2, State: true}, slices.Concat(quorumKinds(t), []Kind{PowerOff, PowerOff}), 8, 1)
 }
 
 // onServers runs a parallel subtest for each server.
@@ -107,6 +108,12 @@ func allKinds() []Kind {
 		return slices.Concat(Kinds, Starvations)
 	}
 	return Kinds
+}
+
+// quorumKinds adds the faults that aim at the rules of a quorum.
+func quorumKinds(t *testing.T) []Kind {
+	servers.Need(t, "iptables")
+	return slices.Concat(allKinds(), []Kind{Flap, Reject})
 }
 
 // possible returns the kinds of faults that a lab can have.
