@@ -53,9 +53,34 @@ type sideLog struct {
 	cause     coordinator.WaitCause
 	hadQuorum bool
 	unsafe    string // the last result of quorumWarnings for this node
+
+	// Of logOutsiders.
+	checkedAt  time.Duration
+	wasWaiting bool
+}
+
+// logOutsiders logs that free ids wait for a node outside this side. That scans the ids, so it is done
+// once a second.
+func (s *sideLog) logOutsiders(a *agent) {
+	if a.c.cfg.Quorum <= 1 || a.node.Coordinator().Name != a.c.name || a.turnBegan-s.checkedAt < time.Second {
+		return
+	}
+	s.checkedAt = a.turnBegan
+	wait := a.node.Wait()
+	isWaiting := wait.Cause == coordinator.HolderStopping
+	if isWaiting && !s.wasWaiting {
+		a.c.log.Info("free ids wait until an absent or unreachable node must have stopped its children", "for", a.timeLeft(wait))
+	}
+	s.wasWaiting = isWaiting
+}
+
+// timeLeft returns how long a wait lasts, in whole seconds.
+func (a *agent) timeLeft(wait coordinator.Wait) time.Duration {
+	return wait.Until.Sub(time.Unix(0, a.node.Clock())).Truncate(time.Second) + time.Second
 }
 
 func (s *sideLog) update(a *agent) {
+	s.logOutsiders(a)
 	wait, log := a.node.SideWait(), a.c.log
 	if wait.Cause == s.cause {
 		return
@@ -73,7 +98,7 @@ func (s *sideLog) update(a *agent) {
 		s.hadQuorum = true
 		log.Info("this node has its quorum", "quorum", a.c.cfg.Quorum)
 	case wait.Cause == coordinator.SmallerSide:
-		log.Warn("this node has lost more nodes than it still has, and waits before it takes over their ids", "for", wait.Until.Sub(time.Unix(0, a.node.Clock())).Truncate(time.Second)+time.Second)
+		log.Warn("this node has lost more nodes than it still has, and waits before it takes over their ids", "for", a.timeLeft(wait))
 	default:
 		log.Info("this node no longer waits for the nodes that it has lost")
 	}

@@ -16,7 +16,7 @@ func TestLeaseEndsWithTheQuorumBeforeTheNextBegins(t *testing.T) {
 	w := newDetectingWorld(t)
 	w.config.Quorum = 2
 	nodes := w.cluster(3)
-	opts := highlander.AcquireOptions{StopWithin: time.Second}
+	opts := highlander.AcquireOptions{StopWithin: 3 * time.Second}
 	first, err := nodes[0].Acquire(t.Context(), "id", opts)
 	if err != nil {
 		t.Fatal(err)
@@ -38,6 +38,7 @@ func TestLeaseEndsWithTheQuorumBeforeTheNextBegins(t *testing.T) {
 		t.Errorf("a save with the first lease returns %v", err)
 	}
 	w.awaitLog("this node has lost its quorum", 1)
+	w.awaitLog("free ids wait until", 1)
 	awaitMissing(t, nodes[0], 2, "waits for its quorum")
 }
 

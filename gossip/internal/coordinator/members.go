@@ -192,6 +192,16 @@ func (m *members) hasEnded(name string) bool {
 	return p != nil && p.ended
 }
 
+// ended returns the names of the nodes that have ended within forgetAfter.
+func (m *members) ended() (names []string) {
+	for _, p := range m.peers {
+		if p.ended {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
 // present implements Node.Members.
 func (m *members) present() (all []Peer) {
 	for _, p := range m.peers {

@@ -101,7 +101,7 @@ type Message struct {
 
 	// A node of release 0.5 ignores these. They are only sent with a quorum.
 	Contacts *Contacts // with a Hello, and with Group
-	Ended    []string  // from the coordinator: the nodes whose end it has just proved
+	Ended    []string  // from the coordinator: nodes whose end is proved
 }
 
 // Contacts is what a node knows about the nodes that may hold leases: see outsiders.

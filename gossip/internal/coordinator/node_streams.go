@@ -227,8 +227,13 @@ func (n *Node) answerHello(p *peer, isNew bool) {
 		peers = n.Members()
 	}
 
+	var ended []string
+	if n.quorum.isRequired() { // memberlist may still have listed them to p
+		ended = n.members.ended()
+	}
+
 	upload := isNew && p.follower.generation == extended && len(n.table.checkpoints) > 0
-	n.send(p.follower.stream, Message{Peers: peers, Uploaded: !upload, ServesJobs: true})
+	n.send(p.follower.stream, Message{Peers: peers, Ended: ended, Uploaded: !upload, ServesJobs: true})
 	if upload {
 		n.uploadCheckpoints(p.follower.stream)
 	}

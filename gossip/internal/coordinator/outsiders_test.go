@@ -22,6 +22,14 @@ func (s *netsplit) restart(i int, pause time.Duration) {
 	s.want(p)
 }
 
+// cutOffAtOnce cuts a node off, and makes memberlist report that at once, so that it names the node to no new one.
+func (s *netsplit) cutOffAtOnce(i int) {
+	s.cutOff([]int{i})
+	for _, p := range s.nodes {
+		p.miss(s.nodes[i])
+	}
+}
+
 func (s *netsplit) setLink(a, b int, isCut bool) { s.cut[a][b], s.cut[b][a] = isCut, isCut }
 
 func TestDeployBesideAHolderThatIsCutOffStartsNoSecondChild(t *testing.T) {
@@ -112,16 +120,17 @@ func TestHolderThatOnlyAThirdNodeReachesIsKept(t *testing.T) {
 	for name, then := range map[string]func(s *netsplit){
 		"for as long as that lasts": func(*netsplit) {},
 		"until that node has ended": func(s *netsplit) {
-			s.cutOff([]int{2})
+			s.cutOffAtOnce(2)
 			s.restart(1, 100*ms)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for lasts := 40 * sec; lasts < 44*sec; lasts += sec {
+			for lasts := 70 * sec; lasts < 74*sec; lasts += sec {
 				s := newNetsplit(t, 3, 2, 1)
 				s.proxy = true
 				holder := s.wantAll(2)
 				s.setLink(0, 2, true)
+				s.loseStream(holder)
 				s.pass(lasts)
 				s.runsOn(holder)
 				then(s)
@@ -137,6 +146,7 @@ func TestOtherIDsMoveBesideANodeThatOnlyAThirdNodeReaches(t *testing.T) {
 	s.proxy = true
 	s.wantAll(0)
 	s.setLink(0, 2, true)
+	s.loseStream(s.nodes[2])
 	s.pass(2 * patience)
 	s.release(s.nodes[0])
 	s.pass(moment)
@@ -150,10 +160,58 @@ func TestNextCoordinatorWaitsForANodeThatOnlyTheLastOneHasReached(t *testing.T) 
 	s.setLink(1, 2, true)
 	s.nodes[1].input(func() { s.nodes[1].node.timeOut(s.nodes[1].node.members.find(holder.name)) })
 	s.pass(time.Minute)
-	s.cutOff([]int{2})
+	s.cutOffAtOnce(2)
 	s.restart(0, 100*ms)
 	s.untilItRunsBeside(holder)
 	s.neverTwo()
+}
+
+// While the coordinator is away, the other nodes are replaced. Then the new holder is cut off, and the
+// only node that knows it is replaced again.
+func TestNodeThatWasAwayWaitsForAHolderThatNoNodeRemembers(t *testing.T) {
+	for _, wasFrozen := range []bool{false, true} {
+		s := newNetsplit(t, 3, 2, 1)
+		s.wantAll(1)
+		away := s.nodes[0]
+		away.frozen, away.paused = wasFrozen, wasFrozen
+		s.cutOff([]int{0})
+		s.restart(2, 10*sec)
+		s.restart(1, 10*sec)
+		s.pass(time.Minute)
+		holder := s.nodes[2]
+		s.runsOn(holder)
+
+		s.setLink(0, 1, false)
+		s.cutOffAtOnce(2)
+		s.nodes[1].kill()
+		away.wake()
+		s.restart(1, 0)
+		s.untilItRunsBeside(holder)
+		s.neverTwo()
+	}
+}
+
+func TestSmallerSideBelievesNoNodeThatHasNotNoticedTheNetsplit(t *testing.T) {
+	s := newNetsplit(t, 5, 3, 1)
+	stale := s.nodes[1].node.contacts(nil)
+	s.cutOff([]int{0, 1})
+	s.pass(10 * sec)
+	coordinator := s.nodes[0].node
+	if coordinator.receiveContacts(stale, true); coordinator.outsiders.completeSince != never {
+		t.Error("the coordinator takes its outsiders for complete")
+	}
+}
+
+func TestSiblingsStandInForANodeUntilItIsFoundSilent(t *testing.T) {
+	m := newMembers(Peer{Name: "self"}, 0)
+	unpinged := m.markListed(Peer{Name: "a1", Addr: "10.0.0.1:1", HostID: "a"}, 0)
+	sibling := m.markListed(Peer{Name: "a2", Addr: "10.0.0.1:2", HostID: "a"}, 0)
+	unpinged.contact.resetAnswerTimer(10 * sec) // the checks begin
+	for answeredAt, want := range map[time.Duration]time.Duration{8 * sec: 8 * sec, 20 * sec: 10 * sec} {
+		if sibling.contact.noteContact(answeredAt); m.lastContact(unpinged) != want {
+			t.Errorf("with an answer of its host at %v, the last contact is at %v, want %v", answeredAt, m.lastContact(unpinged), want)
+		}
+	}
 }
 
 func TestNetsplitBehindAProxyStopsTheHolder(t *testing.T) {
@@ -211,6 +269,19 @@ func TestKilledHolderIsReplacedAtOnceAndMissedByNoNode(t *testing.T) {
 		for _, p := range s.processes() {
 			s.expectWait(p, NoWait)
 		}
+	}
+}
+
+// memberlist still lists the killed node to the new one, which has never had a stream with it.
+func TestNewNodeDoesNotWaitForANodeThatHasJustBeenKilled(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.wantAll(0)
+	s.nodes[2].kill()
+	s.restart(1, 100*ms)
+	s.pass(10 * sec)
+	s.restart(0, 100*ms)
+	if s.pass(sec); len(s.holders()) != 1 {
+		t.Error("no child runs")
 	}
 }
 
