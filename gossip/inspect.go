@@ -68,10 +68,14 @@ func inspect(ask asker) (highlander.Report, error) {
 	report := highlander.Report{IDs: a.IDs, Pause: a.Pause}
 	report.Members, report.Missing = markSilent(a.Members, a.Silent)
 	quorums := quorumWarnings(a.Members)
+	hosts := countHeardHosts(a.Members, a.Silent)
 	for i := range report.Members {
 		m := &report.Members[i]
 		m.Hint, m.Warnings = a.Hints[m.Node], a.Warnings[m.Node]
 		m.Warnings.Quorum = quorums[m.Node]
+		if hosts.Quorum > 1 {
+			m.Hint = hosts.AddTo(m.Hint)
+		}
 	}
 	for i := range report.IDs { // the agent of this process may still use them
 		report.IDs[i].Checkpoint = bytes.Clone(report.IDs[i].Checkpoint)

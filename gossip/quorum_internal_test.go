@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"highlander/gossip/internal/coordinator"
+	"highlander/internal/hooks"
 )
 
 func TestQuorumWarnings(t *testing.T) {
@@ -35,6 +36,32 @@ func TestQuorumWarnings(t *testing.T) {
 		members[0].Quorum = test.own
 		if got := quorumWarnings(members)["n"]; got != test.want {
 			t.Errorf("%s: the warning is %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestHeardHostsAreCountedOnce(t *testing.T) {
+	for name, test := range map[string]struct {
+		addrs string // the first node is silent
+		ports bool
+		want  int
+	}{
+		"a silent host":           {addrs: "a:1 b:1 c:1", want: 2},
+		"a restarted node":        {addrs: "a:1 b:1 c:1 c:1", want: 2},
+		"several nodes on a host": {addrs: "a:1 b:1 b:2 c:1 c:2", ports: true, want: 2},
+		"a silent sibling":        {addrs: "a:1 a:2 b:1 c:1", ports: true, want: 3},
+	} {
+		var members []coordinator.Peer
+		for i, addr := range strings.Fields(test.addrs) {
+			p := coordinator.Peer{Name: strings.Repeat("n", i+1), Addr: addr, Quorum: 2}
+			if test.ports {
+				p.HostID = p.IP()
+			}
+			members = append(members, p)
+		}
+		got := countHeardHosts(members, []coordinator.SilentPeer{{Peer: members[0]}})
+		if want := (hooks.HostCount{Heard: test.want, Quorum: 2}); got != want {
+			t.Errorf("%s: the count is %+v, want %+v", name, got, want)
 		}
 	}
 }

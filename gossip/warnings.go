@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
+	"highlander/internal/hooks"
 )
 
 // This file has the highlander.MemberWarnings. Each node sends the warnings that only it knows of with
@@ -37,18 +38,15 @@ func (a *agent) warnings() map[string]highlander.MemberWarnings {
 // quorumWarnings returns, by name, why members could run a second child in a netsplit. A cluster in
 // which no node has a quorum has chosen that, and gets no warning.
 func quorumWarnings(members []coordinator.Peer) map[string]string {
-	byAddr, ips := map[string]coordinator.Peer{}, map[string]bool{}
-	highest := 0
-	for _, p := range members {
-		byAddr[p.Addr] = p // a restarted node may be listed beside its predecessor
-		ips[p.IP()] = true
-		highest = max(highest, p.Quorum)
-	}
+	highest := highestQuorum(members)
 	if highest == 0 {
 		return nil
 	}
 
-	hosts := coordinator.CountHosts(slices.Collect(maps.Values(byAddr)))
+	hosts, ips := countHosts(members), map[string]bool{}
+	for _, p := range members {
+		ips[p.IP()] = true
+	}
 	counted := "hosts"
 	if len(ips) < hosts {
 		counted = "nodes; with ports=8, the nodes of a host would count as one"
@@ -65,6 +63,29 @@ func quorumWarnings(members []coordinator.Peer) map[string]string {
 		}
 	}
 	return warnings
+}
+
+// countHeardHosts counts the hosts of the members that are not silent.
+func countHeardHosts(members []coordinator.Peer, silent []coordinator.SilentPeer) hooks.HostCount {
+	heard := slices.DeleteFunc(slices.Clone(members), func(p coordinator.Peer) bool {
+		return slices.ContainsFunc(silent, func(s coordinator.SilentPeer) bool { return s.Name == p.Name })
+	})
+	return hooks.HostCount{Heard: countHosts(heard), Quorum: highestQuorum(heard)}
+}
+
+func countHosts(members []coordinator.Peer) int {
+	byAddr := map[string]coordinator.Peer{}
+	for _, p := range members {
+		byAddr[p.Addr] = p // a restarted node may be listed beside its predecessor
+	}
+	return coordinator.CountHosts(slices.Collect(maps.Values(byAddr)))
+}
+
+func highestQuorum(members []coordinator.Peer) (highest int) {
+	for _, p := range members {
+		highest = max(highest, p.Quorum)
+	}
+	return highest
 }
 
 // sharedText is a text that one goroutine sets and others read.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 // problemsOfMembers returns one problem for each kind of warning that any member has.
@@ -13,6 +14,7 @@ func problemsOfMembers(members []highlander.Member) []Problem {
 	return slices.Concat(
 		problemOfWarnings(ClosedPort, members, func(w highlander.MemberWarnings) string { return w.Port }),
 		problemOfWarnings(UnsafeQuorum, members, func(w highlander.MemberWarnings) string { return w.Quorum }),
+		problemOfHostCount(members),
 		problemOfWarnings(BadFolder, members, func(w highlander.MemberWarnings) string { return w.Folder }),
 	)
 }
@@ -43,4 +45,26 @@ func problemOfWarnings(kind Kind, members []highlander.Member, textOf func(highl
 		texts = append(texts[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
 	return []Problem{{Kind: kind, Severity: kind.severity(), Subject: hosts, Detail: strings.Join(texts, "; ")}}
+}
+
+// problemOfHostCount returns the warning of an embedded cluster that cannot lose another host, or none.
+// It stays while the quorum is lost, or a further loss would end it. A cluster without a quorum works
+// down to its last node, whose ids have [NoStandby].
+func problemOfHostCount(members []highlander.Member) []Problem {
+	if len(members) == 0 {
+		return nil
+	}
+	count, hasQuorum := hooks.HostCountIn(members[0].Hint) // all members have the same
+	if !hasQuorum || count.Heard > count.Quorum {
+		return nil
+	}
+
+	var heard []string
+	for _, m := range members {
+		if m.SilentSince.IsZero() {
+			heard = append(heard, m.Node)
+		}
+	}
+	detail := fmt.Sprintf("work needs %d hosts for its quorum, and has %d (%s); start or add a host", count.Quorum, count.Heard, listHosts(heard))
+	return []Problem{{Kind: NoSpareHost, Severity: NoSpareHost.severity(), Subject: "cluster", Detail: detail}}
 }

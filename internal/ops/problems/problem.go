@@ -46,13 +46,14 @@ const (
 	ClosedPort   Kind = "closed port"
 	UnsafeQuorum Kind = "unsafe quorum"
 	BadFolder    Kind = "bad state folder"
+	NoSpareHost  Kind = "no spare host"
 )
 
 // The kinds by severity, the most urgent first.
 var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
 	warningKinds = []Kind{
-		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, BadFolder,
+		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, NoSpareHost, BadFolder,
 		BadRevision, RunSlow, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby,
 	}
 	byUrgency = slices.Concat(errorKinds, warningKinds)

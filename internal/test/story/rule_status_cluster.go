@@ -19,9 +19,13 @@ func (c *checker) checkClusterStatus() {
 		if side.IsCutOff {
 			want = problems.WorkPaused
 		}
-		if shown := side.problems(); !slices.ContainsFunc(shown, func(p problems.Problem) bool { return p.Kind == want }) {
-			c.failf("", side.At, "a side of the netsplit does not show %q, but %v (error: %v)", want, shown, side.Err)
+		if !side.shows(want) || !c.cluster.NoQuorum && !side.shows(problems.NoSpareHost) {
+			c.failf("", side.At, "a side of the netsplit does not show %q and %q, but %v (error: %v)", want, problems.NoSpareHost, side.problems(), side.Err)
 		}
+	}
+
+	for _, s := range c.Snapshots {
+		c.checkSpareHost(s)
 	}
 
 	end := last(c.Snapshots)
@@ -30,6 +34,27 @@ func (c *checker) checkClusterStatus() {
 			c.failf("", end.At, "all machines work, but status shows %q", p)
 		}
 	}
+}
+
+// checkSpareHost requires a warning exactly while the machines that are up cannot lose another. Events
+// bring back all machines but those without an idle process, whose replicas may leave for good.
+func (c *checker) checkSpareHost(s Snapshot) {
+	recently := Span{s.At - silenceTime - mergeTime, s.At}
+	machines, isSteady := map[int]bool{}, recently.From > 0 && s.Err == nil
+	for _, p := range filter(c.Processes, func(p *Process) bool { return p.overlaps(recently) }) {
+		machines[p.Host.machine()] = true
+		isSteady = isSteady && p.serving().covers(recently)
+	}
+	isSteady = isSteady && !slices.ContainsFunc(c.Events, recently.overlaps)
+
+	want := c.cluster.NoPorts && !c.cluster.NoQuorum && len(machines) <= quorum
+	if got := s.shows(problems.NoSpareHost); isSteady && got != want {
+		c.failf("", s.At, "replicas run on %d machines, but status shows %v", len(machines), s.problems())
+	}
+}
+
+func (s Snapshot) shows(kind problems.Kind) bool {
+	return slices.ContainsFunc(s.problems(), func(p problems.Problem) bool { return p.Kind == kind })
 }
 
 func (s Snapshot) problems() []problems.Problem {

@@ -45,3 +45,18 @@ func TestHourlyJobThatHangsAfterADeployIsSlow(t *testing.T) {
 		mustShow(t, j, "report", "")
 	})
 }
+
+func TestHostThatIsShutDownForGoodLeavesNoSpareHost(t *testing.T) {
+	s := Story{
+		Cluster:  Cluster{NoPorts: true},
+		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Replicas: replicasOn("a", "b", "c"),
+		Events:   []Event{{After: 15 * second, Action: Leave{0}}},
+		Quiet:    15 * second,
+	}
+	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
+		if before, after := j.Snapshots[0].problems(), last(j.Snapshots).problems(); len(before) != 0 || len(after) != 1 || after[0].Kind != problems.NoSpareHost {
+			t.Errorf("status shows %v with three hosts, and %v with two", before, after)
+		}
+	})
+}
