@@ -10,8 +10,13 @@ import (
 	"highlander/internal/hooks"
 )
 
-// tailSize is more than a cluster keeps of a run's output, so the line that it cuts is rarely shown.
-const tailSize = 4096
+const (
+	// tailSize is more than a cluster keeps of a run's output, so the line that it cuts is rarely shown.
+	tailSize = 4096
+
+	// minStdoutLines leaves standard error enough lines for a cause and a shortened stack trace.
+	minStdoutLines = 3
+)
 
 // Tail keeps the end of the output of a run. Its methods may be called concurrently, and a nil
 // Tail keeps nothing.
@@ -32,7 +37,7 @@ func (t *Tail) reset() {
 
 // String returns what has been kept so far. Two pipes do not tell in which order they were written,
 // and either may have the cause of a failure. So standard error comes last, and leaves standard
-// output up to half of the lines that a cluster keeps.
+// output at least minStdoutLines of the lines that a cluster keeps.
 func (t *Tail) String() string {
 	if t == nil {
 		return ""
@@ -43,7 +48,7 @@ func (t *Tail) String() string {
 	}
 
 	first, last := nonBlankLines(stdout), nonBlankLines(stderr)
-	room := hooks.MaxOutputLines - min(len(first), hooks.MaxOutputLines/2)
+	room := hooks.MaxOutputLines - min(len(first), minStdoutLines)
 	return strings.Join(append(first, last[max(0, len(last)-room):]...), "\n")
 }
 
@@ -52,31 +57,74 @@ func nonBlankLines(text string) []string {
 	return slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
 }
 
-// streamTail keeps the last tailSize bytes of one pipe.
+// streamTail keeps the last tailSize bytes of one pipe. Of a block of lines that are indented or begin
+// with "#", it keeps only the first and the last: many runtimes print the cause of a failure before its
+// stack trace. That happens while the lines arrive, because a trace may be longer than tailSize.
 type streamTail struct {
-	mu   sync.Mutex
-	data []byte
+	mu sync.Mutex
+
+	// The kept output consists of these three, in this order.
+	settled  []byte
+	blockEnd []byte // the last line so far of a block whose first line is settled
+	line     []byte // has no newline yet
+
+	isInBlock bool // the last complete line belongs to a block
 }
 
 // Write implements [io.Writer]. It never fails.
 func (t *streamTail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.data = append(t.data, p[max(0, len(p)-tailSize):]...)
-	if len(t.data) > 2*tailSize {
-		t.data = bytes.Clone(t.data[len(t.data)-tailSize:])
+	for part := range bytes.Lines(p) {
+		t.line = appendToTail(t.line, part)
+		if part[len(part)-1] == '\n' {
+			t.endLine()
+		}
 	}
 	return len(p), nil
 }
 
+func (t *streamTail) endLine() {
+	wasInBlock := t.isInBlock
+	if t.isInBlock = isBlockLine(t.line); t.isInBlock && wasInBlock {
+		t.blockEnd = append(t.blockEnd[:0], t.line...)
+	} else {
+		t.settled = appendToTail(appendToTail(t.settled, t.blockEnd), t.line)
+		t.blockEnd = t.blockEnd[:0]
+	}
+	t.line = t.line[:0]
+}
+
+// isBlockLine reports whether a line is indented or begins with "#", apart from its colours. A blank
+// line ends a block, because some programs indent their whole report, and set the cause apart in that way.
+func isBlockLine(line []byte) bool {
+	for bytes.HasPrefix(line, []byte("\x1b[")) {
+		_, line, _ = bytes.Cut(line, []byte("m"))
+	}
+	return len(bytes.TrimSpace(line)) > 0 && (line[0] == ' ' || line[0] == '\t' || line[0] == '#')
+}
+
+// appendToTail appends to a buffer of which only the last tailSize bytes matter.
+func appendToTail(tail, p []byte) []byte {
+	if tail = append(tail, lastBytes(p)...); len(tail) > 2*tailSize {
+		tail = append(tail[:0], lastBytes(tail)...)
+	}
+	return tail
+}
+
+func lastBytes(p []byte) []byte { return p[max(0, len(p)-tailSize):] }
+
 func (t *streamTail) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.data = nil
+	t.settled, t.blockEnd, t.line, t.isInBlock = nil, nil, nil, false
 }
 
 func (t *streamTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return string(t.data[max(0, len(t.data)-tailSize):])
+	if isBlockLine(t.line) { // it takes the place of blockEnd
+		return string(lastBytes(slices.Concat(t.settled, t.line)))
+	}
+	return string(lastBytes(slices.Concat(t.settled, t.blockEnd, t.line)))
 }
