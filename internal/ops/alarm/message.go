@@ -65,19 +65,31 @@ func ofDeaths(id highlander.IDStatus) Message {
 // ofStandstills returns one message for ids with the same kind of problem.
 func ofStandstills(ids []standstill) Message {
 	first := ids[0]
+	ids, printed := listOutput(ids)
+	output := ids[printed].problem.Output
+
 	var lines []string
 	for _, s := range ids[:min(len(ids), maxListed)] {
 		lines = append(lines, withSource(s.problem.String(), s.problem.Source))
 	}
-	lines[0] = strings.TrimSpace(lines[0] + "\n" + first.problem.Output)
+	lines[printed] = strings.TrimSpace(lines[printed] + "\n" + output)
 	if len(ids) > maxListed {
 		lines = append(lines, withNames(fmt.Sprintf("and %d more", len(ids)-maxListed), ids[maxListed:]))
 	}
 
 	// Commands of --on-failure may skip all but the first failure in a row, hence the 1.
 	p := first.problem
-	failure := cmp.Or(first.failure, &highlander.Failure{Node: first.node, Error: p.Detail, Output: p.Output, InRow: 1, Since: first.since})
-	return Message{ID: first.id, Kind: p.Kind, Text: strings.Join(lines, "\n"), Failure: *failure}
+	failure := *cmp.Or(first.failure, &highlander.Failure{Node: first.node, Error: p.Detail, InRow: 1, Since: first.since})
+	failure.Output = output
+	return Message{ID: first.id, Kind: p.Kind, Text: strings.Join(lines, "\n"), Failure: failure}
+}
+
+// listOutput moves the first id that has any output among the ids that a message spells out, and returns
+// its position. That is zero if no id has output.
+func listOutput(ids []standstill) (_ []standstill, position int) {
+	i := max(0, slices.IndexFunc(ids, func(s standstill) bool { return s.problem.Output != "" }))
+	position = min(i, maxListed-1)
+	return slices.Concat(ids[:position], ids[i:i+1], ids[position:i], ids[i+1:]), position
 }
 
 // withNames appends some ids to a text that counts them, unless they are too many.

@@ -16,3 +16,23 @@ func TestStandstillsNameTheirLines(t *testing.T) {
 		t.Errorf("got %q, want %q", m.Text, want)
 	}
 }
+
+func TestSharedMessageHasTheFirstOutputThatIsNotEmpty(t *testing.T) {
+	for printedFrom, want := range map[string]string{
+		"a": "a: failed\nwhy a\nb: failed\nc: failed\nand 2 more: d, e",
+		"b": "a: failed\nb: failed\nwhy b\nc: failed\nand 2 more: d, e",
+		"d": "a: failed\nb: failed\nd: failed\nwhy d\nand 2 more: c, e",
+	} {
+		var ids []standstill
+		for _, id := range []string{"a", "b", "c", "d", "e"} {
+			p := problems.Problem{Kind: problems.Failed, Subject: id}
+			if id >= printedFrom {
+				p.Output = "why " + id
+			}
+			ids = append(ids, standstill{id: id, problem: p})
+		}
+		if m := ofStandstills(ids); m.Text != want || m.ID != "a" || m.Failure.Output != "why "+printedFrom {
+			t.Errorf("got %+v, want the text %q", m, want)
+		}
+	}
+}
