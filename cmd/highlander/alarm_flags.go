@@ -24,12 +24,14 @@ Give --notify to every node. One of them runs it when a problem begins, once a d
 while it lasts, and about 10s after it is over. A problem is a worker that fails three
 times in a row, a run that fails for good, or another error of "highlander status"
 that lasts for ` + alarm.ReportAfter.String() + `. A take-over sends no message. The command gets a text in
-HIGHLANDER_MESSAGE, and "problem" or "recovered" in HIGHLANDER_STATE. A call that
-fails or takes ` + node.AlarmTimeout.String() + ` is repeated. To send one test message, put your command in
-place of echo, and keep this URL, which leaves your real cluster alone:
+HIGHLANDER_MESSAGE, the same as a JSON string in HIGHLANDER_MESSAGE_JSON, and "problem"
+or "recovered" in HIGHLANDER_STATE. A call that fails or takes ` + node.AlarmTimeout.String() + ` is repeated. To
+send one test message, put your command in place of the first echo, and keep this URL,
+which leaves your real cluster alone:
 
-  highlander run --cluster gossip:// --id test --restart no \
-    --notify 'echo "$HIGHLANDER_MESSAGE"' -- false
+  highlander serve --cluster gossip:// --id test --restart no \
+    --notify 'echo "$HIGHLANDER_MESSAGE"' \
+    -- sh -c 'echo A test; echo with \"quotes\"; exit 1'
 
 A node reports only its own work, so nobody sends a message when all nodes of an id
 are down. Also run "highlander status --strict" from your monitoring.`

@@ -3,11 +3,13 @@
 package e2e
 
 import (
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
 	"regexp"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -55,6 +57,30 @@ func TestNotifyOutlastsABadGatewayAndADeploy(t *testing.T) {
 			t.Errorf("the webhook was called %d times:\n%s", n, messages.all())
 		}
 	})
+}
+
+// Like an incoming webhook of Slack, the webhook refuses anything but JSON with a text.
+func TestTestMessageOfTheManualArrivesAsJSON(t *testing.T) {
+	_, err := exec.LookPath("curl")
+	suite.Need(t, "curl", err)
+	t.Parallel()
+	messages := newOutput(t, "the webhook")
+	webhook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var payload struct{ Text string }
+		if r.Header.Get("Content-Type") != "application/json" || json.NewDecoder(r.Body).Decode(&payload) != nil {
+			http.Error(w, "invalid_payload", http.StatusBadRequest)
+			return
+		}
+		messages.add(payload.Text, false)
+	}))
+	defer webhook.Close()
+
+	script := regexp.MustCompile(`https://\S+`).ReplaceAllString(manual.Block(t, "operate/alerts.md", "#!/bin/sh"), "--noproxy '*' "+webhook.URL)
+	example := strings.NewReplacer(
+		"highlander serve", `"$0" serve`, "gossip://", `"$1"`, "/etc/highlander/notify", `"$2"`,
+	).Replace(manual.Block(t, "operate/alerts.md", "highlander serve --cluster gossip://"))
+	startInShell(t, example, deployEmbedded(t).url("a"), script).exits(1)
+	messages.has("test: failed", "exited with code 1\nA test\nwith \"quotes\"")
 }
 
 // Each process lives for one run, as under another scheduler.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -206,6 +207,7 @@ func alarmEnviron(m alarm.Message) []string {
 	}
 
 	f := m.Failure
+	quoted, _ := json.Marshal(m.Text) // any string can be encoded
 	env := leaseEnviron(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
 		"HIGHLANDER_PROBLEM="+string(m.Kind),
 		"HIGHLANDER_ERROR="+f.Error,
@@ -215,6 +217,7 @@ func alarmEnviron(m alarm.Message) []string {
 		"HIGHLANDER_SINCE="+formatTime(f.Since),
 		"HIGHLANDER_TICK="+formatTime(f.Tick),
 		"HIGHLANDER_MESSAGE="+m.Text,
+		"HIGHLANDER_MESSAGE_JSON="+string(quoted),
 	)
 	return slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "HIGHLANDER_TOKEN=") })
 }
