@@ -88,23 +88,24 @@ func TestOutsideMonitorIsPingedWhileTheWorkIsBeingDone(t *testing.T) {
 	suite.Need(t, "curl", err)
 	t.Parallel()
 	example := manual.Block(t, "operate/alerts.md", "HIGHLANDER_CLUSTER=")
-	line := regexp.MustCompile(`\* \* \* \* \* highlander (status --strict .*) https://\S+`).FindStringSubmatch(example)[1]
+	line := regexp.MustCompile(`\* \* \* \* \* highlander (status --strict .*)`).FindStringSubmatch(example)[1]
+	line = regexp.MustCompile(`https://\S+`).ReplaceAllLiteralString(line, `--noproxy '*' "$2"`)
 
 	var pings atomic.Int32
 	monitor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { pings.Add(1) }))
 	defer monitor.Close()
 	d := deployOnRedis(t, "")
-	tick := func(code int) {
+	tick := func() { // it must never fail, or it would keep failing in a crontab that status reports on
 		t.Helper()
-		startInShell(t, `HIGHLANDER_CLUSTER=$1 "$0" `+line+` --noproxy '*' "$2"`, d.url("a"), monitor.URL).exits(code)
+		startInShell(t, `HIGHLANDER_CLUSTER=$1 "$0" `+line, d.url("a"), monitor.URL).exits(0)
 	}
 
 	node := startNode(t, d.url("a"), forever)
 	d.awaitProblem("a", "hello", problems.NoStandby)
-	tick(0)
+	tick()
 	node.signal(syscall.SIGTERM)
 	node.await(node.ended, "the node to end")
-	tick(1)
+	tick()
 	if n := pings.Load(); n != 1 {
 		t.Errorf("the monitor got %d pings, want 1", n)
 	}
