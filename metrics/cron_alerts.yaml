@@ -30,6 +30,14 @@ groups:
           summary: "a run of {{ $labels.id }} takes far longer than usual"
           description: "`highlander status` shows the node and the usual duration. `highlander cron stop` ends the run."
 
+      # It needs highlander_problem, too.
+      - alert: HighlanderJobHeldUp
+        expr: max by (id) (highlander_problem{kind=~"keeps skipping ticks|queued too long"}) == 1
+        for: 10m
+        annotations:
+          summary: "{{ $labels.id }} keeps skipping ticks, or is queued"
+          description: "`highlander status` names the run in its way."
+
       - alert: HighlanderJobClockAhead
         expr: min by (id) (highlander_cron_clock_ahead) == 1
         for: 5m

@@ -76,6 +76,20 @@ tests:
               description: "`highlander status` shows the node and the usual duration. `highlander cron stop` ends the run."
       - {eval_time: 18m, alertname: HighlanderJobSlow}
 
+  - name: a job keeps skipping ticks, and another is queued for a few minutes
+    interval: 1m
+    input_series:
+      - {series: 'highlander_problem{id="a", kind="keeps skipping ticks", severity="warning"}', values: "1x20"}
+      - {series: 'highlander_problem{id="b", kind="queued too long", severity="warning"}', values: "_x5 1x8 stale"}
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: HighlanderJobHeldUp
+        exp_alerts:
+          - exp_labels: {id: a}
+            exp_annotations:
+              summary: "a keeps skipping ticks, or is queued"
+              description: "`highlander status` names the run in its way."
+
   - name: the last tick is in the future
     interval: 1m
     input_series:

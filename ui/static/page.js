@@ -52,7 +52,7 @@ function draw() {
   update($("problems"), shorten("problems", state.problems.filter((problem) => problem.count > 1), shownLines, drawProblem));
   drawIDs();
   drawHosts();
-  update($("news"), state.news.length ? shorten("news", state.news, shownLines, drawNews) : make("li", { class: "none" }, "No change of holder, failed run or pause is known."));
+  update($("news"), state.news.length ? shorten("news", state.news, shownLines, drawNews) : make("li", { class: "none" }, "No change of holder, failed run, lost tick or pause is known."));
 }
 
 function drawHeadline({ severity, headline, error }) {

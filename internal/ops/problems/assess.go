@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"highlander"
@@ -52,6 +53,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := standingsIn(report)
+	heads := sync.OnceValue(func() queueHeads { return queueHeadsIn(report.IDs) }) // it decodes all jobs again
 	all := slices.Concat(cluster.problems(), problemsOfMembers(report.Members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {
 		id := &a.IDs[i]
@@ -71,6 +73,9 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			origin := cronline.OriginOf(id.Checkpoint)
 			p.Source, p.crontab = origin.Source, origin.Crontab
 			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
+			if isAboutQueue(p, *id) {
+				p = heads().explain(p, *id)
+			}
 			a.byID[id.ID] = p
 			all = append(all, p)
 		}

@@ -59,9 +59,19 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if run := decisiveRun(job); hasFailed(run) && !job.Paused {
 		add(failedRun(id, run))
 	}
+	if missed, found := missedTicks(job); found && !job.Paused {
+		detail := cmp.Or(missed.Error, "no node could start it in time")
+		add(Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: detail})
+	}
 	if slow, found := slowRun(job, now); found {
 		slow.Output = oldest.Output
 		add(slow)
+	}
+	if wait, found := longWait(id, job, now); found {
+		add(wait)
+	}
+	if skips, found := repeatedSkips(job); found {
+		add(skips)
 	}
 	if attempt := job.Running; attempt != nil && attempt.Outcome.IsFailure() && attempt.Attempts > 0 {
 		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
@@ -69,9 +79,6 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	}
 	if job.Paused {
 		add(pausedJob(job))
-	} else if missed, found := missedTicks(job); found {
-		detail := cmp.Or(missed.Error, "no node could start it in time")
-		add(Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: detail})
 	}
 	return problems
 }

@@ -80,7 +80,7 @@ func overlapOf(end highlander.LeaseEnd) time.Duration {
 type Item struct {
 	Time  time.Time `json:"time"`
 	Text  string    `json:"text"`
-	Bad   bool      `json:"bad,omitempty"` // the ids ran nowhere or twice afterwards, or their runs failed
+	Bad   bool      `json:"bad,omitempty"` // the ids ran nowhere or twice afterwards, their runs failed, or they lost ticks
 	Count int       `json:"count"`         // of ids
 }
 
@@ -99,7 +99,7 @@ func (c Change) item(count int) Item {
 	switch {
 	case c.job != 0:
 		item.Text = c.describeJobEvent(subject)
-		item.Bad = c.job == jobFailed || c.job == jobFailedAgain
+		item.Bad = slices.Contains([]jobEvent{jobFailed, jobFailedAgain, jobSkipped, jobMissed}, c.job)
 	case c.Finished:
 		item.Text = fmt.Sprintf("%s finished on %s", subject, c.From)
 	case c.Twice == HeldTwice:

@@ -18,6 +18,8 @@ const (
 	jobFailed      jobEvent = iota + 1
 	jobFailedAgain          // as in its run before
 	jobStopped              // a run, by an operator
+	jobSkipped              // Cause is "a tick" or "ticks"
+	jobMissed               // likewise
 	jobAcknowledged
 	jobPaused
 	jobResumed
@@ -25,9 +27,9 @@ const (
 	crontabResumed
 )
 
-// JobChanges returns the failed runs of a job, its last stop, reset and pause, and the last pause of its crontab,
-// as far as the cluster remembers them. Runs that have failed in a row are one change, so that a frequent
-// job does not fill the news.
+// JobChanges returns the failed runs and lost ticks of a job, its last stop, reset and pause, and the last
+// pause of its crontab, as far as the cluster remembers them. Runs that have failed in a row are one change,
+// and so are all skipped and all missed ticks, so that a frequent job does not fill the news.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
 	id = withLine(id, job.Line)
 	var changes []Change
@@ -57,6 +59,11 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 		add(id, f.Time, Story{job: jobFailed, From: f.Node, Cause: f.Error})
 	}
 
+	skippedAt, skipped := lostTicks(job, cron.Skipped)
+	add(id, skippedAt, Story{job: jobSkipped, Cause: skipped})
+	missedAt, missed := lostTicks(job, cron.Missed)
+	add(id, missedAt, Story{job: jobMissed, Cause: missed})
+
 	add(id, stopped, Story{job: jobStopped})
 	add(id, job.AcknowledgedAt, Story{job: jobAcknowledged})
 	add(id, job.PausedAt, Story{job: jobPaused})
@@ -66,11 +73,30 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 	return changes
 }
 
+// lostTicks returns when the latest series of ticks with an outcome began, or the zero time. The text has
+// no number, so that the jobs which one outage has hit can share a line.
+func lostTicks(job cron.Status, outcome cron.Outcome) (latest time.Time, text string) {
+	var count int64
+	for _, r := range job.Results {
+		if r.Outcome == outcome && !r.Manual {
+			latest, count = cmp.Or(latest, r.Tick), count+r.Ticks
+		}
+	}
+	if count == 1 {
+		return latest, "a tick"
+	}
+	return latest, "ticks"
+}
+
 // describeJobEvent returns the text of a change that [JobChanges] has returned.
 func (s Story) describeJobEvent(subject string) string {
 	switch s.job {
 	case jobStopped:
 		return "an operator stopped a run of " + subject
+	case jobSkipped:
+		return fmt.Sprintf("%s skipped %s: an earlier run was still going", subject, s.Cause)
+	case jobMissed:
+		return fmt.Sprintf("%s missed %s: no run could start in time", subject, s.Cause)
 	case jobAcknowledged:
 		return "an operator acknowledged the failure of " + subject
 	case jobPaused, crontabPaused:

@@ -38,10 +38,17 @@ func TestNewsTellsOfFailedRunsAndPauses(t *testing.T) {
 	}
 	expectLines(t, NewsOf(ids), func(item Item) string { return fmt.Sprint(item.Time.Sub(night), " ", item.Bad, " ", item.Text) },
 		"-1m0s true report (line 12) failed repeatedly, last on a#1: no disk",
+		"-2m0s true report (line 12) skipped a tick: an earlier run was still going",
 		"-5m0s false an operator stopped a run of report (line 12)",
 		"-6m0s false report moved from b#1 to a#1 after 6m0s: b#1 was stopped",
 		"-7m0s true report (line 12) failed on a#1: stopped after 1m0s",
 		"-20m0s false an operator resumed 30 ids",
 		"-30m0s false an operator paused 30 ids",
 		"-1h0m0s true recovered failed on b#1: no memory")
+}
+
+func TestNewsTellsOfLostTicksOnceForEachOutcome(t *testing.T) {
+	expectLines(t, NewsOf([]highlander.IDStatus{job(resultsOf("rtrsrmrs"))}), func(item Item) string { return fmt.Sprint(item.Time.Sub(night), " ", item.Text) },
+		"-4m0s x skipped ticks: an earlier run was still going",
+		"-6m0s x missed a tick: no run could start in time")
 }

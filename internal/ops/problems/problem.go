@@ -25,6 +25,8 @@ const (
 	// Of a scheduled job.
 	RunHangs   Kind = "run hangs"
 	RunSlow    Kind = "run is slow"
+	SkipsTicks Kind = "keeps skipping ticks"
+	LongQueued Kind = "queued too long"
 	RunFailed  Kind = "last run failed"
 	TickMissed Kind = "last tick missed"
 	Overdue    Kind = "overdue"
@@ -54,7 +56,7 @@ var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
 	warningKinds = []Kind{
 		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, NoSpareHost, BadFolder,
-		BadRevision, RunSlow, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby,
+		BadRevision, RunSlow, LongQueued, SkipsTicks, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby,
 	}
 	byUrgency = slices.Concat(errorKinds, warningKinds)
 )

@@ -127,7 +127,7 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		problems.CopiesDiffer: "copies differ", problems.WorkPaused: "new work paused", problems.RidingOut: "riding out",
 		problems.Unreachable: "unreachable", alarm.NoAnswer: "cluster does not answer",
 		problems.ClosedPort: "closed port", problems.UnsafeQuorum: "unsafe quorum", problems.BadFolder: "bad state folder",
-		problems.NoSpareHost: "no spare host",
+		problems.NoSpareHost: "no spare host", problems.SkipsTicks: "keeps skipping ticks", problems.LongQueued: "queued too long",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)

@@ -77,6 +77,9 @@ func (d dice) story(c Cluster) Story {
 	}
 	if s.Program.Crontab != nil && d.chance(35) {
 		s.Program.Crontab.MaxRuns = oneOf(d, 1, 1, 2)
+		if d.chance(50) {
+			d.addLongQueue(s.Program.Crontab)
+		}
 	}
 	return s
 }

@@ -3,6 +3,7 @@ package story
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // addCrontab gives a story a named crontab, and events for it.
@@ -60,6 +61,17 @@ func (d dice) addLostMount(s *Story) {
 		s.Program.Crontab.Lines[i].NeedsMount = true
 	}
 	d.insertEvent(s, Unmount{oneOf(d, hosts[:2]...), d.between(20*second, 90*second)})
+}
+
+// addLongQueue adds lines that take all slots for over a minute, and a line that waits behind them.
+func (d dice) addLongQueue(c *Crontab) {
+	add := func(id string, takes time.Duration) {
+		c.Lines = append(c.Lines, Line{Job: Job{Child: Child{ID: id, NeedsMount: c.needsMount()}, Every: 2 * minute, Takes: takes}})
+	}
+	for i := range c.MaxRuns {
+		add(fmt.Sprint("long", i), oneOf(d, 70*second, 110*second))
+	}
+	add("waiting", second)
 }
 
 func (d dice) line(id string) Line {

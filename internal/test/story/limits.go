@@ -43,6 +43,7 @@ const (
 	crashLoopFailures = 3
 	hangsAfterTicks   = 3
 	overdueAfter      = time.Minute
+	maxQueueTime      = time.Minute
 	minRecoveryTime   = 10 * time.Second
 	maxRecoveryTime   = 10 * time.Minute
 	slowFactor        = 5

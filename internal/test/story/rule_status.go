@@ -40,6 +40,7 @@ func (c *checker) checkStatus() {
 			c.checkLastFailure(child, statusOf(child.ID))
 			c.checkLosses(statusOf(child.ID))
 		}
+		c.checkLostTicks(snapshot, statusOf)
 		c.checkCopies(statusOf(crontabName))
 		for _, id := range snapshot.IDs {
 			if strings.HasPrefix(id.ID, crontabName) {

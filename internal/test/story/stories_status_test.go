@@ -2,6 +2,7 @@ package story
 
 import (
 	"testing"
+	"time"
 
 	"highlander/internal/ops/problems"
 )
@@ -59,4 +60,29 @@ func TestHostThatIsShutDownForGoodLeavesNoSpareHost(t *testing.T) {
 			t.Errorf("status shows %v with three hosts, and %v with two", before, after)
 		}
 	})
+}
+
+func TestDispatcherThatOutlastsItsTickKeepsSkipping(t *testing.T) {
+	dispatcher := func(id string) Job { return Job{Child: Child{ID: id}, Every: minute, Takes: minute + 900*ms} }
+	s := Story{
+		Program:  Program{Crontab: &Crontab{Lines: []Line{{Job: dispatcher("plain")}, {Job: dispatcher("overlapping"), Overlap: true}}}},
+		Replicas: replicasOn("a", "b"),
+		Quiet:    4*minute + 30*second,
+	}
+	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) {
+		mustShow(t, j, "shop/plain", problems.SkipsTicks)
+		mustShow(t, j, "shop/overlapping", "")
+	})
+}
+
+func TestJobBehindLongRunsIsQueuedTooLong(t *testing.T) {
+	line := func(id string, takes time.Duration) Line {
+		return Line{Job: Job{Child: Child{ID: id}, Every: 10 * minute, Takes: takes}}
+	}
+	s := Story{
+		Program:  Program{Crontab: &Crontab{MaxRuns: 2, Lines: []Line{line("export", 8*minute), line("sync", 8*minute), line("backup", second)}}},
+		Replicas: replicasOn("a", "b"),
+		Quiet:    21*minute + 10*second,
+	}
+	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) { mustShow(t, j, "shop/backup", problems.LongQueued) })
 }

@@ -178,6 +178,7 @@ func (j Job) activity(now time.Time) string {
 		running = "running for " + max(0, now.Sub(oldest.Started)).Round(time.Second).String()
 	}
 	switch awaitsRetry := j.Running != nil && j.Running.Outcome != ""; {
+	case j.Problem == problems.LongQueued: // the problem says so
 	case j.Queued, awaitsRetry && j.RetryAt.Before(now):
 		waiting = "queued"
 	case awaitsRetry:

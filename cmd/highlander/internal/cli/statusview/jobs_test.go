@@ -50,6 +50,7 @@ func TestJobListShowsTheProblemsOfStatus(t *testing.T) {
 		"a run outlasts two ticks":   {outlasting(2), "", "running for 3m0s"},
 		"a run outlasts three ticks": {outlasting(3), problems.RunHangs, "running for 4m0s, run hangs"},
 		"a tick has not started":     {storedJob(-3*m, -2*m), problems.Overdue, "overdue by 2m0s"},
+		"queued for long":            {storedJob(-3*m, -2*m, fmt.Sprintf(`"queued":%d`, noon.Add(-2*m).UnixMilli())), problems.LongQueued, "queued too long"},
 		"no holder":                  {vacant, problems.NoHolder, "no holder"},
 		"no standby":                 {alone, problems.NoStandby, "no standby"},
 		"the clocks differ a little": {storedJob(m/2, m), "", "waiting"},

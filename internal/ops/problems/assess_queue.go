@@ -1,0 +1,104 @@
+package problems
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/crontab/cronline"
+)
+
+// maxQueueTime is how long a run may wait for other runs of its crontab before that is a warning.
+const maxQueueTime = time.Minute
+
+// longWait returns the problem of a job that has been queued for too long. [queueHeads.explain] adds
+// the details, which are in the records of other jobs.
+func longWait(id highlander.IDStatus, job cron.Status, now time.Time) (_ Problem, found bool) {
+	since, isQueued := queuedSince(job)
+	if since.Before(id.Holder.Since) { // a tick that has waited for a holder was not in a queue
+		since = id.Holder.Since
+	}
+	return Problem{Kind: LongQueued, Since: since}, isQueued && now.Sub(since) >= maxQueueTime
+}
+
+// queuedSince returns since when a job has been waiting to start an attempt.
+func queuedSince(job cron.Status) (_ time.Time, isQueued bool) {
+	run := job.Running
+	switch {
+	case run == nil:
+		return job.Next, job.Queued
+	case run.Attempts == 0:
+		return run.Tick, job.Queued
+	case run.Outcome != "": // only a line of a crontab has a queue for its retry
+		return job.RetryAt, job.Crontab != "" || job.Line > 0
+	}
+
+	// Runs overlap. Each tick that waits is replaced by the next one, and is then missed.
+	since := job.Next
+	if len(job.Results) > 0 && job.Results[0].Outcome == cron.Missed {
+		since = job.Results[0].Tick
+	}
+	if since.Before(run.Started) {
+		since = run.Started
+	}
+	return since, job.Queued
+}
+
+// queueHeads has the runs that others may be queued behind, the oldest first, with one run for each job.
+type queueHeads []queueHead
+
+type queueHead struct {
+	id, holder, crontab string
+	started             time.Time
+}
+
+func queueHeadsIn(ids []highlander.IDStatus) (heads queueHeads) {
+	for _, id := range ids {
+		job, _ := cron.DecodeStatus(id.Checkpoint) // any other id has no runs
+		run, isGoing := oldestGoingRun(job)
+		if !isGoing || id.Holder.Node == "" {
+			continue
+		}
+		if schedule, _ := cron.Parse(job.Schedule, nil); !cronline.KindOf(schedule).OpenEnded { // nothing waits for @reboot
+			heads = append(heads, queueHead{id.ID, id.Holder.Node, job.Crontab, run.Started})
+		}
+	}
+	slices.SortStableFunc(heads, func(a, b queueHead) int { return a.started.Compare(b.started) })
+	return heads
+}
+
+// isAboutQueue reports whether a problem is that of a job which waits in a queue.
+func isAboutQueue(p Problem, id highlander.IDStatus) bool {
+	if p.Kind != TickMissed {
+		return p.Kind == LongQueued
+	}
+	job, _ := cron.DecodeStatus(id.Checkpoint) // it has been decoded for the problem
+	return job.Queued
+}
+
+// explain adds to the problem of a queued job which runs are in its way, and the remedy. These are the
+// runs on its node, and those of its crontab that still drain on another node.
+func (heads queueHeads) explain(p Problem, id highlander.IDStatus) Problem {
+	var names []string
+	for _, head := range heads {
+		if head.holder == id.Holder.Node || head.crontab != "" && head.crontab == p.crontab {
+			names = append(names, fmt.Sprintf("%s (running since %s)", head.id, Time(head.started)))
+		}
+	}
+	if more := len(names) - maxNamed; more > 0 {
+		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+	}
+
+	if p.Detail != "" {
+		p.Detail += "; the next tick waits "
+	}
+	if len(names) == 0 {
+		p.Detail += "on " + Host(id.Holder.Node) + "; see the log of that node"
+	} else {
+		p.Detail += "behind " + strings.Join(names, ", ") + "; end a run with highlander cron stop, set a --timeout, or raise --max-runs"
+	}
+	return p
+}
