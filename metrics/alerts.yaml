@@ -77,6 +77,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been unable to run {{ $labels.id }} for 15 minutes"
 
+      - alert: HighlanderNoSpareHost
+        expr: max(highlander_problem{kind="no spare host"}) == 1
+        for: 10m # longer than a reboot
+        annotations:
+          summary: "the embedded cluster cannot lose another host"
+
       # As client-go's leader election has it, for dashboards that know it.
       - record: leader_election_master_status
         expr: label_replace(highlander_running, "name", "$1", "id", "(.+)")

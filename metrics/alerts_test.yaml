@@ -197,6 +197,17 @@ tests:
           - exp_labels: {id: a, instance: "y"}
             exp_annotations: {summary: "y has been unable to run a for 15 minutes"}
 
+  - name: a host reboots, and later stays away
+    interval: 1m
+    input_series:
+      - {series: 'highlander_problem{kind="no spare host", severity="warning"}', values: "1x5 stale _x3 1x20"}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: HighlanderNoSpareHost}
+      - eval_time: 22m
+        alertname: HighlanderNoSpareHost
+        exp_alerts:
+          - exp_annotations: {summary: "the embedded cluster cannot lose another host"}
+
   - name: dashboards of client-go know it by another name
     interval: 15s
     input_series:
