@@ -23,7 +23,7 @@ take over each id.
 
 Healthy jobs are summed up; "highlander cron list" shows each job and its runs.
 A long status repeats its verdict in the last line. --json has all details,
-including the fencing tokens.
+including the output of past failures and the fencing tokens.
 
 Status does not join the cluster: it queries the server, or any node of an
 embedded cluster. Without --strict or --check, it exits with 0 whenever the

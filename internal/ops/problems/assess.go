@@ -165,7 +165,7 @@ func nameMembers(group []Problem) string {
 	crontab := group[0].crontab
 	if crontab == "" || slices.ContainsFunc(group, func(p Problem) bool { return p.crontab != crontab || p.Line == 0 }) {
 		for _, p := range group[:maxNamed] {
-			names = append(names, withLine(p.Subject, p.Line))
+			names = append(names, WithLine(p.Subject, p.Line))
 		}
 		return strings.Join(names, ", ") + ", ..."
 	}
@@ -179,8 +179,8 @@ func nameMembers(group []Problem) string {
 	return crontab + ", lines " + strings.Join(names, ", ")
 }
 
-// withLine returns a text such as "report (line 12)", or only the id if it has no line in a crontab.
-func withLine(id string, line int) string {
+// WithLine returns a text such as "report (line 12)", or only the id if it has no line in a crontab.
+func WithLine(id string, line int) string {
 	if line == 0 {
 		return id
 	}

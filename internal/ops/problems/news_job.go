@@ -31,7 +31,7 @@ const (
 // pause of its crontab, as far as the cluster remembers them. Runs that have failed in a row are one change,
 // and so are all skipped and all missed ticks, so that a frequent job does not fill the news.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
-	id = withLine(id, job.Line)
+	id = WithLine(id, job.Line)
 	var changes []Change
 	add := func(subject string, at time.Time, story Story) {
 		if !at.IsZero() {

@@ -51,11 +51,11 @@ func TestFailureOfAJobIsAProblemAndOutlastsItsResult(t *testing.T) {
 
 		must(t, os.WriteFile(repaired, nil, 0o600))
 		d.awaitJobs("a", 1, "ten runs that succeed", func(job cron.Status) bool { return job.Counts.Succeeded >= cron.MaxResults })
-		d.awaitStatus("a", 0, "LAST FAILURES\n", "report "+failure, "  | no <paper>\n")
+		d.awaitStatus("a", 0, "LAST FAILURES\n", "report "+failure+"\n")
 
 		var v statusview.View
 		must(t, json.Unmarshal([]byte(awaitOutput(t, d.statusArgs("a", "--json"), 0)), &v))
-		if f := v.IDs[0].Failure; f.ExitCode != 3 || f.InRow != 0 || v.Severity != problems.Warning {
+		if f := v.IDs[0].Failure; f.ExitCode != 3 || !strings.Contains(f.Output, "no <paper>") || f.InRow != 0 || v.Severity != problems.Warning {
 			t.Errorf("the severity is %s, and the failure %+v", v.Severity, *f)
 		}
 	})

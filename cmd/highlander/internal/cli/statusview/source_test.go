@@ -24,7 +24,7 @@ func TestLinesOfACrontabAreNamed(t *testing.T) {
 			}
 		}
 	}
-	expect(view.Text(), "on a: no disk\n  line 12: ./report\\x1b[2J\n", "on a: no route\n  line 3\n")
+	expect(view.Text(), "on a: no disk\n  line 12: ./report\\x1b[2J\n", "secret (line 3) on a: no route\n")
 	expect(list.Text(), "  LINE  COMMAND\n", "last run failed  12    ./report\\x1b[2J\n", "  3     -\n", "  -     -\n", "0 skipped; line 12: ./report\\x1b[2J\n")
 	for _, value := range []any{view.Problems[0], view.IDs[0], list.Jobs[0]} {
 		text, _ := jsonLine(value) // after an error it lacks the fields

@@ -57,39 +57,65 @@ func section(heading, lines string) string {
 	return heading + "\n" + lines
 }
 
+// problemLines shows an output that several problems have only with the first of them.
 func problemLines(all []problems.Problem) string {
 	var text strings.Builder
+	shownFor := map[string]string{} // subjects by output
 	for _, p := range all {
-		text.WriteString(wrap(p.String(), indent) + sourceLine(p.Source) + quoteOutput(p.Output))
+		text.WriteString(wrap(p.String(), indent) + sourceLine(p.Source))
+		if first, isShown := shownFor[p.Output]; isShown {
+			text.WriteString(wrap("  the same output as "+first, indent))
+		} else if p.Output != "" {
+			shownFor[p.Output] = p.Subject
+			text.WriteString(quoteOutput(p.Output))
+		}
 	}
 	return text.String()
 }
 
-// failureLines has the latest failures that no problem describes.
+// failureLines has the latest failures that no problem describes, with one line for each error.
 func (v View) failureLines() string {
 	ids := slices.DeleteFunc(slices.Clone(v.IDs), func(id ID) bool {
 		return id.Failure == nil || strings.HasSuffix(id.problem.Detail, id.Failure.Error)
 	})
 	slices.SortStableFunc(ids, func(a, b ID) int { return b.Failure.Time.Compare(a.Failure.Time) })
 
-	var text strings.Builder
-	for _, id := range ids[:min(len(ids), maxFailures)] {
-		f, output := id.Failure, id.Failure.Output
-		if id.isJob { // "cron list" has the rest
-			output = lastLine(output)
+	var causes []string
+	idsWith := map[string][]ID{}
+	for _, id := range ids {
+		cause := id.Failure.Error
+		if idsWith[cause] == nil {
+			causes = append(causes, cause)
 		}
-		line := fmt.Sprintf("%s  %s on %s: %s", localTime(f.Time), id.ID, problems.Host(f.Node), f.Error)
-		text.WriteString(wrap(line, indent) + sourceLine(id.Source) + quoteOutput(output))
+		idsWith[cause] = append(idsWith[cause], id)
 	}
-	if len(ids) > maxFailures {
-		fmt.Fprintf(&text, "and %d earlier ones: see --json\n", len(ids)-maxFailures)
+
+	var text strings.Builder
+	for _, cause := range causes[:min(len(causes), maxFailures)] {
+		text.WriteString(wrap(failureLine(idsWith[cause]), indent))
+	}
+	if len(causes) > maxFailures {
+		fmt.Fprintf(&text, "and %d earlier ones: see --json\n", len(causes)-maxFailures)
 	}
 	return text.String()
 }
 
-func lastLine(text string) string {
-	text = strings.TrimSpace(text)
-	return text[strings.LastIndex(text, "\n")+1:]
+// failureLine describes ids that have failed with the same error. It has the time and the host of the first.
+func failureLine(ids []ID) string {
+	var names []string
+	for _, id := range ids[:min(len(ids), maxAlike)] {
+		names = append(names, problems.WithLine(id.ID, id.Line))
+	}
+	subject := strings.Join(names, ", ")
+	if len(ids) > maxAlike {
+		subject += fmt.Sprintf(" and %d more", len(ids)-maxAlike)
+	}
+	if len(ids) > 1 {
+		subject += ", last"
+	}
+
+	f := ids[0].Failure
+	return fmt.Sprintf("%s  %s on %s: %s", localTime(f.Time), subject, problems.Host(f.Node), f.Error)
 }
 
 // sourceLine says which line of a crontab the text above it is about, if any.

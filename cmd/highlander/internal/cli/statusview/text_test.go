@@ -82,7 +82,7 @@ func TestStatusSumsUpWhatNeedsNoAttention(t *testing.T) {
 		vacant.IDs[i].Holder = highlander.Holder{}
 	}
 	silent.Members[3].SilentSince = noon
-	recovered.IDs[1].Failure = &highlander.Failure{Time: noon, Error: "code 1", Output: "reading\nno disk\n"}
+	recovered.IDs[1].Failure = &highlander.Failure{Time: noon, Node: "web#1", Error: "code 1", Output: "reading\nno disk\n"}
 	mixed.IDs[1].Holder.Next, mixed.IDs[2].Holder.Node = "db#1", "db#1"
 
 	for name, c := range map[string]struct {
@@ -93,7 +93,7 @@ func TestStatusSumsUpWhatNeedsNoAttention(t *testing.T) {
 		"five jobs fail": {busyHost("web", 5, highlander.Failure{}), []string{`(^shop/job-\d .* last run failed\n){5}shop/\* \(20 jobs\)`}},
 		"no holder":      {vacant, []string{`^shop/\* \(25 jobs\) +no holder$`}},
 		"a silent node":  {silent, []string{`^web#0+3 .* silent since`}},
-		"a past failure": {recovered, []string{`code 1\n  line 1\n  \| no disk$`}},
+		"a past failure": {recovered, []string{`^LAST FAILURES\n.* UTC  shop/job-1 \(line 1\) on web: code 1\n\n`}},
 		"several hosts":  {mixed, []string{`^shop/\* \(24 jobs\) .* \(various\)$`, `^shop/job-2 +db `}},
 	} {
 		text := New(c.report, noon).Text()
@@ -127,5 +127,34 @@ func TestLongStatusFitsAndEndsWithTheHeadline(t *testing.T) {
 		if !strings.HasSuffix(text, "\n"+v.Headline+"\n") {
 			t.Fatalf("the headline is not at the end of\n%s", text)
 		}
+	}
+}
+
+func TestEqualErrorsAreShownOnce(t *testing.T) {
+	var report highlander.Report
+	add := func(id string, f highlander.Failure) {
+		f.Node, f.Time, f.Output = "a#1", noon.Add(-time.Duration(len(report.IDs))*time.Second), "trace of "+f.Error
+		report.IDs = append(report.IDs, highlander.IDStatus{ID: id, Holder: highlander.Holder{Node: "a#1", Next: "b#1"}, Failure: &f})
+	}
+	for _, id := range []string{"m1", "m2", "m3", "m4", "m5"} {
+		add(id, highlander.Failure{Error: "no route"})
+	}
+	add("report", highlander.Failure{Error: "no disk"})
+	add("queue", highlander.Failure{Error: "refused", InRow: 1})
+	add("webhooks", highlander.Failure{Error: "refused", InRow: 1})
+
+	const want = `PROBLEMS
+queue: failed recently at 2027-03-01 11:59:54 UTC, on a: refused
+  | trace of refused
+webhooks: failed recently at 2027-03-01 11:59:53 UTC, on a: refused
+  the same output as queue
+
+LAST FAILURES
+2027-03-01 12:00:00 UTC  m1, m2, m3 and 2 more, last on a: no route
+2027-03-01 11:59:55 UTC  report on a: no disk
+
+`
+	if got := New(report, noon).Text(); !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
