@@ -69,9 +69,12 @@ func (r *row) statusToAssess(s sighting) highlander.IDStatus {
 }
 
 func twoHoldersProblem(holders []highlander.Holder) problems.Problem {
-	var hosts []string
+	var nodes, hosts []string
 	for _, h := range holders {
-		hosts = append(hosts, problems.Host(h.Node))
+		nodes = append(nodes, h.Node)
+	}
+	for _, node := range nodes {
+		hosts = append(hosts, problems.NameAmong(node, nodes...))
 	}
 	latest := slices.MaxFunc(holders, func(a, b highlander.Holder) int { return a.Since.Compare(b.Since) })
 	return problems.Problem{

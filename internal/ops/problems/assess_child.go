@@ -55,7 +55,7 @@ func recentOverlap(id highlander.IDStatus, now time.Time) Problem {
 	other := id.Holder.Node
 	for _, end := range id.History {
 		if !end.OverlapSince.IsZero() && now.Sub(end.Time) < overlapShownFor {
-			detail := fmt.Sprintf("on %s and %s for %v", Host(end.Node), Host(other), overlapOf(end))
+			detail := fmt.Sprintf("on %s and %s for %v", NameAmong(end.Node, other), NameAmong(other, end.Node), overlapOf(end))
 			return Problem{Kind: overlapKind(id), Since: end.OverlapSince, isEvent: true, Detail: detail}
 		}
 		other = end.Node

@@ -5,6 +5,7 @@ package problems
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,16 @@ func Priority(priority int64) string {
 // Host returns the name of a node without the part that tells its starts apart.
 func Host(node string) string {
 	host, _, _ := strings.Cut(node, "#")
+	return host
+}
+
+// NameAmong returns the host of a node. If another of the nodes is on that host too, it adds the
+// beginning of the rest of the name, as in "vm#3fa1". The page has the same rule.
+func NameAmong(node string, nodes ...string) string {
+	host := Host(node)
+	if slices.ContainsFunc(nodes, func(other string) bool { return other != node && Host(other) == host }) {
+		return node[:min(len(node), len(host)+len("#3fa1"))]
+	}
 	return host
 }
 

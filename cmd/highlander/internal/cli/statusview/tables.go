@@ -95,9 +95,13 @@ func idRow(ids []ID) []string {
 		}
 		return cell(first)
 	}
-	next := common(func(id ID) string { return problems.Host(id.Holder.Next) })
+	holder := problems.Host(first.Holder.Node)
+	if !slices.ContainsFunc(ids, func(id ID) bool { return id.Holder.Node != first.Holder.Node }) {
+		holder = problems.NameAmong(first.Holder.Node, first.Holder.Next)
+	}
+	next := common(func(id ID) string { return problems.NameAmong(id.Holder.Next, id.Holder.Node) })
 	meta := common(func(id ID) string { return id.Holder.Meta })
-	return []string{name, problems.Host(first.Holder.Node), localTime(first.since()), next, common(ID.priorities), first.state(), meta}
+	return []string{name, holder, localTime(first.since()), next, common(ID.priorities), first.state(), meta}
 }
 
 // groupAlike returns the items of each row. More than maxAlike items with the same key share the row

@@ -22,8 +22,8 @@ const (
 // screenLines is how many lines a terminal of 24 rows shows above its prompt.
 const screenLines = 23
 
-// nodeSuffix matches the part of a node's name that follows its host.
-var nodeSuffix = regexp.MustCompile(`#[0-9a-f]{16}\b`)
+// nodeName matches the full name of a node.
+var nodeName = regexp.MustCompile(`[^\s#]+#[0-9a-f]{16}\b`)
 
 // Text returns the view for people, the most urgent part first. A text that may scroll repeats
 // the headline at its end.
@@ -147,9 +147,15 @@ func quoteOutput(output string) string {
 func (v View) newsLines() string {
 	var text strings.Builder
 	for _, item := range v.News[:min(len(v.News), maxNewsLines)] {
-		text.WriteString(wrap(localTime(item.Time)+"  "+nodeSuffix.ReplaceAllString(item.Text, ""), indent))
+		text.WriteString(wrap(localTime(item.Time)+"  "+shortenNodes(item.Text), indent))
 	}
 	return text.String()
+}
+
+// shortenNodes shortens the names of the nodes in a sentence.
+func shortenNodes(text string) string {
+	nodes := nodeName.FindAllString(text, -1)
+	return nodeName.ReplaceAllStringFunc(text, func(node string) string { return problems.NameAmong(node, nodes...) })
 }
 
 func localTime(t time.Time) string {

@@ -89,7 +89,7 @@ func TestStatusSumsUpWhatNeedsNoAttention(t *testing.T) {
 		report highlander.Report
 		want   []string
 	}{
-		"healthy":        {healthy(), []string{`^web \(4 nodes\) .* 26$`, `^shop .*\nshop/\* \(25 jobs\) +web .* web\n\n"highlander cron list.*\n\z`}},
+		"healthy":        {healthy(), []string{`^web \(4 nodes\) .* 26$`, `^shop .*\nshop/\* \(25 jobs\) +web#0000 .* web#0000\n\n"highlander cron list.*\n\z`}},
 		"five jobs fail": {busyHost("web", 5, highlander.Failure{}), []string{`(^shop/job-\d .* last run failed\n){5}shop/\* \(20 jobs\)`}},
 		"no holder":      {vacant, []string{`^shop/\* \(25 jobs\) +no holder$`}},
 		"a silent node":  {silent, []string{`^web#0+3 .* silent since`}},
@@ -156,5 +156,23 @@ LAST FAILURES
 `
 	if got := New(report, noon).Text(); !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestReplicasOfOneHostAreToldApart(t *testing.T) {
+	const first, second, other = "vm#1111aaaaaaaaaaaa", "vm#2222aaaaaaaaaaaa", "db#3333aaaaaaaaaaaa"
+	text := New(highlander.Report{IDs: []highlander.IDStatus{{
+		ID: "mailer", Holder: highlander.Holder{Node: second, Next: first, Since: noon},
+		History: []highlander.LeaseEnd{{Time: noon, Node: first, Reason: "moved"}, {Time: noon.Add(-time.Hour), Node: other, Reason: "stopped"}},
+	}}}, noon).Text()
+
+	for _, want := range []string{
+		"mailer moved from vm#1111 to vm#2222: vm#1111 was asked to move it\n",
+		"mailer moved from db to vm: db was stopped\n",
+		"mailer  vm#2222  2027-03-01 12:00:00 UTC  vm#1111\n",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing in\n%s", want, text)
+		}
 	}
 }
