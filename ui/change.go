@@ -22,7 +22,8 @@ const (
 // changeFunc changes something in the cluster, as two values of a form say.
 type changeFunc func(ctx context.Context, first, second string) error
 
-// change returns a handler that calls f with the named values of a form, or refuses if f is nil.
+// change returns a handler that calls f with the named values of a form, or refuses if f is nil. The
+// second name is empty for a change that takes one value.
 func change(log *slog.Logger, f changeFunc, first, second string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if f == nil {
@@ -71,6 +72,14 @@ func logPress(log *slog.Logger, r *http.Request, err error, fields ...string) {
 		add("error", err.Error())
 	}
 	log.LogAttrs(r.Context(), slog.LevelInfo, "a button was pressed", attrs...)
+}
+
+// forgetID adapts [Options.Forget], which may be nil.
+func forgetID(forget func(ctx context.Context, id string) error) changeFunc {
+	if forget == nil {
+		return nil
+	}
+	return func(ctx context.Context, id, _ string) error { return forget(ctx, id) }
 }
 
 // controlJob returns the function that applies an action to a job, or nil without a client.

@@ -76,3 +76,21 @@ func TestPressIsLoggedWithItsSenderAndWithoutPasswords(t *testing.T) {
 		t.Errorf("the log is %q, want %q and no password", got, want)
 	}
 }
+
+func TestForgetNeedsItsOption(t *testing.T) {
+	var forgotten []string
+	forget := func(_ context.Context, id string) error {
+		forgotten = append(forgotten, id)
+		return nil
+	}
+	for want, options := range map[int]ui.Options{http.StatusForbidden: {}, http.StatusNoContent: {Forget: forget, Logger: suite.Logger()}} {
+		answer := httptest.NewRecorder()
+		newPage(t, ui.Of(highlandertest.New().Node("a")), options).ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/api/forget?id=old", nil))
+		if answer.Code != want {
+			t.Errorf("the answer is %d, want %d", answer.Code, want)
+		}
+	}
+	if len(forgotten) != 1 || forgotten[0] != "old" {
+		t.Errorf("%q are forgotten", forgotten)
+	}
+}

@@ -8,8 +8,9 @@
 // The page has no login. Whoever can open it sees the ids, the nodes, their addresses, and the
 // errors and last output of what has failed, so serve it where your metrics are. With
 //
-//	ui.Options{Move: ui.MoveOf(cluster), Jobs: cron.NewClient(cluster)}
+//	ui.Options{Move: ui.MoveOf(cluster), Jobs: cron.NewClient(cluster), Forget: inspector.Forget}
 //
-// they can also move an id to another node, and run, stop, pause and resume jobs. Set
-// [Options.AllowHosts] too: without it, the page has no guard against DNS rebinding.
+// they can also move an id to another node, run, stop, pause and resume jobs, and forget an id
+// that has no holder. Set [Options.AllowHosts] too: without it, the page has no guard against DNS
+// rebinding.
 package ui

@@ -22,6 +22,7 @@ type message struct {
 
 	Moves      bool `json:"moves"`       // ids can be moved
 	JobControl bool `json:"job_control"` // jobs can be run, stopped, paused and resumed
+	Forgets    bool `json:"forgets"`     // ids without a holder can be forgotten
 
 	Severity problems.Severity  `json:"severity"`
 	Headline string             `json:"headline"`

@@ -42,6 +42,10 @@ type Options struct {
 	// their failures: see [cron.NewClient]. If it is nil, the page offers none of that.
 	Jobs *cron.Client
 
+	// Forget lets whoever opens the page retire an id that has no holder, as the method of a
+	// [highlander.Inspector] does. If it is nil, the page does not offer that.
+	Forget func(ctx context.Context, id string) error
+
 	// Act does what a Node's Actions offer.
 	Act func(ctx context.Context, node, action string) error
 
@@ -80,6 +84,7 @@ func New(source Source, o Options) *Page {
 		Cluster:    safeerr.HidePasswords(o.Cluster, o.Cluster),
 		Moves:      o.Move != nil,
 		JobControl: o.Jobs != nil,
+		Forgets:    o.Forget != nil,
 		// An empty list is not null.
 		Problems: []problems.Problem{}, Nodes: []Node{}, IDs: []*row{}, News: []problems.Item{},
 	}}
@@ -91,6 +96,7 @@ func New(source Source, o Options) *Page {
 	mux.HandleFunc("GET /api/state", p.state)
 	mux.HandleFunc("POST /api/move", change(log, o.Move, "id", "to"))
 	mux.HandleFunc("POST /api/job", change(log, controlJob(o.Jobs), "id", "action"))
+	mux.HandleFunc("POST /api/forget", change(log, forgetID(o.Forget), "id", ""))
 	mux.HandleFunc("POST /api/act", change(log, o.Act, "node", "action"))
 
 	allowed := hostguard.Names(o.AllowHosts)

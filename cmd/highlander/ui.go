@@ -34,7 +34,7 @@ proxy in front of it. Each press is logged on standard error with its sender.`,
 	addClusterFlag(cmd)
 	addr := cmd.Flags().String("http", "127.0.0.1:7980", "the `ADDRESS` to listen on; a port alone means 127.0.0.1")
 	moves := cmd.Flags().Bool("allow-move", false, "add buttons that move an id")
-	jobs := cmd.Flags().Bool("allow-job-control", false, "add buttons that run, stop, pause and resume a job, and acknowledge its failure")
+	jobs := cmd.Flags().Bool("allow-job-control", false, "add buttons that run, stop, pause and resume a job, acknowledge its failure, and forget an id that has no holder")
 	var hosts hostFlags
 	hosts.add(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -51,6 +51,7 @@ proxy in front of it. Each press is logged on standard error with its sender.`,
 			}
 			if *jobs {
 				options.Jobs = &cron.Client{Inspect: c.Inspect, Send: c.Send}
+				options.Forget = c.Forget
 			}
 
 			page := ui.New(func(ctx context.Context) (ui.View, error) {

@@ -86,7 +86,16 @@ function buttonsOf(row) {
     canMove && requestButton("move", row.id, { url: "api/move", values: { id: row.id, to: "" } }),
     canControl && row.crontab && pauseButton(row.id, row.crontab.paused),
     canControl && row.job && jobButtons(row),
+    state.forgets && mayBeRetired(row) && forgetButton(row.id),
   ].flat();
+}
+
+// The jobs of a crontab are forgotten with its name, as long as that is listed.
+const mayBeRetired = (row) => row.problem === "no holder" && !state.ids.some((other) => other.id === row.job?.crontab);
+
+function forgetButton(id) {
+  const question = `Forget ${id} and its history? Do that only if it is no longer meant to run.`;
+  return requestButton("forget", id, { url: "api/forget", values: { id }, done: `${id} is forgotten.`, question });
 }
 
 function drawDetails(row, period) {
@@ -114,6 +123,7 @@ function drawTrouble(row, open) {
 
   return make("div", { class: "trouble" },
     make("p", { class: "problem" }, start && ["Since ", clock(start), ` (${since(start)})`, text && ", "], text),
+    !state.forgets && mayBeRetired(row) && make("p", { class: "note" }, "If it was renamed or retired, use ", make("code", {}, "highlander forget"), "."),
     isCause ? drawOutput(failure.output, errorOf(failure)) : drawOutput(row.problem_output),
     showsOtherFailure && [drawLastFailure(failure), drawOutput(failure.output, errorOf(failure))]);
 }

@@ -73,6 +73,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			origin := cronline.OriginOf(id.Checkpoint)
 			p.Source, p.crontab = origin.Source, origin.Crontab
 			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
+			_, goesWithCrontab := crontabs[p.crontab]
+			p.mayBeRetired = p.Kind == NoHolder && !goesWithCrontab && !cluster.isPaused(*id, p.Kind)
 			if isAboutQueue(p, *id) {
 				p = heads().explain(p, *id)
 			}
@@ -150,6 +152,7 @@ func merge(group []Problem, detail, output string) Problem {
 	merged := Problem{Kind: group[0].Kind, Severity: group[0].Severity, Detail: detail, Output: output, isFailedReload: true}
 	for _, p := range group {
 		merged.Count += p.Count
+		merged.mayBeRetired = merged.mayBeRetired || p.mayBeRetired
 		merged.isFailedReload = merged.isFailedReload && p.isFailedReload
 		if !p.Since.IsZero() && (merged.Since.IsZero() || p.Since.Before(merged.Since)) {
 			merged.Since = p.Since

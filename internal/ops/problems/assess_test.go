@@ -220,3 +220,14 @@ func TestManyDifferentErrorsAreBounded(t *testing.T) {
 	expectLines(t, lines[maxLinesPerKind:], Problem.String,
 		"980 ids (t020, t021, t022, ...): crash loop since 2027-03-01 03:12:00 UTC, for various reasons")
 }
+
+func TestIDWithoutAHolderMayBeForgotten(t *testing.T) {
+	name, line := vacant("shop"), vacant("shop/x")
+	name.Checkpoint, line.Checkpoint = []byte("crontab 1\n"), job(`"origin":{"crontab":"shop"}`).Checkpoint
+	ids := []highlander.IDStatus{name, line, vacant("tom's job"), running("alone", "a#1", "")}
+
+	expectLines(t, problems(ids), Problem.ForgetCommand, "highlander forget shop", "", `highlander forget -- 'tom'\''s job'`, "")
+	expectLines(t, problems(append(ids, vacant("more"))), Problem.ForgetCommand, "highlander forget ID", "")
+	paused := highlander.Report{IDs: ids[:1], Pause: highlander.Pause{Cause: "the server refuses writes"}}
+	expectLines(t, Assess(paused, night).Problems, Problem.ForgetCommand, "", "")
+}

@@ -1,7 +1,9 @@
 package problems
 
 import (
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"highlander/internal/crontab/cronline"
@@ -94,6 +96,7 @@ type Problem struct {
 	isEvent bool   // Since is when it happened, once
 	cause   string // the part of Detail that problems have in common if they share a line; all of it if empty
 
+	mayBeRetired   bool // "highlander forget" is the remedy if the id is no longer meant to run
 	isFailedReload bool // the subject is a crontab whose holder keeps using its previous version
 }
 
@@ -116,3 +119,19 @@ func (p Problem) Text() string {
 	}
 	return text
 }
+
+// ForgetCommand returns the shell command that ends the problem if its id has been retired, or "".
+func (p Problem) ForgetCommand() string {
+	switch {
+	case !p.mayBeRetired:
+		return ""
+	case p.Count > 1:
+		return "highlander forget ID"
+	case plainWord.MatchString(p.Subject):
+		return "highlander forget " + p.Subject
+	}
+	return "highlander forget -- '" + strings.ReplaceAll(p.Subject, "'", `'\''`) + "'"
+}
+
+// plainWord matches an argument that needs no quotes, and is not a flag.
+var plainWord = regexp.MustCompile(`^\w[\w./:@-]*$`)

@@ -160,6 +160,7 @@ func TestOutageThatNobodyWatched(t *testing.T) {
 		expectText(t, page, "#verdict.bad", `^Work is not being done \(mailer: no holder\)`)
 		expectText(t, page, ".id.bad .problem", `^Since .*\d\d:\d\d:\d\d GMT\S* \(.*\), last on m1, which died, froze or was cut off$`)
 		expectText(t, page, "#news", "mailer moved from m0 to m1: m0 was stopped")
+		expectText(t, page, ".id.bad .trouble .note", "highlander forget")
 		saveScreenshot(t, page, "outage")
 	})
 

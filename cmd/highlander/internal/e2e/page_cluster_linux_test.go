@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -102,4 +103,18 @@ func TestPageNamesTheServerAsTheCauseOfAnOutage(t *testing.T) {
 	if (shown - down).Abs() > 5*time.Second { // a busy machine delays the test's readings
 		t.Error("the gap does not have its true length")
 	}
+}
+
+func TestPageForgetsARetiredID(t *testing.T) {
+	t.Parallel()
+	page := browser(t)
+	d := deployOnRedis(t, "")
+	node := start(t, "serve", "--id", "old", "--cluster", d.url("web-1"), "--", "sh", "-c", "echo started; "+sleepForever)
+	node.stdout.next("started")
+	node.signal(syscall.SIGTERM)
+
+	must(t, chromedp.Do(page, chromedp.Navigate(startPage(t, d.url("page"), "--allow-job-control"))))
+	click(t, page, "forget old")
+	expectText(t, page, "#notice", "^old is forgotten.$")
+	expectText(t, page, "#more", "^No id is known.$")
 }

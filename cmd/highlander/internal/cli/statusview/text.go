@@ -62,7 +62,11 @@ func problemLines(all []problems.Problem) string {
 	var text strings.Builder
 	shownFor := map[string]string{} // subjects by output
 	for _, p := range all {
-		text.WriteString(wrap(p.String(), indent) + sourceLine(p.Source))
+		text.WriteString(wrap(p.String(), indent))
+		if command := p.ForgetCommand(); command != "" {
+			text.WriteString(wrap(indent+"if it was renamed or retired, run: "+command, indent))
+		}
+		text.WriteString(sourceLine(p.Source))
 		if first, isShown := shownFor[p.Output]; isShown {
 			text.WriteString(wrap("  the same output as "+first, indent))
 		} else if p.Output != "" {

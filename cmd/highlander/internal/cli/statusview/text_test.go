@@ -34,6 +34,7 @@ Work is not being done (mailer: no holder).
 
 PROBLEMS
 mailer: no holder since 2027-03-01 03:12:00 UTC, last on m1, which died, froze or was cut off
+    if it was renamed or retired, run: highlander forget mailer
 
 WHAT HAPPENED
 2027-03-01 03:12:00 UTC  mailer runs nowhere: m1#1 died, froze or was cut off
