@@ -49,7 +49,7 @@ async function ask() {
 function draw() {
   drawHeadline(silence ?? state);
   // A problem of one id is shown with that id.
-  update($("problems"), shorten("problems", state.problems.filter((problem) => problem.count > 1), shownLines, drawProblem));
+  update($("problems"), shorten("problems", state.problems.filter((problem) => problem.count !== 1), shownLines, drawProblem));
   drawIDs();
   drawHosts();
   update($("news"), state.news.length ? shorten("news", state.news, shownLines, drawNews) : make("li", { class: "none" }, "No change of holder, failed run, lost tick or pause is known."));

@@ -111,6 +111,7 @@ func TestPageShowsReports(t *testing.T) {
 
 	t.Run("healthy", p.testHealthy)
 	t.Run("problems", p.testProblems)
+	t.Run("a problem of a host", p.testProblemOfHost)
 	t.Run("text stays text", p.testText)
 	t.Run("crontab", p.testCrontab)
 	t.Run("many ids", p.testManyIDs)
@@ -159,6 +160,14 @@ func (p *reportPage) testProblems(t *testing.T) {
 
 	asPhone(t, page)
 	expectTrue(t, page, "the error is in the upper half of a phone", `document.querySelector(".failure").getBoundingClientRect().bottom < innerHeight / 2`)
+}
+
+func (p *reportPage) testProblemOfHost(t *testing.T) {
+	report := highlander.Report{
+		Members: []highlander.Member{{Node: nodeOn(2, 0), Warnings: highlander.MemberWarnings{Folder: "cannot write /x"}}},
+	}
+	p.answer(func(context.Context) (ui.View, error) { return ui.ViewOf(report), nil })
+	expectText(t, p.browser, "#problems", "^web-2: bad state folder, cannot write /x$")
 }
 
 func (p *reportPage) testText(t *testing.T) {
