@@ -13,7 +13,8 @@
 //     can get the lease, the last one that had it goes on; if that one is gone, each replica that reaches
 //     the cluster does. A replica that has not reached the cluster since its start reports that itself.
 //   - --on-failure and --on-recovery get each message once. --notify is called until it has heard of
-//     each reported id, and later of its recovery: see [notice].
+//     each reported id, and later of its recovery: see [notice]. A message that could not be sent is
+//     dropped if the cluster then shows that the work went on.
 //
 // A ledger applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
 package alarm

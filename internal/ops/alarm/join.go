@@ -11,7 +11,8 @@ import (
 
 // ReportSlowJoin sends a message about an id unless joined is closed within [ReportAfter], and its
 // recovery when it is closed. It returns after that, or when ctx ends. No [Watcher] runs before a join.
-func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, to Receivers) {
+// cluster is called only after the join.
+func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, cluster func() highlander.Cluster, to Receivers) {
 	since := time.Now()
 	outlasts := func(d time.Duration) bool {
 		select {
@@ -30,11 +31,28 @@ func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, to R
 	failure := ofStandstills([]standstill{{id: id, since: since, problem: problem}})
 	recovery := ofRecovery(&incident{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{}, nil)
 
+	dueAt := time.Now()
+	isFalseAlarm := func() bool {
+		select {
+		case <-joined:
+		default:
+			return false
+		}
+		ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+		defer cancel()
+		holder, err := cluster().Lookup(ctx, id)
+		return err == nil && wasHeldAt(holder, dueAt)
+	}
+
 	var notifying sync.WaitGroup
 	defer notifying.Wait()
 	if to.Notify != nil {
 		notifying.Go(func() {
-			to.notifyUntilDone(ctx, failure)
+			for pauses := callPauses(); to.Notify(failure) != nil; {
+				if !pauses.Sleep(ctx) || isFalseAlarm() {
+					return
+				}
+			}
 			for outlasts(remindAfter) {
 				to.notifyUntilDone(ctx, asReminder(failure))
 			}

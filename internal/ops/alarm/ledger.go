@@ -39,6 +39,9 @@ type ledger struct {
 	self    string      // this node
 	role    role
 
+	// hasLease says that this node has the hidden lease now. It stays in charge after a loss.
+	hasLease bool
+
 	// isFirst says that no replica has watched the program before. It lasts for one report.
 	isFirst bool
 
@@ -49,9 +52,10 @@ type ledger struct {
 
 	lastSent Message // by this node's singleton
 
-	// The latest report. Both are zero while the cluster does not answer.
-	assessment problems.Assessment
-	listed     map[key]highlander.IDStatus
+	// The latest report. All are zero while the cluster does not answer.
+	assessment  problems.Assessment
+	listed      map[key]highlander.IDStatus
+	cutOffCause string
 }
 
 // standstill is an id whose work is not being done.
@@ -97,7 +101,7 @@ func (l *ledger) observeLease(holder string) {
 
 // observeError takes in that the cluster has not answered.
 func (l *ledger) observeError(now time.Time, err error) []Message {
-	l.assessment, l.listed = problems.Assessment{}, nil
+	l.assessment, l.listed, l.cutOffCause = problems.Assessment{}, nil, ""
 	clear(l.passingSince)
 	reportsOutage := l.role == inCharge || (l.role == starting && !l.program.GivesUp)
 	if !reportsOutage || l.isOpen(clusterKey) {
@@ -131,6 +135,7 @@ func (l *ledger) observeSent(m Message) {
 func (l *ledger) observe(now time.Time, report highlander.Report) []Message {
 	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !l.program.owns(id) })
 	l.assessment, l.listed = problems.Assess(report, now), make(map[key]highlander.IDStatus, len(report.IDs))
+	l.cutOffCause = cutOffCause(report)
 	for _, id := range l.assessment.IDs {
 		if k := keyOf(id); !l.hasError(k) { // the old and the new id of a line may both be listed
 			l.listed[k] = id

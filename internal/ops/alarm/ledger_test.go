@@ -23,6 +23,7 @@ type bench struct {
 	err error
 
 	members []highlander.Member
+	pause   highlander.Pause
 }
 
 func newBench(t *testing.T, ids ...string) *bench {
@@ -60,7 +61,7 @@ func (b *bench) fail(id string, f highlander.Failure) {
 
 // pass lets time pass, and returns the messages.
 func (b *bench) pass(d time.Duration) (messages []Message) {
-	report := highlander.Report{Members: b.members}
+	report := highlander.Report{Members: b.members, Pause: b.pause}
 	for _, id := range b.ids {
 		report.IDs = append(report.IDs, id)
 	}

@@ -41,6 +41,9 @@ type notice struct {
 	// sends it without the lease. All other notices belong to the holder of the lease.
 	isLocal bool
 
+	// dueAt is when this node has found the standstill of a local notice, and otherwise zero.
+	dueAt time.Time
+
 	notBefore time.Time      // the next call
 	pauses    *retry.Backoff // nil unless the last call has failed
 }
@@ -56,6 +59,9 @@ func (l *ledger) updateNotices(now time.Time) {
 		}
 	}
 
+	// A false alarm stays until its incident is closed, which would otherwise get a new notice.
+	l.notices = slices.DeleteFunc(l.notices, func(n *notice) bool { return l.isFalseAlarm(n) && len(l.stillFailing(n)) == 0 })
+
 	for _, i := range l.open {
 		if i.isLeftOver && !i.isStored { // its notice may have ended: see isReportedElsewhere
 			continue
@@ -63,14 +69,14 @@ func (l *ledger) updateNotices(now time.Time) {
 		isLocal := !i.isStored && !isFailure(i.Kind)
 		for _, k := range i.Keys {
 			if !l.isNoticed(k) && (isLocal || l.role == inCharge) {
-				l.addToNotice(now, i, k, isLocal)
+				l.addToNotice(now, l.asSeenFromHere(*i), k, isLocal)
 			}
 		}
 	}
 }
 
 // addToNotice puts an id of an incident into the notice of its kind that awaits its first call, or into a new one.
-func (l *ledger) addToNotice(now time.Time, i *incident, k key, isLocal bool) {
+func (l *ledger) addToNotice(now time.Time, i incident, k key, isLocal bool) {
 	for _, n := range l.notices {
 		if isNew := n.Sent == 0 && n.pauses == nil; isNew && n.Kind == i.Kind && n.isLocal == isLocal {
 			n.Keys, n.Count = append(n.Keys, k), n.Count+1
@@ -78,8 +84,11 @@ func (l *ledger) addToNotice(now time.Time, i *incident, k key, isLocal bool) {
 		}
 	}
 
-	n := &notice{incident: *i, isLocal: isLocal}
+	n := &notice{incident: i, isLocal: isLocal}
 	n.Keys, n.Count = keys{k}, 1
+	if isLocal {
+		n.dueAt = now
+	}
 	if s, found := l.describe(k, i.Kind); found {
 		n.ID, n.Since, n.message = s.id, cmp.Or(s.since, time.Unix(i.Since, 0)).Unix(), ofStandstills([]standstill{s})
 	}
@@ -114,11 +123,13 @@ func (l *ledger) stillFailing(n *notice) (failing keys) {
 
 // isReportedElsewhere reports whether an id has a holder again, and a problem that the node in charge
 // reports. A standby's notice ends with its process, so it must not wait for a monthly job. It does
-// wait for the id that it names, because the recovery would be the last word about that id.
+// wait for an id that it has named as having no holder, because the recovery would be the last word about it.
 func (l *ledger) isReportedElsewhere(n *notice, k key) bool {
-	hasHolderAgain := n.Kind == problems.NoHolder && l.problemOf(k).Kind != problems.NoHolder
+	isOfHolder := n.Kind == problems.NoHolder || n.Kind == NoAnswer && k != clusterKey
+	hasHolderAgain := isOfHolder && l.problemOf(k).Kind != problems.NoHolder
+	isNamed := n.Kind == problems.NoHolder && l.listed[k].ID == n.ID
 	hasProblem := l.hasError(k) || l.program.reportedFailure(l.listed[k]) != ""
-	return l.role == standby && hasHolderAgain && hasProblem && l.listed[k].ID != n.ID
+	return l.role == standby && hasHolderAgain && hasProblem && !isNamed
 }
 
 // isHiddenByPause reports whether a job has lost its error only because it is paused. A failed run
@@ -137,7 +148,7 @@ func (l *ledger) nextCall(now time.Time, hasRecord bool) (*notice, Message) {
 	for _, n := range l.notices {
 		isOurs := n.isLocal || hasRecord && l.hasAnswer()
 		switch {
-		case !isOurs || now.Before(n.notBefore):
+		case !isOurs || now.Before(n.notBefore) || l.isFalseAlarm(n):
 		case n.Sent == 0:
 			return n, l.ofBeginning(n)
 		case l.mayEnd(now, n) && l.hasAnswer() && len(l.stillFailing(n)) == 0:

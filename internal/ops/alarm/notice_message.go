@@ -3,7 +3,6 @@ package alarm
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"highlander/internal/crontab/cronline"
@@ -24,10 +23,6 @@ func (l *ledger) ofBeginning(n *notice) Message {
 	m := n.messageAbout(ids)
 	if l.isRelapse(n) {
 		m.Text += "\nThis problem has come back, so there is no further message about it for an hour."
-	}
-	missesNodes := slices.ContainsFunc(l.assessment.Problems, func(p problems.Problem) bool { return p.Kind == problems.Unreachable })
-	if n.isLocal && n.Kind == problems.NoHolder && missesNodes {
-		m.Text += fmt.Sprintf("\nIf %s is cut off, the work may be running elsewhere.", problems.Host(l.self))
 	}
 	return m
 }
@@ -83,6 +78,9 @@ func (n *notice) messageAbout(ids []standstill) Message {
 func (l *ledger) describe(k key, kind problems.Kind) (_ standstill, found bool) {
 	id, p := l.listed[k], l.problemOf(k)
 	s := standstill{key: k, id: id.ID, node: lastNode(id), since: p.Since, problem: p}
+	if p.Kind == problems.NoHolder && l.isCutOff() {
+		return s, false
+	}
 
 	f := id.Failure
 	if own := l.lastSent; own.ID == id.ID && own.ID != "" && (f == nil || own.Failure.Time.After(f.Time)) {

@@ -288,15 +288,13 @@ func TestNodeWithoutTheRecordNotifiesOnlyOfTheOutage(t *testing.T) {
 	p.expect(time.Minute, "other: cluster answers again")
 }
 
-func TestAlarmOfAStandbyThatWasCutOffEndsWithTheCut(t *testing.T) {
+func TestAlarmOfAStandbyEndsWhenItsIDsHaveHolders(t *testing.T) {
 	p := newPager(t, "backup", "sync")
 	p.observeLease("a#1")
 	p.observeLease("")
 	p.members = []highlander.Member{{Node: p.self}, {Node: "c#1", SilentSince: p.now}}
 	p.vacate("backup", "sync")
-	if m := p.expect(time.Minute, "backup: no holder")[0]; !strings.HasSuffix(m.Text, "If b is cut off, the work may be running elsewhere.") {
-		t.Errorf("the message is %q", m.Text)
-	}
+	p.expect(time.Minute, "backup: no holder")
 
 	p.observeLease("a#1")
 	p.work("backup", "sync")

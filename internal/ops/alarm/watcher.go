@@ -197,13 +197,14 @@ func (w *Watcher) finish(ctx context.Context) {
 func (w *Watcher) round(ctx context.Context) {
 	w.load(ctx)
 	report, err := w.inspect(ctx)
+	w.ledger.hasLease = w.lease != nil && hooks.IsHeld(w.lease)
 
 	var messages []Message
 	switch {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		if w.lease != nil && hooks.IsHeld(w.lease) { // as with ride-out
+		if w.ledger.hasLease { // as with ride-out
 			err = fmt.Errorf("%w; the work may still be running", err)
 		}
 		messages = w.ledger.observeError(time.Now(), err)

@@ -67,16 +67,19 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 	}
 }
 
-// notifier returns the command of --notify for one watcher. With fails, it fails at every second call.
+// notifier returns the command of --notify for one watcher. For fails, see [Program.CallsFail].
 func (p *process) notifier(fails bool) func(alarm.Message) error {
 	const takes = 300 * time.Millisecond
 	calls := 0
 	return func(m alarm.Message) error {
 		time.Sleep(takes)
-		if calls++; fails && calls%2 == 1 {
+		if calls++; fails && (calls%2 == 1 || now() < time.Duration(p.offlineUntil.Load())) {
 			return errors.New("502 Bad Gateway")
 		}
 		p.record(func(j *Journal) { j.Calls = append(j.Calls, &Message{Message: m, At: now(), Process: p.Process}) })
 		return nil
 	}
 }
+
+// goOffline records that the process has no network for a time.
+func (p *process) goOffline(d time.Duration) { p.offlineUntil.Store(int64(now() + d)) }

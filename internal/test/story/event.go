@@ -116,6 +116,7 @@ func (a CutOff) do(w *world) {
 	if p == nil {
 		return
 	}
+	p.goOffline(a.For)
 	client := p.node.(*serverNode).client
 	if !a.OneWay {
 		defer client.CutSend()()

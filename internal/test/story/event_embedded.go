@@ -21,6 +21,11 @@ func (a Netsplit) do(w *world) {
 	split := Span{now(), now() + a.For}
 	w.recordSilence(split.From)
 	e.setIsolated(machine, true)
+	for _, i := range w.replicasOn(a.Host) {
+		if p := w.replicas[i].current.Load(); p != nil {
+			p.goOffline(a.For)
+		}
+	}
 	time.Sleep(a.For)
 	if a.For >= 2*silenceTime {
 		w.inspectSides(e, machine)

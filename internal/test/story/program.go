@@ -17,7 +17,7 @@ type Program struct {
 	Account *Account // may be nil
 
 	Messages  bool // the replicas have --notify, --on-failure and --on-recovery
-	CallsFail bool // every second call of --notify fails
+	CallsFail bool // every second call of --notify fails, and each call of a process that is cut off
 }
 
 // children returns what the workers and jobs have in common.

@@ -38,6 +38,7 @@ func (c *checker) checkMessages() {
 	}
 	for _, w := range c.program.Workers {
 		c.checkWorkerMessages(w)
+		c.checkNoFalseAlarm(w.ID)
 	}
 	for _, job := range c.program.Jobs {
 		c.checkHangsAreReported(job)

@@ -18,8 +18,10 @@ const (
 // checkCalls is the rule that --notify hears once of each problem of an id, and once of its end.
 // The messages of --on-failure and --on-recovery, which have their own rules, say what the problems are.
 func (c *checker) checkCalls(id string) {
-	for _, isOfOutage := range []bool{false, true} {
-		isAbout := func(m *Message) bool { return m.ID == id && m.isOfOutage() == isOfOutage }
+	// Without its quorum, a node tells --notify of an outage, and --on-failure that the id has no holder.
+	isOfServer := func(m *Message) bool { return m.isOfOutage() && c.cluster.Kind != Embedded }
+	for _, ofServer := range []bool{false, true} {
+		isAbout := func(m *Message) bool { return m.ID == id && isOfServer(m) == ofServer }
 		calls, messages := filter(c.Calls, isAbout), filter(c.Messages, isAbout)
 		c.checkCallsAlternate(calls, messages)
 		c.checkNoCallIsLost(calls, messages)
@@ -66,7 +68,7 @@ func (c *checker) checkNoCallIsLost(calls, messages []*Message) {
 	for _, m := range messages {
 		// A later call is the message itself or its recovery; an earlier one may still stand.
 		isHeard := len(calls) > 0 && (last(calls).At >= m.At || !last(calls).IsRecovery)
-		if !m.IsRecovery && !isHeard && m.At < settled.From && !c.mayDieWithItsNode(m) {
+		if !m.IsRecovery && !isHeard && m.At < settled.From && !c.mayDieWithItsNode(m) && !c.mayBeFalseAlarm(m) {
 			c.failf(m.ID, m.At, "--notify never hears of %q", m.Kind)
 		}
 	}
@@ -78,6 +80,33 @@ func (c *checker) checkNoCallIsLost(calls, messages []*Message) {
 			c.failf(m.ID, m.At, "--notify never hears of the recovery from %q", call.Kind)
 		}
 	}
+}
+
+// checkNoFalseAlarm requires that --notify does not hear that a worker has no holder while it runs, and
+// hears of no outage afterwards through which the worker has run.
+func (c *checker) checkNoFalseAlarm(id string) {
+	for _, m := range c.Calls {
+		claimed := Span{m.Failure.Since.Sub(epoch), m.At}
+		hasRun := slices.ContainsFunc(c.runs[id], func(r *Run) bool {
+			return r.covers(Span{claimed.From + reportAfter - time.Second, m.At}) && !r.LeaseLost
+		})
+		switch {
+		case m.ID != id || m.IsRecovery || !hasRun || claimed.length() < reportAfter:
+		case m.Kind == problems.NoHolder && c.outageOf(m.Process, claimed) != nil:
+			c.failf(id, m.At, "--notify hears that it has no holder, but it runs")
+		case m.isOfOutage() && c.outageOf(m.Process, Span{m.At - noticeTime, m.At}) == nil:
+			c.failf(id, m.At, "--notify hears of an outage that is over, and in which the work went on")
+		}
+	}
+}
+
+// mayBeFalseAlarm reports whether the work may have gone on when a node without its cluster sent a message.
+func (c *checker) mayBeFalseAlarm(m *Message) bool {
+	o := c.outageOf(m.Process, Span{m.At, m.At})
+	if o == nil || !m.isOfOutage() && m.Kind != problems.NoHolder {
+		return false
+	}
+	return o.Only != nil || o.length() <= max(c.cluster.ttl(), c.cluster.RideOut)
 }
 
 // mayDieWithItsNode reports whether no other node may have learned of a message: see docs/caveats.md.

@@ -177,3 +177,23 @@ func TestEightFailingLinesCallNotifyTwiceThroughDeploysAndKills(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatWasOfflineSendsNothingIfTheWorkWentOn(t *testing.T) {
+	for name, c := range map[string]struct {
+		kinds  []Kind
+		action Action
+	}{
+		"holder":  {servers, CutOff{Replica: 0, For: 50 * second}},
+		"standby": {onlyEmbedded, Netsplit{"c", 50 * second}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := incidentOf(mailer, Event{After: 8 * second, Action: Request{Verb: Move, ID: "mailer", To: "a"}}, Event{After: 8 * second, Action: c.action})
+			s.Quiet = 40 * second
+			playOn(t, c.kinds, s, func(t *testing.T, j *Journal) {
+				if compareMessages(t, "calls", j.Calls); len(j.Messages) == 0 {
+					t.Error("no message was due")
+				}
+			})
+		})
+	}
+}

@@ -37,6 +37,8 @@ type process struct {
 	tryMark  tryMark
 	crash    func()
 	killed   atomic.Bool
+
+	offlineUntil atomic.Int64 // a time.Duration: the end of the last time in which it was cut off
 }
 
 // startReplica starts a replica. The caller lists it in w.replicas.

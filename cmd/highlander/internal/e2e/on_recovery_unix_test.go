@@ -146,6 +146,11 @@ func (r *trio) deploy(args ...string) {
 // mendOnceReported waits for a message, mends its cause, and expects no other message but the recovery.
 // If the message names its sender, the recovery may still come from another host: the next holder.
 func (r *trio) mendOnceReported(message string, mend func()) {
+	r.mendOnceReportedAs(message, message, mend)
+}
+
+// mendOnceReportedAs is mendOnceReported if --notify gets another message than --on-failure.
+func (r *trio) mendOnceReportedAs(message, notified string, mend func()) {
 	const repeatWithin = 40 * time.Second
 	r.inbox.await(1)
 	time.Sleep(repeatWithin)
@@ -153,9 +158,9 @@ func (r *trio) mendOnceReported(message string, mend func()) {
 	r.inbox.await(2)
 	time.Sleep(repeatWithin)
 
-	idAndProblem := strings.Join(strings.SplitAfter(message, "|")[:2], "")
-	r.inbox.expect("failure|"+message, "recovery|"+idAndProblem)
-	r.pager.expect("problem|"+message, "recovered|"+idAndProblem)
+	idAndProblem := func(m string) string { return strings.Join(strings.SplitAfter(m, "|")[:2], "") }
+	r.inbox.expect("failure|"+message, "recovery|"+idAndProblem(message))
+	r.pager.expect("problem|"+notified, "recovered|"+idAndProblem(notified))
 }
 
 // These wait in real time. The stories have the same incidents in virtual time.
@@ -181,7 +186,7 @@ func TestEachStandstillSendsOneMessageAndOneRecovery(t *testing.T) {
 			for _, host := range others {
 				r.replicas[host].signal(syscall.SIGKILL)
 			}
-			r.mendOnceReported("mailer|no holder|"+holder+"|", func() { r.start(others[0], worker...) })
+			r.mendOnceReportedAs("mailer|no holder|"+holder+"|", "mailer|cluster does not answer|"+holder+"|", func() { r.start(others[0], worker...) })
 		},
 		"hung job": func(t *testing.T, r *trio) {
 			released := newMarker(t)

@@ -64,7 +64,7 @@ func (n *Node) ReportSlowJoin(program alarm.Program) {
 	a := n.NewAlarm(n.helping)
 	n.Go(func(context.Context) {
 		defer a.Close()
-		alarm.ReportSlowJoin(a.ctx, program.IDs[0], n.hasJoined, a.receivers())
+		alarm.ReportSlowJoin(a.ctx, program.IDs[0], n.hasJoined, func() highlander.Cluster { return n.joined }, a.receivers())
 	})
 }
 
