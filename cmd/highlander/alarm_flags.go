@@ -23,9 +23,12 @@ var notifyHelp = `Messages
 Give --notify to every node. One of them runs it when a problem begins, once a day
 while it lasts, and about 10s after it is over. A problem is a worker that fails three
 times in a row, a run that fails for good, or another error of "highlander status"
-that lasts for ` + alarm.ReportAfter.String() + `. A take-over sends no message. The command gets a text in
-HIGHLANDER_MESSAGE, the same as a JSON string in HIGHLANDER_MESSAGE_JSON, and "problem"
-or "recovered" in HIGHLANDER_STATE. A call that fails or takes ` + node.AlarmTimeout.String() + ` is repeated. To
+that lasts for ` + alarm.ReportAfter.String() + `. A warning that lasts for ten minutes is sent once, and so is its
+end. A take-over sends no message.
+
+The command gets a text in HIGHLANDER_MESSAGE, the same as a JSON string in
+HIGHLANDER_MESSAGE_JSON, "problem" or "recovered" in HIGHLANDER_STATE, and "error" or
+"warning" in HIGHLANDER_SEVERITY. A call that fails or takes ` + node.AlarmTimeout.String() + ` is repeated. To
 send one test message, put your command in place of the first echo, and keep this URL,
 which leaves your real cluster alone:
 
@@ -33,7 +36,7 @@ which leaves your real cluster alone:
     --notify 'echo "$HIGHLANDER_MESSAGE"' \
     -- sh -c 'echo A test; echo with \"quotes\"; exit 1'
 
-A node reports only its own work, so nobody sends a message when all nodes of an id
+A node reports only its own ids, so nobody sends a message when all nodes of an id
 are down. Also run "highlander status --strict" from your monitoring.`
 
 // alarmFlags name the commands that send messages.

@@ -15,6 +15,8 @@
 //   - --on-failure and --on-recovery get each message once. --notify is called until it has heard of
 //     each reported id, and later of its recovery: see [notice]. A message that could not be sent is
 //     dropped if the cluster then shows that the work went on.
+//   - --notify also hears once of a warning that has lasted for [warnAfter], and of its end: see [warnings].
+//     The warnings about hosts and the cluster have one hidden lease for all programs: see [WatchCluster].
 //
 // A ledger applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
 package alarm
@@ -58,7 +60,7 @@ type Receivers struct {
 // Program is the work that the replicas of one command line share.
 type Program struct {
 	// IDs has the id of a command, the name of a crontab, or the sorted ids of a crontab without a
-	// name. It must not be empty. The holder of the first id reports for all.
+	// name. The holder of the first id reports for all. Only [WatchCluster] has a program without ids.
 	IDs []string
 
 	// NoRestart says that the child is not restarted, so its singleton reports each failure.
@@ -84,8 +86,24 @@ func OfCrontab(name string, jobs []jobset.Job) Program {
 	return Program{IDs: ids}
 }
 
+// isCluster reports whether this is the program of [WatchCluster].
+func (p Program) isCluster() bool { return len(p.IDs) == 0 }
+
 // leaseID returns the id of the program's hidden lease.
-func (p Program) leaseID() string { return hooks.HiddenID("alarm", strings.Join(p.IDs, "\n")) }
+func (p Program) leaseID() string {
+	if p.isCluster() {
+		return hooks.HiddenID("warnings", "")
+	}
+	return hooks.HiddenID("alarm", strings.Join(p.IDs, "\n"))
+}
+
+// roundInterval returns the pause between two rounds of the program's watcher.
+func (p Program) roundInterval() time.Duration {
+	if p.isCluster() {
+		return clusterInterval
+	}
+	return interval
+}
 
 // reminderInterval returns the time between two messages about a problem. A program without restarts
 // may exist only for its daily run, which is a little early on some days.
@@ -98,8 +116,8 @@ func (p Program) reminderInterval() time.Duration {
 
 // owns reports whether an id belongs to the program.
 func (p Program) owns(id highlander.IDStatus) bool {
-	if _, found := slices.BinarySearch(p.IDs, id.ID); found {
-		return true
+	if _, found := slices.BinarySearch(p.IDs, id.ID); found || p.isCluster() {
+		return found
 	}
 	name := p.IDs[0]
 	return strings.HasPrefix(id.ID, name+"/") && cronline.OriginOf(id.Checkpoint).Crontab == name

@@ -33,11 +33,12 @@ const (
 //
 // Invariant: an id is in at most one open incident.
 type ledger struct {
-	program Program
-	open    []*incident // the oldest first
-	notices []*notice   // of --notify, the oldest first
-	self    string      // this node
-	role    role
+	program  Program
+	open     []*incident // the oldest first
+	notices  []*notice   // of --notify, the oldest first
+	warnings warnings
+	self     string // this node
+	role     role
 
 	// hasLease says that this node has the hidden lease now. It stays in charge after a loss.
 	hasLease bool
@@ -55,6 +56,7 @@ type ledger struct {
 	// The latest report. All are zero while the cluster does not answer.
 	assessment  problems.Assessment
 	listed      map[key]highlander.IDStatus
+	hosts       []string // of the members
 	cutOffCause string
 }
 
@@ -83,6 +85,7 @@ func (l *ledger) resign() {
 	l.role, l.observed = standby, nil
 	clear(l.failingSince)
 	clear(l.passingSince)
+	l.warnings.forgetReports()
 	l.dropStored()
 	for _, i := range l.open {
 		i.isLeftOver = true
@@ -101,10 +104,10 @@ func (l *ledger) observeLease(holder string) {
 
 // observeError takes in that the cluster has not answered.
 func (l *ledger) observeError(now time.Time, err error) []Message {
-	l.assessment, l.listed, l.cutOffCause = problems.Assessment{}, nil, ""
+	l.assessment, l.listed, l.hosts, l.cutOffCause = problems.Assessment{}, nil, nil, ""
 	clear(l.passingSince)
 	reportsOutage := l.role == inCharge || (l.role == starting && !l.program.GivesUp)
-	if !reportsOutage || l.isOpen(clusterKey) {
+	if !reportsOutage || l.program.isCluster() || l.isOpen(clusterKey) {
 		clear(l.failingSince)
 		return nil
 	}
@@ -135,7 +138,7 @@ func (l *ledger) observeSent(m Message) {
 func (l *ledger) observe(now time.Time, report highlander.Report) []Message {
 	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !l.program.owns(id) })
 	l.assessment, l.listed = problems.Assess(report, now), make(map[key]highlander.IDStatus, len(report.IDs))
-	l.cutOffCause = cutOffCause(report)
+	l.hosts, l.cutOffCause = hostsOf(report.Members), cutOffCause(report)
 	for _, id := range l.assessment.IDs {
 		if k := keyOf(id); !l.hasError(k) { // the old and the new id of a line may both be listed
 			l.listed[k] = id

@@ -42,7 +42,7 @@ func jobIDs(n int) (ids []string) {
 
 func (b *bench) work(ids ...string) {
 	for _, id := range ids {
-		b.ids[id] = highlander.IDStatus{ID: id, State: highlander.IDRunning, Holder: highlander.Holder{Node: "a#1", Since: b.now}}
+		b.ids[id] = highlander.IDStatus{ID: id, State: highlander.IDRunning, Holder: highlander.Holder{Node: "a#1", Next: "b#1", Since: b.now}}
 	}
 }
 
@@ -241,7 +241,7 @@ func TestOutageIsOneIncidentAndHidesPasswords(t *testing.T) {
 }
 
 func TestUnreadableCheckpointKeepsTheOwnIncidents(t *testing.T) {
-	for _, checkpoint := range []string{"", "{", "[null]", `[{"keys":"?"}]`, `{"notices":[null]}`} {
+	for _, checkpoint := range []string{"", "{", "[null]", `[{"keys":"?"}]`, `{"notices":[null]}`, `{"warnings":[null]}`} {
 		b := newBench(t, "mailer")
 		b.add(Message{ID: "mailer", Kind: problems.NoHolder}, keyOf(b.ids["mailer"]))
 		b.markStored(record{Incidents: b.open})

@@ -30,6 +30,7 @@ type Message struct {
 	ID         string // the first one, if ids share the message
 	Kind       problems.Kind
 	IsRecovery bool   // it has the ID and Kind of the message that it ends
+	IsWarning  bool   // only --notify gets it
 	Text       string // for people
 
 	// Failure has the details. The fields that do not apply are zero.

@@ -50,6 +50,7 @@ type notice struct {
 
 // updateNotices lets the notices follow the incidents.
 func (l *ledger) updateNotices(now time.Time) {
+	l.updateWarnings(now)
 	maps.DeleteFunc(l.recoveredAt, func(_ key, t time.Time) bool { return now.Sub(t) >= relapseTime })
 
 	for _, n := range l.notices {
@@ -157,6 +158,9 @@ func (l *ledger) nextCall(now time.Time, hasRecord bool) (*notice, Message) {
 			return n, l.ofReminder(n)
 		}
 	}
+	if n := l.warnings.nextDue(now); n != nil && hasRecord && l.hasAnswer() {
+		return &n.notice, l.ofWarning(n)
+	}
 	return nil, Message{}
 }
 
@@ -166,6 +170,8 @@ func (l *ledger) observeCall(now time.Time, n *notice, m Message, err error) {
 	case err != nil:
 		n.pauses = cmp.Or(n.pauses, callPauses())
 		n.notBefore = now.Add(n.pauses.Next())
+	case m.IsRecovery && m.IsWarning:
+		l.warnings.remove(n)
 	case m.IsRecovery:
 		l.notices = slices.DeleteFunc(l.notices, func(other *notice) bool { return other == n })
 		for _, k := range n.Keys {

@@ -14,10 +14,12 @@ import (
 //
 // Without notices it is a JSON array of the incidents, as in release 0.4. With notices it is a JSON
 // object, which is compressed with gzip if it is too long. Release 0.4 ignores a record that it cannot
-// read, whereas it would send a recovery for any further element of the array.
+// read, whereas it would send a recovery for any further element of the array. Likewise, release 0.5 would
+// send a recovery for a warning among the notices. It ignores the field of the warnings, and drops it.
 type record struct {
-	Incidents []*incident `json:"incidents"`
-	Notices   []*notice   `json:"notices"`
+	Incidents []*incident      `json:"incidents"`
+	Notices   []*notice        `json:"notices"`
+	Warnings  []*warningNotice `json:"warnings,omitempty"`
 }
 
 // fit returns the checkpoint of a record, and the part of the record for which it has room: about 50
@@ -32,7 +34,7 @@ func (r record) fit() (checkpoint []byte, included record) {
 		}
 	}
 
-	for included.Notices = r.Notices; len(included.Notices) > 0; {
+	for included.Notices, included.Warnings = r.Notices, r.Warnings; len(included.Notices)+len(included.Warnings) > 0; {
 		data, err := json.Marshal(included)
 		if len(data) > highlander.MaxCheckpointLen {
 			data = compress(data)
@@ -40,7 +42,11 @@ func (r record) fit() (checkpoint []byte, included record) {
 		if err == nil && len(data) <= highlander.MaxCheckpointLen {
 			return data, included
 		}
-		included.Notices = included.Notices[:len(included.Notices)*3/4]
+		if len(included.Warnings) > 0 {
+			included.Warnings = included.Warnings[:len(included.Warnings)*3/4]
+		} else {
+			included.Notices = included.Notices[:len(included.Notices)*3/4]
+		}
 	}
 	return slices.Concat([]byte("["), bytes.Join(parts, []byte(",")), []byte("]")), included
 }
@@ -60,12 +66,12 @@ func parseRecord(checkpoint []byte) (r record, ok bool) {
 		}
 	}
 	ok = json.Unmarshal(checkpoint, &r.Incidents) == nil || json.Unmarshal(checkpoint, &r) == nil
-	return r, ok && !slices.Contains(r.Incidents, nil) && !slices.Contains(r.Notices, nil)
+	return r, ok && !slices.Contains(r.Incidents, nil) && !slices.Contains(r.Notices, nil) && !slices.Contains(r.Warnings, nil)
 }
 
 // encode returns the checkpoint of the ledger, and what it has room for.
 func (l *ledger) encode() (checkpoint []byte, included record) {
-	return record{l.open, l.notices}.fit()
+	return record{l.open, l.notices, l.warnings.notices}.fit()
 }
 
 // markStored records what the checkpoint has now.
@@ -90,8 +96,8 @@ func (l *ledger) load(checkpoint []byte) {
 	}
 
 	l.dropStored()
-	own := record{l.open, l.notices}
-	l.open, l.notices = stored.Incidents, stored.Notices
+	own := record{Incidents: l.open, Notices: l.notices}
+	l.open, l.notices, l.warnings.notices = stored.Incidents, stored.Notices, stored.Warnings
 	l.markStored(stored)
 	for _, i := range own.Incidents {
 		if i.remainsWithout(l.isOpen) {
@@ -109,4 +115,5 @@ func (l *ledger) load(checkpoint []byte) {
 func (l *ledger) dropStored() {
 	l.open = slices.DeleteFunc(l.open, func(i *incident) bool { return i.isStored })
 	l.notices = slices.DeleteFunc(l.notices, func(n *notice) bool { return !n.isLocal })
+	l.warnings.notices = nil
 }

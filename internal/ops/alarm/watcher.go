@@ -18,6 +18,9 @@ const (
 	// and each other replica looks up two ids. A node on a server answers both from its memory.
 	interval = 2 * time.Second
 
+	// clusterInterval is that pause for [WatchCluster], whose messages are not urgent.
+	clusterInterval = 10 * time.Second
+
 	// inspectTimeout is that of "highlander status".
 	inspectTimeout = 5 * time.Second
 
@@ -54,6 +57,15 @@ func NewWatcher(c Cluster, p Program, to Receivers) *Watcher {
 	return &Watcher{
 		cluster: c, program: p, leaseID: p.leaseID(), to: to,
 		woken: make(chan struct{}, 1), failures: make(chan Message, 1), ledger: newLedger(p, c.Node()),
+	}
+}
+
+// WatchCluster tells --notify of the warnings about hosts and the cluster, until ctx ends or the cluster
+// is closed. Each process runs it, whatever its program, and the one that has the hidden lease sends them.
+// Without --notify it returns at once.
+func WatchCluster(ctx context.Context, c Cluster, to Receivers) {
+	if to.Notify != nil {
+		NewWatcher(c, Program{}, to).Run(ctx)
 	}
 }
 
@@ -104,7 +116,7 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 		case m := <-w.failures:
 			w.ledger.observeSent(m)
 		case <-w.woken:
-		case <-time.After(interval):
+		case <-time.After(w.program.roundInterval()):
 		}
 		w.followHolder(ctx)
 		if !w.ledger.isIdle() {
@@ -123,6 +135,9 @@ func (w *Watcher) followHolder(ctx context.Context) {
 	if holder, err := w.cluster.Lookup(ctx, w.leaseID); err == nil || errors.Is(err, highlander.ErrNotHeld) {
 		w.ledger.observeLease(holder.Node)
 	}
+	if w.program.isCluster() {
+		return
+	}
 	if holder, err := w.cluster.Lookup(ctx, w.program.IDs[0]); err == nil && holder.Node == self {
 		_ = w.cluster.Move(ctx, w.leaseID, self) // the next round tries again
 	}
@@ -139,7 +154,7 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 		case m := <-w.failures:
 			w.ledger.observeSent(m)
 		case <-w.woken:
-		case <-time.After(interval):
+		case <-time.After(w.program.roundInterval()):
 		case <-moved:
 			w.ledger.resign()
 			w.release(context.WithoutCancel(ctx))
@@ -176,7 +191,7 @@ func (w *Watcher) endTimeout() time.Duration {
 
 // finish reports how the program has ended on this node, and releases the lease.
 func (w *Watcher) finish(ctx context.Context) {
-	if w.lease == nil && w.to.Notify != nil {
+	if w.lease == nil && w.to.Notify != nil && !w.program.isCluster() {
 		w.acquireForLastRound(ctx)
 	}
 	if len(w.failures) > 0 {

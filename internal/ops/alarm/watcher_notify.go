@@ -16,7 +16,7 @@ const lastAttempts = 3
 
 func (w *Watcher) updateNotices() {
 	if w.to.Notify == nil {
-		w.ledger.notices = nil // of a replica that had the flag
+		w.ledger.notices, w.ledger.warnings.notices = nil, nil // of a replica that had the flag
 		return
 	}
 	w.ledger.updateNotices(time.Now())

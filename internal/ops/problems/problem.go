@@ -80,6 +80,12 @@ func (k Kind) severity() Severity {
 	return Error
 }
 
+// Covers reports whether an id that shows a problem of kind k may have one of another kind. An id shows
+// only its most urgent problem.
+func (k Kind) Covers(other Kind) bool {
+	return k != "" && slices.Index(byUrgency, k) <= slices.Index(byUrgency, other)
+}
+
 // Problem is what is wrong with one id, with several alike, or with the cluster.
 type Problem struct {
 	Kind     Kind      `json:"kind"`

@@ -42,14 +42,15 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 	send := func(m alarm.Message, isImmediate bool) {
 		p.record(func(j *Journal) { j.Messages = append(j.Messages, &Message{m, now(), p.Process, isImmediate}) })
 	}
+	receivers := func() alarm.Receivers {
+		return alarm.Receivers{Send: func(m alarm.Message) { send(m, false) }, Notify: p.notifier(program.CallsFail)}
+	}
 	var watchers []*alarm.Watcher
 	var running sync.WaitGroup
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	running.Go(func() { alarm.WatchCluster(watching, p.node, receivers()) })
 	for _, watched := range programs {
-		watcher := alarm.NewWatcher(p.node, watched, alarm.Receivers{
-			Send:   func(m alarm.Message) { send(m, false) },
-			Notify: p.notifier(program.CallsFail),
-		})
+		watcher := alarm.NewWatcher(p.node, watched, receivers())
 		watchers = append(watchers, watcher)
 		running.Go(func() { watcher.Run(watching) })
 	}
@@ -76,7 +77,13 @@ func (p *process) notifier(fails bool) func(alarm.Message) error {
 		if calls++; fails && (calls%2 == 1 || now() < time.Duration(p.offlineUntil.Load())) {
 			return errors.New("502 Bad Gateway")
 		}
-		p.record(func(j *Journal) { j.Calls = append(j.Calls, &Message{Message: m, At: now(), Process: p.Process}) })
+		p.record(func(j *Journal) {
+			if call := (&Message{Message: m, At: now(), Process: p.Process}); m.IsWarning {
+				j.Warnings = append(j.Warnings, call)
+			} else {
+				j.Calls = append(j.Calls, call)
+			}
+		})
 		return nil
 	}
 }

@@ -184,6 +184,20 @@ var plantedFaults = []struct {
 		plantCalls(j, worker[0], false, true)
 		j.Messages = nil
 	}},
+	{"a false alarm", 8, "the work went on", func(j *Journal, worker, _ []*Run) {
+		r := last(worker)
+		m := alarm.Message{ID: r.ID, Kind: alarm.NoAnswer, Failure: highlander.Failure{Since: epoch.Add(r.From)}}
+		j.Story.Program.Messages, j.Calls = true, []*Message{{Message: m, At: r.From + reportAfter, Process: r.Process}}
+	}},
+	{"a warning too early", 8, "has not lasted", func(j *Journal, worker, _ []*Run) {
+		plantWarnings(j, worker[0], false)
+	}},
+	{"a warning twice", 8, `the warning "" again`, func(j *Journal, worker, _ []*Run) {
+		plantWarnings(j, worker[0], false, false)
+	}},
+	{"the end of a warning alone", 8, "end of the warning", func(j *Journal, worker, _ []*Run) {
+		plantWarnings(j, worker[0], true)
+	}},
 	{"a revision that is ready without a trial", 9, "has never worked", func(j *Journal, _, _ []*Run) {
 		j.Story.Program.Workers = slices.Clone(j.Story.Program.Workers)
 		j.Story.Program.Workers[0].Revisions = true
@@ -203,6 +217,12 @@ func plantCalls(j *Journal, r *Run, isRecovery ...bool) {
 	plantMessages(j, r, isRecovery...)
 	j.Calls, j.Messages = j.Messages, nil
 	plantMessages(j, r, false, true)
+}
+
+// plantWarnings is plantMessages for warnings.
+func plantWarnings(j *Journal, r *Run, isRecovery ...bool) {
+	plantMessages(j, r, isRecovery...)
+	j.Warnings, j.Messages = j.Messages, nil
 }
 
 func preferring(host Host) Placement {

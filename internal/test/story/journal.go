@@ -43,6 +43,7 @@ type Journal struct {
 	Unmounts    []Unmounted
 	Messages    []*Message // of --on-failure and --on-recovery
 	Calls       []*Message // of --notify, if they have succeeded
+	Warnings    []*Message // the same, for warnings
 	Commands    []*Command
 	Snapshots   []Snapshot // before each event, and at the end
 	Sides       []Side

@@ -129,7 +129,7 @@ func (j *Journal) lines() []line {
 	for _, m := range j.Messages {
 		add(m.At, m.ID, "%v sends %q", m.Process, m.Text)
 	}
-	for _, m := range j.Calls {
+	for _, m := range slices.Concat(j.Calls, j.Warnings) {
 		add(m.At, m.ID, "%v notifies %q", m.Process, m.Text)
 	}
 	for _, s := range j.Snapshots {

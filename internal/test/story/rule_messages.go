@@ -30,6 +30,7 @@ func (c *checker) checkMessages() {
 	}
 
 	c.checkRecoveriesHaveMessages()
+	c.checkWarnings()
 	for _, child := range c.children {
 		c.checkNoRepetition(child.ID)
 		c.checkOutageMessages(child.ID)

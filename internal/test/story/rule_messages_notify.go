@@ -87,9 +87,8 @@ func (c *checker) checkNoCallIsLost(calls, messages []*Message) {
 func (c *checker) checkNoFalseAlarm(id string) {
 	for _, m := range c.Calls {
 		claimed := Span{m.Failure.Since.Sub(epoch), m.At}
-		hasRun := slices.ContainsFunc(c.runs[id], func(r *Run) bool {
-			return r.covers(Span{claimed.From + reportAfter - time.Second, m.At}) && !r.LeaseLost
-		})
+		sinceDue := Span{claimed.From + reportAfter - time.Second, m.At}
+		hasRun := slices.ContainsFunc(c.runs[id], func(r *Run) bool { return r.covers(sinceDue) && !r.LeaseLost })
 		switch {
 		case m.ID != id || m.IsRecovery || !hasRun || claimed.length() < reportAfter:
 		case m.Kind == problems.NoHolder && c.outageOf(m.Process, claimed) != nil:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander/internal/ops/problems"
+	"highlander/internal/test/suite"
 )
 
 // expectMessages compares the messages of a story, and its calls of --notify.
@@ -17,6 +18,7 @@ func expectMessages(want ...string) func(*testing.T, *Journal) {
 		t.Helper()
 		compareMessages(t, "messages", j.Messages, want...)
 		compareMessages(t, "calls", j.Calls, want...)
+		compareMessages(t, "warnings", j.Warnings)
 	}
 }
 
@@ -196,4 +198,48 @@ func TestNodeThatWasOfflineSendsNothingIfTheWorkWentOn(t *testing.T) {
 			})
 		})
 	}
+}
+
+// expectWarnings compares the warnings of a story that has no other message.
+func expectWarnings(want ...string) func(*testing.T, *Journal) {
+	return func(t *testing.T, j *Journal) {
+		t.Helper()
+		compareMessages(t, "messages", j.Messages)
+		compareMessages(t, "calls", j.Calls)
+		compareMessages(t, "warnings", j.Warnings, want...)
+	}
+}
+
+func TestRebootIsSilentAndALongerLossOfTheStandbyIsOneWarning(t *testing.T) {
+	s := incidentOf(mailer,
+		Event{After: 20 * second, Action: Kill{RestartAfter: 5 * minute}},
+		Event{After: 20 * second, Action: Kill{Replica: 1}},
+		Event{After: 11 * minute, Action: Deploy{Version: newVersion, Replicas: 1, Surge: true, MinReady: 20 * second}},
+		Event{After: 2 * minute, Action: Join{"b", newVersion}},
+	)
+	s.Replicas = replicasOn("a", "b")
+	playOn(t, allKinds, s, expectWarnings("mailer: no standby", "mailer: recovered from no standby"))
+}
+
+func TestHostThatStaysOffIsOneWarningForAllPrograms(t *testing.T) {
+	suite.NeedCI(t) // a minute of an embedded cluster is slow to simulate
+	program := Program{Workers: []Worker{{Child: Child{ID: "mailer"}}, {Child: Child{ID: "indexer"}}}}
+	s := incidentOf(program, Event{After: 10 * second, Action: PowerFailure{map[Host]time.Duration{"a": 11 * minute}}})
+	s.Replicas, s.Quiet = replicasOn("a", "b"), 90*second
+	playOn(t, onlyEmbedded, s, expectWarnings("a, idle: unreachable", "a, idle: recovered from unreachable"))
+}
+
+func TestCrontabThatAStandbyCannotLoadIsOneWarning(t *testing.T) {
+	line := Line{Job: Job{Child: Child{ID: "backup"}, Every: 5 * minute, Takes: second}}
+	s := incidentOf(Program{Crontab: &Crontab{Lines: []Line{line}}},
+		Event{After: 20 * second, Action: Spoil{Replica: 2}},
+		Event{After: 11 * minute, Action: Reload{Version: oldVersion}},
+	)
+	playOn(t, []Kind{Notifying}, s, expectWarnings("shop: bad crontab", "shop: recovered from bad crontab"))
+}
+
+func TestBadRevisionIsOneWarning(t *testing.T) {
+	s := rolloutOf(failsInNewVersion, nil, newVersion, oldVersion)
+	s.Program.Messages, s.Events[1].After, s.Quiet = true, 12*minute, 2*minute
+	playOn(t, []Kind{Notifying}, s, expectWarnings("worker: bad revision", "worker: recovered from bad revision"))
 }

@@ -16,6 +16,7 @@ import (
 	"highlander/internal/base/async"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/ops/problems"
 )
 
 // AlarmTimeout is how long the command for a message may take.
@@ -39,6 +40,8 @@ type Alarm struct {
 	stop context.CancelCauseFunc
 
 	// Set by Watch.
+	stopCluster  context.CancelFunc // ends the watch of the cluster; nil before it has begun
+	clusterWatch sync.WaitGroup
 	watched      []string
 	watcher      atomic.Pointer[alarm.Watcher]
 	stopWatching func() // returns when the watcher has ended
@@ -82,11 +85,19 @@ func (a *Alarm) Context(ctx context.Context) context.Context {
 	})
 }
 
-// Watch reports the standstills of a program from now on, instead of those of an earlier one. Calls
-// must not overlap with each other, or with Close.
+// Watch reports the standstills of a program from now on, instead of those of an earlier one. The first
+// call also begins to watch the cluster. Calls must not overlap with each other, or with Close.
 func (a *Alarm) Watch(program alarm.Program) {
 	cluster, ok := a.cluster.(alarm.Cluster)
-	if a.cfg.isEmpty() || !ok || slices.Equal(program.IDs, a.watched) {
+	if a.cfg.isEmpty() || !ok {
+		return
+	}
+	if a.stopCluster == nil {
+		ctx, cancel := context.WithCancel(a.ctx)
+		a.stopCluster = cancel
+		a.clusterWatch.Go(func() { alarm.WatchCluster(ctx, cluster, a.receivers()) })
+	}
+	if slices.Equal(program.IDs, a.watched) {
 		return
 	}
 
@@ -187,7 +198,11 @@ func (a *Alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a
 func (a *Alarm) Close() {
 	defer time.AfterFunc(a.timeout, func() { a.stop(a.timedOut()) }).Stop()
 	defer a.stop(nil)
+	if a.stopCluster != nil {
+		a.stopCluster()
+	}
 	a.stopWatching()
+	a.clusterWatch.Wait()
 	a.queue.Flush(a.timeout + async.FlushTime)
 }
 
@@ -206,10 +221,16 @@ func alarmEnviron(m alarm.Message) []string {
 		return strconv.Itoa(n)
 	}
 
+	severity := problems.Error
+	if m.IsWarning {
+		severity = problems.Warning
+	}
+
 	f := m.Failure
 	quoted, _ := json.Marshal(m.Text) // any string can be encoded
 	env := leaseEnviron(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
 		"HIGHLANDER_PROBLEM="+string(m.Kind),
+		"HIGHLANDER_SEVERITY="+string(severity),
 		"HIGHLANDER_ERROR="+f.Error,
 		"HIGHLANDER_EXIT_CODE="+formatNumber(f.ExitCode),
 		"HIGHLANDER_OUTPUT="+f.Output,

@@ -4,6 +4,7 @@ package node
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +26,14 @@ func TestOnFailureIsKilledAtItsTimeOut(t *testing.T) {
 	for _, want := range []string{"--on-failure has failed", "it was killed after 100ms"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, log.String())
+		}
+	}
+}
+
+func TestEnvironmentHasTheSeverity(t *testing.T) {
+	for isWarning, want := range map[bool]string{false: "HIGHLANDER_SEVERITY=error", true: "HIGHLANDER_SEVERITY=warning"} {
+		if env := alarmEnviron(alarm.Message{ID: "x", IsWarning: isWarning}); !slices.Contains(env, want) {
+			t.Errorf("%s is missing in %q", want, env)
 		}
 	}
 }

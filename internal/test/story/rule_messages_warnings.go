@@ -1,0 +1,63 @@
+package story
+
+import (
+	"slices"
+	"time"
+
+	"highlander/internal/ops/problems"
+)
+
+// warnAfter is the time of docs/reference/messages.md.
+const warnAfter = 10 * time.Minute
+
+// checkWarnings is the rule that --notify hears once of a warning that lasts, and once of its end.
+func (c *checker) checkWarnings() {
+	type subject struct {
+		id   string
+		kind problems.Kind
+	}
+	previous := map[subject]*Message{}
+	for _, m := range c.Warnings {
+		s := subject{m.ID, m.Kind}
+		before := previous[s]
+		previous[s] = m
+
+		switch {
+		case before == nil && m.IsRecovery:
+			c.failf(m.ID, m.At, "--notify hears of the end of the warning %q alone", m.Kind)
+		case before != nil && before.IsRecovery == m.IsRecovery && !c.mayBeUnsaved(before):
+			c.failf(m.ID, m.At, "--notify hears of the warning %q again, after %s", m.Kind, clock(before.At))
+		case !m.IsRecovery && !c.mayHaveLasted(m):
+			c.failf(m.ID, m.At, "--notify hears of the warning %q, which has not lasted", m.Kind)
+		}
+	}
+	c.checkLastingWarningIsSent()
+}
+
+// mayHaveLasted reports whether status has shown a warning whenever it was asked in the time before a call.
+func (c *checker) mayHaveLasted(m *Message) bool {
+	if m.Kind == problems.RanTwice || m.Kind == problems.HeldTwice {
+		return true
+	}
+	during := Span{m.At - warnAfter + callDelay, m.At - callDelay}
+	lacksIt := func(s Snapshot) bool { return during.contains(s.At) && s.Err == nil && !s.shows(m.Kind) }
+	return m.At >= warnAfter && !slices.ContainsFunc(c.Snapshots, lacksIt)
+}
+
+// checkLastingWarningIsSent requires a message for a warning about the copies of a crontab, which only an
+// event can change, if the story ends with it after a long time of rest.
+func (c *checker) checkLastingWarningIsSent() {
+	end := last(c.Snapshots)
+	during := Span{end.At - warnAfter - callDelay, end.At}
+	holder := end.Status(crontabName).Holder
+	if !c.Quiet.covers(during) || !c.isWatched(crontabName, during) || holder.Since.Sub(epoch) > during.From {
+		return
+	}
+
+	for _, kind := range []problems.Kind{problems.BadCrontab, problems.EmptyCrontab, problems.CopiesDiffer} {
+		calls := filter(c.Warnings, func(m *Message) bool { return m.Kind == kind })
+		if end.shows(kind) && (len(calls) == 0 || last(calls).IsRecovery) {
+			c.failf(crontabName, end.At, "--notify never hears of the warning %q", kind)
+		}
+	}
+}
