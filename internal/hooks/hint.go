@@ -1,6 +1,12 @@
 package hooks
 
-import "highlander/internal/lease"
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"highlander/internal/lease"
+)
 
 // Hinter is an optional interface of a cluster whose reports show a short text with each node.
 type Hinter interface {
@@ -11,3 +17,42 @@ type Hinter interface {
 
 // Hint is what a node tells about itself.
 type Hint = lease.Hint
+
+// SharedHint lets several parts of a process add to the one hint of their node. Each hint is a URL query,
+// so the node's hint is their concatenation. The methods may be called concurrently.
+type SharedHint struct {
+	node Hinter // nil if the cluster has no hints
+
+	mu    sync.Mutex
+	parts []string
+}
+
+// ShareHint returns the shared hint of a node. Nothing else may set that node's hint afterwards.
+func ShareHint(cluster any) *SharedHint {
+	node, _ := cluster.(Hinter)
+	return &SharedHint{node: node}
+}
+
+// NewPart returns a Hinter that replaces only its own part of the hint.
+func (s *SharedHint) NewPart() Hinter {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.parts = append(s.parts, "")
+	return hintPart{s, len(s.parts) - 1}
+}
+
+type hintPart struct {
+	shared   *SharedHint
+	position int
+}
+
+func (p hintPart) SetHint(hint Hint) {
+	s := p.shared
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.parts[p.position] = string(hint)
+	if s.node != nil {
+		parts := slices.DeleteFunc(slices.Clone(s.parts), func(part string) bool { return part == "" })
+		s.node.SetHint(Hint(strings.Join(parts, "&")))
+	}
+}

@@ -66,9 +66,7 @@ func CopyOn(m highlander.Member) (_ Copy, found bool) {
 
 // publishCopy tells the cluster which copy this node has. The caller holds s.mu.
 func (s *Set) publishCopy() {
-	if hinter, ok := s.cluster.(hooks.Hinter); ok {
-		c := copyOf(s.Name, s.jobs)
-		c.Bad = s.reloadErr != nil // the error itself may quote the file
-		hinter.SetHint(c.Hint())
-	}
+	c := copyOf(s.Name, s.jobs)
+	c.Bad = s.reloadErr != nil // the error itself may quote the file
+	s.Hint.SetHint(c.Hint())
 }

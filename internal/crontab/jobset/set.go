@@ -20,6 +20,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/base/async"
+	"highlander/internal/hooks"
 )
 
 // Config describes a set.
@@ -33,6 +34,9 @@ type Config struct {
 	// Options are those of the name's singleton or, without a name, of each job's. The eligibility
 	// check of a name also runs after each failed attempt, and the set leaves a node that fails it.
 	Options []highlander.Option
+
+	// Hint is told which copy of the crontab this node has. If it is nil, the cluster is told.
+	Hint hooks.Hinter
 
 	// OnChange, if set, is called with what there is to monitor on this node, at first and whenever
 	// that changes. Calls do not overlap.
@@ -69,6 +73,9 @@ type Set struct {
 func New(c highlander.Cluster, cfg Config) *Set {
 	s := &Set{Config: cfg, cluster: c, queue: newQueue(cfg.MaxRuns), updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
 	s.Logger = async.Logger(cfg.Logger)
+	if s.Hint == nil {
+		s.Hint = hooks.ShareHint(c).NewPart()
+	}
 	if s.Name != "" {
 		s.singleton = s.wrapName()
 	}

@@ -53,6 +53,9 @@ type Receivers struct {
 	// shutdown must not interrupt a call, or nobody would know whether the message has arrived.
 	Notify func(Message) error
 
+	// Hint tells status whether Notify keeps failing. It may be nil.
+	Hint hooks.Hinter
+
 	// Done is closed when the process has no time for further calls. It may be nil.
 	Done <-chan struct{}
 }

@@ -18,6 +18,9 @@ const (
 
 	remindAfter = 24 * time.Hour
 
+	// maxQuietFailures is how many calls for one message may fail before status warns.
+	maxQuietFailures = 2
+
 	// relapseTime damps a job that fails now and then: if it fails again within this time of its
 	// recovery, its next recovery waits for as long. Delaying the failure instead would hide a real one.
 	relapseTime = time.Hour
@@ -46,6 +49,7 @@ type notice struct {
 
 	notBefore time.Time      // the next call
 	pauses    *retry.Backoff // nil unless the last call has failed
+	failures  int            // of the latest calls in a row
 }
 
 // updateNotices lets the notices follow the incidents.
@@ -168,7 +172,7 @@ func (l *ledger) nextCall(now time.Time, hasRecord bool) (*notice, Message) {
 func (l *ledger) observeCall(now time.Time, n *notice, m Message, err error) {
 	switch {
 	case err != nil:
-		n.pauses = cmp.Or(n.pauses, callPauses())
+		n.pauses, n.failures = cmp.Or(n.pauses, callPauses()), n.failures+1
 		n.notBefore = now.Add(n.pauses.Next())
 	case m.IsRecovery && m.IsWarning:
 		l.warnings.remove(n)
@@ -181,8 +185,15 @@ func (l *ledger) observeCall(now time.Time, n *notice, m Message, err error) {
 		if l.isRelapse(n) {
 			n.Hold = now.Add(relapseTime).Unix()
 		}
-		n.Sent, n.pauses = now.Unix(), nil
+		n.Sent, n.pauses, n.failures = now.Unix(), nil, 0
 	}
+}
+
+// keepsFailing reports whether the calls for some message keep failing. A webhook may refuse one text,
+// and take the others.
+func (l *ledger) keepsFailing() bool {
+	return slices.ContainsFunc(l.notices, func(n *notice) bool { return n.failures > maxQuietFailures }) ||
+		slices.ContainsFunc(l.warnings.notices, func(n *warningNotice) bool { return n.failures > maxQuietFailures })
 }
 
 // isRelapse reports whether a notice is about the runs of jobs that have all recovered recently.

@@ -50,6 +50,7 @@ type Watcher struct {
 	lease    highlander.Lease // nil while this node waits for it
 	isLoaded bool             // the ledger has the checkpoint of this lease
 	saved    []byte           // that checkpoint; nil after a failed save
+	isHinted bool             // the node's hint says that --notify keeps failing
 }
 
 // NewWatcher returns the watcher of a program on one node.
@@ -96,6 +97,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		w.hold(ctx, moved)
 	}
 	w.finish(context.WithoutCancel(ctx))
+	w.setHint(false)
 }
 
 // await runs rounds until this node has the lease, and reports false if it will not get it.
@@ -123,6 +125,7 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 			w.round(ctx)
 			w.notifyNext(ctx)
 		}
+		w.setHint(w.ledger.keepsFailing())
 	}
 }
 
@@ -150,6 +153,7 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 	for {
 		w.round(ctx)
 		w.notifyNext(ctx)
+		w.setHint(w.ledger.keepsFailing())
 		select {
 		case m := <-w.failures:
 			w.ledger.observeSent(m)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/ops/problems"
 )
 
 // lastAttempts is how often a process that is about to exit tries the calls that are due.
@@ -30,6 +31,18 @@ func (w *Watcher) notifyNext(ctx context.Context) {
 	if n, m := w.nextCall(); n != nil {
 		w.call(ctx, n, m)
 		w.Wake()
+	}
+}
+
+// setHint tells status when --notify begins or ceases to keep failing.
+func (w *Watcher) setHint(keepsFailing bool) {
+	if w.to.Hint == nil || keepsFailing == w.isHinted {
+		return
+	}
+	if w.isHinted = keepsFailing; keepsFailing {
+		w.to.Hint.SetHint(problems.NotifyFailsHint)
+	} else {
+		w.to.Hint.SetHint("")
 	}
 }
 

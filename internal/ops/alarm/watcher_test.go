@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,9 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
+	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -197,5 +200,48 @@ func TestFailureWaitsForTheRecordUntilTheProcessExits(t *testing.T) {
 		}}).Run(ctx)
 		suite.Must(t, c.Close())
 		expectTexts(t, calls, "migrate: failed")
+	})
+}
+
+func TestStatusWarnsWhileNotifyKeepsFailing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
+
+		c, start := cluster.Node("b").(Cluster), time.Now()
+		hint := hooks.ShareHint(c)
+		hint.NewPart().SetHint(jobset.Copy{Bad: true}.Hint())
+		w := NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{
+			Send: func(Message) {},
+			Hint: hint.NewPart(),
+			Notify: func(Message) error {
+				if time.Since(start) < time.Minute {
+					return errors.New("502")
+				}
+				return nil
+			},
+		})
+		var running sync.WaitGroup
+		ctx, stop := context.WithCancel(t.Context())
+		running.Go(func() { w.Run(ctx) })
+
+		for _, step := range []struct {
+			at    time.Duration
+			warns bool
+		}{{10 * time.Second, false}, {40 * time.Second, true}, {5 * time.Minute, false}} {
+			time.Sleep(step.at - time.Since(start))
+			report, err := c.Inspect(ctx)
+			suite.Must(t, err)
+			all := problems.Assess(report, time.Now()).Problems
+			shows := func(kind problems.Kind) bool {
+				return slices.ContainsFunc(all, func(p problems.Problem) bool { return p.Kind == kind && p.Subject == "b" })
+			}
+			if shows(problems.NotifyFails) != step.warns || !shows(problems.BadCrontab) {
+				t.Errorf("after %v, the problems are %v", step.at, all)
+			}
+		}
+		stop()
+		running.Wait()
+		suite.Must(t, c.Close())
 	})
 }

@@ -16,6 +16,7 @@ func problemsOfMembers(members []highlander.Member) []Problem {
 		problemOfWarnings(UnsafeQuorum, members, func(w highlander.MemberWarnings) string { return w.Quorum }),
 		problemOfHostCount(members),
 		problemOfWarnings(BadFolder, members, func(w highlander.MemberWarnings) string { return w.Folder }),
+		problemOfNotify(members),
 	)
 }
 

@@ -46,6 +46,9 @@ const (
 	RidingOut   Kind = "riding out"
 	Unreachable Kind = "unreachable"
 
+	// Of a node of the command.
+	NotifyFails Kind = "notify fails"
+
 	// Of the nodes of an embedded cluster.
 	ClosedPort   Kind = "closed port"
 	UnsafeQuorum Kind = "unsafe quorum"
@@ -57,7 +60,7 @@ const (
 var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
 	warningKinds = []Kind{
-		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, NoSpareHost, BadFolder,
+		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, NoSpareHost, BadFolder, NotifyFails,
 		BadRevision, RunSlow, LongQueued, SkipsTicks, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby,
 	}
 	byUrgency = slices.Concat(errorKinds, warningKinds)

@@ -32,6 +32,7 @@ func (c AlarmConfig) isEmpty() bool { return c.Notify == nil && c.OnFailure == n
 type Alarm struct {
 	cfg     AlarmConfig
 	cluster highlander.Cluster
+	hint    *hooks.SharedHint // nil before the join
 	timeout time.Duration
 	log     *slog.Logger
 	queue   *async.Queue
@@ -51,7 +52,7 @@ type Alarm struct {
 // Call [Alarm.Close] when no singleton is served any more.
 func (n *Node) NewAlarm(ctx context.Context) *Alarm {
 	log := n.cfg.Log
-	a := &Alarm{cfg: n.cfg.Alarm, cluster: n.joined, timeout: AlarmTimeout, log: log, stopWatching: func() {}}
+	a := &Alarm{cfg: n.cfg.Alarm, cluster: n.joined, hint: n.hint, timeout: AlarmTimeout, log: log, stopWatching: func() {}}
 	a.ctx, a.stop = context.WithCancelCause(ctx)
 	a.queue = async.NewQueue(func(n int) { log.Error("too many failures at once; --on-failure was not run for some", "failures", n) })
 	return a
@@ -129,6 +130,9 @@ func (a *Alarm) receivers() alarm.Receivers {
 	to := alarm.Receivers{Send: a.send, Done: a.ctx.Done()}
 	if a.cfg.Notify != nil {
 		to.Notify = a.notify
+	}
+	if a.hint != nil {
+		to.Hint = a.hint.NewPart()
 	}
 	return to
 }

@@ -9,6 +9,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/base/nodename"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/rollout"
 	"highlander/internal/sys/lifefile"
 )
@@ -25,7 +26,7 @@ func (r *runner) startTrial(joined highlander.Cluster, service *commandService, 
 	}
 
 	mark := &tryMark{name: strings.Join([]string{"try", r.clusterURL, nodename.Host(cluster.Node()), r.cfg.ID, r.cfg.Revision}, "\n")}
-	r.trial = rollout.New(cluster, r.cfg.ID, r.cfg.Revision, mark, r.log)
+	r.trial = rollout.New(hintSharer{cluster, r.node.hint.NewPart()}, r.cfg.ID, r.cfg.Revision, mark, r.log)
 	checks.ReportTo(r.trial)
 	run := service.run
 	service.run = func(ctx context.Context) (exit guard.Exit, err error) {
@@ -38,6 +39,14 @@ func (r *runner) startTrial(joined highlander.Cluster, service *commandService, 
 	r.node.Go(r.trial.Watch)
 	return nil
 }
+
+// hintSharer is a cluster in which a trial sets only its own part of the node's hint.
+type hintSharer struct {
+	rollout.Cluster
+	part hooks.Hinter
+}
+
+func (c hintSharer) SetHint(hint hooks.Hint) { c.part.SetHint(hint) }
 
 // requireTrial returns probes whose /readyz also fails unless this node's revision has passed.
 func (r *runner) requireTrial(probes http.Handler) http.Handler {

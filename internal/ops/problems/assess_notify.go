@@ -1,0 +1,30 @@
+package problems
+
+import (
+	"net/url"
+
+	"highlander"
+	"highlander/internal/hooks"
+)
+
+const notifyKey = "notify_fails"
+
+// NotifyFailsHint is the hint of a node whose --notify keeps failing. It lacks the error, which may
+// quote the secret URL of a webhook.
+const NotifyFailsHint hooks.Hint = notifyKey + "=true"
+
+// problemOfNotify returns one warning for the nodes that cannot send their messages, or none.
+func problemOfNotify(members []highlander.Member) []Problem {
+	var nodes []string
+	for _, m := range members {
+		values, _ := url.ParseQuery(m.Hint) // it skips what it cannot parse
+		if values.Has(notifyKey) && m.SilentSince.IsZero() {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	detail := "a message cannot be sent, and the log there says why"
+	return []Problem{{Kind: NotifyFails, Severity: NotifyFails.severity(), Subject: listHosts(nodes), Detail: detail}}
+}
