@@ -93,3 +93,16 @@ func TestLeaseOfASilentHolderDoesNotShowThatTheWorkWentOn(t *testing.T) {
 	p.setOffline(false)
 	p.expect(20*time.Second, "mailer: cluster does not answer", "mailer: cluster answers again")
 }
+
+func TestFalseAlarmDoesNotHideAFailureOnANodeThatTakesCharge(t *testing.T) {
+	p := newPager(t, "sync")
+	reconnect := p.cutOff()
+	p.setOffline(true)
+	p.expect(50 * time.Second)
+
+	reconnect()
+	p.role = inCharge
+	p.failRun("sync")
+	p.setOffline(false)
+	p.expect(time.Minute, "sync: last run failed")
+}

@@ -179,3 +179,18 @@ func TestWarningsLeaveAFullRecordFirst(t *testing.T) {
 		t.Errorf("the record has %d notices and %d warnings", len(stored.Notices), len(stored.Warnings))
 	}
 }
+
+func TestNodeThatResignsForgetsItsWarnings(t *testing.T) {
+	p := newPager(t, "mailer")
+	p.setOffline(true)
+	p.loseStandby("mailer")
+	p.expect(2 * warnAfter)
+	p.ledger = p.handOver()
+	if p.keepsFailing() {
+		t.Error("status would warn of a call that is never repeated")
+	}
+
+	p.role = inCharge // a day later, in a reboot
+	p.setOffline(false)
+	p.expect(warnAfter)
+}
