@@ -71,14 +71,16 @@ func (c *checker) checkRecoveriesHaveMessages() {
 		id         string
 		isOfOutage bool
 	}
-	open := map[subject]int{}
+	open, sentAt := map[subject]int{}, map[subject]time.Duration{}
 	for _, m := range c.Messages {
 		s := subject{lineSuffix.ReplaceAllString(m.ID, "/"), m.isOfOutage()}
 		switch {
 		case !m.IsRecovery:
-			open[s]++
+			open[s], sentAt[s] = open[s]+1, m.At
 		case open[s] > 0:
 			open[s]--
+		case sentAt[s] > 0 && c.outageOf(m.Process, Span{sentAt[s], sentAt[s] + noticeTime}) != nil:
+			// The process could not save the incident, so it and the next holder both end it: see docs/caveats.md.
 		case c.isCalm(m.ID, Span{m.At - recoverAfter - messageDelay, m.At}): // else the first one may not have been saved
 			c.failf(m.ID, m.At, "a recovery from %q follows no message", m.Kind)
 		}
