@@ -77,10 +77,10 @@ func TestTestMessageOfTheManualArrivesAsJSON(t *testing.T) {
 
 	script := regexp.MustCompile(`https://\S+`).ReplaceAllString(manual.Block(t, "operate/alerts.md", "#!/bin/sh"), "--noproxy '*' "+webhook.URL)
 	example := strings.NewReplacer(
-		"highlander serve", `"$0" serve`, "gossip://", `"$1"`, "/etc/highlander/notify", `"$2"`,
+		"highlander serve", `"$0" serve`, "gossip://", `"$1"`, "/etc/highlander/notify", `"$2"`, "echo A test", `echo "A <test> &"`,
 	).Replace(manual.Block(t, "operate/alerts.md", "highlander serve --cluster gossip://"))
 	startInShell(t, example, deployEmbedded(t).url("a"), script).exits(1)
-	messages.has("test: failed", "exited with code 1\nA test\nwith \"quotes\"")
+	messages.has("test: failed", "exited with code 1\nA &lt;test&gt; &amp;\nwith \"quotes\"")
 }
 
 // Each process lives for one run, as under another scheduler.

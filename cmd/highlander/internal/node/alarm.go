@@ -231,7 +231,6 @@ func alarmEnviron(m alarm.Message) []string {
 	}
 
 	f := m.Failure
-	quoted, _ := json.Marshal(m.Text) // any string can be encoded
 	env := leaseEnviron(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
 		"HIGHLANDER_PROBLEM="+string(m.Kind),
 		"HIGHLANDER_SEVERITY="+string(severity),
@@ -242,7 +241,16 @@ func alarmEnviron(m alarm.Message) []string {
 		"HIGHLANDER_SINCE="+formatTime(f.Since),
 		"HIGHLANDER_TICK="+formatTime(f.Tick),
 		"HIGHLANDER_MESSAGE="+m.Text,
-		"HIGHLANDER_MESSAGE_JSON="+string(quoted),
+		"HIGHLANDER_MESSAGE_JSON="+quoteAsJSON(m.Text),
 	)
 	return slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "HIGHLANDER_TOKEN=") })
+}
+
+// quoteAsJSON leaves "&", "<" and ">" as they are, so that a script can escape them as its webhook requires.
+func quoteAsJSON(text string) string {
+	var quoted strings.Builder
+	encoder := json.NewEncoder(&quoted)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(text) // any string can be encoded
+	return strings.TrimSuffix(quoted.String(), "\n")
 }
