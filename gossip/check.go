@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -55,6 +56,7 @@ func (a *agent) startCheck(p coordinator.Peer) {
 		if err == nil {
 			_ = s.Close()
 		}
+		a.c.noteReach(p, err)
 
 		var awaited atomic.Bool // stays false if the node was given up meanwhile
 		a.do(func() {
@@ -83,4 +85,35 @@ func (a *agent) noteFailure(name string, err error) {
 	case bySibling, errors.Is(err, errPortRefuses):
 		a.node.Refused(name, bySibling)
 	}
+}
+
+// noteReach remembers whether a node could be reached. One that only does not answer is slow.
+func (c *Cluster) noteReach(p coordinator.Peer, err error) {
+	if err == nil || errors.Is(err, errSilent) {
+		c.unreached.remove(p.Addr)
+	} else {
+		c.unreached.add(p)
+	}
+}
+
+// checkReachBack returns why this node must not answer a node that it has just failed to reach, or nil.
+//
+// Behind a firewall, a node can still greet the others. The answers would keep its quorum, and its
+// greetings would keep it a member. If it is the oldest, all would wait for a coordinator to which none
+// can connect.
+func (c *Cluster) checkReachBack(p coordinator.Peer) error {
+	if c.cfg.Quorum <= 1 || !c.unreached.has(p) {
+		return nil
+	}
+	var hasStream atomic.Bool
+	if c.agent.do(func() { hasStream.Store(c.agent.node.HasStreamWith(p.Name)) }); hasStream.Load() {
+		return nil
+	}
+
+	s, err := c.reach(p, forReaching, nil)
+	if c.noteReach(p, err); err != nil {
+		return fmt.Errorf("%s cannot reach %s at %s; open that port, TCP and UDP", c.name, p.Name, p.Addr)
+	}
+	_ = s.Close()
+	return nil
 }

@@ -48,6 +48,13 @@ func (c *closedPorts) remove(addr string) {
 	delete(c.byAddr, addr)
 }
 
+func (c *closedPorts) has(p coordinator.Peer) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expire()
+	return c.byAddr[p.Addr].node == p.Name
+}
+
 func (c *closedPorts) expire() {
 	maps.DeleteFunc(c.byAddr, func(_ string, p closedPort) bool { return time.Since(p.triedAt) > closedPortMemory })
 }

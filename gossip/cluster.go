@@ -69,6 +69,7 @@ type Cluster struct {
 	incompatible  incompatiblePeers
 	streams       streamCounts
 	closedPorts   closedPorts
+	unreached     closedPorts // the nodes whose last check has failed, even through relays: see checkReachBack
 	folderWarning sharedText
 	address       addressChoice
 

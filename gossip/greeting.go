@@ -190,8 +190,11 @@ func (c *Cluster) checkGreeting(g greeting) error {
 	if g.Label != c.cfg.Label {
 		return fmt.Errorf("the label differs: %q at %s, %q at %s", g.Label, g.From.Name, c.cfg.Label, c.name)
 	}
-	if g.For == forJoining && g.From.Name != c.name {
+	switch {
+	case g.For == forJoining && g.From.Name != c.name:
 		return c.checkReach(g.From)
+	case g.For == forChecking, g.For == forMemberlist:
+		return c.checkReachBack(g.From)
 	}
 	return nil
 }

@@ -59,6 +59,12 @@ func (cfg Config) portRange(first string) []string {
 // firstOwnAddr returns the first address of this host's range, as others reach it.
 func (c *Cluster) firstOwnAddr() string { return addToPort(c.Addr(), -c.cfg.portIndex()) }
 
+// isFreeOnOwnHost reports whether no process has the port behind an address in this host's range. Unlike
+// a refusal, that cannot be the work of a firewall.
+func (c *Cluster) isFreeOnOwnHost(addr string) bool {
+	return c.cfg.Port.isFree(c.cfg.Port.Addr().Port + portOf(addr) - portOf(c.Addr()))
+}
+
 // portOf returns the port of HOST:PORT, or zero.
 func portOf(addr string) int {
 	_, text, _ := net.SplitHostPort(addr)

@@ -86,7 +86,7 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 			return s, relayErr
 		}
 	}
-	if isConnRefused(err) && c.refusesPackets(to) {
+	if isConnRefused(err) && c.seemsEnded(to) {
 		err = errPortRefuses
 	}
 	return nil, err
@@ -121,6 +121,12 @@ func (s state) relaysTo(to coordinator.Peer, wasRefused bool) []coordinator.Peer
 	return append(third, sibling)
 }
 
+// seemsEnded reports whether a node that has refused a stream refuses packets too and, if it is on
+// this host, whether its port is free.
+func (c *Cluster) seemsEnded(node coordinator.Peer) bool {
+	return (!c.isSibling(node) || c.isFreeOnOwnHost(node.Addr)) && c.refusesPackets(node)
+}
+
 // refusesPackets reports whether the port of a node that has refused a stream refuses packets, too.
 // Otherwise a firewall rejects only its streams, and the node answers a ping, unless packets are lost.
 func (c *Cluster) refusesPackets(node coordinator.Peer) bool {
@@ -152,7 +158,7 @@ func (c *Cluster) relay(addr string) (func(*stream), error) {
 		return nil, errors.New("the relay knows no such node")
 	}
 	conn, err := c.transport.connect(dialTimeout, addr)
-	if isOwnHost && isConnRefused(err) && c.refusesPackets(coordinator.Peer{Addr: addr}) {
+	if isOwnHost && isConnRefused(err) && c.isFreeOnOwnHost(addr) && c.refusesPackets(coordinator.Peer{Addr: addr}) {
 		return nil, errSiblingEnded
 	}
 	if err != nil {

@@ -159,7 +159,7 @@ func (s *search) visitLost(n lostNode) bool {
 	case n.ended:
 	case s.isReplaced(n.Peer):
 		s.c.agent.post(func() { s.c.agent.node.Ended(n.Name) })
-	case isConnRefused(r.err) && s.c.refusesPackets(n.Peer):
+	case isConnRefused(r.err) && s.c.seemsEnded(n.Peer):
 		s.c.agent.post(func() { s.c.agent.node.Refused(n.Name, false) })
 	case s.c.isMemberAt(n.Addr):
 		return s.c.isMember(n.Name) // another member has not answered, so the next round asks again

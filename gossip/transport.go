@@ -29,6 +29,7 @@ type Port struct {
 	tcp     net.Listener
 	udp     hooks.Packets
 	dialUDP hooks.Dial
+	isFree  func(port int) bool // whether no process has another port of this address
 
 	// Dial and Send reach other nodes. Tests replace them to inject faults.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -37,7 +38,7 @@ type Port struct {
 
 func init() {
 	hooks.NewPort = func(tcp net.Listener, udp hooks.Packets, dial hooks.Dial) any {
-		p := &Port{tcp: tcp, udp: udp, dialUDP: dial, Dial: dial}
+		p := &Port{tcp: tcp, udp: udp, dialUDP: dial, Dial: dial, isFree: func(int) bool { return true }}
 		p.Send = p.send
 		return p
 	}
@@ -53,8 +54,18 @@ func (p *Port) bind(addr netip.AddrPort) (err error) {
 		return err
 	}
 	_ = udp.SetReadBuffer(packetBuffer) // it may be more than the system allows
-	p.udp, p.dialUDP = udp, new(net.Dialer).DialContext
+	p.udp, p.dialUDP, p.isFree = udp, new(net.Dialer).DialContext, p.canBind
 	return nil
+}
+
+// canBind reports whether another UDP port of p's address is free. A node that starts in that moment
+// takes the next port.
+func (p *Port) canBind(port int) bool {
+	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: p.Addr().IP, Zone: p.Addr().Zone, Port: port})
+	if err == nil {
+		_ = udp.Close()
+	}
+	return err == nil
 }
 
 // Addr returns the address on which the node listens.

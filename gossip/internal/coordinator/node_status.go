@@ -20,6 +20,12 @@ func (n *Node) Upstream() Stream { return n.upstream.stream }
 // the messages of other nodes is left out, unless it has turned out to be slow.
 func (n *Node) Members() []Peer { return n.members.present() }
 
+// HasStreamWith reports whether a stream on which a node has spoken is still open.
+func (n *Node) HasStreamWith(name string) bool {
+	p := n.members.find(name)
+	return p != nil && n.hasStreamWith(p)
+}
+
 // HasEnded says whether a node is gone because its process has ended.
 func (n *Node) HasEnded(name string) bool { return n.members.hasEnded(name) }
 

@@ -101,7 +101,7 @@ func TestFirewallThatRejectsTheHolderStartsNoSecondChild(t *testing.T) {
 				holder, _ := c.runOn(index)
 				end, err := holder.Reject(how)
 				must(t, err)
-				c.lookOn(40 * time.Second) // a coordinator waits 20 s for the claims of nodes that answer
+				c.lookOn(25 * time.Second)
 				if len(c.Running()) != 1 {
 					t.Errorf("%d children run", len(c.Running()))
 				}
@@ -110,6 +110,41 @@ func TestFirewallThatRejectsTheHolderStartsNoSecondChild(t *testing.T) {
 				c.end()
 			})
 		}
+	}
+}
+
+// The holder is the coordinator, and has a sibling. It can still connect to the other hosts.
+func TestWorkLeavesAHolderThatAFirewallShutsOut(t *testing.T) {
+	t.Parallel()
+	suite.NeedSoak(t)
+	servers.Need(t, "iptables")
+	for name, rule := range map[string]string{
+		"its port, even for its sibling":     "--dport 7946 -j REJECT",
+		"its port, and its open connections": "--dport 7946 -j REJECT --reject-with tcp-reset",
+		"its host's ports":                   "-i " + nodeDevice + " --dport 7946:7953 -j REJECT",
+		"its host's ports, silently":         "-i " + nodeDevice + " --dport 7946:7953 -j DROP",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := trio{newEmbeddedLab(t, Config{Nodes: 3, Neighbors: 1, Quorum: 2}, joinHosts(3))}
+			c.behavior = Child{IgnoreTerm: true}
+			holder, _ := c.runOn(0)
+			must(t, holder.iptables("-A INPUT -p tcp "+rule))
+			must(t, holder.iptables("-A INPUT -p udp "+strings.TrimSuffix(rule, " --reject-with tcp-reset")))
+			c.awaitChildBeside(holder)
+
+			others := without(c.Nodes, c.nodesOn(holder)...)
+			for _, n := range others {
+				c.stop(n)
+				c.start(n)
+				c.until(n.Name+" to join", func() bool { return len(n.logged("joined the cluster")) > 0 })
+				c.awaitChildBeside(holder)
+			}
+			must(t, holder.iptables("-F INPUT"))
+			c.awaitMembers(holder)
+			c.settle()
+			c.end()
+		})
 	}
 }
 
