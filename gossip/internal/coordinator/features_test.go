@@ -69,9 +69,11 @@ func (f *features) placement(p *process) highlander.Placement {
 	}
 }
 
-// keepsSaves reports whether each holder must see the confirmed saves of all earlier ones. With
-// kills and freezes at once, the only node that still has a save may be given up.
-func (f *features) keepsSaves() bool { return f.never || (f.profile.quorum && f.profile.kill == 0) }
+// keepsSaves reports whether each holder must see the confirmed saves of all earlier ones. There are no
+// state folders, so if processes end, the only node that still has a save may be frozen or cut off.
+func (f *features) keepsSaves() bool {
+	return f.never || (f.profile.quorum && f.profile.kill == 0 && f.stop == 0)
+}
 
 func (f *features) deaths() int { return f.starts - len(f.processes()) }
 
