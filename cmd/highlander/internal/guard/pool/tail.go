@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"highlander/internal/hooks"
 )
@@ -65,7 +66,7 @@ type streamTail struct {
 
 	// The kept output consists of these three, in this order.
 	settled  []byte
-	blockEnd []byte // the last line so far of a block whose first line is settled
+	blockEnd []byte // the last line with text so far, of a block whose first line is settled
 	line     []byte // has no newline yet
 
 	isInBlock bool // the last complete line belongs to a block
@@ -86,11 +87,12 @@ func (t *streamTail) Write(p []byte) (int, error) {
 
 func (t *streamTail) endLine() {
 	wasInBlock := t.isInBlock
-	if t.isInBlock = isBlockLine(t.line); t.isInBlock && wasInBlock {
-		t.blockEnd = append(t.blockEnd[:0], t.line...)
-	} else {
+	switch t.isInBlock = isBlockLine(t.line); {
+	case !t.isInBlock || !wasInBlock:
 		t.settled = appendToTail(appendToTail(t.settled, t.blockEnd), t.line)
 		t.blockEnd = t.blockEnd[:0]
+	case hasText(t.line):
+		t.blockEnd = append(t.blockEnd[:0], t.line...)
 	}
 	t.line = t.line[:0]
 }
@@ -102,6 +104,12 @@ func isBlockLine(line []byte) bool {
 		_, line, _ = bytes.Cut(line, []byte("m"))
 	}
 	return len(bytes.TrimSpace(line)) > 0 && (line[0] == ' ' || line[0] == '\t' || line[0] == '#')
+}
+
+// hasText reports whether a line is more than a ruler, an underline or a bracket. Such a line would displace
+// the line before it, which may be the cause.
+func hasText(line []byte) bool {
+	return bytes.ContainsFunc(line, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) })
 }
 
 // appendToTail appends to a buffer of which only the last tailSize bytes matter.
@@ -123,7 +131,7 @@ func (t *streamTail) reset() {
 func (t *streamTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if isBlockLine(t.line) { // it takes the place of blockEnd
+	if isBlockLine(t.line) && hasText(t.line) { // it takes the place of blockEnd
 		return string(lastBytes(slices.Concat(t.settled, t.line)))
 	}
 	return string(lastBytes(slices.Concat(t.settled, t.blockEnd, t.line)))

@@ -37,6 +37,7 @@ func TestTailKeepsTheFirstAndTheLastLineOfABlock(t *testing.T) {
 	for output, want := range map[string]string{
 		"why\n 1\n\t2\n#3\n 4\nend\n":    "why\n 1\n 4\nend\n",
 		" 1\n 2\n 3\n":                   " 1\n 3\n",
+		" 1\n 2\n why\n ^^^\n":           " 1\n why\n",
 		" 1\n 2\n 3":                     " 1\n 3",
 		" 1\n 2\nend":                    " 1\n 2\nend",
 		" 1\n\n why\n \r\n 2\n":          " 1\n\n why\n \r\n 2\n",
@@ -57,6 +58,7 @@ func TestTailHasTheCauseThatARuntimePrints(t *testing.T) {
 	const noTable = `relation "orders" does not exist`
 	for name, cause := range map[string]string{
 		"node": noTable, "node-require": "Cannot find module 'pg'", "php": noTable, "python": noTable, "java": noTable,
+		"python-group": noTable,
 	} {
 		trace, err := os.ReadFile("testdata/" + name + ".txt")
 		suite.Must(t, err)
