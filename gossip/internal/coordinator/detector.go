@@ -59,6 +59,11 @@ func (c *contact) noteAnswer(askedAt, now time.Duration) {
 	c.contactAt, c.confirmedAt = now, max(c.confirmedAt, askedAt)
 }
 
+// inheritAnswer keeps the last answer of a sibling that is gone, as an answer of their host.
+func (c *contact) inheritAnswer(sibling *contact) {
+	c.confirmedAt = max(c.confirmedAt, sibling.confirmedAt)
+}
+
 func (c *contact) noteAccepted(now time.Duration) { c.acceptedAt = now }
 
 // noteHeard notes a greeting or a message.

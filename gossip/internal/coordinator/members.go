@@ -159,6 +159,11 @@ func (m *members) markEnded(name string, now time.Duration) *peer {
 // markGone notes that a peer has ended or timed out.
 func (m *members) markGone(p *peer, now time.Duration) {
 	m.setPresence(p, gone, now)
+	for _, q := range m.peers { // p may be the only node of its host that this node has pinged
+		if q.SameHost(p.Peer) {
+			q.contact.inheritAnswer(&p.contact)
+		}
+	}
 	m.changedAt, m.byHost = now, nil
 	m.deaths = slices.DeleteFunc(m.deaths, func(d death) bool { return now-d.at >= placement.FlapMemory })
 	if !p.left {

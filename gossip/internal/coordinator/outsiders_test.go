@@ -323,6 +323,18 @@ func TestFrozenNodeDoesNotCostTheQuorumItsHost(t *testing.T) {
 	}
 }
 
+func TestEndOfThePingedNodeDoesNotCostTheQuorumItsHost(t *testing.T) {
+	f := newSharedFleet(t, 2)
+	nodes := f.bootAll(0, 10, 11)
+	f.onReady = func(p *process, _ Ready) {
+		if wait := p.node.SideWait(); wait.Cause != NoWait {
+			t.Errorf("%s has the wait %+v", p.name, wait)
+		}
+	}
+	f.leave(nodes[10])
+	f.pass(sec)
+}
+
 func TestLateAnswerCountsFromItsPingUnlessTheNodeIsStarved(t *testing.T) {
 	const late = 2 * sec
 	for isStarved, want := range map[bool]time.Duration{false: PeerTimeout, true: late + PeerTimeout} {
