@@ -37,6 +37,7 @@ type Assessment struct {
 	byID   map[string]Problem
 	pause  highlander.Pause
 	copies crontabCopies
+	cutOff string // see cutOffHosts
 }
 
 // Assess decides what the problems are, for "highlander status", "highlander cron list", the page
@@ -49,7 +50,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		}
 	}
 
-	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause}
+	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause, cutOff: cutOffHosts(report)}
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := standingsIn(report)

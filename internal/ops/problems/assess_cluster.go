@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 // clusterState is what a report says of the cluster as a whole. It explains the problems of ids.
@@ -24,6 +25,22 @@ func clusterStateOf(report highlander.Report) clusterState {
 		silent:   slices.DeleteFunc(slices.Concat(report.Members, report.Missing), isHeard),
 		anyHeard: slices.ContainsFunc(report.Members, isHeard),
 	}
+}
+
+// cutOffHosts returns the hosts of a report that lack their quorum, and do not know what has become of
+// the other hosts. For any other report it returns "".
+func cutOffHosts(report highlander.Report) string {
+	if len(report.Members) == 0 || len(report.Missing) == 0 {
+		return ""
+	}
+	if count, hasQuorum := hooks.HostCountIn(report.Members[0].Hint); !hasQuorum || count.Heard >= count.Quorum {
+		return ""
+	}
+	var nodes []string
+	for _, m := range report.Members {
+		nodes = append(nodes, m.Node)
+	}
+	return listHosts(nodes)
 }
 
 // explain returns the problem of an id, given the problem that its own record shows.

@@ -4,6 +4,9 @@ import "fmt"
 
 // Headline returns one sentence about the worst problem.
 func (a Assessment) Headline() string {
+	if a.cutOff != "" {
+		return fmt.Sprintf("Nothing runs on %s, which cannot see the rest of the cluster; the work may be running there.", a.cutOff)
+	}
 	if len(a.IDs) == 0 && a.pause.Cause != "" {
 		return fmt.Sprintf("Nothing runs, as %s.", a.pause.Cause)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 func TestHeadlineSaysWhatAnErrorMeansForTheWork(t *testing.T) {
@@ -31,5 +32,22 @@ func TestHeadlineSaysWhatAnErrorMeansForTheWork(t *testing.T) {
 		if a := Assess(highlander.Report{IDs: ids, Members: silent}, night); a.Severity() != Error || a.Headline() != want {
 			t.Errorf("got %s: %s, want error: %s", a.Severity(), a.Headline(), want)
 		}
+	}
+}
+
+func TestHeadlineOfAHostThatIsCutOffSaysJustThat(t *testing.T) {
+	report := highlander.Report{
+		IDs:     []highlander.IDStatus{{ID: "mailer", State: highlander.IDVacant}},
+		Members: []highlander.Member{{Node: "c#1", Hint: hooks.HostCount{Heard: 1, Quorum: 2}.AddTo("")}},
+	}
+	const stopped = "Work is not being done (mailer: no holder)."
+	if got := Assess(report, night).Headline(); got != stopped {
+		t.Errorf("after the other hosts have shut down: got %q, want %q", got, stopped)
+	}
+
+	report.Missing = []highlander.Member{{Node: "a#1", SilentSince: night}, {Node: "b#1", SilentSince: night}}
+	const cutOff = "Nothing runs on c, which cannot see the rest of the cluster; the work may be running there."
+	if a := Assess(report, night); a.Headline() != cutOff || a.Severity() != Error {
+		t.Errorf("got %s: %s, want error: %s", a.Severity(), a.Headline(), cutOff)
 	}
 }
