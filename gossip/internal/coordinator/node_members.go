@@ -188,7 +188,7 @@ func (n *Node) check(p *peer) {
 // timeOut makes a peer that has not answered in time a missing node.
 func (n *Node) timeOut(p *peer) {
 	contactAt := n.members.lastContact(p)
-	n.outsiders.add(p, contactAt, n.members.isCoordinator() && n.groups.leads(p))
+	n.outsiders.add(p, contactAt, n.members.isCoordinator() && n.groups.leads(p), n.clock.now)
 	n.members.markGone(p, n.clock.now)
 	n.absences.add(p, contactAt, &n.members, n.clock.now)
 	if !n.quorum.isPossibleAmong(&n.members) {
@@ -199,9 +199,7 @@ func (n *Node) timeOut(p *peer) {
 
 // dropPeer removes the group, the stream and the claims of a peer that is gone.
 func (n *Node) dropPeer(p *peer, contactAt time.Duration) {
-	if !slices.ContainsFunc(n.members.present(), p.SameHost) {
-		n.outsiders.noteHostLost(contactAt)
-	}
+	n.outsiders.noteLost(p, contactAt, !slices.ContainsFunc(n.members.present(), p.SameHost))
 	n.groups.remove(p)
 	n.close(n.followers.detach(p))
 	n.list.removeAll(p)

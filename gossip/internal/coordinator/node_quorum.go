@@ -112,7 +112,7 @@ func (n *Node) contacts(peers []*peer) *Contacts {
 func (n *Node) receiveContacts(r *Contacts, isOwnGroup bool) {
 	for _, c := range r.Nodes {
 		if !n.members.accountsFor(c.Name, c.Addr) {
-			n.outsiders.note(c.Name, c.Addr, n.clock.toLocal(c.At), isOwnGroup)
+			n.outsiders.entry(c.Name, c.Addr, n.clock.now).noteContact(n.clock.toLocal(c.At), isOwnGroup)
 		}
 	}
 

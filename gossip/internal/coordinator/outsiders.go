@@ -17,13 +17,13 @@ const maxUnknownStop = 5 * time.Minute
 // The coordinator's own last contact is not enough: on a flapping link, it can be seconds older.
 //
 // The nodes pass their contacts on, so that they outlast a deploy. What no node can tell is assumed to
-// be the worst: a host that is lost has answered the outsiders until then, and after a cold start, an
+// be the worst: a node that is lost has answered the outsiders until then, and after a cold start, an
 // absent host has had a quorum until this side got its own.
 type outsiders struct {
 	timeout time.Duration // see PeerTimeout
 
-	known      []outsider    // one for each name
-	hostLostAt time.Duration // the last contact with the host that was lost last
+	known  []outsider    // one for each name
+	lostAt time.Duration // the last contact with any peer that has been lost
 
 	// No node that is neither a peer nor in known has had a quorum since then. It is never while
 	// such a node may still have one.
@@ -33,6 +33,7 @@ type outsiders struct {
 // outsider is a node that has timed out on some node of this side, and is not known to have ended.
 type outsider struct {
 	name, addr string
+	since      time.Duration // when this node learnt of it
 	contactAt  time.Duration
 	hasLapsed  bool // the coordinator has found that no node has had a contact for a time-out
 
@@ -42,42 +43,48 @@ type outsider struct {
 }
 
 func newOutsiders(timeout time.Duration) outsiders {
-	return outsiders{timeout: timeout, hostLostAt: longAgo, completeSince: never}
+	return outsiders{timeout: timeout, lostAt: longAgo, completeSince: never}
 }
 
 // margin is how long a guard may take to kill an expired child.
 func (out *outsiders) margin() time.Duration { return out.timeout / 4 }
 
-// note records a contact with a node that is not present. isOwnGroup says that the contact was with
-// this node's group, while this node was its coordinator. Such a contact extends the leases of the
-// outsider, but gets it no new ones.
-func (out *outsiders) note(name, addr string, contactAt time.Duration, isOwnGroup bool) *outsider {
+// entry returns the outsider with a name, and adds it if it is new.
+func (out *outsiders) entry(name, addr string, now time.Duration) *outsider {
 	i := slices.IndexFunc(out.known, func(o outsider) bool { return o.name == name })
 	if i < 0 {
 		i = len(out.known)
-		out.known = append(out.known, outsider{name: name, addr: addr, contactAt: longAgo, unlistedUntil: longAgo})
+		out.known = append(out.known, outsider{name: name, addr: addr, since: now, contactAt: longAgo, unlistedUntil: longAgo})
 	}
-	o := &out.known[i]
-	if contactAt > o.contactAt {
-		o.contactAt, o.hasLapsed = contactAt, false
-		if !isOwnGroup {
-			o.unlistedUntil = contactAt
-		}
+	return &out.known[i]
+}
+
+// noteContact records a contact. isOwnGroup says that it was with this node's group, while this node was
+// its coordinator. Such a contact extends the leases of the outsider, but gets it no new ones.
+func (o *outsider) noteContact(at time.Duration, isOwnGroup bool) {
+	if at <= o.contactAt {
+		return
 	}
-	return o
+	o.contactAt, o.hasLapsed = at, false
+	if !isOwnGroup {
+		o.unlistedUntil = at
+	}
 }
 
 // add notes that p has timed out. wasListed says that this node has been its coordinator until then.
-func (out *outsiders) add(p *peer, contactAt time.Duration, wasListed bool) {
-	out.note(p.Name, p.Addr, max(contactAt, out.hostLostAt), wasListed)
+func (out *outsiders) add(p *peer, contactAt time.Duration, wasListed bool, now time.Duration) {
+	out.entry(p.Name, p.Addr, now).noteContact(max(contactAt, out.lostAt), wasListed)
 }
 
-// noteHostLost notes the last contact with a host that can no longer report its own contacts.
-func (out *outsiders) noteHostLost(contactAt time.Duration) {
-	out.hostLostAt = max(out.hostLostAt, contactAt)
-	for _, o := range out.known {
-		if !o.hasLapsed {
-			out.note(o.name, o.addr, contactAt, o.unlistedUntil == longAgo)
+// noteLost notes the last contact with a peer that can no longer report its own contacts.
+//
+// That extends the wait only if the peer is older than the outsider, or was the last node of its host.
+// Otherwise a series of short-lived processes would put off the take-over for ever.
+func (out *outsiders) noteLost(p *peer, contactAt time.Duration, wasLastOfHost bool) {
+	out.lostAt = max(out.lostAt, contactAt)
+	for i := range out.known {
+		if o := &out.known[i]; !o.hasLapsed && (wasLastOfHost || p.arrivedAt <= o.since) {
+			o.noteContact(contactAt, o.unlistedUntil == longAgo)
 		}
 	}
 }

@@ -191,6 +191,34 @@ func TestNodeThatWasAwayWaitsForAHolderThatNoNodeRemembers(t *testing.T) {
 	}
 }
 
+// The first holder wakes and releases its old lease, while the second is cut off and still runs its child.
+func TestLeaseOfAFrozenNodeDoesNotHideThatOfAMissingOne(t *testing.T) {
+	s := newNetsplit(t, 5, 3, 1)
+	s.stopWithin = 20 * sec
+	first, second := s.nodes[3], s.nodes[4]
+	s.wantInTurn(first, second, s.nodes[1])
+	first.frozen = true
+	s.untilItRunsBeside(first)
+
+	s.cutOff([]int{4})
+	s.stopsIn = s.stopWithin
+	s.pass(10 * sec)
+	s.stopsIn = sec
+	first.wake()
+	s.pass(5 * sec)
+	s.runsOn(second)
+}
+
+func TestWaitIsExtendedByTheEndOfAnOldSiblingOnly(t *testing.T) {
+	for arrivedAt, want := range map[time.Duration]time.Duration{5 * sec: 14 * sec, 13 * sec: 10 * sec} {
+		out := newOutsiders(PeerTimeout)
+		out.add(&peer{Peer: Peer{Name: "holder"}}, 10*sec, true, 12*sec)
+		if out.noteLost(&peer{arrivedAt: arrivedAt}, 14*sec, false); out.known[0].contactAt != want {
+			t.Errorf("after the end of a node from %v, the last contact is at %v, want %v", arrivedAt, out.known[0].contactAt, want)
+		}
+	}
+}
+
 func TestSmallerSideBelievesNoNodeThatHasNotNoticedTheNetsplit(t *testing.T) {
 	s := newNetsplit(t, 5, 3, 1)
 	stale := s.nodes[1].node.contacts(nil)

@@ -130,9 +130,12 @@ func (r Record) changedAt() int64 {
 // weight is the cost of sending the record, in units of about 256 bytes.
 func (r Record) weight() int { return 1 + len(r.Checkpoint.Data)/256 }
 
-// isUnreleasedBy reports whether the last lease is that of node, which has not reported its end.
+// isUnreleasedBy reports whether node has had a lease whose end it has not reported. That need not be the
+// last lease: a frozen holder can return with an older one.
 func (r Record) isUnreleasedBy(node string) bool {
-	return r.Last.Node == node && !slices.ContainsFunc(r.Ends, func(e End) bool { return e.isOf(node, r.Last.Won) && !e.Guessed })
+	isGuessed := func(e End) bool { return e.Node == node && e.Guessed }
+	isOfLast := func(e End) bool { return e.isOf(node, r.Last.Won) }
+	return slices.ContainsFunc(r.Ends, isGuessed) || (r.Last.Node == node && !slices.ContainsFunc(r.Ends, isOfLast))
 }
 
 func (e End) public() highlander.LeaseEnd {
