@@ -1,6 +1,7 @@
 package gossip_test
 
 import (
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -61,7 +62,7 @@ func TestNodesThatLeaveTogetherAreNotWaitedFor(t *testing.T) {
 	acquire(t, nodes[1], "id")
 }
 
-func TestOnlyTheEndOfAProcessHangsUp(t *testing.T) {
+func TestStreamThatALiveNodeClosesProvesNoEnd(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.config.Quorum = 2
@@ -84,6 +85,22 @@ func TestOnlyTheEndOfAProcessHangsUp(t *testing.T) {
 	w.faults[holder].Refuse()
 	acquire(t, holder, "other")
 	held(t, lease)
-	holder.Crash()
-	acquire(t, oldest, "id")
+}
+
+// The kernel resets the stream instead if a message is unread at that moment, so one of a few is enough.
+func TestCrashIsProvedByItsStreamAndItsPort(t *testing.T) {
+	t.Parallel()
+	w := newDetectingWorld(t)
+	w.config.Quorum = 2
+	nodes := w.cluster(2)
+	for attempt := range 3 {
+		victim := w.join("victim", nodes[0])
+		acquire(t, victim, fmt.Sprint("id", attempt))
+		victim.Crash()
+		w.see(2, nodes...)
+		if len(w.logged("has ended")) > 0 {
+			return
+		}
+	}
+	t.Error("no crash was proved")
 }
