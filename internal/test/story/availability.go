@@ -140,9 +140,23 @@ func (c *checker) embeddedTakeOvers(id string) []Span {
 		}
 	}
 	for _, at := range c.Silences {
-		spans = append(spans, Span{at, at + silenceTime + child.shutdown()})
+		spans = append(spans, Span{at, c.assumedContact(at) + silenceTime + child.shutdown()})
 	}
 	return spans
+}
+
+// assumedContact returns from when the wait for a silent machine counts. A process that starts or ends
+// before that machine's leases have lapsed may have answered it: see docs/reference/embedded.md.
+func (c *checker) assumedContact(silentAt time.Duration) time.Duration {
+	unconfirmed, latest := Span{silentAt, silentAt + lapseTime}, silentAt
+	for _, p := range c.Processes {
+		for _, at := range []time.Duration{p.From, p.To} {
+			if unconfirmed.contains(at) {
+				latest = max(latest, at)
+			}
+		}
+	}
+	return latest
 }
 
 // expiryOf returns by when another process has watched the session of a silent one for a whole TTL.
