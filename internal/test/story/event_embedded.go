@@ -66,7 +66,8 @@ func (a PowerFailure) do(w *world) {
 		w.recordSilence(from)
 	case 2: // for all that the survivor knows, the machine that stays away had a quorum until now
 		w.recordLackOfQuorum(Span{from, firstBack})
-		w.recordSilence(firstBack + idleDelay)
+		// It also waits from when it learns that the old processes of the first machine have ended.
+		w.recordSilence(max(firstBack+idleDelay, from+lapseTime))
 	default: // and so it had for all that two new machines know
 		secondBack := from + a.For[byReturn[1]]
 		w.recordLackOfQuorum(Span{from, secondBack + w.waitForLostFolder()})
