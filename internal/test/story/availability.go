@@ -45,27 +45,27 @@ func (a availability) without(gap Span) availability {
 
 // availabilityOf returns when any process could start a child. A process pauses for up to backoff
 // after each failure.
-func (c *checker) availabilityOf(child Child, backoff time.Duration, except *Process) availability {
+func (e *evidence) availabilityOf(child Child, backoff time.Duration, except *Process) availability {
 	var all availability
-	for _, p := range c.Processes {
+	for _, p := range e.Processes {
 		if p == except || !child.isEligible(p.Replica) {
 			continue
 		}
-		own := c.connected(p)
+		own := e.connected(p)
 		for _, unready := range p.Unready {
 			own = own.without(unready.extended(lookInterval))
 		}
-		for _, u := range c.Unmounts {
+		for _, u := range e.Unmounts {
 			if child.checksEligibility() && u.Host == p.Host {
 				own = own.without(u.extended(highlander.DefaultEligibilityInterval))
 			}
 		}
-		for _, r := range c.runs[child.ID] {
+		for _, r := range e.runs[child.ID] {
 			if backoff == 0 || r.Process != p || !r.isFailure() && r.Ending != Returned {
 				continue
 			}
 			pause := Span{r.To, r.To + backoff}
-			if c.outageOf(p, Span{r.To, r.To}) != nil {
+			if e.outageOf(p, Span{r.To, r.To}) != nil {
 				pause.To += releaseTimeout
 			}
 			own = own.without(pause)
@@ -73,53 +73,53 @@ func (c *checker) availabilityOf(child Child, backoff time.Duration, except *Pro
 		all = append(all, own...)
 	}
 
-	for _, gap := range c.takeOvers(child.ID) {
+	for _, gap := range e.takeOvers(child.ID) {
 		all = all.without(gap)
 	}
 	return all
 }
 
 // mayBeIneligible reports whether a process may have been out of the queue at some time in a span.
-func (c *checker) mayBeIneligible(child Child, p *Process, during Span) bool {
+func (e *evidence) mayBeIneligible(child Child, p *Process, during Span) bool {
 	if p.isOnTrial(during) {
 		return true
 	}
 	during.From -= highlander.DefaultEligibilityInterval
-	return !child.isEligible(p.Replica) || child.checksEligibility() && c.isUnmounted(p.Host, during)
+	return !child.isEligible(p.Replica) || child.checksEligibility() && e.isUnmounted(p.Host, during)
 }
 
-func (c *checker) untilReconnected(o *Outage) Span { return o.extended(c.cluster.reconnectTime()) }
+func (e *evidence) untilReconnected(o *Outage) Span { return o.extended(e.cluster.reconnectTime()) }
 
 // takeOvers returns the spans in which an id may have been stuck with a holder or an heir that
 // was gone. The journal does not say who was the heir, so every process counts.
-func (c *checker) takeOvers(id string) []Span {
-	if c.cluster.Kind == Embedded {
-		return c.embeddedTakeOvers(id)
+func (e *evidence) takeOvers(id string) []Span {
+	if e.cluster.Kind == Embedded {
+		return e.embeddedTakeOvers(id)
 	}
 
 	var spans []Span
-	for _, p := range c.Processes {
+	for _, p := range e.Processes {
 		if p.To == Never {
 			continue
 		}
-		if o := c.outageOf(p, Span{p.Stopping, p.To}); o != nil { // its last renewal may arrive when that ends
-			spans = append(spans, Span{p.Stopping, c.expiryOf(p, max(p.To, o.To))})
+		if o := e.outageOf(p, Span{p.Stopping, p.To}); o != nil { // its last renewal may arrive when that ends
+			spans = append(spans, Span{p.Stopping, e.expiryOf(p, max(p.To, o.To))})
 		} else if p.Killed {
-			spans = append(spans, Span{p.Stopping, c.expiryOf(p, p.To)})
+			spans = append(spans, Span{p.Stopping, e.expiryOf(p, p.To)})
 		}
 	}
-	for _, o := range c.Outages {
+	for _, o := range e.Outages {
 		if o.Only != nil {
-			expiry := c.expiryOf(o.Only, o.From+c.cluster.ttl()/4) // one more renewal may have arrived
-			spans = append(spans, Span{o.From, min(expiry, c.untilReconnected(o).To)})
+			expiry := e.expiryOf(o.Only, o.From+e.cluster.ttl()/4) // one more renewal may have arrived
+			spans = append(spans, Span{o.From, min(expiry, e.untilReconnected(o).To)})
 		}
 	}
-	for _, s := range c.SwitchOvers { // a node that does not answer keeps new leases paused for a TTL
-		if slices.ContainsFunc(spans, s.extended(c.cluster.reconnectTime()).overlaps) {
-			spans = append(spans, s.extended(c.cluster.reconnectTime()+c.cluster.ttl()))
+	for _, s := range e.SwitchOvers { // a node that does not answer keeps new leases paused for a TTL
+		if slices.ContainsFunc(spans, s.extended(e.cluster.reconnectTime()).overlaps) {
+			spans = append(spans, s.extended(e.cluster.reconnectTime()+e.cluster.ttl()))
 		}
 	}
-	for _, command := range c.Commands {
+	for _, command := range e.Commands {
 		if command.Verb == Expire && command.ID == id {
 			spans = append(spans, command.Span)
 		}
@@ -128,28 +128,28 @@ func (c *checker) takeOvers(id string) []Span {
 }
 
 // embeddedTakeOvers is takeOvers for an embedded cluster, where the ids of a killed process move at once.
-func (c *checker) embeddedTakeOvers(id string) []Span {
+func (e *evidence) embeddedTakeOvers(id string) []Span {
 	child := Child{}
-	if i := slices.IndexFunc(c.children, func(child Child) bool { return child.ID == id }); i >= 0 {
-		child = c.children[i]
+	if i := slices.IndexFunc(e.children, func(child Child) bool { return child.ID == id }); i >= 0 {
+		child = e.children[i]
 	}
 	var spans []Span
-	for _, p := range c.Processes {
+	for _, p := range e.Processes {
 		if p.Killed {
 			spans = append(spans, Span{p.To, p.To})
 		}
 	}
-	for _, at := range c.Silences {
-		spans = append(spans, Span{at, c.assumedContact(at) + silenceTime + child.shutdown()})
+	for _, at := range e.Silences {
+		spans = append(spans, Span{at, e.assumedContact(at) + silenceTime + child.shutdown()})
 	}
 	return spans
 }
 
 // assumedContact returns from when the wait for a silent machine counts. A process that starts or ends
 // before that machine's leases have lapsed may have answered it: see docs/reference/embedded.md.
-func (c *checker) assumedContact(silentAt time.Duration) time.Duration {
+func (e *evidence) assumedContact(silentAt time.Duration) time.Duration {
 	unconfirmed, latest := Span{silentAt, silentAt + lapseTime}, silentAt
-	for _, p := range c.Processes {
+	for _, p := range e.Processes {
 		for _, at := range []time.Duration{p.From, p.To} {
 			if unconfirmed.contains(at) {
 				latest = max(latest, at)
@@ -160,13 +160,13 @@ func (c *checker) assumedContact(silentAt time.Duration) time.Duration {
 }
 
 // expiryOf returns by when another process has watched the session of a silent one for a whole TTL.
-func (c *checker) expiryOf(silent *Process, since time.Duration) time.Duration {
-	ttl, expiry := c.cluster.ttl(), Never
-	for _, p := range c.Processes {
-		if p == silent || p.Stopping < since || !c.servesAny(p) {
+func (e *evidence) expiryOf(silent *Process, since time.Duration) time.Duration {
+	ttl, expiry := e.cluster.ttl(), Never
+	for _, p := range e.Processes {
+		if p == silent || p.Stopping < since || !e.servesAny(p) {
 			continue
 		}
-		for _, s := range c.connected(p) {
+		for _, s := range e.connected(p) {
 			if at := max(s.From, since) + ttl; at+noticeTime <= s.To {
 				expiry = min(expiry, at)
 			}
@@ -176,25 +176,25 @@ func (c *checker) expiryOf(silent *Process, since time.Duration) time.Duration {
 }
 
 // servesAny reports whether a process waits for some id, and so watches the server.
-func (c *checker) servesAny(p *Process) bool {
-	return slices.ContainsFunc(c.children, func(child Child) bool { return !c.mayBeIneligible(child, p, Span{p.From, p.From}) })
+func (e *evidence) servesAny(p *Process) bool {
+	return slices.ContainsFunc(e.children, func(child Child) bool { return !e.mayBeIneligible(child, p, Span{p.From, p.From}) })
 }
 
 // connected returns when a process served its ids and could reach the server.
-func (c *checker) connected(p *Process) availability {
-	spans := availability{{p.From, min(p.Stopping, c.Quiet.To)}}
-	for _, o := range c.Outages {
+func (e *evidence) connected(p *Process) availability {
+	spans := availability{{p.From, min(p.Stopping, e.Quiet.To)}}
+	for _, o := range e.Outages {
 		if o.affects(p) {
-			spans = spans.without(c.untilReconnected(o))
+			spans = spans.without(e.untilReconnected(o))
 		}
 	}
 	return spans
 }
 
 // outageOf returns the last outage that kept a process from the server during a span, or nil.
-func (c *checker) outageOf(p *Process, during Span) *Outage {
-	for _, o := range slices.Backward(c.Outages) {
-		if o.affects(p) && c.untilReconnected(o).overlaps(during) {
+func (e *evidence) outageOf(p *Process, during Span) *Outage {
+	for _, o := range slices.Backward(e.Outages) {
+		if o.affects(p) && e.untilReconnected(o).overlaps(during) {
 			return o
 		}
 	}
@@ -203,21 +203,37 @@ func (c *checker) outageOf(p *Process, during Span) *Outage {
 
 // reportedBy returns by when the holder of a job must know what a process learned at t. It
 // returns [Never] if the process may have taken that knowledge with it.
-func (c *checker) reportedBy(job Job, p *Process, t time.Duration) time.Duration {
+func (e *evidence) reportedBy(job Job, p *Process, t time.Duration) time.Duration {
 	if p.Killed && p.To <= t+noticeTime {
 		return Never
 	}
-	if c.outageOf(p, Span{t, t + noticeTime}) == nil {
+	if e.outageOf(p, Span{t, t + noticeTime}) == nil {
 		return t + noticeTime
 	}
 
-	available := c.availabilityOf(job.Child, 0, nil)
+	available := e.availabilityOf(job.Child, 0, nil)
 	for by := t + noticeTime; by < p.Stopping; {
-		o := c.outageOf(p, Span{t, by})
-		if c.untilReconnected(o).To < by {
+		o := e.outageOf(p, Span{t, by})
+		if e.untilReconnected(o).To < by {
 			return by
 		}
-		by = available.deadline(c.untilReconnected(o).To) + handOverTime
+		by = available.deadline(e.untilReconnected(o).To) + handOverTime
 	}
 	return Never
+}
+
+// isCalm reports whether the cluster has had the time, during a span, to learn all that its nodes know.
+func (e *evidence) isCalm(id string, during Span) bool {
+	lag := e.cluster.ttl() + handOverTime
+	inOutage := func(o *Outage) bool { return e.untilReconnected(o).extended(lag).overlaps(during) }
+	inTakeOver := func(s Span) bool { return s.extended(handOverTime).overlaps(during) }
+	return !slices.ContainsFunc(e.Outages, inOutage) && !slices.ContainsFunc(e.takeOvers(id), inTakeOver)
+}
+
+// wasCutOffTooLong reports whether an outage that lasted until about t may have cost a lease.
+func (e *evidence) wasCutOffTooLong(child Child, p *Process, t time.Duration) bool {
+	return slices.ContainsFunc(e.Outages, func(o *Outage) bool {
+		suffered := min(o.To, t) - o.From
+		return o.affects(p) && e.untilReconnected(o).contains(t) && suffered > e.cluster.survivableOutage(child)
+	})
 }

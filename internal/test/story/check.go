@@ -13,16 +13,16 @@ type Rule struct {
 
 // Rules are all the rules.
 var Rules = []Rule{
-	{"never two children, and no tick twice", (*checker).checkOnce},
-	{"healthy work stops only for a cause", (*checker).checkCauses},
-	{"a tick that could run does run", (*checker).checkTicks},
-	{"it comes to rest", (*checker).checkRest},
-	{"the records and the waits are right", func(c *checker) { c.checkRecords(); c.checkWaits() }},
-	{"a named crontab is deployed as a whole", (*checker).checkCrontab},
-	{"status says whether the work is being done, and why not", (*checker).checkStatus},
-	{"a standstill is reported once, and so is its end", (*checker).checkMessages},
-	{"a release proves itself", (*checker).checkRevisions},
-	{"children come and go", (*checker).checkAccount},
+	{"never two children, and no tick twice", func(c *checker) { onceRule{c}.check() }},
+	{"healthy work stops only for a cause", func(c *checker) { causesRule{c}.check() }},
+	{"a tick that could run does run", func(c *checker) { ticksRule{c}.check() }},
+	{"it comes to rest", func(c *checker) { restRule{c}.check() }},
+	{"the records and the waits are right", func(c *checker) { recordsRule{c}.check(); waitsRule{c}.check() }},
+	{"a named crontab is deployed as a whole", func(c *checker) { (&crontabRule{checker: c}).check() }},
+	{"status says whether the work is being done, and why not", func(c *checker) { statusRule{c}.check() }},
+	{"a standstill is reported once, and so is its end", func(c *checker) { messagesRule{c}.check() }},
+	{"a release proves itself", func(c *checker) { revisionsRule{c}.check() }},
+	{"children come and go", func(c *checker) { accountRule{c}.check() }},
 }
 
 // Violation is a breach of a rule.
@@ -39,12 +39,7 @@ func (v Violation) String() string {
 
 // Check applies all rules to a journal.
 func Check(j *Journal) []Violation {
-	c := &checker{Journal: j, cluster: j.Story.Cluster, program: j.Story.Program, runs: map[string][]*Run{}}
-	c.children = c.program.children()
-	for _, r := range j.Runs {
-		c.runs[r.ID] = append(c.runs[r.ID], r)
-	}
-
+	c := &checker{evidence: newEvidence(j)}
 	for i, rule := range Rules {
 		c.rule = i + 1
 		rule.check(c)
@@ -52,14 +47,10 @@ func Check(j *Journal) []Violation {
 	return c.violations
 }
 
+// checker collects the violations that the rules find in the evidence. Each rule is a type that embeds
+// checker, and has a method check and the helpers that only this rule needs.
 type checker struct {
-	*Journal
-	fullSpans []Span // set by checkCrontab
-	cluster   Cluster
-	program   Program
-	children  []Child
-	runs      map[string][]*Run // by id
-
+	*evidence
 	rule       int // the one that is being applied
 	violations []Violation
 }
@@ -68,30 +59,15 @@ func (c *checker) failf(id string, at time.Duration, format string, args ...any)
 	c.violations = append(c.violations, Violation{Rule: c.rule, ID: id, At: at, Text: fmt.Sprintf(format, args...)})
 }
 
-// wasAsked reports whether a command for an id may have taken effect during a span.
-func (c *checker) wasAsked(verb Verb, id string, during Span) bool {
-	for _, command := range c.Commands {
-		if command.Verb == verb && command.ID == id && command.extended(noticeTime).overlaps(during) {
-			return true
-		}
+// checkSuccession requires that two consecutive runs of an id do not overlap, and that each new lease
+// has a higher token.
+func (c *checker) checkSuccession(previous, next *Run) {
+	switch {
+	case next.From < previous.To:
+		c.failf(next.ID, next.From, "it starts on %v while it runs on %v", next.Process, previous.Process)
+	case next.Token < previous.Token, next.Token == previous.Token && !next.sharesLease(previous):
+		c.failf(next.ID, next.From, "token %d follows token %d", next.Token, previous.Token)
 	}
-	return false
-}
-
-// attemptsByTick groups the runs of a job. The groups are in the order of their first attempts.
-func (c *checker) attemptsByTick(job Job) [][]*Run {
-	var groups [][]*Run
-	positions := map[time.Duration]int{}
-	for _, r := range c.runs[job.ID] {
-		i, ok := positions[r.Tick]
-		if !ok {
-			i = len(groups)
-			positions[r.Tick] = i
-			groups = append(groups, nil)
-		}
-		groups[i] = append(groups[i], r)
-	}
-	return groups
 }
 
 func last[T any](values []T) T { return values[len(values)-1] }

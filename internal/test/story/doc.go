@@ -17,6 +17,7 @@
 // So a failure prints what is needed to diagnose it, and its replay may need -count.
 // HIGHLANDER_TEST_LOG=1 adds the log of the nodes.
 //
-// To add an event, implement [Action] and draw it in draw_events.go. To add a rule, write a method
-// of checker and list it in [Rules]. The limits that rules take from the docs are in limits.go.
+// To add an event, implement [Action] and draw it in draw_events.go. To add a rule, write a type
+// that embeds checker, and list it in [Rules]. The queries that several rules need are methods of
+// evidence. The limits that rules take from the docs are in limits.go.
 package story

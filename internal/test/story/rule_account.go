@@ -5,8 +5,10 @@ import "slices"
 // forgetTime is how long a removed id may stay listed: see Supervisor.Remove.
 const forgetTime = 5*second + handOverTime
 
-// checkAccount is the rule that added children run once, and removed children leave nothing behind.
-func (c *checker) checkAccount() {
+// accountRule is the rule that added children run once, and removed children leave nothing behind.
+type accountRule struct{ *checker }
+
+func (c accountRule) check() {
 	for _, id := range []string{accountWorker.ID, accountJob.ID} {
 		for i, runs := 1, c.runs[id]; i < len(runs); i++ {
 			c.checkSuccession(runs[i-1], runs[i])
@@ -33,13 +35,13 @@ func (c *checker) checkAccount() {
 }
 
 // isUneventful reports whether no process has started, stopped or lacked the server during a span.
-func (c *checker) isUneventful(during Span) bool {
+func (c accountRule) isUneventful(during Span) bool {
 	changes := func(p *Process) bool { return during.contains(p.From) || during.overlaps(Span{p.Stopping, p.To}) }
 	return c.isCalm(accountWorker.ID, during) && !slices.ContainsFunc(c.Processes, changes)
 }
 
 // checkAccountRuns looks at the last whole tick of a period in which the account has existed.
-func (c *checker) checkAccountRuns(period Span) {
+func (c accountRule) checkAccountRuns(period Span) {
 	tick := (period.To - handOverTime).Truncate(accountJob.Every)
 	if around := (Span{tick - 2*handOverTime, period.To}); !period.covers(around) || !c.isUneventful(around) {
 		return
@@ -53,7 +55,7 @@ func (c *checker) checkAccountRuns(period Span) {
 }
 
 // checkAccountIsGone looks at a period in which all replicas have known that the account is deleted.
-func (c *checker) checkAccountIsGone(id string, period Span) {
+func (c accountRule) checkAccountIsGone(id string, period Span) {
 	forgotten := Span{period.From + forgetTime, period.To}
 	if forgotten.length() < 0 {
 		return

@@ -1,15 +1,14 @@
 package story
 
 import (
-	"slices"
-	"time"
-
 	"highlander"
 	"highlander/cron"
 )
 
-// checkCauses is the rule that a child is told to stop only for the cause that it is given.
-func (c *checker) checkCauses() {
+// causesRule is the rule that a child is told to stop only for the cause that it is given.
+type causesRule struct{ *checker }
+
+func (c causesRule) check() {
 	for _, w := range c.program.Workers {
 		for _, r := range c.runs[w.ID] {
 			if r.Cause != nil && !c.workerHadToStop(w, r) {
@@ -26,7 +25,7 @@ func (c *checker) checkCauses() {
 	}
 }
 
-func (c *checker) workerHadToStop(w Worker, r *Run) bool {
+func (c causesRule) workerHadToStop(w Worker, r *Run) bool {
 	switch r.Cause {
 	case highlander.ErrShutdown:
 		return r.Process.Stopping <= r.Told
@@ -40,7 +39,7 @@ func (c *checker) workerHadToStop(w Worker, r *Run) bool {
 }
 
 // jobHadToStop differs from workerHadToStop in the drain, and in that placement is no cause.
-func (c *checker) jobHadToStop(job Job, r *Run) bool {
+func (c causesRule) jobHadToStop(job Job, r *Run) bool {
 	switch r.Cause {
 	case highlander.ErrShutdown:
 		return r.Process.Stopping+job.drain() <= r.Told
@@ -52,31 +51,9 @@ func (c *checker) jobHadToStop(job Job, r *Run) bool {
 	return c.hadToLoseLease(job.Child, r)
 }
 
-// whenAsked returns when a move may have been asked for that the process of a run acted on at t.
-func (c *checker) whenAsked(child Child, r *Run, t time.Duration) Span {
-	asked := Span{t - noticeTime, t}
-	if r.From == t { // the request may have come while an earlier run was stopping
-		asked.From -= child.StopTime
-	}
-	for _, o := range slices.Backward(c.Outages) { // the request or the news of it may have been held up
-		if c.untilReconnected(o).overlaps(asked) {
-			asked.From = min(asked.From, o.From-noticeTime)
-		}
-	}
-	return asked
-}
-
-func (c *checker) hadToLoseLease(child Child, r *Run) bool {
+func (c causesRule) hadToLoseLease(child Child, r *Run) bool {
 	if r.Cause != highlander.ErrLeaseLost {
 		return false
 	}
 	return c.wasAsked(Expire, r.ID, Span{r.Told, r.Told}) || c.wasCutOffTooLong(child, r.Process, r.Told)
-}
-
-// wasCutOffTooLong reports whether an outage that lasted until about t may have cost a lease.
-func (c *checker) wasCutOffTooLong(child Child, p *Process, t time.Duration) bool {
-	return slices.ContainsFunc(c.Outages, func(o *Outage) bool {
-		suffered := min(o.To, t) - o.From
-		return o.affects(p) && c.untilReconnected(o).contains(t) && suffered > c.cluster.survivableOutage(child)
-	})
 }

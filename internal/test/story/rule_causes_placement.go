@@ -9,7 +9,7 @@ import (
 )
 
 // mayPreempt reports whether a process with a higher priority was next, and had waited long enough.
-func (c *checker) mayPreempt(child Child, r *Run, asked Span) bool {
+func (c causesRule) mayPreempt(child Child, r *Run, asked Span) bool {
 	return slices.ContainsFunc(c.rivals(child, r, asked), func(p *Process) bool {
 		after := child.Placement.Preempt[p.Host]
 		return after > 0 &&
@@ -20,7 +20,7 @@ func (c *checker) mayPreempt(child Child, r *Run, asked Span) bool {
 }
 
 // maySpread reports whether a process that had waited for the quiet time held two ids fewer.
-func (c *checker) maySpread(child Child, r *Run, asked Span) bool {
+func (c causesRule) maySpread(child Child, r *Run, asked Span) bool {
 	if !child.Placement.Spread {
 		return false
 	}
@@ -39,7 +39,7 @@ func (c *checker) maySpread(child Child, r *Run, asked Span) bool {
 }
 
 // steadyHolder returns the process that ran a sound child throughout a span, or nil.
-func (c *checker) steadyHolder(child Child, during Span) *Process {
+func (c causesRule) steadyHolder(child Child, during Span) *Process {
 	if c.isTroubled(child.ID) {
 		return nil
 	}
@@ -52,14 +52,14 @@ func (c *checker) steadyHolder(child Child, during Span) *Process {
 }
 
 // rivals returns the other processes that may have waited for the id of a run during a span.
-func (c *checker) rivals(child Child, r *Run, during Span) []*Process {
+func (c causesRule) rivals(child Child, r *Run, during Span) []*Process {
 	return filter(c.Processes, func(p *Process) bool {
 		return p != r.Process && child.isEligible(p.Replica) && p.serving().overlaps(during)
 	})
 }
 
 // waitsSince returns the earliest time since which a process can have waited without going last.
-func (c *checker) waitsSince(child Child, p *Process, t time.Duration) time.Duration {
+func (c causesRule) waitsSince(child Child, p *Process, t time.Duration) time.Duration {
 	since := p.From
 	staysAfterFailures := slices.ContainsFunc(c.program.Workers, func(w Worker) bool { return w.ID == child.ID && w.TreeBackoff > 0 })
 	runs := c.runs[child.ID]
@@ -82,7 +82,7 @@ func (c *checker) waitsSince(child Child, p *Process, t time.Duration) time.Dura
 }
 
 // isOutranked reports whether a process was certainly not next, because a better one waited.
-func (c *checker) isOutranked(child Child, p, holder *Process, during Span) bool {
+func (c causesRule) isOutranked(child Child, p, holder *Process, during Span) bool {
 	during.From -= handOverTime
 	return slices.ContainsFunc(c.Processes, func(better *Process) bool {
 		return better != holder &&
@@ -95,7 +95,7 @@ func (c *checker) isOutranked(child Child, p, holder *Process, during Span) bool
 }
 
 // mayGoLast reports whether a process, or an earlier one of its host, may have given the id up.
-func (c *checker) mayGoLast(child Child, p *Process, during Span) bool {
+func (c causesRule) mayGoLast(child Child, p *Process, during Span) bool {
 	if c.isTroubled(child.ID) || c.deathsOf(p.Host) >= 2 {
 		return true
 	}

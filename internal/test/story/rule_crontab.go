@@ -8,9 +8,14 @@ import (
 	"highlander"
 )
 
-// checkCrontab is the rule that a named crontab behaves as one file under one cron, whatever is
+// crontabRule is the rule that a named crontab behaves as one file under one cron, whatever is
 // deployed, rolled back or reloaded.
-func (c *checker) checkCrontab() {
+type crontabRule struct {
+	*checker
+	fullSpans []Span // when a process had no free slot; set by check
+}
+
+func (c *crontabRule) check() {
 	if c.program.Crontab == nil {
 		return
 	}
@@ -37,7 +42,7 @@ func (c *checker) checkCrontab() {
 
 // checkLineOnce requires that no tick starts twice, and that a line does not run beside itself. With
 // Overlap it may, but on one node only, unless its command has changed.
-func (c *checker) checkLineOnce(line Line) {
+func (c *crontabRule) checkLineOnce(line Line) {
 	runs := c.runs[line.ID]
 	for i, r := range runs {
 		for _, earlier := range runs[:i] {
@@ -53,7 +58,7 @@ func (c *checker) checkLineOnce(line Line) {
 }
 
 // checkLineCauses requires that neither placement nor a reload stops a run.
-func (c *checker) checkLineCauses(line Line) {
+func (c *crontabRule) checkLineCauses(line Line) {
 	// A line that replaces another counts as its edit, so a run gets the drain of either.
 	versions := filter(c.program.Crontab.Lines, func(other Line) bool {
 		return other.ID == line.ID || (line.Only != 0 && other.Only != 0 && other.Only != line.Only)
@@ -77,7 +82,7 @@ func (c *checker) checkLineCauses(line Line) {
 }
 
 // checkLineLeavesLostMount requires that, after one failed run, a process starts no other until its mount is back.
-func (c *checker) checkLineLeavesLostMount(line Line) {
+func (c *crontabRule) checkLineLeavesLostMount(line Line) {
 	for _, failed := range filter(c.runs[line.ID], (*Run).isFailure) {
 		for _, u := range c.Unmounts {
 			if !line.NeedsMount || u.Host != failed.Process.Host || !u.contains(failed.To) {
@@ -94,7 +99,7 @@ func (c *checker) checkLineLeavesLostMount(line Line) {
 }
 
 // checkLineTicks requires that a line which is in all versions loses no tick, edited or not.
-func (c *checker) checkLineTicks(line Line) {
+func (c *crontabRule) checkLineTicks(line Line) {
 	available := c.availabilityOf(line.Child, 0, nil)
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
 		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
@@ -107,27 +112,9 @@ func (c *checker) checkLineTicks(line Line) {
 	}
 }
 
-// mayBeLostToEdit reports whether the command of a line changed while a tick was being started: another
-// line of the old version has started it, or an outage has kept its save from being confirmed.
-func (c *checker) mayBeLostToEdit(line Line, tick time.Duration) bool {
-	if !line.Edited {
-		return false
-	}
-
-	var next Version
-	if i := slices.IndexFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick > tick }); i >= 0 {
-		next = c.runs[line.ID][i].CrontabVersion
-	}
-	startedByOld := func(r *Run) bool {
-		return r.Tick == tick && r.CrontabVersion != 0 && (r.CrontabVersion != next || r.Process.Stopping <= tick+noticeTime)
-	}
-	saving := func(o *Outage) bool { return o.overlaps(Span{tick, tick + noticeTime}) }
-	return slices.ContainsFunc(c.Runs, startedByOld) || slices.ContainsFunc(c.Outages, saving)
-}
-
 // lineWasBusy reports whether a run stood in the way of a tick. With Overlap, only one that is
 // draining does.
-func (c *checker) lineWasBusy(line Line, due Span) bool {
+func (c *crontabRule) lineWasBusy(line Line, due Span) bool {
 	return slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
 		mayDrain := r.Process.Stopping <= due.To || c.wasAsked(Move, crontabName, Span{r.From, due.To}) || c.outageOf(r.Process, Span{r.From, due.To}) != nil
 		mayDrain = mayDrain || c.mayBeIneligible(line.Child, r.Process, Span{r.From, due.To})
@@ -136,7 +123,7 @@ func (c *checker) lineWasBusy(line Line, due Span) bool {
 }
 
 // checkNoCatchUp requires that a line takes no tick from a time at which the crontab lacked it.
-func (c *checker) checkNoCatchUp(line Line) {
+func (c *crontabRule) checkNoCatchUp(line Line) {
 	for _, r := range c.runs[line.ID] {
 		for _, other := range c.Runs {
 			if other.CrontabVersion != 0 && other.CrontabVersion != line.Only && r.Tick+noticeTime < other.From && other.From < r.From {
@@ -147,7 +134,7 @@ func (c *checker) checkNoCatchUp(line Line) {
 }
 
 // checkRetired requires that, at the end, the cluster lists the lines of the holder's version.
-func (c *checker) checkRetired() {
+func (c *crontabRule) checkRetired() {
 	s := last(c.Snapshots)
 	name := s.Status(crontabName).Holder
 	i := slices.IndexFunc(c.Processes, func(p *Process) bool { return p.Node == name.Node })
@@ -173,7 +160,7 @@ func (c *checker) checkRetired() {
 
 // isIdleSince reports whether the runs from before a change of holder and the last event have
 // ended some time before t.
-func (c *checker) isIdleSince(changed, t time.Duration) bool {
+func (c *crontabRule) isIdleSince(changed, t time.Duration) bool {
 	changed = max(changed, c.Quiet.From)
 	settled := changed + c.cluster.ttl()
 	for _, r := range c.Runs {

@@ -15,7 +15,7 @@ const lateAfter = time.Second
 func (r *Run) releases(tick time.Duration) time.Duration { return min(r.To, r.From+tick-r.Tick) }
 
 // checkLineOrder requires that a late run waits for the runs of other lines with earlier ticks.
-func (c *checker) checkLineOrder(line Line) {
+func (c *crontabRule) checkLineOrder(line Line) {
 	for _, r := range c.runs[line.ID] {
 		if r.From < r.Tick+lateAfter+noticeTime || c.mayHaveWaitedForServer(r) || c.mayHaveWaitedForSlot(r) {
 			continue
@@ -32,7 +32,7 @@ func (c *checker) checkLineOrder(line Line) {
 }
 
 // holdsUp reports whether the crontab knew of an earlier run of one of its lines when r started.
-func (c *checker) holdsUp(line Line, earlier, r *Run) bool {
+func (c *crontabRule) holdsUp(line Line, earlier, r *Run) bool {
 	if earlier.From > r.From && c.lineWasBusy(line, Span{earlier.Tick, r.From}) { // it could not start
 		return false
 	}
@@ -42,7 +42,7 @@ func (c *checker) holdsUp(line Line, earlier, r *Run) bool {
 }
 
 // mayHaveWaitedForServer reports whether a run may have had its turn before an outage held up its save.
-func (c *checker) mayHaveWaitedForServer(r *Run) bool {
+func (c *crontabRule) mayHaveWaitedForServer(r *Run) bool {
 	leaseMayLast := Span{r.Tick - c.cluster.ttl() - c.cluster.RideOut, r.From}
 	return slices.ContainsFunc(c.Outages, func(o *Outage) bool {
 		return leaseMayLast.contains(o.From) && c.untilReconnected(o).To >= r.Tick
@@ -50,7 +50,7 @@ func (c *checker) mayHaveWaitedForServer(r *Run) bool {
 }
 
 // turnOf returns by when a tick must start that would be due by a deadline if no other line were late.
-func (c *checker) turnOf(line Line, tick, deadline time.Duration, available availability) time.Duration {
+func (c *crontabRule) turnOf(line Line, tick, deadline time.Duration, available availability) time.Duration {
 	deadline = c.freeSlotAfter(deadline, available)
 	saving := Span{tick, tick + noticeTime} // a tick becomes late if an outage holds up its save
 	isOnTime := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
@@ -69,7 +69,7 @@ func (c *checker) turnOf(line Line, tick, deadline time.Duration, available avai
 }
 
 // checkNoneOverdue requires that no job with a holder is overdue: it is paused, or waits for its turn.
-func (c *checker) checkNoneOverdue(s Snapshot) {
+func (c *crontabRule) checkNoneOverdue(s Snapshot) {
 	assessment := problems.Assess(s.Report, epoch.Add(s.At))
 	for _, id := range s.IDs {
 		p, _ := assessment.ProblemOf(id.ID)

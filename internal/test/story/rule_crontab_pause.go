@@ -8,7 +8,7 @@ import (
 )
 
 // pausesOf returns the spans from the return of each pause of an id to the start of the next resume.
-func (c *checker) pausesOf(id string) []Span {
+func (c *crontabRule) pausesOf(id string) []Span {
 	var pauses []Span
 	for _, command := range c.Commands {
 		switch {
@@ -24,14 +24,9 @@ func (c *checker) pausesOf(id string) []Span {
 	return pauses
 }
 
-// lineMayBePaused reports whether a line or its crontab may have been paused at some time in a span.
-func (c *checker) lineMayBePaused(line Line, during Span) bool {
-	return c.mayBePaused(line.Job, during) || c.mayBePaused(Job{Child: Child{ID: crontabName}}, during)
-}
-
 // checkLinePauses requires that a line, edited or not, neither starts during its own pause or that of
 // the crontab, nor catches up afterwards.
-func (c *checker) checkLinePauses(line Line) {
+func (c *crontabRule) checkLinePauses(line Line) {
 	for _, pause := range slices.Concat(c.pausesOf(line.ID), c.pausesOf(crontabName)) {
 		// A job that drains elsewhere for the whole pause does not learn of it.
 		hasMissedPause := c.lineWasBusy(line, Span{pause.From, pause.From}) && c.lineWasBusy(line, Span{pause.To, pause.To})
@@ -47,7 +42,7 @@ func (c *checker) checkLinePauses(line Line) {
 }
 
 // checkPauseShown requires that status has one line for a paused crontab.
-func (c *checker) checkPauseShown(s Snapshot) {
+func (c *crontabRule) checkPauseShown(s Snapshot) {
 	isPaused := slices.ContainsFunc(c.pausesOf(crontabName), func(pause Span) bool { return pause.contains(s.At) })
 	if !isPaused || s.Err != nil || !c.isCalm(crontabName, Span{s.At, s.At}) {
 		return

@@ -6,14 +6,14 @@ import (
 )
 
 // runsBeside returns the runs of the crontab that are going on the process of r when r starts, with r.
-func (c *checker) runsBeside(r *Run) []*Run {
+func (c *crontabRule) runsBeside(r *Run) []*Run {
 	return filter(c.Runs[:r.Number], func(other *Run) bool {
 		return other == r || other.CrontabVersion != 0 && other.Process == r.Process && other.To > r.From
 	})
 }
 
 // checkMaxRuns requires that no process has more runs of the crontab than it may.
-func (c *checker) checkMaxRuns() {
+func (c *crontabRule) checkMaxRuns() {
 	limit := c.program.Crontab.MaxRuns
 	for _, r := range c.Runs {
 		if limit > 0 && r.CrontabVersion != 0 && len(c.runsBeside(r)) > limit {
@@ -23,7 +23,7 @@ func (c *checker) checkMaxRuns() {
 }
 
 // findFullSpans returns when a process had no free slot, in the order of the beginnings.
-func (c *checker) findFullSpans() (spans []Span) {
+func (c *crontabRule) findFullSpans() (spans []Span) {
 	limit := c.program.Crontab.MaxRuns
 	for _, r := range c.Runs {
 		if limit == 0 || r.CrontabVersion == 0 {
@@ -41,12 +41,12 @@ func (c *checker) findFullSpans() (spans []Span) {
 }
 
 // mayHaveWaitedForSlot reports whether a run may have come on time, although it has started late.
-func (c *checker) mayHaveWaitedForSlot(r *Run) bool {
+func (c *crontabRule) mayHaveWaitedForSlot(r *Run) bool {
 	return slices.ContainsFunc(c.fullSpans, Span{r.Tick, r.Tick + lateAfter}.overlaps)
 }
 
 // freeSlotAfter returns by when a run must start that would be due by a deadline if there were no limit.
-func (c *checker) freeSlotAfter(deadline time.Duration, available availability) time.Duration {
+func (c *crontabRule) freeSlotAfter(deadline time.Duration, available availability) time.Duration {
 	for _, full := range c.fullSpans {
 		if full.From <= deadline {
 			deadline = max(deadline, available.deadline(full.To))

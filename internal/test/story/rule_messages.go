@@ -23,8 +23,10 @@ const (
 // failure of any line that it replaces, and the recovery then has its id.
 var lineSuffix = regexp.MustCompile(`/.*$`)
 
-// checkMessages is the rule that a standstill is reported once, and so is its end.
-func (c *checker) checkMessages() {
+// messagesRule is the rule that a standstill is reported once, and so is its end.
+type messagesRule struct{ *checker }
+
+func (c messagesRule) check() {
 	if !c.program.Messages {
 		return
 	}
@@ -49,24 +51,24 @@ func (c *checker) checkMessages() {
 func (m *Message) isOfOutage() bool { return m.Kind == alarm.NoAnswer }
 
 // messagesOf returns the messages about an id itself.
-func (c *checker) messagesOf(id string) []*Message {
+func (c messagesRule) messagesOf(id string) []*Message {
 	return filter(c.Messages, func(m *Message) bool { return m.ID == id && !m.isOfOutage() })
 }
 
 // isReported reports whether the last message about an id up to t is not a recovery.
-func (c *checker) isReported(id string, t time.Duration) bool {
+func (c messagesRule) isReported(id string, t time.Duration) bool {
 	messages := filter(c.messagesOf(id), func(m *Message) bool { return m.At <= t })
 	return len(messages) > 0 && !last(messages).IsRecovery
 }
 
 // isWatched reports whether one process has served, and has been in touch with the cluster, during a span.
-func (c *checker) isWatched(id string, during Span) bool {
+func (c messagesRule) isWatched(id string, during Span) bool {
 	stays := func(p *Process) bool { return c.connected(p).covers(during) }
 	changes := func(p *Process) bool { return during.contains(p.Stopping) }
 	return slices.ContainsFunc(c.Processes, stays) && !slices.ContainsFunc(c.Processes, changes) && c.isCalm(id, during)
 }
 
-func (c *checker) checkRecoveriesHaveMessages() {
+func (c messagesRule) checkRecoveriesHaveMessages() {
 	type subject struct {
 		id         string
 		isOfOutage bool
@@ -87,7 +89,7 @@ func (c *checker) checkRecoveriesHaveMessages() {
 	}
 }
 
-func (c *checker) checkNoRepetition(id string) {
+func (c messagesRule) checkNoRepetition(id string) {
 	messages := c.messagesOf(id)
 	for i := 1; i < len(messages); i++ {
 		before, m := messages[i-1], messages[i]
@@ -101,14 +103,14 @@ func (c *checker) checkNoRepetition(id string) {
 
 // lacksQuorum reports whether a message is from a node that has long been without its quorum. Each such
 // node reports for itself: see package alarm.
-func (c *checker) lacksQuorum(m *Message) bool {
+func (c messagesRule) lacksQuorum(m *Message) bool {
 	isOut := func(t time.Duration) bool { return c.outageOf(m.Process, Span{t, t}) != nil }
 	return c.cluster.Kind == Embedded && isOut(m.At-reportAfter) && isOut(m.At) // one outage may follow another
 }
 
 // checkOutageMessages requires one message for a long outage of the server, from the last holder.
 // A process that has started during an outage sends its own.
-func (c *checker) checkOutageMessages(id string) {
+func (c messagesRule) checkOutageMessages(id string) {
 	sent := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() && !m.IsRecovery })
 	for _, m := range sent {
 		if c.outageOf(m.Process, Span{m.At - reportAfter, m.At - reportAfter + noticeTime}) == nil {
@@ -138,7 +140,7 @@ func (c *checker) checkOutageMessages(id string) {
 }
 
 // checkNewcomersReport requires one message from each process that has started early in an outage.
-func (c *checker) checkNewcomersReport(id string, o *Outage, sent []*Message) {
+func (c messagesRule) checkNewcomersReport(id string, o *Outage, sent []*Message) {
 	for _, p := range c.Processes {
 		unreached := Span{p.From, p.From + reportAfter + messageDelay}
 		own := filter(sent, func(m *Message) bool { return m.Process == p })
@@ -149,7 +151,7 @@ func (c *checker) checkNewcomersReport(id string, o *Outage, sent []*Message) {
 }
 
 // checkWorkerMessages requires a message when a worker does not run, and allows none while it works.
-func (c *checker) checkWorkerMessages(w Worker) {
+func (c messagesRule) checkWorkerMessages(w Worker) {
 	runs := c.runs[w.ID]
 	for i, r := range runs {
 		if r.Ending == Running || (w.Restart != highlander.Permanent && r.Ending == Returned) {
@@ -173,7 +175,7 @@ func (c *checker) checkWorkerMessages(w Worker) {
 	}
 }
 
-func (c *checker) checkHangsAreReported(job Job) {
+func (c messagesRule) checkHangsAreReported(job Job) {
 	for _, r := range c.runs[job.ID] {
 		hung := Span{r.From, r.From + (hangsAfterTicks+1)*job.Every + reportAfter + messageDelay}
 		if r.covers(hung) && c.isWatched(job.ID, hung) && !c.wasAsked(Pause, job.ID, Span{0, hung.To}) && !c.isReported(job.ID, hung.To) {
@@ -184,7 +186,7 @@ func (c *checker) checkHangsAreReported(job Job) {
 
 // checkEndIsReported requires that nothing awaits its recovery at the end of a story, if the id has
 // long been working by then.
-func (c *checker) checkEndIsReported(id string) {
+func (c messagesRule) checkEndIsReported(id string) {
 	end := last(c.Snapshots)
 	problem, _ := problems.Assess(end.Report, epoch.Add(end.At)).ProblemOf(id)
 	failure := end.Status(id).Failure
@@ -203,13 +205,13 @@ func (c *checker) checkEndIsReported(id string) {
 
 // endedUnwatched reports whether a failed run was followed by a success within moments, while the
 // watch was changing hands. The docs state that limit.
-func (c *checker) endedUnwatched(m *Message) bool {
+func (c messagesRule) endedUnwatched(m *Message) bool {
 	succeededSoon := func(r *Run) bool { return r.Ending == Returned && Span{m.At, m.At + messageDelay}.contains(r.To) }
 	return m.Kind == problems.RunFailed && !c.isWatched(m.ID, Span{m.At - messageDelay, m.At}) && slices.ContainsFunc(c.runs[m.ID], succeededSoon)
 }
 
 // hasLongWorked reports whether a problem of an id must have been over for long enough at t.
-func (c *checker) hasLongWorked(id string, t time.Duration) bool {
+func (c messagesRule) hasLongWorked(id string, t time.Duration) bool {
 	during := Span{t - recoverAfter - messageDelay, t}
 	if during.From < c.Quiet.From || !c.isWatched(id, during) {
 		return false

@@ -17,7 +17,7 @@ const (
 
 // checkCalls is the rule that --notify hears once of each problem of an id, and once of its end.
 // The messages of --on-failure and --on-recovery, which have their own rules, say what the problems are.
-func (c *checker) checkCalls(id string) {
+func (c messagesRule) checkCalls(id string) {
 	// Without its quorum, a node tells --notify of an outage, and --on-failure that the id has no holder.
 	isOfServer := func(m *Message) bool { return m.isOfOutage() && c.cluster.Kind != Embedded }
 	for _, ofServer := range []bool{false, true} {
@@ -28,7 +28,7 @@ func (c *checker) checkCalls(id string) {
 	}
 }
 
-func (c *checker) checkCallsAlternate(calls, messages []*Message) {
+func (c messagesRule) checkCallsAlternate(calls, messages []*Message) {
 	open := 0
 	for i, m := range calls {
 		mayRepeat := i > 0 && c.mayBeUnsaved(calls[i-1]) || c.isWithoutRecord(m)
@@ -49,17 +49,17 @@ func (c *checker) checkCallsAlternate(calls, messages []*Message) {
 }
 
 // mayBeUnsaved reports whether a node has died or lost its cluster around a call.
-func (c *checker) mayBeUnsaved(m *Message) bool {
+func (c messagesRule) mayBeUnsaved(m *Message) bool {
 	around := Span{m.At - callDelay, m.At + noticeTime}
 	return m.Process.Killed && around.contains(m.Process.To) || c.outageOf(m.Process, around) != nil
 }
 
 // isWithoutRecord reports whether a node may have reported a standstill for itself.
-func (c *checker) isWithoutRecord(m *Message) bool {
+func (c messagesRule) isWithoutRecord(m *Message) bool {
 	return m.isOfOutage() || m.Kind == problems.NoHolder && c.outageOf(m.Process, Span{m.At - callDelay, m.At}) != nil
 }
 
-func (c *checker) checkNoCallIsLost(calls, messages []*Message) {
+func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 	settled := Span{c.Quiet.To - callDelay, c.Quiet.To}
 	if len(messages) == 0 || !c.isWatched(messages[0].ID, settled) {
 		return
@@ -84,7 +84,7 @@ func (c *checker) checkNoCallIsLost(calls, messages []*Message) {
 
 // checkNoFalseAlarm requires that --notify does not hear that a worker has no holder while it runs, and
 // hears of no outage afterwards through which the worker has run.
-func (c *checker) checkNoFalseAlarm(id string) {
+func (c messagesRule) checkNoFalseAlarm(id string) {
 	for _, m := range c.Calls {
 		claimed := Span{m.Failure.Since.Sub(epoch), m.At}
 		sinceDue := Span{claimed.From + reportAfter - time.Second, m.At}
@@ -100,7 +100,7 @@ func (c *checker) checkNoFalseAlarm(id string) {
 }
 
 // mayBeFalseAlarm reports whether the work may have gone on when a node without its cluster sent a message.
-func (c *checker) mayBeFalseAlarm(m *Message) bool {
+func (c messagesRule) mayBeFalseAlarm(m *Message) bool {
 	o := c.outageOf(m.Process, Span{m.At, m.At})
 	if o == nil || !m.isOfOutage() && m.Kind != problems.NoHolder {
 		return false
@@ -109,7 +109,7 @@ func (c *checker) mayBeFalseAlarm(m *Message) bool {
 }
 
 // mayDieWithItsNode reports whether no other node may have learned of a message: see docs/caveats.md.
-func (c *checker) mayDieWithItsNode(m *Message) bool {
+func (c messagesRule) mayDieWithItsNode(m *Message) bool {
 	isOfPredecessor := m.IsImmediate && m.Failure.Node != m.Process.Node
 	if isOfPredecessor && m.Process.Stopping <= m.At+noticeTime {
 		return true

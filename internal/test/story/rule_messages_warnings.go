@@ -11,7 +11,7 @@ import (
 const warnAfter = 10 * time.Minute
 
 // checkWarnings is the rule that --notify hears once of a warning that lasts, and once of its end.
-func (c *checker) checkWarnings() {
+func (c messagesRule) checkWarnings() {
 	type subject struct {
 		id   string
 		kind problems.Kind
@@ -35,7 +35,7 @@ func (c *checker) checkWarnings() {
 }
 
 // mayHaveLasted reports whether status has shown a warning whenever it was asked in the time before a call.
-func (c *checker) mayHaveLasted(m *Message) bool {
+func (c messagesRule) mayHaveLasted(m *Message) bool {
 	if m.Kind == problems.RanTwice || m.Kind == problems.HeldTwice {
 		return true
 	}
@@ -46,7 +46,7 @@ func (c *checker) mayHaveLasted(m *Message) bool {
 
 // checkLastingWarningIsSent requires a message for a warning about the copies of a crontab, which only an
 // event can change, if the story ends with it after a long time of rest.
-func (c *checker) checkLastingWarningIsSent() {
+func (c messagesRule) checkLastingWarningIsSent() {
 	end := last(c.Snapshots)
 	during := Span{end.At - warnAfter - callDelay, end.At}
 	holder := end.Status(crontabName).Holder

@@ -5,9 +5,11 @@ import (
 	"highlander/cron"
 )
 
-// checkOnce is the rule that an id never has two children, and that a tick starts once unless the
+// onceRule is the rule that an id never has two children, and that a tick starts once unless the
 // job asks for more.
-func (c *checker) checkOnce() {
+type onceRule struct{ *checker }
+
+func (c onceRule) check() {
 	for _, child := range c.children {
 		runs := c.runs[child.ID]
 		for i := 1; i < len(runs); i++ {
@@ -31,7 +33,7 @@ func (c *checker) checkOnce() {
 }
 
 // checkDaemon checks that a daemon has no time-out, and is gone before its lease is released.
-func (c *checker) checkDaemon(run *Run) {
+func (c onceRule) checkDaemon(run *Run) {
 	switch d := run.Daemon; {
 	case d.Cause == cron.ErrTimeout:
 		c.failf(run.ID, d.To, "the daemon of run %d has timed out", run.Number)
@@ -40,27 +42,8 @@ func (c *checker) checkDaemon(run *Run) {
 	}
 }
 
-func (c *checker) checkSuccession(previous, next *Run) {
-	switch {
-	case next.From < previous.To:
-		c.failf(next.ID, next.From, "it starts on %v while it runs on %v", next.Process, previous.Process)
-	case next.Token < previous.Token, next.Token == previous.Token && !next.sharesLease(previous):
-		c.failf(next.ID, next.From, "token %d follows token %d", next.Token, previous.Token)
-	}
-}
-
-// countFailures returns how many attempts of a tick have certainly been recorded as failures.
-func (c *checker) countFailures(job Job, attempts []*Run) int {
-	return len(filter(attempts, func(r *Run) bool { return r.isFailure() && !c.mayCountAsInterrupted(job, r) }))
-}
-
-// mayCountAsInterrupted reports whether an attempt may have been rerun before its result was known.
-func (c *checker) mayCountAsInterrupted(job Job, r *Run) bool {
-	return job.Rerun && c.reportedBy(job, r.Process, r.To) > r.To+noticeTime
-}
-
 // mayRepeat reports whether a tick may start again after some attempts.
-func (c *checker) mayRepeat(job Job, attempts []*Run, next *Run) bool {
+func (c onceRule) mayRepeat(job Job, attempts []*Run, next *Run) bool {
 	previous := last(attempts)
 	if previous.isFailure() && c.countFailures(job, attempts[:len(attempts)-1]) < job.Retries {
 		return true

@@ -8,8 +8,10 @@ import (
 	"highlander"
 )
 
-// checkRecords is the rule that Inspect, the checkpoints and the errors of Serve say what happened.
-func (c *checker) checkRecords() {
+// recordsRule is the rule that Inspect, the checkpoints and the errors of Serve say what happened.
+type recordsRule struct{ *checker }
+
+func (c recordsRule) check() {
 	for _, s := range c.Snapshots {
 		if s.Err != nil {
 			c.failf("", s.At, "Inspect: %v", s.Err)
@@ -34,7 +36,7 @@ func (c *checker) checkRecords() {
 	}
 }
 
-func (c *checker) checkHolder(child Child, s Snapshot) {
+func (c recordsRule) checkHolder(child Child, s Snapshot) {
 	status := s.Status(child.ID)
 	around := Span{s.At - handOverTime, s.At + 1}
 	for _, r := range c.runs[child.ID] {
@@ -50,7 +52,7 @@ func (c *checker) checkHolder(child Child, s Snapshot) {
 	}
 }
 
-func (c *checker) checkHistory(child Child, s Snapshot) {
+func (c recordsRule) checkHistory(child Child, s Snapshot) {
 	for _, end := range s.Status(child.ID).History {
 		i := slices.IndexFunc(c.Processes, func(p *Process) bool { return p.Node == end.Node })
 		if at := end.Time.Sub(epoch); i < 0 || !c.mayHaveEnded(child, c.Processes[i], end.Reason, at) {
@@ -60,7 +62,7 @@ func (c *checker) checkHistory(child Child, s Snapshot) {
 }
 
 // mayHaveEnded reports whether a process had a reason to end its lease at t.
-func (c *checker) mayHaveEnded(child Child, p *Process, reason highlander.Reason, t time.Duration) bool {
+func (c recordsRule) mayHaveEnded(child Child, p *Process, reason highlander.Reason, t time.Duration) bool {
 	ran := func(how func(*Run) bool) bool {
 		return slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
 			sameHost := r.isJob() && r.Process.Host == p.Host // the failed ticks of a job count by host
@@ -99,7 +101,7 @@ func (c *checker) mayHaveEnded(child Child, p *Process, reason highlander.Reason
 }
 
 // checkCheckpoints requires that each run loads the last confirmed save, or a later one.
-func (c *checker) checkCheckpoints(child Child) {
+func (c recordsRule) checkCheckpoints(child Child) {
 	confirmed := 0
 	for _, r := range c.runs[child.ID] {
 		switch {
@@ -116,7 +118,7 @@ func (c *checker) checkCheckpoints(child Child) {
 
 // folderReturns reports whether the successor of a killed embedded node joins at t. Its folder may have
 // a save that no other node got, and the holder then releases the id so that the save is loaded.
-func (c *checker) folderReturns(t time.Duration) bool {
+func (c recordsRule) folderReturns(t time.Duration) bool {
 	if c.cluster.Kind != Embedded {
 		return false
 	}

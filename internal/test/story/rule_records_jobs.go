@@ -13,7 +13,7 @@ type truth struct {
 }
 
 // checkResults compares the status of a job with its runs.
-func (c *checker) checkResults(job Job, s Snapshot) {
+func (c recordsRule) checkResults(job Job, s Snapshot) {
 	truths := c.truthsAt(job, s.At)
 	status, err := cron.DecodeStatus(s.Status(job.ID).Checkpoint)
 	if err != nil {
@@ -33,7 +33,7 @@ func (c *checker) checkResults(job Job, s Snapshot) {
 }
 
 // truthsAt returns the ticks that had started before t.
-func (c *checker) truthsAt(job Job, t time.Duration) map[time.Duration]truth {
+func (c recordsRule) truthsAt(job Job, t time.Duration) map[time.Duration]truth {
 	truths := map[time.Duration]truth{}
 	for _, r := range c.runs[job.ID] {
 		if r.From <= t {
@@ -45,14 +45,14 @@ func (c *checker) truthsAt(job Job, t time.Duration) map[time.Duration]truth {
 
 // mayBeOverwritten reports whether the result of an attempt may have given way to "interrupted":
 // its report came too late, or a further attempt was saved and lost.
-func (c *checker) mayBeOverwritten(job Job, r *Run) bool {
+func (c recordsRule) mayBeOverwritten(job Job, r *Run) bool {
 	if o := c.outageOf(r.Process, Span{r.To, r.To}); o != nil && o.Only != nil && o.length() > (cron.MaxResults/2)*job.Every {
 		return true
 	}
 	return r.isFailure() && job.Retries > 0 && c.mayBeLost(job, r.To)
 }
 
-func (c *checker) checkResult(job Job, at time.Duration, result cron.Result, truths map[time.Duration]truth) {
+func (c recordsRule) checkResult(job Job, at time.Duration, result cron.Result, truths map[time.Duration]truth) {
 	tick := result.Tick.Sub(epoch)
 	known, started := truths[tick]
 	var right bool
@@ -77,7 +77,7 @@ func (c *checker) checkResult(job Job, at time.Duration, result cron.Result, tru
 }
 
 // outageNear reports whether reports that an outage has held up may still be on their way at t.
-func (c *checker) outageNear(t time.Duration) bool {
+func (c recordsRule) outageNear(t time.Duration) bool {
 	for _, o := range c.Outages {
 		if c.untilReconnected(o).extended(2 * handOverTime).contains(t) {
 			return true
@@ -86,7 +86,7 @@ func (c *checker) outageNear(t time.Duration) bool {
 	return false
 }
 
-func (c *checker) checkCounts(job Job, at time.Duration, status cron.Status, truths map[time.Duration]truth) {
+func (c recordsRule) checkCounts(job Job, at time.Duration, status cron.Status, truths map[time.Duration]truth) {
 	least, most := map[cron.Outcome]int64{}, map[cron.Outcome]int64{}
 	for _, known := range truths {
 		most[known.run.outcome()]++

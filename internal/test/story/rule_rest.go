@@ -8,9 +8,11 @@ import (
 	"highlander"
 )
 
-// checkRest is the rule that, while nothing happens, sound ids settle where placement wants them,
+// restRule is the rule that, while nothing happens, sound ids settle where placement wants them,
 // and a faulty id ends up where it works.
-func (c *checker) checkRest() {
+type restRule struct{ *checker }
+
+func (c restRule) check() {
 	restsAt := c.lastDisturbance() + c.settleTime()
 	if restsAt < c.Quiet.To {
 		c.checkMovesEnd(restsAt)
@@ -30,7 +32,7 @@ func (c *checker) checkRest() {
 }
 
 // lastDisturbance returns when the last event or the last exit of a process was over.
-func (c *checker) lastDisturbance() time.Duration {
+func (c restRule) lastDisturbance() time.Duration {
 	at := c.Quiet.From
 	for _, p := range c.Processes {
 		at = max(at, p.From)
@@ -45,7 +47,7 @@ func (c *checker) lastDisturbance() time.Duration {
 }
 
 // settleTime returns how long placement may take for its last move after a disturbance.
-func (c *checker) settleTime() time.Duration {
+func (c restRule) settleTime() time.Duration {
 	deaths := 0
 	for _, p := range c.Processes {
 		deaths = max(deaths, c.deathsOf(p.Host))
@@ -78,28 +80,9 @@ func (c *checker) settleTime() time.Duration {
 	return stop + goesLast + 2*(wait+stop+handOverTime)
 }
 
-// deathsOf returns how often the leases of a host may have ended as "died".
-func (c *checker) deathsOf(host Host) int {
-	kills := filter(c.Processes, func(p *Process) bool { return p.Host == host && p.Killed })
-	outages := filter(c.Outages, func(o *Outage) bool { return o.Only == nil || o.Only.Host == host })
-	expiries := filter(c.Commands, func(command *Command) bool { return command.Verb == Expire })
-	return len(kills) + len(outages) + len(expiries)
-}
-
-// isTroubled reports whether the child of an id has ever given its node a reason to release it,
-// or to stop counting it.
-func (c *checker) isTroubled(id string) bool {
-	for _, w := range c.program.Workers {
-		if w.ID == id && w.Fault.Symptom == Exits {
-			return w.Restart != highlander.Permanent || w.exitsTooFast()
-		}
-	}
-	return slices.ContainsFunc(c.runs[id], (*Run).isFailure)
-}
-
 // checkMovesEnd allows no new lease of a sound id after restsAt, except for the moves by which
 // spreading makes up for a troubled id.
-func (c *checker) checkMovesEnd(restsAt time.Duration) {
+func (c restRule) checkMovesEnd(restsAt time.Duration) {
 	var spreadMoves []*Run
 	allowed := 0
 	for _, child := range c.children {
@@ -123,7 +106,7 @@ func (c *checker) checkMovesEnd(restsAt time.Duration) {
 }
 
 // countLongLeases returns how many leases, given by their first runs, ended a probation.
-func (c *checker) countLongLeases(leases []*Run) int {
+func (c restRule) countLongLeases(leases []*Run) int {
 	count, end := 0, c.Quiet.To
 	for _, r := range slices.Backward(leases) {
 		if end-r.LeaseSince >= probationTime {
@@ -135,12 +118,12 @@ func (c *checker) countLongLeases(leases []*Run) int {
 }
 
 // survivors returns the processes that can run a child at the end of the story.
-func (c *checker) survivors(child Child) []*Process {
+func (c restRule) survivors(child Child) []*Process {
 	return filter(c.Processes, func(p *Process) bool { return p.Stopping == Never && child.isEligible(p.Replica) })
 }
 
 // checkPreempted requires that an id has the highest priority if all who have that preempt.
-func (c *checker) checkPreempted() {
+func (c restRule) checkPreempted() {
 	for _, child := range c.children {
 		candidates := c.survivors(child)
 		if len(candidates) == 0 || c.isTroubled(child.ID) {
@@ -156,7 +139,7 @@ func (c *checker) checkPreempted() {
 }
 
 // checkRegained requires that an outage of the server does not pass a sound id to a lower priority.
-func (c *checker) checkRegained(child Child) {
+func (c restRule) checkRegained(child Child) {
 	runs := c.runs[child.ID]
 	for i := 1; i < len(runs); i++ {
 		lost, next := runs[i-1], runs[i]
@@ -174,14 +157,14 @@ func (c *checker) checkRegained(child Child) {
 }
 
 // mayHaveGivenUp reports whether a process may go last at t for another reason than an outage.
-func (c *checker) mayHaveGivenUp(child Child, p *Process, t time.Duration) bool {
+func (c restRule) mayHaveGivenUp(child Child, p *Process, t time.Duration) bool {
 	return c.isTroubled(child.ID) || c.wasAsked(Move, child.ID, Span{0, t}) ||
 		slices.ContainsFunc(c.Processes, func(other *Process) bool { return other.Host == p.Host && other.Killed }) ||
 		slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool { return r.Process == p && r.Cause == highlander.ErrMoved })
 }
 
 // checkEven requires even counts, if all spread ids are sound and may run anywhere.
-func (c *checker) checkEven() {
+func (c restRule) checkEven() {
 	loads := map[string]int{}
 	for _, p := range c.survivors(Child{}) {
 		loads[p.Node] = 0

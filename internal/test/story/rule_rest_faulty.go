@@ -37,7 +37,7 @@ func (j Job) turn() time.Duration {
 
 // checkFaulty applies to a child that is faulty on some replicas and sound on another. turn is how
 // long a faulty one keeps it, and idle the time between two of its runs.
-func (c *checker) checkFaulty(child Child, turn, idle time.Duration) {
+func (c restRule) checkFaulty(child Child, turn, idle time.Duration) {
 	hasSoundNode := slices.ContainsFunc(c.survivors(child), func(p *Process) bool {
 		return child.isSoundOn(p) && p.From <= c.Quiet.From
 	})
@@ -63,7 +63,7 @@ func (c Child) isSoundOn(p *Process) bool { return c.Fault.on(p.Replica) == Heal
 
 // checkFindsSoundNode limits how long faulty nodes can keep a child from a sound one. In a round,
 // each of them has one turn.
-func (c *checker) checkFindsSoundNode(child Child, round, idle time.Duration) {
+func (c restRule) checkFindsSoundNode(child Child, round, idle time.Duration) {
 	if round > failedLastTime { // the first of them no longer goes last when the round ends
 		return
 	}
@@ -90,7 +90,7 @@ func (c *checker) checkFindsSoundNode(child Child, round, idle time.Duration) {
 }
 
 // mayInherit reports whether a process may go last because of other processes of its host.
-func (c *checker) mayInherit(child Child, p *Process) bool {
+func (c restRule) mayInherit(child Child, p *Process) bool {
 	return c.deathsOf(p.Host) >= 2 || slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
 		return r.Process.Host == p.Host && r.isFailure()
 	})
@@ -98,7 +98,7 @@ func (c *checker) mayInherit(child Child, p *Process) bool {
 
 // checkReturnsAreRare limits how often faulty nodes take a child back from a sound one: each
 // goes last for ten minutes after each turn.
-func (c *checker) checkReturnsAreRare(child Child, faulty int) {
+func (c restRule) checkReturnsAreRare(child Child, faulty int) {
 	allowed := faulty * (1 + int(c.Quiet.length()/failedLastTime))
 	returns := 0
 	runs := c.runs[child.ID]

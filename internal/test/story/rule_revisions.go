@@ -8,9 +8,11 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// checkRevisions is the rule that a release proves itself: a good one moves the work once, and a
+// revisionsRule is the rule that a release proves itself: a good one moves the work once, and a
 // bad one is not ready, gives the work back and is named in the status.
-func (c *checker) checkRevisions() {
+type revisionsRule struct{ *checker }
+
+func (c revisionsRule) check() {
 	for _, w := range c.program.Workers {
 		if !w.Revisions {
 			continue
@@ -35,15 +37,8 @@ func (p *Process) isOnTrial(during Span) bool {
 // isReady reports whether the revision of a process had a pass throughout a span.
 func (p *Process) isReady(during Span) bool { return !slices.ContainsFunc(p.Unready, during.overlaps) }
 
-// mayTry reports whether a process of another version may have asked the holder for its id.
-func (c *checker) mayTry(holder *Process, asked Span) bool {
-	return slices.ContainsFunc(c.Processes, func(p *Process) bool {
-		return p.Version != holder.Version && p.isOnTrial(asked) && p.serving().overlaps(asked)
-	})
-}
-
 // checkReadiness requires that a process is ready only after its version has worked.
-func (c *checker) checkReadiness(w Worker) {
+func (c revisionsRule) checkReadiness(w Worker) {
 	for _, p := range c.Processes {
 		readyAt := p.From
 		if len(p.Unready) > 0 {
@@ -66,7 +61,7 @@ func (c *checker) checkReadiness(w Worker) {
 
 // checkTries requires that a process whose child fails beside the version that it replaces is not
 // ready, and tries again only after a pause, and within a minute.
-func (c *checker) checkTries(w Worker) {
+func (c revisionsRule) checkTries(w Worker) {
 	for _, p := range c.Processes {
 		runs := filter(c.runs[w.ID], func(r *Run) bool { return r.Process == p })
 		i := slices.IndexFunc(runs, (*Run).isFailure)
@@ -95,7 +90,7 @@ func (c *checker) checkTries(w Worker) {
 }
 
 // checkGoodRollout requires that a rollout of a sound version ends, and has moved the work once.
-func (c *checker) checkGoodRollout(w Worker, rollout Rollout, during Span) {
+func (c revisionsRule) checkGoodRollout(w Worker, rollout Rollout, during Span) {
 	isUpdated := func(p *Process) bool { return p.Version == rollout.Version }
 	hadVersion := slices.ContainsFunc(c.Processes, func(p *Process) bool { return isUpdated(p) && p.From < during.From && p.To > during.From })
 	if hadVersion || w.Fault.Symptom != Healthy || !c.isCalm(w.ID, during) {
@@ -112,7 +107,7 @@ func (c *checker) checkGoodRollout(w Worker, rollout Rollout, during Span) {
 
 // checkRevisionStatus requires that status names a revision while a process that it has failed on
 // waits, and at no other time.
-func (c *checker) checkRevisionStatus(w Worker) {
+func (c revisionsRule) checkRevisionStatus(w Worker) {
 	for _, snapshot := range c.Snapshots {
 		at := snapshot.At
 		if !c.isCalm(w.ID, Span{at, at}) {

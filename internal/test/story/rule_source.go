@@ -14,7 +14,7 @@ func (c Crontab) sourceIn(v Version, line Line) cronline.Source {
 }
 
 // checkSources requires that the jobs of the active version have its line numbers and commands.
-func (c *checker) checkSources(s Snapshot, active Version) {
+func (c *crontabRule) checkSources(s Snapshot, active Version) {
 	for _, line := range c.program.Crontab.Lines {
 		status := s.Status(jobset.JobID(crontabName, line.idIn(active)))
 		got, want := cronline.OriginOf(status.Checkpoint).Source, c.program.Crontab.sourceIn(active, line)

@@ -19,9 +19,11 @@ type status struct {
 
 func (s status) isError() bool { return s.problem.Severity == problems.Error }
 
-// checkStatus is the rule that work which is not being done is a problem, work which is being done
+// statusRule is the rule that work which is not being done is a problem, work which is being done
 // is none, and the cause that is named is the real one.
-func (c *checker) checkStatus() {
+type statusRule struct{ *checker }
+
+func (c statusRule) check() {
 	c.checkClusterStatus()
 	for _, snapshot := range c.Snapshots {
 		assessment := problems.Assess(snapshot.Report, epoch.Add(snapshot.At))
@@ -50,27 +52,7 @@ func (c *checker) checkStatus() {
 	}
 }
 
-// isCalm reports whether the cluster has had the time, during a span, to learn all that its nodes know.
-func (c *checker) isCalm(id string, during Span) bool {
-	lag := c.cluster.ttl() + handOverTime
-	inOutage := func(o *Outage) bool { return c.untilReconnected(o).extended(lag).overlaps(during) }
-	inTakeOver := func(s Span) bool { return s.extended(handOverTime).overlaps(during) }
-	return !slices.ContainsFunc(c.Outages, inOutage) && !slices.ContainsFunc(c.takeOvers(id), inTakeOver)
-}
-
-// runsBefore returns the runs of an id that have started before t.
-func (c *checker) runsBefore(id string, t time.Duration) []*Run {
-	return filter(c.runs[id], func(r *Run) bool { return r.From < t })
-}
-
-// mayBeDeathLoop reports whether enough holders may have died for a crash loop.
-func (c *checker) mayBeDeathLoop(id string, t time.Duration) bool {
-	deaths := len(filter(c.Processes, func(p *Process) bool { return p.Killed && p.To <= t }))
-	deaths += len(filter(c.Commands, func(command *Command) bool { return command.Verb == Expire && command.ID == id }))
-	return deaths+len(c.Outages) >= crashLoopFailures
-}
-
-func (c *checker) checkWorkerStatus(w Worker, s status) {
+func (c statusRule) checkWorkerStatus(w Worker, s status) {
 	runs := c.runsBefore(w.ID, s.at)
 	if len(runs) == 0 || !c.isCalm(w.ID, Span{s.at, s.at}) {
 		return
@@ -100,7 +82,7 @@ func (r *Run) healthyFor() time.Duration {
 
 // isInCrashLoop reports whether the last runs of a worker that have ended before t have each failed,
 // and none, nor the run that is going, has outlasted the run before it.
-func (c *checker) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
+func (c statusRule) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
 	first := len(runs) - crashLoopFailures
 	if last(runs).To > t-noticeTime {
 		first--
@@ -128,39 +110,8 @@ func (c *checker) isInCrashLoop(w Worker, runs []*Run, t time.Duration) bool {
 // failsRarely reports whether each run of a worker outlasts all earlier failures before it fails.
 func (w Worker) failsRarely() bool { return w.exits() && w.Fault.After > maxRecoveryTime }
 
-// isSound reports whether the last of the runs of a worker has outlasted all earlier failures.
-func (c *checker) isSound(w Worker, runs []*Run, s status) bool {
-	settle := handOverTime
-	if longest, hasFailed := c.longestFailedRun(w, runs[:len(runs)-1], s); hasFailed {
-		settle += recoveryTime(longest)
-		if w.Health != nil {
-			settle += max(w.Health.Interval, highlander.DefaultHealthInterval)
-		}
-	}
-
-	r := last(runs)
-	isHealthy := w.Fault.on(r.Process.Replica) == Healthy || w.failsRarely()
-	return r.From < s.at-settle && r.To > s.at && r.Told > s.at && isHealthy
-}
-
-// longestFailedRun returns an upper limit for the length of the runs that a worker has to outlast.
-func (c *checker) longestFailedRun(w Worker, earlier []*Run, s status) (longest time.Duration, hasFailed bool) {
-	for _, r := range earlier {
-		switch {
-		case r.isFailure():
-			longest, hasFailed = max(longest, r.length()), true
-		case r.Ending == Returned && c.isTroubled(w.ID): // clean runs add up until one comes too fast
-			longest, hasFailed = max(longest, time.Duration(w.maxRestarts()+1)*r.length()), true
-		}
-	}
-	if ends := s.History; c.mayBeDeathLoop(w.ID, s.at) && len(ends) >= crashLoopFailures {
-		longest, hasFailed = max(longest, ends[0].Time.Sub(ends[1].Time)), true
-	}
-	return longest, hasFailed
-}
-
 // checkLastFailure requires that the failure in the status has happened, where and when it says.
-func (c *checker) checkLastFailure(child Child, s status) {
+func (c statusRule) checkLastFailure(child Child, s status) {
 	f := s.Failure
 	if f != nil && f.Error == errNoMount.Error() && child.checksEligibility() {
 		return
@@ -191,7 +142,7 @@ func (c *checker) checkLastFailure(child Child, s status) {
 
 // checkLosses requires that a node which has outlived an outage is not said to have died, and that
 // the gap begins when its child has stopped.
-func (c *checker) checkLosses(s status) {
+func (c statusRule) checkLosses(s status) {
 	reason := highlander.ReasonDisconnected
 	if c.cluster.Kind == Embedded {
 		reason = highlander.ReasonNoQuorum

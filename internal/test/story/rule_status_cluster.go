@@ -13,7 +13,7 @@ var clusterProblems = []problems.Kind{
 
 // checkClusterStatus requires that status shows a netsplit on both of its sides, and no problem of
 // the cluster at the end of the story, when all machines are back.
-func (c *checker) checkClusterStatus() {
+func (c statusRule) checkClusterStatus() {
 	for _, side := range c.Sides {
 		want := problems.Unreachable
 		if side.IsCutOff {
@@ -38,7 +38,7 @@ func (c *checker) checkClusterStatus() {
 
 // checkSpareHost requires a warning exactly while the machines that are up cannot lose another. Events
 // bring back all machines but those without an idle process, whose replicas may leave for good.
-func (c *checker) checkSpareHost(s Snapshot) {
+func (c statusRule) checkSpareHost(s Snapshot) {
 	recently := Span{s.At - silenceTime - mergeTime, s.At}
 	machines, isSteady := map[int]bool{}, recently.From > 0 && s.Err == nil
 	for _, p := range filter(c.Processes, func(p *Process) bool { return p.overlaps(recently) }) {

@@ -9,7 +9,7 @@ import (
 
 // checkCopies requires that the status of the crontab's name is true to the files of the running
 // processes, and names the hosts.
-func (c *checker) checkCopies(s status) {
+func (c statusRule) checkCopies(s status) {
 	running, isSteady := c.steadyProcesses(s)
 	i := slices.IndexFunc(running, func(p *Process) bool { return p.Node == s.Holder.Node })
 	if !isSteady || i < 0 {
@@ -43,7 +43,7 @@ func (c *checker) checkCopies(s status) {
 
 // steadyProcesses returns the processes that run at a snapshot, and whether the cluster has had the
 // time to learn of their last change.
-func (c *checker) steadyProcesses(s status) (running []*Process, isSteady bool) {
+func (c statusRule) steadyProcesses(s status) (running []*Process, isSteady bool) {
 	recently := Span{s.at - handOverTime, s.at}
 	running = filter(c.Processes, func(p *Process) bool { return p.overlaps(recently) })
 	hasChanged := func(p *Process) bool {
@@ -54,7 +54,7 @@ func (c *checker) steadyProcesses(s status) (running []*Process, isSteady bool) 
 }
 
 // isStuckOnBadCopy reports whether the status of the crontab's name shows that the file of its holder is bad.
-func (c *checker) isStuckOnBadCopy(s status) bool {
+func (c statusRule) isStuckOnBadCopy(s status) bool {
 	hasBadCopy := func(p *Process) bool { return p.Node == s.Holder.Node && p.copyAt(s.at).Bad }
 	return s.ID == crontabName && s.problem.Kind == problems.Stuck && slices.ContainsFunc(c.Processes, hasBadCopy)
 }

@@ -8,7 +8,7 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-func (c *checker) checkJobStatus(job Job, s status) {
+func (c statusRule) checkJobStatus(job Job, s status) {
 	runs := c.runsBefore(job.ID, s.at)
 	if len(runs) == 0 || !c.isCalm(job.ID, Span{last(runs).From, s.at}) {
 		return
@@ -45,7 +45,7 @@ func (c *checker) checkJobStatus(job Job, s status) {
 }
 
 // wasReset reports whether a reset of a job has begun and succeeded during a span.
-func (c *checker) wasReset(id string, during Span) bool {
+func (c statusRule) wasReset(id string, during Span) bool {
 	return slices.ContainsFunc(c.Commands, func(command *Command) bool {
 		return command.Verb == Reset && command.ID == id && command.Err == nil && during.covers(command.Span)
 	})
@@ -64,14 +64,14 @@ func isSlow(job Job, runs []*Run, t time.Duration) bool {
 }
 
 // isFinal reports whether the last of the runs of a job, which has failed, has used up its retries.
-func (c *checker) isFinal(job Job, runs []*Run) bool {
+func (c statusRule) isFinal(job Job, runs []*Run) bool {
 	return len(filter(runs, func(r *Run) bool { return r.Tick == last(runs).Tick && r.isFailure() })) > job.Retries
 }
 
 // checkCrontabStatus checks the name of the crontab or one of its jobs. Their commands are sound, so
 // once all has come to rest, only a run that a stop or a lost mount has cut short or that outlasts its
 // ticks is a problem, or a queue that is too long, or a series of holders that have died.
-func (c *checker) checkCrontabStatus(s status) {
+func (c statusRule) checkCrontabStatus(s status) {
 	atRest := Span{s.at - stableAfter - 2*c.cluster.ttl(), s.at}
 	serves := func(p *Process) bool { return p.serving().covers(atRest) }
 	if !s.isError() || atRest.From < c.Quiet.From || !slices.ContainsFunc(c.Processes, serves) {

@@ -22,7 +22,7 @@ type scheduled struct {
 }
 
 // checkLostTicks is the rule that status shows every lost tick, and warns of a job that keeps losing them.
-func (c *checker) checkLostTicks(snapshot Snapshot, statusOf func(id string) status) {
+func (c statusRule) checkLostTicks(snapshot Snapshot, statusOf func(id string) status) {
 	for _, job := range c.scheduledIn(snapshot, statusOf) {
 		if len(job.runs) > 0 && job.isCalm(Span{job.at, job.at}) {
 			c.checkLostTickShown(job)
@@ -33,7 +33,7 @@ func (c *checker) checkLostTicks(snapshot Snapshot, statusOf func(id string) sta
 }
 
 // scheduledIn returns the jobs, and the lines that are in all versions of the crontab.
-func (c *checker) scheduledIn(s Snapshot, statusOf func(id string) status) (all []scheduled) {
+func (c statusRule) scheduledIn(s Snapshot, statusOf func(id string) status) (all []scheduled) {
 	for _, job := range c.program.Jobs {
 		all = append(all, scheduled{
 			Line: Line{Job: job}, status: statusOf(job.ID), runs: c.runsBefore(job.ID, s.At),
@@ -67,7 +67,7 @@ func (job scheduled) isSettled(from time.Duration) bool {
 
 // checkLostTickShown requires an error or a line of news for a recent tick that can no longer start.
 // The cluster remembers only the last results, so older ticks are left out.
-func (c *checker) checkLostTickShown(job scheduled) {
+func (c statusRule) checkLostTickShown(job scheduled) {
 	const recentTicks = 3
 	saved, _ := cron.DecodeStatus(job.Checkpoint)
 	if !job.isSettled(job.at-handOverTime) || saved.Queued { // a late run records the ticks before it when it starts
@@ -89,7 +89,7 @@ func (c *checker) checkLostTickShown(job scheduled) {
 
 // checkSkipping requires a warning if the last two runs have each outlasted a tick, and none if only one
 // run ever has.
-func (c *checker) checkSkipping(job scheduled) {
+func (c statusRule) checkSkipping(job scheduled) {
 	outlasts := func(r *Run, margin time.Duration) bool { return min(r.To, job.at) > job.tickAfter(r.From)+margin }
 	isWarned := job.problem.Kind == problems.SkipsTicks
 
@@ -109,7 +109,7 @@ func (c *checker) checkSkipping(job scheduled) {
 
 // checkQueued requires that a job which has waited for a minute has a problem, and that the warning is
 // true and names a run that is going.
-func (c *checker) checkQueued(job scheduled) {
+func (c statusRule) checkQueued(job scheduled) {
 	waiting := Span{job.tickAfter(last(job.runs).To), job.at}
 	hasWaited := waiting.length() > maxQueueTime+noticeTime && job.isSettled(waiting.From)
 	isWarned := job.problem.Kind == problems.LongQueued

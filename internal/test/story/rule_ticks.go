@@ -7,8 +7,10 @@ import (
 	"highlander/cron"
 )
 
-// checkTicks is the rule that a tick, a retry or a rerun starts as soon as a node can start it.
-func (c *checker) checkTicks() {
+// ticksRule is the rule that a tick, a retry or a rerun starts as soon as a node can start it.
+type ticksRule struct{ *checker }
+
+func (c ticksRule) check() {
 	for _, job := range c.program.Jobs {
 		available := c.availabilityOf(job.Child, 0, nil)
 		started := map[time.Duration]time.Duration{}
@@ -29,30 +31,15 @@ func (c *checker) checkTicks() {
 }
 
 // mayPass reports whether the tick at due.From need not start by due.To.
-func (c *checker) mayPass(job Job, due Span, available availability) bool {
+func (c ticksRule) mayPass(job Job, due Span, available availability) bool {
 	tick := due.From
 	superseded := due.To >= tick+job.Every
 	tooLate := job.MaxLate > 0 && due.To > tick+job.MaxLate
 	return superseded || tooLate || c.mayBePaused(job, due) || c.wasBusy(job, due, available) || c.mayBeLost(job, tick)
 }
 
-// mayBePaused reports whether a job may have been paused at some time in a span.
-func (c *checker) mayBePaused(job Job, during Span) bool {
-	paused := false
-	for _, command := range c.Commands {
-		switch {
-		case command.ID != job.ID:
-		case command.Verb == Pause && command.From <= during.To:
-			paused = true
-		case command.Verb == Resume && command.To < during.From && command.Err == nil:
-			paused = false
-		}
-	}
-	return paused
-}
-
 // wasBusy reports whether another run was going, or was waiting for its rerun, while a tick was due.
-func (c *checker) wasBusy(job Job, due Span, available availability) bool {
+func (c ticksRule) wasBusy(job Job, due Span, available availability) bool {
 	return slices.ContainsFunc(c.runs[job.ID], func(r *Run) bool {
 		busy := r.Span
 		if job.Rerun && r.Tick < due.From && r.From > r.Tick {
@@ -65,46 +52,9 @@ func (c *checker) wasBusy(job Job, due Span, available availability) bool {
 	})
 }
 
-// mayBeLost reports whether a process may have saved a tick without starting it, and then have
-// been unable to say so before the next holder stopped waiting.
-func (c *checker) mayBeLost(job Job, tick time.Duration) bool {
-	saved := Span{tick, min(c.availabilityOf(job.Child, 0, nil).deadline(tick), tick+job.Every)}
-	for _, p := range c.Processes {
-		if !p.overlaps(saved) {
-			continue
-		}
-		mayBeSaving := p.To <= tick+noticeTime || c.outageOf(p, Span{tick, p.To}) != nil || c.endsAtTakeOver(p, tick)
-		if p.Killed && saved.contains(p.To) && mayBeSaving {
-			return true
-		}
-
-		o := c.outageOf(p, saved)
-		if o == nil {
-			continue
-		}
-		othersTookOver := o.Only != nil && o.length() > c.cluster.ttl()*3/4 // its last renewal may be TTL/4 old
-		if othersTookOver || c.reportedBy(job, p, max(tick, o.From)) == Never {
-			return true
-		}
-	}
-	return false
-}
-
-// endsAtTakeOver reports whether p has ended just as it could take a late tick over from a process
-// that was killed before that tick.
-func (c *checker) endsAtTakeOver(p *Process, tick time.Duration) bool {
-	return slices.ContainsFunc(c.Processes, func(dead *Process) bool {
-		if dead == p || !dead.Killed || dead.To > tick {
-			return false
-		}
-		expiry := max(p.From, dead.To) + c.cluster.ttl()
-		return Span{expiry - c.cluster.ttl()/4, expiry + noticeTime}.contains(p.To) // the last renewal may be TTL/4 old
-	})
-}
-
 // checkNextAttempts requires the first rerun of a tick, and its retries. It leaves later reruns
 // alone, as an attempt that was saved and never started also counts towards their limit.
-func (c *checker) checkNextAttempts(job Job, attempts []*Run, available availability) {
+func (c ticksRule) checkNextAttempts(job Job, attempts []*Run, available availability) {
 	failures := 0
 	for i, r := range attempts {
 		var due Span
@@ -133,7 +83,7 @@ func (c *checker) checkNextAttempts(job Job, attempts []*Run, available availabi
 
 // hadChangeOfHolder reports whether something happened in a span that may have made a second
 // holder wait for a report.
-func (c *checker) hadChangeOfHolder(during Span) bool {
+func (c ticksRule) hadChangeOfHolder(during Span) bool {
 	during.From += handOverTime
 	return slices.ContainsFunc(c.Events, func(s Span) bool { return during.contains(s.From) }) ||
 		slices.ContainsFunc(c.Processes, func(p *Process) bool { return during.contains(p.Stopping) })

@@ -7,8 +7,10 @@ import (
 	"highlander"
 )
 
-// checkWaits is the rule that the product waits as long as the docs state, and no longer.
-func (c *checker) checkWaits() {
+// waitsRule is the rule that the product waits as long as the docs state, and no longer.
+type waitsRule struct{ *checker }
+
+func (c waitsRule) check() {
 	for _, w := range c.program.Workers {
 		if w.TreeBackoff > 0 && w.exits() {
 			c.checkTreeBackoff(w)
@@ -35,7 +37,7 @@ func (w Worker) isDone(r *Run) bool {
 }
 
 // checkVacancies requires that a worker starts as soon as a node can start it.
-func (c *checker) checkVacancies(w Worker) {
+func (c waitsRule) checkVacancies(w Worker) {
 	available := c.availabilityOf(w.Child, max(w.Backoff, yieldTime), nil)
 	var vacant time.Duration
 	for _, r := range c.runs[w.ID] {
@@ -98,7 +100,7 @@ func (s *restarts) count(w Worker, r *Run) (atOnce bool) {
 	return exited && !tooOften
 }
 
-func (c *checker) checkRestarts(w Worker) {
+func (c waitsRule) checkRestarts(w Worker) {
 	states := map[*Process]*restarts{}
 	for _, p := range c.Processes {
 		states[p] = new(restarts)
@@ -131,7 +133,7 @@ func (c *checker) checkRestarts(w Worker) {
 
 // checkEscalation requires that a tree, however deep, passes its lease on after as many failures as
 // a plain worker would, if a node waits on which it has never run.
-func (c *checker) checkEscalation(w Worker) {
+func (c waitsRule) checkEscalation(w Worker) {
 	if !w.isInTree() || w.Fault.Symptom != Fails || w.turn() == Never {
 		return
 	}
@@ -154,7 +156,7 @@ func (c *checker) checkEscalation(w Worker) {
 
 // checkEligibility requires that a worker or a run starts only where its check passes. A supervisor
 // restarts its children without a check.
-func (c *checker) checkEligibility(child Child, inTree bool) {
+func (c waitsRule) checkEligibility(child Child, inTree bool) {
 	for i, r := range c.runs[child.ID] {
 		if inTree && i > 0 && c.runs[child.ID][i-1].sharesLease(r) {
 			continue
@@ -172,7 +174,7 @@ func (c *checker) checkEligibility(child Child, inTree bool) {
 }
 
 // checkTimeToStop requires that a child learns of a lost lease early enough.
-func (c *checker) checkTimeToStop(child Child) {
+func (c waitsRule) checkTimeToStop(child Child) {
 	for _, r := range c.runs[child.ID] {
 		if need := c.cluster.timeToStop(child); r.Cause == highlander.ErrLeaseLost && r.TimeLeft < need {
 			c.failf(r.ID, r.Told, "it has %v to stop, not %v", r.TimeLeft, need)

@@ -6,7 +6,7 @@ import (
 )
 
 // checkRetryPauses requires that no retry starts early.
-func (c *checker) checkRetryPauses(job Job) {
+func (c waitsRule) checkRetryPauses(job Job) {
 	for _, attempts := range c.attemptsByTick(job) {
 		for n := 1; n < len(attempts); n++ {
 			previous, next := attempts[n-1], attempts[n]
@@ -24,7 +24,7 @@ func (c *checker) checkRetryPauses(job Job) {
 
 // checkLateness requires that a tick starts neither early nor later than MaxLate, and not during
 // a pause.
-func (c *checker) checkLateness(job Job) {
+func (c waitsRule) checkLateness(job Job) {
 	for _, attempts := range c.attemptsByTick(job) {
 		r := attempts[0]
 		if !job.isScheduled(r.Tick) || c.wasAsked(Trigger, job.ID, Span{r.Tick, r.Tick}) {
@@ -42,12 +42,12 @@ func (c *checker) checkLateness(job Job) {
 
 // mayBeRerun reports whether the first run of a tick may be the rerun of an attempt that was saved
 // and never started.
-func (c *checker) mayBeRerun(job Job, first *Run) bool {
+func (c waitsRule) mayBeRerun(job Job, first *Run) bool {
 	return job.Rerun && c.mayBeLost(job, first.Tick)
 }
 
 // isPaused reports whether a job was certainly paused at t.
-func (c *checker) isPaused(job Job, t time.Duration) bool {
+func (c waitsRule) isPaused(job Job, t time.Duration) bool {
 	paused := false
 	for _, command := range c.Commands {
 		switch {
@@ -63,7 +63,7 @@ func (c *checker) isPaused(job Job, t time.Duration) bool {
 
 // checkFailedTicks requires that a job leaves a node after three failed ticks in a row, if
 // another node waits.
-func (c *checker) checkFailedTicks(job Job) {
+func (c waitsRule) checkFailedTicks(job Job) {
 	var failed []*Run // the last attempts, under one lease
 	for _, attempts := range c.attemptsByTick(job) {
 		first, final := attempts[0], last(attempts)

@@ -2,7 +2,7 @@ package story
 
 // checkTreeBackoff requires that a supervisor restarts a worker with Child.Backoff at once or after
 // the pause that is due, and never gives up. Each lease has a new tree, which counts from zero.
-func (c *checker) checkTreeBackoff(w Worker) {
+func (c waitsRule) checkTreeBackoff(w Worker) {
 	w.Backoff = w.TreeBackoff
 	var state restarts
 	runs := c.runs[w.ID]

@@ -1,0 +1,107 @@
+package story
+
+import (
+	"slices"
+	"time"
+)
+
+// attemptsByTick groups the runs of a job. The groups are in the order of their first attempts.
+func (e *evidence) attemptsByTick(job Job) [][]*Run {
+	var groups [][]*Run
+	positions := map[time.Duration]int{}
+	for _, r := range e.runs[job.ID] {
+		i, ok := positions[r.Tick]
+		if !ok {
+			i = len(groups)
+			positions[r.Tick] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], r)
+	}
+	return groups
+}
+
+// countFailures returns how many attempts of a tick have certainly been recorded as failures.
+func (e *evidence) countFailures(job Job, attempts []*Run) int {
+	return len(filter(attempts, func(r *Run) bool { return r.isFailure() && !e.mayCountAsInterrupted(job, r) }))
+}
+
+// mayCountAsInterrupted reports whether an attempt may have been rerun before its result was known.
+func (e *evidence) mayCountAsInterrupted(job Job, r *Run) bool {
+	return job.Rerun && e.reportedBy(job, r.Process, r.To) > r.To+noticeTime
+}
+
+// mayBePaused reports whether a job may have been paused at some time in a span.
+func (e *evidence) mayBePaused(job Job, during Span) bool {
+	paused := false
+	for _, command := range e.Commands {
+		switch {
+		case command.ID != job.ID:
+		case command.Verb == Pause && command.From <= during.To:
+			paused = true
+		case command.Verb == Resume && command.To < during.From && command.Err == nil:
+			paused = false
+		}
+	}
+	return paused
+}
+
+// lineMayBePaused reports whether a line or its crontab may have been paused at some time in a span.
+func (e *evidence) lineMayBePaused(line Line, during Span) bool {
+	return e.mayBePaused(line.Job, during) || e.mayBePaused(Job{Child: Child{ID: crontabName}}, during)
+}
+
+// mayBeLost reports whether a process may have saved a tick without starting it, and then have
+// been unable to say so before the next holder stopped waiting.
+func (e *evidence) mayBeLost(job Job, tick time.Duration) bool {
+	saved := Span{tick, min(e.availabilityOf(job.Child, 0, nil).deadline(tick), tick+job.Every)}
+	for _, p := range e.Processes {
+		if !p.overlaps(saved) {
+			continue
+		}
+		mayBeSaving := p.To <= tick+noticeTime || e.outageOf(p, Span{tick, p.To}) != nil || e.endsAtTakeOver(p, tick)
+		if p.Killed && saved.contains(p.To) && mayBeSaving {
+			return true
+		}
+
+		o := e.outageOf(p, saved)
+		if o == nil {
+			continue
+		}
+		othersTookOver := o.Only != nil && o.length() > e.cluster.ttl()*3/4 // its last renewal may be TTL/4 old
+		if othersTookOver || e.reportedBy(job, p, max(tick, o.From)) == Never {
+			return true
+		}
+	}
+	return false
+}
+
+// endsAtTakeOver reports whether p has ended just as it could take a late tick over from a process
+// that was killed before that tick.
+func (e *evidence) endsAtTakeOver(p *Process, tick time.Duration) bool {
+	return slices.ContainsFunc(e.Processes, func(dead *Process) bool {
+		if dead == p || !dead.Killed || dead.To > tick {
+			return false
+		}
+		expiry := max(p.From, dead.To) + e.cluster.ttl()
+		return Span{expiry - e.cluster.ttl()/4, expiry + noticeTime}.contains(p.To) // the last renewal may be TTL/4 old
+	})
+}
+
+// mayBeLostToEdit reports whether the command of a line changed while a tick was being started: another
+// line of the old version has started it, or an outage has kept its save from being confirmed.
+func (e *evidence) mayBeLostToEdit(line Line, tick time.Duration) bool {
+	if !line.Edited {
+		return false
+	}
+
+	var next Version
+	if i := slices.IndexFunc(e.runs[line.ID], func(r *Run) bool { return r.Tick > tick }); i >= 0 {
+		next = e.runs[line.ID][i].CrontabVersion
+	}
+	startedByOld := func(r *Run) bool {
+		return r.Tick == tick && r.CrontabVersion != 0 && (r.CrontabVersion != next || r.Process.Stopping <= tick+noticeTime)
+	}
+	saving := func(o *Outage) bool { return o.overlaps(Span{tick, tick + noticeTime}) }
+	return slices.ContainsFunc(e.Runs, startedByOld) || slices.ContainsFunc(e.Outages, saving)
+}
