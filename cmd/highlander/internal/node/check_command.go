@@ -1,19 +1,17 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"time"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/guard/pool"
 	"highlander/internal/base/safeerr"
 )
 
@@ -23,18 +21,18 @@ type commandCheck struct {
 	command guard.Command
 	standby highlander.LeaseInfo
 	guard   *guard.Client
-	output  *checkOutput
+	output  *pool.Capture
 	busy    chan struct{} // has an element during a run; one that timed out may still be ending
 }
 
 func startCommandCheck(args []string, dir string, standby highlander.LeaseInfo) (*commandCheck, error) {
-	output, err := newCheckOutput()
+	output, err := pool.StartCapture()
 	if err != nil {
 		return nil, err
 	}
-	client, err := guard.Start(guard.Options{Logger: slog.New(slog.DiscardHandler), Output: output.w})
+	client, err := guard.Start(output.Attach(guard.Options{Logger: slog.New(slog.DiscardHandler)}))
 	if err != nil {
-		output.close()
+		output.Close()
 		return nil, err
 	}
 	return &commandCheck{
@@ -80,9 +78,9 @@ func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Ex
 	command.Env = env
 	deadline, _ := ctx.Deadline()
 
-	lastLine := c.output.capture()
+	c.output.BeginRun()
 	exit, err = c.guard.Run(ctx, command, func() time.Time { return deadline })
-	said = lastLine()
+	said = lastLineOf(c.output.Tail())
 	wasStopped := err == nil && exit.Code != 0 && ctx.Err() != nil
 	if wasStopped || errors.Is(err, guard.ErrDeadline) {
 		<-ctx.Done() // which is due, too, and whose cause names the time-out
@@ -93,51 +91,15 @@ func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Ex
 
 func (c *commandCheck) close() {
 	c.guard.Close()
-	c.output.close()
+	c.output.Close()
 }
 
-const (
-	// maxCheckOutput is how much of the end of a check's output is read. It exceeds maxCheckLine,
-	// because a URL's secrets are recognized by what precedes them.
-	maxCheckOutput = 4096
-	maxCheckLine   = 256
-)
+// maxCheckLine is how many bytes of a check's last line of output appear in its error.
+const maxCheckLine = 256
 
-// checkOutput is the pipe that takes the standard output and error of one check after another.
-type checkOutput struct{ r, w *os.File }
-
-func newCheckOutput() (*checkOutput, error) {
-	r, w, err := os.Pipe()
-	return &checkOutput{r: r, w: w}, err
-}
-
-// capture reads the output of one run. Call the result after the run: it returns the last line.
-func (o *checkOutput) capture() (lastLine func() string) {
-	// The guard keeps the pipe open between runs, so a marker has to stand in for its end.
-	marker := []byte(rand.Text())
-	captured := make(chan []byte, 1)
-	go func() {
-		var tail []byte
-		chunk := make([]byte, 4096)
-		for {
-			n, err := o.r.Read(chunk)
-			output, _, ended := bytes.Cut(append(tail, chunk[:n]...), marker)
-			tail = output[max(0, len(output)-maxCheckOutput):]
-			if ended || err != nil {
-				captured <- tail
-				return
-			}
-		}
-	}()
-
-	return func() string {
-		_, _ = o.w.Write(marker) // fails only after close, which ends the reading, too
-		text := strings.TrimSpace(strings.ToValidUTF8(string(<-captured), ""))
-		return cli.OneLine(safeerr.Tail(safeerr.ForStorage(text), 1, maxCheckLine))
-	}
-}
-
-func (o *checkOutput) close() {
-	_ = o.r.Close()
-	_ = o.w.Close()
+// lastLineOf returns the last non-blank line of a command's output. Secrets are hidden before the
+// line is shortened, because the secrets in a URL are recognized by the text that precedes them.
+func lastLineOf(output string) string {
+	text := strings.TrimSpace(strings.ToValidUTF8(output, ""))
+	return cli.OneLine(safeerr.Tail(safeerr.ForStorage(text), 1, maxCheckLine))
 }

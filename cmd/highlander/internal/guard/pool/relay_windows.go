@@ -18,3 +18,12 @@ func (*Relay) BeginRun()                               {}
 func (*Relay) Tail() string                            { return "" }
 func (*Relay) Resize()                                 {}
 func (*Relay) Close(context.Context) bool              { return true }
+
+// Capture does not work yet on Windows either.
+type Capture struct{}
+
+func StartCapture() (*Capture, error)                    { return nil, errors.ErrUnsupported }
+func (*Capture) Attach(opts guard.Options) guard.Options { return opts }
+func (*Capture) BeginRun()                               {}
+func (*Capture) Tail() string                            { return "" }
+func (*Capture) Close()                                  {}

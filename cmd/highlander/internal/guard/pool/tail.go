@@ -62,6 +62,8 @@ func nonBlankLines(text string) []string {
 // with "#", it keeps only the first and the last: many runtimes print the cause of a failure before its
 // stack trace. That happens while the lines arrive, because a trace may be longer than tailSize.
 type streamTail struct {
+	verbatim bool // keep the last bytes as they are, without shortening blocks
+
 	mu sync.Mutex
 
 	// The kept output consists of these three, in this order.
@@ -76,6 +78,10 @@ type streamTail struct {
 func (t *streamTail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.verbatim {
+		t.settled = appendToTail(t.settled, p)
+		return len(p), nil
+	}
 	for part := range bytes.Lines(p) {
 		t.line = appendToTail(t.line, part)
 		if part[len(part)-1] == '\n' {

@@ -1,0 +1,47 @@
+//go:build unix
+
+package pool
+
+import (
+	"io"
+	"os"
+
+	"highlander/cmd/highlander/internal/guard"
+)
+
+// Capture keeps the last bytes of the output of a command that runs repeatedly under one guard, such
+// as a health check. It reads its pipe as a [Relay] does, but discards the output instead of copying
+// it to highlander's streams. Standard output and standard error share the pipe.
+type Capture struct{ source *source }
+
+// StartCapture opens the pipe and starts to read it. If it succeeds, call [Capture.Close].
+func StartCapture() (*Capture, error) {
+	read, write, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	s := &source{read: read, write: write, tail: &streamTail{verbatim: true}}
+	go func() { _, _ = io.Copy(io.Discard, s) }() // returns when Close closes the pipe
+	return &Capture{source: s}, nil
+}
+
+// Attach returns opts, changed so that the guard's commands write to the capture's pipe.
+func (c *Capture) Attach(opts guard.Options) guard.Options {
+	opts.Output = c.source.write
+	return opts
+}
+
+// BeginRun discards the output of earlier runs.
+func (c *Capture) BeginRun() {
+	c.source.catchUp(false)
+	c.source.tail.reset()
+}
+
+// Tail returns the last 4 KiB that were written to the pipe since BeginRun, unchanged. It does not block.
+func (c *Capture) Tail() string {
+	c.source.catchUp(false)
+	return c.source.tail.String()
+}
+
+// Close closes the pipe.
+func (c *Capture) Close() { c.source.close() }
