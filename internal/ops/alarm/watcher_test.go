@@ -153,6 +153,43 @@ func TestShutdownDuringACallDoesNotRepeatIt(t *testing.T) {
 	})
 }
 
+// inspectHook is a cluster that calls a function before each Inspect.
+type inspectHook struct {
+	Cluster
+	before func()
+}
+
+func (c inspectHook) Inspect(ctx context.Context) (highlander.Report, error) {
+	c.before()
+	return c.Cluster.Inspect(ctx)
+}
+
+func TestShutdownDuringARoundAddsNoCallToTheLastAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
+
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		calls := 0
+		c := inspectHook{cluster.Node("b").(Cluster), func() {
+			if calls > 0 && ctx.Err() == nil {
+				time.Sleep(time.Minute) // until the retry of the first call is due
+				stop()
+			}
+		}}
+		NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: func(Message) error {
+			calls++
+			return errors.New("502")
+		}}).Run(ctx)
+		suite.Must(t, c.Close())
+
+		if afterShutdown := calls - 1; afterShutdown != lastAttempts {
+			t.Errorf("%d calls follow the shutdown, want %d", afterShutdown, lastAttempts)
+		}
+	})
+}
+
 func TestFailedProcessOutwaitsAReplicaThatIsLeaving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := highlandertest.New()
