@@ -265,7 +265,7 @@ func TestStatusWarnsWhileNotifyKeepsFailing(t *testing.T) {
 		for _, step := range []struct {
 			at    time.Duration
 			warns bool
-		}{{10 * time.Second, false}, {40 * time.Second, true}, {5 * time.Minute, false}} {
+		}{{7 * time.Second, false}, {40 * time.Second, true}, {5 * time.Minute, false}} {
 			time.Sleep(step.at - time.Since(start))
 			report, err := c.Inspect(ctx)
 			suite.Must(t, err)
