@@ -7,10 +7,10 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"highlander"
+	"highlander/internal/base/nodename"
 )
 
 // maxNamed is the size of the largest group whose ids still get a line each.
@@ -25,10 +25,7 @@ func Priority(priority int64) string {
 }
 
 // Host returns the name of a node without the part that tells its starts apart.
-func Host(node string) string {
-	host, _, _ := strings.Cut(node, "#")
-	return host
-}
+func Host(node string) string { return nodename.Host(node) }
 
 // NameAmong returns the host of a node. If another of the nodes is on that host too, it adds the
 // beginning of the rest of the name, as in "vm#3fa1". The page has the same rule.
