@@ -21,36 +21,42 @@ const (
 	OneForOne Strategy = iota
 	// OneForAll stops the other children, then restarts all of them.
 	OneForAll
-	// RestForOne stops the children that come after the one that failed, then restarts it and them.
+	// RestForOne stops the children that are listed after the failed child, then restarts the
+	// failed child and those children.
 	RestForOne
 )
 
-// Supervisor runs several services as one, and restarts those that fail, as a supervisor of OTP
-// does. It is a [Service], so it can be the child of a [Singleton] or of another Supervisor. It can
-// also be the top of a program, and hold its singletons and scheduled jobs.
+// Supervisor runs several services as one, and restarts the services that fail, like a supervisor
+// in Erlang/OTP. It is a [Service], so it can be the child of a [Singleton] or of another
+// Supervisor. It can also be the top-level service of a program, with the program's singletons and
+// scheduled jobs as its children.
 //
-// A singleton among its children backs off as with [Serve], unless it was given [WithBackoff], so a
-// worker that keeps failing does not end the program. Any other child needs [Child.Backoff] for that.
+// A child that is a singleton backs off by default, as with the function [Serve], so a worker that
+// keeps failing does not end the program; [WithBackoff] overrides that default. Any other child
+// that keeps failing ends the supervisor, unless it has [Child.Backoff].
 //
-// Create one with [Supervise]. Its children can change at any time: see [Supervisor.Add]. Do not
-// change its fields while it is served.
+// Create a Supervisor with [Supervise]. With the strategy [OneForOne], children can be added and
+// removed at any time: see [Supervisor.Add]. Do not change the fields while Serve is running.
 type Supervisor struct {
-	// MaxRestarts is how many restarts of all children together are allowed within Window, and how
-	// many failures of one child in a row, as in [ChildSpec]. The next failure escalates, unless the
-	// child has [Child.Backoff]: see [Supervisor.Serve]. No restart is allowed if it is negative.
+	// MaxRestarts limits both the restarts of all children together within Window, and the
+	// consecutive failures of each child, as in [ChildSpec]. A failure beyond either limit makes
+	// [Supervisor.Serve] stop all children and return an error, unless the failed child has
+	// [Child.Backoff]. If MaxRestarts is negative, no restart is allowed.
 	//
-	// If zero, it is that of the supervisor or singleton above, or [DefaultMaxRestarts].
+	// If zero, the value is inherited from the enclosing supervisor or singleton, or is
+	// [DefaultMaxRestarts] if there is none.
 	MaxRestarts int
 
-	// Window is the time in which restarts are counted. If zero, it is that of the supervisor or
-	// singleton above, or [DefaultWindow].
+	// Window is the period in which restarts count towards MaxRestarts. If zero, the value is
+	// inherited from the enclosing supervisor or singleton, or is [DefaultWindow] if there is none.
 	Window time.Duration
 
-	// Logger gets a line for each failure of a child. If nil, it is that of the supervisor or
-	// singleton above, or [slog.Default]. A log that hangs delays nothing, as with [WithLogger].
+	// Logger gets a line for each failure of a child. If nil, the logger is inherited from the
+	// enclosing supervisor or singleton, or is [slog.Default] if there is none. A logger that
+	// blocks does not delay the supervisor: see [WithLogger].
 	//
-	// Singletons among the children use it too, unless they have WithLogger. A scheduled job does
-	// not: set its own Logger.
+	// Children that are singletons use Logger too, unless they have WithLogger. A scheduled job
+	// does not use it, so set the job's own Logger.
 	Logger *slog.Logger
 
 	strategy Strategy
@@ -62,10 +68,12 @@ type Supervisor struct {
 // monitoredTree is an alias, so that the embedded field is not exported.
 type monitoredTree = hooks.Tree
 
-// Supervise returns a [Supervisor] of children, which are listed in the order in which they start.
-// Each is restarted whenever it returns, and has [DefaultShutdown] to stop; a [Child] changes that.
+// Supervise returns a [Supervisor] that starts children in the given order. By default, a child is
+// restarted whenever it returns, and may take [DefaultShutdown] to stop. To change that, wrap the
+// service in a [Child].
 //
-// Supervise starts nothing and never fails: if an argument is not valid, Serve returns the error.
+// Supervise starts nothing and never fails: if an argument is not valid, [Supervisor.Serve] returns
+// the error.
 func Supervise(strategy Strategy, children ...Service) *Supervisor {
 	s := &Supervisor{strategy: strategy}
 	s.children.fill(newMembers(children), len(children) > 0 || strategy != OneForOne)
@@ -73,32 +81,34 @@ func Supervise(strategy Strategy, children ...Service) *Supervisor {
 	return s
 }
 
-// Serve starts the children in order, and restarts them as the strategy says. It does not wait
-// for a child to be ready before it starts the next one. It returns only when all children have,
-// for one of these reasons:
+// Serve starts the children in order, and restarts them according to the strategy. It does not wait
+// for a child to be ready before it starts the next child. Serve ends for one of these reasons, and
+// always waits until all children have returned:
 //
 //   - ctx ends. Serve returns nil.
-//   - A child without [Child.Backoff] keeps failing, fast or slowly: see [Supervisor.MaxRestarts].
-//     The error matches [ErrTooManyRestarts] and the last failure, and names the child. It escalates:
-//     no supervisor above tries again, except with Child.Backoff. A singleton above treats it as a
-//     child that has failed too often, so the tree moves to another node.
+//   - A child without [Child.Backoff] exceeds [Supervisor.MaxRestarts]. The error matches
+//     [ErrTooManyRestarts] and the last failure, and names the child. The failure escalates: an
+//     enclosing supervisor gives up too instead of restarting s, unless s has Child.Backoff there.
+//     An enclosing singleton treats s as a child that has failed too often, so s moves to another
+//     node.
 //   - All children are done: see [Restart]. Serve returns nil, or the errors of the [Temporary]
-//     children that failed. A supervisor or singleton that has it as its child is done with it.
-//     A [OneForOne] supervisor that was created empty, or changed with Add or Remove, is never
-//     done: it waits for more children.
-//   - A singleton or job among the children ends with another error than [ErrTooManyRestarts], such
+//     children that failed. An enclosing supervisor or singleton then treats s as done, and does
+//     not restart it. A [OneForOne] supervisor that was created empty, or changed with Add or
+//     Remove, is never done, because it waits for more children.
+//   - A child that is a singleton or job ends with an error other than [ErrTooManyRestarts], such
 //     as [ErrClosed], or a child is not valid. Serve returns that error.
 //
-// If a function returns the error of Serve, that is an ordinary failure of the function, unless a
-// child has kept failing.
+// If your own service calls Serve and returns its error, the enclosing supervisor or singleton
+// treats that as an ordinary failure of your service. Only the error for exceeding MaxRestarts
+// still escalates.
 //
-// Children stop in reverse order, with the causes that the child of a singleton gets. Each is told
-// when the later ones have returned or used up their [Child.Shutdown]. There are two exceptions.
-// Singletons and jobs are all told at the beginning, so that they drain together and take on no
-// more work. And when the lease is lost, or the [ChildSpec.Shutdown] of the singleton above is up,
-// all children are told at once.
+// Children stop in reverse order, and their contexts have the same causes as for the child of a
+// singleton. Each child is told to stop when the later children have returned or used up their
+// [Child.Shutdown]. There are two exceptions. Singletons and jobs are all told first, so that they
+// finish their work in parallel and take on no new work. And all children are told at once when the
+// enclosing singleton loses its lease, or its [ChildSpec.Shutdown] has passed.
 //
-// Serve may be called again, and starts all its children anew.
+// Serve may be called again, and then starts all children anew.
 func (s *Supervisor) Serve(ctx context.Context) error {
 	return s.serve(ctx, func() {})
 }
@@ -113,17 +123,19 @@ func (s *Supervisor) serve(ctx context.Context, started func()) error {
 	return newSupervision(ctx, s, *above).run(started)
 }
 
-// Add makes child the last child of s, whose strategy must be [OneForOne]. If s is being served, it
-// starts the child, and Add does not wait for that. The child stays until it is removed, even if it
-// is done. Add and Remove may be called concurrently, also by a child.
+// Add makes child the last child of s, whose strategy must be [OneForOne]. If Serve is running, it
+// starts the child; Add does not wait for the start. The child stays in s until it is removed, even
+// if it is done. Add and Remove may be called concurrently, also by a child.
 //
-// Add returns an error, and changes nothing, if the child is not valid, if s has a child of that name
-// (see [Child.Name]), or if the tree has a singleton or job with that id.
+// Add returns an error, and changes nothing, if the child is not valid, if s already has a child of
+// the same name (see [Child.Name]), or if the tree of supervisors already has a singleton or job
+// with the same id.
 //
-// The child is supervised like any other. So unless it is a singleton or job, give it [Child.Backoff],
-// or its failures can end s with all other children.
+// The child is supervised like any other. So unless it is a singleton or job, give it
+// [Child.Backoff], or its failures can end s and all other children.
 //
-// A singleton above s fixes its time to stop after a lost lease when it asks for the lease. Set its
+// If s runs inside a singleton, the singleton calculates how long s needs to stop after a lost
+// lease when it asks for the lease, from the children that s has then. Set the singleton's
 // [ChildSpec.Shutdown] if you will add children that need longer.
 func (s *Supervisor) Add(child Service) error {
 	m := newMember(child)
@@ -140,16 +152,17 @@ func (s *Supervisor) Add(child Service) error {
 	return nil
 }
 
-// Remove tells the child with a name to stop for good, with the cause [ErrShutdown], and returns when
-// it has stopped. The name of a singleton or job is its id, unless it has a [Child.Name]. If ctx ends
-// first, the error matches ctx.Err(), and the child is removed all the same. Remove fails if s has no
-// such child, or its strategy is not [OneForOne]. A child that removes itself must not wait for that:
-// call Remove in a goroutine.
+// Remove stops the named child with the cause [ErrShutdown], removes it from s, and returns when
+// the child has stopped. The name of a singleton or job is its id, unless it has a [Child.Name]. If
+// ctx ends first, the error matches ctx.Err(), and the child is still removed. Remove fails if s
+// has no such child, or if the strategy is not [OneForOne]. A child that removes itself must call
+// Remove in a goroutine and not wait for it, because Remove waits for the child.
 //
-// A singleton or job moves to a replica that still has it. If its id has no holder five seconds later,
-// the cluster forgets the id: see [Inspector]. A job that is added again before that loses no tick.
-// Until then, "highlander status" shows the id as finished, or as without a holder if replicas have
-// removed it at the same instant. If the last holder exits instead of removing it, the id stays listed.
+// A removed singleton or job moves to a replica that has not removed it. If its id has no holder
+// five seconds later, the cluster forgets the id: see [Inspector.Forget]. A job that is added again
+// within that time misses no tick. Until the id is forgotten, "highlander status" shows it as
+// finished, or as without a holder if several replicas removed it at the same instant. If the last
+// holder exits instead of calling Remove, the id stays listed.
 func (s *Supervisor) Remove(ctx context.Context, name string) error {
 	if err := s.remove(ctx, name); err != nil {
 		return fmt.Errorf("highlander: remove child %q: %w", name, err)

@@ -15,8 +15,8 @@ import (
 )
 
 // Child is a [Service] with settings for its [Supervisor]. Pass it to [Supervise] or
-// [Supervisor.Add] in place of the bare service. [Wrap] and another Child refuse it: for the child of a
-// singleton, see [ChildSpec].
+// [Supervisor.Add] in place of the bare service. A Child is not valid as the Service of another
+// Child, or of a [ChildSpec], which has its own settings for the child of a singleton.
 type Child struct {
 	// Name identifies the child in errors, in logs and for [Supervisor.Remove]. If empty, it is the
 	// id of a singleton or job, the result of the service's String method, or the name of its function
@@ -26,32 +26,39 @@ type Child struct {
 	// Service is the child. Required.
 	Service Service
 
-	// Restart says when a child that ended by itself is run again. A child that is done does not
-	// affect the others. When the strategy restarts a child's siblings, a [Transient] one runs again
-	// even if it was done, and a [Temporary] one is stopped for good.
+	// Restart says whether a child that ended by itself is run again; the default is [Permanent]. A
+	// child that ends and is not run again causes no restart of its siblings. When the strategy
+	// restarts this child because a sibling has failed, a [Transient] child runs again even if it
+	// was done, and a [Temporary] child is stopped and never runs again.
 	Restart Restart
 
-	// Shutdown is how long the child may take to stop before the next one is told. A goroutine
-	// cannot be killed, so the supervisor still waits for it before it restarts or returns.
+	// Shutdown is how long the supervisor waits for this child to stop before it tells the next
+	// child to stop. The supervisor still waits for this child to return before it restarts
+	// children or returns itself, because a goroutine cannot be killed.
 	//
-	// If zero, it is [DefaultShutdown]; for a supervisor, singleton or job, the time that it needs.
+	// If zero, it is [DefaultShutdown], except for a supervisor, singleton or job, whose own
+	// settings determine how long it may take to stop.
 	Shutdown time.Duration
 
-	// Backoff keeps a failing child from ending its supervisor, as [WithBackoff] does for a singleton.
-	// Set it for a child that depends on another service, such as a database. When the child has
-	// failed more often than [Supervisor.MaxRestarts] allows, it is restarted after a pause instead.
-	// Each further failure leads to another pause, until the child has run for a minute.
+	// Backoff is the longest pause between restarts of a child that keeps failing. Setting it keeps
+	// the child from ending its supervisor, as [WithBackoff] does for a singleton, so set it for a
+	// child that depends on another service, such as a database. When the child has failed more
+	// often than [Supervisor.MaxRestarts] allows, it is restarted after a pause. Each further
+	// failure leads to another pause, until the child has run for a minute.
 	//
 	// The pauses double from one second up to Backoff, and each is shortened at random by up to one
-	// half. The siblings that the strategy stops pause too. The restarts of this child do not count
-	// towards their limit. If the child is a supervisor, it is restarted after a pause when it gives up.
+	// half. Siblings that the strategy stops together with this child pause too. The restarts of
+	// this child do not count towards the siblings' MaxRestarts. If the child is a supervisor, it
+	// is restarted after a pause when it gives up.
 	//
-	// If zero, the failures escalate. A singleton or job has a back-off of its own, and refuses this one.
+	// If Backoff is zero, a child that fails too often ends its supervisor. Backoff must be zero
+	// for a singleton or job, because those have their own back-off.
 	Backoff time.Duration
 }
 
-// Serve calls the Serve method of c.Service. [Supervise] does not use it. It returns an error if
-// Restart, Shutdown or Backoff is set, since they would have no effect.
+// Serve calls c.Service.Serve, which makes Child a [Service]. A [Supervisor] does not call this
+// method for a Child that was passed to it directly. Serve returns an error if Restart, Shutdown or
+// Backoff is set, because only a Supervisor can apply these settings.
 func (c Child) Serve(ctx context.Context) error {
 	if c.Restart != Permanent || c.Shutdown != 0 {
 		return errors.New("highlander: Child.Restart or Child.Shutdown is set, and would be ignored here; pass the Child directly to Supervise")
