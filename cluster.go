@@ -56,7 +56,8 @@ type AcquireOptions struct {
 	// holder should release it soon. It may be called more than once, and must not block.
 	OnMove func()
 
-	// Placement says which node should get the id next.
+	// Placement ranks this node among the nodes that wait for the id. A cluster that does not
+	// implement [Placer] ignores it.
 	Placement Placement
 }
 
@@ -140,12 +141,14 @@ var (
 	// failure, when the child failed more often than ChildSpec.MaxRestarts allows.
 	ErrTooManyRestarts = errors.New("highlander: too many restarts")
 
-	// ErrHeld is returned by Singleton.Serve when the time of WithMaxWait is up and another
-	// node or singleton holds the id.
+	// ErrHeld is matched by the error of [Singleton.Serve] when the limit of [WithMaxWait] has
+	// passed and another node, or another singleton in this process, holds the id. It is also
+	// matched by the error of [Inspector.Forget] for an id that has a holder.
 	ErrHeld = errors.New("highlander: the id is held")
 
-	// ErrIneligible is returned by Singleton.Serve, wrapping the failure of the check, when
-	// the time of WithMaxWait is up and this node fails the check of WithEligibility.
+	// ErrIneligible is matched by the error of [Singleton.Serve] when the limit of [WithMaxWait]
+	// has passed and this node fails the check of [WithEligibility]. That error also wraps the
+	// error of the check.
 	ErrIneligible = errors.New("highlander: this node is not eligible")
 
 	// ErrNotHeld is returned by Cluster.Lookup when nobody holds the id, and by

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// MemberLister is an optional interface of a [Cluster] that knows its nodes. All clusters of this
-// project implement it.
+// MemberLister is an optional interface of a [Cluster] that can list its nodes. All clusters of
+// this project implement it.
 type MemberLister interface {
 	// Members returns the nodes that this node knows to be in the cluster, sorted by name. A
-	// cluster on a server lists a node from its first call of Acquire on.
+	// cluster on a server lists a node only after that node has first called Acquire.
 	Members(ctx context.Context) ([]Member, error)
 }
 
@@ -22,74 +22,83 @@ type Member struct {
 	Addr  string    `json:"addr,omitempty"` // host:port at which others reach it; "" where they need not
 	Since time.Time `json:"since,omitzero"` // when it joined, by its own clock
 
-	// Release is the release of Highlander that the node runs, such as "v1.2.3", or "devel"
-	// for a build from a checkout. It is empty for a node that does not announce one.
+	// Release is the version of Highlander that the node runs, such as "v1.2.3", or "devel" for a
+	// build from a checkout. It is empty if the node does not announce its version.
 	Release string `json:"release,omitempty"`
 
-	// SilentSince is zero unless a [Report] lists a node that may be dead or cut off. It is then the
-	// time at which the node was last heard from.
+	// SilentSince is when the node was last heard from, if the node has gone silent and may be dead
+	// or cut off. Otherwise it is zero. It is set only in a [Report].
 	SilentSince time.Time `json:"silent_since,omitzero"`
 
-	// RidesOutUntil is set for a silent node that rides out outages of its server. If the node is
-	// alive, its children go on until then, even where other nodes have taken their ids.
+	// RidesOutUntil is set for a silent node that is configured to keep its children running while
+	// it cannot reach its server (ride-out in the URL). If the node is still alive, its children
+	// may run until this time, even if other nodes have taken over their ids.
 	RidesOutUntil time.Time `json:"rides_out_until,omitzero"`
 
-	// Hint is what the node tells "highlander status" about itself, such as which copy of a crontab it
-	// has. Its format is internal. Only a [Report] has it, and not for nodes of releases up to 0.3.
+	// Hint is information that the node publishes about itself for "highlander status", such as
+	// which copy of a crontab it has. Its format is internal. It is set only in a [Report], and is
+	// empty for nodes that run Highlander 0.3 or earlier.
 	Hint string `json:"-"`
 
-	// Warnings is set only in the [Report] of an embedded cluster.
+	// Warnings describes problems with the node's setup. It is set only in the [Report] of an
+	// embedded cluster (package gossip).
 	Warnings MemberWarnings `json:"warnings,omitzero"`
 }
 
-// MemberWarnings says what an operator should repair although the node works. Each field is a clause
-// for people, or empty.
+// MemberWarnings describes problems that an operator should fix although the node still works. Each
+// field is a human-readable phrase, or empty if there is no such problem.
 type MemberWarnings struct {
-	Quorum string `json:"quorum,omitempty"` // why its quorum would not stop a second child in a netsplit
-	Folder string `json:"folder,omitempty"` // why its state folder may lack records
-	Port   string `json:"port,omitempty"`   // which ports of other nodes it cannot reach
+	Quorum string `json:"quorum,omitempty"` // why the node's quorum would not prevent a second child in a netsplit
+	Folder string `json:"folder,omitempty"` // why the node's state folder may lack history or checkpoints
+	Port   string `json:"port,omitempty"`   // which ports of other nodes the node cannot reach
 }
 
-// Mover is an optional interface of a [Cluster] by which any node can have an id move to another
-// one, as for maintenance. All clusters of this project implement it.
+// Mover is an optional interface of a [Cluster] that lets any node request the hand-over of an id,
+// for example before maintenance. All clusters of this project implement it.
 type Mover interface {
-	// Move asks the holder of id to hand it over to the node named to, with or without the part
-	// after "#", or to the next in line if to is empty. It returns when the cluster has accepted
-	// the request, without waiting for the hand-over. It fails if the id has no holder, or if no
-	// other node waits for it.
+	// Move asks the holder of id to hand it over to the node whose name is to. The part of the name
+	// from "#" on may be left out. If to is empty, the standby that is next in line gets the id.
+	//
+	// Move returns when the cluster has accepted the request, without waiting for the hand-over. It
+	// fails if the id has no holder, with an error that matches [ErrNotHeld], or if there is no
+	// node to hand the id over to. If the named node exists but does not wait for the id, an
+	// embedded cluster returns an error, while a cluster on a server gives the id to another node.
 	Move(ctx context.Context, id, to string) error
 }
 
-// StopLimiter is an optional interface of a Cluster whose leases run out, and which therefore
-// limits AcquireOptions.StopWithin.
+// StopLimiter is an optional interface of a [Cluster] whose leases expire. Such a cluster limits
+// [AcquireOptions.StopWithin], because a child must be able to stop before its lease expires.
 type StopLimiter interface {
 	// MaxStopWithin returns the longest AcquireOptions.StopWithin that Acquire accepts.
 	MaxStopWithin() time.Duration
 }
 
-// Placement says which of the waiting nodes should get an id next. It only chooses the next
-// holder and asks for moves: it never takes a lease away. The order is:
+// Placement ranks a node among the standbys of an id. The cluster uses it only to choose the next
+// holder and to request hand-overs, and never takes a lease away. The cluster prefers, in this
+// order:
 //
-//  1. nodes that have not just given the id up (GoLastFor);
-//  2. the higher Priority;
-//  3. with Spread, the node that holds fewer such ids;
-//  4. the cluster's usual order.
+//  1. a node that has not just given the id up (see GoLastFor);
+//  2. the node with the higher Priority;
+//  3. with Spread, the node that holds fewer ids that have Spread set;
+//  4. the node that it would choose without placement.
 //
-// The zero value asks for nothing. A cluster that does not implement Placer ignores it.
+// The zero value states no preference. A cluster that does not implement [Placer] ignores
+// Placement.
 type Placement struct {
-	// Priority ranks the nodes that wait for an id.
+	// Priority ranks the standbys of the id: the highest priority gets the lease next.
 	Priority int64
 
-	// PreemptAfter, unless it is zero, has a holder with a lower Priority asked to move once
-	// this node has been waiting for so long.
+	// PreemptAfter is how long this node waits before the cluster asks a holder with a lower
+	// Priority to hand the id over. Zero turns preemption off.
 	PreemptAfter time.Duration
 
-	// Spread evens out the ids that ask for it over the nodes that want them. After a quiet time,
-	// a node that holds fewer of them gets its share through ordinary moves.
+	// Spread distributes the ids that have Spread set evenly over the nodes that wait for them.
+	// Once the set of nodes has been stable for [Placer.SpreadQuietTime], the cluster requests
+	// hand-overs to the nodes that hold too few of these ids.
 	Spread bool
 
-	// GoLastFor is for a node that has just given the id up. For so long it comes after all
-	// other nodes, and asks for no move.
+	// GoLastFor is how long this node ranks behind all other standbys and causes no hand-over to
+	// itself. Set it when the node has just given the id up.
 	GoLastFor time.Duration
 }
 
@@ -104,41 +113,46 @@ type Placer interface {
 	SpreadQuietTime() time.Duration
 }
 
-// Inspector is an optional interface of a Cluster that remembers what became of its ids.
+// Inspector is an optional interface of a [Cluster] that keeps the state and the history of its
+// ids, including ids that no node holds now.
 type Inspector interface {
 	// Inspect returns the members of the cluster, and every id that was ever held and has not
 	// been forgotten.
 	Inspect(ctx context.Context) (Report, error)
 
-	// Forget retires an id that has no holder, so that Inspect no longer lists it. The error matches
-	// ErrHeld if the id has a holder, and ErrUnknownID if Inspect does not list it. If the id
-	// returns, its tokens go on growing, and a scheduled job begins with its next tick.
+	// Forget removes an id that has no holder from the results of Inspect. The error matches
+	// [ErrHeld] if the id has a holder, and [ErrUnknownID] if Inspect does not list the id. If the
+	// id is used again, its fencing tokens continue to grow, and a scheduled job begins with its
+	// next tick.
 	//
-	// Forget frees no space: the token and the checkpoint stay on the server and in the memory of
-	// every node. So do not use an id for each order, request or other short-lived key.
+	// Forget frees no space, because the token and the checkpoint stay on the server and in the
+	// memory of every node. So do not use an id for each order, request or other short-lived key.
 	Forget(ctx context.Context, id string) error
 }
 
 // ErrUnknownID is returned by Inspector.Forget for an id that the cluster does not list.
 var ErrUnknownID = errors.New("highlander: the id is not known")
 
-// Report is a cluster at one moment.
+// Report is a snapshot of a cluster, as [Inspector.Inspect] returns it.
 type Report struct {
 	Members []Member   // sorted by name
 	IDs     []IDStatus // sorted by id
-	Pause   Pause      // zero while new work can begin
+	Pause   Pause      // zero unless the cluster is holding back new leases or checkpoints
 
-	// Missing has the silent nodes that are no longer members, but may still run children: those
-	// on the other side of a netsplit, and those that ride out an outage. It is sorted by name.
+	// Missing lists the nodes that are no longer members because they have gone silent, but that
+	// may still be running children: nodes on the other side of a netsplit, and nodes that cannot
+	// reach their server (see [Member.RidesOutUntil]). It is sorted by name.
 	Missing []Member
 }
 
-// Pause says why no new lease begins for now, or why no checkpoint is loaded, and so no job starts a run.
+// Pause says why a cluster temporarily grants no new leases, or temporarily lets no holder load a
+// checkpoint. The zero value means that there is no pause.
 type Pause struct {
-	Cause string    `json:"cause"`          // a clause for people, such as "the server refuses writes"
-	Until time.Time `json:"until,omitzero"` // when it ends at the latest; zero if that is not known
+	Cause string    `json:"cause"`          // human-readable, such as "the server refuses writes"
+	Until time.Time `json:"until,omitzero"` // when the pause ends at the latest; zero if unknown
 
-	// CheckpointsOnly says that leases begin as usual.
+	// CheckpointsOnly reports that leases are granted as usual, and only the loading of checkpoints
+	// waits. Jobs still start no runs, because a job must load its checkpoint first.
 	CheckpointsOnly bool `json:"checkpoints_only,omitempty"`
 }
 
@@ -147,25 +161,31 @@ type IDStatus struct {
 	ID    string  `json:"id"`
 	State IDState `json:"state"`
 
-	// Holder is zero if nobody holds the id. A finished id may have one.
+	// Holder is the zero value if no node holds the id. An id in the state [IDFinished] may still
+	// have a holder.
 	Holder Holder `json:"holder,omitzero"`
 
-	// Priority and NextPriority are the Placement.Priority of Holder.Node and Holder.Next.
+	// Priority is the [Placement.Priority] of the holder, and NextPriority is the priority of the
+	// standby that Holder.Next names.
 	Priority     int64 `json:"priority,omitempty"`
 	NextPriority int64 `json:"next_priority,omitempty"`
 
-	// Failures is the Condition.Failures of the holder, or of the last one if there is none.
+	// Failures is how many times in a row the child has failed on the holder, or on the last holder
+	// if the id has none now. See [Condition.Failures].
 	Failures int `json:"failures,omitempty"`
 
-	// Failure is the last failure on any node. It is nil if there was none, or the cluster does not
-	// keep it. Nodes of releases 0.1 and 0.2 report none.
+	// Failure is the child's last failure on any node. It is nil if the child has never failed, or
+	// if the cluster does not store failures. Nodes that run Highlander 0.1 or 0.2 do not report
+	// their failures.
 	Failure *Failure `json:"failure,omitempty"`
 
-	// History has the ends of the last leases, at most MaxHistory, the newest first. For an id
-	// without a holder, the first one says since when, where it ran last, and why it stopped.
+	// History records how the most recent leases of the id ended, newest first, with at most
+	// [MaxHistory] entries. If the id has no holder, the first entry says where the child last ran,
+	// and when and why it stopped.
 	History []LeaseEnd `json:"history,omitempty"`
 
-	// Checkpoint is the last one that was saved. It may be slightly out of date.
+	// Checkpoint is the last checkpoint that was saved for the id (see [Checkpointer]). It may be
+	// slightly out of date.
 	Checkpoint []byte `json:"-"`
 }
 
@@ -179,17 +199,18 @@ const (
 	IDVacant   IDState = "vacant"   // the child should run, and no node holds the id
 )
 
-// MaxHistory is the longest IDStatus.History.
+// MaxHistory is the maximum number of entries in [IDStatus.History].
 const MaxHistory = 5
 
 // LeaseEnd records the end of one lease.
 type LeaseEnd struct {
-	Time   time.Time `json:"time"` // with ReasonDied, when the node was last heard from
+	Time   time.Time `json:"time"` // when the lease ended; with ReasonDied, when the node was last heard from
 	Node   string    `json:"node"` // Cluster.Node of the node that held the lease
 	Reason Reason    `json:"reason"`
 
-	// OverlapSince is zero unless the lease has ended because another node held the id, too, as
-	// when a netsplit heals. Both nodes then ran the child from OverlapSince to Time.
+	// OverlapSince is zero unless the lease ended because another node held the id at the same
+	// time, as is discovered when a netsplit heals. Both nodes then ran the child from OverlapSince
+	// to Time.
 	OverlapSince time.Time `json:"overlap_since,omitzero"`
 }
 
@@ -199,8 +220,8 @@ type Reason string
 // The reasons for the end of a lease.
 const (
 	ReasonStopped   Reason = "stopped"   // the program shut down, or the holder gave no reason
-	ReasonMoved     Reason = "moved"     // an operator or placement asked for another node
-	ReasonFailed    Reason = "failed"    // the child failed too often, or for good
+	ReasonMoved     Reason = "moved"     // an operator or the Placement requested a hand-over
+	ReasonFailed    Reason = "failed"    // the child failed too often, or failed and is not restarted
 	ReasonUnhealthy Reason = "unhealthy" // the child failed its health checks
 	ReasonFinished  Reason = "finished"  // the child is done, or was removed from its supervisor
 	ReasonDied      Reason = "died"      // the node crashed, froze or was cut off
@@ -210,47 +231,52 @@ const (
 	ReasonNoQuorum     Reason = "no-quorum"    // the node went on running, but reached fewer nodes than its quorum
 )
 
-// ConditionSetter is an optional interface of a Lease, by which a holder tells the cluster how
-// its child is doing. A Singleton does that by itself.
+// ConditionSetter is an optional interface of a [Lease] that lets the holder report the state of
+// its child to the cluster, for [Inspector.Inspect]. A [Singleton] calls it automatically.
 type ConditionSetter interface {
-	// SetCondition replaces the condition of the lease. It does not wait for the cluster, but
-	// takes effect before a later Release.
+	// SetCondition replaces the condition of the lease. It does not wait for the cluster, but the
+	// new condition takes effect before a later call of [Lease.Release] does.
 	SetCondition(Condition)
 }
 
-// Condition is how the child of a lease is doing. A new lease has the zero value.
+// Condition is the state of a child, as its holder reports it with [ConditionSetter]. A new lease
+// starts with the zero value.
 type Condition struct {
-	// Reason is recorded when the lease is released; ReasonStopped if it is empty.
-	// ReasonFinished also shows the id as finished while the lease lasts.
+	// Reason is recorded in [IDStatus.History] when the lease is released. If it is empty,
+	// [ReasonStopped] is recorded. [ReasonFinished] also puts the id into the state [IDFinished]
+	// while the lease is still held.
 	Reason Reason
 
 	// Failures is how often the child has failed in a row on this node.
 	Failures int
 
-	// Failure replaces [IDStatus.Failure], unless it is nil. One with a zero Time removes that.
+	// Failure replaces [IDStatus.Failure]. If it is nil, the stored failure stays as it is. A
+	// Failure with a zero Time removes the stored failure.
 	Failure *Failure
 }
 
 // MaxCheckpointLen is the size of the largest checkpoint, in bytes.
 const MaxCheckpointLen = 2048
 
-// Checkpointer is an optional interface of a Lease that carries a checkpoint from one holder of
-// its id to the next. After a new holder has loaded, no earlier holder's Save succeeds.
+// Checkpointer is an optional interface of a [Lease] that stores a checkpoint: a small piece of
+// data that one holder of the id leaves for the next. Once a new holder has called Load, no Save of
+// an earlier holder succeeds.
 //
-// Both methods work while the child stops, until the lease is released or has expired. After
-// that, or when a later holder has used the checkpoint, their error matches ErrLeaseLost or
-// ErrConflict. While the cluster cannot be reached they wait, until ctx ends.
+// Both methods keep working while the child stops, until the lease is released or has expired.
+// After that, or once a later holder has used the checkpoint, their error matches [ErrLeaseLost] or
+// [ErrConflict]. While the cluster cannot be reached, they block until ctx ends.
 type Checkpointer interface {
-	// Save replaces the checkpoint, and returns when the cluster has confirmed that. After an
-	// error, the data may have been saved or not.
+	// Save replaces the checkpoint with data, and returns when the cluster has confirmed the write.
+	// After an error, the data may or may not have been saved.
 	Save(ctx context.Context, data []byte) error
 
-	// Load returns the last confirmed save or a later one, or nil if there is none.
+	// Load returns the data of the last Save that succeeded, or of a later Save that was stored
+	// without being confirmed. It returns nil if the id has no checkpoint.
 	Load(ctx context.Context) ([]byte, error)
 }
 
-// ValidateCheckpoint returns an error, in one line, for data that is too large. Clusters call it
-// first in Save.
+// ValidateCheckpoint returns an error if data is longer than [MaxCheckpointLen]. Implementations of
+// [Checkpointer] call it at the start of Save.
 func ValidateCheckpoint(data []byte) error {
 	if len(data) > MaxCheckpointLen {
 		return fmt.Errorf("the checkpoint has %d bytes; at most %d are allowed", len(data), MaxCheckpointLen)
@@ -258,28 +284,32 @@ func ValidateCheckpoint(data []byte) error {
 	return nil
 }
 
-// MaxMessageLen is the length of the longest message, in bytes of UTF-8 without control
-// characters.
+// MaxMessageLen is the maximum length of a message for [MessageSender.Send], in bytes.
 const MaxMessageLen = 128
 
 // MessageSender is an optional interface of a Cluster that passes short messages to the holder
 // of an id, such as an operator's request to run a job now.
 type MessageSender interface {
-	// Send returns when the cluster has accepted the message. The error matches ErrNotHeld if
-	// the id has no holder. A message may be lost, as when the holder changes or another message
-	// follows at once: check for its effect, and send it again.
+	// Send sends message to the holder of id, and returns when the cluster has accepted the
+	// message. The message must pass [ValidateMessage]. The error matches [ErrNotHeld] if the id
+	// has no holder.
+	//
+	// An accepted message can still be lost, for example when the holder changes or another message
+	// follows immediately. So check that the message had its effect, and send it again if not.
 	Send(ctx context.Context, id, message string) error
 }
 
-// MessageReceiver is an optional interface of a Lease: see MessageSender.
+// MessageReceiver is an optional interface of a [Lease] that receives the messages that a
+// [MessageSender] sends to the holder of the id.
 type MessageReceiver interface {
-	// Messages returns the messages for this lease, always on the same channel. It buffers a
-	// few, drops further ones, and is never closed.
+	// Messages returns the channel on which the messages for this lease arrive. Every call returns
+	// the same channel, which is never closed. The channel buffers a few messages; when it is full,
+	// further messages are dropped.
 	Messages() <-chan string
 }
 
-// ValidateMessage returns an error, in one line, if a message is not valid. Clusters call it
-// first in Send.
+// ValidateMessage returns an error unless message is 1 to [MaxMessageLen] bytes of UTF-8 without
+// control characters. Implementations of [MessageSender] call it at the start of Send.
 func ValidateMessage(message string) error {
 	if message == "" {
 		return errors.New("the message is empty")

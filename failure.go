@@ -11,34 +11,40 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Failure is the last failure of a child, or of the runs of a scheduled job. It stays with the id
-// when the holder changes, and after the child has recovered. A Failure is shared, and must not be
-// modified.
+// Failure describes the last failure of a child, or the last failed run of a scheduled job. The
+// cluster keeps it when the holder changes, and after the child has recovered. Do not modify a
+// Failure, because several callers may share it.
 type Failure struct {
-	Time time.Time `json:"time"`
-	Node string    `json:"node"`
-	Tick time.Time `json:"tick,omitzero"` // the planned time, if a run of a job has failed
+	Time time.Time `json:"time"`          // when the failure happened
+	Node string    `json:"node"`          // Cluster.Node of the node on which it happened
+	Tick time.Time `json:"tick,omitzero"` // the planned time of the failed run; zero unless a run of a job failed
 
-	// Error is one line, shortened if it is long. ExitCode is zero unless the error has a method
-	// ExitCode, as that of a command does.
+	// Error is the text of the error, on one line and shortened if it is long. ExitCode is the
+	// result of the error's ExitCode method, which the error of a command has. It is zero if the
+	// error has no such method.
 	Error    string `json:"error"`
 	ExitCode int    `json:"exit_code,omitempty"`
 
 	// Output has the last lines that a command of "highlander serve" or "highlander cron" has printed.
 	Output string `json:"output,omitempty"`
 
-	// InRow counts the consecutive failures on all nodes, and Since is the first of them. Both are
-	// zero once the child has recovered, a run of a job has succeeded, or an operator has reset the job.
+	// InRow is the number of consecutive failures, counted across all nodes, and Since is the time
+	// of the first of them. Both are zero once the child has recovered (see LongestRun), a run of
+	// the job has succeeded, or an operator has reset the job.
 	InRow int       `json:"in_row,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 
-	// LongestRun is the longest time for which the child was healthy between two of those failures,
-	// or before the only one. The child has recovered when it has been healthy for twice as long, but
-	// for at least ten seconds and at most ten minutes. LongestRun is zero if InRow is, for the runs of
-	// a job, and after a failure on a node of release 0.3.
+	// LongestRun is the longest time for which the child was healthy between two of the failures
+	// that InRow counts, or before the failure if InRow is 1. The child counts as recovered once it
+	// has been healthy for twice LongestRun; that wait is at least ten seconds and at most ten
+	// minutes.
+	//
+	// LongestRun is zero if InRow is zero, if the failure is a failed run of a job, or if it
+	// happened on a node that runs Highlander 0.3.
 	LongestRun time.Duration `json:"longest_run_ns,omitempty"`
 
-	// Stuck says that the child still runs on Node, and cannot do its work.
+	// Stuck reports that the child is still running on Node but cannot do its work, for example
+	// because it is unhealthy and does not stop. Error says why.
 	Stuck bool `json:"stuck,omitempty"`
 }
 
