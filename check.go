@@ -13,21 +13,22 @@ import (
 	"highlander/internal/base/safeerr"
 )
 
-// Defaults for fields of HealthCheck that are zero. They are those of Docker's HEALTHCHECK.
+// Defaults for fields of HealthCheck that are zero. Docker's HEALTHCHECK has the same defaults.
 const (
 	DefaultHealthInterval = 30 * time.Second
 	DefaultHealthTimeout  = 30 * time.Second
 	DefaultHealthRetries  = 3
 )
 
-// HealthCheck describes how to tell whether a running child does its work. The fields
-// mean what they do in Docker's HEALTHCHECK.
+// HealthCheck describes how to tell whether a running child is healthy. Pass it to
+// [WithHealthCheck]. The fields have the same meaning as in Docker's HEALTHCHECK.
 type HealthCheck struct {
-	// Check returns nil if the child is healthy. Required. It runs only on the node that
-	// runs the child, concurrently with it, and FromContext finds the lease in its context.
+	// Check returns nil if the child is healthy. It is required. It is called only on the node that
+	// runs the child, concurrently with the child. Pass ctx to [FromContext] to get the child's
+	// lease.
 	//
-	// A call that panics or outlasts Timeout has failed. If it ignores its context, it is
-	// left running, and may overlap with later calls.
+	// A call that panics or takes longer than Timeout counts as failed. A call that ignores the end
+	// of ctx is left running, and may overlap with later calls.
 	Check func(ctx context.Context) error
 
 	// Interval is the time from the start of the child to the first check, and from the end
@@ -41,23 +42,27 @@ type HealthCheck struct {
 	// DefaultHealthRetries if zero.
 	Retries int
 
-	// StartPeriod is how long the child may take to start. Checks that begin within it and
-	// fail are ignored, until one has passed.
+	// StartPeriod is how long the child may take to start. A failed check does not count towards
+	// Retries if it began within this period and no check has passed yet. If StartPeriod is zero,
+	// every failed check counts.
 	StartPeriod time.Duration
 }
 
-// WithHealthCheck checks the child while it runs. An unhealthy child is told to stop with the
-// cause [ErrUnhealthy]. When it has returned, the lease goes to another node if one waits;
-// otherwise the child is restarted here. The child has not ended by itself, so this holds
-// for every [ChildSpec.Restart], and for Run. It never makes Serve return [ErrTooManyRestarts].
+// WithHealthCheck checks the health of the child while it runs. An unhealthy child is told to stop
+// with the cause [ErrUnhealthy]. When the child has returned, the lease goes to a standby if there
+// is one; otherwise the child is restarted on this node. This applies to every [ChildSpec.Restart]
+// and to [Run], because the child has not ended by itself. Failed checks never make
+// [Singleton.Serve] return [ErrTooManyRestarts].
 //
-// An unhealthy child that is still running after [ChildSpec.Shutdown] keeps the lease.
-// [Status.Hung] reports it, and [WithExitOnOverrun] ends the process.
+// If an unhealthy child is still running after [ChildSpec.Shutdown], this node keeps the lease and
+// sets [Status.Hung]. With [WithExitOnOverrun], the process exits instead.
 //
-// A child that is stopping for another reason is not checked until its ChildSpec.Shutdown is up.
+// Checks pause when the child is told to stop for another reason. They resume if the child is still
+// running after ChildSpec.Shutdown.
 //
-// The check covers a [Supervisor] as a whole. A restart within the tree begins no new start period,
-// and runs no eligibility check.
+// If the child is a [Supervisor], the check covers the supervisor as a whole. When the supervisor
+// restarts one of its children, [HealthCheck.StartPeriod] does not begin again, and the check of
+// [WithEligibility] does not run.
 func WithHealthCheck(check HealthCheck) Option {
 	check.Interval = cmp.Or(check.Interval, DefaultHealthInterval)
 	check.Timeout = cmp.Or(check.Timeout, DefaultHealthTimeout)
@@ -83,12 +88,13 @@ const (
 	DefaultEligibilityTimeout  = 5 * time.Second
 )
 
-// Eligibility describes how to tell whether this node is able to run the child.
+// Eligibility describes how to tell whether this node is able to run the child. Pass it to
+// [WithEligibility].
 type Eligibility struct {
-	// Check returns nil if this node can run the child. Required.
+	// Check returns nil if this node can run the child. It is required.
 	//
-	// A call that panics or outlasts Timeout has failed. If it ignores its context, it is
-	// left running, and may overlap with later calls.
+	// A call that panics or takes longer than Timeout counts as failed. A call that ignores the end
+	// of ctx is left running, and may overlap with later calls.
 	Check func(ctx context.Context) error
 
 	// Interval is the time from the end of one check to the next;
@@ -99,13 +105,13 @@ type Eligibility struct {
 	Timeout time.Duration
 }
 
-// WithEligibility makes this node wait for the lease only while a check passes. The check
-// also runs before every start and restart of the child, so a slow one delays the hand-over.
-// If it fails then, the node releases the lease. For a job of package cron it runs before each
-// attempt, which another node then makes.
+// WithEligibility makes this node wait for the lease only while e.Check passes. The check also runs
+// before every start and restart of the child, so a slow check delays a hand-over. If the check
+// fails at that point, the node releases the lease. For a job of package cron, the check runs
+// before each attempt of a run; if it fails, the node leaves the attempt to another node.
 //
-// The check does not run while the child works, and never stops it. To stop a running child on
-// the same condition, use it in [WithHealthCheck] too.
+// The check does not run while the child works, and never stops the child. To stop a running child
+// on the same condition, pass the same function to [WithHealthCheck] too.
 func WithEligibility(e Eligibility) Option {
 	e.Interval = cmp.Or(e.Interval, DefaultEligibilityInterval)
 	e.Timeout = cmp.Or(e.Timeout, DefaultEligibilityTimeout)

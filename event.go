@@ -46,23 +46,25 @@ const (
 	// EventReleased: the lease was released; Err is set if the cluster did not
 	// confirm that.
 	EventReleased
-	// EventHandOver: the child failed too often in a row or is unhealthy, and another node
-	// waits, so this one releases the lease; Err is the last failure.
+	// EventHandOver: this node releases the lease to a standby, because the child failed too often
+	// in a row or is unhealthy; Err is the last failure.
 	EventHandOver
-	// EventBackoff: the child failed too often, so this node releases the lease and pauses;
-	// Err is the last failure.
+	// EventBackoff: the child failed too often, so this node releases the lease and pauses before
+	// it waits for the lease again (see WithBackoff); Err is the last failure.
 	EventBackoff
-	// EventCheckFailed: a health check failed, after the start period; Err is why.
+	// EventCheckFailed: a health check failed; Err is its error. Failures that
+	// HealthCheck.StartPeriod excuses cause no event.
 	EventCheckFailed
-	// EventUnhealthy: HealthCheck.Retries checks in a row failed; Err is the last failure. Or a
-	// supervised child holds up a restart or a move, because it does not stop.
+	// EventUnhealthy: HealthCheck.Retries checks in a row failed; Err is the last failure. The
+	// event also occurs when the child is a Supervisor, and one of its children blocks a restart or
+	// a hand-over by not stopping in time; Err then names that child.
 	EventUnhealthy
-	// EventIneligible: the eligibility check began to fail; Err is why.
+	// EventIneligible: the check of WithEligibility began to fail; Err is its error.
 	EventIneligible
 	// EventEligible: the eligibility check passes again.
 	EventEligible
-	// EventRestarted: a Supervisor within the child restarts one of its children; Err names that
-	// one, and says why. The singleton's child goes on running.
+	// EventRestarted: a Supervisor inside the singleton restarts one of its children; Err names
+	// that child and says why. The singleton's own child keeps running.
 	EventRestarted
 )
 

@@ -48,9 +48,10 @@ func (i LeaseInfo) Expires() time.Time {
 	return i.lease.Expires()
 }
 
-// Done returns a channel that is closed when the lease is lost or released. The child's context
-// ends on a loss, too, but it ends only once: a child that goes on working after a planned stop,
-// such as [ErrShutdown] or [ErrMoved], must also watch Done.
+// Done returns a channel that is closed when the lease is lost or released. Most children need only
+// their context, which is also cancelled when the lease is lost. But a child that keeps working
+// after its context was cancelled for a planned stop, such as [ErrShutdown] or [ErrMoved], must
+// watch Done, because the context cannot signal a second time.
 func (i LeaseInfo) Done() <-chan struct{} {
 	if i.lease == nil {
 		return nil
@@ -58,17 +59,18 @@ func (i LeaseInfo) Done() <-chan struct{} {
 	return i.lease.Done()
 }
 
-// Save stores a checkpoint of at most [MaxCheckpointLen] bytes for the next holder, and returns
-// when the cluster has confirmed it. After an error, the data may have been saved or not.
+// Save stores data as the checkpoint of the id, which this holder or a later holder can read with
+// [LeaseInfo.Load]. The data may have at most [MaxCheckpointLen] bytes. Save returns when the
+// cluster has confirmed the write. After an error, the data may or may not have been saved.
 //
-// After a new holder has loaded, no earlier holder's Save succeeds: the error matches
-// [ErrLeaseLost] or [ErrConflict]. On a server, a checkpoint is as durable as the server. In the
-// embedded cluster, each side of a netsplit has its own, and it outlasts a restart of all nodes only
-// if they have state folders.
+// Once a new holder has called Load, Save fails for every earlier holder, with an error that
+// matches [ErrLeaseLost] or [ErrConflict]. On a server, a checkpoint is as durable as the server's
+// other data. In an embedded cluster, each side of a netsplit has its own checkpoint, and a
+// checkpoint survives a restart of all nodes only if they have state folders.
 //
-// Save waits while the cluster cannot be reached, until ctx ends. It works while the child
-// stops, but then needs another context than the child's: see context.WithoutCancel. On a cluster
-// without checkpoints, the error matches errors.ErrUnsupported.
+// While the cluster cannot be reached, Save blocks until ctx ends. Save still works while the child
+// stops, but the child's context is cancelled by then, so use [context.WithoutCancel]. If the
+// cluster does not support checkpoints, the error matches [errors.ErrUnsupported].
 func (i LeaseInfo) Save(ctx context.Context, data []byte) error {
 	checkpointer, err := i.checkpointer()
 	if err == nil {
@@ -80,8 +82,9 @@ func (i LeaseInfo) Save(ctx context.Context, data []byte) error {
 	return nil
 }
 
-// Load returns the last checkpoint that any holder of the id saw confirmed, or a later one. It
-// returns nil if there is none. It waits and fails as Save does.
+// Load returns the checkpoint of the id, or nil if there is none. That is the data of the last
+// successful [LeaseInfo.Save] by any holder, or of a later Save that was stored without being
+// confirmed. Load blocks and fails in the same cases as Save.
 func (i LeaseInfo) Load(ctx context.Context) (data []byte, err error) {
 	checkpointer, err := i.checkpointer()
 	if err == nil {
@@ -111,8 +114,9 @@ func (i LeaseInfo) checkpointer() (Checkpointer, error) {
 	return checkpointer, nil
 }
 
-// Messages returns the messages that are sent to the holder of the id: see [MessageSender]. The
-// channel is never closed. On a cluster without messages it is nil, so nothing arrives.
+// Messages returns the channel on which the holder receives the messages that a [MessageSender]
+// sends to its id. The channel is never closed. If the cluster does not support messages, the
+// channel is nil, so nothing arrives.
 func (i LeaseInfo) Messages() <-chan string {
 	if receiver, ok := i.lease.(MessageReceiver); ok {
 		return receiver.Messages()

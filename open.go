@@ -9,14 +9,14 @@ import (
 	"highlander/internal/connect/driver"
 )
 
-// Open returns this process's node in the cluster that a URL names. As with [database/sql], the
-// program imports the packages of the clusters that it supports:
+// Open opens the cluster that url names, with this process as one of its nodes. As with
+// [database/sql], the program imports the packages of the clusters that it supports:
 //
 //	import _ "highlander/postgres"
 //
 //	cluster, err := highlander.Open(ctx, os.Getenv("DATABASE_URL"))
 //
-// The URLs are those of the highlander command, and each package describes its parameters:
+// The URLs are the same as for the highlander command, and each package describes its parameters:
 //
 //	postgres://USER@HOST/DATABASE   package postgres; also "host=HOST dbname=DATABASE"
 //	mysql://USER@HOST/DATABASE      package mysql; also "USER@tcp(HOST)/DATABASE"
@@ -27,17 +27,17 @@ import (
 //	gossip://IP:PORT?join=HOST      package gossip: the nodes themselves, without a server
 //	gossip://                       package gossip: the processes of this machine
 //
-// An empty URL is an error, since an unset variable must not let every replica run the child. If
+// An empty URL is an error, because an unset variable must not let every replica run the child. If
 // a package is missing, the error names the import to add. No error contains a password.
 //
 // Open does not connect to a server. The node connects when it is first used, and logs and retries
 // while the server cannot be reached; to fail early instead, call [Cluster.Holders] with a
-// deadline. With gossip, Open waits until the node has joined the others, or has found none for
-// 4 seconds. The context limits only Open: the cluster stays open after it has ended.
+// deadline. With gossip, Open blocks until the node has joined the other nodes, or has found none
+// for 4 seconds. The context limits only Open: the cluster stays open after ctx has ended.
 //
-// Open one cluster for all singletons of a process, and close it after they have returned. It has
-// connections of its own, and logs to [log/slog.Default]. For another logger, or to use a client
-// that the program has already, call the cluster's package directly.
+// Open one cluster for all singletons of a process, and close it after they have returned. The
+// cluster makes its own connections, and logs to [log/slog.Default]. To use another logger, or a
+// client that the program already has, call the cluster's package directly.
 func Open(ctx context.Context, url string) (Cluster, error) {
 	cluster, err := openURL(ctx, url)
 	if err != nil {

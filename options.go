@@ -97,40 +97,44 @@ func WithExitOnOverrun() Option {
 	return func(o *options) { o.exitOnOverrun = true }
 }
 
-// WithBackoff keeps Serve from returning [ErrTooManyRestarts]. When the child has failed more than
-// [ChildSpec.MaxRestarts] times in a row or within [ChildSpec.Window], this node releases the lease,
-// pauses while other nodes have their turn, and waits for the lease again. Each further
-// failure leads to another pause, until the child has been healthy for a minute.
+// WithBackoff makes [Singleton.Serve] pause and try again instead of returning
+// [ErrTooManyRestarts]. When the child has failed more than [ChildSpec.MaxRestarts] times in a row
+// or within [ChildSpec.Window], this node releases the lease, pauses so that other nodes can run
+// the child, and then waits for the lease again. Each further failure leads to another pause, until
+// the child has been healthy for a minute.
 //
-// The pauses double from one second up to maxPause, and each is shortened at random by up to
-// one half. A maxPause of zero turns back-off off. A child that is done is not run again: see Restart.
+// The pauses double from one second up to maxPause, and each is shortened at random by up to one
+// half. A maxPause of zero turns back-off off. Back-off does not restart a child that is done: see
+// [Restart].
 //
-// Without this option, maxPause is 30 seconds for [Serve] and for a singleton that is the child of a
-// [Supervisor], and zero otherwise.
+// Without this option, maxPause is 30 seconds for the function [Serve] and for a singleton that is
+// the child of a [Supervisor], and zero otherwise.
 func WithBackoff(maxPause time.Duration) Option {
 	return func(o *options) { o.maxBackoff = &maxPause }
 }
 
-// WithMaxWait makes Serve give up when it has waited d for the lease and the id is held, by another
-// node or by another call in this process. The error matches [ErrHeld], or [ErrIneligible] if this
-// node fails its eligibility check at that time. With zero it gives up as soon as it sees another
-// holder: "skip it if it already runs". The time starts anew after each run of the child.
+// WithMaxWait limits how long [Singleton.Serve] waits for the lease. Once d has passed, Serve
+// returns an error that matches [ErrHeld] if another node or another call in this process holds the
+// id, or [ErrIneligible] if this node fails its eligibility check. If d is zero, Serve gives up as
+// soon as it sees another holder, which skips work that is already running elsewhere. The wait
+// starts anew each time the child returns.
 //
-// Serve goes on waiting while the id is free or the cluster does not answer. Use the context to
-// limit that.
+// An eligible node keeps waiting beyond d while the id is free or the cluster does not answer. Use
+// the context to limit that wait.
 func WithMaxWait(d time.Duration) Option {
 	return func(o *options) { o.maxWait = &d }
 }
 
-// WithPriority ranks this node among those that wait for the id: the highest priority gets it
-// next. The default is zero, and n must fit into an int32. A running child does not move for a
-// higher priority, unless that node has [WithPreempt].
+// WithPriority ranks this node among the standbys of the id: the highest priority gets the lease
+// next. The default is zero, and n must fit into an int32. A running child does not move to a node
+// with a higher priority, unless that node has [WithPreempt].
 //
-// With any of the placement options, a node comes after all others for a minute when its child
-// was moved away, and for ten minutes when it has failed too often or was unhealthy.
+// WithPriority, [WithPriorityNewest], WithPreempt and [WithSpread] are the placement options. With
+// any of them, a node ranks behind all other standbys for a minute after its child was moved away,
+// and for ten minutes after its child failed too often or was unhealthy.
 //
-// The placement options need a cluster that is a Placer, as all of this module are. On another
-// one, the error of Serve matches errors.ErrUnsupported.
+// The placement options need a cluster that implements [Placer], as all clusters of this project
+// do. With any other cluster, the error of [Singleton.Serve] matches [errors.ErrUnsupported].
 func WithPriority(n int) Option {
 	return placementOption(func(p *placementOptions) {
 		p.Priority = int64(n)
@@ -138,9 +142,10 @@ func WithPriority(n int) Option {
 	})
 }
 
-// WithPriorityNewest prefers the replica that started last, so that a rolling deploy moves the
-// child once. The priority is the start of the process in Unix milliseconds, by this machine's
-// clock, and so above any of [WithPriority]. In package highlandertest it is the start of the node.
+// WithPriorityNewest prefers the node that started last, so that a rolling deploy moves the child
+// only once. It sets the priority to the start time of the process in Unix milliseconds, by this
+// machine's clock, which is higher than any priority that [WithPriority] allows. With a cluster of
+// package highlandertest, the priority is the start time of the simulated node.
 func WithPriorityNewest() Option {
 	return placementOption(func(p *placementOptions) {
 		p.Priority = 0
@@ -148,21 +153,24 @@ func WithPriorityNewest() Option {
 	})
 }
 
-// WithPreempt moves the child to this node when it has waited for after, is next in line, and
-// has a higher priority than the holder. The holder's child is told to stop with the cause
-// [ErrMoved], and the next one starts when it has returned. Zero turns preemption off.
+// WithPreempt moves a running child to this node if this node is next in line, has a higher
+// priority than the holder, and has been waiting for the given duration. The holder's child is told
+// to stop with the cause [ErrMoved], and this node starts its child when the holder's child has
+// returned. A duration of zero turns preemption off.
 //
-// Use it with back-off. Otherwise a child that always fails ends the program, and the restarted
-// program takes the id back again and again.
+// Use WithPreempt together with back-off (see [WithBackoff]). Otherwise a child that always fails
+// on this node ends the program, and the program takes the id back each time it is restarted.
 func WithPreempt(after time.Duration) Option {
 	return placementOption(func(p *placementOptions) { p.PreemptAfter = after })
 }
 
-// WithSpread evens out the ids that have this option over the nodes that wait for them. Among
-// nodes of equal priority, the one that holds the fewest such ids is next. When the set of nodes
-// has been stable for Placer.SpreadQuietTime, children move, with the cause [ErrMoved], until the
-// counts are even. Ids that have just failed are spread apart from the others, so that they do not
-// keep healthy ones moving. Give the option to an id on all of its nodes.
+// WithSpread distributes the ids that have this option evenly over the nodes that wait for them.
+// Among nodes of equal priority, the node that holds the fewest such ids gets the lease next. When
+// the set of nodes has been stable for [Placer.SpreadQuietTime], children are stopped with the
+// cause [ErrMoved] and handed over until the counts are even. Ids whose children have just failed
+// are counted separately, so that they do not keep healthy children moving.
+//
+// Set the option for an id on every node that waits for the id.
 func WithSpread() Option {
 	return placementOption(func(p *placementOptions) { p.Spread = true })
 }

@@ -225,16 +225,17 @@ func (s *Singleton) Move(ctx context.Context) error {
 	return nil
 }
 
-// Serve keeps fn running on one node of the cluster c, until ctx ends. Every replica calls it with
-// the same id: one runs fn, and the others wait to take over.
+// Serve keeps fn running on one node of the cluster c, and blocks until ctx ends. Every replica
+// calls Serve with the same id: one replica runs fn, and the others wait to take over.
 //
-// fn must run until its context ends, and then return soon. If it returns earlier, even with nil,
-// it is called again; for work that has an end, use [Run]. If it keeps failing, it moves to another
+// fn must run until its context ends, and then return soon. If fn returns earlier, even with nil,
+// it is called again; for work that has an end, use [Run]. If fn keeps failing, it moves to another
 // node, and the nodes retry in turn with pauses of up to 30 seconds: see [WithBackoff].
 //
 // When ctx ends, Serve waits for fn, releases the lease and returns nil. It returns an error if an
-// argument is not valid or the cluster is closed, or as an option says. For metrics, probes or the
-// settings of [ChildSpec], use [Wrap] with [Supervise] or WithBackoff.
+// argument is not valid, if the cluster is closed, or if an option such as [WithMaxWait] makes it
+// give up. For metrics, probes or the settings of [ChildSpec], use [Wrap] instead, together with
+// [Supervise] or WithBackoff.
 func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
 	spec := ChildSpec{ID: id}
 	if fn != nil {

@@ -56,11 +56,12 @@ type Status struct {
 	Acquired  int       // how often this node got the lease, since Wrap was called
 	Conflicts int       // how often it lost the lease with ErrConflict, since Wrap was called
 	Expires   time.Time // Lease.Expires of the lease this node has, or has lost while the child stops
-	Hung      bool      // the child is unhealthy, and still running after its time to stop
+	Hung      bool      // the child is unhealthy, and has not returned within ChildSpec.Shutdown
 }
 
-// Running reports whether this node is the leader: it runs the child, has not told it to stop, and
-// its lease lasts. Unlike Status, it never waits for the cluster, so a request handler may call it.
+// Running reports whether this node is the leader: the child is running here, has not been told to
+// stop, and the lease is still valid. Unlike [Singleton.Status], Running never waits for the
+// cluster, so a request handler may call it.
 //
 // The answer can be out of date as soon as it is returned. Work that must not overlap with the next
 // holder belongs in the child, because the lease is kept until the child has returned.
@@ -110,13 +111,15 @@ func (s *Singleton) Status() Status {
 
 // Failures counts what has gone wrong with the child on this node since Wrap was called.
 type Failures struct {
-	Exits     int // how often the child ended and was to run again (EventFailed), or a supervised one within it failed
+	// Exits is how often the child ended by itself and was due for a restart (EventFailed), plus
+	// how often a child of a Supervisor inside the singleton failed.
+	Exits     int
 	Checks    int // how many health checks failed: EventCheckFailed
 	Unhealthy int // how often the child became unhealthy: EventUnhealthy
 }
 
-// Failures returns the counts so far. It may be called at any time and concurrently, and does
-// not ask the cluster.
+// Failures returns the failure counts of this node since [Wrap] was called. It may be called at any
+// time and concurrently, and does not contact the cluster.
 func (s *Singleton) Failures() Failures {
 	s.mu.Lock()
 	defer s.mu.Unlock()
