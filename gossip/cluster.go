@@ -307,8 +307,9 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 	}
 }
 
-// SpreadQuietTime implements highlander.Placer. The coordinator does the placement, so it has no
-// effect while that node runs a release without it.
+// SpreadQuietTime implements [highlander.Placer]. The oldest node, called the coordinator, does the
+// placement for the whole cluster. So [highlander.Placement] has no effect while the coordinator
+// runs a version of Highlander that does not support placement.
 func (c *Cluster) SpreadQuietTime() time.Duration { return placement.QuietTime }
 
 // Lookup implements highlander.Cluster. It asks the coordinator.

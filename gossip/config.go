@@ -28,7 +28,7 @@ const (
 	// DefaultPort is the port of a cluster URL that has none.
 	DefaultPort = 7946
 
-	// DefaultPatience is the patience of a node whose Config has none.
+	// DefaultPatience is used if [Config.Patience] is zero.
 	DefaultPatience = 30 * time.Second
 
 	minPatience = time.Second
@@ -55,11 +55,14 @@ type Config struct {
 	// Bind is the IP:port to listen on, TCP and UDP. Port 0 takes a free one.
 	Bind string
 
-	// Ports lets up to that many processes of a host use the same Config, at most 64. Each
-	// listens on the first free port from the port in Bind on, and together they count as one
-	// node for Quorum and Expect. The ports in Join and Advertise are then the first of a range, too.
+	// Ports is how many processes of one host can use the same Config, at most 64. It sets the size
+	// of a range of ports that begins at the port in Bind, and each process listens on the first
+	// free port of the range. The ports in Join and Advertise then also stand for the first port of
+	// such a range. The processes of a host count as one node for Quorum and Expect. If Ports is
+	// zero, only the port in Bind is used.
 	//
-	// All hosts must reach all of these ports. A node that they cannot reach does not join.
+	// Every host must be able to reach every port of the range. A node whose port the other hosts
+	// cannot reach does not join.
 	Ports int
 
 	// Advertise is the IP:port at which others reach this node. Set it where the host does not
@@ -88,34 +91,40 @@ type Config struct {
 	// alone. Zero: Join looks for a running cluster for up to 4 seconds.
 	Expect int
 
-	// Quorum is how many nodes this one must reach, itself included, to run children: more than
-	// half of the replicas, and the same on all. Zero: each side of a netsplit runs the child.
+	// Quorum is how many nodes this node must reach, itself included, to run children. Set it to
+	// more than half of the replicas, and to the same value on all nodes. If it is zero, each side
+	// of a netsplit runs the child.
 	//
-	// A node that too few others have answered for 4 seconds stops its children with
-	// highlander.ErrLeaseLost. The other side takes over when their time to stop is up, too. A new
-	// cluster waits as long while fewer than 2*Quorum-1 nodes are present.
+	// A node that has reached too few nodes for 4 seconds stops its children with the cause
+	// [highlander.ErrLeaseLost]. The side that has the quorum takes over once those children have
+	// also had their time to stop. A newly started cluster waits equally long before it starts
+	// children, unless at least 2*Quorum-1 nodes are present.
 	Quorum int
 
-	// Patience is how long the other nodes wait for this one when it stops answering while
-	// its machine still accepts connections: the process is frozen, or starved of CPU time or
-	// file descriptors. It keeps its ids for that long. It may be 1s to 1h; zero means
-	// DefaultPatience.
+	// Patience is how long the other nodes wait before they take over this node's ids, if this node
+	// stops answering while its machine still accepts connections. That happens when the process is
+	// frozen, or starved of CPU time or file descriptors. Patience may be 1s to 1h; zero means
+	// [DefaultPatience].
 	//
-	// Patience does not delay a take-over when the process has ended (milliseconds) or its
-	// machine is unreachable (about 3 seconds). No patience makes one faster than the latter.
+	// Patience does not delay a take-over when the process has ended, which takes milliseconds, or
+	// when its machine is unreachable, which takes about 3 seconds. A take-over from a frozen
+	// process also takes about 3 seconds at least, even if Patience is shorter.
 	Patience time.Duration
 
-	// State is a folder in which this node keeps the history and the checkpoints of all ids, so
-	// that they outlast a restart of all nodes. It is created if it is missing, and may begin
-	// with "~/". Each node needs its own. If State is empty, the node keeps them in memory.
+	// State is the path of a folder in which this node keeps the history and the checkpoints of all
+	// ids, so that they survive a restart of all nodes. The folder is created if it is missing, and
+	// the path may begin with "~/". Each node needs its own folder. If State is empty, the node
+	// keeps that data only in memory.
 	//
-	// Join fails if the folder has a damaged file, belongs to a cluster with another Label, or
-	// is in use; with Ports, the last is only a warning. A Save of this node fails if it cannot
-	// be written there.
+	// [Join] fails if the folder has a damaged file, belongs to a cluster with another Label, or is
+	// in use by another node. With Ports, a folder that is in use causes only a warning, and the
+	// node runs without a folder. Saving a checkpoint on this node fails if the checkpoint cannot
+	// be written to the folder.
 	State string
 
-	// StateOptional turns those errors into warnings in the log: the node sets a damaged file
-	// aside, and keeps in memory what it cannot write.
+	// StateOptional makes problems with the State folder warnings in the log instead of errors. The
+	// node then sets damaged files aside, runs without a folder that it cannot open, and keeps in
+	// memory what it cannot write.
 	StateOptional bool
 
 	// Insecure allows a Bind beyond loopback without Keys or a KeyFile.

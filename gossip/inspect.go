@@ -23,38 +23,44 @@ var (
 // asker sends a question to the coordinator.
 type asker func(question) (answer, error)
 
-// Inspect implements highlander.Inspector. It asks the coordinator. A coordinator of a release
-// that keeps no history reports only the ids that have a holder.
+// Inspect implements [highlander.Inspector]. It asks the coordinator, which is the oldest node. If
+// the coordinator runs a version of Highlander that keeps no history, the report has only the ids
+// that have a holder.
 func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	return inspect(c.asker(ctx))
 }
 
-// SetHint replaces the highlander.Member.Hint of this node. It is for the command highlander.
+// SetHint sets the [highlander.Member.Hint] of this node. It is exported for the highlander
+// command, and is not meant for other programs.
 func (c *Cluster) SetHint(hint hooks.Hint) {
 	c.agent.post(func() { c.agent.node.SetHint(hint.Text()) })
 }
 
-// Forget implements highlander.Inspector. The error matches errors.ErrUnsupported if the
-// coordinator runs a release that keeps no history.
+// Forget implements [highlander.Inspector]. The error matches [errors.ErrUnsupported] if the
+// coordinator (the oldest node) runs a version of Highlander that keeps no history.
 func (c *Cluster) Forget(ctx context.Context, id string) error { return forget(id, c.asker(ctx)) }
 
-// Send implements highlander.MessageSender. The error matches errors.ErrUnsupported if the
-// coordinator or the holder runs a release without messages.
+// Send implements [highlander.MessageSender]. The error matches [errors.ErrUnsupported] if the
+// holder or the coordinator (the oldest node) runs a version of Highlander that does not support
+// messages.
 func (c *Cluster) Send(ctx context.Context, id, message string) error {
 	return send(id, message, c.asker(ctx))
 }
 
-// Inspect is Cluster.Inspect without joining the cluster. It asks the same nodes as Look.
+// Inspect is like [Cluster.Inspect], for a process that has not joined the cluster. It contacts the
+// nodes that cfg names, as [Look] does.
 func Inspect(ctx context.Context, cfg Config) (highlander.Report, error) {
 	return inspect(outsideAsker(ctx, cfg))
 }
 
-// Forget is Cluster.Forget without joining the cluster. It asks the same nodes as Look.
+// Forget is like [Cluster.Forget], for a process that has not joined the cluster. It contacts the
+// nodes that cfg names, as [Look] does.
 func Forget(ctx context.Context, cfg Config, id string) error {
 	return forget(id, outsideAsker(ctx, cfg))
 }
 
-// Send is Cluster.Send without joining the cluster. It asks the same nodes as Look.
+// Send is like [Cluster.Send], for a process that has not joined the cluster. It contacts the nodes
+// that cfg names, as [Look] does.
 func Send(ctx context.Context, cfg Config, id, message string) error {
 	return send(id, message, outsideAsker(ctx, cfg))
 }

@@ -15,8 +15,8 @@ import (
 	"highlander/internal/connect/smallfile"
 )
 
-// KeyEnv is the environment variable from which ParseURL takes the keys if the URL has no
-// key-file. It has the format of a key file.
+// KeyEnv is the name of the environment variable from which [ParseURL] takes the encryption keys if
+// the URL has no key-file parameter. The value has the same format as a [Config.KeyFile].
 const KeyEnv = "HIGHLANDER_KEY"
 
 // keysFromEnv returns the keys in KeyEnv, or nil if that is not set.

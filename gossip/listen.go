@@ -17,7 +17,9 @@ const portWithin = 2 * time.Second
 // port of 127.0.0.1:7946-7977.
 func Listen(bind string) (*Port, error) { return Config{Bind: bind}.Listen() }
 
-// Listen opens the port that [Join] would open for Bind and Ports.
+// Listen opens the port that [Join] would open for cfg.Bind and cfg.Ports, without joining a
+// cluster. To join with that port later, put the result into [Config.Port]. If no port is free,
+// Listen retries for 2 seconds before it returns an error.
 func (cfg Config) Listen() (*Port, error) {
 	if err := cfg.checkPorts(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)

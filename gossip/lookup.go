@@ -70,8 +70,9 @@ type View struct {
 	Members     []highlander.Member
 	Holders     []highlander.Holder
 
-	// Durable says that a member has a state folder, so that the checkpoints outlast a restart of
-	// all nodes. It is false if the coordinator runs a release without state folders.
+	// Durable reports whether at least one member has a [Config.State] folder, so that checkpoints
+	// survive a restart of all nodes. It is false if the coordinator runs a version of Highlander
+	// that does not support state folders.
 	Durable bool
 }
 
