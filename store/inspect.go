@@ -25,10 +25,12 @@ const (
 	maxRefusalLen = 300
 )
 
-// Inspect implements highlander.Inspector. If a node seems to have missed its renewals, Inspect
-// watches it for up to 3.5 s, to tell it from one whose clock is behind. If all have, Inspect tries a
-// write that changes nothing, to tell dead nodes from a server that refuses writes. It needs no right
-// to write, but without that right it cannot tell.
+// Inspect implements [highlander.Inspector]. If a node seems to have missed its renewals, Inspect
+// watches that node for up to 3.5 s, because the node may only have a clock that is behind.
+//
+// If all nodes have missed their renewals, Inspect tries a write that changes nothing, to find out
+// whether the nodes are dead or the server refuses writes. Inspect also works without permission to
+// write, but then cannot distinguish these two cases.
 func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	if err := c.probeSessions(ctx); err != nil {
 		return highlander.Report{}, err
@@ -43,8 +45,9 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	return inspection.Report(), nil
 }
 
-// SetHint replaces the highlander.Member.Hint of this node, which becomes a member if it is none yet.
-// It is for the command highlander.
+// SetHint sets the [highlander.Member.Hint] of this node, and makes the node a member of the
+// cluster if it is not a member yet. It is exported for the highlander command, and is not meant
+// for other programs.
 func (c *Cluster) SetHint(hint hooks.Hint) {
 	c.post(c.ctx, func() {
 		c.createLifeFile()

@@ -24,29 +24,35 @@ type Options struct {
 	// fit into it: see Cluster.CheckStopWithin.
 	TTL time.Duration
 
-	// RenewInterval is the time between two renewals while the node holds a lease. The shorter
-	// it is, the longer an outage of the server that a running child survives. The default is
-	// a second, or a sixteenth of a longer TTL. The limit is a quarter of the TTL, which is also
-	// how often a standby renews. While the server is slow, the interval grows, up to a little
-	// beyond that limit.
+	// RenewInterval is the time between two renewals while the node holds a lease. A shorter
+	// interval lets a running child survive a longer outage of the server. The maximum is a quarter
+	// of the TTL, which is also the interval of a node that holds no lease. If zero, it is one
+	// second or a sixteenth of the TTL, whichever is longer, but not above the maximum. While the
+	// server is slow, the node lengthens the interval, up to slightly more than the maximum.
 	RenewInterval time.Duration
 
-	// RideOut lets the children of a node go on while it cannot reach the server, for up to this
-	// long after its last renewal; at most 24 h. Nothing new starts meanwhile, and a save waits.
+	// RideOut is how long after its last renewal a node keeps its children running while it cannot
+	// reach the server; at most 24 h. During that time the node starts nothing new, and saving a
+	// checkpoint blocks. If RideOut is zero, the default, a child is stopped before its lease
+	// expires.
 	//
-	// If only this node is cut off, another one takes over after the TTL as usual, and two children
-	// run until this node is back or the time is up. Lease.Expires is then no promise. With zero,
-	// the default, a child stops before its lease expires.
+	// RideOut can make two children run at once. If only this node is cut off, another node takes
+	// over after the TTL as usual, and both children run until this node reconnects or RideOut has
+	// passed. So [highlander.Lease.Expires] no longer guarantees that no other node runs the child.
 	//
-	// If a child ends during the outage, highlander.Run waits for the server to record the result.
-	// The result is lost if the context ends first, or if the server has lost its data.
+	// If a child ends during the outage, [highlander.Run] waits for the server, so that it can
+	// record the result. The result is lost if the context ends first, or if the server has lost
+	// its data.
 	RideOut time.Duration
 
-	// PollInterval is for stores that can poll: see NewPoller. A store that can also be notified
-	// polls if it is set.
+	// PollInterval is how often a store that polls (see [NewPoller]) reads the server; at most a
+	// quarter of the TTL, and [DefaultPollInterval] if zero. Package mysql always polls. In package
+	// postgres, setting PollInterval also selects polling instead of notifications. The other
+	// servers' packages do not poll.
 	PollInterval time.Duration
 
-	// WithoutCreate forbids a store to create its table: an administrator does that.
+	// WithoutCreate stops packages postgres and mysql from creating the lease table if it is
+	// missing. An administrator must then create the table.
 	WithoutCreate bool
 
 	// Logger gets outages and take-overs; slog.Default() by default. A log that hangs
@@ -73,7 +79,8 @@ func WithName(name string) Option { return func(o *Options) { o.Name = name } }
 // WithTTL sets Options.TTL; zero leaves it as it is.
 func WithTTL(ttl time.Duration) Option { return func(o *Options) { o.TTL = cmp.Or(ttl, o.TTL) } }
 
-// WithRideOut sets Options.RideOut; zero turns it off.
+// WithRideOut sets [Options.RideOut], which keeps children running during an outage of the server.
+// Zero turns that off.
 func WithRideOut(d time.Duration) Option { return func(o *Options) { o.RideOut = d } }
 
 // WithLogger sets Options.Logger.
@@ -85,7 +92,7 @@ func WithoutProof() Option { return func(o *Options) { o.WithoutProof = true } }
 // WithPollInterval sets Options.PollInterval.
 func WithPollInterval(d time.Duration) Option { return func(o *Options) { o.PollInterval = d } }
 
-// WithoutCreate sets Options.WithoutCreate.
+// WithoutCreate sets [Options.WithoutCreate] to true, so that a missing lease table is not created.
 func WithoutCreate() Option { return func(o *Options) { o.WithoutCreate = true } }
 
 // With returns a copy of the options with other settings.
@@ -112,7 +119,7 @@ func (o Options) checkTimes() error {
 	return nil
 }
 
-// MaxStopWithin implements highlander.StopLimiter.
+// MaxStopWithin implements [highlander.StopLimiter]. It returns half of the TTL minus 100 ms.
 func (c *Cluster) MaxStopWithin() time.Duration { return leasing.MaxStopWithin(c.config.TTL) }
 
 // CheckStopWithin returns an error, with the arithmetic, if a child that may take d to

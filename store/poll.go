@@ -13,22 +13,24 @@ import (
 // DefaultPollInterval is how often a Poller reads, unless it is given another interval.
 const DefaultPollInterval = 250 * time.Millisecond
 
-// SessionPrefix begins the keys of session records. They are few, and change with every
-// renewal. All other records change rarely, but there may be many.
+// SessionPrefix is the key prefix of session records, which the nodes rewrite to renew their
+// leases. There are few session records, and they change with every renewal. All other records
+// change rarely, but there may be many of them.
 const SessionPrefix = leasing.SessionPrefix
 
-// Source is a server that can compare and swap records, but cannot notify of changes.
-// NewPoller makes a Store of it. Read and Write are called concurrently, and return soon after
-// their context is done.
+// Source gives access to a server that can compare and swap records, but cannot notify clients of
+// changes. [NewPoller] turns a Source into a [Store]. Read and Write are called concurrently, and
+// must return soon after their context is done.
 type Source interface {
-	// Read returns one consistent snapshot from the primary, never from a replica. The digest
-	// is that of the previous snapshot, or "" for the first one.
+	// Read returns one consistent snapshot from the primary, never from a replica. digest is the
+	// [Snapshot.Digest] of the previous snapshot, or "" if the caller needs all records. See
+	// [Snapshot.Records] for what Read may omit if the digest has not changed.
 	Read(ctx context.Context, digest string) (Snapshot, error)
 
-	// Write is Store.Swap, except that it must write nothing unless the server still has the
-	// given identity. Check that in the transaction that writes: behind a pooler or a proxy, a
-	// fail-over closes no connection. The identity is the Snapshot.Server that was last
-	// reported, or "" before the first report.
+	// Write is like [Store.Swap], except that it must write nothing unless the server's current
+	// [Snapshot.Server] equals server. Compare the two in the transaction that writes, because
+	// behind a connection pooler or a proxy, a fail-over does not close the connection. server is
+	// the last Snapshot.Server that [Poller.Watch] has read, or "" before the first read.
 	Write(ctx context.Context, server string, records ...Record) error
 
 	// Close is called once, when no other method runs or will be called.
@@ -37,17 +39,19 @@ type Source interface {
 
 // Snapshot is the state of a Source at one moment.
 type Snapshot struct {
-	// Server identifies the server and its history. It must change whenever the server may
-	// have lost confirmed writes, as in a fail-over. It may be "" while there is no table yet.
+	// Server identifies the server and the history of its data. It must change whenever the server
+	// may have lost confirmed writes, as in a fail-over. It may be "" while the table for the
+	// records does not exist yet.
 	Server string
 
-	// Digest is a checksum over the keys and revisions of all records outside SessionPrefix.
-	// It is never "". The highest revision is not enough: it misses deletes, and transactions
-	// that commit late.
+	// Digest is a checksum over the keys and revisions of all records whose keys do not begin with
+	// [SessionPrefix]. It must not be "". Do not use the highest revision as the digest, because
+	// that misses deletes, and transactions that commit late.
 	Digest string
 
-	// Records has all records under SessionPrefix. It also has all the others, unless Digest
-	// is the one that Read was given. So an idle read does not grow with the number of ids.
+	// Records has all records whose keys begin with [SessionPrefix]. It also has all other records,
+	// unless Digest equals the digest that was passed to [Source.Read]. Omitting them keeps the
+	// size of a read independent of the number of ids while nothing changes.
 	Records []Record
 }
 

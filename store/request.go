@@ -34,8 +34,8 @@ func (c *Cluster) Send(ctx context.Context, id, message string) error {
 	})
 }
 
-// Forget implements highlander.Inspector. The id keeps a small record with its token, and its
-// checkpoint.
+// Forget implements [highlander.Inspector]. The server keeps the id's checkpoint, and a small
+// record with its fencing token.
 func (c *Cluster) Forget(ctx context.Context, id string) error {
 	if err := c.probeSessions(ctx); err != nil {
 		return err

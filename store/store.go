@@ -78,9 +78,9 @@ type Changes struct {
 	// a backup was restored, the nodes notice by themselves.
 	Forgot bool
 
-	// Delay is how long this Watch may take to notice the write of another node: its
-	// interval if it polls, otherwise zero. It is read only together with All. Other nodes
-	// wait that much longer where they wait for this one.
+	// Delay is how long this Watch may take to notice a write by another node: the poll interval if
+	// it polls, otherwise zero. It is ignored unless All is true. Whenever other nodes wait for
+	// this node to react to a write, they allow this much extra time.
 	Delay time.Duration
 
 	// Records are the records that have changed. A deleted record has neither Revision
@@ -88,11 +88,13 @@ type Changes struct {
 	Records []Record
 }
 
-// TokenFloor is an optional interface of a Store whose server may hold tokens that are not in
-// its records, such as those of an earlier format.
+// TokenFloor is an optional interface of a [Store] whose server may hold fencing tokens outside the
+// Store's records, for example in the storage format of an earlier version. It keeps new tokens
+// higher than those old tokens.
 type TokenFloor interface {
-	// TokenFloor returns the highest of these tokens, or 0. It is called each time a Watch has
-	// reported all records, and must not block. Every later lease has a higher token.
+	// TokenFloor returns the highest token that is stored outside the records, or 0 if there is
+	// none. Every later lease gets a higher token. TokenFloor is called each time a Watch has
+	// reported all records, and must not block.
 	TokenFloor() uint64
 }
 
