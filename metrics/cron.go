@@ -13,12 +13,14 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// OfJobs returns the metrics of scheduled jobs; cron_alerts.yaml has rules for them. Register
-// Of(job.Singleton()) as well.
+// OfJobs returns a collector for the metrics of scheduled jobs in the cluster c. The file
+// cron_alerts.yaml in this package has alerting rules for them. Also register Of(job.Singleton()),
+// for the metrics of each job's lease.
 //
-// They come from the jobs' saved state, so every replica reports the same values: aggregate them
-// with max, not with sum. Each scrape asks the cluster, which takes a second at most. Without an
-// answer the last values are reported, so that a job becomes overdue during an outage.
+// The values come from the state that the jobs save in the cluster, so every replica reports the
+// same values: aggregate them with max, not with sum. Each scrape queries the cluster, and waits
+// for at most a second. If the cluster does not answer, the collector reports the last known
+// values, so that a job shows as overdue during an outage.
 func OfJobs(c highlander.Cluster, jobs ...*cron.Scheduler) prometheus.Collector {
 	statuses, ids := newJobStatuses(c), idsOf(jobs)
 	return &collector{

@@ -12,12 +12,13 @@ import (
 	"highlander/internal/hooks"
 )
 
-// OfSupervisor returns the metrics of all singletons and scheduled jobs below s, also in nested
-// supervisors: those of [Of] and [OfJobs]. c is the cluster of the jobs. Each scrape has the children
-// of that moment.
+// OfSupervisor returns a collector with the metrics of [Of] and [OfJobs] for all singletons and
+// scheduled jobs in s and in its nested supervisors. c is the cluster of the jobs. Each scrape
+// reports the children that are present at that moment.
 //
-// If a supervisor in the tree was created empty or has been changed, its ids are not known in advance.
-// The collector is then unchecked, in the terms of package prometheus, and cannot be unregistered.
+// If one of these supervisors was created empty, or has been changed with Add or Remove, the ids
+// are not known in advance. The collector is then an unchecked collector, as package prometheus
+// calls it, and cannot be unregistered.
 func OfSupervisor(c highlander.Cluster, s *highlander.Supervisor) prometheus.Collector {
 	var described []prometheus.Collector // a registry expects the same descriptions each time
 	if !hooks.IsDynamic(s) {

@@ -11,13 +11,15 @@ import (
 	"highlander/internal/hooks"
 )
 
-// HealthOfSupervisor is [HealthOfAll] for all singletons and scheduled jobs below s, also in nested
-// supervisors, as they are added and removed. /healthz also fails while a supervisor of the program
-// waits for a child that has overrun its time to stop in a restart or an escalation.
+// HealthOfSupervisor is like [HealthOfAll] for all singletons and scheduled jobs in s and in its
+// nested supervisors, including children that are added later. /healthz also fails while a
+// supervisor that is restarting children or giving up waits for a child that has exceeded its
+// [highlander.Child.Shutdown].
 //
-// A program may also have services that run on every replica, such as a web server: below s, or below
-// a supervisor above it. These need no lease. So once /readyz has passed, it keeps passing while the
-// cluster does not answer, until the program stops.
+// The program may also have services that run on every replica without a lease, such as a web
+// server, in s or in an enclosing supervisor. These services work without the cluster. So in such a
+// program, once /readyz has passed, it keeps passing while the cluster does not answer, until the
+// program stops.
 func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 	singletons := func() (present []*highlander.Singleton) {
 		for service := range hooks.ServicesBelow(s) {
@@ -39,8 +41,8 @@ func HealthOfSupervisor(s *highlander.Supervisor) http.Handler {
 	return healthOfAll(singletons, isReady, func() error { return hooks.StuckChild(s) })
 }
 
-// HealthOfAll is Health for several singletons, such as the jobs of a crontab. /healthz and
-// /readyz pass if all of them do, and /holder if one of them does.
+// HealthOfAll is like [Health] for several singletons, such as the jobs of a crontab. /healthz and
+// /readyz pass if they pass for every singleton, and /holder passes if it passes for at least one.
 func HealthOfAll(singletons ...*highlander.Singleton) http.Handler {
 	return healthOfAll(func() []*highlander.Singleton { return singletons }, reachCluster, func() error { return nil })
 }

@@ -31,19 +31,22 @@ type Options struct {
 	// Title is that of the page; "Highlander" by default.
 	Title string
 
-	// Cluster names the cluster beside the title. If it is a URL, its password is hidden.
+	// Cluster is a name for the cluster, which the page shows beside the title. If it is a URL, the
+	// page hides the password.
 	Cluster string
 
 	// Move lets whoever opens the page move an id to another node: see [MoveOf]. If it is nil,
 	// the page offers no moves.
 	Move func(ctx context.Context, id, to string) error
 
-	// Jobs lets whoever opens the page run, stop, pause and resume scheduled jobs, and acknowledge
-	// their failures: see [cron.NewClient]. If it is nil, the page offers none of that.
+	// Jobs lets anyone who opens the page run, stop, pause and resume scheduled jobs, and
+	// acknowledge their failures. Create it with [cron.NewClient]. If it is nil, the page does not
+	// offer these actions.
 	Jobs *cron.Client
 
-	// Forget lets whoever opens the page retire an id that has no holder, as the method of a
-	// [highlander.Inspector] does. If it is nil, the page does not offer that.
+	// Forget lets anyone who opens the page remove an id that has no holder from the cluster's
+	// list. Set it to the cluster's [highlander.Inspector.Forget] method. If it is nil, the page
+	// does not offer this action.
 	Forget func(ctx context.Context, id string) error
 
 	// Act does what a Node's Actions offer.
@@ -55,7 +58,8 @@ type Options struct {
 	// wildcards. If it is empty, the page has no such guard, and answers under any name.
 	AllowHosts []string
 
-	// Logger gets a record of each press of a button, with its sender; slog.Default by default.
+	// Logger gets a record each time someone presses a button on the page, including who sent the
+	// request. If it is nil, [slog.Default] is used.
 	Logger *slog.Logger
 }
 

@@ -20,11 +20,12 @@ type View struct {
 	// known exactly.
 	Gaps map[string]time.Duration
 
-	// IDs is what the cluster remembers, also of ids without a holder. Without it the page shows
-	// only what it has seen itself.
+	// IDs has the cluster's state and history of each id, including ids without a holder, as in
+	// [highlander.Report]. If it is empty, the page shows only what it has observed itself in
+	// successive views.
 	IDs []highlander.IDStatus
 
-	// These are as in [highlander.Report].
+	// Pause and Missing have the same meaning as in [highlander.Report].
 	Pause   highlander.Pause
 	Missing []highlander.Member
 }
@@ -36,7 +37,8 @@ type Node struct {
 	Actions []string `json:"actions,omitempty"` // what Options.Act can do with it
 }
 
-// ViewOf returns the view of a report.
+// ViewOf converts the result of [highlander.Inspector.Inspect] into a [View], for use in a custom
+// [Source].
 func ViewOf(report highlander.Report) View {
 	v := View{Nodes: nodesOf(report.Members), IDs: problems.Assess(report, time.Now()).IDs, Pause: report.Pause, Missing: report.Missing}
 	for _, id := range v.IDs {
@@ -69,8 +71,8 @@ func Of(c highlander.Cluster) Source {
 	}
 }
 
-// MoveOf returns the [Options.Move] that moves ids in a cluster. It returns nil, with which the
-// page offers no moves, if the cluster is not a [highlander.Mover].
+// MoveOf returns the Move method of c, for use as [Options.Move]. If c does not implement
+// [highlander.Mover], MoveOf returns nil, and the page then offers no moves.
 func MoveOf(c highlander.Cluster) func(ctx context.Context, id, to string) error {
 	if mover, ok := c.(highlander.Mover); ok {
 		return mover.Move
