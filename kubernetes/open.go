@@ -35,9 +35,9 @@ func New(leases Leases, opts ...store.Option) (*store.Cluster, error) {
 	return NewWithPrefix(leases, "", opts...)
 }
 
-// NewWithPrefix is New for one of several clusters in a namespace. Nodes with different
-// prefixes do not see each other. A prefix has at most 40 characters: a-z, 0-9 and "-".
-// The empty prefix is the cluster of New.
+// NewWithPrefix is like [New], but lets several clusters share a namespace: nodes with different
+// prefixes do not see each other. A prefix has at most 40 characters from a-z, 0-9 and "-", and
+// must not begin or end with "-". With an empty prefix, NewWithPrefix is the same as New.
 func NewWithPrefix(leases Leases, prefix string, opts ...store.Option) (*store.Cluster, error) {
 	if leases == nil {
 		return nil, errors.New("the client is nil")

@@ -26,8 +26,8 @@ type address struct {
 // app:secret@tcp(db:3306)/app or app@/app. A URL is not a DSN, and neither is a path.
 func IsDSN(s string) bool { return clusterurl.IsMySQLDSN(s) }
 
-// Redacted returns a URL or DSN that Open accepts as a URL without password and parameters, to be
-// shown to people. For anything else it returns "mysql://".
+// Redacted converts a URL or DSN that [Open] accepts into a URL without the password and the
+// parameters, which is safe to display or log. It returns "mysql://" if it cannot parse urlOrDSN.
 func Redacted(urlOrDSN string) string {
 	a, err := parseAddress(urlOrDSN)
 	if err != nil {

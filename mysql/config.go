@@ -43,7 +43,9 @@ var ignoredParams = []string{
 // Any other name that the driver does not know is a typing error.
 var systemVariable = regexp.MustCompile(`^(autocommit|[a-z0-9]+(_[a-z0-9]+)+)$`)
 
-// Table returns the table that a URL or DSN names, for Schema.
+// Table returns the name of the lease table that a URL or DSN selects with its table parameter, or
+// [DefaultTable] if there is no such parameter. Pass the result to [Schema]. Table does not connect
+// to the server. It returns an error if urlOrDSN or the table name is not valid.
 func Table(urlOrDSN string) (string, error) {
 	a, err := parseAddress(urlOrDSN)
 	if err != nil {

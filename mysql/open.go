@@ -25,29 +25,30 @@ const (
 	maxRefreshInterval = 10 * time.Second
 )
 
-// New returns a cluster in the database of a pool of go-sql-driver/mysql. Its leases are in a
-// table, DefaultTable if empty; other tables are other clusters.
+// New returns a cluster that uses db, the program's own pool of go-sql-driver/mysql connections.
+// The leases are stored in the named table, or in [DefaultTable] if table is empty. Nodes that use
+// different tables form different clusters.
 //
-// The cluster reserves one connection of the pool, and returns it with its settings unchanged. Raise
-// SetMaxOpenConns by one for each cluster. Close the cluster before the pool; the cluster does not
-// close it.
+// The cluster reserves one connection of the pool, and gives it back with its settings unchanged.
+// Raise SetMaxOpenConns by one for each cluster. Close the cluster before the pool; the cluster
+// does not close the pool.
 //
 // A shared pool has limits that [Open] avoids:
 //   - If MaxOpenConns is 1 or 2, or once the pool has freed no connection for five TTLs, the node
-//     only borrows a connection for each poll and each write. Leases then expire while the program
-//     holds all connections. Behind a balancer for Galera or Group Replication, such a node also
-//     keeps changing servers, which pauses new leases.
+//     reserves no connection, and borrows a connection for each poll and each write. Leases then
+//     expire while the program holds all connections. Behind a load balancer for Galera or Group
+//     Replication, such a node also keeps changing servers, which pauses new leases.
 //   - After a fail-over, the node needs a working connection from the pool. Give your queries
-//     deadlines, so that they cannot fill it while they hang. Set SetConnMaxIdleTime, because each
-//     stale connection costs the node a retry.
-//   - If half of the pool is in use, a proxy that accepts connections without a server can delay
-//     the node by up to a minute or a TTL.
-//   - Never return a connection with an open transaction, as db.Exec("BEGIN") does. The node's
-//     statements would become part of that transaction.
-//   - Logins do not pause after a rejected client certificate, so the host can soon reach
-//     max_connect_errors.
-//   - On MySQL 5.7, add lock_wait_timeout=2 to the DSN. Otherwise each abandoned read keeps its
-//     connection on the server for as long as the table is locked.
+//     deadlines, so that hanging queries cannot fill the pool. Call SetConnMaxIdleTime, because
+//     each stale connection costs the node a retry.
+//   - If half of the pool is in use, a proxy that accepts connections while it has no server behind
+//     it can delay the node's recovery by up to a minute or a TTL.
+//   - Never return a connection to the pool with an open transaction, as db.Exec("BEGIN") does,
+//     because the node's statements would become part of that transaction.
+//   - The node does not pause its login attempts when the server rejects a client certificate, so
+//     the host can soon reach max_connect_errors and be blocked.
+//   - On MySQL 5.7, add lock_wait_timeout=2 to the DSN. Otherwise each read that the node abandons
+//     keeps its connection open on the server for as long as the table is locked.
 func New(db *sql.DB, table string, opts ...store.Option) (*store.Cluster, error) {
 	if db == nil {
 		return nil, errors.New("the *sql.DB is nil")
@@ -61,14 +62,17 @@ func New(db *sql.DB, table string, opts ...store.Option) (*store.Cluster, error)
 	return store.New(store.NewPoller(s, o.PollInterval), o)
 }
 
-// Open returns the cluster of a URL, or of a DSN of go-sql-driver/mysql, with a pool of its own:
+// Open returns the cluster that a URL or a DSN of go-sql-driver/mysql names. The cluster has its
+// own connection pool. The two forms are:
 //
 //	mysql://USER:PASSWORD@HOST:PORT/DATABASE?name=N&ttl=12s&poll=250ms&table=T
 //	USER:PASSWORD@tcp(HOST:PORT)/DATABASE?name=N
 //
-// The scheme may also be mariadb. docs/reference/urls.md lists the other parameters. An option overrides
-// what the URL says. An error is a bad URL or option: nothing is sent to the server before the
-// first call.
+// The scheme may also be mariadb. docs/reference/urls.md lists the other parameters. An option
+// overrides the corresponding parameter of the URL.
+//
+// Open does not connect; the cluster connects when it is first used. So an error means that the
+// URL, a file that it names, or an option is not valid.
 func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	c, err := parseConfig(url)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"highlander/store"
 )
 
-// DefaultTable is the table of the leases if none is named.
+// DefaultTable is the name of the table that stores the leases, unless another name is given.
 const DefaultTable = "highlander_records"
 
 // The columns are binary, so that no character set converts a value and no collation makes two
@@ -75,9 +75,10 @@ func tableNamed(name string) (tableName, error) {
 // String returns the quoted name.
 func (t tableName) String() string { return "`" + strings.ReplaceAll(string(t), "`", "``") + "`" }
 
-// Schema returns the SQL that creates a table of leases, DefaultTable if table is empty. The first
-// Acquire runs it, unless store.WithoutCreate or create=false forbids that. An administrator can
-// run it instead, and grant the rights that docs/clusters/mysql.md lists.
+// Schema returns the SQL that creates the lease table with the given name, or [DefaultTable] if
+// table is empty. The first Acquire runs this SQL, unless [store.WithoutCreate] or create=false in
+// the URL forbids that. An administrator can run it instead, and grant the privileges that
+// docs/clusters/mysql.md lists.
 func Schema(table string) string {
 	return fmt.Sprintf(createTable+";\n", tableName(cmp.Or(table, DefaultTable)))
 }

@@ -22,9 +22,9 @@ import (
 // DefaultBucket is the bucket that has the leases if none is named.
 const DefaultBucket = "highlander"
 
-// DefaultTTL is how long a lease lasts without renewal, unless the URL or an option says
-// otherwise. It lets a child with the default Shutdown run through an election, which takes up
-// to 9 s.
+// DefaultTTL is how long a lease lasts without renewal, unless the URL or an option says otherwise.
+// It is long enough for a child with the default Shutdown to keep running while the NATS servers
+// elect a new leader, which takes up to 9 s.
 const DefaultTTL = 18 * time.Second
 
 // New returns a cluster that connects with these options, such as

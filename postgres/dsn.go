@@ -45,7 +45,7 @@ var (
 func IsDSN(s string) bool { return clusterurl.IsPostgresDSN(s) }
 
 // Redacted returns the server and the database of a connection string as a URL, without the user,
-// the password and the parameters. It returns "postgres://" for one that it cannot parse.
+// the password and the parameters. It returns "postgres://" if it cannot parse the string.
 func Redacted(url string) string {
 	d, err := parseDSN(url)
 	if err != nil {

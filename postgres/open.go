@@ -84,21 +84,24 @@ func New(pool *pgxpool.Pool, schema string, opts ...store.Option) (*store.Cluste
 	return open(c, schema, store.Options{}.With(opts...))
 }
 
-// NewDB returns a cluster at the database of db, with its table in a schema, DefaultSchema if
-// empty. The driver may be lib/pq or pgx's stdlib, also under GORM or sqlx.
+// NewDB returns a cluster that uses db, the program's own connection pool. The lease table is in
+// the named schema, or in [DefaultSchema] if schema is empty. The driver may be lib/pq or pgx's
+// stdlib, also when db comes from GORM or sqlx.
 //
-// The cluster polls, as database/sql has no notifications. It reserves one connection of db until
-// it is closed, so that renewals do not wait for the program's queries. Raise SetMaxOpenConns by
-// one for each cluster; a pool of one connection is refused. Close the cluster before db.
+// The cluster polls for changes, because database/sql does not support notifications. It reserves
+// one connection of db until the cluster is closed, so that renewals do not wait for the program's
+// queries. Raise SetMaxOpenConns by one for each cluster; NewDB returns an error if the limit is
+// one connection. Close the cluster before db.
 //
-// After a fail-over, the node needs a working connection from db, so it can recover later than
-// with [Open]:
-//   - Give your queries deadlines, so that they cannot fill the pool while they hang.
-//   - Set SetConnMaxIdleTime, because each stale connection costs the node a retry.
-//   - If half of the pool is in use, a proxy that accepts connections without a server can delay
-//     the node by up to a minute or a TTL.
-//   - With lib/pq, pass pq.NewConnector to sql.OpenDB. The dials of sql.Open cannot be cancelled,
-//     and add up to 10 s. A server that accepts connections and hangs can add a TTL or more.
+// After a fail-over, the node needs a working connection from db, so it may take longer to recover
+// than with [Open]:
+//   - Give your queries deadlines, so that hanging queries cannot fill the pool.
+//   - Call SetConnMaxIdleTime, because each stale connection costs the node a retry.
+//   - If half of the pool is in use, a proxy that accepts connections while it has no server behind
+//     it can delay the recovery by up to a minute or a TTL.
+//   - With lib/pq, create db by passing pq.NewConnector to sql.OpenDB. With sql.Open, connection
+//     attempts cannot be cancelled, which delays the recovery by up to 10 s. A server that accepts
+//     connections and then hangs can delay it by a TTL or more.
 func NewDB(db *sql.DB, schema string, opts ...store.Option) (*store.Cluster, error) {
 	if db == nil {
 		return nil, errors.New("the database is nil")

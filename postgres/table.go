@@ -84,8 +84,9 @@ func Schema(schema string) string {
 	return t.sql(createSchema+createTable) + t.grantBackupsSQL()
 }
 
-// SchemaFor returns Schema for the schema that a connection string of Open names. It does not
-// connect.
+// SchemaFor is like [Schema], but takes the name of the schema from a connection string that [Open]
+// accepts. It does not connect to the server. It returns an error if the connection string or the
+// name of the schema is not valid.
 func SchemaFor(url string) (string, error) {
 	parsed, err := parseDSN(url)
 	if err != nil {

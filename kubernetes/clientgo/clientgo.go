@@ -1,8 +1,9 @@
-// Package clientgo moves a program from client-go's leader election to Highlander by rolling
-// deploys, without two leaders.
+// Package clientgo migrates a program from client-go's leader election to Highlander with rolling
+// deploys, so that there are never two leaders.
 //
-// Replicas that use client-go and replicas that use Highlander do not see each other. Deploy
-// one release between them that holds both locks: see [Hold], and docs/go/client-go.md.
+// Replicas that use client-go and replicas that use Highlander do not see each other. So first
+// deploy an intermediate version of the program that holds both locks: see [Hold], and
+// docs/go/client-go.md.
 package clientgo
 
 import (
@@ -22,17 +23,18 @@ import (
 // releaseTimeout limits the release of the lock, which counts towards the child's Shutdown.
 const releaseTimeout = time.Second
 
-// Hold returns spec with a Service that runs only while this replica also holds lock. lock and
-// leaseDuration are the Lock and the LeaseDuration of the program's
-// leaderelection.LeaderElectionConfig. The identity of lock must be unique among the replicas,
-// and nothing else in the program may use lock.
+// Hold returns a copy of spec whose Service runs only while this replica also holds lock. Pass the
+// Lock and the LeaseDuration of the program's [leaderelection.LeaderElectionConfig] as lock and
+// leaseDuration. The identity of lock must be unique among the replicas, and nothing else in the
+// program may use lock.
 //
-// The node that has Highlander's lease waits for lock, runs the child, and releases lock after the
-// child has returned. If lock cannot be renewed, the child is stopped with the cause
-// highlander.ErrLeaseLost, spec.Shutdown before another replica may take lock. It runs again
-// when this node has lock again.
+// The node that holds Highlander's lease waits for lock, runs the child, and releases lock after
+// the child has returned. If lock cannot be renewed, the child is told to stop with a cause that
+// matches [highlander.ErrLeaseLost], early enough that it has spec.Shutdown to return before
+// another replica may take lock. The child runs again when this node has regained lock.
 //
-// An error is a bad argument, such as a spec.Shutdown that does not fit into leaseDuration.
+// Hold returns an error only for an invalid argument. leaseDuration must be a whole number of
+// seconds, at least 3 seconds, and at least twice spec.Shutdown.
 func Hold(spec highlander.ChildSpec, lock resourcelock.Interface, leaseDuration time.Duration) (highlander.ChildSpec, error) {
 	shutdown := cmp.Or(spec.Shutdown, highlander.DefaultShutdown)
 	switch {
