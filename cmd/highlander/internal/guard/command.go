@@ -87,10 +87,10 @@ var (
 
 // hangError describes a start that has not finished. It matches [ErrGuardDied], because such a start is
 // ended by killing the guard.
-type hangError struct{ place string }
+type hangError struct{ path string }
 
 func (e hangError) Error() string {
-	return fmt.Sprintf("the start of the command hung for %v at %s; check that file system", startGrace, e.place)
+	return fmt.Sprintf("the start of the command hung for %v at %s; check that file system", startGrace, e.path)
 }
 
 func (hangError) Is(target error) bool { return target == ErrGuardDied }

@@ -15,15 +15,15 @@ import (
 // Options.Inherited. Other programs that it starts no longer get them. Call it once, before Start.
 func ClaimInherited() map[int]*os.File {
 	files := map[int]*os.File{}
-	for _, fd := range keepFromChildren() {
+	for _, fd := range markInheritedCloseOnExec() {
 		files[fd] = os.NewFile(uintptr(fd), "descriptor "+strconv.Itoa(fd))
 	}
 	return files
 }
 
-// keepFromChildren sets close-on-exec on the descriptors above 2 that lack it, and returns them.
+// markInheritedCloseOnExec sets close-on-exec on the descriptors above 2 that lack it, and returns them.
 // Go sets the flag on all that it opens, so these were inherited.
-func keepFromChildren() (inherited []int) {
+func markInheritedCloseOnExec() (inherited []int) {
 	claim := func(fd int) {
 		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
 		if err == nil && flags&unix.FD_CLOEXEC == 0 {

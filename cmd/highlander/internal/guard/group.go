@@ -18,51 +18,53 @@ const maxGuards = 8
 // In an embedded cluster, each guard keeps the port open. On a server, each keeps a pipe open in the
 // same way, and one more guard, which runs no command, ends the session when that pipe has closed.
 type Group struct {
-	members *guardSet
-	keeper  *Client // nil without a session
+	commandGuards *guardSet
+	sessionGuard  *Client // nil without a session
 }
 
 // StartGroup returns a group for the Port or the Session of opts. It takes over Port.
 func StartGroup(opts Options) (*Group, error) {
 	adoptOrphans(opts.Logger)
 	port := opts.Port
-	var keepersEnd *os.File
+	var sessionGuardsEnd *os.File
 	var err error
 	if opts.Session.Server != "" {
-		if keepersEnd, port, err = os.Pipe(); err != nil {
+		if sessionGuardsEnd, port, err = os.Pipe(); err != nil {
 			return nil, err
 		}
 	}
 
 	// The caller logs the start and the end of a run.
-	members, err := newGuardSet(Options{Logger: slog.New(slog.DiscardHandler), Port: port}, maxGuards)
+	commandGuards, err := newGuardSet(Options{Logger: slog.New(slog.DiscardHandler), Port: port}, maxGuards)
 	if err != nil {
-		_ = keepersEnd.Close() // it may be nil
+		_ = sessionGuardsEnd.Close() // it may be nil
 		return nil, err
 	}
-	if keepersEnd == nil {
-		return &Group{members: members}, nil
+	if sessionGuardsEnd == nil {
+		return &Group{commandGuards: commandGuards}, nil
 	}
 
 	opts.Session.AfterGroup = true
-	keeper, err := startClient(Options{Logger: opts.Logger, Session: opts.Session, Port: keepersEnd})
+	sessionGuard, err := startClient(Options{Logger: opts.Logger, Session: opts.Session, Port: sessionGuardsEnd})
 	if err != nil {
-		members.close()
+		commandGuards.close()
 		return nil, err
 	}
-	members.life = keeper.life
-	return &Group{members: members, keeper: keeper}, nil
+	commandGuards.life = sessionGuard.life
+	return &Group{commandGuards: commandGuards, sessionGuard: sessionGuard}, nil
 }
 
 // Run runs a task, and may be called concurrently. It is like [Client.Run], except that with
 // Task.Background, what the main process leaves behind is not stopped until ctx ends, and that daemons
 // may outlast ctx.
-func (g *Group) Run(ctx context.Context, task Task) (Exit, error) { return g.members.run(ctx, task) }
+func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
+	return g.commandGuards.run(ctx, task)
+}
 
 // Close ends the group. Call it after the last Run has returned.
 func (g *Group) Close() {
-	if g.keeper != nil {
-		g.keeper.Close()
+	if g.sessionGuard != nil {
+		g.sessionGuard.Close()
 	}
-	g.members.close()
+	g.commandGuards.close()
 }

@@ -17,18 +17,18 @@ func TestGroupEndsTheSessionAfterItsLastGuard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer group.keeper.life.Close()
+	defer group.sessionGuard.life.Close()
 	defer group.Close()
-	member, err := group.members.choose()
+	member, err := group.commandGuards.choose()
 	if err != nil {
 		t.Fatal(err)
 	}
 	member.awaitReady()
 
 	// To the keeper this is the death of highlander. The member lives on, as if its command did.
-	_ = syscall.Shutdown(group.keeper.all()[0].orders.socket, syscall.SHUT_WR)
-	_ = group.keeper.opts.Port.Close()
-	_ = group.members.opts.Port.Close()
+	_ = syscall.Shutdown(group.sessionGuard.all()[0].orders.socket, syscall.SHUT_WR)
+	_ = group.sessionGuard.opts.Port.Close()
+	_ = group.commandGuards.opts.Port.Close()
 	time.Sleep(300 * time.Millisecond) // time to do the wrong thing
 	s.mustHaveHeardNothing(t)
 
@@ -44,7 +44,7 @@ func TestGroupStartsNothingIfTheDeadlinePassesWhileTheGuardStarts(t *testing.T) 
 	}
 	defer group.Close()
 
-	guards.Lock() // holds up the start
+	liveGuards.Lock() // holds up the start
 	calls := 0
 	_, err = group.Run(t.Context(), Task{Command: newListener(t).command(t, "exit:0"), Deadline: func() time.Time {
 		switch calls++; calls {
@@ -52,7 +52,7 @@ func TestGroupStartsNothingIfTheDeadlinePassesWhileTheGuardStarts(t *testing.T) 
 			return time.Now().Add(guardproc.CheckInterval)
 		case 2:
 			time.Sleep(guardproc.CheckInterval) // highlander is frozen
-			guards.Unlock()
+			liveGuards.Unlock()
 		}
 		return inAnHour()
 	}})
@@ -66,17 +66,17 @@ func TestGroupSharesGuardsOnlyAtItsLimit(t *testing.T) {
 	suite.Must(t, err)
 	t.Cleanup(group.Close)
 	for range 3 {
-		want(t, await(t, startJob(t, group.members, 0, "exit:3").ended), 3, nil)
+		want(t, await(t, startJob(t, group.commandGuards, 0, "exit:3").ended), 3, nil)
 	}
-	if n := len(group.members.all()); n != 1 {
+	if n := len(group.commandGuards.all()); n != 1 {
 		t.Errorf("three runs in a row have started %d guards", n)
 	}
 
 	for perGuard := 1; perGuard <= 2; perGuard++ {
 		for range maxGuards {
-			startJob(t, group.members, 1, "join", "hold")
+			startJob(t, group.commandGuards, 1, "join", "hold")
 		}
-		for _, p := range group.members.all() {
+		for _, p := range group.commandGuards.all() {
 			if started := p.runs.load().running; started != perGuard {
 				t.Errorf("a guard has %d runs, want %d", started, perGuard)
 			}
@@ -89,9 +89,9 @@ func TestDaemonsDoNotUseUpTheGuards(t *testing.T) {
 	suite.Must(t, err)
 	t.Cleanup(group.Close)
 	for range maxGuards + 1 {
-		startDaemon(t, group.members)
+		startDaemon(t, group.commandGuards)
 	}
-	if n := len(group.members.all()); n != 1 {
+	if n := len(group.commandGuards.all()); n != 1 {
 		t.Errorf("runs in a row have started %d guards", n)
 	}
 }

@@ -31,18 +31,18 @@ func adoptOrphans(log *slog.Logger) {
 	}
 }
 
-// killCommand kills the cgroup of a command whose guard has died, and its session unless endOrphans
+// killCommand kills the cgroup of a command whose guard has died, and its session unless killOrphans
 // will find that.
-func killCommand(group int, c guardproc.Cgroup) {
+func killCommand(mainPID int, c guardproc.Cgroup) {
 	c.Kill()
 	if becomeSubreaper() != nil {
-		killMembers(group)
+		killMembers(mainPID)
 	}
 }
 
-// endOrphans kills the processes that a dead guard has left behind, which become children of this
+// killOrphans kills the processes that a dead guard has left behind, which become children of this
 // process. It waits for no single one, since that may outlive SIGKILL and would spare the others.
-func endOrphans() {
+func killOrphans() {
 	pauses := retry.Backoff{First: time.Millisecond, Max: guardproc.CheckInterval}
 	for left := orphans(); len(left) > 0; left = orphans() {
 		for _, p := range left {
@@ -57,7 +57,7 @@ func endOrphans() {
 	}
 }
 
-// survivors names the processes for which endOrphans waits.
+// survivors names the processes for which killOrphans waits.
 func survivors() (left []guardproc.Process) {
 	for _, p := range orphans() {
 		left = append(left, guardproc.Process{PID: p.PID, Name: p.Name})
@@ -68,7 +68,7 @@ func survivors() (left []guardproc.Process) {
 // orphans returns the children of this process that are neither guards nor in its own session.
 func orphans() []proc.Process {
 	session, _ := unix.Getsid(0) // it cannot fail for this process itself
-	guards.Lock()
-	defer guards.Unlock()
-	return slices.DeleteFunc(proc.Children(os.Getpid()), func(p proc.Process) bool { return p.Session == session || guards.pids[p.PID] })
+	liveGuards.Lock()
+	defer liveGuards.Unlock()
+	return slices.DeleteFunc(proc.Children(os.Getpid()), func(p proc.Process) bool { return p.Session == session || liveGuards.pids[p.PID] })
 }

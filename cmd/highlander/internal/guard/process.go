@@ -16,9 +16,9 @@ import (
 	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
-// guards has the PIDs of the guards of all Clients, which endOrphans must not mistake for orphans.
+// guards has the PIDs of the guards of all Clients, which killOrphans must not mistake for orphans.
 // The lock is held while a guard is started.
-var guards = struct {
+var liveGuards = struct {
 	sync.Mutex
 	pids map[int]bool
 }{pids: map[int]bool{}}
@@ -110,7 +110,7 @@ func spawn(opts Options, orders *os.File) (*exec.Cmd, *os.File, error) {
 		return nil, nil, err
 	}
 	defer func() { _ = guardsEnd.Close() }()
-	keepFromChildren()
+	markInheritedCloseOnExec()
 
 	cmd := exec.Command(guardproc.Self())
 	cmd.Args = []string{os.Args[0], guardproc.GuardMode}
@@ -135,19 +135,19 @@ func spawn(opts Options, orders *os.File) (*exec.Cmd, *os.File, error) {
 }
 
 func startRegistered(guard *exec.Cmd) error {
-	guards.Lock()
-	defer guards.Unlock()
+	liveGuards.Lock()
+	defer liveGuards.Unlock()
 	if err := guard.Start(); err != nil {
 		return err
 	}
-	guards.pids[guard.Process.Pid] = true
+	liveGuards.pids[guard.Process.Pid] = true
 	return nil
 }
 
 func unregister(pid int) {
-	guards.Lock()
-	defer guards.Unlock()
-	delete(guards.pids, pid)
+	liveGuards.Lock()
+	defer liveGuards.Unlock()
+	delete(liveGuards.pids, pid)
 }
 
 // awaitReady waits until the guard reads orders, or has died.
@@ -172,6 +172,6 @@ func (p *guardProcess) cleanUp() error {
 	if p.spawnErr != nil {
 		return p.spawnErr
 	}
-	p.cleaned.Do(endOrphans)
+	p.cleaned.Do(killOrphans)
 	return ErrGuardDied
 }

@@ -17,9 +17,9 @@ const (
 	stopGrace   = 5 * time.Second // how long after Command.Shutdown the command may take to be gone
 	stuckRepeat = 3 * time.Second // how often a run that is stuck is reported
 
-	// stragglerTime is how long processes may outlast the main process without counting as
+	// backgroundDelay is how long processes may outlast the main process without counting as
 	// background processes. The reader of a process substitution is one that does.
-	stragglerTime = 100 * time.Millisecond
+	backgroundDelay = 100 * time.Millisecond
 )
 
 // commandRun follows one command, from the order to start it until nothing of it is left. The
@@ -40,15 +40,15 @@ type commandRun struct {
 	log      *slog.Logger // of the start and the end; see also Task.Logger
 	deadline *deadline
 
-	phase phase
-	group int  // the command's process group; 0 until it has started
-	exit  Exit // of the main process
+	phase   phase
+	mainPID int  // the command's process group; 0 until it has started
+	exit    Exit // of the main process
 
-	detached bool                // only daemons are left
-	daemons  []guardproc.Process // those that were left then, until the guard names the ones that it ends
-	place    string              // for which the start waits, as last reported
-	hang     error               // set while the start is overdue
-	stuck    stuckReport
+	detached    bool                // only daemons are left
+	daemons     []guardproc.Process // those that were left then, until the guard names the ones that it ends
+	blockedPath string              // for which the start waits, as last reported
+	hangErr     error               // set while the start is overdue
+	stuck       stuckReport
 
 	startDue      <-chan time.Time // nil once the command has started
 	reportDue     <-chan time.Time // nil while the guard owes no report
@@ -94,15 +94,15 @@ func (r *commandRun) advance(next phase) {
 // startMessage returns the order to start the command. For paths and lifeLink, see [guardproc.Message].
 func (r *commandRun) startMessage(paths []string, lifeLink string) guardproc.Message {
 	return guardproc.Message{
-		Kind:     guardproc.MsgStart,
-		Run:      r.id,
-		Command:  r.task.Command,
-		Paths:    paths,
-		Keep:     r.keepsBackground(),
-		Detaches: r.task.Daemons != nil && r.task.Daemons.Allowed,
-		Cgroup:   r.cgroup,
-		LifeLink: lifeLink,
-		Deadline: r.deadline.get(),
+		Kind:           guardproc.MsgStart,
+		Run:            r.id,
+		Command:        r.task.Command,
+		Paths:          paths,
+		KeepBackground: r.keepsBackground(),
+		AllowDaemons:   r.task.Daemons != nil && r.task.Daemons.Allowed,
+		Cgroup:         r.cgroup,
+		LifeLink:       lifeLink,
+		Deadline:       r.deadline.get(),
 	}
 }
 
@@ -111,7 +111,7 @@ func (r *commandRun) keepsBackground() bool { return r.task.Background != nil }
 
 // wait handles events until nothing of the command is left. Its results are those of [Client.Run].
 func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message) (Exit, error) {
-	r.stuck = stuckReport{child: ctx, logger: r.task.Logger}
+	r.stuck = stuckReport{ctx: ctx, logger: r.task.Logger}
 	defer r.stuck.clear()
 
 	stop := ctx.Done()
@@ -122,11 +122,11 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 			case !alive:
 				return r.onGuardDied()
 			case m.Kind == guardproc.MsgHanging:
-				r.place = m.Place
+				r.blockedPath = m.BlockedPath
 			case m.Kind == guardproc.MsgStarted:
 				r.onStarted(m.PID)
 			case m.Kind == guardproc.MsgExited:
-				r.onExited(m.Exit, m.Others)
+				r.onExited(m.Exit, m.OthersLeft)
 			case m.Kind == guardproc.MsgDetached:
 				ctx = r.onDetached(ctx, m.Processes)
 				stop = ctx.Done()
@@ -156,9 +156,9 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 
 // onStarted handles the report that the main process runs.
 func (r *commandRun) onStarted(pid int) {
-	r.startDue, r.hang = nil, nil
+	r.startDue, r.hangErr = nil, nil
 	r.stuck.clear()
-	r.group = pid
+	r.mainPID = pid
 	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL} // in case the guard dies
 	r.log.Info("command started", "pid", pid, "command", r.task.Command.Args)
 	if r.task.Started != nil {
@@ -174,7 +174,7 @@ func (r *commandRun) onExited(exit Exit, others bool) {
 		return
 	}
 	if r.keepsBackground() {
-		r.backgroundDue = time.After(stragglerTime)
+		r.backgroundDue = time.After(backgroundDelay)
 	} else {
 		r.log.Info("ending what the command left behind", "grace", r.task.Command.Shutdown)
 	}
@@ -228,8 +228,8 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 		r.task.Logger.Warn("the guard has died, and the daemons of a run were killed", "daemons", fmt.Sprint(r.daemons))
 	}
 	switch {
-	case r.hang != nil: // first, since a killed guard that takes long to die gets no deadlines
-		return r.exit, r.hang
+	case r.hangErr != nil: // first, since a killed guard that takes long to die gets no deadlines
+		return r.exit, r.hangErr
 	case r.deadline.passed():
 		return r.exit, ErrDeadline
 	}
@@ -241,7 +241,7 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 func (r *commandRun) cleanUp() error {
 	done := make(chan error)
 	go func() {
-		killCommand(r.group, r.cgroup)
+		killCommand(r.mainPID, r.cgroup)
 		done <- r.guard.cleanUp()
 	}()
 	for {
@@ -250,8 +250,8 @@ func (r *commandRun) cleanUp() error {
 			return err
 		case <-time.After(stuckRepeat):
 		}
-		if r.hang != nil {
-			r.stuck.show(r.hang)
+		if r.hangErr != nil {
+			r.stuck.show(r.hangErr)
 		} else if left := survivors(); len(left) > 0 {
 			r.stuck.show(guardproc.SurvivorsError(left))
 		}
@@ -262,7 +262,7 @@ func (r *commandRun) cleanUp() error {
 func (r *commandRun) onStop(cause error) {
 	order := guardproc.Message{Kind: guardproc.MsgStop, Run: r.id}
 	if r.detached {
-		order.Kind, order.OwnOnly = guardproc.MsgStopDaemons, r.task.Daemons == nil || r.task.Daemons.KeepsLease(cause)
+		order.Kind, order.SpareShared = guardproc.MsgStopDaemons, r.task.Daemons == nil || r.task.Daemons.KeepsLease(cause)
 	}
 	r.guard.send(order)
 	r.advance(stopping)
@@ -282,11 +282,11 @@ func (r *commandRun) onBackgroundDue(ctx context.Context) {
 func (r *commandRun) onStartOverdue() {
 	r.startDue = time.After(stuckRepeat)
 	switch {
-	case r.hang != nil:
-		r.stuck.show(r.hang)
-	case r.place != "":
-		r.hang = hangError{r.place}
-		r.stuck.log(r.hang) // the status gets the result of the run, unless that does not come
+	case r.hangErr != nil:
+		r.stuck.show(r.hangErr)
+	case r.blockedPath != "":
+		r.hangErr = hangError{r.blockedPath}
+		r.stuck.log(r.hangErr) // the status gets the result of the run, unless that does not come
 		if r.task.Hanging != nil {
 			r.task.Hanging()
 		}
@@ -298,7 +298,7 @@ func (r *commandRun) onStartOverdue() {
 
 // onReportOverdue kills the guard, which may be frozen. onGuardDied follows.
 func (r *commandRun) onReportOverdue() {
-	if r.hang == nil { // otherwise the log says what is wrong
+	if r.hangErr == nil { // otherwise the log says what is wrong
 		r.task.Logger.Warn("killing guard and command: the guard has not reported in time")
 	}
 	r.guard.kill()

@@ -91,7 +91,7 @@ func TestStartThatHangsBesideOtherCommandsShowsInTheStatusUntilItSucceeds(t *tes
 	synctest.Test(t, func(t *testing.T) {
 		r, g := startFakeRun()
 		g.shared = true
-		g.reports <- guardproc.Message{Kind: guardproc.MsgHanging, Place: "/home/app"}
+		g.reports <- guardproc.Message{Kind: guardproc.MsgHanging, BlockedPath: "/home/app"}
 		holder := newFakeHolder()
 		go func() {
 			defer close(g.reports)
@@ -113,7 +113,7 @@ func TestStartThatHangsIsReportedThoughItsGuardDoesNotDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, g := startFakeRun()
 		g.unkillable = true
-		g.reports <- guardproc.Message{Kind: guardproc.MsgHanging, Place: "/home/app"}
+		g.reports <- guardproc.Message{Kind: guardproc.MsgHanging, BlockedPath: "/home/app"}
 		holder, calls := newFakeHolder(), 0
 		r.task.Hanging = func() { calls++ }
 		time.AfterFunc(time.Minute+time.Second, func() {

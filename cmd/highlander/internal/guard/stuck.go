@@ -11,7 +11,7 @@ import (
 
 // stuckReport shows why a run can neither go on nor end, in the log and in the status of its id.
 type stuckReport struct {
-	child         context.Context // of the lease's child
+	ctx           context.Context // of the lease's child
 	logger        *slog.Logger
 	logged, shown bool
 }
@@ -29,12 +29,12 @@ func (s *stuckReport) log(err error) {
 func (s *stuckReport) show(err error) {
 	s.log(err)
 	s.shown = true
-	hooks.SetStuck(s.child, err)
+	hooks.SetStuck(s.ctx, err)
 }
 
 func (s *stuckReport) clear() {
 	if s.shown {
-		hooks.SetStuck(s.child, nil)
+		hooks.SetStuck(s.ctx, nil)
 	}
 	s.logged, s.shown = false, false
 }

@@ -30,8 +30,8 @@ func maySignalOthers() bool                   { return os.Geteuid() == 0 }
 
 // Only Linux has subreapers, which inherit orphans.
 func adoptOrphans(*slog.Logger)      {}
-func endOrphans()                    {}
+func killOrphans()                   {}
 func survivors() []guardproc.Process { return nil }
 
 // killCommand ends the process group of a command whose guard has died.
-func killCommand(group int, _ guardproc.Cgroup) { killMembers(group) }
+func killCommand(mainPID int, _ guardproc.Cgroup) { killMembers(mainPID) }

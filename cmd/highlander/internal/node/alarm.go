@@ -184,16 +184,16 @@ func (a *Alarm) run(args, env []string) error {
 
 	ctx, cancel := context.WithTimeoutCause(a.ctx, a.timeout, a.timedOut())
 	defer cancel()
-	exit, said, err := check.runWith(ctx, env)
+	exit, lastLine, err := check.runWith(ctx, env)
 	switch {
 	case err != nil:
 		return err
 	case exit.Code == 0:
 		return nil
-	case said == "":
+	case lastLine == "":
 		return exit
 	}
-	return fmt.Errorf("%w: %s", exit, said)
+	return fmt.Errorf("%w: %s", exit, lastLine)
 }
 
 func (a *Alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a.timeout) }

@@ -131,13 +131,13 @@ func allOf(checks []func(context.Context) error) func(context.Context) error {
 // shared returns a check whose concurrent calls get the result of one run. Each job of a crontab without
 // a name calls the check, and they would time out if they took turns.
 func shared(check func(context.Context) error) func(context.Context) error {
-	turn := make(chan struct{}, 1)
+	running := make(chan struct{}, 1)
 	var last atomic.Pointer[error]
 	return func(ctx context.Context) error {
 		before := last.Load()
 		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
+		case running <- struct{}{}:
+			defer func() { <-running }()
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -59,34 +59,34 @@ func (c *commandCheck) run(ctx context.Context) error {
 		lease = c.standby
 	}
 
-	exit, said, err := c.runWith(ctx, leaseEnviron(lease))
+	exit, lastLine, err := c.runWith(ctx, leaseEnviron(lease))
 	switch {
 	case err != nil:
 		return err
 	case exit.Code == 0:
 		return nil
-	case said == "":
+	case lastLine == "":
 		return fmt.Errorf("the check exited with code %d", exit.Code)
 	}
-	return fmt.Errorf("the check exited with code %d: %s", exit.Code, said)
+	return fmt.Errorf("the check exited with code %d: %s", exit.Code, lastLine)
 }
 
 // runWith runs the command in an environment, and returns its exit and the last line of its output.
 // Calls must not overlap.
-func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Exit, said string, err error) {
+func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Exit, lastLine string, err error) {
 	command := c.command
 	command.Env = env
 	deadline, _ := ctx.Deadline()
 
 	c.output.BeginRun()
 	exit, err = c.guard.Run(ctx, command, func() time.Time { return deadline })
-	said = lastLineOf(c.output.Tail())
+	lastLine = lastLineOf(c.output.Tail())
 	wasStopped := err == nil && exit.Code != 0 && ctx.Err() != nil
 	if wasStopped || errors.Is(err, guard.ErrDeadline) {
 		<-ctx.Done() // which is due, too, and whose cause names the time-out
 		err = context.Cause(ctx)
 	}
-	return exit, said, err
+	return exit, lastLine, err
 }
 
 func (c *commandCheck) close() {

@@ -45,17 +45,17 @@ func receive(socket int, data, control []byte, flags int) (n int, fds []int, tru
 }
 
 // outbox keeps reports until their non-blocking pipe takes them. A frozen highlander reads none.
-type outbox struct {
-	fd        int
-	pending   []byte
-	full      bool // the last flush has left some
-	abandoned bool // highlander has died
+type reportPipe struct {
+	fd             int
+	pending        []byte
+	full           bool // the last flush has left some
+	highlanderDied bool // highlander has died
 }
 
-func (o *outbox) add(m Message) { o.pending = Append(o.pending, m) }
+func (o *reportPipe) add(m Message) { o.pending = Append(o.pending, m) }
 
 // flush writes what the pipe takes. It ignores errors: if highlander is gone, the orders end too.
-func (o *outbox) flush() {
+func (o *reportPipe) flush() {
 	if len(o.pending) > 0 {
 		n, _ := syscall.Write(o.fd, o.pending)
 		o.pending = append(o.pending[:0], o.pending[max(n, 0):]...)

@@ -7,12 +7,12 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// setDaemonsAside sets aside the children that have left the session of the command.
-func (t *tree) setDaemonsAside() {
-	if !t.forest.hasChildren {
+// excludeDaemons sets aside the children that have left the session of the command.
+func (t *tree) excludeDaemons() {
+	if !t.tracker.hasChildren {
 		return
 	}
-	t.forest.list()
+	t.tracker.list()
 	t.children = slices.DeleteFunc(t.children, func(pid int) bool {
 		isDaemon := sessionOf(pid) != t.leader
 		if isDaemon {
@@ -27,10 +27,10 @@ func (t *tree) addDaemon(pid int) {
 	t.sessions[sessionOf(pid)] = roleDaemon
 }
 
-func (t *tree) daemonsAside() []Process { return describe(t.daemons) }
+func (t *tree) excludedDaemons() []Process { return describe(t.daemons) }
 
 func (t *tree) roots() []Process {
-	t.forest.list()
+	t.tracker.list()
 	return describe(t.children)
 }
 
@@ -47,12 +47,12 @@ func (t *tree) detach()         { t.detached = true }
 
 // disownShared leaves the children that may belong to other trees to those.
 func (t *tree) disownShared() {
-	f := t.forest
-	f.list()
+	tr := t.tracker
+	tr.list()
 	t.children = slices.DeleteFunc(t.children, func(pid int) bool {
-		isShared := len(f.owners[pid]) > 1
+		isShared := len(tr.owners[pid]) > 1
 		if isShared {
-			f.owners[pid] = slices.DeleteFunc(f.owners[pid], func(owner *tree) bool { return owner == t })
+			tr.owners[pid] = slices.DeleteFunc(tr.owners[pid], func(owner *tree) bool { return owner == t })
 			delete(t.sessions, sessionOf(pid))
 		}
 		return isShared

@@ -59,9 +59,9 @@ func (s *directSet) processes() []Process {
 }
 
 // These methods are about orphans, which the guard does not inherit.
-func (s *directSet) setDaemonsAside()               {}
+func (s *directSet) excludeDaemons()                {}
 func (s *directSet) roots() []Process               { return nil }
-func (s *directSet) daemonsAside() []Process        { return nil }
+func (s *directSet) excludedDaemons() []Process     { return nil }
 func (s *directSet) includeDaemons()                {}
 func (s *directSet) detach()                        {}
 func (s *directSet) disownShared()                  {}

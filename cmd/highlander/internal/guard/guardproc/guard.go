@@ -23,23 +23,23 @@ const hangInterval = Instant(time.Second)
 type guard struct {
 	orders    orderSocket
 	receiver  Receiver
-	reports   outbox
+	reports   reportPipe
 	session   Session
 	inherited []int       // the numbers that commands expect for the inherited descriptors
 	bootTimer bootTimer   // when to check again
 	pollTimer *time.Timer // takes the place of a bootTimer that cannot be set
 	steps     int         // since the last garbage collection
 
-	runs     []*run // in the order of their arrival
-	tracker  tracker
-	starting *run           // the run that the main thread is starting, or nil
-	hangsAt  Instant        // when to report that start
-	launches chan<- *launch // to the main thread
+	runs         []*run // in the order of their arrival
+	tracker      tracker
+	starting     *run           // the run that the main thread is starting, or nil
+	reportHangAt Instant        // when to report that start
+	launches     chan<- *launch // to the main thread
 }
 
 // serve returns when highlander has died, and all commands are gone.
 func (g *guard) serve(readable <-chan struct{}, children <-chan os.Signal, launched <-chan launchResult) {
-	for g.step(); !g.reports.abandoned || len(g.runs) > 0; g.step() {
+	for g.step(); !g.reports.highlanderDied || len(g.runs) > 0; g.step() {
 		select {
 		case <-readable:
 		case <-children:
@@ -74,7 +74,7 @@ func (g *guard) step() {
 		g.startNext()
 	}
 	if g.starting != nil {
-		next = min(next, g.hangsAt)
+		next = min(next, g.reportHangAt)
 	}
 	if next != never {
 		g.wakeAt(next)
@@ -83,27 +83,27 @@ func (g *guard) step() {
 
 // reportHangingStart tells the runs that have not started what the main thread waits for.
 func (g *guard) reportHangingStart(at Instant) {
-	if g.starting == nil || at < g.hangsAt {
+	if g.starting == nil || at < g.reportHangAt {
 		return
 	}
 
-	g.hangsAt = at + hangInterval
-	place := g.starting.launch.place.Load()
+	g.reportHangAt = at + hangInterval
+	path := g.starting.launch.currentPath.Load()
 	for _, r := range g.runs {
-		if r.launch != nil && place != nil {
-			r.repeat(Message{Kind: MsgHanging, Place: *place})
+		if r.launch != nil && path != nil {
+			r.reportUnlessFull(Message{Kind: MsgHanging, BlockedPath: *path})
 		}
 	}
 }
 
 func (g *guard) readOrders() {
-	for !g.reports.abandoned {
+	for !g.reports.highlanderDied {
 		err := g.receiver.Receive(g.orders.read, g.handle)
 		if err == syscall.EAGAIN {
 			return
 		}
 		if err != nil && err != syscall.EINTR {
-			g.reports.abandoned = true
+			g.reports.highlanderDied = true
 			g.handle(Message{Kind: MsgSignal, Signal: syscall.SIGKILL})
 		}
 	}
@@ -133,7 +133,7 @@ func (g *guard) handle(m Message) {
 		}
 	case MsgStopDaemons:
 		if r := g.find(m.Run); r != nil {
-			r.daemons.ownOnly = m.OwnOnly
+			r.daemons.spareShared = m.SpareShared
 			r.orderStop()
 		}
 	}
@@ -152,7 +152,7 @@ func (g *guard) startNext() {
 	if i := slices.IndexFunc(g.runs, (*run).isWaiting); i >= 0 {
 		r := g.runs[i]
 		r.tree = g.tracker.add(r.id, r.cgroup)
-		g.starting, g.hangsAt = r, Now()+hangInterval
+		g.starting, g.reportHangAt = r, Now()+hangInterval
 		g.launches <- r.launch
 	}
 }

@@ -31,8 +31,8 @@ func guardWithCommand(t *testing.T, deadline Instant) testGuard {
 	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
 	suite.Must(t, err)
 	launches := make(chan *launch, 1)
-	f := &forest{}
-	g := &guard{tracker: f, orders: orderSocket{fd: ends[0]}, reports: outbox{fd: ends[0]}, launches: launches, bootTimer: newBootTimer(), pollTimer: time.NewTimer(time.Hour)}
+	tr := &subreaperTracker{}
+	g := &guard{tracker: tr, orders: orderSocket{fd: ends[0]}, reports: reportPipe{fd: ends[0]}, launches: launches, bootTimer: newBootTimer(), pollTimer: time.NewTimer(time.Hour)}
 	t.Cleanup(func() {
 		for _ = syscall.Close(ends[1]); len(g.runs) > 0; runtime.Gosched() {
 			g.step()
@@ -46,7 +46,7 @@ func guardWithCommand(t *testing.T, deadline Instant) testGuard {
 	result := (<-launches).start()
 	g.onLaunched(result)
 	suite.Must(t, result.err)
-	f.outdated = false // the command is no child of the main thread, so no list would have it
+	tr.listIsStale = false // the command is no child of the main thread, so no list would have it
 	g.step()
 	g.pollTimer.Stop()
 	g.runs[0].deadline = deadline

@@ -38,8 +38,8 @@ const (
 const CheckInterval = 100 * time.Millisecond
 
 func init() {
-	lean := slices.Equal(os.Args[min(1, len(os.Args)):], []string{GuardMode})
-	if !lean && !HasSession() {
+	isGuardWithoutSession := slices.Equal(os.Args[min(1, len(os.Args)):], []string{GuardMode})
+	if !isGuardWithoutSession && !HasSession() {
 		return
 	}
 
@@ -47,7 +47,7 @@ func init() {
 	// The kernel sends the parent-death signal when the thread that forked ends, not
 	// the process: keep main on the main thread. See golang/go#27505.
 	runtime.LockOSThread()
-	if lean {
+	if isGuardWithoutSession {
 		Serve()
 		os.Exit(0)
 	}
@@ -90,7 +90,7 @@ func Serve() Session {
 	launches, launched := make(chan *launch, 1), make(chan launchResult, 1)
 	g := &guard{
 		orders:    orderSocket{fd: fdOrders},
-		reports:   outbox{fd: fdReports},
+		reports:   reportPipe{fd: fdReports},
 		launches:  launches,
 		tracker:   tracker,
 		bootTimer: bootTimer,

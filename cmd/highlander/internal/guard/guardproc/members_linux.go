@@ -9,21 +9,21 @@ import (
 // Members are the processes of a command that can be found without a subreaper. On Linux they are its
 // session, which includes the process groups that programs such as timeout create.
 type Members struct {
-	Leader int // the main process, which need not exist any more
-	known  int // was alive at the last look, and spares reading all of /proc
+	Leader    int // the main process, which need not exist any more
+	lastAlive int // was alive at the last look, and spares reading all of /proc
 }
 
 // Exist reports whether a member may still run. Zombies do not count, because the first process of a
 // container may never reap them.
 func (m *Members) Exist() bool {
-	if p, ok := proc.Read(m.known); ok && p.Session == m.Leader && p.State != 'Z' {
+	if p, ok := proc.Read(m.lastAlive); ok && p.Session == m.Leader && p.State != 'Z' {
 		return true
 	}
 
 	hasZombies := false
 	for _, p := range m.read() {
 		if p.State != 'Z' {
-			m.known = p.PID
+			m.lastAlive = p.PID
 			return true
 		}
 		hasZombies = true

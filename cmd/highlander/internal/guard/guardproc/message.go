@@ -18,25 +18,25 @@ type Message struct {
 	Kind Kind
 	Run  RunID // all but MsgSetup, MsgSignal and MsgReady
 
-	Session   Session        // MsgSetup
-	Inherited []int          // MsgSetup: the numbers that commands expect for the descriptors from fdInherited on
-	Command   Command        // MsgStart
-	Paths     []string       // MsgStart: the directories in which to look for Command.Path; none if that is a path
-	Keep      bool           // MsgStart: what the main process leaves behind keeps running
-	Detaches  bool           // MsgStart: with Keep, a command that succeeds may leave daemons
-	Cgroup    Cgroup         // MsgStart: of the command
-	LifeLink  string         // MsgStart: the command's link to the life file of the node, or ""
-	Deadline  Instant        // MsgStart, MsgDeadline
-	Issued    Instant        // MsgDeadline: when highlander had read Deadline
-	Signal    syscall.Signal // MsgSignal
-	PID       int            // MsgStarted: the command, and its process group
-	Exit      Exit           // MsgExited
-	Others    bool           // MsgExited: processes that the command forked are still there, besides daemons
-	OwnOnly   bool           // MsgStopDaemons: spare the daemons that may belong to another run
-	Place     string         // MsgHanging: the directory or program for which the start waits
-	Processes []Process      // MsgDetached, MsgEnding, MsgSurviving
-	Errno     syscall.Errno  // MsgGone: why it could not be started
-	Expired   bool           // MsgGone: killed at the deadline, or too late to start
+	Session        Session        // MsgSetup
+	Inherited      []int          // MsgSetup: the numbers that commands expect for the descriptors from fdInherited on
+	Command        Command        // MsgStart
+	Paths          []string       // MsgStart: the directories in which to look for Command.Path; none if that is a path
+	KeepBackground bool           // MsgStart: what the main process leaves behind keeps running
+	AllowDaemons   bool           // MsgStart: with Keep, a command that succeeds may leave daemons
+	Cgroup         Cgroup         // MsgStart: of the command
+	LifeLink       string         // MsgStart: the command's link to the life file of the node, or ""
+	Deadline       Instant        // MsgStart, MsgDeadline
+	Issued         Instant        // MsgDeadline: when highlander had read Deadline
+	Signal         syscall.Signal // MsgSignal
+	PID            int            // MsgStarted: the command, and its process group
+	Exit           Exit           // MsgExited
+	OthersLeft     bool           // MsgExited: processes that the command forked are still there, besides daemons
+	SpareShared    bool           // MsgStopDaemons: spare the daemons that may belong to another run
+	BlockedPath    string         // MsgHanging: the directory or program for which the start waits
+	Processes      []Process      // MsgDetached, MsgEnding, MsgSurviving
+	Errno          syscall.Errno  // MsgGone: why it could not be started
+	Expired        bool           // MsgGone: killed at the deadline, or too late to start
 }
 
 // fields passes each field to c, which encodes or decodes it.
@@ -55,8 +55,8 @@ func (m *Message) fields(c *codec) {
 	list(c, &m.Inherited, func(fd *int) { number(c, fd) })
 	m.Command.fields(c)
 	list(c, &m.Paths, func(dir *string) { text(c, dir) })
-	flag(c, &m.Keep)
-	flag(c, &m.Detaches)
+	flag(c, &m.KeepBackground)
+	flag(c, &m.AllowDaemons)
 	text(c, &m.Cgroup)
 	text(c, &m.LifeLink)
 	number(c, &m.Signal)
@@ -64,9 +64,9 @@ func (m *Message) fields(c *codec) {
 	number(c, &m.Exit.Code)
 	number(c, &m.Exit.Signal)
 	flag(c, &m.Exit.BeforeDeadline)
-	flag(c, &m.Others)
-	flag(c, &m.OwnOnly)
-	text(c, &m.Place)
+	flag(c, &m.OthersLeft)
+	flag(c, &m.SpareShared)
+	text(c, &m.BlockedPath)
 	list(c, &m.Processes, func(p *Process) { number(c, &p.PID); text(c, &p.Name) })
 	number(c, &m.Errno)
 	flag(c, &m.Expired)

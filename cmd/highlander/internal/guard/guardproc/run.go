@@ -19,45 +19,45 @@ const survivalTime = Instant(3 * time.Second)
 // A run with daemons has two stages: first the command's other processes end or are stopped, and then
 // the daemons. Only the deadline and SIGKILL end both at once.
 type run struct {
-	id         RunID
-	reports    *outbox
-	cgroup     Cgroup
-	link       lifeLink
-	keep       bool // what the main process leaves behind keeps running
-	stopSignal syscall.Signal
-	signalMain bool
-	shutdown   time.Duration
+	id             RunID
+	reports        *reportPipe
+	cgroup         Cgroup
+	link           lifeLink
+	keepBackground bool // what the main process leaves behind keeps running
+	stopSignal     syscall.Signal
+	signalMain     bool
+	shutdown       time.Duration
 
 	launch  *launch    // nil once the command has started
 	tree    processSet // nil while the run waits for the main thread
 	daemons daemonState
 	gone    bool
 
-	deadline Instant
-	expired  bool             // the deadline has passed
-	signals  []syscall.Signal // still to be sent to the main process
-	stopDue  bool             // the stop signal is still to be sent
-	killAt   Instant          // never until the command is to stop
-	aborted  bool             // SIGKILL was ordered
-	repeatAt Instant          // when SIGKILL is repeated
-	goneBy   Instant          // when processes that have outlived SIGKILL are reported; 0 before the first kill
+	deadline          Instant
+	expired           bool             // the deadline has passed
+	signals           []syscall.Signal // still to be sent to the main process
+	stopDue           bool             // the stop signal is still to be sent
+	killAt            Instant          // never until the command is to stop
+	aborted           bool             // SIGKILL was ordered
+	killAgainAt       Instant          // when SIGKILL is repeated
+	reportSurvivorsAt Instant          // when processes that have outlived SIGKILL are reported; 0 before the first kill
 }
 
-func newRun(l *launch, reports *outbox) *run {
+func newRun(l *launch, reports *reportPipe) *run {
 	m := &l.order
 	return &run{
-		id:         m.Run,
-		reports:    reports,
-		cgroup:     m.Cgroup,
-		link:       holdLifeLink(m.LifeLink),
-		keep:       m.Keep,
-		stopSignal: cmp.Or(m.Command.StopSignal, syscall.SIGTERM),
-		signalMain: m.Command.SignalMain,
-		shutdown:   max(m.Command.Shutdown, 0),
-		launch:     l,
-		daemons:    daemonState{allowed: m.Detaches, lookAt: never},
-		deadline:   m.Deadline,
-		killAt:     never,
+		id:             m.Run,
+		reports:        reports,
+		cgroup:         m.Cgroup,
+		link:           holdLifeLink(m.LifeLink),
+		keepBackground: m.KeepBackground,
+		stopSignal:     cmp.Or(m.Command.StopSignal, syscall.SIGTERM),
+		signalMain:     m.Command.SignalMain,
+		shutdown:       max(m.Command.Shutdown, 0),
+		launch:         l,
+		daemons:        daemonState{allowed: m.AllowDaemons, scanAt: never},
+		deadline:       m.Deadline,
+		killAt:         never,
 	}
 }
 
@@ -71,7 +71,7 @@ func (r *run) report(m Message) {
 }
 
 // repeat sends a report that is sent again and again. Those must not pile up while highlander is frozen.
-func (r *run) repeat(m Message) {
+func (r *run) reportUnlessFull(m Message) {
 	if !r.reports.full {
 		r.report(m)
 	}
@@ -122,17 +122,17 @@ func (r *run) check(at Instant) (next Instant) {
 	}
 	switch {
 	case at < end:
-		return min(end, r.daemons.lookAt)
+		return min(end, r.daemons.scanAt)
 	case r.isWaiting():
 		r.cancel()
 		return never
 	}
 
 	hasMore := (r.expired || r.aborted) && r.includeDaemons()
-	if hasMore || at >= r.repeatAt || r.tree.hasChanged() {
+	if hasMore || at >= r.killAgainAt || r.tree.hasChanged() {
 		r.kill(at)
 	}
-	return r.repeatAt
+	return r.killAgainAt
 }
 
 // follow reports what has become of a command that has started, and sends it the signals that are due.
@@ -142,7 +142,7 @@ func (r *run) follow(at Instant) {
 	left := r.tree.hasProcesses()
 	if exit != nil {
 		exit.BeforeDeadline = !r.expired
-		r.report(Message{Kind: MsgExited, Exit: *exit, Others: left})
+		r.report(Message{Kind: MsgExited, Exit: *exit, OthersLeft: left})
 	}
 	if !left {
 		if !r.detach() {
@@ -155,7 +155,7 @@ func (r *run) follow(at Instant) {
 		r.tree.signalMain(sig)
 	}
 	r.signals = nil
-	if exit != nil && !r.keep {
+	if exit != nil && !r.keepBackground {
 		r.orderStop()
 	}
 	if r.isStopping() {
@@ -171,7 +171,7 @@ func (r *run) stop(mainJustEnded bool) {
 		r.reportEndingDaemons()
 		r.tree.prepareStop()
 		r.sendStopSignal()
-		if r.keep && r.tree.mainHasEnded() {
+		if r.keepBackground && r.tree.mainHasEnded() {
 			r.tree.stopOtherGroups(r.stopSignal)
 		}
 	case mainJustEnded && r.signalMain:
@@ -195,10 +195,10 @@ func (r *run) sendStopSignal() {
 func (r *run) kill(at Instant) {
 	r.reportEndingDaemons()
 	r.tree.kill()
-	r.killAt, r.repeatAt, r.goneBy = at, at+Instant(CheckInterval), cmp.Or(r.goneBy, at+survivalTime)
-	r.repeat(Message{Kind: MsgKilling})
-	if at >= r.goneBy {
-		r.goneBy = at + survivalTime
+	r.killAt, r.killAgainAt, r.reportSurvivorsAt = at, at+Instant(CheckInterval), cmp.Or(r.reportSurvivorsAt, at+survivalTime)
+	r.reportUnlessFull(Message{Kind: MsgKilling})
+	if at >= r.reportSurvivorsAt {
+		r.reportSurvivorsAt = at + survivalTime
 		r.reportSurvivors()
 	}
 }
@@ -209,12 +209,12 @@ func (r *run) reportSurvivors() {
 	survivors := r.tree.processes()
 	switch {
 	case len(survivors) == 0:
-	case r.reports.abandoned:
-		r.goneBy = never
+	case r.reports.highlanderDied:
+		r.reportSurvivorsAt = never
 		line := "highlander has died, and its command may run twice: " + SurvivorsError(survivors).Error() + "\n"
 		go func() { _, _ = os.Stderr.WriteString(line) }() // it may block until the guard exits
 	default:
-		r.repeat(Message{Kind: MsgSurviving, Processes: survivors})
+		r.reportUnlessFull(Message{Kind: MsgSurviving, Processes: survivors})
 	}
 }
 

@@ -7,8 +7,8 @@ import "time"
 // Nothing tells the guard when a process leaves its session, and "setsid program &" may do that after
 // the shell has exited. So the guard looks again, after pauses that grow between these limits.
 const (
-	shortestLookPause = Instant(10 * time.Millisecond)
-	longestLookPause  = Instant(time.Second)
+	minScanInterval = Instant(10 * time.Millisecond)
+	maxScanInterval = Instant(time.Second)
 )
 
 // daemonState is what a run knows of its daemons. A daemon is what a successful command leaves behind
@@ -16,11 +16,11 @@ const (
 type daemonState struct {
 	allowed     bool    // see Message.Detaches
 	succeededAt Instant // 0 unless the command has succeeded by itself
-	lookAt      Instant // when to look for daemons next
+	scanAt      Instant // when to look for daemons next
 
-	detached bool // the second stage of the run has begun
-	ownOnly  bool // see Message.OwnOnly
-	named    bool // MsgEnding was sent
+	detached       bool // the second stage of the run has begun
+	spareShared    bool // see Message.SpareShared
+	endingReported bool // MsgEnding was sent
 }
 
 // followDaemons tells the daemons from the other processes. exit is not nil if the main process has
@@ -29,23 +29,23 @@ func (r *run) followDaemons(at Instant, exit *Exit) {
 	d := &r.daemons
 	wasSignaled := r.isStopping() && !r.stopDue
 	if exit != nil && exit.Code == 0 && d.allowed && !wasSignaled {
-		d.succeededAt, d.lookAt = at, at
+		d.succeededAt, d.scanAt = at, at
 	}
 
 	switch {
-	case d.ownOnly:
+	case d.spareShared:
 		r.tree.disownShared()
 	case d.succeededAt == 0 || d.detached || wasSignaled: // a signal makes orphans, and those are no daemons
-		d.lookAt = never
-	case at >= d.lookAt || r.tree.hasChanged() || r.stopDue:
-		r.tree.setDaemonsAside()
-		d.lookAt = at + min(max(at-d.succeededAt, shortestLookPause), longestLookPause)
+		d.scanAt = never
+	case at >= d.scanAt || r.tree.hasChanged() || r.stopDue:
+		r.tree.excludeDaemons()
+		d.scanAt = at + min(max(at-d.succeededAt, minScanInterval), maxScanInterval)
 	}
 }
 
 // detach begins the second stage of a run whose other processes are gone, and reports whether it has one.
 func (r *run) detach() bool {
-	if len(r.tree.daemonsAside()) == 0 {
+	if len(r.tree.excludedDaemons()) == 0 {
 		return false
 	}
 	if r.expired || r.aborted { // check is about to kill them
@@ -54,26 +54,26 @@ func (r *run) detach() bool {
 
 	r.tree.includeDaemons()
 	r.tree.detach()
-	r.daemons.detached, r.daemons.lookAt = true, never
-	r.signals, r.stopDue, r.killAt, r.repeatAt, r.goneBy = nil, false, never, 0, 0
+	r.daemons.detached, r.daemons.scanAt = true, never
+	r.signals, r.stopDue, r.killAt, r.killAgainAt, r.reportSurvivorsAt = nil, false, never, 0, 0
 	r.report(Message{Kind: MsgDetached, Processes: r.tree.roots()})
 	return true
 }
 
 // includeDaemons makes the next kill hit the daemons that were set aside, and reports whether there are any.
 func (r *run) includeDaemons() bool {
-	aside := r.tree.daemonsAside()
-	if len(aside) > 0 {
-		r.report(Message{Kind: MsgEnding, Processes: aside})
+	excluded := r.tree.excludedDaemons()
+	if len(excluded) > 0 {
+		r.report(Message{Kind: MsgEnding, Processes: excluded})
 		r.tree.includeDaemons()
 	}
-	return len(aside) > 0
+	return len(excluded) > 0
 }
 
 // reportEndingDaemons names the daemons of the second stage, before their first signal.
 func (r *run) reportEndingDaemons() {
-	if d := &r.daemons; d.detached && !d.named {
-		d.named = true
+	if d := &r.daemons; d.detached && !d.endingReported {
+		d.endingReported = true
 		r.report(Message{Kind: MsgEnding, Processes: r.tree.roots()})
 	}
 }

@@ -21,11 +21,11 @@ var errTooLate = errors.New("too late to start the command")
 // launch is the start of a command. The main thread carries it out, as a file system may block it
 // for any length of time. Only notAfter and place change meanwhile.
 type launch struct {
-	order     Message
-	streams   []int                  // standard input, output and error
-	inherited []int                  // as in [Message]
-	notAfter  atomic.Int64           // the Instant from which the command must not start
-	place     atomic.Pointer[string] // the directory or program that the main thread is using
+	order       Message
+	streams     []int                  // standard input, output and error
+	inherited   []int                  // as in [Message]
+	notAfter    atomic.Int64           // the Instant from which the command must not start
+	currentPath atomic.Pointer[string] // the directory or program that the main thread is using
 }
 
 type launchResult struct {
@@ -46,12 +46,12 @@ func (l *launch) start() launchResult {
 	if err != nil {
 		return launchResult{err: err}
 	}
-	l.use(command.Path)
+	l.setCurrentPath(command.Path)
 	return fork(command, l.files(), l.order.Cgroup)
 }
 
 // use notes a path before the call that may block on it.
-func (l *launch) use(path string) { l.place.Store(&path) }
+func (l *launch) setCurrentPath(path string) { l.currentPath.Store(&path) }
 
 func (l *launch) close() {
 	for _, fd := range l.streams {
@@ -63,16 +63,16 @@ func (l *launch) close() {
 // deployment has put there since highlander was started.
 func (l *launch) resolve() (Command, error) {
 	c, paths := l.order.Command, l.order.Paths
-	if c.User.isOwn() && errors.Is(c.User.enter(""), syscall.EPERM) {
+	if c.User.isOwn() && errors.Is(c.User.tryChdir(""), syscall.EPERM) {
 		c.User = nil
 	}
-	if l.use(c.Dir); c.User.enter(c.Dir) != nil {
+	if l.setCurrentPath(c.Dir); c.User.tryChdir(c.Dir) != nil {
 		c.Dir = "" // renamed, or below a directory that the user may not enter
 	}
 	if len(paths) > 0 {
 		i := slices.IndexFunc(paths, func(dir string) bool {
-			l.use(dir)
-			return isProgram(dir+"/"+c.Path) && c.User.enter(dir) == nil
+			l.setCurrentPath(dir)
+			return isProgram(dir+"/"+c.Path) && c.User.tryChdir(dir) == nil
 		})
 		if i < 0 {
 			return c, syscall.ENOENT
@@ -122,7 +122,7 @@ func (u *User) credential() *syscall.Credential {
 }
 
 // enter returns an error unless u may change to dir.
-func (u *User) enter(dir string) error {
+func (u *User) tryChdir(dir string) error {
 	if u == nil {
 		return syscall.Access(dir, executable)
 	}

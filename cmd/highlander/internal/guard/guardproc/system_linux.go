@@ -27,7 +27,7 @@ func newTracker() (tracker, bootTimer) {
 	if BecomeSubreaper() != nil { // highlander has warned of that
 		return &directTracker{}, bootTimer{}
 	}
-	return &forest{}, newBootTimer()
+	return &subreaperTracker{}, newBootTimer()
 }
 
 // unblockSignals clears the signal mask of this thread, which the commands that it forks inherit.

@@ -27,8 +27,8 @@ type processSet interface {
 	roots() []Process // the processes whose parent is the guard
 
 	// The other methods ignore the daemons that are set aside, until those are included again.
-	setDaemonsAside()
-	daemonsAside() []Process
+	excludeDaemons()
+	excludedDaemons() []Process
 	includeDaemons()
 
 	// detach says that only daemons are left, so that none are set aside any more.

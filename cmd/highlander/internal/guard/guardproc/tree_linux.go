@@ -13,7 +13,7 @@ import (
 // that have lost their parent.
 type tree struct {
 	treeState
-	forest   *forest
+	tracker  *subreaperTracker
 	children []int
 	daemons  []int // set aside
 	detached bool  // children has the daemons, and none are set aside any more
@@ -24,15 +24,15 @@ type tree struct {
 	sessions map[int]role // in which its processes were seen
 	began    Instant
 
-	told   map[int]bool // processes that got the stop signal
-	killed bool         // the cgroup was killed once
+	signaled map[int]bool // processes that got the stop signal
+	killed   bool         // the cgroup was killed once
 }
 
 // role is what the processes of a session are to a tree. It is zero for an unknown session.
 type role uint8
 
 const (
-	roleWork role = iota + 1
+	roleCommand role = iota + 1
 	roleDaemon
 )
 
@@ -55,39 +55,39 @@ func fork(c Command, files []uintptr, cgroup Cgroup) launchResult {
 
 // setLeader records the main process, and the cgroup that has taken it.
 func (t *tree) setLeader(pid int, cgroup Cgroup) {
-	f := t.forest
-	f.endStart(t)
-	t.leader, t.cgroup, t.sessions[pid] = pid, cgroup, roleWork
-	if status, reaped := f.early[pid]; reaped {
+	tr := t.tracker
+	tr.endStart(t)
+	t.leader, t.cgroup, t.sessions[pid] = pid, cgroup, roleCommand
+	if status, reaped := tr.reapedDuringStart[pid]; reaped {
 		t.onMainReaped(status)
 		return
 	}
-	f.forget(pid)
-	f.assign(pid, t)
+	tr.forget(pid)
+	tr.assign(pid, t)
 }
 
 // remove removes a tree that has no processes.
 func (t *tree) remove() {
-	f := t.forest
+	tr := t.tracker
 	if t.leader == 0 {
-		f.endStart(t)
+		tr.endStart(t)
 	}
-	f.trees = slices.DeleteFunc(f.trees, func(other *tree) bool { return other == t })
+	tr.trees = slices.DeleteFunc(tr.trees, func(other *tree) bool { return other == t })
 }
 
 // hasProcesses reports whether anything of the command may be left. The only tree of a guard does
 // not depend on /proc for that.
 func (t *tree) hasProcesses() bool {
-	f := t.forest
-	ownsAll := len(f.trees) == 1 && len(t.daemons) == 0
-	return f.hasChildren && (len(t.children) > 0 || ownsAll || f.outdated || f.undecided)
+	tr := t.tracker
+	ownsAll := len(tr.trees) == 1 && len(t.daemons) == 0
+	return tr.hasChildren && (len(t.children) > 0 || ownsAll || tr.listIsStale || tr.ownersUncertain)
 }
 
 // processes returns all processes of the tree.
 func (t *tree) processes() (all []Process) {
-	t.forest.list()
+	t.tracker.list()
 	for _, child := range t.children {
-		family := t.forest.family.Tree(child)
+		family := t.tracker.family.Tree(child)
 		if family == nil { // /proc hides it
 			all = append(all, Process{PID: child})
 		}
@@ -100,7 +100,7 @@ func (t *tree) processes() (all []Process) {
 
 // currentChildren returns the children of the guard that belong to the tree.
 func (t *tree) currentChildren() (children []proc.Process) {
-	t.forest.list()
+	t.tracker.list()
 	for _, pid := range t.children {
 		if p, ok := proc.Read(pid); ok {
 			children = append(children, p)
@@ -109,26 +109,26 @@ func (t *tree) currentChildren() (children []proc.Process) {
 	return children
 }
 
-// noteGroups returns the processes of the tree by their process groups, and remembers their sessions.
+// scanGroups returns the processes of the tree by their process groups, and remembers their sessions.
 // Call it before a signal: when su dies, only the session tells whose orphan its child is.
-func (t *tree) noteGroups() map[int][]int {
-	f := t.forest
-	f.list()
+func (t *tree) scanGroups() map[int][]int {
+	tr := t.tracker
+	tr.list()
 	groups := map[int][]int{}
 	for _, child := range t.children {
-		for _, p := range f.family.Tree(child) {
+		for _, p := range tr.family.Tree(child) {
 			// A process that is being reaped has the group 0 or -1, and one that is starting the guard's.
 			if p.Group <= 1 || p.Group == syscall.Getpgrp() {
 				continue
 			}
 			groups[p.Group] = append(groups[p.Group], p.PID)
-			t.sessions[p.Session] = roleWork
+			t.sessions[p.Session] = roleCommand
 		}
 	}
 	return groups
 }
 
-func (t *tree) prepareStop() { t.noteGroups() }
+func (t *tree) prepareStop() { t.scanGroups() }
 
 // signalGroup sends sig to the group of the main process. Once that process was reaped, another group
 // may have its number, unless a child of the guard is still in the group.
@@ -141,8 +141,8 @@ func (t *tree) signalGroup(sig syscall.Signal) {
 // stopOrphans sends sig, once, to each child of the guard that has left the group.
 func (t *tree) stopOrphans(sig syscall.Signal) {
 	for _, p := range t.currentChildren() {
-		if p.Group != t.leader && !t.told[p.PID] {
-			t.told[p.PID] = true
+		if p.Group != t.leader && !t.signaled[p.PID] {
+			t.signaled[p.PID] = true
 			_ = syscall.Kill(p.PID, sig)
 			_ = syscall.Kill(p.PID, syscall.SIGCONT)
 		}
@@ -151,9 +151,9 @@ func (t *tree) stopOrphans(sig syscall.Signal) {
 
 // stopOtherGroups sends sig to each further process group that the command has made.
 func (t *tree) stopOtherGroups(sig syscall.Signal) {
-	for group, pids := range t.noteGroups() {
+	for group, pids := range t.scanGroups() {
 		for _, pid := range pids {
-			t.told[pid] = true
+			t.signaled[pid] = true
 		}
 		if group != t.leader {
 			_ = syscall.Kill(-group, sig)
@@ -169,7 +169,7 @@ func (t *tree) kill() {
 		t.killed = true
 		return // what has left the cgroup is killed the next time
 	}
-	for group := range t.noteGroups() {
+	for group := range t.scanGroups() {
 		_ = syscall.Kill(-group, syscall.SIGKILL)
 	}
 	if t.hasLeader() { // /proc may hide it

@@ -33,13 +33,13 @@ func (c *Capture) Attach(opts guard.Options) guard.Options {
 
 // BeginRun discards the output of earlier runs.
 func (c *Capture) BeginRun() {
-	c.source.catchUp(false)
+	c.source.readAhead(false)
 	c.source.tail.reset()
 }
 
 // Tail returns the last 4 KiB that were written to the pipe since BeginRun, unchanged. It does not block.
 func (c *Capture) Tail() string {
-	c.source.catchUp(false)
+	c.source.readAhead(false)
 	return c.source.tail.String()
 }
 

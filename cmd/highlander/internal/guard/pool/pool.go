@@ -85,10 +85,10 @@ func Start(opts Options) (*Pool, error) {
 
 	p := &Pool{group: group, log: opts.Logger, backlog: make(chan struct{}, maxBacklog)}
 	if opts.Output != nil {
-		p.output = &logSink{turn: newTurn(), log: opts.Output}
+		p.output = &logSink{lock: newCancelableLock(), log: opts.Output}
 	}
-	p.stderr = &rawSink{turn: newTurn(), w: opts.Stderr, shared: true}
-	p.stdout = &rawSink{turn: newTurn(), w: opts.Stdout}
+	p.stderr = &rawSink{lock: newCancelableLock(), w: opts.Stderr, shared: true}
+	p.stdout = &rawSink{lock: newCancelableLock(), w: opts.Stdout}
 	if isSameFile(opts.Stdout, opts.Stderr) {
 		p.stdout = p.stderr
 	}

@@ -85,7 +85,7 @@ func (r *Relay) Environ() []string {
 // BeginRun forgets the output of earlier runs.
 func (r *Relay) BeginRun() {
 	if r != nil {
-		r.catchUp()
+		r.readAhead()
 		r.tail.reset()
 	}
 }
@@ -99,13 +99,13 @@ func (r *Relay) Tail() string {
 	if r == nil {
 		return ""
 	}
-	r.catchUp()
+	r.readAhead()
 	return journalPriority.ReplaceAllString(r.tail.String(), "")
 }
 
-func (r *Relay) catchUp() {
+func (r *Relay) readAhead() {
 	for _, s := range r.sources {
-		s.catchUp(false)
+		s.readAhead(false)
 	}
 }
 
@@ -127,7 +127,7 @@ func (r *Relay) Close(ctx context.Context) (complete bool) {
 		return true
 	}
 	for _, s := range r.sources {
-		s.catchUp(true)
+		s.readAhead(true)
 		defer s.close()
 	}
 

@@ -16,12 +16,12 @@ const (
 	pipeSize   = 64 << 10 // what a pipe holds by default
 	maxPending = 4 << 20  // how much output may wait in memory for a reader that is stuck
 
-	// maxPiece is the longest write that a pipe on Linux does not mix with those of other processes.
-	maxPiece = 4096
+	// maxAtomicWrite is the longest write that a pipe on Linux does not mix with those of other processes.
+	maxAtomicWrite = 4096
 )
 
 // source is a pipe or a pseudo-terminal of a [Relay]. It outlasts a run, so no end of file says that
-// all of a run's output has reached the tail. Instead, catchUp reads ahead of the goroutine that
+// all of a run's output has reached the tail. Instead, readAhead reads ahead of the goroutine that
 // calls Read, which may be stuck in a write.
 type source struct {
 	read, write *os.File // read does not block
@@ -49,7 +49,7 @@ func (s *source) Read(p []byte) (n int, err error) {
 	for n == 0 && !ended {
 		_ = s.read.SetReadDeadline(time.Time{}) // if the file is closed, conn.Read says so
 		err := conn.Read(func(fd uintptr) bool {
-			n, ended = s.take(int(fd), p[:min(len(p), maxPiece)])
+			n, ended = s.nextChunk(int(fd), p[:min(len(p), maxAtomicWrite)])
 			return n > 0 || ended
 		})
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -63,7 +63,7 @@ func (s *source) Read(p []byte) (n int, err error) {
 }
 
 // take moves the next piece of the output into p.
-func (s *source) take(fd int, p []byte) (n int, ended bool) {
+func (s *source) nextChunk(fd int, p []byte) (n int, ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pending.Len() < len(p) { // otherwise the command has to wait for the reader
@@ -78,9 +78,9 @@ func (s *source) take(fd int, p []byte) (n int, ended bool) {
 	return copy(p, s.pending.Next(len(p))), s.ended
 }
 
-// catchUp reads all that has been written up to now, without blocking. If last is set, Read ends
+// readAhead reads all that has been written up to now, without blocking. If last is set, Read ends
 // after that output.
-func (s *source) catchUp(last bool) {
+func (s *source) readAhead(last bool) {
 	conn, err := s.read.SyscallConn()
 	if err != nil {
 		return

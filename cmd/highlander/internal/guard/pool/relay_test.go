@@ -45,7 +45,7 @@ func TestRelayPassesOnEachByteAtOnce(t *testing.T) {
 	t.Parallel()
 	stdout, stderr := newStream(t), newStream(t)
 	r := startRelay(t, stdout.w, stderr.w)
-	for _, text := range []string{"no newline", "\r\n\x00\xff\n\n", strings.Repeat("x", 3*maxPiece)} {
+	for _, text := range []string{"no newline", "\r\n\x00\xff\n\n", strings.Repeat("x", 3*maxAtomicWrite)} {
 		write(t, r.stdout, text)
 		mustRead(t, stdout.reader, text)
 	}
@@ -91,7 +91,7 @@ func TestRelayMakesTheCommandWaitForItsReaderAndClosesWithoutIt(t *testing.T) {
 	both := newStream(t)
 	r, err := StartRelay(both.w, both.w)
 	suite.Must(t, err)
-	write(t, r.stdout, strings.Repeat("x", pipeSize+maxPiece)) // the next write may time out before its first byte
+	write(t, r.stdout, strings.Repeat("x", pipeSize+maxAtomicWrite)) // the next write may time out before its first byte
 	suite.Must(t, r.stdout.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
 	if n, err := r.stdout.Write(make([]byte, maxPending)); err == nil {
 		t.Errorf("the relay took all %d bytes", n)
@@ -197,6 +197,6 @@ func TestRelayPassesOnMoreThanItKeepsPendingWhenItCloses(t *testing.T) {
 	r.sources[0].pending.Write(make([]byte, 2*maxPending)) // of earlier runs
 	r.sources[0].mu.Unlock()
 	write(t, r.stdout, "last")
-	r.sources[0].catchUp(true)
+	r.sources[0].readAhead(true)
 	mustRead(t, both.reader, string(make([]byte, 2*maxPending))+"last")
 }

@@ -9,21 +9,21 @@ import (
 )
 
 const (
-	firstBuffer = 512      // most runs print little, and hundreds may run at once
-	maxLogLine  = 16 << 10 // a longer line is logged in pieces
-	maxRawLine  = 4 << 20  // a longer line is written in pieces, and other lines may come between them
+	initialBufferSize = 512      // most runs print little, and hundreds may run at once
+	maxLogLine        = 16 << 10 // a longer line is logged in pieces
+	maxRawLine        = 4 << 20  // a longer line is written in pieces, and other lines may come between them
 )
 
 // turn is a lock for which a run does not have to wait forever.
-type turn chan struct{}
+type cancelableLock chan struct{}
 
-func newTurn() turn { return make(turn, 1) }
+func newCancelableLock() cancelableLock { return make(cancelableLock, 1) }
 
 // do calls f with the lock held, and reports whether it did so before ctx ended.
-func (t turn) do(ctx context.Context, f func()) bool {
+func (l cancelableLock) do(ctx context.Context, f func()) bool {
 	select {
-	case t <- struct{}{}:
-		defer func() { <-t }()
+	case l <- struct{}{}:
+		defer func() { <-l }()
 		f()
 		return true
 	case <-ctx.Done():
@@ -33,13 +33,13 @@ func (t turn) do(ctx context.Context, f func()) bool {
 
 // logSink logs each line that is not blank.
 type logSink struct {
-	turn turn
+	lock cancelableLock
 	log  *slog.Logger
 }
 
 func (s *logSink) copy(ctx context.Context, run runName, pipe io.Reader) {
 	lines := bufio.NewScanner(pipe)
-	lines.Buffer(make([]byte, firstBuffer), maxLogLine)
+	lines.Buffer(make([]byte, initialBufferSize), maxLogLine)
 	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		return bufio.ScanLines(data, atEOF || len(data) == maxLogLine)
 	})
@@ -48,7 +48,7 @@ func (s *logSink) copy(ctx context.Context, run runName, pipe io.Reader) {
 		if len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
-		if !s.turn.do(ctx, func() { s.log.Info("job output", "id", run.id, "tick", run.tick, "line", string(line)) }) {
+		if !s.lock.do(ctx, func() { s.log.Info("job output", "id", run.id, "tick", run.tick, "line", string(line)) }) {
 			return
 		}
 	}
@@ -71,10 +71,10 @@ func (s directSink) Write(p []byte) (int, error) {
 // rawSink passes output through, in whole lines. All that it adds is a newline between a line
 // that lacks one and the output of somebody else.
 type rawSink struct {
-	turn   turn
-	w      io.Writer
-	shared bool      // the log writes to w too, at any time
-	open   io.Reader // the pipe whose line is not terminated yet, if any; guarded by turn
+	lock         cancelableLock
+	w            io.Writer
+	shared       bool      // the log writes to w too, at any time
+	unterminated io.Reader // the pipe whose line is not terminated yet, if any; guarded by turn
 }
 
 func (s *rawSink) copy(ctx context.Context, _ runName, pipe io.Reader) {
@@ -92,19 +92,19 @@ func (s *rawSink) copy(ctx context.Context, _ runName, pipe io.Reader) {
 		}
 		return 0, nil, nil
 	})
-	for chunks.Scan() && s.turn.do(ctx, func() { s.write(pipe, chunks.Bytes()) }) {
+	for chunks.Scan() && s.lock.do(ctx, func() { s.write(pipe, chunks.Bytes()) }) {
 	}
 }
 
 // write ignores errors: a job must not fail because the reader of its output is gone.
 func (s *rawSink) write(from io.Reader, chunk []byte) {
-	if s.open != nil && s.open != from {
+	if s.unterminated != nil && s.unterminated != from {
 		_, _ = io.WriteString(s.w, "\n")
 	}
 	_, _ = s.w.Write(chunk)
 
-	s.open = nil
+	s.unterminated = nil
 	if chunk[len(chunk)-1] != '\n' {
-		s.open = from
+		s.unterminated = from
 	}
 }

@@ -67,9 +67,9 @@ type streamTail struct {
 	mu sync.Mutex
 
 	// The kept output consists of these three, in this order.
-	settled  []byte
-	blockEnd []byte // the last line with text so far, of a block whose first line is settled
-	line     []byte // has no newline yet
+	committed []byte
+	blockEnd  []byte // the last line with text so far, of a block whose first line is settled
+	line      []byte // has no newline yet
 
 	isInBlock bool // the last complete line belongs to a block
 }
@@ -79,7 +79,7 @@ func (t *streamTail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.verbatim {
-		t.settled = appendToTail(t.settled, p)
+		t.committed = appendToTail(t.committed, p)
 		return len(p), nil
 	}
 	for part := range bytes.Lines(p) {
@@ -95,7 +95,7 @@ func (t *streamTail) endLine() {
 	wasInBlock := t.isInBlock
 	switch t.isInBlock = isBlockLine(t.line); {
 	case !t.isInBlock || !wasInBlock:
-		t.settled = appendToTail(appendToTail(t.settled, t.blockEnd), t.line)
+		t.committed = appendToTail(appendToTail(t.committed, t.blockEnd), t.line)
 		t.blockEnd = t.blockEnd[:0]
 	case hasText(t.line):
 		t.blockEnd = append(t.blockEnd[:0], t.line...)
@@ -131,14 +131,14 @@ func lastBytes(p []byte) []byte { return p[max(0, len(p)-tailSize):] }
 func (t *streamTail) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.settled, t.blockEnd, t.line, t.isInBlock = nil, nil, nil, false
+	t.committed, t.blockEnd, t.line, t.isInBlock = nil, nil, nil, false
 }
 
 func (t *streamTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if isBlockLine(t.line) && hasText(t.line) { // it takes the place of blockEnd
-		return string(lastBytes(slices.Concat(t.settled, t.line)))
+		return string(lastBytes(slices.Concat(t.committed, t.line)))
 	}
-	return string(lastBytes(slices.Concat(t.settled, t.blockEnd, t.line)))
+	return string(lastBytes(slices.Concat(t.committed, t.blockEnd, t.line)))
 }

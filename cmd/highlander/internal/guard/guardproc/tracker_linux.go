@@ -13,104 +13,104 @@ import (
 // A child that dies passes its own children to the guard, and stays a zombie until the guard reaps
 // it. So the guard first reaps, and then lists its children, zombies included: a run that owns none
 // of them has no process left, however fast it forks.
-type forest struct {
+type subreaperTracker struct {
 	trees  []*tree         // in the order of their starts
 	owners map[int][]*tree // of each known child of the guard: see ownersOf
 
 	// early has the children that were reaped during a start. One may turn out to be the main process.
-	early map[int]syscall.WaitStatus
+	reapedDuringStart map[int]syscall.WaitStatus
 
 	// undecided says that the tree that is starting has children that may turn out to be another's.
-	undecided bool
+	ownersUncertain bool
 
 	hasChildren bool
-	outdated    bool        // a child may have died since the last complete list
+	listIsStale bool        // a child may have died since the last complete list
 	listed      bool        // the children have been listed since the last reap
 	family      proc.Family // of that list
 }
 
-func (f *forest) add(id RunID, cgroup Cgroup) processSet {
-	if f.owners == nil {
-		f.owners, f.early = map[int][]*tree{}, map[int]syscall.WaitStatus{}
+func (tr *subreaperTracker) add(id RunID, cgroup Cgroup) processSet {
+	if tr.owners == nil {
+		tr.owners, tr.reapedDuringStart = map[int][]*tree{}, map[int]syscall.WaitStatus{}
 	}
-	clear(f.early)
-	t := &tree{forest: f, cgroup: cgroup, mark: markOf(id), began: Now(), told: map[int]bool{}, sessions: map[int]role{}}
-	f.trees = append(f.trees, t)
+	clear(tr.reapedDuringStart)
+	t := &tree{tracker: tr, cgroup: cgroup, mark: markOf(id), began: Now(), signaled: map[int]bool{}, sessions: map[int]role{}}
+	tr.trees = append(tr.trees, t)
 	return t
 }
 
 // endStart has the next list find the owners of the children that were given to t during its start.
-func (f *forest) endStart(t *tree) {
+func (tr *subreaperTracker) endStart(t *tree) {
 	for _, pid := range slices.Clone(t.children) {
-		f.forget(pid)
+		tr.forget(pid)
 	}
-	f.undecided, f.outdated = false, true // the start may also have reaped children
+	tr.ownersUncertain, tr.listIsStale = false, true // the start may also have reaped children
 }
 
-func (f *forest) reap() {
-	for _, t := range f.trees {
+func (tr *subreaperTracker) reap() {
+	for _, t := range tr.trees {
 		t.changed = t.exit != nil
 	}
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
 		if pid > 0 {
-			f.onReaped(pid, status)
+			tr.onReaped(pid, status)
 		} else if err != syscall.EINTR {
-			f.hasChildren = err == nil
+			tr.hasChildren = err == nil
 			break
 		}
 	}
 
-	f.listed = false
-	if f.outdated && f.hasChildren {
-		for _, t := range f.list() {
+	tr.listed = false
+	if tr.listIsStale && tr.hasChildren {
+		for _, t := range tr.list() {
 			t.changed = true
 		}
 	}
 }
 
-func (f *forest) onReaped(pid int, status syscall.WaitStatus) {
-	for _, t := range f.trees {
+func (tr *subreaperTracker) onReaped(pid int, status syscall.WaitStatus) {
+	for _, t := range tr.trees {
 		if t.leader == 0 {
-			f.early[pid] = status
+			tr.reapedDuringStart[pid] = status
 		} else if t.leader == pid && !t.ended {
 			t.onMainReaped(status)
 		}
 	}
-	f.forget(pid)
-	f.outdated = true
+	tr.forget(pid)
+	tr.listIsStale = true
 }
 
 // list finds the owners of new children, and returns them. It does so at most once after each reap.
-func (f *forest) list() (grown []*tree) {
-	if f.listed {
+func (tr *subreaperTracker) list() (grown []*tree) {
+	if tr.listed {
 		return nil
 	}
-	f.listed, f.family = true, proc.Family{}
-	children := f.family.Own()
-	f.outdated = len(children) == 0 // if the guard has children, /proc cannot be read
+	tr.listed, tr.family = true, proc.Family{}
+	children := tr.family.Own()
+	tr.listIsStale = len(children) == 0 // if the guard has children, /proc cannot be read
 
 	// The main thread reaps the child of a failed start by itself.
 	wasReaped := func(pid int) bool { return syscall.Kill(pid, 0) == syscall.ESRCH }
-	for pid := range f.owners {
+	for pid := range tr.owners {
 		if !slices.Contains(children, pid) && wasReaped(pid) {
-			f.forget(pid)
+			tr.forget(pid)
 		}
 	}
 	for _, pid := range children {
-		if f.owners[pid] != nil {
+		if tr.owners[pid] != nil {
 			continue
 		}
-		owners := ownersOf(pid, f.trees)
+		owners := ownersOf(pid, tr.trees)
 		if wasReaped(pid) {
 			continue
 		}
 		// A command that is starting is unknown by its PID, and must not pass for a daemon of others.
 		if i := slices.IndexFunc(owners, func(t *tree) bool { return t.leader == 0 }); i >= 0 && len(owners) > 1 {
-			owners, f.undecided = owners[i:i+1], true
+			owners, tr.ownersUncertain = owners[i:i+1], true
 		}
-		f.assign(pid, owners...)
+		tr.assign(pid, owners...)
 		grown = append(grown, owners...)
 	}
 	return grown
@@ -118,8 +118,8 @@ func (f *forest) list() (grown []*tree) {
 
 // assign gives a child to its owners. If there are several, it is a daemon of each, so that the end
 // of one run spares it.
-func (f *forest) assign(pid int, owners ...*tree) {
-	f.owners[pid] = owners
+func (tr *subreaperTracker) assign(pid int, owners ...*tree) {
+	tr.owners[pid] = owners
 	session := sessionOf(pid)
 	for _, t := range owners {
 		isDaemon := len(owners) > 1 || t.sessions[session] == roleDaemon
@@ -129,16 +129,16 @@ func (f *forest) assign(pid int, owners ...*tree) {
 		}
 		t.children = append(t.children, pid)
 		if t.leader != 0 { // otherwise the child may still be in the guard's session
-			t.sessions[session] = roleWork
+			t.sessions[session] = roleCommand
 		}
 	}
 }
 
-func (f *forest) forget(pid int) {
+func (tr *subreaperTracker) forget(pid int) {
 	isIt := func(child int) bool { return child == pid }
-	for _, t := range f.owners[pid] {
+	for _, t := range tr.owners[pid] {
 		t.children, t.daemons = slices.DeleteFunc(t.children, isIt), slices.DeleteFunc(t.daemons, isIt)
 		t.changed = true
 	}
-	delete(f.owners, pid)
+	delete(tr.owners, pid)
 }
