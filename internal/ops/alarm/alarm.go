@@ -13,12 +13,12 @@
 //     can get the lease, the last one that had it goes on; if that one is gone, each replica that reaches
 //     the cluster does. A replica that has not reached the cluster since its start reports that itself.
 //   - --on-failure and --on-recovery get each message once. --notify is called until it has heard of
-//     each reported id, and later of its recovery: see [notice]. A message that could not be sent is
+//     each reported id, and later of its recovery: see [notification]. A message that could not be sent is
 //     dropped if the cluster then shows that the work went on.
 //   - --notify also hears once of a warning that has lasted for [warnAfter], and of its end: see [warnings].
 //     The warnings about hosts and the cluster have one hidden lease for all programs: see [WatchCluster].
 //
-// A ledger applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
+// A tracker applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
 package alarm
 
 import (

@@ -28,8 +28,8 @@ func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, clus
 	}
 
 	problem := noAnswer(id, since, errors.New("this node has not joined it yet; see its log"))
-	failure := ofStandstills([]standstill{{id: id, since: since, problem: problem}})
-	recovery := ofRecovery(&incident{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{}, nil)
+	failure := ofProblems([]idProblem{{id: id, since: since, problem: problem}})
+	recovery := ofRecovery(&alert{ID: id, Kind: NoAnswer, Since: since.Unix()}, highlander.IDStatus{}, nil)
 
 	dueAt := time.Now()
 	isFalseAlarm := func() bool {

@@ -63,8 +63,8 @@ func ofDeaths(id highlander.IDStatus) Message {
 	}, false)
 }
 
-// ofStandstills returns one message for ids with the same kind of problem.
-func ofStandstills(ids []standstill) Message {
+// ofProblems returns one message for ids with the same kind of problem.
+func ofProblems(ids []idProblem) Message {
 	first := ids[0]
 	ids, printed := listOutput(ids)
 	output := ids[printed].problem.Output
@@ -87,14 +87,14 @@ func ofStandstills(ids []standstill) Message {
 
 // listOutput moves the first id that has any output among the ids that a message spells out, and returns
 // its position. That is zero if no id has output.
-func listOutput(ids []standstill) (_ []standstill, position int) {
-	i := max(0, slices.IndexFunc(ids, func(s standstill) bool { return s.problem.Output != "" }))
+func listOutput(ids []idProblem) (_ []idProblem, position int) {
+	i := max(0, slices.IndexFunc(ids, func(s idProblem) bool { return s.problem.Output != "" }))
 	position = min(i, maxListed-1)
 	return slices.Concat(ids[:position], ids[i:i+1], ids[position:i], ids[i+1:]), position
 }
 
 // withNames appends some ids to a text that counts them, unless they are too many.
-func withNames(text string, ids []standstill) string {
+func withNames(text string, ids []idProblem) string {
 	if len(ids) > maxNamed {
 		return text
 	}
@@ -117,36 +117,36 @@ func noAnswer(id string, since time.Time, err error) problems.Problem {
 	return problems.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
 }
 
-// ofRecovery returns the message for the end of an incident. last is the id that was the last to recover,
+// ofRecovery returns the message for the end of an alert. last is the id that was the last to recover,
 // or the zero value if that is no longer listed. all has the ids of the program.
-func ofRecovery(i *incident, last highlander.IDStatus, all []highlander.IDStatus) Message {
-	since := time.Unix(i.Since, 0)
-	problem, end := problems.Problem{Kind: i.Kind, Since: since}.Text(), i.ending(last, all)
+func ofRecovery(a *alert, last highlander.IDStatus, all []highlander.IDStatus) Message {
+	since := time.Unix(a.Since, 0)
+	problem, end := problems.Problem{Kind: a.Kind, Since: since}.Text(), a.ending(last, all)
 
 	var text string
 	switch {
-	case i.Kind == NoAnswer: // the work may have problems of its own
-		text = fmt.Sprintf("%s: cluster answers again (%s)", i.ID, problems.Problem{Kind: "no answer", Since: since}.Text())
-	case i.Count > 1:
-		text = fmt.Sprintf("%s and %d more: %s (%s)", i.ID, i.Count-1, end, problem)
+	case a.Kind == NoAnswer: // the work may have problems of its own
+		text = fmt.Sprintf("%s: cluster answers again (%s)", a.ID, problems.Problem{Kind: "no answer", Since: since}.Text())
+	case a.Count > 1:
+		text = fmt.Sprintf("%s and %d more: %s (%s)", a.ID, a.Count-1, end, problem)
 	default:
-		text = withSource(fmt.Sprintf("%s: %s (%s)", i.ID, end, problem), cronline.OriginOf(last.Checkpoint).Source)
+		text = withSource(fmt.Sprintf("%s: %s (%s)", a.ID, end, problem), cronline.OriginOf(last.Checkpoint).Source)
 	}
-	return Message{ID: i.ID, Kind: i.Kind, IsRecovery: true, Text: text, Failure: highlander.Failure{Node: last.Holder.Node, Since: since}}
+	return Message{ID: a.ID, Kind: a.Kind, IsRecovery: true, Text: text, Failure: highlander.Failure{Node: last.Holder.Node, Since: since}}
 }
 
-// ending says how an incident has ended. An incident forgets the ids that end early, so a shared
-// incident considers all ids.
-func (i *incident) ending(last highlander.IDStatus, all []highlander.IDStatus) string {
-	isNamed := func(id highlander.IDStatus) bool { return id.ID == i.ID }
+// ending says how an alert has ended. An alert forgets the ids that end early, so a shared
+// alert considers all ids.
+func (a *alert) ending(last highlander.IDStatus, all []highlander.IDStatus) string {
+	isNamed := func(id highlander.IDStatus) bool { return id.ID == a.ID }
 	isAcknowledged := func(id highlander.IDStatus) bool {
 		job, _ := cron.DecodeStatus(id.Checkpoint)
-		return job.AcknowledgedAt.After(time.Unix(i.Since, 0)) && job.AcknowledgedAt.After(job.LastSuccess)
+		return job.AcknowledgedAt.After(time.Unix(a.Since, 0)) && job.AcknowledgedAt.After(job.LastSuccess)
 	}
 
 	end := "recovered"
 	switch {
-	case i.Count > 1:
+	case a.Count > 1:
 		if slices.ContainsFunc(all, isAcknowledged) {
 			end += " or acknowledged"
 		}

@@ -7,11 +7,11 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-func TestStandstillsNameTheirLines(t *testing.T) {
-	hangs := func(id string, source cronline.Source) standstill {
-		return standstill{id: id, problem: problems.Problem{Kind: problems.RunHangs, Subject: id, Source: source}}
+func TestProblemsNameTheirLines(t *testing.T) {
+	hangs := func(id string, source cronline.Source) idProblem {
+		return idProblem{id: id, problem: problems.Problem{Kind: problems.RunHangs, Subject: id, Source: source}}
 	}
-	m := ofStandstills([]standstill{hangs("a", cronline.Source{Line: 3, Command: "./sync"}), hangs("b", cronline.Source{}), hangs("c", cronline.Source{Line: 7})})
+	m := ofProblems([]idProblem{hangs("a", cronline.Source{Line: 3, Command: "./sync"}), hangs("b", cronline.Source{}), hangs("c", cronline.Source{Line: 7})})
 	if want := "a: run hangs\nline 3: ./sync\nb: run hangs\nc: run hangs\nline 7"; m.Text != want {
 		t.Errorf("got %q, want %q", m.Text, want)
 	}
@@ -23,15 +23,15 @@ func TestSharedMessageHasTheFirstOutputThatIsNotEmpty(t *testing.T) {
 		"b": "a: failed\nb: failed\nwhy b\nc: failed\nand 2 more: d, e",
 		"d": "a: failed\nb: failed\nd: failed\nwhy d\nand 2 more: c, e",
 	} {
-		var ids []standstill
+		var ids []idProblem
 		for _, id := range []string{"a", "b", "c", "d", "e"} {
 			p := problems.Problem{Kind: problems.Failed, Subject: id}
 			if id >= printedFrom {
 				p.Output = "why " + id
 			}
-			ids = append(ids, standstill{id: id, problem: p})
+			ids = append(ids, idProblem{id: id, problem: p})
 		}
-		if m := ofStandstills(ids); m.Text != want || m.ID != "a" || m.Failure.Output != "why "+printedFrom {
+		if m := ofProblems(ids); m.Text != want || m.ID != "a" || m.Failure.Output != "why "+printedFrom {
 			t.Errorf("got %+v, want the text %q", m, want)
 		}
 	}

@@ -12,14 +12,14 @@ import (
 
 // record is the checkpoint of the hidden lease.
 //
-// Without notices it is a JSON array of the incidents, as in release 0.4. With notices it is a JSON
+// Without notifications it is a JSON array of the alerts, as in release 0.4. With notifications it is a JSON
 // object, which is compressed with gzip if it is too long. Release 0.4 ignores a record that it cannot
 // read, whereas it would send a recovery for any further element of the array. Likewise, release 0.5 would
-// send a recovery for a warning among the notices. It ignores the field of the warnings, and drops it.
+// send a recovery for a warning among the notifications. It ignores the field of the warnings, and drops it.
 type record struct {
-	Incidents []*incident      `json:"incidents"`
-	Notices   []*notice        `json:"notices"`
-	Warnings  []*warningNotice `json:"warnings,omitempty"`
+	Alerts        []*alert               `json:"incidents"`
+	Notifications []*notification        `json:"notices"`
+	Warnings      []*warningNotification `json:"warnings,omitempty"`
 }
 
 // fit returns the checkpoint of a record, and the part of the record for which it has room: about 50
@@ -27,14 +27,14 @@ type record struct {
 func (r record) fit() (checkpoint []byte, included record) {
 	var parts [][]byte
 	size := len("[")
-	for _, i := range r.Incidents {
-		part, err := json.Marshal(i)
+	for _, a := range r.Alerts {
+		part, err := json.Marshal(a)
 		if grown := size + len(part) + len(","); err == nil && grown <= highlander.MaxCheckpointLen {
-			parts, included.Incidents, size = append(parts, part), append(included.Incidents, i), grown
+			parts, included.Alerts, size = append(parts, part), append(included.Alerts, a), grown
 		}
 	}
 
-	for included.Notices, included.Warnings = r.Notices, r.Warnings; len(included.Notices)+len(included.Warnings) > 0; {
+	for included.Notifications, included.Warnings = r.Notifications, r.Warnings; len(included.Notifications)+len(included.Warnings) > 0; {
 		data, err := json.Marshal(included)
 		if len(data) > highlander.MaxCheckpointLen {
 			data = compress(data)
@@ -45,7 +45,7 @@ func (r record) fit() (checkpoint []byte, included record) {
 		if len(included.Warnings) > 0 {
 			included.Warnings = included.Warnings[:len(included.Warnings)*3/4]
 		} else {
-			included.Notices = included.Notices[:len(included.Notices)*3/4]
+			included.Notifications = included.Notifications[:len(included.Notifications)*3/4]
 		}
 	}
 	return slices.Concat([]byte("["), bytes.Join(parts, []byte(",")), []byte("]")), included
@@ -65,55 +65,55 @@ func parseRecord(checkpoint []byte) (r record, ok bool) {
 			return record{}, false
 		}
 	}
-	ok = json.Unmarshal(checkpoint, &r.Incidents) == nil || json.Unmarshal(checkpoint, &r) == nil
-	return r, ok && !slices.Contains(r.Incidents, nil) && !slices.Contains(r.Notices, nil) && !slices.Contains(r.Warnings, nil)
+	ok = json.Unmarshal(checkpoint, &r.Alerts) == nil || json.Unmarshal(checkpoint, &r) == nil
+	return r, ok && !slices.Contains(r.Alerts, nil) && !slices.Contains(r.Notifications, nil) && !slices.Contains(r.Warnings, nil)
 }
 
-// encode returns the checkpoint of the ledger, and what it has room for.
-func (l *ledger) encode() (checkpoint []byte, included record) {
-	return record{l.open, l.notices, l.warnings.notices}.fit()
+// encode returns the checkpoint of the tracker, and what it has room for.
+func (t *tracker) encode() (checkpoint []byte, included record) {
+	return record{t.alerts, t.notifications, t.warnings.notifications}.fit()
 }
 
 // markStored records what the checkpoint has now.
-func (l *ledger) markStored(stored record) {
-	for _, i := range l.open {
-		i.isStored = slices.Contains(stored.Incidents, i)
+func (t *tracker) markStored(stored record) {
+	for _, a := range t.alerts {
+		a.isStored = slices.Contains(stored.Alerts, a)
 	}
-	for _, n := range stored.Notices {
+	for _, n := range stored.Notifications {
 		n.isLocal = false
 	}
 }
 
 // load takes over a checkpoint. It replaces what this node has stored, since another node may have
-// closed that. Without a readable checkpoint, this node's incidents and notices remain.
-func (l *ledger) load(checkpoint []byte) {
-	l.isFirst = len(checkpoint) == 0
+// closed that. Without a readable checkpoint, this node's alerts and notifications remain.
+func (t *tracker) load(checkpoint []byte) {
+	t.isFirstWatcher = len(checkpoint) == 0
 
 	stored, ok := parseRecord(checkpoint)
 	if !ok {
-		l.markStored(record{})
+		t.markStored(record{})
 		return
 	}
 
-	l.dropStored()
-	own := record{Incidents: l.open, Notices: l.notices}
-	l.open, l.notices, l.warnings.notices = stored.Incidents, stored.Notices, stored.Warnings
-	l.markStored(stored)
-	for _, i := range own.Incidents {
-		if i.remainsWithout(l.isOpen) {
-			l.open = append(l.open, i)
+	t.dropStored()
+	own := record{Alerts: t.alerts, Notifications: t.notifications}
+	t.alerts, t.notifications, t.warnings.notifications = stored.Alerts, stored.Notifications, stored.Warnings
+	t.markStored(stored)
+	for _, a := range own.Alerts {
+		if a.removeReported(t.hasAlert) {
+			t.alerts = append(t.alerts, a)
 		}
 	}
-	for _, n := range own.Notices {
-		if n.remainsWithout(l.isNoticed) {
-			l.notices = append(l.notices, n)
+	for _, n := range own.Notifications {
+		if n.removeReported(t.hasNotification) {
+			t.notifications = append(t.notifications, n)
 		}
 	}
 }
 
 // dropStored forgets what the next holder of the lease is responsible for.
-func (l *ledger) dropStored() {
-	l.open = slices.DeleteFunc(l.open, func(i *incident) bool { return i.isStored })
-	l.notices = slices.DeleteFunc(l.notices, func(n *notice) bool { return !n.isLocal })
-	l.warnings.notices = nil
+func (t *tracker) dropStored() {
+	t.alerts = slices.DeleteFunc(t.alerts, func(a *alert) bool { return a.isStored })
+	t.notifications = slices.DeleteFunc(t.notifications, func(n *notification) bool { return !n.isLocal })
+	t.warnings.notifications = nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // loadCompressedRecord returns a pager that takes over a checkpoint of release 0.5, and that checkpoint. It
-// has a sent notice for each of 30 failing jobs, which is too long for plain JSON. Never generate the
+// has a sent notification for each of 30 failing jobs, which is too long for plain JSON. Never generate the
 // file again: it stands for the data in users' clusters.
 func loadCompressedRecord(t *testing.T) (*pager, []byte) {
 	t.Helper()
@@ -24,7 +24,7 @@ func loadCompressedRecord(t *testing.T) (*pager, []byte) {
 	ids := jobIDs(30)
 	p := &pager{bench: newBench(t, ids...), refuses: func(Message) bool { return false }}
 	p.failRun(ids...)
-	p.now = p.now.Add(time.Hour) // the notices were sent within minutes
+	p.now = p.now.Add(time.Hour) // the notifications were sent within minutes
 	p.load(checkpoint)
 	return p, checkpoint
 }
@@ -37,7 +37,7 @@ func TestCompressedRecordOfRelease05IsContinued(t *testing.T) {
 	p.expect(time.Minute, "job007: recovered")
 }
 
-// After a rollback, release 0.5 has to find the notices.
+// After a rollback, release 0.5 has to find the notifications.
 func TestCompressedRecordIsWrittenAsInRelease05(t *testing.T) {
 	p, stored := loadCompressedRecord(t)
 	written, _ := p.encode()
@@ -49,8 +49,8 @@ func TestCompressedRecordIsWrittenAsInRelease05(t *testing.T) {
 // recordOf05 has the fields that release 0.5 reads from a record.
 type recordOf05 struct {
 	Incidents, Notices []struct {
-		ID, Kind, Keys           string
-		Since, Count, Sent, Hold int64
+		ID, Kind, Keys                        string
+		Since, Count, Sent, RecoveryNotBefore int64
 	}
 }
 

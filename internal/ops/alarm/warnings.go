@@ -20,7 +20,7 @@ const (
 // warning is a line of status that --notify hears of if it lasts.
 type warning struct {
 	warningID
-	standstill
+	idProblem
 }
 
 // warningID identifies a warning across reports. The warnings of a group share their messages.
@@ -43,65 +43,65 @@ func (w warning) delay() time.Duration {
 
 // sighting says since when each report has had a warning. It begins anew with another subject, so the
 // reboots of several hosts do not add up.
-type sighting struct {
+type firstSeen struct {
 	subject string
 	since   time.Time
 }
 
-// warningNotice is the notice of warnings that have begun together.
-type warningNotice struct {
-	notice
+// warningNotification is the notification of warnings that have begun together.
+type warningNotification struct {
+	notification
 
 	Group problems.Kind `json:"group,omitempty"`
 
 	isOver bool // all its warnings have been gone for warningEndsAfter
 }
 
-// warnings is the part of a ledger that decides when --notify hears of warnings. Only the holder of the
-// hidden lease sends them. A record has the notices, and the next holder counts the time of the others anew.
+// warnings is the part of a tracker that decides when --notify hears of warnings. Only the holder of the
+// hidden lease sends them. A record has the notifications, and the next holder counts the time of the others anew.
 //
-// Invariant: a warning is in at most one notice.
+// Invariant: a warning is in at most one notification.
 type warnings struct {
-	notices []*warningNotice // the oldest first
+	notifications []*warningNotification // the oldest first
 
 	shown     []warning // in the latest report
-	sightings map[warningID]sighting
-	goneSince map[warningID]time.Time // of the warnings in notices
+	firstSeen map[warningID]firstSeen
+	goneSince map[warningID]time.Time // of the warnings in notifications
 }
 
-// observe takes in the warnings of a report. mayHave reports whether a warning that is not among them
+// observe takes in the warnings of a report. mayBeHidden reports whether a warning that is not among them
 // may still hold.
-func (ws *warnings) observe(now time.Time, shown []warning, mayHave func(warningID) bool) {
-	before := ws.sightings
-	ws.shown, ws.sightings = shown, make(map[warningID]sighting, len(shown))
+func (ws *warnings) observe(now time.Time, shown []warning, mayBeHidden func(warningID) bool) {
+	before := ws.firstSeen
+	ws.shown, ws.firstSeen = shown, make(map[warningID]firstSeen, len(shown))
 	for _, w := range shown {
 		s := before[w.warningID]
 		if s.subject != w.id {
-			s = sighting{w.id, now}
+			s = firstSeen{w.id, now}
 		}
-		ws.sightings[w.warningID] = s
+		ws.firstSeen[w.warningID] = s
 	}
 
-	ws.endNotices(now, mayHave)
+	ws.endNotifications(now, mayBeHidden)
 	for _, w := range shown {
-		if now.Sub(ws.sightings[w.warningID].since) >= w.delay() && !ws.isNoticed(w.warningID) {
-			ws.addNotice(w)
+		if now.Sub(ws.firstSeen[w.warningID].since) >= w.delay() && !ws.hasNotification(w.warningID) {
+			ws.addNotification(w)
 		}
 	}
 }
 
-// forgetReports begins all times anew, because this node no longer knows the state of the cluster.
-func (ws *warnings) forgetReports() { *ws = warnings{notices: ws.notices} }
+// resetTimers begins all times anew, because this node no longer knows the state of the cluster.
+func (ws *warnings) resetTimers() { *ws = warnings{notifications: ws.notifications} }
 
-// endNotices lets the warnings that are over leave their notices. A notice that is over before it
+// endNotifications lets the warnings that are over leave their notifications. A notification that is over before it
 // could be sent is dropped.
-func (ws *warnings) endNotices(now time.Time, mayHave func(warningID) bool) {
+func (ws *warnings) endNotifications(now time.Time, mayBeHidden func(warningID) bool) {
 	before := ws.goneSince
 	ws.goneSince = map[warningID]time.Time{}
-	for _, n := range ws.notices {
+	for _, n := range ws.notifications {
 		lasting := slices.DeleteFunc(slices.Clone(n.Keys), func(k key) bool {
 			id := warningID{n.Group, k}
-			if _, isShown := ws.sightings[id]; isShown || mayHave(id) {
+			if _, isShown := ws.firstSeen[id]; isShown || mayBeHidden(id) {
 				return false
 			}
 			ws.goneSince[id] = cmp.Or(before[id], now)
@@ -111,45 +111,45 @@ func (ws *warnings) endNotices(now time.Time, mayHave func(warningID) bool) {
 			n.Keys = lasting
 		}
 	}
-	ws.notices = slices.DeleteFunc(ws.notices, func(n *warningNotice) bool { return n.isOver && n.Sent == 0 })
+	ws.notifications = slices.DeleteFunc(ws.notifications, func(n *warningNotification) bool { return n.isOver && n.Sent == 0 })
 }
 
-// addNotice adds a notice for a warning that is due, and for the others of its group that have none.
-func (ws *warnings) addNotice(due warning) {
-	n := &warningNotice{Group: due.group}
+// addNotification adds a notification for a warning that is due, and for the others of its group that have none.
+func (ws *warnings) addNotification(due warning) {
+	n := &warningNotification{Group: due.group}
 	for _, w := range ws.shown {
-		if w.group != due.group || ws.isNoticed(w.warningID) {
+		if w.group != due.group || ws.hasNotification(w.warningID) {
 			continue
 		}
 		if n.Count == 0 {
-			n.ID, n.Kind, n.Since = w.id, w.problem.Kind, cmp.Or(w.problem.Since, ws.sightings[w.warningID].since).Unix()
+			n.ID, n.Kind, n.Since = w.id, w.problem.Kind, cmp.Or(w.problem.Since, ws.firstSeen[w.warningID].since).Unix()
 		}
 		n.Keys, n.Count = append(n.Keys, w.warningID.key), n.Count+1
 	}
-	ws.notices = append(ws.notices, n)
+	ws.notifications = append(ws.notifications, n)
 }
 
-func (n *warningNotice) has(id warningID) bool {
+func (n *warningNotification) has(id warningID) bool {
 	return n.Group == id.group && slices.Contains(n.Keys, id.key)
 }
 
-func (ws *warnings) isNoticed(id warningID) bool {
-	return slices.ContainsFunc(ws.notices, func(n *warningNotice) bool { return n.has(id) })
+func (ws *warnings) hasNotification(id warningID) bool {
+	return slices.ContainsFunc(ws.notifications, func(n *warningNotification) bool { return n.has(id) })
 }
 
-// describe returns the warnings of a notice that the latest report shows.
-func (ws *warnings) describe(n *warningNotice) (shown []standstill) {
+// describe returns the warnings of a notification that the latest report shows.
+func (ws *warnings) describe(n *warningNotification) (shown []idProblem) {
 	for _, w := range ws.shown {
 		if n.has(w.warningID) {
-			shown = append(shown, w.standstill)
+			shown = append(shown, w.idProblem)
 		}
 	}
 	return shown
 }
 
-// nextDue returns a notice whose first message or whose end is due, or nil.
-func (ws *warnings) nextDue(now time.Time) *warningNotice {
-	for _, n := range ws.notices {
+// nextDue returns a notification whose first message or whose end is due, or nil.
+func (ws *warnings) nextDue(now time.Time) *warningNotification {
+	for _, n := range ws.notifications {
 		begins := n.Sent == 0 && len(ws.describe(n)) > 0
 		if (begins || n.isOver) && !now.Before(n.notBefore) {
 			return n
@@ -158,7 +158,7 @@ func (ws *warnings) nextDue(now time.Time) *warningNotice {
 	return nil
 }
 
-// remove forgets a notice whose end has been sent.
-func (ws *warnings) remove(ended *notice) {
-	ws.notices = slices.DeleteFunc(ws.notices, func(n *warningNotice) bool { return &n.notice == ended })
+// remove forgets a notification whose end has been sent.
+func (ws *warnings) remove(ended *notification) {
+	ws.notifications = slices.DeleteFunc(ws.notifications, func(n *warningNotification) bool { return &n.notification == ended })
 }

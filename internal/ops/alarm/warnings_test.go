@@ -154,7 +154,7 @@ func TestHostsShareOneWarningOfTheCluster(t *testing.T) {
 	}
 }
 
-// Release 0.5 would send a recovery for anything that it finds among the incidents or notices.
+// Release 0.5 would send a recovery for anything that it finds among the alerts or notifications.
 func TestRecordKeepsWarningsApartFromWhatRelease05Reads(t *testing.T) {
 	const stored = `{"incidents":null,"notices":null,"warnings":[` +
 		`{"id":"sync","kind":"no standby","since":1000000002,"count":1,"keys":"dcde","sent":1000000602,"group":"no standby"}]}`
@@ -170,13 +170,13 @@ func TestRecordKeepsWarningsApartFromWhatRelease05Reads(t *testing.T) {
 }
 
 func TestWarningsLeaveAFullRecordFirst(t *testing.T) {
-	r := record{Notices: []*notice{{incident: incident{ID: "sync"}}}}
+	r := record{Notifications: []*notification{{alert: alert{ID: "sync"}}}}
 	for _, id := range jobIDs(2000) {
-		r.Warnings = append(r.Warnings, &warningNotice{notice: notice{incident: incident{Keys: keys{keyOf(highlander.IDStatus{ID: id})}}}})
+		r.Warnings = append(r.Warnings, &warningNotification{notification: notification{alert: alert{Keys: keys{keyOf(highlander.IDStatus{ID: id})}}}})
 	}
 	checkpoint, _ := r.fit()
-	if stored, ok := parseRecord(checkpoint); !ok || len(stored.Notices) != 1 || len(stored.Warnings) == 0 || len(checkpoint) > highlander.MaxCheckpointLen {
-		t.Errorf("the record has %d notices and %d warnings", len(stored.Notices), len(stored.Warnings))
+	if stored, ok := parseRecord(checkpoint); !ok || len(stored.Notifications) != 1 || len(stored.Warnings) == 0 || len(checkpoint) > highlander.MaxCheckpointLen {
+		t.Errorf("the record has %d notifications and %d warnings", len(stored.Notifications), len(stored.Warnings))
 	}
 }
 
@@ -185,12 +185,12 @@ func TestNodeThatResignsForgetsItsWarnings(t *testing.T) {
 	p.setOffline(true)
 	p.loseStandby("mailer")
 	p.expect(2 * warnAfter)
-	p.ledger = p.handOver()
+	p.tracker = p.handOver()
 	if p.keepsFailing() {
 		t.Error("status would warn of a call that is never repeated")
 	}
 
-	p.role = inCharge // a day later, in a reboot
+	p.role = reporter // a day later, in a reboot
 	p.setOffline(false)
 	p.expect(warnAfter)
 }

@@ -35,20 +35,20 @@ type Cluster interface {
 	highlander.Mover
 }
 
-// Watcher reports the standstills of a program, and their ends. Each replica runs one.
+// Watcher reports the problems of a program, and their ends. Each replica runs one.
 type Watcher struct {
 	cluster   Cluster
 	program   Program
 	leaseID   string
 	to        Receivers
 	woken     chan struct{} // has an element when a round is due early
-	failures  chan Message  // has a message of this node's singleton that the ledger has yet to take in
+	failures  chan Message  // has a message of this node's singleton that the tracker has yet to take in
 	hasFailed atomic.Bool   // the child has failed on this node, and is not restarted
 
 	// The goroutine of Run owns these.
-	ledger   *ledger
+	tracker  *tracker
 	lease    highlander.Lease // nil while this node waits for it
-	isLoaded bool             // the ledger has the checkpoint of this lease
+	isLoaded bool             // the tracker has the checkpoint of this lease
 	saved    []byte           // that checkpoint; nil after a failed save
 	isHinted bool             // the node's hint says that --notify keeps failing
 }
@@ -57,7 +57,7 @@ type Watcher struct {
 func NewWatcher(c Cluster, p Program, to Receivers) *Watcher {
 	return &Watcher{
 		cluster: c, program: p, leaseID: p.leaseID(), to: to,
-		woken: make(chan struct{}, 1), failures: make(chan Message, 1), ledger: newLedger(p, c.Node()),
+		woken: make(chan struct{}, 1), failures: make(chan Message, 1), tracker: newTracker(p, c.Node()),
 	}
 }
 
@@ -116,27 +116,27 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 		case w.lease = <-acquired:
 			return w.lease != nil
 		case m := <-w.failures:
-			w.ledger.observeSent(m)
+			w.tracker.observeSent(m)
 		case <-w.woken:
 		case <-time.After(w.program.roundInterval()):
 		}
 		w.followHolder(ctx)
-		if !w.ledger.isIdle() {
+		if !w.tracker.isIdle() {
 			w.round(ctx)
 			w.notifyNext(ctx)
 		}
-		w.setHint(w.ledger.keepsFailing())
+		w.setHint(w.tracker.keepsFailing())
 	}
 }
 
-// followHolder asks for the lease if this node holds the program's id, and tells the ledger who has
+// followHolder asks for the lease if this node holds the program's id, and tells the tracker who has
 // the lease.
 func (w *Watcher) followHolder(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	self := w.cluster.Node()
 	if holder, err := w.cluster.Lookup(ctx, w.leaseID); err == nil || errors.Is(err, highlander.ErrNotHeld) {
-		w.ledger.observeLease(holder.Node)
+		w.tracker.observeLease(holder.Node)
 	}
 	if w.program.isCluster() {
 		return
@@ -149,18 +149,18 @@ func (w *Watcher) followHolder(ctx context.Context) {
 // hold runs rounds until the lease is lost or has to move, or ctx ends. After a loss this node stays
 // in charge, as it may be the only one that can tell of an outage.
 func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
-	w.takeCharge()
+	w.becomeReporter()
 	for {
 		w.round(ctx)
 		w.notifyNext(ctx)
-		w.setHint(w.ledger.keepsFailing())
+		w.setHint(w.tracker.keepsFailing())
 		select {
 		case m := <-w.failures:
-			w.ledger.observeSent(m)
+			w.tracker.observeSent(m)
 		case <-w.woken:
 		case <-time.After(w.program.roundInterval()):
 		case <-moved:
-			w.ledger.resign()
+			w.tracker.resign()
 			w.release(context.WithoutCancel(ctx))
 			return
 		case <-w.lease.Done():
@@ -172,13 +172,13 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 	}
 }
 
-// takeCharge begins a lease.
-func (w *Watcher) takeCharge() {
+// becomeReporter begins a lease.
+func (w *Watcher) becomeReporter() {
 	if setter, ok := w.lease.(highlander.ConditionSetter); ok {
 		// Releases that list the id do not take it for work that should run.
 		setter.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
 	}
-	w.ledger.role, w.isLoaded = inCharge, false
+	w.tracker.role, w.isLoaded = reporter, false
 }
 
 func (w *Watcher) release(ctx context.Context) {
@@ -199,7 +199,7 @@ func (w *Watcher) finish(ctx context.Context) {
 		w.acquireForLastRound(ctx)
 	}
 	if len(w.failures) > 0 {
-		w.ledger.observeSent(<-w.failures)
+		w.tracker.observeSent(<-w.failures)
 	}
 
 	if w.lease != nil {
@@ -216,22 +216,22 @@ func (w *Watcher) finish(ctx context.Context) {
 func (w *Watcher) round(ctx context.Context) {
 	w.load(ctx)
 	report, err := w.inspect(ctx)
-	w.ledger.hasLease = w.lease != nil && hooks.IsHeld(w.lease)
+	w.tracker.hasLease = w.lease != nil && hooks.IsHeld(w.lease)
 
 	var messages []Message
 	switch {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		if w.ledger.hasLease { // as with ride-out
+		if w.tracker.hasLease { // as with ride-out
 			err = fmt.Errorf("%w; the work may still be running", err)
 		}
-		messages = w.ledger.observeError(time.Now(), err)
+		messages = w.tracker.observeError(time.Now(), err)
 	default:
-		messages = w.ledger.observe(time.Now(), report)
+		messages = w.tracker.observe(time.Now(), report)
 	}
 
-	w.updateNotices()
+	w.updateNotifications()
 	w.save(ctx)
 	for _, m := range messages {
 		w.to.Send(m)
@@ -260,7 +260,7 @@ func (w *Watcher) load(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	if data, err := c.Load(ctx); err == nil {
-		w.ledger.load(data)
+		w.tracker.load(data)
 		w.isLoaded, w.saved = true, data
 	}
 }
@@ -268,7 +268,7 @@ func (w *Watcher) load(ctx context.Context) {
 // save writes the checkpoint if it has changed. After an error, the next round tries again.
 func (w *Watcher) save(ctx context.Context) {
 	c, ok := w.checkpointer()
-	data, included := w.ledger.encode()
+	data, included := w.tracker.encode()
 	if !ok || !w.isLoaded || bytes.Equal(data, w.saved) {
 		return
 	}
@@ -279,7 +279,7 @@ func (w *Watcher) save(ctx context.Context) {
 		w.saved = nil // it may have been saved or not
 		return
 	}
-	w.ledger.markStored(included)
+	w.tracker.markStored(included)
 	w.saved = data
 }
 

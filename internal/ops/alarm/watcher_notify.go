@@ -15,12 +15,12 @@ const lastAttempts = 3
 // The watcher calls --notify on its own goroutine, and saves the result before it does anything else.
 // So the lease never moves during a call, and only the death of a node repeats one.
 
-func (w *Watcher) updateNotices() {
+func (w *Watcher) updateNotifications() {
 	if w.to.Notify == nil {
-		w.ledger.notices, w.ledger.warnings.notices = nil, nil // of a replica that had the flag
+		w.tracker.notifications, w.tracker.warnings.notifications = nil, nil // of a replica that had the flag
 		return
 	}
-	w.ledger.updateNotices(time.Now())
+	w.tracker.updateNotifications(time.Now())
 }
 
 // notifyNext makes one call, if one is due. A call takes time, so a new round precedes the next one.
@@ -48,9 +48,9 @@ func (w *Watcher) setHint(keepsFailing bool) {
 
 // notifyAll makes the last calls of this process. Those that keep failing are left to the next replica.
 func (w *Watcher) notifyAll(ctx context.Context) {
-	w.updateNotices()
+	w.updateNotifications()
 	for attempt := 1; ; attempt++ {
-		w.ledger.hurry()
+		w.tracker.prepareForExit()
 		isDone := true
 		for n, m := w.nextCall(); n != nil && isDone; n, m = w.nextCall() {
 			isDone = w.call(ctx, n, m)
@@ -60,31 +60,31 @@ func (w *Watcher) notifyAll(ctx context.Context) {
 		}
 
 		select {
-		case <-time.After(w.lastPause(attempt)):
+		case <-time.After(w.pauseBeforeExit(attempt)):
 		case <-w.to.Done:
 			return
 		}
 	}
 }
 
-// lastPause returns the pause after one of the last attempts. It is short in a deploy, but a command
+// pauseBeforeExit returns the pause after one of the last attempts. It is short in a deploy, but a command
 // that ends, such as a migration, may have no next replica for weeks.
-func (w *Watcher) lastPause(attempt int) time.Duration {
+func (w *Watcher) pauseBeforeExit(attempt int) time.Duration {
 	if w.program.NoRestart || w.hasFailed.Load() {
 		return time.Duration(attempt) * 5 * time.Second
 	}
 	return time.Second
 }
 
-func (w *Watcher) nextCall() (*notice, Message) {
+func (w *Watcher) nextCall() (*notification, Message) {
 	_, isHeld := w.checkpointer()
-	return w.ledger.nextCall(time.Now(), isHeld && w.isLoaded && w.saved != nil)
+	return w.tracker.nextCall(time.Now(), isHeld && w.isLoaded && w.saved != nil)
 }
 
 // call runs the command, and saves the result even if ctx has ended meanwhile.
-func (w *Watcher) call(ctx context.Context, n *notice, m Message) (ok bool) {
+func (w *Watcher) call(ctx context.Context, n *notification, m Message) (ok bool) {
 	err := w.to.Notify(m)
-	w.ledger.observeCall(time.Now(), n, m, err)
+	w.tracker.observeCall(time.Now(), n, m, err)
 	w.save(context.WithoutCancel(ctx))
 	return err == nil
 }
@@ -106,6 +106,6 @@ func (w *Watcher) acquireForLastRound(ctx context.Context) {
 	}
 	if l, err := w.cluster.Acquire(ctx, w.leaseID, highlander.AcquireOptions{}); err == nil {
 		w.lease = l
-		w.takeCharge()
+		w.becomeReporter()
 	}
 }

@@ -86,7 +86,7 @@ func (a *Alarm) Context(ctx context.Context) context.Context {
 	})
 }
 
-// Watch reports the standstills of a program from now on, instead of those of an earlier one. The first
+// Watch reports the problems of a program from now on, instead of those of an earlier program. The first
 // call also begins to watch the cluster. Calls must not overlap with each other, or with Close.
 func (a *Alarm) Watch(program alarm.Program) {
 	cluster, ok := a.cluster.(alarm.Cluster)

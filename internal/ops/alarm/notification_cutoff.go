@@ -24,32 +24,32 @@ func cutOffCause(report highlander.Report) string {
 
 // isCutOff reports whether this node is on a side that grants no leases. If it has the hidden lease, the
 // pause is only a wait for the children of the other side to stop.
-func (l *ledger) isCutOff() bool { return l.cutOffCause != "" && !l.hasLease }
+func (t *tracker) isCutOff() bool { return t.cutOffCause != "" && !t.hasLease }
 
-// asSeenFromHere returns an incident as --notify is to hear of it.
-func (l *ledger) asSeenFromHere(i incident) incident {
-	if i.Kind != problems.NoHolder || !l.isCutOff() {
-		return i
+// adjustIfCutOff returns an alert as --notify is to hear of it.
+func (t *tracker) adjustIfCutOff(a alert) alert {
+	if a.Kind != problems.NoHolder || !t.isCutOff() {
+		return a
 	}
 
-	id, since := l.program.IDs[0], time.Unix(i.Since, 0)
-	problem := noAnswer(id, since, fmt.Errorf("%s; the work may be running elsewhere", l.cutOffCause))
-	i.ID, i.Kind, i.message = id, NoAnswer, ofStandstills([]standstill{{id: id, since: since, problem: problem}})
-	return i
+	id, since := t.program.IDs[0], time.Unix(a.Since, 0)
+	problem := noAnswer(id, since, fmt.Errorf("%s; the work may be running elsewhere", t.cutOffCause))
+	a.ID, a.Kind, a.message = id, NoAnswer, ofProblems([]idProblem{{id: id, since: since, problem: problem}})
+	return a
 }
 
-// isFalseAlarm reports whether a notice has not been sent, and the cluster now shows that its ids had
+// isFalseAlarm reports whether a notification has not been sent, and the cluster now shows that its ids had
 // their present holders when it was due.
-func (l *ledger) isFalseAlarm(n *notice) bool {
+func (t *tracker) isFalseAlarm(n *notification) bool {
 	isOfHolders := n.Kind == NoAnswer || n.Kind == problems.NoHolder
 	lackedHolder := func(k key) bool {
 		if k == clusterKey {
 			k = n.subject()
 		}
-		return !wasHeldAt(l.listed[k].Holder, n.dueAt) || l.problemOf(k).Kind == problems.HolderSilent
+		return !wasHeldAt(t.statusByKey[k].Holder, n.dueAt) || t.problemOf(k).Kind == problems.HolderSilent
 	}
 	return isOfHolders && n.Sent == 0 && !slices.ContainsFunc(n.Keys, lackedHolder) &&
-		!slices.ContainsFunc(l.stillFailing(n), l.hasError)
+		!slices.ContainsFunc(t.stillFailing(n), t.hasError)
 }
 
 // wasHeldAt reports whether a lease, which may be the zero value, had already begun at t.

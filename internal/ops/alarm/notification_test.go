@@ -15,7 +15,7 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// pager is a bench whose ledger calls --notify.
+// pager is a bench whose tracker calls --notify.
 type pager struct {
 	*bench
 	refuses  func(Message) bool
@@ -60,7 +60,7 @@ func (p *pager) pass(d time.Duration) (calls []Message) {
 	for end := p.now.Add(d); p.now.Before(end); {
 		now := p.now
 		p.bench.pass(interval)
-		p.updateNotices(now)
+		p.updateNotifications(now)
 		for n, m := p.nextCall(now, p.err == nil); n != nil; n, m = p.nextCall(now, p.err == nil) {
 			if p.attempts++; p.refuses(m) {
 				p.observeCall(now, n, m, errors.New("502"))
@@ -104,7 +104,7 @@ func TestNotifyAtTheBeginningOnceADayAndAtTheEnd(t *testing.T) {
 	}
 }
 
-func TestNoticeHasOutputWhileTheNextFailureIsBeingStored(t *testing.T) {
+func TestNotificationHasOutputWhileTheNextFailureIsBeingStored(t *testing.T) {
 	p := newPager(t, "sync")
 	p.failRun("sync")
 	p.ids["sync"].Failure.Tick = p.now.Add(-time.Minute)
@@ -125,7 +125,7 @@ func TestPausedJobSendsNoReminderAndNoRecovery(t *testing.T) {
 	p.expect(time.Minute)
 }
 
-func TestPauseDoesNotEndTheNoticeOfAHang(t *testing.T) {
+func TestPauseDoesNotEndTheNotificationOfAHang(t *testing.T) {
 	p := newPager(t, "sync")
 	setState := func(fields string) {
 		job := p.ids["sync"]
@@ -142,7 +142,7 @@ func TestPauseDoesNotEndTheNoticeOfAHang(t *testing.T) {
 	p.expect(time.Minute, "sync: recovered")
 }
 
-func TestJobsThatBeginToFailTogetherShareANotice(t *testing.T) {
+func TestJobsThatBeginToFailTogetherShareANotification(t *testing.T) {
 	ids := jobIDs(9)
 	p := newPager(t, ids...)
 	p.failRun(ids[:4]...)
@@ -190,7 +190,7 @@ func TestJobThatFailsAtEverySecondTickSendsOnePairAnHour(t *testing.T) {
 	expectTexts(t, alternate(1), failed, recovered, failed)
 }
 
-func TestResetOrRemovalEndsANoticeWithoutDelay(t *testing.T) {
+func TestResetOrRemovalEndsANotificationWithoutDelay(t *testing.T) {
 	p := newPager(t, "payout")
 	for range 2 {
 		p.failRun("payout")
@@ -223,7 +223,7 @@ func TestSharedRecoveryClaimsNoSuccessForAJobThatEndedEarly(t *testing.T) {
 	}
 }
 
-func TestNoticeDescribesAFailureThatTheReportStillLacks(t *testing.T) {
+func TestNotificationDescribesAFailureThatTheReportStillLacks(t *testing.T) {
 	p := newPager(t, "migrate")
 	p.fail("migrate", highlander.Failure{Error: "an old one"})
 	p.expect(time.Minute)
@@ -326,14 +326,14 @@ func TestOnlyAStandbyLeavesAFailingJobToTheHolder(t *testing.T) {
 	p.expect(time.Minute, "backup and 1 more: recovered")
 
 	// This node takes charge again before the other node has reported the job.
-	p.role = inCharge
+	p.role = reporter
 	p.load([]byte("[]"))
 	_, included := p.encode()
 	p.markStored(included)
 	p.expect(time.Minute, "sync: last run failed")
 }
 
-func TestStoredNoticeIsLeftToTheNextNode(t *testing.T) {
+func TestStoredNotificationIsLeftToTheNextNode(t *testing.T) {
 	p := newPager(t, "mailer")
 	p.vacate("mailer")
 	p.expect(time.Minute, "mailer: no holder")
@@ -363,7 +363,7 @@ func TestRunThatFailsDuringAHandOverIsNotified(t *testing.T) {
 	p.expect(time.Minute, "sync: last run failed", "sync: recovered")
 }
 
-func TestRecordHasRoomForFiftySeparateNotices(t *testing.T) {
+func TestRecordHasRoomForFiftySeparateNotifications(t *testing.T) {
 	var ids []string
 	for i := range 200 {
 		ids = append(ids, fmt.Sprintf("shop/%.6x", sha256.Sum256([]byte{byte(i)})))
@@ -381,20 +381,20 @@ func TestRecordHasRoomForFiftySeparateNotices(t *testing.T) {
 
 	var tooMany record
 	for _, id := range ids {
-		tooMany.Notices = append(tooMany.Notices, &notice{incident: incident{ID: id, Keys: keys{keyOf(highlander.IDStatus{ID: id})}}})
+		tooMany.Notifications = append(tooMany.Notifications, &notification{alert: alert{ID: id, Keys: keys{keyOf(highlander.IDStatus{ID: id})}}})
 	}
 	checkpoint, included := tooMany.fit()
-	if stored, ok := parseRecord(checkpoint); !ok || len(stored.Notices) != len(included.Notices) || len(stored.Notices) < 50 {
-		t.Errorf("the record has %d of %d notices", len(stored.Notices), len(included.Notices))
+	if stored, ok := parseRecord(checkpoint); !ok || len(stored.Notifications) != len(included.Notifications) || len(stored.Notifications) < 50 {
+		t.Errorf("the record has %d of %d notifications", len(stored.Notifications), len(included.Notifications))
 	}
 	if err := highlander.ValidateCheckpoint(checkpoint); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestRecordWithNoticesKeepsItsFormat(t *testing.T) {
-	const incident = `{"id":"sync","kind":"last run failed","since":999999000,"count":1,"keys":"dcde"`
-	const stored = `{"incidents":[` + incident + `}],"notices":[` + incident + `,"sent":999999010,"hold":1000000090}]}`
+func TestRecordWithNotificationsKeepsItsFormat(t *testing.T) {
+	const alert = `{"id":"sync","kind":"last run failed","since":999999000,"count":1,"keys":"dcde"`
+	const stored = `{"incidents":[` + alert + `}],"notices":[` + alert + `,"sent":999999010,"hold":1000000090}]}`
 	p := newPager(t, "sync")
 	p.load([]byte(stored))
 	if checkpoint, _ := p.encode(); string(checkpoint) != stored {

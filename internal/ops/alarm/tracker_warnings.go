@@ -12,58 +12,58 @@ import (
 )
 
 // updateWarnings passes the warnings of the latest report on, if this node is in charge.
-func (l *ledger) updateWarnings(now time.Time) {
-	if l.role != inCharge || !l.hasAnswer() {
-		l.warnings.forgetReports()
+func (t *tracker) updateWarnings(now time.Time) {
+	if t.role != reporter || !t.hasAnswer() {
+		t.warnings.resetTimers()
 		return
 	}
 
-	shown := l.warningsOfIDs
-	if l.program.isCluster() {
-		shown = l.warningsOfCluster
+	shown := t.warningsOfIDs
+	if t.program.isCluster() {
+		shown = t.warningsOfCluster
 	}
-	l.warnings.observe(now, shown(), func(w warningID) bool { return l.problemOf(w.key).Kind.Covers(w.group) })
+	t.warnings.observe(now, shown(), func(w warningID) bool { return t.problemOf(w.key).Kind.Covers(w.group) })
 }
 
 // warningsOfCluster returns the warnings that concern no id.
-func (l *ledger) warningsOfCluster() (all []warning) {
-	for _, p := range l.assessment.Problems {
+func (t *tracker) warningsOfCluster() (all []warning) {
+	for _, p := range t.assessment.Problems {
 		id := warningID{ofCluster, cronline.KeyOf(string(p.Kind), nil)}
-		all = append(all, warning{id, standstill{id: p.Subject, problem: p}})
+		all = append(all, warning{id, idProblem{id: p.Subject, problem: p}})
 	}
 	return all
 }
 
-func (l *ledger) warningsOfIDs() (all []warning) {
-	for _, id := range l.assessment.IDs {
-		if p, _ := l.assessment.ProblemOf(id.ID); l.isWorthAMessage(p) {
-			all = append(all, warning{warningID{p.Kind, keyOf(id)}, standstill{id: id.ID, node: lastNode(id), problem: p}})
+func (t *tracker) warningsOfIDs() (all []warning) {
+	for _, id := range t.assessment.IDs {
+		if p, _ := t.assessment.ProblemOf(id.ID); t.isWarningToSend(p) {
+			all = append(all, warning{warningID{p.Kind, keyOf(id)}, idProblem{id: id.ID, node: lastNode(id), problem: p}})
 		}
 	}
 	return all
 }
 
-// isWorthAMessage reports whether the problem of an id is a warning that is sent if it lasts.
-func (l *ledger) isWorthAMessage(p problems.Problem) bool {
+// isWarningToSend reports whether the problem of an id is a warning that is sent if it lasts.
+func (t *tracker) isWarningToSend(p problems.Problem) bool {
 	switch p.Kind {
 	case problems.Paused, problems.Unsteady: // an operator has asked for it, or it has passed
 		return false
 	case problems.NoStandby:
 		// A missing host has its own message, and the jobs of a crontab have the same standbys.
-		lacksHost := slices.ContainsFunc(l.assessment.Problems, func(p problems.Problem) bool {
+		lacksHost := slices.ContainsFunc(t.assessment.Problems, func(p problems.Problem) bool {
 			return p.Kind == problems.Unreachable || p.Kind == problems.NoSpareHost
 		})
-		runsOnce := l.program.NoRestart || l.program.GivesUp
-		return !lacksHost && !runsOnce && p.Subject == l.program.IDs[0]
+		runsOnce := t.program.NoRestart || t.program.GivesUp
+		return !lacksHost && !runsOnce && p.Subject == t.program.IDs[0]
 	}
 	return p.Severity == problems.Warning
 }
 
-// ofWarning returns the message that is due for a notice of warnings.
-func (l *ledger) ofWarning(n *warningNotice) Message {
+// ofWarning returns the message that is due for a notification of warnings.
+func (t *tracker) ofWarning(n *warningNotification) Message {
 	since := time.Unix(n.Since, 0)
 	if !n.isOver {
-		m := n.messageAbout(l.warnings.describe(n))
+		m := n.messageAbout(t.warnings.describe(n))
 		m.Text, m.IsWarning = "Warning: "+m.Text, true
 		return m
 	}
@@ -72,7 +72,7 @@ func (l *ledger) ofWarning(n *warningNotice) Message {
 	if n.Count > 1 {
 		text += fmt.Sprintf(", and %d more", n.Count-1)
 	}
-	isAway := func(host string) bool { return !slices.Contains(l.hosts, host) }
+	isAway := func(host string) bool { return !slices.Contains(t.hosts, host) }
 	if n.Kind == problems.Unreachable && slices.ContainsFunc(strings.Split(n.ID, ", "), isAway) {
 		text += "\nThe cluster no longer waits for a host that has not returned."
 	}

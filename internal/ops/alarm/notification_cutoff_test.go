@@ -44,7 +44,7 @@ func TestNodeThatIsCutOffSaysJustThat(t *testing.T) {
 func TestNodeWithTheLeaseIsNotCutOff(t *testing.T) {
 	p := newPager(t, "mailer")
 	p.cutOff()
-	p.role, p.hasLease = inCharge, true
+	p.role, p.hasLease = reporter, true
 	p.expect(time.Minute, "mailer: no holder")
 }
 
@@ -59,8 +59,8 @@ func TestUnsentMessageOfAStandbyIsDroppedIfTheWorkWentOn(t *testing.T) {
 
 	reconnect()
 	p.setOffline(false)
-	if p.expect(time.Hour); len(p.notices) > 0 {
-		t.Errorf("the notice %+v remains", p.notices[0])
+	if p.expect(time.Hour); len(p.notifications) > 0 {
+		t.Errorf("the notification %+v remains", p.notifications[0])
 	}
 }
 
@@ -101,7 +101,7 @@ func TestFalseAlarmDoesNotHideAFailureOnANodeThatTakesCharge(t *testing.T) {
 	p.expect(50 * time.Second)
 
 	reconnect()
-	p.role = inCharge
+	p.role = reporter
 	p.failRun("sync")
 	p.setOffline(false)
 	p.expect(time.Minute, "sync: last run failed")

@@ -14,9 +14,9 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// bench feeds a ledger that is in charge with a report in each round.
+// bench feeds a tracker that is in charge with a report in each round.
 type bench struct {
-	*ledger
+	*tracker
 	t   *testing.T
 	now time.Time
 	ids map[string]highlander.IDStatus
@@ -27,8 +27,8 @@ type bench struct {
 }
 
 func newBench(t *testing.T, ids ...string) *bench {
-	b := &bench{ledger: newLedger(Program{IDs: ids}, "b#1"), t: t, now: time.Unix(1e9, 0), ids: map[string]highlander.IDStatus{}}
-	b.role = inCharge
+	b := &bench{tracker: newTracker(Program{IDs: ids}, "b#1"), t: t, now: time.Unix(1e9, 0), ids: map[string]highlander.IDStatus{}}
+	b.role = reporter
 	b.work(ids...)
 	return b
 }
@@ -94,9 +94,9 @@ func expectTexts(t *testing.T, messages []Message, want ...string) {
 	}
 }
 
-// handOver replaces the ledger by that of another node, and returns the old one.
-func (b *bench) handOver() *ledger {
-	old := b.ledger
+// handOver replaces the tracker by that of another node, and returns the old one.
+func (b *bench) handOver() *tracker {
+	old := b.tracker
 	checkpoint, included := old.encode()
 	if err := highlander.ValidateCheckpoint(checkpoint); err != nil {
 		b.t.Fatal(err)
@@ -104,8 +104,8 @@ func (b *bench) handOver() *ledger {
 	old.markStored(included)
 	old.resign()
 
-	b.ledger = newLedger(old.program, old.self)
-	b.role = inCharge
+	b.tracker = newTracker(old.program, old.self)
+	b.role = reporter
 	b.load(checkpoint)
 	return old
 }
@@ -187,7 +187,7 @@ func TestJobsShareOneMessageAndOneRecovery(t *testing.T) {
 	}
 
 	if old := b.handOver(); !old.isIdle() {
-		t.Error("the checkpoint has no room for the incident")
+		t.Error("the checkpoint has no room for the alert")
 	}
 	b.work(ids[1:]...)
 	b.expect(time.Minute)
@@ -203,7 +203,7 @@ func TestCauseThatReachesJobsOneByOneSendsThreeMessages(t *testing.T) {
 		b.vacate(id)
 		sent += len(b.pass(time.Minute))
 	}
-	if sent != maxOpenPerKind {
+	if sent != maxAlertsPerKind {
 		t.Errorf("%d messages were sent", sent)
 	}
 
@@ -217,14 +217,14 @@ func TestNodeClosesWhatItCouldNotStore(t *testing.T) {
 	b.vacate(ids...)
 	b.expect(ReportAfter+interval, "job000: no holder")
 
-	b.ledger = b.handOver()
+	b.tracker = b.handOver()
 	b.work(ids...)
 	b.expect(recoverAfter+interval, "job000 and 499 more: recovered")
 	b.vacate(ids...)
 	b.expect(ReportAfter + interval)
 }
 
-func TestOutageIsOneIncidentAndHidesPasswords(t *testing.T) {
+func TestOutageIsOneAlertAndHidesPasswords(t *testing.T) {
 	b := newBench(t, "mailer")
 	b.vacate("mailer")
 	b.expect(interval)
@@ -240,11 +240,11 @@ func TestOutageIsOneIncidentAndHidesPasswords(t *testing.T) {
 	b.expect(time.Minute)
 }
 
-func TestUnreadableCheckpointKeepsTheOwnIncidents(t *testing.T) {
+func TestUnreadableCheckpointKeepsTheOwnAlerts(t *testing.T) {
 	for _, checkpoint := range []string{"", "{", "[null]", `[{"keys":"?"}]`, `{"notices":[null]}`, `{"warnings":[null]}`} {
 		b := newBench(t, "mailer")
 		b.add(Message{ID: "mailer", Kind: problems.NoHolder}, keyOf(b.ids["mailer"]))
-		b.markStored(record{Incidents: b.open})
+		b.markStored(record{Alerts: b.alerts})
 		b.load([]byte(checkpoint))
 		b.expect(time.Minute, "mailer: recovered")
 	}
@@ -295,7 +295,7 @@ func TestEachReportOfAnOutageGetsItsRecoveryAfterAHandOver(t *testing.T) {
 		b = newBench(t, "mailer")
 		b.role, b.err = starting, errors.New("refused")
 		b.expect(time.Minute, "mailer: cluster does not answer")
-		b.role, b.err = inCharge, nil
+		b.role, b.err = reporter, nil
 		b.load(checkpoint)
 		checkpoint, _ = b.encode()
 	}

@@ -9,8 +9,8 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// incident is a message whose recovery is outstanding.
-type incident struct {
+// alert is a message whose recovery is outstanding.
+type alert struct {
 	ID    string        `json:"id"`
 	Kind  problems.Kind `json:"kind"`
 	Since int64         `json:"since"` // in Unix seconds
@@ -23,19 +23,19 @@ type incident struct {
 }
 
 // subject returns the key of the id that the recovery describes.
-func (i *incident) subject() key {
-	if len(i.Keys) == 0 || i.Kind == NoAnswer {
-		return cronline.KeyOf(i.ID, nil)
+func (a *alert) subject() key {
+	if len(a.Keys) == 0 || a.Kind == NoAnswer {
+		return cronline.KeyOf(a.ID, nil)
 	}
-	return i.Keys[0]
+	return a.Keys[0]
 }
 
-// remainsWithout removes the ids that another node has reported too, and reports whether any remain.
-func (i *incident) remainsWithout(isReported func(key) bool) bool {
-	if i.Kind != NoAnswer { // each node that has reported an outage owes its own recovery
-		i.Keys = slices.DeleteFunc(i.Keys, isReported)
+// removeReported removes the ids that another node has reported too, and reports whether any remain.
+func (a *alert) removeReported(isReported func(key) bool) bool {
+	if a.Kind != NoAnswer { // each node that has reported an outage owes its own recovery
+		a.Keys = slices.DeleteFunc(a.Keys, isReported)
 	}
-	return len(i.Keys) > 0
+	return len(a.Keys) > 0
 }
 
 // key stands for an id, and for the later ids of the same line of a crontab. It is so short that a

@@ -9,45 +9,45 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// A checkpoint has no room for texts, so the message of a notice is made from the latest report.
+// A checkpoint has no room for texts, so the message of a notification is made from the latest report.
 
-// ofBeginning returns the first message of a notice. Its problem may be over by now.
-func (l *ledger) ofBeginning(n *notice) Message {
-	var ids []standstill
+// ofFirstCall returns the first message of a notification. Its problem may be over by now.
+func (t *tracker) ofFirstCall(n *notification) Message {
+	var ids []idProblem
 	for _, k := range n.Keys {
-		if s, found := l.describe(k, n.Kind); found {
+		if s, found := t.describe(k, n.Kind); found {
 			ids = append(ids, s)
 		}
 	}
 
 	m := n.messageAbout(ids)
-	if l.isRelapse(n) {
+	if t.isRelapse(n) {
 		m.Text += "\nThis problem has come back, so there is no further message about it for an hour."
 	}
 	return m
 }
 
-// ofReminder returns the message about the errors that the ids of a notice still have.
-func (l *ledger) ofReminder(n *notice) Message {
-	var ids []standstill
+// ofReminder returns the message about the errors that the ids of a notification still have.
+func (t *tracker) ofReminder(n *notification) Message {
+	var ids []idProblem
 	for _, k := range n.Keys {
-		if s, found := l.describe(k, l.problemOf(k).Kind); found {
+		if s, found := t.describe(k, t.problemOf(k).Kind); found {
 			ids = append(ids, s)
 		}
 	}
 	return asReminder(n.messageAbout(ids))
 }
 
-// ofEnd returns the recovery of a notice. It must not read as an all-clear while other ids fail.
-func (l *ledger) ofEnd(n *notice) Message {
-	var failing []standstill
-	for _, id := range l.assessment.IDs {
-		if p, _ := l.assessment.ProblemOf(id.ID); p.Severity == problems.Error {
-			failing = append(failing, standstill{id: id.ID})
+// ofEnd returns the recovery of a notification. It must not read as an all-clear while other ids fail.
+func (t *tracker) ofEnd(n *notification) Message {
+	var failing []idProblem
+	for _, id := range t.assessment.IDs {
+		if p, _ := t.assessment.ProblemOf(id.ID); p.Severity == problems.Error {
+			failing = append(failing, idProblem{id: id.ID})
 		}
 	}
 
-	m := ofRecovery(&n.incident, l.listed[n.subject()], l.assessment.IDs)
+	m := ofRecovery(&n.alert, t.statusByKey[n.subject()], t.assessment.IDs)
 	if len(failing) > 0 {
 		m.Text += withNames(fmt.Sprintf("\n%d still failing", len(failing)), failing)
 	}
@@ -60,14 +60,14 @@ func asReminder(m Message) Message {
 }
 
 // messageAbout returns a message that describes some ids, or repeats an earlier description if there
-// are none. All messages of a notice have the same id, kind and start, so a receiver can match them.
-func (n *notice) messageAbout(ids []standstill) Message {
+// are none. All messages of a notification have the same id, kind and start, so a receiver can match them.
+func (n *notification) messageAbout(ids []idProblem) Message {
 	m, since := n.message, time.Unix(n.Since, 0)
 	switch {
 	case len(ids) > 0:
-		m = ofStandstills(ids)
+		m = ofProblems(ids)
 	case m.Text == "":
-		m = ofStandstills([]standstill{{problem: problems.Problem{Kind: n.Kind, Subject: n.ID, Since: since}}})
+		m = ofProblems([]idProblem{{problem: problems.Problem{Kind: n.Kind, Subject: n.ID, Since: since}}})
 	}
 	m.ID, m.Kind, m.Failure.Since = n.ID, n.Kind, since
 	return m
@@ -75,15 +75,15 @@ func (n *notice) messageAbout(ids []standstill) Message {
 
 // describe returns what the latest report says about an id's problem of some kind. The last failure
 // stays with an id, so it can be described after the id has recovered.
-func (l *ledger) describe(k key, kind problems.Kind) (_ standstill, found bool) {
-	id, p := l.listed[k], l.problemOf(k)
-	s := standstill{key: k, id: id.ID, node: lastNode(id), since: p.Since, problem: p}
-	if p.Kind == problems.NoHolder && l.isCutOff() {
+func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) {
+	id, p := t.statusByKey[k], t.problemOf(k)
+	s := idProblem{key: k, id: id.ID, node: lastNode(id), since: p.Since, problem: p}
+	if p.Kind == problems.NoHolder && t.isCutOff() {
 		return s, false
 	}
 
 	f := id.Failure
-	if own := l.lastSent; own.ID == id.ID && own.ID != "" && (f == nil || own.Failure.Time.After(f.Time)) {
+	if own := t.lastSent; own.ID == id.ID && own.ID != "" && (f == nil || own.Failure.Time.After(f.Time)) {
 		f = &own.Failure // the report is a moment behind
 	}
 	if f == nil || kind != kindOf(*f, kind == problems.Failed) || p.Kind == kind && f.InRow == 0 {
