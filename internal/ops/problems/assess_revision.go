@@ -10,11 +10,11 @@ import (
 
 // standings has the revisions of the nodes that are heard from. So the warning about a revision ends
 // when the nodes on which it has failed have left, as in a rollback, or when it has passed.
-type standings []rollout.Standing
+type standings []rollout.RevisionState
 
 func standingsIn(report highlander.Report) (all standings) {
 	for _, m := range report.Members {
-		if s, found := rollout.StandingOf(m); found && m.SilentSince.IsZero() {
+		if s, found := rollout.RevisionStateOf(m); found && m.SilentSince.IsZero() {
 			all = append(all, s)
 		}
 	}
@@ -23,7 +23,7 @@ func standingsIn(report highlander.Report) (all standings) {
 
 // problemOf returns the warning about the revision of an id that has failed last, or the zero value.
 func (all standings) problemOf(id highlander.IDStatus, now time.Time) Problem {
-	var last, holder rollout.Standing
+	var last, holder rollout.RevisionState
 	for _, s := range all {
 		if s.FailedAt.After(last.FailedAt) && s.IsOf(id.ID) {
 			last = s

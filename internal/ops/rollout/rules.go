@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// stepInDelay is how long no other revision has to be at work before a node that stood aside steps in.
+	// fallbackDelay is how long no other revision has to be at work before a node that stood aside steps in.
 	// It outlasts the reconnection of the others after an outage, and their first back-offs.
-	stepInDelay = 30 * time.Second
+	fallbackDelay = 30 * time.Second
 
 	// retryTime is how long after its first failure a revision is tried again. Each try restarts the old
 	// program, which must not happen when nobody watches the rollout any more.
@@ -27,20 +27,20 @@ var retryPauses = [...]time.Duration{5 * time.Second, 15 * time.Second, 30 * tim
 // and reads no clock.
 type candidate struct {
 	id  string
-	own Standing
+	own RevisionState
 
 	// As of the last report.
-	holder, next string              // nodes; empty for none
-	others       map[string]Standing // by node, without silent ones; zero for a holder or heir without a revision
-	first        string              // the node of this revision that alone tries it
+	holder, next string                   // nodes; empty for none
+	others       map[string]RevisionState // by node, without silent ones; zero for a holder or heir without a revision
+	trialNode    string                   // the node of this revision that alone tries it
 
-	stepInAt   time.Time // before that, another revision counts as being at work
+	fallbackAt time.Time // before that, another revision counts as being at work
 	retryUntil time.Time
 }
 
 // WhyAside returns why a member of a report does not wait for an id because of its revision, or nil.
 func WhyAside(report highlander.Report, id string, m highlander.Member, now time.Time) error {
-	own, found := StandingOf(m)
+	own, found := RevisionStateOf(m)
 	if !found || !own.IsOf(id) {
 		return nil
 	}
@@ -57,11 +57,11 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	}
 	c.holder, c.next = id.Holder.Node, id.Holder.Next
 
-	c.others = map[string]Standing{}
-	var peers []Standing // of this revision, including this node; the oldest first
+	c.others = map[string]RevisionState{}
+	var peers []RevisionState // of this revision, including this node; the oldest first
 	byAge := func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }
 	for _, m := range slices.SortedStableFunc(slices.Values(report.Members), byAge) {
-		s, _ := StandingOf(m)
+		s, _ := RevisionStateOf(m)
 		switch {
 		case m.Node == c.own.Node: // a coordinator of an earlier release shows no hints
 			peers = append(peers, c.own)
@@ -72,38 +72,38 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 				peers = append(peers, s)
 			}
 		case m.Node == c.holder || m.Node == c.next:
-			c.others[m.Node] = Standing{}
+			c.others[m.Node] = RevisionState{}
 		}
 	}
-	c.followPeers(append(peers, c.own)) // the report may not list this node yet
+	c.adoptPeerResults(append(peers, c.own)) // the report may not list this node yet
 
 	switch {
-	case c.isRivalAtWork():
-		c.stepInAt = now.Add(stepInDelay)
+	case c.isOtherRevisionAvailable():
+		c.fallbackAt = now.Add(fallbackDelay)
 	case c.holder == c.own.Node: // there is nobody to give the id back to
-		c.stepInAt = time.Time{}
+		c.fallbackAt = time.Time{}
 	}
 }
 
-// followPeers adopts the latest result that any node of this revision has had. The node of the latest
+// adoptPeerResults adopts the latest result that any node of this revision has had. The node of the latest
 // failure makes the next try, or else the oldest node.
-func (c *candidate) followPeers(peers []Standing) {
-	first := slices.MaxFunc(peers, func(a, b Standing) int { return a.FailedAt.Compare(b.FailedAt) })
-	c.first = first.Node
+func (c *candidate) adoptPeerResults(peers []RevisionState) {
+	lastFailed := slices.MaxFunc(peers, func(a, b RevisionState) int { return a.FailedAt.Compare(b.FailedAt) })
+	c.trialNode = lastFailed.Node
 
 	c.own.Passed, c.own.passedAt = false, time.Time{}
 	for _, s := range peers {
-		if s.passedAt.After(first.FailedAt) || !c.isOnTrial(s) {
+		if s.passedAt.After(lastFailed.FailedAt) || !c.isOnTrial(s) {
 			c.notePass(s.passedAt)
 		}
 	}
 }
 
 // isOnTrial reports whether a revision has yet to pass, or a node that it replaces is there.
-func (c *candidate) isOnTrial(s Standing) bool { return !s.Passed || c.hasOldRelease(s) }
+func (c *candidate) isOnTrial(s RevisionState) bool { return !s.Passed || c.hasOldRelease(s) }
 
 // hasOldRelease reports whether another node has no revision, or a revision that has passed before s.
-func (c *candidate) hasOldRelease(s Standing) bool {
+func (c *candidate) hasOldRelease(s RevisionState) bool {
 	for _, other := range c.others {
 		passedEarlier := other.Passed && (!s.Passed || other.passedAt.Before(s.passedAt))
 		if other.Revision == "" || (other.Revision != s.Revision && passedEarlier) {
@@ -128,20 +128,20 @@ func (c *candidate) timeToPass() time.Duration {
 // noteOutage records that the cluster has not answered. The delay begins again, as the other nodes may
 // be the last to reconnect.
 func (c *candidate) noteOutage(now time.Time) {
-	if now.Before(c.stepInAt) {
-		c.stepInAt = now.Add(stepInDelay)
+	if now.Before(c.fallbackAt) {
+		c.fallbackAt = now.Add(fallbackDelay)
 	}
 }
 
 // notePass records that the revision has proved itself, here or on another node.
 func (c *candidate) notePass(at time.Time) {
-	c.own = Standing{Node: c.own.Node, Revision: c.own.Revision, idSum: c.own.idSum, Passed: true, passedAt: at.Truncate(time.Second)}
+	c.own = RevisionState{Node: c.own.Node, Revision: c.own.Revision, idSum: c.own.idSum, Passed: true, passedAt: at.Truncate(time.Second)}
 }
 
 // noteFailure records that the child has failed on this node after it has run for some time. During
 // a pause the child runs only because no other revision would, and its failures are no tries.
 func (c *candidate) noteFailure(now time.Time, lasted time.Duration) {
-	if !c.isOnTrial(c.own) || c.own.isPausing(now) {
+	if !c.isOnTrial(c.own) || c.own.isBackingOff(now) {
 		return
 	}
 	if c.own.Passed {
@@ -162,19 +162,19 @@ func (c *candidate) noteFailure(now time.Time, lasted time.Duration) {
 // aside only in favour of another revision: a doubtful child is better than none.
 func (c *candidate) whyStandAside(now time.Time) error {
 	switch {
-	case c.own.Passed || (!c.isRivalAtWork() && !now.Before(c.stepInAt)):
+	case c.own.Passed || (!c.isOtherRevisionAvailable() && !now.Before(c.fallbackAt)):
 		return nil
-	case c.own.isPausing(now):
+	case c.own.isBackingOff(now):
 		return fmt.Errorf("revision %s has failed here", c.own.Revision)
-	case c.first != "" && c.first != c.own.Node:
-		return fmt.Errorf("revision %s has to pass on %s first", c.own.Revision, nodename.Host(c.first))
+	case c.trialNode != "" && c.trialNode != c.own.Node:
+		return fmt.Errorf("revision %s has to pass on %s first", c.own.Revision, nodename.Host(c.trialNode))
 	}
 	return nil
 }
 
-// isRivalAtWork reports whether the id has a holder, and a node of another revision, or without one,
+// isOtherRevisionAvailable reports whether the id has a holder, and a node of another revision, or without one,
 // would run the child.
-func (c *candidate) isRivalAtWork() bool {
+func (c *candidate) isOtherRevisionAvailable() bool {
 	if c.holder == "" {
 		return false
 	}
@@ -183,20 +183,20 @@ func (c *candidate) isRivalAtWork() bool {
 			return true
 		}
 	}
-	return c.isRival(c.holder) || c.isRival(c.next)
+	return c.hasOtherRevision(c.holder) || c.hasOtherRevision(c.next)
 }
 
-func (c *candidate) isRival(node string) bool {
+func (c *candidate) hasOtherRevision(node string) bool {
 	return node != "" && node != c.own.Node && c.others[node].Revision != c.own.Revision
 }
 
 // wantsID reports whether this node should ask the holder for the id. It never interrupts a try, or
 // two new revisions would take the id from each other for ever.
 func (c *candidate) wantsID(now time.Time) bool {
-	isDue := !c.own.Passed && !c.own.isPausing(now) && c.first == c.own.Node
-	if !isDue || !c.isRival(c.holder) {
+	isDue := !c.own.Passed && !c.own.isBackingOff(now) && c.trialNode == c.own.Node
+	if !isDue || !c.hasOtherRevision(c.holder) {
 		return false
 	}
 	holder := c.others[c.holder]
-	return holder.Revision == "" || holder.Passed || holder.isPausing(now)
+	return holder.Revision == "" || holder.Passed || holder.isBackingOff(now)
 }

@@ -15,7 +15,7 @@ var (
 )
 
 // member returns a node of the id "api" that has joined some seconds after the start.
-func member(node string, joined int, s Standing) highlander.Member {
+func member(node string, joined int, s RevisionState) highlander.Member {
 	m := highlander.Member{Node: node, Since: start.Add(time.Duration(joined) * time.Second)}
 	if s.Revision != "" {
 		s.idSum = sumOf("api")
@@ -29,7 +29,7 @@ func member(node string, joined int, s Standing) highlander.Member {
 
 // newCandidate returns the node "me#1" of revision v2, which has seen a report with the given members.
 func newCandidate(id highlander.IDStatus, members ...highlander.Member) *candidate {
-	c := &candidate{id: "api", own: Standing{Node: "me#1", Revision: "v2", idSum: sumOf("api")}}
+	c := &candidate{id: "api", own: RevisionState{Node: "me#1", Revision: "v2", idSum: sumOf("api")}}
 	c.noteReport(reportOf(id, members...), reportedAt)
 	return c
 }
@@ -37,7 +37,7 @@ func newCandidate(id highlander.IDStatus, members ...highlander.Member) *candida
 // reportOf returns a report of the id "api" with the node "me#1" and the given members.
 func reportOf(id highlander.IDStatus, members ...highlander.Member) highlander.Report {
 	id.ID = "api"
-	return highlander.Report{Members: append(members, member("me#1", 10, Standing{})), IDs: []highlander.IDStatus{id}}
+	return highlander.Report{Members: append(members, member("me#1", 10, RevisionState{})), IDs: []highlander.IDStatus{id}}
 }
 
 func heldBy(node, next string) highlander.IDStatus {
@@ -46,11 +46,11 @@ func heldBy(node, next string) highlander.IDStatus {
 
 func TestWhatANewRevisionDoes(t *testing.T) {
 	now := reportedAt
-	old := member("old#1", 0, Standing{Revision: "v1", Passed: true})
-	passedTwin := member("twin#1", 15, Standing{Revision: "v2", Passed: true})
-	foreign := member("foreign#1", 0, Standing{Revision: "v2", Passed: true})
+	old := member("old#1", 0, RevisionState{Revision: "v1", Passed: true})
+	passedTwin := member("twin#1", 15, RevisionState{Revision: "v2", Passed: true})
+	foreign := member("foreign#1", 0, RevisionState{Revision: "v2", Passed: true})
 	foreign.Hint = strings.Replace(foreign.Hint, sumOf("api"), sumOf("mailer"), 1)
-	silent := member("twin#1", 5, Standing{Revision: "v2"})
+	silent := member("twin#1", 5, RevisionState{Revision: "v2"})
 	silent.SilentSince = now
 
 	for _, test := range []struct {
@@ -62,20 +62,20 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 	}{
 		{"it asks a proven holder", heldBy("old#1", ""), []highlander.Member{old}, false, "asks"},
 		{"it asks a holder without a revision", heldBy("old#1", ""), nil, false, "asks"},
-		{"it does not interrupt a try", heldBy("old#1", ""), []highlander.Member{member("old#1", 0, Standing{Revision: "v1"})}, false, "waits"},
-		{"it replaces a revision that has failed", heldBy("old#1", ""), []highlander.Member{member("old#1", 0, Standing{Revision: "v1", Failures: 1, FailedAt: start})}, false, "asks"},
-		{"it leaves the try to an older node", heldBy("old#1", ""), []highlander.Member{old, member("twin#1", 5, Standing{Revision: "v2"})}, false, "has to pass on twin first"},
-		{"it does not wait for a younger node", heldBy("old#1", ""), []highlander.Member{old, member("twin#1", 15, Standing{Revision: "v2"})}, false, "asks"},
+		{"it does not interrupt a try", heldBy("old#1", ""), []highlander.Member{member("old#1", 0, RevisionState{Revision: "v1"})}, false, "waits"},
+		{"it replaces a revision that has failed", heldBy("old#1", ""), []highlander.Member{member("old#1", 0, RevisionState{Revision: "v1", Failures: 1, FailedAt: start})}, false, "asks"},
+		{"it leaves the try to an older node", heldBy("old#1", ""), []highlander.Member{old, member("twin#1", 5, RevisionState{Revision: "v2"})}, false, "has to pass on twin first"},
+		{"it does not wait for a younger node", heldBy("old#1", ""), []highlander.Member{old, member("twin#1", 15, RevisionState{Revision: "v2"})}, false, "asks"},
 		{"it does not wait for a silent node", heldBy("old#1", ""), []highlander.Member{old, silent}, false, "asks"},
 		{"it passes with another node", heldBy("old#1", ""), []highlander.Member{old, passedTwin}, false, "passed"},
 		{"a failure takes the pass away", heldBy("me#1", ""), []highlander.Member{old, passedTwin}, true, "has failed here"},
-		{"also beside a node without a revision", heldBy("me#1", "plain#1"), []highlander.Member{member("plain#1", 0, Standing{}), passedTwin}, true, "has failed here"},
-		{"but not beside another program", heldBy("me#1", ""), []highlander.Member{member("plain#1", 0, Standing{}), foreign, passedTwin}, true, "passed"},
-		{"nor beside its own successor", heldBy("me#1", ""), []highlander.Member{member("new#1", 30, Standing{Revision: "v3", Passed: true}), passedTwin}, true, "passed"},
-		{"a later failure elsewhere undoes a pass", heldBy("old#1", ""), []highlander.Member{old, passedTwin, member("third#1", 20, Standing{Revision: "v2", Failures: 1, FailedAt: now})}, false, "has to pass on third first"},
-		{"an earlier failure does not", heldBy("old#1", ""), []highlander.Member{old, passedTwin, member("third#1", 0, Standing{Revision: "v2", Failures: 1, FailedAt: start})}, false, "passed"},
+		{"also beside a node without a revision", heldBy("me#1", "plain#1"), []highlander.Member{member("plain#1", 0, RevisionState{}), passedTwin}, true, "has failed here"},
+		{"but not beside another program", heldBy("me#1", ""), []highlander.Member{member("plain#1", 0, RevisionState{}), foreign, passedTwin}, true, "passed"},
+		{"nor beside its own successor", heldBy("me#1", ""), []highlander.Member{member("new#1", 30, RevisionState{Revision: "v3", Passed: true}), passedTwin}, true, "passed"},
+		{"a later failure elsewhere undoes a pass", heldBy("old#1", ""), []highlander.Member{old, passedTwin, member("third#1", 20, RevisionState{Revision: "v2", Failures: 1, FailedAt: now})}, false, "has to pass on third first"},
+		{"an earlier failure does not", heldBy("old#1", ""), []highlander.Member{old, passedTwin, member("third#1", 0, RevisionState{Revision: "v2", Failures: 1, FailedAt: start})}, false, "passed"},
 		{"it does not pass with another program", heldBy("old#1", ""), []highlander.Member{old, foreign}, false, "asks"},
-		{"a first deploy has standbys", heldBy("twin#1", ""), []highlander.Member{member("twin#1", 5, Standing{Revision: "v2"})}, false, "waits"},
+		{"a first deploy has standbys", heldBy("twin#1", ""), []highlander.Member{member("twin#1", 5, RevisionState{Revision: "v2"})}, false, "waits"},
 		{"a failure returns the id to a proven node", heldBy("me#1", ""), []highlander.Member{old}, true, "has failed here"},
 		{"a failure returns the id to a node without a revision", heldBy("me#1", "old#1"), nil, true, "has failed here"},
 		{"after a failure it restarts if it is alone", heldBy("me#1", ""), nil, true, "waits"},
@@ -105,16 +105,16 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 }
 
 func TestAFailedRevisionStepsInOnlyAfterADelay(t *testing.T) {
-	old := member("old#1", 0, Standing{Revision: "v1", Passed: true})
+	old := member("old#1", 0, RevisionState{Revision: "v1", Passed: true})
 	for _, test := range []struct {
 		name   string
 		outage time.Duration
 		then   highlander.Report
 		want   time.Duration // from the end of the outage
 	}{
-		{"the old nodes back off", 0, reportOf(heldBy("", ""), old), stepInDelay},
-		{"the old nodes are gone", 0, reportOf(heldBy("", "")), stepInDelay},
-		{"the old nodes have not reconnected", 2 * time.Minute, reportOf(heldBy("", "")), stepInDelay},
+		{"the old nodes back off", 0, reportOf(heldBy("", ""), old), fallbackDelay},
+		{"the old nodes are gone", 0, reportOf(heldBy("", "")), fallbackDelay},
+		{"the old nodes have not reconnected", 2 * time.Minute, reportOf(heldBy("", "")), fallbackDelay},
 		{"it has the id, and is alone", 0, reportOf(heldBy("me#1", "")), time.Second},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -123,7 +123,7 @@ func TestAFailedRevisionStepsInOnlyAfterADelay(t *testing.T) {
 			c.own.Failures, c.own.FailedAt = 4, now
 			back := now.Add(test.outage)
 			for now.Before(back) {
-				now = now.Add(lookTimeout)
+				now = now.Add(pollTimeout)
 				c.noteOutage(now)
 			}
 
@@ -181,9 +181,9 @@ func TestHintsAreSharedWithRelease04(t *testing.T) {
 	}
 }
 
-func TestTheLongestStandingFitsIntoAHint(t *testing.T) {
-	want := Standing{Node: "a#1", Revision: strings.Repeat("&", MaxLen), Failures: 1000, Died: true, lasted: 1000 * time.Hour, RetryAt: time.Unix(reportedAt.Unix(), 0), FailedAt: time.Unix(start.Unix(), 0), idSum: sumOf("api")}
-	if got, found := StandingOf(highlander.Member{Node: want.Node, Hint: want.hint().Text()}); !found || got != want {
+func TestTheLongestRevisionStateFitsIntoAHint(t *testing.T) {
+	want := RevisionState{Node: "a#1", Revision: strings.Repeat("&", MaxLen), Failures: 1000, Died: true, lasted: 1000 * time.Hour, RetryAt: time.Unix(reportedAt.Unix(), 0), FailedAt: time.Unix(start.Unix(), 0), idSum: sumOf("api")}
+	if got, found := RevisionStateOf(highlander.Member{Node: want.Node, Hint: want.hint().Text()}); !found || got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -38,11 +38,11 @@ const (
 	// MaxLen is the length of the longest revision, in bytes. It has to fit into a hint.
 	MaxLen = 100
 
-	// lookInterval is how often a node looks at the cluster during a trial.
-	lookInterval = time.Second
+	// pollInterval is how often a node looks at the cluster during a trial.
+	pollInterval = time.Second
 
-	// lookTimeout is how long the cluster may take to answer.
-	lookTimeout = 5 * time.Second
+	// pollTimeout is how long the cluster may take to answer.
+	pollTimeout = 5 * time.Second
 )
 
 // Cluster is what a trial needs of a cluster. All clusters of this project have it.
@@ -87,7 +87,7 @@ type Trial struct {
 // New returns the trial of a revision on a node that is about to wait for id. It sets the node's hint.
 func New(cluster Cluster, id, revision string, mark Mark, log *slog.Logger) *Trial {
 	t := &Trial{cluster: cluster, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
-	t.candidate = candidate{id: id, own: Standing{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
+	t.candidate = candidate{id: id, own: RevisionState{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
 	cluster.SetHint(t.candidate.own.hint())
 	if mark.TakeOver() { // there is no retry, since each death would begin the count anew
 		t.update(func(c *candidate, now time.Time) {
@@ -115,17 +115,17 @@ func (t *Trial) Err() error {
 // that the old nodes cannot just be reconnecting, or when ctx ends.
 func (t *Trial) Watch(ctx context.Context) {
 	for onTrialAt := time.Now(); ; {
-		if isOver := t.look(ctx); !isOver {
+		if isOver := t.poll(ctx); !isOver {
 			onTrialAt = time.Now()
 		}
-		if time.Since(onTrialAt) >= stepInDelay || !retry.Sleep(ctx, lookInterval) {
+		if time.Since(onTrialAt) >= fallbackDelay || !retry.Sleep(ctx, pollInterval) {
 			return
 		}
 	}
 }
 
-func (t *Trial) look(ctx context.Context) (isOver bool) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (t *Trial) poll(ctx context.Context) (isOver bool) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	report, err := t.cluster.Inspect(ctx)
 
@@ -170,10 +170,10 @@ func (t *Trial) runTime(now time.Time) time.Duration {
 // Run calls run, which runs the child once with ctx. The child has failed if it is stopped as
 // unhealthy, or ends by itself other than cleanly after a batch of work.
 func (t *Trial) Run(ctx context.Context, run func() (isClean bool)) {
-	var stepsIn bool // it runs although no try is due, because no other revision would
-	t.update(func(c *candidate, now time.Time) { t.runningSince, stepsIn = now, c.own.isPausing(now) })
+	var isFallback bool // it runs although no try is due, because no other revision would
+	t.update(func(c *candidate, now time.Time) { t.runningSince, isFallback = now, c.own.isBackingOff(now) })
 	if holder := hooks.HolderOf(ctx); holder != nil {
-		holder.SetTrial(func() bool { return !stepsIn && t.hasOldRelease() })
+		holder.SetTrial(func() bool { return !isFallback && t.hasOldRelease() })
 	}
 
 	isClean := run()
@@ -216,7 +216,7 @@ func (t *Trial) Health(health highlander.HealthCheck) highlander.HealthCheck {
 func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
 	check := own.Check
 	if check == nil {
-		own.Interval = lookInterval
+		own.Interval = pollInterval
 		check = func(context.Context) error { return nil }
 	}
 

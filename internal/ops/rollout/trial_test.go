@@ -40,10 +40,10 @@ func TestReadinessNamesTheNodesOwnCheck(t *testing.T) {
 func TestStandingAsideIsNoWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		trial := newTrial(t)
-		trial.candidate.holder, trial.candidate.first = "old#1", "twin#1"
+		trial.candidate.holder, trial.candidate.trialNode = "old#1", "twin#1"
 
 		var log strings.Builder
-		ctx, cancel := context.WithTimeout(t.Context(), lookInterval/2)
+		ctx, cancel := context.WithTimeout(t.Context(), pollInterval/2)
 		defer cancel()
 		spec := highlander.ChildSpec{ID: "api", Service: highlander.ServiceFunc(func(context.Context) error { return nil })}
 		_ = highlander.Wrap(trial.cluster, spec, // it ends with ctx

@@ -72,13 +72,13 @@ type readinessRecorder struct {
 
 func (r readinessRecorder) SetHint(hint hooks.Hint) {
 	r.Cluster.SetHint(hint)
-	standing, _ := rollout.StandingOf(highlander.Member{Hint: hint.Text()})
+	state, _ := rollout.RevisionStateOf(highlander.Member{Hint: hint.Text()})
 	p := r.process
 	p.record(func(*Journal) {
 		switch wasReady := p.isReady(Span{Never, Never}); {
-		case wasReady && !standing.Passed:
+		case wasReady && !state.Passed:
 			p.Unready = append(p.Unready, Span{now(), Never})
-		case !wasReady && standing.Passed:
+		case !wasReady && state.Passed:
 			p.Unready[len(p.Unready)-1].To = now()
 		}
 	})

@@ -58,7 +58,7 @@ const (
 )
 
 func revisionOf(m highlander.Member) Revision {
-	switch s, found := rollout.StandingOf(m); {
+	switch s, found := rollout.RevisionStateOf(m); {
 	case !found:
 		return Revision{}
 	case s.Passed:

@@ -11,9 +11,9 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Standing is what a node tells the cluster about its revision. It travels as the node's hint, in the
+// RevisionState is what a node tells the cluster about its revision. It travels as the node's hint, in the
 // form of a URL query, to which later releases may add keys.
-type Standing struct {
+type RevisionState struct {
 	Node     string
 	Revision string
 
@@ -33,15 +33,15 @@ type Standing struct {
 	idSum string // stands for the id, which may be longer than a hint
 }
 
-// StandingOf returns the standing of a member of a report, if it has a revision.
-func StandingOf(m highlander.Member) (_ Standing, found bool) {
+// RevisionStateOf returns the standing of a member of a report, if it has a revision.
+func RevisionStateOf(m highlander.Member) (_ RevisionState, found bool) {
 	values, _ := url.ParseQuery(m.Hint) // it skips what it cannot parse
 	number := func(key string) int64 {
 		n, _ := strconv.ParseInt(values.Get(key), 10, 64) // zero if it is none
 		return n
 	}
 
-	s := Standing{Node: m.Node, Revision: values.Get("revision"), Failures: int(number("failures")), idSum: values.Get("of")}
+	s := RevisionState{Node: m.Node, Revision: values.Get("revision"), Failures: int(number("failures")), idSum: values.Get("of")}
 	if values.Has("passed") {
 		s.Passed, s.passedAt = true, time.Unix(number("passed"), 0)
 	}
@@ -56,7 +56,7 @@ func StandingOf(m highlander.Member) (_ Standing, found bool) {
 }
 
 // hint returns the hint of a node that has this standing.
-func (s Standing) hint() hooks.Hint {
+func (s RevisionState) hint() hooks.Hint {
 	values := url.Values{"revision": {s.Revision}, "of": {s.idSum}}
 	for key, at := range map[string]time.Time{"passed": s.passedAt, "failed": s.FailedAt, "retry": s.RetryAt} {
 		if !at.IsZero() {
@@ -74,13 +74,13 @@ func (s Standing) hint() hooks.Hint {
 }
 
 // IsOf reports whether the node runs or waits for an id.
-func (s Standing) IsOf(id string) bool { return s.idSum == sumOf(id) }
+func (s RevisionState) IsOf(id string) bool { return s.idSum == sumOf(id) }
 
 // HasFailed reports whether the revision has failed on this node, and has not passed since.
-func (s Standing) HasFailed() bool { return s.Failures > 0 }
+func (s RevisionState) HasFailed() bool { return s.Failures > 0 }
 
-// isPausing reports whether the revision has failed on this node, and no try is due.
-func (s Standing) isPausing(now time.Time) bool {
+// isBackingOff reports whether the revision has failed on this node, and no try is due.
+func (s RevisionState) isBackingOff(now time.Time) bool {
 	return s.HasFailed() && (s.RetryAt.IsZero() || now.Before(s.RetryAt))
 }
 
