@@ -22,7 +22,7 @@ func (t *tracker) updateWarnings(now time.Time) {
 	if t.program.isCluster() {
 		shown = t.warningsOfCluster
 	}
-	t.warnings.observe(now, shown(), func(w warningID) bool { return t.problemOf(w.key).Kind.Covers(w.group) })
+	t.warnings.observe(now, shown(), func(w warningID) bool { return t.problemOf(w.key).Kind.MayHide(w.group) })
 }
 
 // warningsOfCluster returns the warnings that concern no id.

@@ -53,8 +53,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause, cutOff: cutOffHosts(report)}
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
-	revisions := standingsIn(report)
-	heads := sync.OnceValue(func() queueHeads { return queueHeadsIn(report.IDs) }) // it decodes all jobs again
+	revisions := revisionStatesIn(report)
+	blockers := sync.OnceValue(func() blockingRuns { return blockingRunsIn(report.IDs) }) // it decodes all jobs again
 	all := slices.Concat(cluster.problems(), problemsOfMembers(report.Members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {
 		id := &a.IDs[i]
@@ -74,10 +74,10 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			origin := cronline.OriginOf(id.Checkpoint)
 			p.Source, p.crontab = origin.Source, origin.Crontab
 			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
-			_, goesWithCrontab := crontabs[p.crontab]
-			p.mayBeRetired = p.Kind == NoHolder && !goesWithCrontab && !cluster.isPaused(*id, p.Kind)
+			_, isInNamedCrontab := crontabs[p.crontab]
+			p.mayBeRetired = p.Kind == NoHolder && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind)
 			if isAboutQueue(p, *id) {
-				p = heads().explain(p, *id)
+				p = blockers().explain(p, *id)
 			}
 			a.byID[id.ID] = p
 			all = append(all, p)
@@ -117,14 +117,14 @@ func (a Assessment) Severity() Severity {
 
 // summarize sorts problems, and lets many alike share a line.
 func summarize(all []Problem) []Problem {
-	type story struct {
+	type groupKey struct {
 		kind   Kind
 		cause  string
 		output string
 	}
-	groups := map[story][]Problem{}
+	groups := map[groupKey][]Problem{}
 	for _, p := range all {
-		key := story{p.Kind, cmp.Or(p.cause, p.Detail), p.Output}
+		key := groupKey{p.Kind, cmp.Or(p.cause, p.Detail), p.Output}
 		groups[key] = append(groups[key], p)
 	}
 

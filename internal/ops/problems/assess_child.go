@@ -26,7 +26,7 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	case id.State == highlander.IDFinished:
 		return Problem{}
 	case id.Holder.Node == "" && (!endedInFailure(id) || !inCrashLoop(id, now)):
-		return vacancy(id)
+		return noHolderProblem(id)
 	case id.Failure != nil && id.Failure.Stuck && id.Failure.Node == id.Holder.Node:
 		return withError(Problem{Kind: Stuck, Since: id.Failure.Time, Detail: "on " + Host(id.Holder.Node)}, id.Failure)
 	case inCrashLoop(id, now):
@@ -89,7 +89,7 @@ func withError(p Problem, f *highlander.Failure) Problem {
 	return p
 }
 
-func vacancy(id highlander.IDStatus) Problem {
+func noHolderProblem(id highlander.IDStatus) Problem {
 	p := Problem{Kind: NoHolder}
 	if len(id.History) == 0 {
 		return p
@@ -98,7 +98,7 @@ func vacancy(id highlander.IDStatus) Problem {
 	last := id.History[0]
 	p.Since = last.Time
 	if last.Node != "" {
-		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), predicate(last.Reason))
+		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), reasonPhrase(last.Reason))
 	}
 	if deaths := DeathsInRow(id); deaths >= hooks.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)

@@ -51,7 +51,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if isIdle && tickHasPassed {
 		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
 	}
-	oldest, _ := oldestGoingRun(job)
+	oldest, _ := oldestActiveRun(job)
 	if hang, found := hangingRun(job, now); found {
 		hang.Output = oldest.Output
 		add(hang)
@@ -85,7 +85,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 
 // hangingRun returns the problem of a job whose runs do not end.
 func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
-	if pile, found := pileUp(job, now); found {
+	if pile, found := accumulatingRuns(job, now); found {
 		return pile, true
 	}
 
@@ -147,7 +147,7 @@ func hasFailed(run cron.Result) bool {
 func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 	p := Problem{Kind: RunFailed, Since: endOf(run), isEvent: true, Detail: "on " + Host(run.Node)}
 	if wasDisconnected(id, run) {
-		p.Detail += ", which " + predicate(highlander.ReasonDisconnected)
+		p.Detail += ", which " + reasonPhrase(highlander.ReasonDisconnected)
 	}
 
 	last := id.Failure
@@ -200,10 +200,10 @@ func decisiveRun(job cron.Status) cron.Result {
 	return last
 }
 
-// pileUp returns the problem of a job whose runs start and no longer end. Such a job skips no tick
+// accumulatingRuns returns the problem of a job whose runs start and no longer end. Such a job skips no tick
 // until it reaches its limit. Its runs may be meant to last for many ticks, so the oldest must also
 // have taken twice as long as any that is known to have succeeded.
-func pileUp(job cron.Status, now time.Time) (_ Problem, found bool) {
+func accumulatingRuns(job cron.Status, now time.Time) (_ Problem, found bool) {
 	var lastEnd time.Time
 	for _, r := range job.Results {
 		if r.Attempts > 0 && endOf(r).After(lastEnd) {

@@ -14,7 +14,7 @@ import (
 // maxQueueTime is how long a run may wait for other runs of its crontab before that is a warning.
 const maxQueueTime = time.Minute
 
-// longWait returns the problem of a job that has been queued for too long. [queueHeads.explain] adds
+// longWait returns the problem of a job that has been queued for too long. [blockingRuns.explain] adds
 // the details, which are in the records of other jobs.
 func longWait(id highlander.IDStatus, job cron.Status, now time.Time) (_ Problem, found bool) {
 	since, isQueued := queuedSince(job)
@@ -47,27 +47,27 @@ func queuedSince(job cron.Status) (_ time.Time, isQueued bool) {
 	return since, job.Queued
 }
 
-// queueHeads has the runs that others may be queued behind, the oldest first, with one run for each job.
-type queueHeads []queueHead
+// blockingRuns has the runs that others may be queued behind, the oldest first, with one run for each job.
+type blockingRuns []blockingRun
 
-type queueHead struct {
+type blockingRun struct {
 	id, holder, crontab string
 	started             time.Time
 }
 
-func queueHeadsIn(ids []highlander.IDStatus) (heads queueHeads) {
+func blockingRunsIn(ids []highlander.IDStatus) (blockers blockingRuns) {
 	for _, id := range ids {
 		job, _ := cron.DecodeStatus(id.Checkpoint) // any other id has no runs
-		run, isGoing := oldestGoingRun(job)
-		if !isGoing || id.Holder.Node == "" {
+		run, isActive := oldestActiveRun(job)
+		if !isActive || id.Holder.Node == "" {
 			continue
 		}
 		if schedule, _ := cron.Parse(job.Schedule, nil); !cronline.KindOf(schedule).OpenEnded { // nothing waits for @reboot
-			heads = append(heads, queueHead{id.ID, id.Holder.Node, job.Crontab, run.Started})
+			blockers = append(blockers, blockingRun{id.ID, id.Holder.Node, job.Crontab, run.Started})
 		}
 	}
-	slices.SortStableFunc(heads, func(a, b queueHead) int { return a.started.Compare(b.started) })
-	return heads
+	slices.SortStableFunc(blockers, func(a, b blockingRun) int { return a.started.Compare(b.started) })
+	return blockers
 }
 
 // isAboutQueue reports whether a problem is that of a job which waits in a queue.
@@ -81,11 +81,11 @@ func isAboutQueue(p Problem, id highlander.IDStatus) bool {
 
 // explain adds to the problem of a queued job which runs are in its way, and the remedy. These are the
 // runs on its node, and those of its crontab that still drain on another node.
-func (heads queueHeads) explain(p Problem, id highlander.IDStatus) Problem {
+func (blockers blockingRuns) explain(p Problem, id highlander.IDStatus) Problem {
 	var names []string
-	for _, head := range heads {
-		if head.holder == id.Holder.Node || head.crontab != "" && head.crontab == p.crontab {
-			names = append(names, fmt.Sprintf("%s (running since %s)", head.id, Time(head.started)))
+	for _, blocker := range blockers {
+		if blocker.holder == id.Holder.Node || blocker.crontab != "" && blocker.crontab == p.crontab {
+			names = append(names, fmt.Sprintf("%s (running since %s)", blocker.id, Time(blocker.started)))
 		}
 	}
 	if more := len(names) - maxNamed; more > 0 {

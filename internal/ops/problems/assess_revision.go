@@ -10,9 +10,9 @@ import (
 
 // standings has the revisions of the nodes that are heard from. So the warning about a revision ends
 // when the nodes on which it has failed have left, as in a rollback, or when it has passed.
-type standings []rollout.RevisionState
+type revisionStates []rollout.RevisionState
 
-func standingsIn(report highlander.Report) (all standings) {
+func revisionStatesIn(report highlander.Report) (all revisionStates) {
 	for _, m := range report.Members {
 		if s, found := rollout.RevisionStateOf(m); found && m.SilentSince.IsZero() {
 			all = append(all, s)
@@ -22,7 +22,7 @@ func standingsIn(report highlander.Report) (all standings) {
 }
 
 // problemOf returns the warning about the revision of an id that has failed last, or the zero value.
-func (all standings) problemOf(id highlander.IDStatus, now time.Time) Problem {
+func (all revisionStates) problemOf(id highlander.IDStatus, now time.Time) Problem {
 	var last, holder rollout.RevisionState
 	for _, s := range all {
 		if s.FailedAt.After(last.FailedAt) && s.IsOf(id.ID) {

@@ -36,7 +36,7 @@ func repeatedSkips(job cron.Status) (_ Problem, found bool) {
 // runsThatSkippedTicks returns the recent runs for which a tick was skipped, the latest first. A run
 // is recorded when it ends, so in the results it precedes the ticks that were skipped for it.
 func runsThatSkippedTicks(job cron.Status) (runs []cron.Result) {
-	run, isCandidate := oldestGoingRun(job)
+	run, isCandidate := oldestActiveRun(job)
 	ended := 0
 	for _, r := range job.Results {
 		switch {

@@ -16,10 +16,10 @@ const (
 
 // slowRun returns the problem of a job whose oldest run takes far longer than usual.
 func slowRun(job cron.Status, now time.Time) (_ Problem, found bool) {
-	run, isGoing := oldestGoingRun(job)
+	run, isActive := oldestActiveRun(job)
 	usual, successes := longestSuccess(job)
 	_, isMeantToEnd := job.LastRun() // a run of @reboot is not
-	if !isGoing || !isMeantToEnd || successes == 0 {
+	if !isActive || !isMeantToEnd || successes == 0 {
 		return Problem{}, false
 	}
 	if took := now.Sub(run.Started); took <= minSlowRun || took/slowFactor <= usual {
@@ -30,14 +30,14 @@ func slowRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 	return Problem{Kind: RunSlow, Since: run.Started, Detail: detail, cause: "their runs take far longer than usual"}, true
 }
 
-// oldestGoingRun returns the run whose attempt has been going for longest.
-func oldestGoingRun(job cron.Status) (oldest cron.Result, found bool) {
+// oldestActiveRun returns the run whose attempt has been going for longest.
+func oldestActiveRun(job cron.Status) (oldest cron.Result, found bool) {
 	if job.Running == nil {
 		return cron.Result{}, false
 	}
 	for _, run := range append([]cron.Result{*job.Running}, job.Earlier...) {
-		isGoing := run.Outcome == "" && run.Attempts > 0
-		if isGoing && (!found || run.Started.Before(oldest.Started)) {
+		isActive := run.Outcome == "" && run.Attempts > 0
+		if isActive && (!found || run.Started.Before(oldest.Started)) {
 			oldest, found = run, true
 		}
 	}

@@ -22,11 +22,11 @@ type Change struct {
 	Gap  time.Duration // for how long the id had no holder; zero if unknown
 
 	Overlap time.Duration // with Twice, for how long
-	Story
+	Details
 }
 
-// Story is what the changes of one event have in common.
-type Story struct {
+// Details is what the changes of one event have in common.
+type Details struct {
 	From     string // the node that lost the id, if any
 	To       string // the node that holds it then, if any
 	Beside   string // a second node that holds it at the same time
@@ -50,7 +50,7 @@ func Changes(id highlander.IDStatus, known []highlander.LeaseEnd) []Change {
 			continue
 		}
 
-		c := Change{ID: id.ID, Time: end.Time, Story: Story{From: end.Node, Cause: Cause(end)}}
+		c := Change{ID: id.ID, Time: end.Time, Details: Details{From: end.Node, Cause: Cause(end)}}
 		c.fromIneligible = end.Reason == highlander.ReasonIneligible
 		switch {
 		case end.Reason == highlander.ReasonFinished:
@@ -172,7 +172,7 @@ func (n *News) eventFor(c Change) *event {
 		if _, found := e.ids[c.ID]; found {
 			break
 		}
-		if e.first.Story == c.Story && c.Time.Sub(e.first.Time).Abs() <= groupWindow {
+		if e.first.Details == c.Details && c.Time.Sub(e.first.Time).Abs() <= groupWindow {
 			return e
 		}
 	}
@@ -195,7 +195,7 @@ func (n *News) Items() []Item {
 		}
 		for _, id := range slices.Sorted(maps.Keys(e.ids)) {
 			t := e.ids[id]
-			items = append(items, Change{ID: id, Time: t.time, Gap: t.gap, Overlap: t.overlap, Story: e.first.Story}.item(1))
+			items = append(items, Change{ID: id, Time: t.time, Gap: t.gap, Overlap: t.overlap, Details: e.first.Details}.item(1))
 		}
 	}
 	return latestItems(items)

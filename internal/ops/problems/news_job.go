@@ -33,9 +33,9 @@ const (
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
 	id = WithLine(id, job.Line)
 	var changes []Change
-	add := func(subject string, at time.Time, story Story) {
+	add := func(subject string, at time.Time, details Details) {
 		if !at.IsZero() {
-			changes = append(changes, Change{ID: subject, Time: at, Story: story})
+			changes = append(changes, Change{ID: subject, Time: at, Details: details})
 		}
 	}
 
@@ -52,24 +52,24 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 			changes[len(changes)-1].job = jobFailedAgain
 		default:
 			inSeries = true
-			add(id, endOf(run), Story{job: jobFailed, From: run.Node, Cause: cmp.Or(run.Error, string(run.Outcome))})
+			add(id, endOf(run), Details{job: jobFailed, From: run.Node, Cause: cmp.Or(run.Error, string(run.Outcome))})
 		}
 	}
 	if f := lastFailure; len(changes) == 0 && f != nil && !f.Tick.IsZero() { // it has left the results
-		add(id, f.Time, Story{job: jobFailed, From: f.Node, Cause: f.Error})
+		add(id, f.Time, Details{job: jobFailed, From: f.Node, Cause: f.Error})
 	}
 
 	skippedAt, skipped := lostTicks(job, cron.Skipped)
-	add(id, skippedAt, Story{job: jobSkipped, Cause: skipped})
+	add(id, skippedAt, Details{job: jobSkipped, Cause: skipped})
 	missedAt, missed := lostTicks(job, cron.Missed)
-	add(id, missedAt, Story{job: jobMissed, Cause: missed})
+	add(id, missedAt, Details{job: jobMissed, Cause: missed})
 
-	add(id, stopped, Story{job: jobStopped})
-	add(id, job.AcknowledgedAt, Story{job: jobAcknowledged})
-	add(id, job.PausedAt, Story{job: jobPaused})
-	add(id, job.ResumedAt, Story{job: jobResumed})
-	add(job.Crontab, job.CrontabPausedAt, Story{job: crontabPaused})
-	add(job.Crontab, job.CrontabResumedAt, Story{job: crontabResumed})
+	add(id, stopped, Details{job: jobStopped})
+	add(id, job.AcknowledgedAt, Details{job: jobAcknowledged})
+	add(id, job.PausedAt, Details{job: jobPaused})
+	add(id, job.ResumedAt, Details{job: jobResumed})
+	add(job.Crontab, job.CrontabPausedAt, Details{job: crontabPaused})
+	add(job.Crontab, job.CrontabResumedAt, Details{job: crontabResumed})
 	return changes
 }
 
@@ -89,7 +89,7 @@ func lostTicks(job cron.Status, outcome cron.Outcome) (latest time.Time, text st
 }
 
 // describeJobEvent returns the text of a change that [JobChanges] has returned.
-func (s Story) describeJobEvent(subject string) string {
+func (s Details) describeJobEvent(subject string) string {
 	switch s.job {
 	case jobStopped:
 		return "an operator stopped a run of " + subject

@@ -83,9 +83,9 @@ func (k Kind) severity() Severity {
 	return Error
 }
 
-// Covers reports whether an id that shows a problem of kind k may have one of another kind. An id shows
+// MayHide reports whether an id that shows a problem of kind k may have one of another kind. An id shows
 // only its most urgent problem.
-func (k Kind) Covers(other Kind) bool {
+func (k Kind) MayHide(other Kind) bool {
 	return k != "" && slices.Index(byUrgency, k) <= slices.Index(byUrgency, other)
 }
 

@@ -64,11 +64,11 @@ func Cause(end highlander.LeaseEnd) string {
 	if end.Node == "" { // an earlier release did not record it
 		return "the holder released the lease"
 	}
-	return end.Node + " " + predicate(end.Reason)
+	return end.Node + " " + reasonPhrase(end.Reason)
 }
 
 // predicate says what a node did that ended a lease for a reason.
-func predicate(reason highlander.Reason) string {
+func reasonPhrase(reason highlander.Reason) string {
 	switch reason {
 	case highlander.ReasonDied:
 		return "died, froze or was cut off"
