@@ -98,7 +98,7 @@ func (c *Cluster) probePorts() {
 	var probes sync.WaitGroup
 	for _, p := range slices.DeleteFunc(slices.Clone(s.members), s.self.SameHost) {
 		probes.Go(func() {
-			if conn, err := c.connect(p.Addr); err == nil {
+			if conn, err := c.connect(dialTimeout, p.Addr); err == nil {
 				_ = conn.Close()
 			} else if !lacksDescriptors(err) {
 				c.closedPorts.add(p)

@@ -70,6 +70,7 @@ type Cluster struct {
 	streams       streamCounts
 	closedPorts   closedPorts
 	unreached     closedPorts // the nodes whose last check has failed, even through relays: see checkReachBack
+	relayed       closedPorts // the nodes whose last stream has needed a relay: see reach
 	folderWarning sharedText
 	address       addressChoice
 

@@ -151,6 +151,9 @@ func (c *Cluster) take(s *stream) (func(*stream), error) {
 	if c.ctx.Err() != nil || g.To != "" && g.To != c.name {
 		return nil, errEnded
 	}
+	if g.Relayed {
+		c.noteRoute(g.From, true)
+	}
 	if err := c.checkGreeting(g); err != nil {
 		c.transport.logRefusal(s, err)
 		return nil, err

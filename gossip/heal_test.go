@@ -1,6 +1,7 @@
 package gossip_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/test/suite"
 )
 
 // Neither node has the other in Config.Join, but each remembers the other's address.
@@ -28,6 +30,36 @@ func TestNetsplitHealsBetweenNodesThatAreNoSeeds(t *testing.T) {
 	w.heal()
 	s.oneRuns()
 	w.see(2, a, b)
+}
+
+// memberlist still reaches the two nodes through the third, so it never reports them as new.
+func TestNodesThatTimedEachOtherOutMeetThroughARelay(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	w := newDetectingWorld(t)
+	w.config.Quorum = 2
+	nodes := w.cluster(3)
+	pair, relay := nodes[:2], nodes[2]
+	passRound(t, nodes) // so that all streams are open
+
+	w.cut(pair[:1], pair[1:])
+	for _, c := range pair {
+		w.faults[c].Refuse(relay.Addr())
+	}
+	w.seeNot(pair[0], pair[1])
+	w.seeNot(pair[1], pair[0])
+	// More refusals than the checks that began before the time-out can cause.
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if !w.faults[pair[0]].AwaitRefusals(ctx, 3) {
+		t.Fatal("the coordinator does not look for the missing node through the relay")
+	}
+
+	for _, c := range pair {
+		w.faults[c].Refuse()
+	}
+	w.see(3, nodes...)
+	passRound(t, nodes)
 }
 
 // In a network that loses, repeats and delays packets, tokens still grow, and each Acquire

@@ -24,8 +24,7 @@ var errPortRefuses = errors.New("its port refuses connections and packets")
 var errSiblingEnded = &refusedError{"no process of the relay's host has that port"}
 
 // connect opens a connection to another node. A starved process learns late that it is open.
-func (c *Cluster) connect(addr string) (net.Conn, error) {
-	within := dialTimeout
+func (c *Cluster) connect(within time.Duration, addr string) (net.Conn, error) {
 	if c.agent.starved.Load() {
 		within += c.cfg.Patience
 	}
@@ -39,7 +38,7 @@ func (c *Cluster) connect(addr string) (net.Conn, error) {
 
 // greet exchanges greetings with a node, and no more. It returns the answer.
 func (c *Cluster) greet(within time.Duration, addr string, g greeting) (greeting, error) {
-	conn, err := c.connect(addr)
+	conn, err := c.connect(dialTimeout, addr)
 	if err != nil {
 		return greeting{}, err
 	}
@@ -65,7 +64,15 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 		return c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, greeting{For: purpose, To: to.Name, Relayed: isRelayed})
 	}
 
-	conn, err := c.connect(to.Addr)
+	// A node that memberlist does not list has less than dialTimeout to answer. So if its last stream
+	// needed a relay, the direct attempt is brief.
+	directTimeout := dialTimeout
+	if c.relayed.has(to) {
+		directTimeout /= 8
+	}
+	defer func() { c.noteRoute(to, err == nil && s.isRelayed) }()
+
+	conn, err := c.connect(directTimeout, to.Addr)
 	if err == nil {
 		s, err = handshake(conn, false)
 	}
@@ -90,6 +97,15 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 		err = errPortRefuses
 	}
 	return nil, err
+}
+
+// noteRoute remembers whether a stream with p has needed a relay.
+func (c *Cluster) noteRoute(p coordinator.Peer, isRelayed bool) {
+	if isRelayed {
+		c.relayed.add(p)
+	} else {
+		c.relayed.remove(p.Addr)
+	}
 }
 
 // relaysTo returns the members to try as relays: a few on different third hosts, and a sibling of the
