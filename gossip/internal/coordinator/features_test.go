@@ -203,13 +203,8 @@ func TestSimulationWithPlacementAndCheckpoints(t *testing.T) {
 	for _, p := range profiles {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			first, last := uint64(1), max(*seeds/100, 4)
-			if *oneSeed > 0 {
-				first, last = *oneSeed, *oneSeed
-			}
-
 			loads := 0
-			for seed := first; seed <= last; seed++ {
+			for _, seed := range seedRange(max(*seeds/100, 4)) {
 				f := withFeatures(newRun(p, seed), seed)
 				f.startRecording(t)
 				if *oneSeed > 0 {

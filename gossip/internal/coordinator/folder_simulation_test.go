@@ -126,13 +126,8 @@ func (s *restarts) check(p *process, c call, loaded int) {
 
 func TestSimulationWithStateFolders(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), max(*seeds/40, 20)
-	if *oneSeed > 0 {
-		first, last = *oneSeed, *oneSeed
-	}
-
 	afterAll := 0
-	for seed := first; seed <= last; seed++ {
+	for _, seed := range seedRange(max(*seeds/40, 20)) {
 		s := newRestarts(seed)
 		s.startRecording(t)
 		if *oneSeed > 0 {

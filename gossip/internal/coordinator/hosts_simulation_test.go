@@ -215,13 +215,8 @@ func (s *sharedPorts) outwaitFolders() {
 
 func TestSimulationWithSharedPorts(t *testing.T) {
 	t.Parallel()
-	first, last := uint64(1), max(*seeds/50, 10)
-	if *oneSeed > 0 {
-		first, last = *oneSeed, *oneSeed
-	}
-
 	var afterAll, shortened int
-	for seed := first; seed <= last; seed++ {
+	for _, seed := range seedRange(max(*seeds/50, 10)) {
 		s := newSharedPorts(seed)
 		s.startRecording(t)
 		if *oneSeed > 0 {

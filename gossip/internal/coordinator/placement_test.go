@@ -224,7 +224,7 @@ func TestFlappingNodeStopsCausingMoves(t *testing.T) {
 
 // Random nodes want random ids with random placements, and some die. Then all must come to rest.
 func TestPlacementComesToRest(t *testing.T) {
-	for seed := range max(*seeds/100, 3) {
+	for _, seed := range seedRange(max(*seeds/100, 3)) {
 		f := newFleet(t, 5)
 		f.setSeed(seed)
 		for range 8 {

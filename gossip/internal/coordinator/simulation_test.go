@@ -15,9 +15,21 @@ import (
 )
 
 var (
-	seeds   = flag.Uint64("seeds", suite.Seeds(), "how many runs the simulation takes for every dozen profiles")
-	oneSeed = flag.Uint64("seed", 0, "print the trace of this seed; choose the profile with -run")
+	seeds     = flag.Uint64("seeds", suite.Seeds(), "how many runs the simulation takes for every dozen profiles")
+	oneSeed   = flag.Uint64("seed", 0, "print the trace of this seed; choose the profile with -run")
+	firstSeed = flag.Uint64("first-seed", suite.FirstSeed(), "the seed of the first run")
 )
+
+// seedRange returns count seeds, or only the seed of the flag -seed.
+func seedRange(count uint64) (all []uint64) {
+	if *oneSeed > 0 {
+		return []uint64{*oneSeed}
+	}
+	for i := range count {
+		all = append(all, *firstSeed+i)
+	}
+	return all
+}
 
 const (
 	calmAt = 30 * time.Second // no more faults from here
@@ -604,17 +616,17 @@ func simulate(t *testing.T, p profile, seeds uint64) {
 	var sum run
 	var settled []time.Duration
 	bad := 0
-	for seed := range seeds {
-		r := newRun(p, seed+1)
+	for _, seed := range seedRange(seeds) {
+		r := newRun(p, seed)
 		r.startRecording(t)
 		r.run()
 		if len(r.violations) > 0 {
 			if bad++; bad <= 3 {
-				t.Errorf("seed %d: %s", seed+1, r.violations[0])
+				t.Errorf("seed %d: %s", seed, r.violations[0])
 			}
 		}
 		if r.excused > 0 {
-			t.Logf("seed %d has met a known limit", seed+1)
+			t.Logf("seed %d has met a known limit", seed)
 		}
 		sum.grants += r.grants
 		sum.overlaps += r.overlaps

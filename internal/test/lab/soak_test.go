@@ -5,7 +5,6 @@ package lab
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"path"
 	"slices"
 	"strconv"
@@ -20,18 +19,9 @@ import (
 var (
 	faultsFlag = flag.Int("faults", 0, "how many faults the tests whose names end in Faults have in each mode")
 	labsFlag   = flag.Int("labs", 0, "how many labs, side by side, share these faults; each has a seed of its own")
-	seedFlag   = flag.Uint64("seed", defaultSeed(), "seed of the first lab")
+	seedFlag   = flag.Uint64("seed", suite.FirstSeed(), "seed of the first lab")
 	olderFlag  = flag.String("older", "", "path of an older highlander `program`, which the nodes run at every other start")
 )
-
-// defaultSeed is fixed in CI, where an old fault must not fail an unrelated change. The soak check
-// looks for new faults.
-func defaultSeed() uint64 {
-	if suite.Soak {
-		return rand.Uint64N(1_000_000)
-	}
-	return 1
-}
 
 // Faults of all kinds, drawn at random, several at a time.
 func TestFaults(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 var (
 	seeds         = flag.Uint64("seeds", suite.Seeds()/5, "how many stories to draw")
 	embeddedSeeds = flag.Uint64("embedded-seeds", embeddedSeedCount(), "how many stories to draw for the embedded cluster")
-	firstSeed     = flag.Uint64("first-seed", 1, "the seed of the first story")
+	firstSeed     = flag.Uint64("first-seed", suite.FirstSeed(), "the seed of the first story")
 	oneSeed       = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
 	onlyKind      = flag.String("cluster", "", "skip the seeds whose cluster is not of this kind")
 	onlyCrontabs  = flag.Bool("crontabs", false, "skip the seeds that have no crontab")
@@ -40,6 +40,8 @@ func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
 		t.Log(playSeed(t, draw, *oneSeed))
 		return
 	}
+
+	t.Logf("%d seeds from %d", count, *firstSeed)
 
 	// The live heap is small, so by default the collector would run all the time.
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))

@@ -4,12 +4,13 @@
 //
 //   - Without a tag, the quick check runs the tests that need only Go and take a few seconds at most.
 //   - The tag "ci" adds the tests with servers, root or real processes.
-//   - The tag "soak" adds older releases, more seeds, and the tests that take minutes.
+//   - The tag "soak" adds older releases, more and new seeds, and the tests that take minutes.
 package suite
 
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
@@ -80,6 +81,15 @@ func Seeds() uint64 {
 		return 1200
 	}
 	return 500
+}
+
+// FirstSeed returns the seed at which a simulation or a lab starts. It is fixed before the soak check,
+// because an old fault must not fail an unrelated change. The soak check looks for new faults.
+func FirstSeed() uint64 {
+	if Soak {
+		return 1 + rand.Uint64N(1_000_000_000)
+	}
+	return 1
 }
 
 // Parallel lets the given number of tests run at once, unless -parallel is set. TestMain calls it

@@ -14,9 +14,10 @@ import (
 )
 
 var (
-	simSeeds   = flag.Uint64("seeds", suite.Seeds(), "how many seeds to simulate, over all profiles")
-	simSeed    = flag.Uint64("seed", 0, "simulate this seed only, and tell what happens")
-	simProfile = flag.String("profile", "", "simulate this profile only")
+	simSeeds     = flag.Uint64("seeds", suite.Seeds(), "how many seeds to simulate, over all profiles")
+	simSeed      = flag.Uint64("seed", 0, "simulate this seed only, and tell what happens")
+	simFirstSeed = flag.Uint64("first-seed", suite.FirstSeed(), "the first seed of each profile")
+	simProfile   = flag.String("profile", "", "simulate this profile only")
 )
 
 // profiles are what goes wrong in the simulated worlds.
@@ -91,7 +92,8 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 	each := uint64(runtime.GOMAXPROCS(0))
 	for first := range each {
 		workers.Go(func() {
-			for seed := first + 1; seed <= seeds; seed += each {
+			for n := first; n < seeds; n += each {
+				seed := *simFirstSeed + n
 				w := simulate(profile, seed, nil)
 				mu.Lock()
 				report(t, w, profile, seed)
