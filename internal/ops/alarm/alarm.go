@@ -1,24 +1,11 @@
-// Package alarm decides when the commands of --notify, --on-failure and --on-recovery run.
-// [problems.Assess] says what the problems are; this package only times and reports them.
+// Package alarm decides when the commands of --notify, --on-failure and --on-recovery run, and on which node.
+// [problems.Assess] decides what the problems are.
 //
-// The rules:
+// Each node runs a [Watcher], which does the I/O and passes the results to a tracker, which applies the rules.
+// The watchers of a program compete for an internal lease, the reporter lease. Its holder sends the messages,
+// and records them in the checkpoint of that lease.
 //
-//   - An id is reported when it has had a problem that fails "status --strict" for [ReportAfter]. A
-//     crash loop or a failed run is reported at once, by its singleton: see [hooks.WithAlarm].
-//   - A reported id is not reported again, whatever its problem turns into, until it has recovered: it
-//     has had no such problem for [recoverAfter].
-//   - Jobs that have the same kind of problem at the same time share one message, and one recovery.
-//   - One replica of a program reports: the one that has the program's hidden lease. That lease follows
-//     the holder, and its checkpoint tells the next replica what has been reported. While no replica
-//     can get the lease, the last one that had it goes on; if that one is gone, each replica that reaches
-//     the cluster does. A replica that has not reached the cluster since its start reports that itself.
-//   - --on-failure and --on-recovery get each message once. --notify is called until it has heard of
-//     each reported id, and later of its recovery: see [notification]. A message that could not be sent is
-//     dropped if the cluster then shows that the work went on.
-//   - --notify also hears once of a warning that has lasted for [warnAfter], and of its end: see [warnings].
-//     The warnings about hosts and the cluster have one hidden lease for all programs: see [WatchCluster].
-//
-// A tracker applies the rules, without I/O or a clock. A [Watcher] feeds it, and takes the lease.
+// docs/design/life-of-a-message.md explains the states, the saved record and the guarantees.
 package alarm
 
 import (
@@ -34,48 +21,56 @@ import (
 )
 
 const (
-	// ReportAfter is how long a problem must last. An ordinary fail-over takes less.
+	// ReportAfter is how long an error must last before a message is sent. It is longer than an ordinary
+	// take-over, so that a take-over causes no message.
 	ReportAfter = 30 * time.Second
 
-	// recoverAfter is how long a problem must be gone. One may vanish for a moment in a hand-over.
+	// recoverAfter is how long an error must be absent before its recovery is sent, because an error can
+	// disappear for a moment during a hand-over.
 	recoverAfter = 10 * time.Second
 )
 
-// NoAnswer is the problem of a cluster that cannot be inspected.
+// NoAnswer is the kind of problem that a node reports when it cannot reach or inspect its cluster.
 const NoAnswer problems.Kind = "cluster does not answer"
 
-// Receivers are where messages go.
+// Receivers has the callbacks through which a [Watcher] delivers its messages.
 type Receivers struct {
-	// Send takes a message for --on-failure or --on-recovery. It must not block.
+	// Send queues a message for the command of --on-failure or --on-recovery. It must not block.
 	Send func(Message)
 
-	// Notify runs the command of --notify, and is nil without that flag. It limits its own time: a
-	// shutdown must not interrupt a call, or nobody would know whether the message has arrived.
+	// Notify runs the command of --notify, and is nil without that flag. It takes no context and must enforce
+	// its own timeout, because if a shutdown interrupted the command, nobody would know whether the message had
+	// been delivered.
 	Notify func(Message) error
 
-	// Hint tells status whether Notify keeps failing. It may be nil.
+	// Hint publishes to the cluster that Notify keeps failing on this node, so that "highlander status" can
+	// warn of it. It may be nil.
 	Hint hooks.Hinter
 
-	// Done is closed when the process has no time for further calls. It may be nil.
+	// Done is closed when the exiting process can wait no longer for retries of Notify. It may be nil.
 	Done <-chan struct{}
 }
 
-// Program is the work that the replicas of one command line share.
+// Program describes the work that a [Watcher] monitors: a command or a crontab. The processes that run the same
+// program on different nodes are its replicas.
 type Program struct {
-	// IDs has the id of a command, the name of a crontab, or the sorted ids of a crontab without a
-	// name. The holder of the first id reports for all. Only [WatchCluster] has a program without ids.
+	// IDs has the id of a command, the name of a crontab, or the sorted job ids of an unnamed crontab. The node
+	// that holds the first id normally sends the messages for all of them. IDs is empty only for
+	// [WatchCluster].
 	IDs []string
 
-	// NoRestart says that the child is not restarted, so its singleton reports each failure.
+	// NoRestart is true if the child is not restarted. Each failure is then final and is reported, whereas a
+	// restarted child is reported only when it is in a crash loop.
 	NoRestart bool
 
-	// GivesUp says that the process exits with an error if it does not reach its cluster in time. It
-	// sends no message for that: it would delay the exit, and no recovery could follow.
+	// GivesUp is true if the process exits with an error when it cannot reach its cluster in time. No message
+	// is sent in that case, because sending would delay the exit, and no process would remain to send the
+	// recovery.
 	GivesUp bool
 }
 
-// OfCrontab returns the program of a crontab, whose name may be empty. Without a name, it is another
-// program whenever its ids change.
+// OfCrontab returns the program of a crontab, whose name may be empty. An unnamed crontab is identified by the
+// ids of its jobs, so it counts as a new program whenever those ids change.
 func OfCrontab(name string, jobs []jobset.Job) Program {
 	if name != "" {
 		return Program{IDs: []string{name}}
@@ -89,10 +84,11 @@ func OfCrontab(name string, jobs []jobset.Job) Program {
 	return Program{IDs: ids}
 }
 
-// isCluster reports whether this is the program of [WatchCluster].
+// isCluster reports whether p is the empty Program, which [WatchCluster] uses to monitor the hosts and the
+// cluster instead of any ids.
 func (p Program) isCluster() bool { return len(p.IDs) == 0 }
 
-// leaseID returns the id of the program's hidden lease.
+// leaseID returns the id of the reporter lease, the internal lease whose holder sends the program's messages.
 func (p Program) leaseID() string {
 	if p.isCluster() {
 		return hooks.HiddenID("warnings", "")
@@ -100,7 +96,7 @@ func (p Program) leaseID() string {
 	return hooks.HiddenID("alarm", strings.Join(p.IDs, "\n"))
 }
 
-// roundInterval returns the pause between two rounds of the program's watcher.
+// roundInterval returns how long the program's watcher waits between two checks of the cluster.
 func (p Program) roundInterval() time.Duration {
 	if p.isCluster() {
 		return clusterInterval
@@ -108,8 +104,9 @@ func (p Program) roundInterval() time.Duration {
 	return interval
 }
 
-// reminderInterval returns the time between two messages about a problem. A program without restarts
-// may exist only for its daily run, which is a little early on some days.
+// reminderInterval returns how long after the last message about an error a reminder is due. It is an hour
+// shorter for a program without restarts, because such a process may exist only during a daily run, and would
+// skip the reminder whenever it started a little earlier than the day before.
 func (p Program) reminderInterval() time.Duration {
 	if p.NoRestart {
 		return remindAfter - time.Hour
@@ -117,7 +114,7 @@ func (p Program) reminderInterval() time.Duration {
 	return remindAfter
 }
 
-// owns reports whether an id belongs to the program.
+// owns reports whether an id belongs to the program: it is in p.IDs, or is a job of the named crontab.
 func (p Program) owns(id highlander.IDStatus) bool {
 	if _, found := slices.BinarySearch(p.IDs, id.ID); found || p.isCluster() {
 		return found
@@ -126,8 +123,9 @@ func (p Program) owns(id highlander.IDStatus) bool {
 	return strings.HasPrefix(id.ID, name+"/") && cronline.OriginOf(id.Checkpoint).Crontab == name
 }
 
-// reportedFailure returns the kind of failure that a singleton has reported for an id, until the
-// series of failures has ended. Otherwise it returns "".
+// reportedFailure returns the kind of an id's current failure, if it is a failure that the failing node reports
+// directly to --on-failure: a final failure, a failed run or a crash loop. It returns "" for other failures,
+// and after the child has recovered.
 func (p Program) reportedFailure(id highlander.IDStatus) problems.Kind {
 	f := id.Failure
 	if f == nil || f.InRow == 0 {
@@ -142,7 +140,8 @@ func (p Program) reportedFailure(id highlander.IDStatus) problems.Kind {
 	return kindOf(*f, isFinal)
 }
 
-// kindOf names a failure that a singleton reports.
+// kindOf returns the kind of problem for a failure that a singleton reports. isFinal is true if the child will
+// not be restarted.
 func kindOf(f highlander.Failure, isFinal bool) problems.Kind {
 	switch {
 	case isFinal:
@@ -153,7 +152,8 @@ func kindOf(f highlander.Failure, isFinal bool) problems.Kind {
 	return problems.CrashLoop
 }
 
-// isFailure reports whether kindOf returns a kind. The cluster keeps such a failure for any node to report.
+// isFailure reports whether kind is one of the results of kindOf. The cluster stores these failures with the
+// id, so any node can still report them later.
 func isFailure(kind problems.Kind) bool {
 	return kind == problems.Failed || kind == problems.RunFailed || kind == problems.CrashLoop
 }

@@ -9,20 +9,21 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// alert is a message whose recovery is outstanding.
+// alert records an error of one or more ids that has been reported to --on-failure. It stays open until all
+// these ids have recovered, and then causes one call of --on-recovery.
 type alert struct {
 	ID    string        `json:"id"`
 	Kind  problems.Kind `json:"kind"`
-	Since int64         `json:"since"` // in Unix seconds
-	Count int           `json:"count"` // of the ids that have shared it
-	Keys  keys          `json:"keys"`  // of the ids that have not recovered
+	Since int64         `json:"since"` // when the error began, in Unix seconds
+	Count int           `json:"count"` // how many ids have been added, including recovered ones
+	Keys  keys          `json:"keys"`  // the ids that have not recovered yet
 
-	isStored   bool    // the next holder of the lease knows of it
-	isLeftOver bool    // it was not stored when another node took charge
-	message    Message // zero if another node has opened it
+	isStored   bool    // the alert is in the saved checkpoint
+	isLeftOver bool    // it was still unsaved when another node became the reporter
+	message    Message // the first message; zero if the alert was loaded from a checkpoint
 }
 
-// subject returns the key of the id that the recovery describes.
+// subject returns the key of the id whose status is used for the text of the recovery message.
 func (a *alert) subject() key {
 	if len(a.Keys) == 0 || a.Kind == NoAnswer {
 		return cronline.KeyOf(a.ID, nil)
@@ -30,21 +31,22 @@ func (a *alert) subject() key {
 	return a.Keys[0]
 }
 
-// removeReported removes the ids that another node has reported too, and reports whether any remain.
+// removeReported removes the ids for which isReported is true, because another node has reported them too. It
+// returns whether the alert has any ids left.
 func (a *alert) removeReported(isReported func(key) bool) bool {
-	if a.Kind != NoAnswer { // each node that has reported an outage owes its own recovery
+	if a.Kind != NoAnswer { // every node that has reported an outage sends its own recovery
 		a.Keys = slices.DeleteFunc(a.Keys, isReported)
 	}
 	return len(a.Keys) > 0
 }
 
-// key stands for an id, and for the later ids of the same line of a crontab. It is so short that a
-// checkpoint has room for about 400. Two jobs with the same key only share their messages.
+// key is a 3-byte hash that identifies an id. A crontab line keeps its key when an edit changes its id. Keys
+// are this short so that about 400 fit into a checkpoint. A collision only makes two jobs share their messages.
 type key = cronline.Key
 
 func keyOf(id highlander.IDStatus) key { return cronline.KeyOf(id.ID, id.Checkpoint) }
 
-// keys are stored as one string.
+// keys is a list of keys that is encoded as a single base64 string, to save space.
 type keys []key
 
 // MarshalText implements encoding.TextMarshaler.

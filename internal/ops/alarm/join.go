@@ -9,9 +9,10 @@ import (
 	"highlander"
 )
 
-// ReportSlowJoin sends a message about an id unless joined is closed within [ReportAfter], and its
-// recovery when it is closed. It returns after that, or when ctx ends. No [Watcher] runs before a join.
-// cluster is called only after the join.
+// ReportSlowJoin reports a node that is slow to join its cluster, which no [Watcher] can do because watchers
+// start after the join. If joined is not closed within [ReportAfter], it sends a message about id, and a
+// recovery once joined is closed. It returns when the node has joined and these messages are sent, or when ctx
+// ends. It calls cluster only after joined is closed.
 func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, cluster func() highlander.Cluster, to Receivers) {
 	since := time.Now()
 	outlasts := func(d time.Duration) bool {
@@ -68,7 +69,7 @@ func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, clus
 	}
 }
 
-// notifyUntilDone repeats a call until it succeeds or ctx ends.
+// notifyUntilDone runs --notify for m, and retries with backoff until it succeeds or ctx ends.
 func (r Receivers) notifyUntilDone(ctx context.Context, m Message) {
 	pauses := callPauses()
 	for ctx.Err() == nil && r.Notify(m) != nil {

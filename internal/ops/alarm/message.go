@@ -17,27 +17,29 @@ import (
 )
 
 const (
-	// maxListed is how many problems a shared message spells out, and maxNamed how many more ids it names.
+	// A message about several ids describes the first maxListed in full. It names the remaining ids if there
+	// are at most maxNamed, and otherwise only counts them.
 	maxListed = 3
 	maxNamed  = 10
 
-	// maxErrorLen limits the error of a cluster that does not answer.
+	// maxErrorLen limits the length of the error text in a message about a cluster that does not answer.
 	maxErrorLen = 300
 )
 
-// Message is one call of --notify, --on-failure or --on-recovery.
+// Message is the input for one call of --notify, --on-failure or --on-recovery.
 type Message struct {
-	ID         string // the first one, if ids share the message
+	ID         string // the first id, if the message is about several
 	Kind       problems.Kind
-	IsRecovery bool   // it has the ID and Kind of the message that it ends
-	IsWarning  bool   // only --notify gets it
-	Text       string // for people
+	IsRecovery bool   // the problem is over; ID and Kind are those of the original message
+	IsWarning  bool   // the problem is a warning, which only --notify receives
+	Text       string // the human-readable message
 
 	// Failure has the details. The fields that do not apply are zero.
 	Failure highlander.Failure
 }
 
-// OfFailure returns the message for a call of the function of [hooks.WithAlarm].
+// OfFailure returns the message for a failure that a singleton has reported. Its arguments are those of the
+// callback of [hooks.WithAlarm].
 func OfFailure(ctx context.Context, id string, f highlander.Failure, isFinal bool) Message {
 	var source cronline.Source
 	if line, ok := cronline.LineOf[cron.Job](ctx); ok {
@@ -52,7 +54,7 @@ func ofFailure(id string, source cronline.Source, f highlander.Failure, isFinal 
 	return Message{ID: id, Kind: kind, Text: strings.TrimSpace(text), Failure: f}
 }
 
-// ofDeaths returns the message for a crash loop in which the child takes its node with it.
+// ofDeaths returns the message for a crash loop in which the whole node dies each time, as in an OOM kill.
 func ofDeaths(id highlander.IDStatus) Message {
 	deaths := id.History[:hooks.CrashLoopFailures]
 	return ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, highlander.Failure{
@@ -78,22 +80,23 @@ func ofProblems(ids []idProblem) Message {
 		lines = append(lines, withNames(fmt.Sprintf("and %d more", len(ids)-maxListed), ids[maxListed:]))
 	}
 
-	// Commands of --on-failure may skip all but the first failure in a row, hence the 1.
+	// InRow is 1 for a problem that is not a failure, because users' --on-failure scripts may act only on the
+	// first failure in a row.
 	p := first.problem
 	failure := *cmp.Or(first.failure, &highlander.Failure{Node: first.node, Error: p.Detail, InRow: 1, Since: first.since})
 	failure.Output = output
 	return Message{ID: first.id, Kind: p.Kind, Text: strings.Join(lines, "\n"), Failure: failure}
 }
 
-// listOutput moves the first id that has any output among the ids that a message spells out, and returns
-// its position. That is zero if no id has output.
+// listOutput reorders ids so that the first id with command output is among the first maxListed, which a
+// message describes in full. It also returns the new index of that id, or zero if no id has output.
 func listOutput(ids []idProblem) (_ []idProblem, position int) {
 	i := max(0, slices.IndexFunc(ids, func(s idProblem) bool { return s.problem.Output != "" }))
 	position = min(i, maxListed-1)
 	return slices.Concat(ids[:position], ids[i:i+1], ids[position:i], ids[i+1:]), position
 }
 
-// withNames appends some ids to a text that counts them, unless they are too many.
+// withNames appends the names of ids to text, unless there are more than maxNamed.
 func withNames(text string, ids []idProblem) string {
 	if len(ids) > maxNamed {
 		return text
@@ -106,7 +109,7 @@ func withNames(text string, ids []idProblem) string {
 	return text + ": " + strings.Join(names, ", ")
 }
 
-// withSource adds a line of text that says which line of a crontab a job is, if it is one.
+// withSource appends a description of a job's crontab line to text. It adds nothing for other ids.
 func withSource(text string, source cronline.Source) string {
 	return strings.TrimSuffix(text+"\n"+source.Describe(), "\n")
 }
@@ -117,15 +120,15 @@ func noAnswer(id string, since time.Time, err error) problems.Problem {
 	return problems.Problem{Kind: NoAnswer, Subject: id, Since: since, Detail: detail}
 }
 
-// ofRecovery returns the message for the end of an alert. last is the id that was the last to recover,
-// or the zero value if that is no longer listed. all has the ids of the program.
+// ofRecovery returns the recovery message for an alert. last is the status of the id that recovered last, or
+// the zero value if that id has been removed. all has the status of every id of the program.
 func ofRecovery(a *alert, last highlander.IDStatus, all []highlander.IDStatus) Message {
 	since := time.Unix(a.Since, 0)
 	problem, end := problems.Problem{Kind: a.Kind, Since: since}.Text(), a.ending(last, all)
 
 	var text string
 	switch {
-	case a.Kind == NoAnswer: // the work may have problems of its own
+	case a.Kind == NoAnswer: // do not say "recovered", because the ids may still have errors
 		text = fmt.Sprintf("%s: cluster answers again (%s)", a.ID, problems.Problem{Kind: "no answer", Since: since}.Text())
 	case a.Count > 1:
 		text = fmt.Sprintf("%s and %d more: %s (%s)", a.ID, a.Count-1, end, problem)
@@ -135,8 +138,9 @@ func ofRecovery(a *alert, last highlander.IDStatus, all []highlander.IDStatus) M
 	return Message{ID: a.ID, Kind: a.Kind, IsRecovery: true, Text: text, Failure: highlander.Failure{Node: last.Holder.Node, Since: since}}
 }
 
-// ending says how an alert has ended. An alert forgets the ids that end early, so a shared
-// alert considers all ids.
+// ending returns the word for how an alert ended: "recovered", "acknowledged" or "removed". An alert does not
+// remember the ids that left it earlier, so for an alert of several ids, ending examines all ids of the program
+// and joins the possible words with "or".
 func (a *alert) ending(last highlander.IDStatus, all []highlander.IDStatus) string {
 	isNamed := func(id highlander.IDStatus) bool { return id.ID == a.ID }
 	isAcknowledged := func(id highlander.IDStatus) bool {

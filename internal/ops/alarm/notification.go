@@ -13,62 +13,72 @@ import (
 )
 
 const (
-	// gatherTime is how long the message about a failed run waits for other jobs to fail.
+	// gatherTime is how long the --notify message about a failed run is delayed, so that other jobs that fail
+	// at about the same time can share it.
 	gatherTime = 10 * time.Second
 
+	// remindAfter is the time between two --notify messages about an error that persists.
 	remindAfter = 24 * time.Hour
 
-	// maxQuietFailures is how many calls for one message may fail before status warns.
+	// maxQuietFailures is how many consecutive calls of --notify for one message may fail without a warning in
+	// "highlander status".
 	maxQuietFailures = 2
 
-	// relapseTime damps a job that fails now and then: if it fails again within this time of its
-	// recovery, its next recovery waits for as long. Delaying the failure instead would hide a real one.
+	// relapseTime limits the messages about a job that fails intermittently. If the job fails again within
+	// relapseTime of its recovery, the failure is sent at once, but the next recovery is delayed by
+	// relapseTime. Delaying the failure instead would hide a real problem.
 	relapseTime = time.Hour
 )
 
-// callPauses returns the pauses before a failed call of --notify is repeated.
+// callPauses returns the backoff for retrying a failed call of --notify.
 func callPauses() *retry.Backoff {
 	return &retry.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}
 }
 
-// notification records what --notify has been told about ids whose problems began together. The open
-// alerts say which ids are failing, and the notifications follow them. The two are grouped differently,
-// because alerts count the calls of --on-recovery.
+// notification records what --notify has been told about ids whose errors began together. Notifications are
+// created from the open alerts. They are kept separately because they group ids differently: an alert
+// corresponds to one call of --on-recovery, whereas a notification merges ids that fail at about the same time.
 type notification struct {
 	alert
 
-	Sent              int64 `json:"sent,omitempty"` // when a call last succeeded, in Unix seconds
-	RecoveryNotBefore int64 `json:"hold,omitempty"` // no recovery before this time: see relapseTime
+	Sent              int64 `json:"sent,omitempty"` // when a call last succeeded, in Unix seconds; 0 if never
+	RecoveryNotBefore int64 `json:"hold,omitempty"` // in Unix seconds; see relapseTime
 
-	// isLocal marks the notification of a idProblem that only this node knows, as in an outage. This node
-	// sends it without the lease. All other notifications belong to the holder of the lease.
+	// isLocal is true if only this node knows of the problem, because it could not be saved, as during an
+	// outage. This node sends a local notification even without the reporter lease. All other notifications are
+	// sent only by the holder of that lease.
 	isLocal bool
 
-	// dueAt is when this node has found the idProblem of a local notification, and otherwise zero.
+	// dueAt is when this node created the notification, if isLocal was true then. Otherwise it is zero.
+	// isFalseAlarm checks whether the ids had a holder at that time.
 	dueAt time.Time
 
-	notBefore time.Time      // the next call
+	notBefore time.Time      // the earliest time for the next call of --notify
 	pauses    *retry.Backoff // nil unless the last call has failed
-	failures  int            // of the latest calls in a row
+	failures  int            // the number of consecutive failed calls
 }
 
-// updateNotifications lets the notifications follow the alerts.
+// updateNotifications brings the notifications up to date with the alerts and the latest cluster report. It
+// removes recovered ids, and adds the ids that have an alert but no notification.
 func (t *tracker) updateNotifications(now time.Time) {
 	t.updateWarnings(now)
 	maps.DeleteFunc(t.recoveredAt, func(_ key, at time.Time) bool { return now.Sub(at) >= relapseTime })
 
 	for _, n := range t.notifications {
-		// An id that recovers before the others leaves, so that its next problem gets a message.
+		// Remove an id that has recovered while others still fail, so that its next error gets a new message.
 		if failing := t.stillFailing(n); len(failing) > 0 && t.mayEnd(now, n) {
 			n.Keys = failing
 		}
 	}
 
-	// A false alarm stays until its alert is closed, which would otherwise get a new notification.
+	// Drop an unsent notification about an outage that turned out not to have stopped the work. Wait until its
+	// alert is closed, because the loop below would otherwise create a new notification for that alert.
 	t.notifications = slices.DeleteFunc(t.notifications, func(n *notification) bool { return t.isFalseAlarm(n) && len(t.stillFailing(n)) == 0 })
 
 	for _, a := range t.alerts {
-		if a.isLeftOver && !a.isStored { // its notification may have ended: see isReportedElsewhere
+		if a.isLeftOver && !a.isStored {
+			// Skip an unsaved alert from before another node became the reporter. This node may already have
+			// ended the alert's notification (see isReportedElsewhere), and must not create it again.
 			continue
 		}
 		isLocal := !a.isStored && !isFailure(a.Kind)
@@ -80,7 +90,8 @@ func (t *tracker) updateNotifications(now time.Time) {
 	}
 }
 
-// addToNotification puts an id of an alert into the notification of its kind that awaits its first call, or into a new one.
+// addToNotification adds the id k of an alert to a notification of the same kind for which --notify has not
+// been called yet. If there is none, it creates a notification.
 func (t *tracker) addToNotification(now time.Time, a alert, k key, isLocal bool) {
 	for _, n := range t.notifications {
 		if isNew := n.Sent == 0 && n.pauses == nil; isNew && n.Kind == a.Kind && n.isLocal == isLocal {
@@ -103,8 +114,9 @@ func (t *tracker) addToNotification(now time.Time, a alert, k key, isLocal bool)
 	t.notifications = append(t.notifications, n)
 }
 
-// mayEnd reports whether a notification has been sent, and its recovery need not wait. An operator
-// who removes or resets the job ends the wait.
+// mayEnd reports whether the recovery of n may be sent once its ids have recovered. That requires that the
+// first message has been sent, and that RecoveryNotBefore has passed or an operator has removed or reset the
+// job.
 func (t *tracker) mayEnd(now time.Time, n *notification) bool {
 	if now.Unix() >= n.RecoveryNotBefore {
 		return n.Sent != 0
@@ -114,8 +126,8 @@ func (t *tracker) mayEnd(now time.Time, n *notification) bool {
 	return t.hasAnswer() && (!isListed || job.AcknowledgedAt.Unix() >= n.Sent)
 }
 
-// stillFailing returns the ids of a notification that have not recovered, or have a new error that is yet to
-// be reported.
+// stillFailing returns the ids that keep n from ending: those with an open alert, with an error that has no
+// alert yet, or with an error that a pause hides. It omits ids that another node now reports.
 func (t *tracker) stillFailing(n *notification) (failing keys) {
 	for _, k := range n.Keys {
 		isFailing := t.hasAlert(k) || t.hasError(k) || n.isHiddenByPause(t.statusByKey[k])
@@ -126,9 +138,12 @@ func (t *tracker) stillFailing(n *notification) (failing keys) {
 	return failing
 }
 
-// isReportedElsewhere reports whether an id has a holder again, and a problem that the node in charge
-// reports. A standby's notification ends with its process, so it must not wait for a monthly job. It does
-// wait for an id that it has named as having no holder, because the recovery would be the last word about it.
+// isReportedElsewhere reports whether this standby can stop waiting for the id k in a notification about
+// missing holders, because k has a holder again and the reporter sends its remaining problem. Waiting could
+// take a month for a monthly job, and the notification would be lost if this process exited meanwhile.
+//
+// The exception is the id that the "no holder" message named. The standby waits for that id, because otherwise
+// the user's last message about a failing id would say "recovered".
 func (t *tracker) isReportedElsewhere(n *notification, k key) bool {
 	isOfHolder := n.Kind == problems.NoHolder || n.Kind == NoAnswer && k != clusterKey
 	hasHolderAgain := isOfHolder && t.problemOf(k).Kind != problems.NoHolder
@@ -137,8 +152,9 @@ func (t *tracker) isReportedElsewhere(n *notification, k key) bool {
 	return t.role == standby && hasHolderAgain && hasProblem && !isNamed
 }
 
-// isHiddenByPause reports whether a job has lost its error only because it is paused. A failed run
-// needs no such rule, as its alert stays open.
+// isHiddenByPause reports whether a job's hanging run or missed tick is no longer shown only because the job is
+// paused, which does not count as a recovery. A failed run needs no such check, because its alert stays open
+// during a pause.
 func (n *notification) isHiddenByPause(id highlander.IDStatus) bool {
 	if n.Kind != problems.RunHangs && n.Kind != problems.TickMissed {
 		return false
@@ -147,8 +163,9 @@ func (n *notification) isHiddenByPause(id highlander.IDStatus) bool {
 	return job.Paused && max(job.LastSuccess.Unix(), job.AcknowledgedAt.Unix()) <= n.Since
 }
 
-// nextCall returns a notification that is due with its message, or nil. isRecordSaved says that this node has
-// the lease, and that its checkpoint is saved.
+// nextCall returns a notification for which --notify should run now, and the message to send: the first
+// message, the recovery or a reminder. It returns nil if nothing is due. isRecordSaved is true if this node
+// holds the reporter lease and has saved its checkpoint. Otherwise only local notifications are sent.
 func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Message) {
 	for _, n := range t.notifications {
 		isOurs := n.isLocal || isRecordSaved && t.hasAnswer()
@@ -168,7 +185,7 @@ func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Me
 	return nil, Message{}
 }
 
-// observeCall takes in the result of the call for a message of nextCall.
+// observeCall records the result of running --notify for a message that nextCall returned.
 func (t *tracker) observeCall(now time.Time, n *notification, m Message, err error) {
 	switch {
 	case err != nil:
@@ -189,21 +206,23 @@ func (t *tracker) observeCall(now time.Time, n *notification, m Message, err err
 	}
 }
 
-// keepsFailing reports whether the calls for some message keep failing. A webhook may refuse one text,
-// and take the others.
+// keepsFailing reports whether --notify has failed more than maxQuietFailures times in a row for any one
+// message. Failures are counted per message, because a webhook may reject one text and accept the others.
 func (t *tracker) keepsFailing() bool {
 	return slices.ContainsFunc(t.notifications, func(n *notification) bool { return n.failures > maxQuietFailures }) ||
 		slices.ContainsFunc(t.warnings.notifications, func(n *warningNotification) bool { return n.failures > maxQuietFailures })
 }
 
-// isRelapse reports whether a notification is about the runs of jobs that have all recovered recently.
+// isRelapse reports whether n is about failed or hanging runs of jobs that all recovered less than relapseTime
+// ago.
 func (t *tracker) isRelapse(n *notification) bool {
 	isOfRuns := n.Kind == problems.RunFailed || n.Kind == problems.RunHangs
 	return isOfRuns && !slices.ContainsFunc(n.Keys, func(k key) bool { return t.recoveredAt[k].IsZero() })
 }
 
-// hurry ends the waits of the notifications, because this process is about to exit and may have no successor.
-// If its command has failed for good, it says so even when the cluster does not answer.
+// prepareForExit cancels the delays of the notifications about errors, because this process is about to exit
+// and there may be no other replica. It also makes the unsent notification of a final failure local, so that it
+// is sent even if the cluster does not answer.
 func (t *tracker) prepareForExit() {
 	for _, n := range t.notifications {
 		n.notBefore = time.Time{}

@@ -9,11 +9,12 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// A node that is cut off cannot tell whether the work has stopped. So it tells --notify only that it cannot
-// see the cluster. Usually that call fails too, and the node checks its message when the cluster is back.
+// A node that is cut off from its cluster cannot tell whether the work has stopped, so it tells --notify only
+// that the cluster does not answer. That call usually fails too, for lack of a network. When the cluster is
+// reachable again, the node drops the unsent message if the work was running elsewhere.
 
-// cutOffCause returns why the node that has made a report sees only a part of its embedded cluster, or "".
-// The report of a server is always that of the whole cluster.
+// cutOffCause returns the reason why an embedded cluster grants no leases on this node's side of a netsplit, or
+// "" if it grants them. It is always "" on a server, whose report covers the whole cluster.
 func cutOffCause(report highlander.Report) string {
 	isEmbedded := slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return m.Addr != "" })
 	if !isEmbedded || report.Pause.CheckpointsOnly {
@@ -22,11 +23,13 @@ func cutOffCause(report highlander.Report) string {
 	return report.Pause.Cause
 }
 
-// isCutOff reports whether this node is on a side that grants no leases. If it has the hidden lease, the
-// pause is only a wait for the children of the other side to stop.
+// isCutOff reports whether this node is on a side of a netsplit that grants no leases. A node that holds the
+// reporter lease is not cut off: its side has only paused new leases until the children on the other side have
+// stopped.
 func (t *tracker) isCutOff() bool { return t.cutOffCause != "" && !t.hasLease }
 
-// adjustIfCutOff returns an alert as --notify is to hear of it.
+// adjustIfCutOff turns a "no holder" alert into "cluster does not answer" if this node is cut off, because the
+// id may have a holder that this node cannot see. It returns any other alert unchanged.
 func (t *tracker) adjustIfCutOff(a alert) alert {
 	if a.Kind != problems.NoHolder || !t.isCutOff() {
 		return a
@@ -38,8 +41,9 @@ func (t *tracker) adjustIfCutOff(a alert) alert {
 	return a
 }
 
-// isFalseAlarm reports whether a notification has not been sent, and the cluster now shows that its ids had
-// their present holders when it was due.
+// isFalseAlarm reports whether an unsent notification about an outage or a missing holder can be dropped,
+// because the cluster now shows that its ids had a holder all along: their current leases began before the
+// notification was due.
 func (t *tracker) isFalseAlarm(n *notification) bool {
 	isOfHolders := n.Kind == NoAnswer || n.Kind == problems.NoHolder
 	lackedHolder := func(k key) bool {
@@ -52,5 +56,5 @@ func (t *tracker) isFalseAlarm(n *notification) bool {
 		!slices.ContainsFunc(t.stillFailing(n), t.hasError)
 }
 
-// wasHeldAt reports whether a lease, which may be the zero value, had already begun at t.
+// wasHeldAt reports whether h is a holder whose lease began before t. It is false for the zero Holder.
 func wasHeldAt(h highlander.Holder, t time.Time) bool { return h.Node != "" && h.Since.Before(t) }

@@ -9,9 +9,11 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// A checkpoint has no room for texts, so the message of a notification is made from the latest report.
+// The texts of messages are not saved, because a checkpoint is too small for them. The functions in this file
+// build each text from the latest cluster report.
 
-// ofFirstCall returns the first message of a notification. Its problem may be over by now.
+// ofFirstCall returns the first message of a notification. The problem may already be over, for example if
+// earlier calls failed.
 func (t *tracker) ofFirstCall(n *notification) Message {
 	var ids []idProblem
 	for _, k := range n.Keys {
@@ -27,7 +29,7 @@ func (t *tracker) ofFirstCall(n *notification) Message {
 	return m
 }
 
-// ofReminder returns the message about the errors that the ids of a notification still have.
+// ofReminder returns a reminder that describes the errors that the ids of n have now.
 func (t *tracker) ofReminder(n *notification) Message {
 	var ids []idProblem
 	for _, k := range n.Keys {
@@ -38,7 +40,8 @@ func (t *tracker) ofReminder(n *notification) Message {
 	return asReminder(n.messageAbout(ids))
 }
 
-// ofEnd returns the recovery of a notification. It must not read as an all-clear while other ids fail.
+// ofEnd returns the recovery message of a notification. It also lists the program's ids that still have errors,
+// so that the reader does not conclude that everything works.
 func (t *tracker) ofEnd(n *notification) Message {
 	var failing []idProblem
 	for _, id := range t.assessment.IDs {
@@ -59,8 +62,9 @@ func asReminder(m Message) Message {
 	return m
 }
 
-// messageAbout returns a message that describes some ids, or repeats an earlier description if there
-// are none. All messages of a notification have the same id, kind and start, so a receiver can match them.
+// messageAbout returns a message of n that describes ids. If ids is empty, it uses the original text of n, or
+// else a minimal text. All messages of a notification get the same id, kind and start time, so that a receiver
+// can match them.
 func (n *notification) messageAbout(ids []idProblem) Message {
 	m, since := n.message, time.Unix(n.Since, 0)
 	switch {
@@ -73,8 +77,9 @@ func (n *notification) messageAbout(ids []idProblem) Message {
 	return m
 }
 
-// describe returns what the latest report says about an id's problem of some kind. The last failure
-// stays with an id, so it can be described after the id has recovered.
+// describe returns the details of an id's problem from the latest cluster report. If kind is a failure, it
+// describes the id's last failure, which the cluster keeps even after a recovery. Otherwise it describes the
+// id's current error. found is false if there is nothing to describe.
 func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) {
 	id, p := t.statusByKey[k], t.problemOf(k)
 	s := idProblem{key: k, id: id.ID, node: lastNode(id), since: p.Since, problem: p}
@@ -84,7 +89,7 @@ func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) 
 
 	f := id.Failure
 	if own := t.lastSent; own.ID == id.ID && own.ID != "" && (f == nil || own.Failure.Time.After(f.Time)) {
-		f = &own.Failure // the report is a moment behind
+		f = &own.Failure // this node's latest failure is not in the cluster report yet
 	}
 	if f == nil || kind != kindOf(*f, kind == problems.Failed) || p.Kind == kind && f.InRow == 0 {
 		return s, p.Severity == problems.Error
@@ -97,6 +102,8 @@ func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) 
 			Detail: fmt.Sprintf("at %s on %s: %s", problems.Time(f.Time), problems.Host(f.Node), f.Error),
 		}
 	}
-	s.problem.Output = f.Output // the problem has none if the job has saved a further failed run this moment
+	// Take the output from the failure, because the problem has no output in the moment when a job has saved
+	// another failed run but the id's failure still describes the previous run.
+	s.problem.Output = f.Output
 	return s, true
 }

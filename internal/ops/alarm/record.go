@@ -10,20 +10,22 @@ import (
 	"highlander"
 )
 
-// record is the checkpoint of the hidden lease.
+// record is the saved state of a tracker. It is stored as the checkpoint of the reporter lease.
 //
-// Without notifications it is a JSON array of the alerts, as in release 0.4. With notifications it is a JSON
-// object, which is compressed with gzip if it is too long. Release 0.4 ignores a record that it cannot
-// read, whereas it would send a recovery for any further element of the array. Likewise, release 0.5 would
-// send a recovery for a warning among the notifications. It ignores the field of the warnings, and drops it.
+// The encoding keeps older releases from sending false recoveries. A record that has only alerts is a JSON
+// array, as in release 0.4. Any other record is a JSON object, compressed with gzip if it is too long. Release
+// 0.4 ignores that object because it cannot parse it, whereas it would send a recovery for any extra element in
+// the array. Warnings have their own field because release 0.5 would send a recovery for a warning in
+// "notices". That release ignores the field, and drops it when it saves.
 type record struct {
 	Alerts        []*alert               `json:"incidents"`
 	Notifications []*notification        `json:"notices"`
 	Warnings      []*warningNotification `json:"warnings,omitempty"`
 }
 
-// fit returns the checkpoint of a record, and the part of the record for which it has room: about 50
-// open messages, and about 400 failing jobs. The next holder may repeat a message that is left out.
+// fit encodes as much of r as fits into a checkpoint, and also returns the part that was included. There is
+// room for about 50 open messages, and about 400 failing jobs. The next holder of the lease may repeat a
+// message that was left out.
 func (r record) fit() (checkpoint []byte, included record) {
 	var parts [][]byte
 	size := len("[")
@@ -69,12 +71,13 @@ func parseRecord(checkpoint []byte) (r record, ok bool) {
 	return r, ok && !slices.Contains(r.Alerts, nil) && !slices.Contains(r.Notifications, nil) && !slices.Contains(r.Warnings, nil)
 }
 
-// encode returns the checkpoint of the tracker, and what it has room for.
+// encode returns the tracker's state as a checkpoint, and the part of the state that fitted into it.
 func (t *tracker) encode() (checkpoint []byte, included record) {
 	return record{t.alerts, t.notifications, t.warnings.notifications}.fit()
 }
 
-// markStored records what the checkpoint has now.
+// markStored notes which alerts and notifications are in the saved checkpoint, and are therefore known to the
+// next holder of the lease.
 func (t *tracker) markStored(stored record) {
 	for _, a := range t.alerts {
 		a.isStored = slices.Contains(stored.Alerts, a)
@@ -84,8 +87,9 @@ func (t *tracker) markStored(stored record) {
 	}
 }
 
-// load takes over a checkpoint. It replaces what this node has stored, since another node may have
-// closed that. Without a readable checkpoint, this node's alerts and notifications remain.
+// load merges a checkpoint into the tracker. The checkpoint replaces the alerts and notifications that this
+// node saved earlier, because another node may have closed them since. Unsaved ones are kept, except for ids
+// that the checkpoint also has. If the checkpoint is empty or unreadable, all are kept.
 func (t *tracker) load(checkpoint []byte) {
 	t.isFirstWatcher = len(checkpoint) == 0
 
@@ -111,7 +115,8 @@ func (t *tracker) load(checkpoint []byte) {
 	}
 }
 
-// dropStored forgets what the next holder of the lease is responsible for.
+// dropStored removes the alerts and notifications for which the next holder of the lease is responsible, and
+// keeps those that only this node can finish.
 func (t *tracker) dropStored() {
 	t.alerts = slices.DeleteFunc(t.alerts, func(a *alert) bool { return a.isStored })
 	t.notifications = slices.DeleteFunc(t.notifications, func(n *notification) bool { return !n.isLocal })

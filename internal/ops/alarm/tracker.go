@@ -11,63 +11,68 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// maxAlertsPerKind is how many alerts of one kind may be open. Further ids join the latest without
-// a message. One cause, such as a database that hangs, reaches the jobs of a crontab tick by tick.
+// maxAlertsPerKind limits the open alerts for one kind of problem. Further ids are added to the newest alert
+// without a message. The limit prevents a flood of messages when one cause, such as a hanging database, makes
+// the jobs of a crontab fail one after another.
 const maxAlertsPerKind = 3
 
-// clusterKey stands for the cluster in an alert. No id is empty.
+// clusterKey is the key in an alert about a cluster that does not answer. It is the key of the empty string,
+// which is not a valid id.
 var clusterKey = cronline.KeyOf("", nil)
 
-// role says which alerts a node opens. In any role, it closes the ones that it could not store for
-// its successor.
+// role determines which problems a node reports. In every role, a node still sends the recoveries for alerts
+// that it opened and could not save, because no other node knows of them.
 type role int
 
 const (
-	starting  role = iota // it has not reached the cluster yet, and reports that
-	standby               // another node has the hidden lease
-	unclaimed             // no node has the lease: it reports the problems, unless their last holder can
-	reporter              // it has the lease, or was the last node to have it
+	starting  role = iota // has not reached the cluster yet; reports only that
+	standby               // another node holds the reporter lease; reports nothing new
+	unclaimed             // nobody holds the reporter lease; reports lasting errors if the program's last holder is gone
+	reporter              // holds the reporter lease, or was its last holder; reports all problems
 )
 
-// tracker decides which messages the reports of a cluster call for. It does no I/O and reads no clock.
+// tracker decides which messages to send, based on successive cluster reports (the results of Inspect), and
+// remembers what has been sent. It does no I/O and reads no clock.
 //
-// Invariant: an id is in at most one open alert.
+// Invariant: an id is in at most one alert.
 type tracker struct {
 	program       Program
-	alerts        []*alert        // the oldest first
-	notifications []*notification // of --notify, the oldest first
+	alerts        []*alert        // open errors, for --on-failure and --on-recovery; oldest first
+	notifications []*notification // open errors, for --notify; oldest first
 	warnings      warnings
-	self          string // this node
+	self          string // the name of this node
 	role          role
 
-	// hasLease says that this node has the hidden lease now. It stays in charge after a loss.
+	// hasLease is true while this node holds the reporter lease. It differs from role, which remains reporter
+	// after the lease is lost.
 	hasLease bool
 
-	// isFirstWatcher says that no replica has watched the program before. It lasts for one report.
+	// isFirstWatcher is true if the loaded checkpoint was empty, which means that no replica has watched the
+	// program before. It is reset after the first cluster report.
 	isFirstWatcher bool
 
-	failingSince  map[key]time.Time    // of the ids that have a problem, and are not reported yet
-	passingSince  map[key]time.Time    // of the reported ids that have no problem any more
-	lastFailureAt map[string]time.Time // the time of each id's last failure, as of the last report
-	recoveredAt   map[key]time.Time    // when --notify was told of an id's recovery, for relapseTime
+	failingSince  map[key]time.Time    // when an error was first seen, for ids without an alert
+	passingSince  map[key]time.Time    // when the error was first absent, for ids with an alert
+	lastFailureAt map[string]time.Time // the time of each id's last failure in the previous cluster report
+	recoveredAt   map[key]time.Time    // when --notify was told of an id's recovery; kept for relapseTime
 
-	lastSent Message // by this node's singleton
+	lastSent Message // the last failure that this node passed directly to --on-failure
 
-	// The latest report. All are zero while the cluster does not answer.
+	// These fields are derived from the latest cluster report. They are zero while the cluster does not answer.
 	assessment  problems.Assessment
 	statusByKey map[key]highlander.IDStatus
-	hosts       []string // of the members
+	hosts       []string // the hosts of the cluster's members
 	cutOffCause string
 }
 
-// idProblem is an id whose work is not being done.
+// idProblem is the problem of one id, with the details that a message needs.
 type idProblem struct {
 	key     key
 	id      string
-	node    string    // its holder, or the last one
-	since   time.Time // as the problem says, or else as observed
+	node    string    // the id's holder, or else its last holder
+	since   time.Time // problem.Since, or else when this node first saw the problem
 	problem problems.Problem
-	failure *highlander.Failure // if that is the problem
+	failure *highlander.Failure // nil unless the problem is a failure of the child or of a run
 }
 
 func newTracker(p Program, self string) *tracker {
@@ -77,12 +82,14 @@ func newTracker(p Program, self string) *tracker {
 	}
 }
 
-// isIdle reports whether the tracker needs no reports.
+// isIdle reports whether the watcher can skip inspecting the cluster, because another node sends the messages
+// and this node has none left to finish.
 func (t *tracker) isIdle() bool {
 	return t.role == standby && len(t.alerts) == 0 && len(t.notifications) == 0
 }
 
-// resign leaves the program, with the stored alerts, to another node.
+// resign makes this node a standby, because another node takes over the sending of messages. That node
+// continues the saved alerts, and this node keeps only the unsaved ones.
 func (t *tracker) resign() {
 	t.role, t.lastFailureAt = standby, nil
 	clear(t.failingSince)
@@ -94,7 +101,8 @@ func (t *tracker) resign() {
 	}
 }
 
-// observeLease takes in who has the hidden lease. holder is empty if no node has it.
+// observeLease updates this node's role, given the holder of the reporter lease. holder is empty if no node
+// holds the lease.
 func (t *tracker) observeLease(holder string) {
 	switch {
 	case holder == "" && t.role != reporter:
@@ -104,7 +112,8 @@ func (t *tracker) observeLease(holder string) {
 	}
 }
 
-// observeError takes in that the cluster has not answered.
+// observeError records that the cluster could not be inspected. It returns a message once that has lasted for
+// ReportAfter, if this node is responsible for reporting the outage.
 func (t *tracker) observeError(now time.Time, err error) []Message {
 	t.assessment, t.statusByKey, t.hosts, t.cutOffCause = problems.Assessment{}, nil, nil, ""
 	clear(t.passingSince)
@@ -120,14 +129,15 @@ func (t *tracker) observeError(now time.Time, err error) []Message {
 		return nil
 	}
 
-	// The ids get their full time again when the cluster is back.
+	// Reset the timers, so that after the outage an id's error must again last for ReportAfter.
 	clear(t.failingSince)
 	id := t.program.IDs[0]
 	return t.report([]idProblem{{key: clusterKey, id: id, since: since, problem: noAnswer(id, since, err)}})
 }
 
-// observeSent takes in a message of this node's singleton. The cluster may never learn of the failure:
-// a worker that uses the cluster's database fails exactly while no failure can be stored.
+// observeSent records a failure that this node has passed directly to --on-failure. The tracker cannot rely on
+// finding the failure in a cluster report, because a worker that uses the same database as the cluster fails
+// exactly when its failure cannot be stored.
 func (t *tracker) observeSent(m Message) {
 	t.lastSent = m
 	k := cronline.KeyOf(m.ID, nil)
@@ -136,13 +146,14 @@ func (t *tracker) observeSent(m Message) {
 	}
 }
 
-// observe takes in a report of the whole cluster.
+// observe processes a cluster report, and returns the messages for --on-failure and --on-recovery.
 func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
 	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !t.program.owns(id) })
 	t.assessment, t.statusByKey = problems.Assess(report, now), make(map[key]highlander.IDStatus, len(report.IDs))
 	t.hosts, t.cutOffCause = hostsOf(report.Members), cutOffCause(report)
 	for _, id := range t.assessment.IDs {
-		if k := keyOf(id); !t.hasError(k) { // the old and the new id of a line may both be listed
+		// The old and the new id of an edited crontab line have the same key. Prefer the id that has an error.
+		if k := keyOf(id); !t.hasError(k) {
 			t.statusByKey[k] = id
 		}
 	}
@@ -160,8 +171,9 @@ func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
 	return append(messages, t.reportRecoveries(now, t.assessment)...)
 }
 
-// outlivesLastHolder reports whether the cluster hears from this node, but not from the last holder of
-// the program. A server that refuses writes hears from no node.
+// outlivesLastHolder reports whether this node is a responsive member of the cluster, and no other responsive
+// member is the last holder of the program's first id. It is false if the server refuses writes, because all
+// members then appear silent.
 func (t *tracker) outlivesLastHolder(report highlander.Report) bool {
 	isHeard := func(node string) bool {
 		return slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return m.Node == node && m.SilentSince.IsZero() })
@@ -172,8 +184,9 @@ func (t *tracker) outlivesLastHolder(report highlander.Report) bool {
 	})
 }
 
-// alertOnFailures opens alerts for the failures that singletons have reported, on whichever node.
-// It returns messages only for failures that began before the program had --on-failure.
+// alertOnFailures opens alerts for the failures in a cluster report, so that they get a recovery later. It
+// normally returns no messages, because the node on which a failure happened has already run --on-failure. The
+// exception is a failure that began before the program had any watcher.
 func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (messages []Message) {
 	before := t.lastFailureAt
 	t.lastFailureAt = make(map[string]time.Time, len(ids))
@@ -185,8 +198,9 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 		}
 		t.lastFailureAt[id.ID] = f.Time
 
-		// A run may have failed, and the next one succeeded, between two reports. The earlier one may
-		// be that of another node, which would still have an open alert for so recent a failure.
+		// Detect a failed run by its time, because the next run may already have succeeded since the previous
+		// cluster report. If this node has no previous report, look back by recoverAfter: the previous reporter
+		// would still have an open alert for any later failure that it had seen, so none is counted twice.
 		last, known := before[id.ID]
 		if !known {
 			last = now.Add(-recoverAfter)
@@ -208,8 +222,9 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 	return messages
 }
 
-// reportDeaths reports a crash loop of dying nodes at once. No singleton sees it, and this node may
-// not live for [ReportAfter].
+// reportDeaths returns a message for each id whose holders keep dying. No singleton can report that crash loop,
+// because it dies with its process. The message does not wait for [ReportAfter], because this node may be the
+// next to die.
 func (t *tracker) reportDeaths(assessment problems.Assessment) (messages []Message) {
 	for _, id := range assessment.IDs {
 		p, _ := assessment.ProblemOf(id.ID)
@@ -223,8 +238,9 @@ func (t *tracker) reportDeaths(assessment problems.Assessment) (messages []Messa
 	return messages
 }
 
-// reportLastingErrors reports each problem that has lasted, together with the others of its kind. A
-// failed run is left to its singleton, which has reported it unless an operator has stopped it.
+// reportLastingErrors returns one message for each kind of error that some id has had for ReportAfter. The
+// message covers all unreported ids with that kind of error. Failed runs are skipped, because the node of the
+// run has already reported them, unless an operator stopped the run.
 func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessment) (messages []Message) {
 	var due []problems.Kind
 	byKind := map[problems.Kind][]idProblem{}
@@ -251,7 +267,8 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 	return messages
 }
 
-// report records problems of one kind as reported, and returns their message if they get one.
+// report adds ids with the same kind of problem to an alert. It returns their message if the alert is new, and
+// nil otherwise.
 func (t *tracker) report(ids []idProblem) []Message {
 	var keys []key
 	for _, s := range ids {
@@ -263,7 +280,8 @@ func (t *tracker) report(ids []idProblem) []Message {
 	return nil
 }
 
-// add puts the ids of a message into an alert, and reports whether that is a new one.
+// add opens an alert for m and the given ids, and returns true. If maxAlertsPerKind alerts of that kind are
+// open, it adds the ids to the newest of them instead, and returns false.
 func (t *tracker) add(m Message, keys ...key) (isNew bool) {
 	alike := slices.DeleteFunc(slices.Clone(t.alerts), func(a *alert) bool { return a.Kind != m.Kind })
 	if isNew = len(alike) < maxAlertsPerKind; isNew {
@@ -280,7 +298,8 @@ func (t *tracker) add(m Message, keys ...key) (isNew bool) {
 	return isNew
 }
 
-// reportRecoveries closes the alerts whose ids have all recovered, or are no longer listed.
+// reportRecoveries closes each alert whose ids have all recovered or been removed from the cluster, and returns
+// the recovery messages.
 func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment) (messages []Message) {
 	isFailing := map[key]bool{}
 	for _, id := range assessment.IDs {
@@ -297,7 +316,8 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 		}
 		since := cmp.Or(before[k], now)
 		t.passingSince[k] = since
-		return now.Sub(since) >= recoverAfter || t.statusByKey[k].State == highlander.IDFinished // its process may exit now
+		// A finished id recovers without the delay, because its process is about to exit.
+		return now.Sub(since) >= recoverAfter || t.statusByKey[k].State == highlander.IDFinished
 	}
 
 	t.alerts = slices.DeleteFunc(t.alerts, func(a *alert) bool {
@@ -315,16 +335,17 @@ func (t *tracker) hasAlert(k key) bool {
 	return slices.ContainsFunc(t.alerts, func(a *alert) bool { return slices.Contains(a.Keys, k) })
 }
 
-// hasAnswer reports whether the cluster has answered the latest request for a report.
+// hasAnswer reports whether the latest attempt to inspect the cluster succeeded.
 func (t *tracker) hasAnswer() bool { return t.statusByKey != nil }
 
-// problemOf returns the problem of an id in the latest report, or the zero value.
+// problemOf returns the problem of an id in the latest cluster report, or the zero value.
 func (t *tracker) problemOf(k key) problems.Problem {
 	p, _ := t.assessment.ProblemOf(t.statusByKey[k].ID)
 	return p
 }
 
-// hasError reports whether "status --strict" fails for an id, or for the cluster.
+// hasError reports whether an id has a problem of severity Error in the latest cluster report. For clusterKey,
+// it reports whether the cluster failed to answer.
 func (t *tracker) hasError(k key) bool {
 	if k == clusterKey {
 		return !t.hasAnswer()

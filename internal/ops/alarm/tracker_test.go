@@ -14,7 +14,7 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// bench feeds a tracker that is in charge with a report in each round.
+// bench feeds a tracker, in the role of reporter, with a cluster report in each round.
 type bench struct {
 	*tracker
 	t   *testing.T
@@ -94,7 +94,7 @@ func expectTexts(t *testing.T, messages []Message, want ...string) {
 	}
 }
 
-// handOver replaces the tracker by that of another node, and returns the old one.
+// handOver replaces the tracker by the tracker of another node, and returns the old tracker.
 func (b *bench) handOver() *tracker {
 	old := b.tracker
 	checkpoint, included := old.encode()
@@ -313,7 +313,7 @@ func TestCrashLoopThatTheClusterNeverSeesGetsARecovery(t *testing.T) {
 	b.observeLease("a#1")
 	b.expect(time.Minute, "mailer: recovered (crash loop", "mailer: cluster answers again")
 
-	b.observeSent(looping) // the node in charge sees this one
+	b.observeSent(looping) // the reporter sees this failure
 	b.expect(time.Minute)
 }
 

@@ -11,7 +11,8 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// updateWarnings passes the warnings of the latest report on, if this node is in charge.
+// updateWarnings passes the warnings of the latest cluster report to t.warnings. If this node is not the
+// reporter or the cluster does not answer, it resets the timers of the warnings instead.
 func (t *tracker) updateWarnings(now time.Time) {
 	if t.role != reporter || !t.hasAnswer() {
 		t.warnings.resetTimers()
@@ -25,7 +26,8 @@ func (t *tracker) updateWarnings(now time.Time) {
 	t.warnings.observe(now, shown(), func(w warningID) bool { return t.problemOf(w.key).Kind.MayHide(w.group) })
 }
 
-// warningsOfCluster returns the warnings that concern no id.
+// warningsOfCluster returns the warnings about hosts and the cluster. It serves [WatchCluster], whose program
+// owns no ids, so the assessment has no other problems.
 func (t *tracker) warningsOfCluster() (all []warning) {
 	for _, p := range t.assessment.Problems {
 		id := warningID{ofCluster, cronline.KeyOf(string(p.Kind), nil)}
@@ -43,13 +45,14 @@ func (t *tracker) warningsOfIDs() (all []warning) {
 	return all
 }
 
-// isWarningToSend reports whether the problem of an id is a warning that is sent if it lasts.
+// isWarningToSend reports whether the problem of an id is a warning that --notify should get if it lasts.
 func (t *tracker) isWarningToSend(p problems.Problem) bool {
 	switch p.Kind {
-	case problems.Paused, problems.Unsteady: // an operator has asked for it, or it has passed
+	case problems.Paused, problems.Unsteady: // a pause is intentional, and a recent failure is already over
 		return false
 	case problems.NoStandby:
-		// A missing host has its own message, and the jobs of a crontab have the same standbys.
+		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the
+		// same standbys, so only the first id counts. A command that runs once needs no standby.
 		lacksHost := slices.ContainsFunc(t.assessment.Problems, func(p problems.Problem) bool {
 			return p.Kind == problems.Unreachable || p.Kind == problems.NoSpareHost
 		})
@@ -59,7 +62,7 @@ func (t *tracker) isWarningToSend(p problems.Problem) bool {
 	return p.Severity == problems.Warning
 }
 
-// ofWarning returns the message that is due for a notification of warnings.
+// ofWarning returns the message that announces the warnings of n, or their end if they are over.
 func (t *tracker) ofWarning(n *warningNotification) Message {
 	since := time.Unix(n.Since, 0)
 	if !n.isOver {
@@ -79,7 +82,6 @@ func (t *tracker) ofWarning(n *warningNotification) Message {
 	return Message{ID: n.ID, Kind: n.Kind, IsRecovery: true, IsWarning: true, Text: text, Failure: highlander.Failure{Since: since}}
 }
 
-// hostsOf returns the host of each member.
 func hostsOf(members []highlander.Member) (hosts []string) {
 	for _, m := range members {
 		hosts = append(hosts, problems.Host(m.Node))

@@ -9,31 +9,33 @@ import (
 )
 
 const (
-	// warnAfter is how long a warning must last. A deploy or a reboot takes less.
+	// warnAfter is how long a warning must last before it is sent. It is longer than a deploy or a reboot, so
+	// that these cause no message.
 	warnAfter = 10 * time.Minute
 
-	// warningEndsAfter is how long a warning must be gone. A deploy gives a single replica a standby
-	// for a moment.
+	// warningEndsAfter is how long a warning must be absent before its end is sent. Without this delay, each
+	// deploy of a single replica would end "no standby", because the old and the new process overlap briefly.
 	warningEndsAfter = time.Minute
 )
 
-// warning is a line of status that --notify hears of if it lasts.
+// warning is a problem of severity Warning, which is sent to --notify if it lasts.
 type warning struct {
 	warningID
 	idProblem
 }
 
-// warningID identifies a warning across reports. The warnings of a group share their messages.
+// warningID identifies a warning across cluster reports. Warnings with the same group can share a message.
 type warningID struct {
-	group problems.Kind // the kind, or ofCluster
-	key   key           // of the id, or of the kind in ofCluster
+	group problems.Kind // the kind of problem for a warning about an id; otherwise ofCluster
+	key   key           // the key of the id; in the group ofCluster, a key made from the kind of problem
 }
 
-// ofCluster is the group of all warnings about hosts and the cluster. The loss of a host causes several.
+// ofCluster is the group of all warnings about hosts and the cluster. They form one group because the loss of a
+// host causes several of them, which should share a message.
 const ofCluster = ""
 
-// delay returns how long a warning must last. That two nodes have held an id is over when it shows,
-// and status shows it only for ten minutes.
+// delay returns how long a warning must last before it is sent. The delay is short for the warnings that two
+// nodes held an id at once, because they describe a past event and disappear after ten minutes.
 func (w warning) delay() time.Duration {
 	if w.group == problems.RanTwice || w.group == problems.HeldTwice {
 		return ReportAfter
@@ -41,14 +43,14 @@ func (w warning) delay() time.Duration {
 	return warnAfter
 }
 
-// sighting says since when each report has had a warning. It begins anew with another subject, so the
-// reboots of several hosts do not add up.
+// firstSeen records since when a warning has been in every cluster report. The time is reset when the subject
+// changes, so that consecutive reboots of different hosts do not count as one long outage.
 type firstSeen struct {
 	subject string
 	since   time.Time
 }
 
-// warningNotification is the notification of warnings that have begun together.
+// warningNotification records what --notify has been told about warnings that share a message.
 type warningNotification struct {
 	notification
 
@@ -57,20 +59,21 @@ type warningNotification struct {
 	isOver bool // all its warnings have been gone for warningEndsAfter
 }
 
-// warnings is the part of a tracker that decides when --notify hears of warnings. Only the holder of the
-// hidden lease sends them. A record has the notifications, and the next holder counts the time of the others anew.
+// warnings is the part of a tracker that decides when warnings are sent to --notify. Only the holder of the
+// reporter lease sends them. The notifications are saved in the checkpoint, but the timers are not, so the
+// delay of a warning starts again on the next holder.
 //
 // Invariant: a warning is in at most one notification.
 type warnings struct {
 	notifications []*warningNotification // the oldest first
 
-	shown     []warning // in the latest report
+	shown     []warning // the warnings in the latest cluster report
 	firstSeen map[warningID]firstSeen
-	goneSince map[warningID]time.Time // of the warnings in notifications
+	goneSince map[warningID]time.Time // when a warning that has a notification was first absent
 }
 
-// observe takes in the warnings of a report. mayBeHidden reports whether a warning that is not among them
-// may still hold.
+// observe processes shown, the warnings of a cluster report. mayBeHidden reports whether a warning that is
+// missing from shown could still apply, because a more urgent problem of the same id hides it.
 func (ws *warnings) observe(now time.Time, shown []warning, mayBeHidden func(warningID) bool) {
 	before := ws.firstSeen
 	ws.shown, ws.firstSeen = shown, make(map[warningID]firstSeen, len(shown))
@@ -90,11 +93,13 @@ func (ws *warnings) observe(now time.Time, shown []warning, mayBeHidden func(war
 	}
 }
 
-// resetTimers begins all times anew, because this node no longer knows the state of the cluster.
+// resetTimers discards everything but the notifications. It is called when this node stops seeing cluster
+// reports, because it then cannot tell how long a warning has been present or absent.
 func (ws *warnings) resetTimers() { *ws = warnings{notifications: ws.notifications} }
 
-// endNotifications lets the warnings that are over leave their notifications. A notification that is over before it
-// could be sent is dropped.
+// endNotifications removes from each notification the warnings that have been absent for warningEndsAfter. If
+// that applies to all its warnings, the notification is marked as over instead, or is dropped if it was never
+// sent.
 func (ws *warnings) endNotifications(now time.Time, mayBeHidden func(warningID) bool) {
 	before := ws.goneSince
 	ws.goneSince = map[warningID]time.Time{}
@@ -114,7 +119,8 @@ func (ws *warnings) endNotifications(now time.Time, mayBeHidden func(warningID) 
 	ws.notifications = slices.DeleteFunc(ws.notifications, func(n *warningNotification) bool { return n.isOver && n.Sent == 0 })
 }
 
-// addNotification adds a notification for a warning that is due, and for the others of its group that have none.
+// addNotification creates a notification for a warning that is due. It includes all other current warnings of
+// the same group that have no notification yet, even if they are not due.
 func (ws *warnings) addNotification(due warning) {
 	n := &warningNotification{Group: due.group}
 	for _, w := range ws.shown {
@@ -137,7 +143,7 @@ func (ws *warnings) hasNotification(id warningID) bool {
 	return slices.ContainsFunc(ws.notifications, func(n *warningNotification) bool { return n.has(id) })
 }
 
-// describe returns the warnings of a notification that the latest report shows.
+// describe returns the warnings of n that are in the latest cluster report.
 func (ws *warnings) describe(n *warningNotification) (shown []idProblem) {
 	for _, w := range ws.shown {
 		if n.has(w.warningID) {
@@ -147,7 +153,8 @@ func (ws *warnings) describe(n *warningNotification) (shown []idProblem) {
 	return shown
 }
 
-// nextDue returns a notification whose first message or whose end is due, or nil.
+// nextDue returns a notification for which --notify should run now, to announce its warnings or their end. It
+// returns nil if there is none.
 func (ws *warnings) nextDue(now time.Time) *warningNotification {
 	for _, n := range ws.notifications {
 		begins := n.Sent == 0 && len(ws.describe(n)) > 0
@@ -158,7 +165,7 @@ func (ws *warnings) nextDue(now time.Time) *warningNotification {
 	return nil
 }
 
-// remove forgets a notification whose end has been sent.
+// remove deletes a notification after the message about its end has been sent.
 func (ws *warnings) remove(ended *notification) {
 	ws.notifications = slices.DeleteFunc(ws.notifications, func(n *warningNotification) bool { return &n.notification == ended })
 }

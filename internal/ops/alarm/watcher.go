@@ -14,43 +14,46 @@ import (
 )
 
 const (
-	// interval is the pause between two rounds. In a round, the replica in charge inspects the cluster,
-	// and each other replica looks up two ids. A node on a server answers both from its memory.
+	// interval is the pause between two rounds, the periodic checks of a watcher. In each round, the replica
+	// that sends the messages inspects the cluster, and every other replica looks up two ids. That is cheap,
+	// because a node on a server answers both requests from its memory.
 	interval = 2 * time.Second
 
-	// clusterInterval is that pause for [WatchCluster], whose messages are not urgent.
+	// clusterInterval replaces interval for [WatchCluster], whose messages are not urgent.
 	clusterInterval = 10 * time.Second
 
-	// inspectTimeout is that of "highlander status".
+	// inspectTimeout limits Inspect and the loading of the checkpoint. "highlander status" waits equally long.
 	inspectTimeout = 5 * time.Second
 
-	// requestTimeout limits any other request, and the whole last round.
+	// requestTimeout limits the short requests to the cluster, such as Lookup, Save and Release. It also limits
+	// the whole final check at shutdown.
 	requestTimeout = time.Second
 )
 
-// Cluster is what a [Watcher] needs. Its leases must be a highlander.Checkpointer.
+// Cluster is what a [Watcher] needs from a cluster. Its leases must implement highlander.Checkpointer.
 type Cluster interface {
 	highlander.Cluster
 	highlander.Inspector
 	highlander.Mover
 }
 
-// Watcher reports the problems of a program, and their ends. Each replica runs one.
+// Watcher sends messages about the problems of a program and about their recoveries. Each replica of the
+// program runs a Watcher, and the one that holds the reporter lease does the sending.
 type Watcher struct {
 	cluster   Cluster
 	program   Program
 	leaseID   string
 	to        Receivers
-	woken     chan struct{} // has an element when a round is due early
-	failures  chan Message  // has a message of this node's singleton that the tracker has yet to take in
+	woken     chan struct{} // signals that the next round should start now
+	failures  chan Message  // passes the message of NoteSent to the goroutine of Run
 	hasFailed atomic.Bool   // the child has failed on this node, and is not restarted
 
-	// The goroutine of Run owns these.
+	// Only the goroutine of Run accesses the following fields.
 	tracker  *tracker
-	lease    highlander.Lease // nil while this node waits for it
-	isLoaded bool             // the tracker has the checkpoint of this lease
-	saved    []byte           // that checkpoint; nil after a failed save
-	isHinted bool             // the node's hint says that --notify keeps failing
+	lease    highlander.Lease // the reporter lease; nil while this node waits for it
+	isLoaded bool             // the tracker has loaded the checkpoint since the lease was acquired
+	saved    []byte           // the checkpoint as last loaded or saved; nil after a failed save
+	isHinted bool             // this node has published that --notify keeps failing
 }
 
 // NewWatcher returns the watcher of a program on one node.
@@ -61,22 +64,24 @@ func NewWatcher(c Cluster, p Program, to Receivers) *Watcher {
 	}
 }
 
-// WatchCluster tells --notify of the warnings about hosts and the cluster, until ctx ends or the cluster
-// is closed. Each process runs it, whatever its program, and the one that has the hidden lease sends them.
-// Without --notify it returns at once.
+// WatchCluster sends the warnings about hosts and the cluster to --notify, until ctx ends or the cluster is
+// closed. Every process calls it, whatever its program, and a single cluster-wide lease selects the process
+// that sends. Without --notify it returns at once.
 func WatchCluster(ctx context.Context, c Cluster, to Receivers) {
 	if to.Notify != nil {
 		NewWatcher(c, Program{}, to).Run(ctx)
 	}
 }
 
-// Wake starts a round now. It may be called concurrently.
+// Wake makes the watcher check the cluster now instead of after its interval. It may be called concurrently.
 func (w *Watcher) Wake() { signal(w.woken) }
 
-// NoteSent tells the watcher that a singleton of this node has sent a message of [OfFailure]. It does not
-// block, and may be called concurrently.
+// NoteSent tells the watcher that this node has passed m, a result of [OfFailure], to --on-failure. The watcher
+// can then follow up with --notify and a recovery even if the failure could not be stored in the cluster.
+// NoteSent does not block, and may be called concurrently.
 func (w *Watcher) NoteSent(m Message) {
-	if m.Kind == problems.RunFailed || m.ID != w.program.IDs[0] { // a job stores its failures after an outage
+	if m.Kind == problems.RunFailed || m.ID != w.program.IDs[0] {
+		// The watcher finds a job's failures in the cluster, because a job stores them after an outage.
 		return
 	}
 	w.hasFailed.Store(m.Kind == problems.Failed)
@@ -86,8 +91,8 @@ func (w *Watcher) NoteSent(m Message) {
 	}
 }
 
-// Run watches until ctx ends or the cluster is closed. End ctx only when the program is no longer
-// served: a last round then sees how it has ended.
+// Run watches until ctx ends or the cluster is closed. End ctx only after the program's child has stopped,
+// because Run then checks the cluster one last time to report how the child ended.
 func (w *Watcher) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		moved := make(chan struct{}, 1)
@@ -100,7 +105,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	w.setHint(false)
 }
 
-// await runs rounds until this node has the lease, and reports false if it will not get it.
+// await waits for the reporter lease, and meanwhile sends the messages that this node is responsible for
+// without the lease. It returns false if ctx ends or the cluster is closed first.
 func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 	acquired := make(chan highlander.Lease)
 	go func() {
@@ -129,8 +135,8 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 	}
 }
 
-// followHolder asks for the lease if this node holds the program's id, and tells the tracker who has
-// the lease.
+// followHolder tells the tracker which node holds the reporter lease. If this node holds the program's first
+// id, it also asks for the reporter lease, so that the node that does the work sends the messages.
 func (w *Watcher) followHolder(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -142,12 +148,13 @@ func (w *Watcher) followHolder(ctx context.Context) {
 		return
 	}
 	if holder, err := w.cluster.Lookup(ctx, w.program.IDs[0]); err == nil && holder.Node == self {
-		_ = w.cluster.Move(ctx, w.leaseID, self) // the next round tries again
+		_ = w.cluster.Move(ctx, w.leaseID, self) // after an error, the next round tries again
 	}
 }
 
-// hold runs rounds until the lease is lost or has to move, or ctx ends. After a loss this node stays
-// in charge, as it may be the only one that can tell of an outage.
+// hold checks the cluster and sends messages until the reporter lease is lost, another node asks for it, or ctx
+// ends. After losing the lease, this node keeps the role of reporter, because it may be the only node that can
+// report the outage.
 func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 	w.becomeReporter()
 	for {
@@ -172,10 +179,11 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 	}
 }
 
-// becomeReporter begins a lease.
+// becomeReporter prepares the watcher after it has acquired the reporter lease.
 func (w *Watcher) becomeReporter() {
 	if setter, ok := w.lease.(highlander.ConditionSetter); ok {
-		// Releases that list the id do not take it for work that should run.
+		// Releases up to 0.3 list this internal id in their status. Mark it as finished, so that they do not
+		// mistake it for work that should be running.
 		setter.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
 	}
 	w.tracker.role, w.isLoaded = reporter, false
@@ -184,16 +192,17 @@ func (w *Watcher) becomeReporter() {
 func (w *Watcher) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, w.endTimeout())
 	defer cancel()
-	_ = w.lease.Release(ctx) // the cluster goes on trying
+	_ = w.lease.Release(ctx) // after an error, the cluster retries the release in the background
 	w.lease = nil
 }
 
-// endTimeout limits the requests at the end of a lease.
+// endTimeout returns the timeout for the final round and for releasing the lease.
 func (w *Watcher) endTimeout() time.Duration {
 	return min(requestTimeout, hooks.ReleaseTimeout(w.lease))
 }
 
-// finish reports how the program has ended on this node, and releases the lease.
+// finish runs at shutdown. It checks the cluster a last time, sends the messages that are still due, and
+// releases the reporter lease.
 func (w *Watcher) finish(ctx context.Context) {
 	if w.lease == nil && w.to.Notify != nil && !w.program.isCluster() {
 		w.acquireForLastRound(ctx)
@@ -211,8 +220,9 @@ func (w *Watcher) finish(ctx context.Context) {
 	w.notifyAll(ctx)
 }
 
-// round inspects the cluster, and sends what is due. It saves first, so that a node which dies at
-// once does not have its successor repeat the message.
+// round inspects the cluster, updates the tracker, and sends the resulting messages to --on-failure and
+// --on-recovery. It saves the checkpoint before it sends, so that if this node dies right afterwards, the next
+// holder of the lease does not repeat the messages.
 func (w *Watcher) round(ctx context.Context) {
 	w.load(ctx)
 	report, err := w.inspect(ctx)
@@ -223,7 +233,7 @@ func (w *Watcher) round(ctx context.Context) {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		if w.tracker.hasLease { // as with ride-out
+		if w.tracker.hasLease { // leases can outlast an outage, as with the option ride-out
 			err = fmt.Errorf("%w; the work may still be running", err)
 		}
 		messages = w.tracker.observeError(time.Now(), err)
@@ -244,13 +254,14 @@ func (w *Watcher) inspect(ctx context.Context) (highlander.Report, error) {
 	return w.cluster.Inspect(ctx)
 }
 
-// checkpointer returns the checkpoint of the lease, if this node has that.
+// checkpointer returns the reporter lease as a Checkpointer, and whether this node still holds the lease.
 func (w *Watcher) checkpointer() (highlander.Checkpointer, bool) {
 	c, ok := w.lease.(highlander.Checkpointer)
 	return c, ok && hooks.IsHeld(w.lease)
 }
 
-// load reads the checkpoint once for each lease. After an error, the next round tries again.
+// load passes the checkpoint to the tracker, once after each acquisition of the lease. After an error, the next
+// round tries again.
 func (w *Watcher) load(ctx context.Context) {
 	c, ok := w.checkpointer()
 	if !ok || w.isLoaded {
@@ -276,7 +287,7 @@ func (w *Watcher) save(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := c.Save(ctx, data); err != nil {
-		w.saved = nil // it may have been saved or not
+		w.saved = nil // the write may or may not have been applied, so force another save
 		return
 	}
 	w.tracker.markStored(included)

@@ -9,22 +9,27 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// lastAttempts is how often a process that is about to exit tries the calls that are due.
+// lastAttempts is how many times an exiting process tries to send the --notify messages that are due.
 const lastAttempts = 3
 
-// The watcher calls --notify on its own goroutine, and saves the result before it does anything else.
-// So the lease never moves during a call, and only the death of a node repeats one.
+// The watcher runs --notify synchronously in the goroutine of Run, and saves the result before it does anything
+// else. It therefore never hands the reporter lease over between a call and the saving of its result, which
+// would make the next holder repeat the call.
 
 func (w *Watcher) updateNotifications() {
 	if w.to.Notify == nil {
-		w.tracker.notifications, w.tracker.warnings.notifications = nil, nil // of a replica that had the flag
+		// Discard any notifications that were loaded from a replica that has --notify.
+		w.tracker.notifications, w.tracker.warnings.notifications = nil, nil
 		return
 	}
 	w.tracker.updateNotifications(time.Now())
 }
 
-// notifyNext makes one call, if one is due. A call takes time, so a new round precedes the next one.
+// notifyNext runs --notify for at most one message that is due. A call can take seconds, so the watcher
+// inspects the cluster again before it makes the next call.
 func (w *Watcher) notifyNext(ctx context.Context) {
+	// The shutdown may have cut the last round short. Leave the remaining calls to finish, which first inspects
+	// the cluster again and limits the number of attempts.
 	if ctx.Err() != nil {
 		return
 	}
@@ -34,7 +39,7 @@ func (w *Watcher) notifyNext(ctx context.Context) {
 	}
 }
 
-// setHint tells status when --notify begins or ceases to keep failing.
+// setHint publishes whether --notify keeps failing on this node, so that "highlander status" can warn of it.
 func (w *Watcher) setHint(keepsFailing bool) {
 	if w.to.Hint == nil || keepsFailing == w.isHinted {
 		return
@@ -46,7 +51,8 @@ func (w *Watcher) setHint(keepsFailing bool) {
 	}
 }
 
-// notifyAll makes the last calls of this process. Those that keep failing are left to the next replica.
+// notifyAll sends all --notify messages that are due before this process exits. If a call still fails after
+// lastAttempts tries, the remaining messages are left to the next holder of the reporter lease.
 func (w *Watcher) notifyAll(ctx context.Context) {
 	w.updateNotifications()
 	for attempt := 1; ; attempt++ {
@@ -67,8 +73,9 @@ func (w *Watcher) notifyAll(ctx context.Context) {
 	}
 }
 
-// pauseBeforeExit returns the pause after one of the last attempts. It is short in a deploy, but a command
-// that ends, such as a migration, may have no next replica for weeks.
+// pauseBeforeExit returns how long an exiting process waits before it retries --notify. The pause is normally
+// short, so as not to delay a deploy. It is longer for a command that runs only once, such as a migration,
+// because no other process may be there to send the message for weeks.
 func (w *Watcher) pauseBeforeExit(attempt int) time.Duration {
 	if w.program.NoRestart || w.hasFailed.Load() {
 		return time.Duration(attempt) * 5 * time.Second
@@ -81,7 +88,7 @@ func (w *Watcher) nextCall() (*notification, Message) {
 	return w.tracker.nextCall(time.Now(), isHeld && w.isLoaded && w.saved != nil)
 }
 
-// call runs the command, and saves the result even if ctx has ended meanwhile.
+// call runs --notify for m and saves the result, even if ctx has ended during the call.
 func (w *Watcher) call(ctx context.Context, n *notification, m Message) (ok bool) {
 	err := w.to.Notify(m)
 	w.tracker.observeCall(time.Now(), n, m, err)
@@ -89,12 +96,15 @@ func (w *Watcher) call(ctx context.Context, n *notification, m Message) (ok bool
 	return err == nil
 }
 
-// acquireForLastRound takes the lease unless another replica goes on watching. A command of "highlander
-// run" may end before the lease has arrived.
+// acquireForLastRound tries to get the reporter lease at shutdown, because the command of "highlander run" can
+// end before the watcher has acquired the lease. If another replica holds the lease, it waits only if the child
+// has failed on this node.
 func (w *Watcher) acquireForLastRound(ctx context.Context) {
 	wait := requestTimeout
 	if w.hasFailed.Load() {
-		wait += interval // a replica that keeps the lease for so long has seen the failure
+		// Wait one round longer. If another replica still holds the lease after that, it has seen the failure
+		// and will report it.
+		wait += interval
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
