@@ -15,33 +15,35 @@ import (
 )
 
 const (
-	// maxLinesPerKind is how many problems of one kind are listed. Further ones share a line.
+	// maxLinesPerKind is how many problems of one kind are listed separately. If there are more than maxNamed
+	// further problems, they are merged into one.
 	maxLinesPerKind = 20
 
-	// maxLineNumbers is how many lines of a crontab a shared line names.
+	// maxLineNumbers is how many crontab line numbers the subject of a merged problem lists.
 	maxLineNumbers = 12
 
-	// followTime is how long the jobs of a crontab may take to follow its name to another node.
+	// followTime is how long a job may be without a holder while its crontab moves to another node, before that
+	// counts as a problem.
 	followTime = 10 * time.Second
 )
 
 // Assessment says whether the work of a cluster is being done.
 type Assessment struct {
-	// IDs are those that were assessed. The jobs of a named crontab have the next holder of that
-	// name: no node waits for such a job itself.
+	// IDs has the ids of the report. For a job of a named crontab, Holder.Next is copied from the crontab's own
+	// id, because standbys wait for the crontab and not for its individual jobs.
 	IDs []highlander.IDStatus
 
-	// Problems has the most urgent and the latest first. It is not nil.
+	// Problems is sorted by urgency, and then by time with the latest first. It is never nil.
 	Problems []Problem
 
 	byID   map[string]Problem
 	pause  highlander.Pause
 	copies crontabCopies
-	cutOff string // see cutOffHosts
+	cutOff string // the hosts on this side of a netsplit, if they lack a quorum
 }
 
-// Assess decides what the problems are, for "highlander status", "highlander cron list", the page
-// and the metrics.
+// Assess finds the problems in a cluster report. "highlander status", "highlander cron list", the web page, the
+// metrics and the messages all use it, so that they agree.
 func Assess(report highlander.Report, now time.Time) Assessment {
 	crontabs := map[string]highlander.IDStatus{}
 	for _, id := range report.IDs {
@@ -54,7 +56,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := revisionStatesIn(report)
-	blockers := sync.OnceValue(func() blockingRuns { return blockingRunsIn(report.IDs) }) // it decodes all jobs again
+	// Computed only if needed, because it decodes the checkpoints of all jobs again.
+	blockers := sync.OnceValue(func() blockingRuns { return blockingRunsIn(report.IDs) })
 	all := slices.Concat(cluster.problems(), problemsOfMembers(report.Members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {
 		id := &a.IDs[i]
@@ -87,9 +90,10 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	return a
 }
 
-// isInTransit reports whether a job is ending its last run after it has left its crontab, or has only
-// just lost its holder: the holder of the name is about to take it over, or to retire it. A job that
-// was released after a failure is backing off instead.
+// isInTransit reports whether a job of a named crontab is in a temporary state that is not a problem. Either
+// the job has been removed from the crontab and is finishing its last run, or it has just lost its holder, and
+// the crontab's holder is about to take it over or retire it. A job that was released after a failure does not
+// count, because it is backing off. name is the status of the crontab's own id.
 func isInTransit(job, name highlander.IDStatus, now time.Time) bool {
 	if job.Holder.Node != "" {
 		return jobset.IsRemoved(name.Checkpoint, job.ID)
@@ -104,7 +108,8 @@ func (a Assessment) ProblemOf(id string) (Problem, bool) {
 	return p, found
 }
 
-// Severity returns that of the worst problem. A cluster without ids does no work, which is an [Error].
+// Severity returns the severity of the worst problem. It is [Error] for a cluster without ids, because such a
+// cluster does no work.
 func (a Assessment) Severity() Severity {
 	switch {
 	case len(a.IDs) == 0:
@@ -115,7 +120,7 @@ func (a Assessment) Severity() Severity {
 	return a.Problems[0].Severity
 }
 
-// summarize sorts problems, and lets many alike share a line.
+// summarize sorts problems by urgency, and merges large groups of similar problems into one problem each.
 func summarize(all []Problem) []Problem {
 	type groupKey struct {
 		kind   Kind
@@ -148,7 +153,7 @@ func summarize(all []Problem) []Problem {
 	return problems
 }
 
-// merge returns one problem for a group. Like a shared line of the news, it has the earliest time.
+// merge combines a group of problems into one problem, which has the earliest start time of the group.
 func merge(group []Problem, detail, output string) Problem {
 	merged := Problem{Kind: group[0].Kind, Severity: group[0].Severity, Detail: detail, Output: output, isFailedReload: true}
 	for _, p := range group {
@@ -163,7 +168,8 @@ func merge(group []Problem, detail, output string) Problem {
 	return merged
 }
 
-// nameMembers returns the line numbers of a group that is all in one crontab, or else its first ids.
+// nameMembers identifies the ids in a group of problems: by their line numbers if all are in the same crontab,
+// and otherwise by the first few ids.
 func nameMembers(group []Problem) string {
 	var names []string
 	crontab := group[0].crontab

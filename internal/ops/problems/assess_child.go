@@ -11,10 +11,12 @@ import (
 )
 
 const (
-	// overlapShownFor is how long it is a warning that two nodes ran an id. The news keep it.
+	// overlapShownFor is how long a warning is shown after two nodes held the same id at once. Afterwards the
+	// event appears only in the list of recent events ([News]).
 	overlapShownFor = 10 * time.Minute
 
-	// maxRestartPause is longer than the kubelet waits before it restarts a container.
+	// maxRestartPause is the longest time between two deaths of holders that still count as consecutive. It
+	// exceeds the longest backoff of Kubernetes before it restarts a container.
 	maxRestartPause = 6 * time.Minute
 )
 
@@ -38,7 +40,8 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	switch deaths, f := DeathsInRow(id), ownFailure(id); {
 	case job.Kind != "":
 		return job
-	case !isJob && deaths >= hooks.CrashLoopFailures && !hasOutlastedDeaths(id.Holder, id.History[:deaths], now): // a job records what deaths interrupt
+	case !isJob && deaths >= hooks.CrashLoopFailures && !hasOutlastedDeaths(id.Holder, id.History[:deaths], now):
+		// Jobs are excluded because a job records a run that a death interrupts as a failed run.
 		return deathLoop(id.History[:deaths])
 	case f != nil && !isStale(f, id.Holder, now):
 		return withError(Problem{Kind: Unsteady, Since: f.Time, isEvent: true, Detail: "on " + Host(f.Node)}, f)
@@ -50,7 +53,8 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	return Problem{}
 }
 
-// recentOverlap returns the latest time in which two nodes held an id, or the zero value.
+// recentOverlap returns a warning if two nodes held the id at once within the last overlapShownFor. Otherwise
+// it returns the zero value.
 func recentOverlap(id highlander.IDStatus, now time.Time) Problem {
 	other := id.Holder.Node
 	for _, end := range id.History {
@@ -63,8 +67,8 @@ func recentOverlap(id highlander.IDStatus, now time.Time) Problem {
 	return Problem{}
 }
 
-// overlapKind tells a child, which has run on both holders, from a job or a crontab, which may
-// have had no run on either.
+// overlapKind returns the kind of warning for an id that two nodes held at once. An ordinary child ran on both
+// nodes. A job or crontab was only held twice, because no run may have been due in that time.
 func overlapKind(id highlander.IDStatus) Kind {
 	if _, err := cron.DecodeStatus(id.Checkpoint); err == nil || jobset.IsCrontab(id.Checkpoint) {
 		return HeldTwice
@@ -72,7 +76,8 @@ func overlapKind(id highlander.IDStatus) Kind {
 	return RanTwice
 }
 
-// ownFailure returns the last failure of the child itself, unless it has recovered from that.
+// ownFailure returns the last failure of the child, or nil if the child has recovered or the failure belongs to
+// a scheduled run.
 func ownFailure(id highlander.IDStatus) *highlander.Failure {
 	if f := id.Failure; f != nil && f.Tick.IsZero() && f.InRow > 0 {
 		return f
@@ -80,7 +85,7 @@ func ownFailure(id highlander.IDStatus) *highlander.Failure {
 	return nil
 }
 
-// withError adds the error of a failure, which may be nil, to a problem.
+// withError adds the error and the output of f to a problem. f may be nil.
 func withError(p Problem, f *highlander.Failure) Problem {
 	if f != nil {
 		p.Detail += ": " + f.Error
@@ -121,7 +126,8 @@ func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 		return f != nil && f.InRow >= hooks.CrashLoopFailures && !isStale(f, id.Holder, now)
 	}
 
-	// The nodes are of release 0.2, and count only their own failures.
+	// Nodes of release 0.2 do not store id.Failure, and count only the failures on their own node. For them,
+	// detect a crash loop from that count, or from a history in which the last two holders failed as well.
 	if id.Failures >= hooks.CrashLoopFailures {
 		return true
 	}
@@ -129,8 +135,8 @@ func inCrashLoop(id highlander.IDStatus, now time.Time) bool {
 	return id.Failures > 0 && lastTwoLeasesFailed
 }
 
-// isStale reports whether a later holder should long have ended a series of failures. A holder of
-// release 0.2 never does.
+// isStale reports whether a failure is outdated, because another node has held the id for longer than any
+// recovery takes. A holder normally marks the failure as recovered, but a holder of release 0.2 never does.
 func isStale(f *highlander.Failure, holder highlander.Holder, now time.Time) bool {
 	return holder.Node != "" && holder.Node != f.Node && now.Sub(holder.Since) > hooks.MaxRecoveryTime
 }
@@ -157,8 +163,8 @@ func crashLoop(id highlander.IDStatus) Problem {
 	return withError(p, f)
 }
 
-// DeathsInRow returns how many of the last holders of an id have died, each soon after the other. A
-// child that takes its process with it, as in an OOM kill of a container, reports no failure.
+// DeathsInRow returns how many of the latest holders of an id died in short succession. This detects a child
+// that kills its whole process, as in an OOM kill of a container, and therefore leaves no recorded failure.
 func DeathsInRow(id highlander.IDStatus) int {
 	for i, end := range id.History {
 		if end.Reason != highlander.ReasonDied || i > 0 && id.History[i-1].Time.Sub(end.Time) > maxRestartPause {
@@ -168,9 +174,10 @@ func DeathsInRow(id highlander.IDStatus) int {
 	return len(id.History)
 }
 
-// hasOutlastedDeaths reports whether a holder has lived for long enough for the deaths before it to
-// be over. The history does not say when a lease began. The time between two deaths includes the wait
-// for a restart, so the shortest one is the best estimate of a run.
+// hasOutlastedDeaths reports whether the current holder has survived long enough to end a crash loop in which
+// the previous holders died. The required time depends on how long those holders ran, which the history does
+// not record. The shortest time between two deaths is the best estimate, because each such time also includes
+// the wait for a restart.
 func hasOutlastedDeaths(holder highlander.Holder, deaths []highlander.LeaseEnd, now time.Time) bool {
 	run := maxRestartPause
 	for i, earlier := range deaths[1:] {
@@ -187,7 +194,8 @@ func deathLoop(deaths []highlander.LeaseEnd) Problem {
 	}
 }
 
-// endedInFailure reports whether the last node that could run the child has released it after a failure.
+// endedInFailure reports whether the id was last released because its child failed. It skips holders that
+// failed their eligibility check, because they may never have run the child.
 func endedInFailure(id highlander.IDStatus) bool {
 	for _, end := range id.History {
 		if end.Reason != highlander.ReasonIneligible {

@@ -11,11 +11,12 @@ import (
 	"highlander/internal/hooks"
 )
 
-// clusterState is what a report says of the cluster as a whole. It explains the problems of ids.
+// clusterState is the part of a report that concerns the whole cluster: whether new work is paused, and which
+// nodes have stopped responding. These conditions can be the cause of an id's problem.
 type clusterState struct {
 	pause    highlander.Pause
 	silent   []highlander.Member
-	anyHeard bool // a member is not silent
+	anyHeard bool // at least one member is responding
 }
 
 func clusterStateOf(report highlander.Report) clusterState {
@@ -27,8 +28,8 @@ func clusterStateOf(report highlander.Report) clusterState {
 	}
 }
 
-// cutOffHosts returns the hosts of a report that lack their quorum, and do not know what has become of
-// the other hosts. For any other report it returns "".
+// cutOffHosts returns the hosts on the reporting side of a netsplit, if that side lacks a quorum and has lost
+// contact with other nodes. Otherwise it returns "".
 func cutOffHosts(report highlander.Report) string {
 	if len(report.Members) == 0 || len(report.Missing) == 0 {
 		return ""
@@ -43,7 +44,8 @@ func cutOffHosts(report highlander.Report) string {
 	return listHosts(nodes)
 }
 
-// explain returns the problem of an id, given the problem that its own record shows.
+// explain corrects p, the problem found in the id's own record, if the real cause is that the cluster has
+// paused new work or that the id's holder has stopped responding.
 func (c clusterState) explain(id highlander.IDStatus, p Problem) Problem {
 	holder := slices.IndexFunc(c.silent, func(m highlander.Member) bool { return m.Node == id.Holder.Node })
 	switch {
@@ -59,16 +61,18 @@ func (c clusterState) explain(id highlander.IDStatus, p Problem) Problem {
 	return p
 }
 
-// isPaused reports whether the pause is the cause of an id's problem.
+// isPaused reports whether an id has its problem because the cluster has paused new work.
 func (c clusterState) isPaused(id highlander.IDStatus, problem Kind) bool {
 	if c.pause.CheckpointsOnly && problem == NoHolder {
-		return cronline.OriginOf(id.Checkpoint).Crontab != "" // a crontab loads its checkpoint before it claims its jobs
+		// Only checkpoints are unavailable. That leaves only the jobs of a named crontab without a holder,
+		// because a crontab must load its checkpoint before it claims its jobs.
+		return cronline.OriginOf(id.Checkpoint).Crontab != ""
 	}
 	return c.pause.Cause != "" && (problem == NoHolder || problem == Overdue)
 }
 
-// problems returns the problems that concern no particular id. They are warnings: work that is not
-// being done shows in the problems of its ids.
+// problems returns the problems that concern no particular id. They are only warnings, because any work that
+// they prevent is shown as an error of the affected id.
 func (c clusterState) problems() []Problem {
 	var problems []Problem
 	if c.pause.Cause != "" {
@@ -88,7 +92,8 @@ func (c clusterState) problems() []Problem {
 		detail := "if it is alive, what ran there goes on until " + Time(last.RidesOutUntil) + " at most"
 		problems = append(problems, problemOfNodes(RidingOut, riding, detail))
 	}
-	// A server that refuses writes silences all nodes, and the pause says so.
+	// If the server refuses writes, all nodes appear silent. Do not list them as unreachable then, because the
+	// warning about paused work already gives the cause.
 	if len(unheard) > 0 && (c.anyHeard || c.pause.Cause == "") {
 		problems = append(problems, problemOfNodes(Unreachable, unheard, ""))
 	}
@@ -106,7 +111,8 @@ func describePause(pause highlander.Pause) string {
 	return fmt.Sprintf("until %s at most, as %s", Time(pause.Until), pause.Cause)
 }
 
-// problemOfNodes returns one problem for silent nodes. It has a time only if they went silent together.
+// problemOfNodes returns a single problem for several silent nodes. Its Since is set only if the nodes stopped
+// responding at about the same time.
 func problemOfNodes(kind Kind, nodes []highlander.Member, detail string) Problem {
 	const together = 10 * time.Second
 	var names []string

@@ -9,13 +9,14 @@ import (
 	"highlander/internal/crontab/jobset"
 )
 
-// The warnings about the copies of a crontab show at once, and so also during a rollout. A delay
-// would hide a forgotten host from the operator who checks right after an edit.
+// Each node has its own copy of a crontab file. The warnings about these copies appear without delay, even
+// while a new file is still being deployed, because an operator who checks right after an edit must see a host
+// that was forgotten.
 
 // maxVersions is how many different copies a warning lists.
 const maxVersions = 5
 
-// crontabCopies has the copies of each crontab by its name. Crontabs without a name are under "".
+// crontabCopies maps the name of a crontab to its copies on the nodes. Unnamed crontabs have the key "".
 type crontabCopies map[string][]nodeCopy
 
 // nodeCopy is the copy of a crontab on one node.
@@ -27,8 +28,8 @@ type nodeCopy struct {
 func (c nodeCopy) isBad() bool   { return c.Bad }
 func (c nodeCopy) isEmpty() bool { return c.Jobs == 0 }
 
-// copiesIn returns the copies on the nodes that are heard from. A node that tells of none, as one of
-// an earlier release, does not count.
+// copiesIn returns the crontab copies that the responding nodes have published. It skips nodes that publish
+// none, such as nodes of earlier releases.
 func copiesIn(report highlander.Report) crontabCopies {
 	copies := crontabCopies{}
 	for _, m := range report.Members {
@@ -39,8 +40,8 @@ func copiesIn(report highlander.Report) crontabCopies {
 	return copies
 }
 
-// problemOf returns the warning about the copies of the crontab that has an id as its name, or the
-// zero value.
+// problemOf returns a warning if id is the name of a crontab whose copies are invalid, empty or different.
+// Otherwise it returns the zero value.
 func (c crontabCopies) problemOf(id highlander.IDStatus) Problem {
 	copies := c[id.ID]
 	versions := describeVersions(copies, id.Holder.Node)
@@ -64,8 +65,9 @@ func (c crontabCopies) problemOf(id highlander.IDStatus) Problem {
 
 const badFileDetail = "the file cannot be loaded, and the log there says why"
 
-// problemsOfUnnamed returns the warnings about crontabs without a name. They have no id, and
-// nothing says which of them should be alike.
+// problemsOfUnnamed returns the warnings about invalid or empty crontabs that have no name. Their subject is
+// the hosts, because such a crontab has no id. Their copies are not compared, because without a name it is
+// unknown which copies should be equal.
 func (c crontabCopies) problemsOfUnnamed() []Problem {
 	var problems []Problem
 	if hosts := hostsWith(c[""], nodeCopy.isBad); hosts != "" {
@@ -77,8 +79,8 @@ func (c crontabCopies) problemsOfUnnamed() []Problem {
 	return problems
 }
 
-// describeVersions says which hosts have which copy, the active one first. It returns "" if all
-// copies are alike.
+// describeVersions lists the different versions of a crontab and the hosts that have each, starting with the
+// holder's version. It returns "" if all copies are equal.
 func describeVersions(copies []nodeCopy, holder string) string {
 	var versions []nodeCopy // the first copy with each digest
 	if i := slices.IndexFunc(copies, func(c nodeCopy) bool { return c.node == holder }); i >= 0 {
@@ -134,8 +136,8 @@ func moreUrgent(a, b Problem) Problem {
 	return a
 }
 
-// CrontabProblems returns the pauses and the problems with the files of the crontabs that have the given
-// names, or of all crontabs if there are no names. These are not the problems of any one job.
+// CrontabProblems returns the problems of whole crontabs, as opposed to single jobs: pauses and problems with
+// the file. It considers the crontabs with the given names, or all crontabs if names is empty.
 func (a Assessment) CrontabProblems(names []string) []Problem {
 	var problems []Problem
 	if len(names) == 0 {
@@ -151,7 +153,8 @@ func (a Assessment) CrontabProblems(names []string) []Problem {
 	return problems
 }
 
-// isCrontab reports whether an id is the name of a crontab. A crontab that has always been empty has no checkpoint.
+// isCrontab reports whether an id is the name of a crontab. It also checks the copies on the nodes, because a
+// crontab that has always been empty has no checkpoint.
 func (a Assessment) isCrontab(id highlander.IDStatus) bool {
 	return jobset.IsCrontab(id.Checkpoint) || len(a.copies[id.ID]) > 0
 }

@@ -13,11 +13,13 @@ import (
 )
 
 const (
-	// A run hangs once it has outlasted so many further ticks, or one of them for so long.
+	// A run counts as hanging once hangsAfterTicks later ticks have come due while it runs, or once the first
+	// of those ticks is more than hangsAfter in the past.
 	hangsAfterTicks = 3
 	hangsAfter      = time.Hour
 
-	// overdueAfter is how late a holder may deal with a tick. It allows for clocks that differ.
+	// overdueAfter is how long after a tick the holder must have handled it, or else the job is overdue. It
+	// also allows for differences between clocks.
 	overdueAfter = time.Minute
 )
 
@@ -36,9 +38,9 @@ func jobProblem(id highlander.IDStatus, now time.Time) (_ Problem, isJob bool) {
 	return Problem{}, true
 }
 
-// JobProblems returns every problem that the saved status of a job shows, the most urgent first.
-// [Assess] reports only the first. The others are for gauges, which must not change when a more
-// urgent problem appears.
+// JobProblems returns every problem in the saved status of a job, the most urgent first. [Assess] reports only
+// the first. The metrics need all of them, because the gauge for one problem must not change when a more urgent
+// problem appears.
 func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Problem {
 	var problems []Problem
 	add := func(p Problem) { problems = append(problems, p) }
@@ -97,14 +99,15 @@ func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 	return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}, true
 }
 
-// isHang reports whether a run hangs that has outlasted so many ticks, the first one for so long.
+// isHang reports whether a run counts as hanging, given how many later ticks have come due while it runs, and
+// the time since the first of those ticks.
 func isHang(ticks int64, sinceFirst time.Duration) bool {
 	return ticks >= hangsAfterTicks || ticks > 0 && sinceFirst > hangsAfter
 }
 
 func endOf(run cron.Result) time.Time { return run.Started.Add(run.Duration) }
 
-// skippedTicks returns how many ticks of the schedule were skipped for the run that is going.
+// skippedTicks returns how many scheduled ticks were skipped because the current run was still executing.
 func skippedTicks(job cron.Status) (skipped int64) {
 	if job.Running == nil || job.Running.Outcome != "" || job.Paused {
 		return 0
@@ -129,7 +132,8 @@ func missedTicks(job cron.Status) (_ cron.Result, found bool) {
 	return latest, latest.Outcome == cron.Missed && !latest.Manual && !latest.Acknowledged
 }
 
-// pausedJob returns the warning that a paused job has in place of its failure.
+// pausedJob returns the warning for a paused job. It mentions a failed last run, because that error is not
+// shown separately while the job is paused.
 func pausedJob(job cron.Status) Problem {
 	p := Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"}
 	if run := decisiveRun(job); hasFailed(run) && !cronline.MeansStopped(run.Error) {
@@ -138,12 +142,13 @@ func pausedJob(job cron.Status) Problem {
 	return p
 }
 
-// hasFailed reports whether a run may have left work undone, and no operator has acknowledged that.
+// hasFailed reports whether a run failed or its background processes were stopped, and no operator has
+// acknowledged that.
 func hasFailed(run cron.Result) bool {
 	return !run.Acknowledged && (run.Outcome.IsFailure() || run.Background == cron.BackgroundStopped)
 }
 
-// failedRun describes the last run of a job.
+// failedRun returns the problem of a job whose last run has failed.
 func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 	p := Problem{Kind: RunFailed, Since: endOf(run), isEvent: true, Detail: "on " + Host(run.Node)}
 	if wasDisconnected(id, run) {
@@ -174,17 +179,18 @@ func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 
 // wasDisconnected reports whether a run was cut short because its node could not reach the server.
 func wasDisconnected(id highlander.IDStatus, run cron.Result) bool {
-	const margin = 10 * time.Second // the holder first tries to save the result
+	const margin = 10 * time.Second // the lease can end after the run, because the holder first tries to save the result
 	return run.Outcome == cron.Interrupted && slices.ContainsFunc(id.History, func(end highlander.LeaseEnd) bool {
 		return end.Reason == highlander.ReasonDisconnected && Host(end.Node) == Host(run.Node) &&
 			end.Time.After(run.Started) && end.Time.Before(endOf(run).Add(margin))
 	})
 }
 
-// The remaining rules are for a job whose runs overlap: see [cron.Job.Overlap].
+// The remaining functions handle jobs whose runs may overlap: see [cron.Job.Overlap].
 
-// decisiveRun returns the run that says whether a job works, or the zero value. That is the one that
-// ended last, unless the latest tick failed while it was going.
+// decisiveRun returns the run whose outcome determines whether the job counts as failing, or the zero value.
+// That is normally the run that ended last. If runs overlap and the run of the latest tick failed before an
+// older run ended, it is that failed run, so that the older run's success does not hide the failure.
 func decisiveRun(job cron.Status) cron.Result {
 	last, _ := job.LastRun()
 	latest := last
@@ -200,9 +206,10 @@ func decisiveRun(job cron.Status) cron.Result {
 	return last
 }
 
-// accumulatingRuns returns the problem of a job whose runs start and no longer end. Such a job skips no tick
-// until it reaches its limit. Its runs may be meant to last for many ticks, so the oldest must also
-// have taken twice as long as any that is known to have succeeded.
+// accumulatingRuns returns a problem if a job with overlapping runs keeps starting runs and none of them ends.
+// Skipped ticks do not reveal this, because the job skips none until it reaches its limit of concurrent runs.
+// Such runs may be meant to last for many ticks, so the oldest run must also have taken more than twice as long
+// as the longest recent successful run.
 func accumulatingRuns(job cron.Status, now time.Time) (_ Problem, found bool) {
 	var lastEnd time.Time
 	for _, r := range job.Results {

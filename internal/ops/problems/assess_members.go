@@ -20,7 +20,8 @@ func problemsOfMembers(members []highlander.Member) []Problem {
 	)
 }
 
-// problemOfWarnings returns one problem or none. Hosts with the same warning share its text.
+// problemOfWarnings combines the members' warnings of one kind into a single problem, or returns nil if there
+// are none. textOf selects the warning's text. A text that several hosts have is listed once.
 func problemOfWarnings(kind Kind, members []highlander.Member, textOf func(highlander.MemberWarnings) string) []Problem {
 	var nodes, texts []string
 	nodesWith := map[string][]string{}
@@ -48,14 +49,15 @@ func problemOfWarnings(kind Kind, members []highlander.Member, textOf func(highl
 	return []Problem{{Kind: kind, Severity: kind.severity(), Subject: hosts, Detail: strings.Join(texts, "; ")}}
 }
 
-// problemOfHostCount returns the warning of an embedded cluster that cannot lose another host, or none.
-// It stays while the quorum is lost, or a further loss would end it. A cluster without a quorum works
-// down to its last node, whose ids have [NoStandby].
+// problemOfHostCount returns a warning if an embedded cluster has no more hosts than its quorum requires. The
+// warning remains after the quorum is lost, because otherwise losing another host would look like a recovery. A
+// cluster that has no quorum configured never gets this warning: it works with a single node, whose ids then
+// show [NoStandby].
 func problemOfHostCount(members []highlander.Member) []Problem {
 	if len(members) == 0 {
 		return nil
 	}
-	count, hasQuorum := hooks.HostCountIn(members[0].Hint) // all members have the same
+	count, hasQuorum := hooks.HostCountIn(members[0].Hint) // every member reports the same count
 	if !hasQuorum || count.Heard > count.Quorum {
 		return nil
 	}

@@ -9,15 +9,15 @@ import (
 
 const notifyKey = "notify_fails"
 
-// NotifyFailsHint is the hint of a node whose --notify keeps failing. It lacks the error, which may
-// quote the secret URL of a webhook.
+// NotifyFailsHint is the hint that a node publishes to the cluster while its --notify keeps failing. It omits
+// the error, because the error could contain the secret URL of a webhook.
 const NotifyFailsHint hooks.Hint = notifyKey + "=true"
 
 // problemOfNotify returns one warning for the nodes that cannot send their messages, or none.
 func problemOfNotify(members []highlander.Member) []Problem {
 	var nodes []string
 	for _, m := range members {
-		values, _ := url.ParseQuery(m.Hint) // it skips what it cannot parse
+		values, _ := url.ParseQuery(m.Hint) // on an error, values still has the valid pairs
 		if values.Has(notifyKey) && m.SilentSince.IsZero() {
 			nodes = append(nodes, m.Node)
 		}

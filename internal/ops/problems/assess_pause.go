@@ -7,14 +7,15 @@ import (
 	"slices"
 )
 
-// addCrontabPauses gives each crontab that is paused as a whole one line, which stands for the pauses
-// of its jobs too. It hides no other problem of the crontab, since files are often edited in a pause.
+// addCrontabPauses adds one warning for each paused crontab, and removes the warnings of the jobs that are
+// paused only because of it. Problems with the crontab's file are still listed, because files are often edited
+// during a pause.
 func (a Assessment) addCrontabPauses(all []Problem, crontabs map[string]highlander.IDStatus) []Problem {
-	covered := map[string]Kind{} // by id: the problem that needs no line of its own
+	covered := map[string]Kind{} // for each id, the kind of problem to remove from all
 	for _, id := range a.IDs {
 		switch {
 		case cronline.IsPaused(id.Checkpoint):
-			covered[id.ID] = NoStandby // as for a paused job
+			covered[id.ID] = NoStandby // a paused crontab, like a paused job, does not warn of a missing standby
 		case a.byID[id.ID].Kind == Paused && isPausedWithCrontab(id, crontabs):
 			covered[id.ID] = Paused
 		}
@@ -34,7 +35,7 @@ func (a Assessment) addCrontabPauses(all []Problem, crontabs map[string]highland
 	return all
 }
 
-// isPausedWithCrontab reports whether a job has no other pause than that of its crontab.
+// isPausedWithCrontab reports whether a job is paused only because its whole crontab is paused.
 func isPausedWithCrontab(id highlander.IDStatus, crontabs map[string]highlander.IDStatus) bool {
 	job, err := cron.DecodeStatus(id.Checkpoint)
 	return err == nil && job.PausedByCrontab && cronline.IsPaused(crontabs[job.Crontab].Checkpoint)

@@ -14,11 +14,11 @@ import (
 // maxQueueTime is how long a run may wait for other runs of its crontab before that is a warning.
 const maxQueueTime = time.Minute
 
-// longWait returns the problem of a job that has been queued for too long. [blockingRuns.explain] adds
-// the details, which are in the records of other jobs.
+// longWait returns the problem of a job that has been queued for too long. [blockingRuns.explain] adds the
+// details later, because they are in the records of other jobs.
 func longWait(id highlander.IDStatus, job cron.Status, now time.Time) (_ Problem, found bool) {
 	since, isQueued := queuedSince(job)
-	if since.Before(id.Holder.Since) { // a tick that has waited for a holder was not in a queue
+	if since.Before(id.Holder.Since) { // time without a holder does not count as time in the queue
 		since = id.Holder.Since
 	}
 	return Problem{Kind: LongQueued, Since: since}, isQueued && now.Sub(since) >= maxQueueTime
@@ -32,11 +32,12 @@ func queuedSince(job cron.Status) (_ time.Time, isQueued bool) {
 		return job.Next, job.Queued
 	case run.Attempts == 0:
 		return run.Tick, job.Queued
-	case run.Outcome != "": // only a line of a crontab has a queue for its retry
+	case run.Outcome != "": // only jobs from a crontab have to queue for a retry
 		return job.RetryAt, job.Crontab != "" || job.Line > 0
 	}
 
-	// Runs overlap. Each tick that waits is replaced by the next one, and is then missed.
+	// A run is executing, so the queued run would overlap with it. A queued tick is recorded as missed when the
+	// next tick replaces it, so the wait began with the latest series of missed ticks, if there is one.
 	since := job.Next
 	if len(job.Results) > 0 && job.Results[0].Outcome == cron.Missed {
 		since = job.Results[0].Tick
@@ -47,7 +48,8 @@ func queuedSince(job cron.Status) (_ time.Time, isQueued bool) {
 	return since, job.Queued
 }
 
-// blockingRuns has the runs that others may be queued behind, the oldest first, with one run for each job.
+// blockingRuns lists the executing runs that queued jobs may be waiting for, the oldest first. It has at most
+// one run of each job.
 type blockingRuns []blockingRun
 
 type blockingRun struct {
@@ -57,12 +59,12 @@ type blockingRun struct {
 
 func blockingRunsIn(ids []highlander.IDStatus) (blockers blockingRuns) {
 	for _, id := range ids {
-		job, _ := cron.DecodeStatus(id.Checkpoint) // any other id has no runs
+		job, _ := cron.DecodeStatus(id.Checkpoint) // an id that is not a job yields a status without runs
 		run, isActive := oldestActiveRun(job)
 		if !isActive || id.Holder.Node == "" {
 			continue
 		}
-		if schedule, _ := cron.Parse(job.Schedule, nil); !cronline.KindOf(schedule).OpenEnded { // nothing waits for @reboot
+		if schedule, _ := cron.Parse(job.Schedule, nil); !cronline.KindOf(schedule).OpenEnded { // runs of @reboot do not block the queue
 			blockers = append(blockers, blockingRun{id.ID, id.Holder.Node, job.Crontab, run.Started})
 		}
 	}
@@ -70,17 +72,17 @@ func blockingRunsIn(ids []highlander.IDStatus) (blockers blockingRuns) {
 	return blockers
 }
 
-// isAboutQueue reports whether a problem is that of a job which waits in a queue.
+// isAboutQueue reports whether a job has the problem p because it is waiting in its crontab's queue.
 func isAboutQueue(p Problem, id highlander.IDStatus) bool {
 	if p.Kind != TickMissed {
 		return p.Kind == LongQueued
 	}
-	job, _ := cron.DecodeStatus(id.Checkpoint) // it has been decoded for the problem
+	job, _ := cron.DecodeStatus(id.Checkpoint) // cannot fail, because p was derived from this checkpoint
 	return job.Queued
 }
 
-// explain adds to the problem of a queued job which runs are in its way, and the remedy. These are the
-// runs on its node, and those of its crontab that still drain on another node.
+// explain adds to the problem of a queued job the runs that it waits for, and the remedy. Those are the runs on
+// the job's node, and the runs of the same crontab that are still finishing on another node.
 func (blockers blockingRuns) explain(p Problem, id highlander.IDStatus) Problem {
 	var names []string
 	for _, blocker := range blockers {

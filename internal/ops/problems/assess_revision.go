@@ -8,8 +8,9 @@ import (
 	"highlander/internal/ops/rollout"
 )
 
-// standings has the revisions of the nodes that are heard from. So the warning about a revision ends
-// when the nodes on which it has failed have left, as in a rollback, or when it has passed.
+// revisionStates has the rollout state of each responding node that has a revision. Nodes that have left are
+// not included, so the warning about a failed revision ends after a rollback, as well as when the revision
+// passes its trial.
 type revisionStates []rollout.RevisionState
 
 func revisionStatesIn(report highlander.Report) (all revisionStates) {
@@ -21,7 +22,8 @@ func revisionStatesIn(report highlander.Report) (all revisionStates) {
 	return all
 }
 
-// problemOf returns the warning about the revision of an id that has failed last, or the zero value.
+// problemOf returns a warning about the revision that most recently failed its trial for an id, or the zero
+// value if none has failed.
 func (all revisionStates) problemOf(id highlander.IDStatus, now time.Time) Problem {
 	var last, holder rollout.RevisionState
 	for _, s := range all {
@@ -37,7 +39,8 @@ func (all revisionStates) problemOf(id highlander.IDStatus, now time.Time) Probl
 	}
 
 	p := Problem{Kind: BadRevision, Detail: fmt.Sprintf("%s failed on %s at %s", last.Revision, Host(last.Node), Time(last.FailedAt))}
-	if holder.Revision != last.Revision && now.Before(last.RetryAt) { // without another revision, it does not pause
+	if holder.Revision != last.Revision && now.Before(last.RetryAt) {
+		// The time is omitted if the failed revision holds the id, because it then runs without waiting.
 		p.Detail += fmt.Sprintf(" (next try at %s)", Time(last.RetryAt))
 	}
 	switch {
@@ -45,7 +48,7 @@ func (all revisionStates) problemOf(id highlander.IDStatus, now time.Time) Probl
 		p.Detail += ": its node died with it, as in an OOM kill"
 	case id.Failure != nil && id.Failure.Node == last.Node:
 		return withError(p, id.Failure)
-	default: // the cluster keeps only the last failure of an id
+	default: // the error is gone, because the cluster keeps only the last failure of an id
 		p.Detail += ": see the log of that node"
 	}
 	return p

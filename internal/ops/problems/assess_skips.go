@@ -7,8 +7,8 @@ import (
 	"highlander/cron"
 )
 
-// A job keeps skipping ticks if skippingRuns of its runs have each made it skip one. The runs that count
-// are those that are going, and the last recentRuns that have ended.
+// A job gets the warning "keeps skipping ticks" if at least skippingRuns of its runs each lasted so long that a
+// tick was skipped. Only the executing run and the last recentRuns completed runs are considered.
 const (
 	skippingRuns = 2
 	recentRuns   = 4
@@ -33,8 +33,9 @@ func repeatedSkips(job cron.Status) (_ Problem, found bool) {
 	return Problem{Kind: SkipsTicks, Detail: detail, cause: "their runs outlast the next tick; " + remedy}, true
 }
 
-// runsThatSkippedTicks returns the recent runs for which a tick was skipped, the latest first. A run
-// is recorded when it ends, so in the results it precedes the ticks that were skipped for it.
+// runsThatSkippedTicks returns the recent runs that caused a tick to be skipped, the latest first. job.Results
+// is sorted newest first, and a run is recorded when it ends, so each run is listed before the ticks that were
+// skipped while it ran.
 func runsThatSkippedTicks(job cron.Status) (runs []cron.Result) {
 	run, isCandidate := oldestActiveRun(job)
 	ended := 0

@@ -7,8 +7,8 @@ import (
 	"highlander/cron"
 )
 
-// A run is slow once it has taken slowFactor times as long as the longest recent success, and at
-// least minSlowRun. A job without a recent success has no usual duration.
+// A run is slow once it has taken longer than both minSlowRun and slowFactor times the longest recent
+// successful run. A job without a recent success is never slow, because there is nothing to compare with.
 const (
 	slowFactor = 5
 	minSlowRun = 5 * time.Minute
@@ -18,7 +18,7 @@ const (
 func slowRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 	run, isActive := oldestActiveRun(job)
 	usual, successes := longestSuccess(job)
-	_, isMeantToEnd := job.LastRun() // a run of @reboot is not
+	_, isMeantToEnd := job.LastRun() // false during a run of @reboot, which may last indefinitely
 	if !isActive || !isMeantToEnd || successes == 0 {
 		return Problem{}, false
 	}
@@ -30,7 +30,7 @@ func slowRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 	return Problem{Kind: RunSlow, Since: run.Started, Detail: detail, cause: "their runs take far longer than usual"}, true
 }
 
-// oldestActiveRun returns the run whose attempt has been going for longest.
+// oldestActiveRun returns the run whose current attempt started first, among the runs that are executing now.
 func oldestActiveRun(job cron.Status) (oldest cron.Result, found bool) {
 	if job.Running == nil {
 		return cron.Result{}, false
@@ -44,7 +44,7 @@ func oldestActiveRun(job cron.Status) (oldest cron.Result, found bool) {
 	return oldest, found
 }
 
-// longestSuccess returns how many of the recent runs have succeeded, and the longest of their durations.
+// longestSuccess returns the longest duration among the job's recent successful runs, and their number.
 func longestSuccess(job cron.Status) (longest time.Duration, successes int) {
 	for _, r := range job.Results {
 		if r.Outcome == cron.Succeeded {

@@ -34,8 +34,8 @@ func (a Assessment) Headline() string {
 	return fmt.Sprintf("%s (%s).", worst.verdict(), which)
 }
 
-// worst returns the problem that the headline names. A failed reload stops no work, so it must not
-// hide another error.
+// worst returns the problem that the headline names. It prefers any other error to a failed reload of a
+// crontab, because a failed reload stops no work.
 func (a Assessment) worst() Problem {
 	for _, p := range a.Problems {
 		if p.Severity == Error && !p.isFailedReload {
@@ -45,14 +45,14 @@ func (a Assessment) worst() Problem {
 	return a.Problems[0]
 }
 
-// verdict says what a problem means for the work.
+// verdict returns the main clause of the headline, which says how the problem affects the work.
 func (p Problem) verdict() string {
 	switch {
 	case p.Severity == Warning:
 		return "There are warnings, but no errors"
 	case p.isFailedReload:
 		return "A crontab was not reloaded, and its previous version is still in use"
-	case p.Kind == HolderSilent: // it may only be cut off
+	case p.Kind == HolderSilent: // the holder may still be working, and only be unreachable
 		return "Work may have stopped"
 	case p.Kind == CrashLoop: // the child may be running at this moment
 		return "Work keeps failing"

@@ -12,7 +12,7 @@ import (
 
 const (
 	maxNews     = 50
-	groupWindow = 30 * time.Second // like changes that are further apart are separate events
+	groupWindow = 30 * time.Second // similar changes within this time are merged into one event
 )
 
 // Change is a change of the holder of one id, or an event of a job: see [JobChanges].
@@ -21,28 +21,29 @@ type Change struct {
 	Time time.Time
 	Gap  time.Duration // for how long the id had no holder; zero if unknown
 
-	Overlap time.Duration // with Twice, for how long
+	Overlap time.Duration // if Twice is set, how long both nodes held the id
 	Details
 }
 
-// Details is what the changes of one event have in common.
+// Details describes a change apart from its id and timing. Changes with equal Details can be merged into one
+// event.
 type Details struct {
 	From     string // the node that lost the id, if any
-	To       string // the node that holds it then, if any
-	Beside   string // a second node that holds it at the same time
-	Cause    string // why From lost it
-	Finished bool   // the child was done on From
-	Twice    Kind   // RanTwice or HeldTwice if To had it, too, until From lost it
+	To       string // the node that held the id afterwards, if any
+	Beside   string // another node that holds the id at the same time as To
+	Cause    string // why From lost the id
+	Finished bool   // the child finished on From
+	Twice    Kind   // RanTwice or HeldTwice if From and To held the id at once
 
-	// A node that gave up its lease for a failed eligibility check may never have run the id, so the
-	// news do not say that the id moved from it or to it.
+	// These fields are true if From or To released its lease because its eligibility check failed. Such a node
+	// may never have run the child, so the text does not say that the id "moved" from it or to it.
 	fromIneligible, toIneligible bool
 
-	job jobEvent // if it is set, From and Cause are those of a failed run
+	job jobEvent // set for an event of a job; for a failed run, From is its node and Cause its error
 }
 
-// Changes returns the changes in the history of an id, the oldest first, except for the known
-// ends of leases.
+// Changes returns the changes of holder in the history of an id, the oldest first. It skips the history entries
+// in known, which the caller has already processed.
 func Changes(id highlander.IDStatus, known []highlander.LeaseEnd) []Change {
 	var changes []Change
 	for i, end := range slices.Backward(id.History) {
@@ -76,15 +77,15 @@ func overlapOf(end highlander.LeaseEnd) time.Duration {
 	return max(end.Time.Sub(end.OverlapSince).Round(time.Second), time.Second)
 }
 
-// Item is a line of news.
+// Item is one line in the list of recent events.
 type Item struct {
 	Time  time.Time `json:"time"`
 	Text  string    `json:"text"`
-	Bad   bool      `json:"bad,omitempty"` // the ids ran nowhere or twice afterwards, their runs failed, or they lost ticks
-	Count int       `json:"count"`         // of ids
+	Bad   bool      `json:"bad,omitempty"` // the ids were left with no holder or two, runs failed, or ticks did not run
+	Count int       `json:"count"`         // how many ids the line is about
 }
 
-// item describes the change as one that happened to count ids.
+// item returns the line of text for a change that happened to count ids.
 func (c Change) item(count int) Item {
 	subject, runs := c.ID, "runs"
 	if count > 1 {
@@ -130,24 +131,25 @@ func (c Change) item(count int) Item {
 	return item
 }
 
-// News keeps the latest events. The zero value is empty.
+// News is the list of recent events that "highlander status" and the web page show. It keeps the latest maxNews
+// events. The zero value is an empty list.
 type News struct {
 	events []*event // the oldest first
 }
 
-// event is like changes of different ids at about the same time.
+// event is a group of changes that have the same Details, and happened to different ids at about the same time.
 type event struct {
 	first Change
 	ids   map[string]timing
 }
 
-// timing is what the changes of an event do not have in common.
+// timing has the times of one id's change, which differ among the changes of an event.
 type timing struct {
 	time         time.Time
 	gap, overlap time.Duration
 }
 
-// Add adds changes. It sorts the slice.
+// Add adds changes to the list. It sorts the given slice in place.
 func (n *News) Add(changes []Change) {
 	slices.SortStableFunc(changes, func(a, b Change) int { return a.Time.Compare(b.Time) })
 	for _, c := range changes {
@@ -155,7 +157,8 @@ func (n *News) Add(changes []Change) {
 	}
 }
 
-// Remove removes the change that tells of the end of a lease, so that a corrected one can be added.
+// Remove removes the change that was created for the given end of a lease, so that a corrected change can be
+// added.
 func (n *News) Remove(id string, end highlander.LeaseEnd) {
 	n.events = slices.DeleteFunc(n.events, func(e *event) bool {
 		if t, found := e.ids[id]; found && e.first.From == end.Node && t.time.Equal(end.Time) {
@@ -168,7 +171,7 @@ func (n *News) Remove(id string, end highlander.LeaseEnd) {
 // eventFor returns the event that a change belongs to, which may be a new one.
 func (n *News) eventFor(c Change) *event {
 	for _, e := range slices.Backward(n.events) {
-		// A change never joins an event that is older than the id's previous change.
+		// Stop at the id's previous change, so that the changes of one id stay in order.
 		if _, found := e.ids[c.ID]; found {
 			break
 		}
@@ -185,7 +188,7 @@ func (n *News) eventFor(c Change) *event {
 	return e
 }
 
-// Items returns the news, the latest first. The result is not nil.
+// Items returns the lines of the list, the latest first. The result is never nil.
 func (n *News) Items() []Item {
 	items := []Item{}
 	for _, e := range slices.Backward(n.events) {
@@ -201,7 +204,7 @@ func (n *News) Items() []Item {
 	return latestItems(items)
 }
 
-// NewsOf returns the news in the histories of ids, and in the results of jobs.
+// NewsOf returns the recent events of ids, from their histories of holders and from the results of jobs.
 func NewsOf(ids []highlander.IDStatus) []Item {
 	var changes, ofJobs []Change
 	for _, id := range ids {

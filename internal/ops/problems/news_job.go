@@ -16,20 +16,20 @@ type jobEvent int
 
 const (
 	jobFailed      jobEvent = iota + 1
-	jobFailedAgain          // as in its run before
-	jobStopped              // a run, by an operator
-	jobSkipped              // Cause is "a tick" or "ticks"
-	jobMissed               // likewise
+	jobFailedAgain          // the previous run had failed too
+	jobStopped              // an operator stopped a run
+	jobSkipped              // Details.Cause is "a tick" or "ticks"
+	jobMissed               // Details.Cause is "a tick" or "ticks"
 	jobAcknowledged
 	jobPaused
 	jobResumed
-	crontabPaused // the ID of the change is the name of the crontab
+	crontabPaused // Change.ID is the name of the crontab
 	crontabResumed
 )
 
-// JobChanges returns the failed runs and lost ticks of a job, its last stop, reset and pause, and the last
-// pause of its crontab, as far as the cluster remembers them. Runs that have failed in a row are one change,
-// and so are all skipped and all missed ticks, so that a frequent job does not fill the news.
+// JobChanges returns the events in a job's saved status: failed runs, skipped and missed ticks, and the latest
+// stop, reset, pause and resume, including a pause or resume of its crontab. Consecutive failed runs become one
+// change, as do all skipped ticks and all missed ticks, so that a frequent job does not crowd out other events.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
 	id = WithLine(id, job.Line)
 	var changes []Change
@@ -55,7 +55,7 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 			add(id, endOf(run), Details{job: jobFailed, From: run.Node, Cause: cmp.Or(run.Error, string(run.Outcome))})
 		}
 	}
-	if f := lastFailure; len(changes) == 0 && f != nil && !f.Tick.IsZero() { // it has left the results
+	if f := lastFailure; len(changes) == 0 && f != nil && !f.Tick.IsZero() { // the failed run is too old to be in job.Results
 		add(id, f.Time, Details{job: jobFailed, From: f.Node, Cause: f.Error})
 	}
 
@@ -73,8 +73,9 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 	return changes
 }
 
-// lostTicks returns when the latest series of ticks with an outcome began, or the zero time. The text has
-// no number, so that the jobs which one outage has hit can share a line.
+// lostTicks returns when the latest series of skipped or missed ticks began, depending on outcome, or the zero
+// time. text is "a tick" or "ticks". It omits the number so that jobs affected by the same outage have equal
+// texts and can be merged into one line.
 func lostTicks(job cron.Status, outcome cron.Outcome) (latest time.Time, text string) {
 	var count int64
 	for _, r := range job.Results {
@@ -109,21 +110,22 @@ func (s Details) describeJobEvent(subject string) string {
 	return fmt.Sprintf("%s failed on %s: %s", subject, s.From, s.Cause)
 }
 
-// WithJobChanges returns the latest of some items and of the changes that [JobChanges] has returned.
+// WithJobChanges merges items with the results of [JobChanges], and returns the latest maxNews lines.
 func WithJobChanges(items []Item, changes []Change) []Item {
 	var news News
 	news.Add(oncePerCrontab(changes))
 	return latestItems(append(news.Items(), items...))
 }
 
-// oncePerCrontab keeps only the latest pause and the latest resume of a crontab, which all its jobs report.
+// oncePerCrontab keeps only the latest pause and the latest resume of each crontab, because every job of the
+// crontab reports the same event. Other changes are all kept.
 func oncePerCrontab(changes []Change) []Change {
 	type event struct {
 		crontab string
 		kind    jobEvent
 	}
 	var kept []Change
-	places := map[event]int{} // in kept
+	places := map[event]int{} // the index of each event in kept
 	for _, c := range changes {
 		e := event{c.ID, c.job}
 		switch i, found := places[e]; {

@@ -24,7 +24,7 @@ const (
 	NoStandby    Kind = "no standby"
 	BadRevision  Kind = "bad revision"
 
-	// Of a scheduled job.
+	// Problems of a scheduled job.
 	RunHangs   Kind = "run hangs"
 	RunSlow    Kind = "run is slow"
 	SkipsTicks Kind = "keeps skipping ticks"
@@ -36,27 +36,28 @@ const (
 	Paused     Kind = "paused"
 	HeldTwice  Kind = "held twice"
 
-	// Of a crontab.
+	// Problems of a crontab file.
 	BadCrontab   Kind = "bad crontab"
 	EmptyCrontab Kind = "empty crontab"
 	CopiesDiffer Kind = "copies differ"
 
-	// Of the cluster.
+	// Problems of the cluster as a whole.
 	WorkPaused  Kind = "new work paused"
 	RidingOut   Kind = "riding out"
 	Unreachable Kind = "unreachable"
 
-	// Of a node of the command.
+	// A problem of a node that runs the highlander command.
 	NotifyFails Kind = "notify fails"
 
-	// Of the nodes of an embedded cluster.
+	// Problems of the nodes of an embedded cluster.
 	ClosedPort   Kind = "closed port"
 	UnsafeQuorum Kind = "unsafe quorum"
 	BadFolder    Kind = "bad state folder"
 	NoSpareHost  Kind = "no spare host"
 )
 
-// The kinds by severity, the most urgent first.
+// These lists determine the severity and the urgency of each kind, the most urgent first. Every Kind above must
+// be in one of them, because summarize drops a problem whose kind is not listed.
 var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
 	warningKinds = []Kind{
@@ -83,30 +84,31 @@ func (k Kind) severity() Severity {
 	return Error
 }
 
-// MayHide reports whether an id that shows a problem of kind k may have one of another kind. An id shows
-// only its most urgent problem.
+// MayHide reports whether an id that shows a problem of kind k could also have a problem of kind other. An id
+// shows only its most urgent problem, so that is possible if k is at least as urgent as other.
 func (k Kind) MayHide(other Kind) bool {
 	return k != "" && slices.Index(byUrgency, k) <= slices.Index(byUrgency, other)
 }
 
-// Problem is what is wrong with one id, with several alike, or with the cluster.
+// Problem describes what is wrong with one id, with a group of ids that have the same problem, or with the
+// cluster.
 type Problem struct {
 	Kind     Kind      `json:"kind"`
 	Severity Severity  `json:"severity"`
 	Subject  string    `json:"subject"` // the id, "2,000 ids (a, b, c, ...)", "4 ids (shop, lines 1, 2, 5, 8)", some hosts, or "cluster"
-	Count    int       `json:"count"`   // of ids
+	Count    int       `json:"count"`   // how many ids have the problem
 	Since    time.Time `json:"since,omitzero"`
 	Detail   string    `json:"detail,omitempty"`
 	Output   string    `json:"output,omitempty"` // the last lines of the run that has failed, hangs or is slow
 
-	cronline.Source // if the subject is one line of a crontab
+	cronline.Source // set if the subject is one line of a crontab
 
 	crontab string // the name of the crontab that has that line, if any
-	isEvent bool   // Since is when it happened, once
-	cause   string // the part of Detail that problems have in common if they share a line; all of it if empty
+	isEvent bool   // Since is the time of a single event, not the start of a lasting state
+	cause   string // replaces Detail when similar problems are grouped; if empty, Detail is used
 
 	mayBeRetired   bool // "highlander forget" is the remedy if the id is no longer meant to run
-	isFailedReload bool // the subject is a crontab whose holder keeps using its previous version
+	isFailedReload bool // the subject is a crontab that failed to reload, so its previous version still runs
 }
 
 // String returns a line such as "mailer: no holder since 2027-03-01 03:12:00 UTC, last on m1, which
@@ -129,7 +131,8 @@ func (p Problem) Text() string {
 	return text
 }
 
-// ForgetCommand returns the shell command that ends the problem if its id has been retired, or "".
+// ForgetCommand returns the shell command that clears the problem in case the id is no longer meant to run. It
+// returns "" if forgetting the id would not help.
 func (p Problem) ForgetCommand() string {
 	switch {
 	case !p.mayBeRetired:
@@ -142,5 +145,5 @@ func (p Problem) ForgetCommand() string {
 	return "highlander forget -- '" + strings.ReplaceAll(p.Subject, "'", `'\''`) + "'"
 }
 
-// plainWord matches an argument that needs no quotes, and is not a flag.
+// plainWord matches a shell argument that needs no quotes and cannot be mistaken for a flag.
 var plainWord = regexp.MustCompile(`^\w[\w./:@-]*$`)

@@ -1,5 +1,6 @@
-// Package problems puts a highlander.Report into words, for "highlander status", the page and the
-// metrics: what is wrong now, and what has happened. Many ids with the same story share one line.
+// Package problems turns a highlander.Report into text for "highlander status", the web page, the metrics and
+// the messages. [Assess] finds what is wrong now, and [News] lists recent events. Both merge many similar
+// entries into one line.
 package problems
 
 import (
@@ -13,10 +14,11 @@ import (
 	"highlander/internal/base/nodename"
 )
 
-// maxNamed is the size of the largest group whose ids still get a line each.
+// maxNamed is how many similar ids or texts are listed individually. A larger group is summarized.
 const maxNamed = 3
 
-// Priority returns a priority for people. One above math.MaxInt32 is the start time of a process.
+// Priority formats a placement priority for display. A value above math.MaxInt32 is the start time of a
+// process, which is used to prefer the newest node, and is shown as "newest".
 func Priority(priority int64) string {
 	if priority > math.MaxInt32 {
 		return "newest"
@@ -24,11 +26,13 @@ func Priority(priority int64) string {
 	return strconv.FormatInt(priority, 10)
 }
 
-// Host returns the name of a node without the part that tells its starts apart.
+// Host returns the host part of a node's name, without the random suffix after "#" that differs for each
+// process.
 func Host(node string) string { return nodename.Host(node) }
 
-// NameAmong returns the host of a node. If another of the nodes is on that host too, it adds the
-// beginning of the rest of the name, as in "vm#3fa1". The page has the same rule.
+// NameAmong returns a short name that distinguishes node from the other nodes. That is its host, plus the start
+// of its random suffix if another node is on the same host, as in "vm#3fa1". The script of the web page applies
+// the same rule.
 func NameAmong(node string, nodes ...string) string {
 	host := Host(node)
 	if slices.ContainsFunc(nodes, func(other string) bool { return other != node && Host(other) == host }) {
@@ -37,9 +41,9 @@ func NameAmong(node string, nodes ...string) string {
 	return host
 }
 
-// Time returns a time in the local zone, such as "2027-03-01 03:12:00 +01:00" or "2027-03-01 02:12:00 UTC".
-// It always has the date and the offset, because a text may be read days later and in another zone.
-// Abbreviations such as CST and IST are ambiguous.
+// Time formats t in the local zone, as in "2027-03-01 03:12:00 +01:00" or "2027-03-01 02:12:00 UTC". It always
+// includes the date and the offset, because the text may be read days later and in another zone. It avoids
+// abbreviations such as CST and IST, because they are ambiguous.
 func Time(t time.Time) string {
 	t = t.Local()
 	if _, offset := t.Zone(); offset == 0 {
@@ -61,13 +65,13 @@ func groupDigits(n int) string {
 
 // Cause says why a lease has ended, as a clause about its node: "m1 died, froze or was cut off".
 func Cause(end highlander.LeaseEnd) string {
-	if end.Node == "" { // an earlier release did not record it
+	if end.Node == "" { // an earlier release did not record the node
 		return "the holder released the lease"
 	}
 	return end.Node + " " + reasonPhrase(end.Reason)
 }
 
-// predicate says what a node did that ended a lease for a reason.
+// reasonPhrase describes why a lease ended, as a phrase that follows the name of the node.
 func reasonPhrase(reason highlander.Reason) string {
 	switch reason {
 	case highlander.ReasonDied:
