@@ -11,33 +11,34 @@ import (
 	"highlander/internal/hooks"
 )
 
-// RevisionState is what a node tells the cluster about its revision. It travels as the node's hint, in the
-// form of a URL query, to which later releases may add keys.
+// RevisionState is a node's revision (the version of its program) and the progress of that revision's trial.
+// The node publishes it to the cluster in its hint, encoded as a URL query so that later releases can add keys.
 type RevisionState struct {
 	Node     string
 	Revision string
 
-	// Passed makes the node ready. passedAt is when the revision has passed, on whichever node. Release
-	// 0.4 gives no time and never takes a pass back, so its passes count as the earliest.
+	// Passed is true if the revision has passed its trial, on this node or another, which makes this node
+	// ready. passedAt is the time of that pass. Highlander 0.4 publishes no time and never revokes a pass, so
+	// its passes count as older than all others.
 	Passed   bool
 	passedAt time.Time
 
-	// Failures counts the failed tries on this node, of which the last has ended at FailedAt. A pass
-	// resets these five fields.
+	// Failures counts the failed tries of the revision on this node, and FailedAt is when the last try failed.
+	// All five fields in this group are reset when the revision passes.
 	Failures int
 	FailedAt time.Time
-	RetryAt  time.Time     // zero if no try is left; release 0.4 does not announce its tries
-	Died     bool          // that try has killed an earlier process of the host, which could report no error
-	lasted   time.Duration // how long the child had run, if it failed after a pass
+	RetryAt  time.Time     // when the next try is due; zero if none is left, and always in Highlander 0.4
+	Died     bool          // the failure was the death of this host's previous process, so there is no error text
+	lasted   time.Duration // how long the child had run, if it failed after the revision had passed
 
-	idSum string // stands for the id, which may be longer than a hint
+	idSum string // a hash of the id, because the id itself may not fit into a hint
 }
 
-// RevisionStateOf returns the standing of a member of a report, if it has a revision.
+// RevisionStateOf decodes the state in a member's hint. found is false if the member has no revision.
 func RevisionStateOf(m highlander.Member) (_ RevisionState, found bool) {
-	values, _ := url.ParseQuery(m.Hint) // it skips what it cannot parse
+	values, _ := url.ParseQuery(m.Hint) // on an error, values still has the valid pairs
 	number := func(key string) int64 {
-		n, _ := strconv.ParseInt(values.Get(key), 10, 64) // zero if it is none
+		n, _ := strconv.ParseInt(values.Get(key), 10, 64) // zero if the value is missing or not a number
 		return n
 	}
 
@@ -55,7 +56,7 @@ func RevisionStateOf(m highlander.Member) (_ RevisionState, found bool) {
 	return s, s.Revision != ""
 }
 
-// hint returns the hint of a node that has this standing.
+// hint encodes s as the node's hint. It is the inverse of [RevisionStateOf].
 func (s RevisionState) hint() hooks.Hint {
 	values := url.Values{"revision": {s.Revision}, "of": {s.idSum}}
 	for key, at := range map[string]time.Time{"passed": s.passedAt, "failed": s.FailedAt, "retry": s.RetryAt} {
@@ -73,13 +74,14 @@ func (s RevisionState) hint() hooks.Hint {
 	return hooks.Hint(values.Encode())
 }
 
-// IsOf reports whether the node runs or waits for an id.
+// IsOf reports whether s is about the given id, which means that the node holds that id or waits for it.
 func (s RevisionState) IsOf(id string) bool { return s.idSum == sumOf(id) }
 
 // HasFailed reports whether the revision has failed on this node, and has not passed since.
 func (s RevisionState) HasFailed() bool { return s.Failures > 0 }
 
-// isBackingOff reports whether the revision has failed on this node, and no try is due.
+// isBackingOff reports whether the revision has failed on this node, and its next try is not due yet or it has
+// no tries left.
 func (s RevisionState) isBackingOff(now time.Time) bool {
 	return s.HasFailed() && (s.RetryAt.IsZero() || now.Before(s.RetryAt))
 }

@@ -11,34 +11,37 @@ import (
 )
 
 const (
-	// fallbackDelay is how long no other revision has to be at work before a node that stood aside steps in.
-	// It outlasts the reconnection of the others after an outage, and their first back-offs.
+	// fallbackDelay is how long no other revision must be available before a node whose revision has not passed
+	// stops deferring to others and runs the child anyway. It is longer than the other nodes need to reconnect
+	// after an outage and to finish their first backoffs.
 	fallbackDelay = 30 * time.Second
 
-	// retryTime is how long after its first failure a revision is tried again. Each try restarts the old
-	// program, which must not happen when nobody watches the rollout any more.
+	// retryTime is for how long after its first failure a revision may be tried again. It is limited because
+	// each try stops and restarts the old version, which must not happen after the operator has stopped
+	// watching the rollout.
 	retryTime = time.Minute
 )
 
-// retryPauses are the pauses between the tries.
+// retryPauses are the pauses before the second, third and fourth try of a failed revision.
 var retryPauses = [...]time.Duration{5 * time.Second, 15 * time.Second, 30 * time.Second}
 
-// candidate is a node with a revision, and what it knows of the other nodes of its id. It does no I/O
-// and reads no clock.
+// candidate holds the state from which one node decides whether to try its revision: its own state, and what it
+// knows of the other nodes that serve the same id. It does no I/O and reads no clock.
 type candidate struct {
 	id  string
 	own RevisionState
 
-	// As of the last report.
-	holder, next string                   // nodes; empty for none
-	others       map[string]RevisionState // by node, without silent ones; zero for a holder or heir without a revision
-	trialNode    string                   // the node of this revision that alone tries it
+	// These fields are derived from the latest cluster report.
+	holder, next string                   // the id's holder and next holder; empty if there is none
+	others       map[string]RevisionState // the other responding nodes; zero for a holder or next holder without a revision
+	trialNode    string                   // the one node of this revision that makes the next try
 
-	fallbackAt time.Time // before that, another revision counts as being at work
+	fallbackAt time.Time // until then, this node assumes that another revision can run the child
 	retryUntil time.Time
 }
 
-// WhyAside returns why a member of a report does not wait for an id because of its revision, or nil.
+// WhyAside returns the reason why the member m leaves an id to other nodes because of the state of its
+// revision. It returns nil if m may hold the id, or has no revision for it.
 func WhyAside(report highlander.Report, id string, m highlander.Member, now time.Time) error {
 	own, found := RevisionStateOf(m)
 	if !found || !own.IsOf(id) {
@@ -49,7 +52,7 @@ func WhyAside(report highlander.Report, id string, m highlander.Member, now time
 	return c.whyStandAside(now)
 }
 
-// noteReport takes in what the cluster knows.
+// noteReport updates the candidate from a cluster report.
 func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	var id highlander.IDStatus
 	if i := slices.IndexFunc(report.IDs, func(s highlander.IDStatus) bool { return s.ID == c.id }); i >= 0 {
@@ -58,12 +61,12 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	c.holder, c.next = id.Holder.Node, id.Holder.Next
 
 	c.others = map[string]RevisionState{}
-	var peers []RevisionState // of this revision, including this node; the oldest first
+	var peers []RevisionState // the nodes with this revision, including this node; the oldest first
 	byAge := func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }
 	for _, m := range slices.SortedStableFunc(slices.Values(report.Members), byAge) {
 		s, _ := RevisionStateOf(m)
 		switch {
-		case m.Node == c.own.Node: // a coordinator of an earlier release shows no hints
+		case m.Node == c.own.Node: // use the local state, because a coordinator of an earlier release omits hints
 			peers = append(peers, c.own)
 		case !m.SilentSince.IsZero():
 		case s.IsOf(c.id):
@@ -80,13 +83,14 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	switch {
 	case c.isOtherRevisionAvailable():
 		c.fallbackAt = now.Add(fallbackDelay)
-	case c.holder == c.own.Node: // there is nobody to give the id back to
+	case c.holder == c.own.Node: // this node holds the id, and no other revision could take it back
 		c.fallbackAt = time.Time{}
 	}
 }
 
-// adoptPeerResults adopts the latest result that any node of this revision has had. The node of the latest
-// failure makes the next try, or else the oldest node.
+// adoptPeerResults updates whether this node's revision has passed, from the states of all nodes with that
+// revision. A pass counts if it is later than the latest failure, or if the old version has no nodes left. It
+// also selects the node for the next try: the node that failed last, or else the oldest node.
 func (c *candidate) adoptPeerResults(peers []RevisionState) {
 	lastFailed := slices.MaxFunc(peers, func(a, b RevisionState) int { return a.FailedAt.Compare(b.FailedAt) })
 	c.trialNode = lastFailed.Node
@@ -99,10 +103,12 @@ func (c *candidate) adoptPeerResults(peers []RevisionState) {
 	}
 }
 
-// isOnTrial reports whether a revision has yet to pass, or a node that it replaces is there.
+// isOnTrial reports whether the revision of s is still on trial: it has not passed, or a node of the version
+// that it replaces is still running.
 func (c *candidate) isOnTrial(s RevisionState) bool { return !s.Passed || c.hasOldRelease(s) }
 
-// hasOldRelease reports whether another node has no revision, or a revision that has passed before s.
+// hasOldRelease reports whether another node runs an older version than s: that node has no revision, or has a
+// different revision that passed earlier.
 func (c *candidate) hasOldRelease(s RevisionState) bool {
 	for _, other := range c.others {
 		passedEarlier := other.Passed && (!s.Passed || other.passedAt.Before(s.passedAt))
@@ -113,8 +119,9 @@ func (c *candidate) hasOldRelease(s RevisionState) bool {
 	return false
 }
 
-// timeToPass returns how long the child has to run for a pass. It has to outlast a late failure, or each
-// try would make the nodes ready again, and let the rollout remove another old node.
+// timeToPass returns how long the child must run for the revision to pass. If the revision has failed after an
+// earlier pass, the time is extended beyond the point of that failure. Otherwise each try would pass again,
+// make the nodes ready, and let the rollout remove another old node.
 func (c *candidate) timeToPass() time.Duration {
 	lasted := c.own.lasted
 	for _, s := range c.others {
@@ -125,21 +132,22 @@ func (c *candidate) timeToPass() time.Duration {
 	return max(TrialTime, hooks.RecoveryTime(lasted))
 }
 
-// noteOutage records that the cluster has not answered. The delay begins again, as the other nodes may
-// be the last to reconnect.
+// noteOutage records that the cluster did not answer. It restarts a running fallbackDelay, because the nodes of
+// other revisions may reconnect later than this node.
 func (c *candidate) noteOutage(now time.Time) {
 	if now.Before(c.fallbackAt) {
 		c.fallbackAt = now.Add(fallbackDelay)
 	}
 }
 
-// notePass records that the revision has proved itself, here or on another node.
+// notePass records that the revision has passed its trial, on this node or another, and clears the failures.
 func (c *candidate) notePass(at time.Time) {
 	c.own = RevisionState{Node: c.own.Node, Revision: c.own.Revision, idSum: c.own.idSum, Passed: true, passedAt: at.Truncate(time.Second)}
 }
 
-// noteFailure records that the child has failed on this node after it has run for some time. During
-// a pause the child runs only because no other revision would, and its failures are no tries.
+// noteFailure records that the child failed on this node after running for lasted. It revokes a pass and
+// schedules the next try. A failure during the backoff is ignored, because the child then ran only as a
+// fallback, with no other revision available, and not as a try.
 func (c *candidate) noteFailure(now time.Time, lasted time.Duration) {
 	if !c.isOnTrial(c.own) || c.own.isBackingOff(now) {
 		return
@@ -158,8 +166,9 @@ func (c *candidate) noteFailure(now time.Time, lasted time.Duration) {
 	c.own.Failures++
 }
 
-// whyStandAside returns why this node must neither hold the id nor wait for it, or nil. It stands
-// aside only in favour of another revision: a doubtful child is better than none.
+// whyStandAside returns the reason why this node must neither hold the id nor wait for it, or nil. A node
+// leaves the id to others only while another revision can run the child, because running an unproven revision
+// is better than running nothing.
 func (c *candidate) whyStandAside(now time.Time) error {
 	switch {
 	case c.own.Passed || (!c.isOtherRevisionAvailable() && !now.Before(c.fallbackAt)):
@@ -172,8 +181,8 @@ func (c *candidate) whyStandAside(now time.Time) error {
 	return nil
 }
 
-// isOtherRevisionAvailable reports whether the id has a holder, and a node of another revision, or without one,
-// would run the child.
+// isOtherRevisionAvailable reports whether the id has a holder, and some node with a different revision, or
+// with none, could run the child: it is the holder or the next holder, or its revision has passed.
 func (c *candidate) isOtherRevisionAvailable() bool {
 	if c.holder == "" {
 		return false
@@ -190,8 +199,9 @@ func (c *candidate) hasOtherRevision(node string) bool {
 	return node != "" && node != c.own.Node && c.others[node].Revision != c.own.Revision
 }
 
-// wantsID reports whether this node should ask the holder for the id. It never interrupts a try, or
-// two new revisions would take the id from each other for ever.
+// wantsID reports whether this node should ask the holder for the id in order to try its revision. It never
+// interrupts the try of another revision, because two new revisions would then take the id from each other
+// forever.
 func (c *candidate) wantsID(now time.Time) bool {
 	isDue := !c.own.Passed && !c.own.isBackingOff(now) && c.trialNode == c.own.Node
 	if !isDue || !c.hasOtherRevision(c.holder) {

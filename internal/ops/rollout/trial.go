@@ -1,16 +1,17 @@
-// Package rollout has a new release prove itself before the old one is removed.
+// Package rollout tests a new version of a program on one node before the nodes of the old version are removed.
+// A version is identified by a string, its revision.
 //
-// A revision passes when the child has run for [TrialTime] on one of its nodes, and passes its health
-// check. Until then, no node of the revision is ready, and the oldest asks for the id. The trial lasts
-// for as long as nodes of the old release are there: a failure gives the id back to them, and takes
-// the pass away. Passes and failures are ordered by the nodes' clocks.
+// A revision passes when the child has run for [TrialTime] on one of its nodes, and passes its health check.
+// Until then, no node of the revision is ready, and its oldest node asks for the id in order to run the child,
+// which is called a try. The trial continues while nodes of the old version exist: a failure returns the id to
+// them and revokes the pass. Passes and failures are ordered by the nodes' clocks.
 //
-// Only running nodes know of a pass. So an old node that starts after all others of its revision have
-// left is tried like a new release, and keeps the work. A trial may stall while the eligibility check
-// fails on the revision's oldest node.
+// A pass is not stored, so only running nodes know of it. An old node that starts after all other nodes of its
+// revision have left is therefore tried like a new version, and keeps the work. A trial can stall while the
+// eligibility check fails on the revision's oldest node.
 //
-// All this is placement, built from an eligibility check, moves and the hints of nodes. It never takes
-// a lease, so a hint that is missing or late costs a move at most.
+// The package only influences placement, through an eligibility check, move requests and the hints that nodes
+// publish. It never takes a lease away, so a missing or late hint costs at most an extra move.
 package rollout
 
 import (
@@ -31,21 +32,23 @@ const (
 	// TrialTime is how long the child has to run for its revision to pass.
 	TrialTime = 10 * time.Second
 
-	// minBatchTime tells a batch of work from a program that cannot start, if both exit with 0. Much
-	// shorter runs exceed the default limit on restarts.
+	// minBatchTime is how long a child that exits with status 0 must have run for that to count as a completed
+	// batch of work, and not as a failure to start. Much shorter runs would exceed the default limit on
+	// restarts anyway.
 	minBatchTime = 2 * time.Second
 
-	// MaxLen is the length of the longest revision, in bytes. It has to fit into a hint.
+	// MaxLen is the maximum length of a revision in bytes. It is limited because the revision must fit into a
+	// node's hint.
 	MaxLen = 100
 
-	// pollInterval is how often a node looks at the cluster during a trial.
+	// pollInterval is how often a node inspects the cluster during a trial.
 	pollInterval = time.Second
 
 	// pollTimeout is how long the cluster may take to answer.
 	pollTimeout = 5 * time.Second
 )
 
-// Cluster is what a trial needs of a cluster. All clusters of this project have it.
+// Cluster is what a [Trial] needs from a cluster. All clusters of this project implement it.
 type Cluster interface {
 	highlander.Cluster
 	highlander.Inspector
@@ -53,8 +56,9 @@ type Cluster interface {
 	hooks.Hinter
 }
 
-// Mark shows to the next process of a host that this one has died during a try, as in an OOM kill of
-// its container. There is one mark for each id and revision.
+// Mark is a flag that outlives the process. It is set while the child runs on trial, so the next process on the
+// host can tell that this process died during a try, as in an OOM kill of its container. There is one mark for
+// each id and revision.
 type Mark interface {
 	Set()
 	Clear()
@@ -63,22 +67,24 @@ type Mark interface {
 	TakeOver() bool
 }
 
-// Trial is the revision of one node. The node's singleton reports to it through [Trial.Run],
-// [Trial.Health] and [Trial.Eligibility], while [Trial.Watch] runs. Its methods may be called
-// concurrently.
+// Trial runs the trial of a revision on one node. The node's singleton must use [Trial.Run], [Trial.Health] and
+// [Trial.Eligibility] to wrap its child and checks, and [Trial.Watch] must run at the same time. All methods
+// may be called concurrently.
 type Trial struct {
 	cluster Cluster
 	id      string
 	mark    Mark
 	log     *slog.Logger
 
-	mu           sync.Mutex // guards what follows, as a failure must be known before the next start
+	// mu guards the following fields. They are updated synchronously, because a failure must be recorded before
+	// the child can start again.
+	mu           sync.Mutex
 	candidate    candidate
-	isWaiting    bool          // the last eligibility check has passed
-	isIneligible bool          // the node's own part of that check has failed
-	isAsking     bool          // the log says that this node asks for the id
+	isWaiting    bool          // the last eligibility check passed, so this node waits for the id or holds it
+	isIneligible bool          // the user's eligibility check (--only-if) failed the last time
+	isAsking     bool          // this node is asking for the id, and has logged that
 	runningSince time.Time     // zero unless the child runs
-	batchTime    time.Duration // the sum of the latest runs that have ended cleanly
+	batchTime    time.Duration // the total duration of the latest consecutive runs that exited cleanly
 	isMarked     bool
 	hasCheck     bool // the child has a health check
 	isHealthy    bool // the last health check has passed, and no run has failed or was stopped since
@@ -89,7 +95,9 @@ func New(cluster Cluster, id, revision string, mark Mark, log *slog.Logger) *Tri
 	t := &Trial{cluster: cluster, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
 	t.candidate = candidate{id: id, own: RevisionState{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
 	cluster.SetHint(t.candidate.own.hint())
-	if mark.TakeOver() { // there is no retry, since each death would begin the count anew
+	if mark.TakeOver() {
+		// The previous process died during a try. Schedule no retry, because each new process would count its
+		// tries from zero, and the retries would never end.
 		t.update(func(c *candidate, now time.Time) {
 			c.own.Failures, c.own.FailedAt, c.own.Died = 1, now.Truncate(time.Second), true
 		})
@@ -111,8 +119,9 @@ func (t *Trial) Err() error {
 	return cmp.Or(t.candidate.whyStandAside(time.Now()), pending)
 }
 
-// Watch asks for the id whenever a try is due. It returns when the trial has been over for so long
-// that the old nodes cannot just be reconnecting, or when ctx ends.
+// Watch polls the cluster, and asks for the id whenever this node should try its revision. It returns when ctx
+// ends, or when the trial has been over for fallbackDelay. It waits that long because old nodes that seem to be
+// gone may only be reconnecting.
 func (t *Trial) Watch(ctx context.Context) {
 	for onTrialAt := time.Now(); ; {
 		if isOver := t.poll(ctx); !isOver {
@@ -135,10 +144,11 @@ func (t *Trial) poll(ctx context.Context) (isOver bool) {
 		if !c.own.Passed && isHealthy && t.runTime(now) >= c.timeToPass() {
 			c.notePass(now)
 		}
-		if now.After(c.retryUntil) && t.runningSince.IsZero() { // an outage or --only-if has held the try up
+		if now.After(c.retryUntil) && t.runningSince.IsZero() {
+			// Cancel a retry that could not start in time, for example because of an outage or --only-if.
 			c.own.RetryAt = time.Time{}
 		}
-		if err != nil { // the cluster logs its outages
+		if err != nil { // not logged here, because the cluster logs its own outages
 			c.noteOutage(now)
 			return
 		}
@@ -152,14 +162,15 @@ func (t *Trial) poll(ctx context.Context) (isOver bool) {
 		t.isAsking = asks
 	})
 	if asks {
-		if err := t.cluster.Move(ctx, t.id, t.cluster.Node()); err != nil { // the next look asks again
+		if err := t.cluster.Move(ctx, t.id, t.cluster.Node()); err != nil { // the next poll asks again
 			t.log.Debug("the id cannot move now", "error", err)
 		}
 	}
 	return isOver
 }
 
-// runTime returns for how long the child has worked, or zero if it does not run. The caller holds t.mu.
+// runTime returns how long the child has been running, including directly preceding runs that exited cleanly.
+// It returns zero if the child is not running. The caller must hold t.mu.
 func (t *Trial) runTime(now time.Time) time.Duration {
 	if t.runningSince.IsZero() {
 		return 0
@@ -167,10 +178,11 @@ func (t *Trial) runTime(now time.Time) time.Duration {
 	return t.batchTime + now.Sub(t.runningSince)
 }
 
-// Run calls run, which runs the child once with ctx. The child has failed if it is stopped as
-// unhealthy, or ends by itself other than cleanly after a batch of work.
+// Run calls run, which must run the child once with ctx, and records the result. It counts as a failure of the
+// revision if the child is stopped as unhealthy, exits with an error, or exits cleanly in less than
+// minBatchTime.
 func (t *Trial) Run(ctx context.Context, run func() (isClean bool)) {
-	var isFallback bool // it runs although no try is due, because no other revision would
+	var isFallback bool // the child runs during the backoff, because no other revision is available
 	t.update(func(c *candidate, now time.Time) { t.runningSince, isFallback = now, c.own.isBackingOff(now) })
 	if holder := hooks.HolderOf(ctx); holder != nil {
 		holder.SetTrial(func() bool { return !isFallback && t.hasOldRelease() })
@@ -199,7 +211,7 @@ func (t *Trial) hasOldRelease() bool {
 	return t.candidate.hasOldRelease(t.candidate.own)
 }
 
-// Health returns the health check to use in place of health.
+// Health wraps the child's health check so that the trial sees its results.
 func (t *Trial) Health(health highlander.HealthCheck) highlander.HealthCheck {
 	t.update(func(*candidate, time.Time) { t.hasCheck = true })
 	check := health.Check
@@ -211,8 +223,9 @@ func (t *Trial) Health(health highlander.HealthCheck) highlander.HealthCheck {
 	return health
 }
 
-// Eligibility returns the eligibility check to use in place of own, whose Check may be nil. The
-// singleton makes that check before each restart, so a failed try releases the id.
+// Eligibility wraps own, the user's eligibility check, whose Check may be nil. The result also fails while this
+// node must leave the id to other nodes. The singleton runs the check before each restart, so it releases the
+// id after a failed try.
 func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
 	check := own.Check
 	if check == nil {
@@ -234,7 +247,8 @@ func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
 	return own
 }
 
-// update calls change under the lock, and then brings the mark, the hint and the log up to date.
+// update calls change with t.mu held. It then updates the mark, publishes the new state as the node's hint, and
+// logs a pass or a failure.
 func (t *Trial) update(change func(c *candidate, now time.Time)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
