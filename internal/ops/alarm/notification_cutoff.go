@@ -13,8 +13,9 @@ import (
 // that the cluster does not answer. That call usually fails too, for lack of a network. When the cluster is
 // reachable again, the node drops the unsent message if the work was running elsewhere.
 
-// cutOffCause returns the reason why an embedded cluster grants no leases on this node's side of a netsplit, or
-// "" if it grants them. It is always "" on a server, whose report covers the whole cluster.
+// cutOffCause returns the reason why this node's part of an embedded cluster grants no leases, for example
+// because it lacks a quorum, or "" if it grants them. It is always "" on a server, whose report covers the
+// whole cluster.
 func cutOffCause(report highlander.Report) string {
 	isEmbedded := slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return m.Addr != "" })
 	if !isEmbedded || report.Pause.CheckpointsOnly {
@@ -23,9 +24,9 @@ func cutOffCause(report highlander.Report) string {
 	return report.Pause.Cause
 }
 
-// isCutOff reports whether this node is on a side of a netsplit that grants no leases. A node that holds the
-// reporter lease is not cut off: its side has only paused new leases until the children on the other side have
-// stopped.
+// isCutOff reports whether this node may see only a part of its embedded cluster, judging by the fact that no
+// leases are granted there. A node that holds the reporter lease is not cut off: new leases are then only
+// paused until the children on unreachable nodes have stopped.
 func (t *tracker) isCutOff() bool { return t.cutOffCause != "" && !t.hasLease }
 
 // adjustIfCutOff turns a "no holder" alert into "cluster does not answer" if this node is cut off, because the
