@@ -152,7 +152,7 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	h.attempted = true
 	h.markStarted(wallClock())
 	h.log.Info("run started", "tick", h.format(h.Run.Tick.time()), "attempt", h.Run.Attempts, "token", h.lease.Token())
-	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, h.ticket.handOut(), func() {
+	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, h.queueClient.transferSlot(), func() {
 		select {
 		case h.attemptEnded <- struct{}{}:
 		default:
@@ -202,7 +202,7 @@ func (h *holder) collect(a *attempt) bool {
 		}
 
 		h.endOwnAttempt(wallClock(), a.run, end)
-		h.ticket.handIn(a.slot) // background processes may never end
+		h.queueClient.returnSlot(a.slot) // background processes may never end
 		if end.outcome.IsFailure() {
 			h.line.AttemptFailed()
 		}

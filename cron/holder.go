@@ -70,7 +70,7 @@ func (h *holder) hold(ctx context.Context) error {
 			<-h.attemptEnded
 			h.collectAttempts()
 		}
-		h.ticket.release()
+		h.queueClient.releaseSlots()
 		for _, end := range h.savedEnds { // the next holder knows nothing of them
 			h.control.ReportRun(end.RunEnd)
 		}
@@ -171,11 +171,11 @@ func (h *holder) awaitReset(ctx context.Context) error {
 
 // serve returns when ctx has ended and the last result is saved.
 func (h *holder) serve(ctx context.Context) error {
-	defer func() { h.line.Post(h.nextTurn(wallClock()), false) }() // its runs end with this holder
+	defer func() { h.line.Announce(h.nextRunToAnnounce(wallClock()), false) }() // its runs end with this holder
 	for message := ""; ; message = h.wait(ctx) {
 		err := h.step(ctx, message)
-		h.line.Post(h.turns(wallClock()), h.isWaiting())
-		h.ticket.release()
+		h.line.Announce(h.runsToAnnounce(wallClock()), h.isWaiting())
+		h.queueClient.releaseSlots()
 		switch {
 		case errors.Is(err, errAskedToMove):
 			<-ctx.Done()
@@ -217,7 +217,7 @@ func (h *holder) step(ctx context.Context, message string) error {
 		if err := h.save(ctx); err != nil || !h.hasBegun() {
 			return err
 		}
-		if now := wallClock().Add(-checkTime); !h.dropIfLate(now) && !h.putBackIfOthersGoFirst(now) {
+		if now := wallClock().Add(-checkTime); !h.dropIfLate(now) && !h.requeueIfLate(now) {
 			return h.startAttempt(ctx)
 		}
 		h.advanceNow(ctx)
@@ -231,7 +231,7 @@ func (h *holder) mayAdvance(ctx context.Context) bool {
 }
 
 // isWaiting reports whether this holder waits in the queue of its crontab.
-func (h *holder) isWaiting() bool { return h.takesTicks && h.ticket.isWaiting() }
+func (h *holder) isWaiting() bool { return h.takesTicks && h.queueClient.isWaiting() }
 
 func (h *holder) advanceNow(ctx context.Context) {
 	h.takesTicks = h.takesTicks && ctx.Err() == nil
@@ -354,7 +354,7 @@ func (h *holder) save(ctx context.Context) error {
 	if err := h.control.State.Save(saving, data); err != nil {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
-	h.ticket.noteSave(time.Since(begin))
+	h.queueClient.noteSave(time.Since(begin))
 	h.markSaved()
 	for _, end := range h.ended { // only now: the next holder would report them again
 		h.savedEnds.add(end)

@@ -20,18 +20,18 @@ func lineOf(ctx context.Context) cronline.Line[Job] {
 // standalone is the line of a job that belongs to no crontab.
 type standalone struct{ lifetime context.Context }
 
-func (standalone) Pin() bool                           { return true }
-func (standalone) Unpin()                              {}
-func (standalone) Spec() cronline.Spec[Job]            { return cronline.Spec[Job]{} }
-func (standalone) Joined(*cronline.Join)               {}
-func (standalone) Enter() bool                         { return true }
-func (standalone) Leave(bool)                          {}
-func (standalone) AttemptFailed()                      {}
-func (standalone) Post([]cronline.Turn, bool)          {}
-func (standalone) WaitForTurn(time.Time) time.Duration { return 0 }
-func (standalone) TakeSlot(time.Time) cronline.Slot    { return freeSlot{} }
-func (standalone) Changed() <-chan struct{}            { return nil }
-func (s standalone) Lifetime() context.Context         { return s.lifetime }
+func (standalone) Pin() bool                                   { return true }
+func (standalone) Unpin()                                      {}
+func (standalone) Spec() cronline.Spec[Job]                    { return cronline.Spec[Job]{} }
+func (standalone) Joined(*cronline.Join)                       {}
+func (standalone) Enter() bool                                 { return true }
+func (standalone) Leave(bool)                                  {}
+func (standalone) AttemptFailed()                              {}
+func (standalone) Announce([]cronline.AnnouncedRun, bool)      {}
+func (standalone) DelayForEarlierRuns(time.Time) time.Duration { return 0 }
+func (standalone) TakeSlot(time.Time) cronline.Slot            { return freeSlot{} }
+func (standalone) Changed() <-chan struct{}                    { return nil }
+func (s standalone) Lifetime() context.Context                 { return s.lifetime }
 
 // followLine applies what the crontab asks of the job.
 func (h *holder) followLine(now time.Time) {

@@ -11,14 +11,14 @@ import (
 
 // mayBegin reports whether an attempt for a tick may begin now. Otherwise the job waits in the queue.
 func (l *ledger) mayBegin(now, tick time.Time) bool {
-	return l.plan.kind.OpenEnded || l.ticket.takeSlot(now, tick)
+	return l.plan.kind.OpenEnded || l.queueClient.takeSlot(now, tick)
 }
 
 // queueBehindOthers reports whether the latest of count ticks that are due has to wait for other jobs.
 // That tick then stays due.
 func (l *ledger) queueBehindOthers(now, tick time.Time, count int64) bool {
-	replacesQueued := l.ticket.tick.After(l.Last) && l.ticket.tick.Before(tick)
-	if l.ticket.hasTurn(now, tick) && l.mayBegin(now, tick) {
+	replacesQueued := l.queueClient.tick.After(l.Last) && l.queueClient.tick.Before(tick)
+	if l.queueClient.mayAskForSlot(now, tick) && l.mayBegin(now, tick) {
 		return false
 	}
 
@@ -30,21 +30,21 @@ func (l *ledger) queueBehindOthers(now, tick time.Time, count int64) bool {
 		l.markQueued(tick)
 	}
 	if l.plan.MaxLate > 0 {
-		l.ticket.askAgainBy(now, tick.Add(l.plan.MaxLate+time.Millisecond))
+		l.queueClient.askAgainBy(now, tick.Add(l.plan.MaxLate+time.Millisecond))
 	}
 	return true
 }
 
-// putBackIfOthersGoFirst makes the tick of the run that has begun due again if it has become late during
+// requeueIfLate makes the tick of the run that has begun due again if it has become late during
 // its save, as in an outage, and has to wait for other jobs. It reports whether it has done so.
 // Like dropIfLate, it gives up no two ticks in a row.
-func (l *ledger) putBackIfOthersGoFirst(now time.Time) bool {
+func (l *ledger) requeueIfLate(now time.Time) bool {
 	run, tick := l.Run, l.Last
 	isLastTick := !run.Manual && !l.plan.kind.RunsAtTakeOver && run.Tick == milliOf(tick)
 	if !isLastTick || run.Attempts > 1 || l.Paused || l.dropped {
 		return false
 	}
-	if l.ticket.hasTurn(now, tick) {
+	if l.queueClient.mayAskForSlot(now, tick) {
 		return false
 	}
 
@@ -66,7 +66,7 @@ func (l *ledger) markQueued(tick time.Time) {
 
 // missQueuedTicks records the ticks that wait in the queue as missed, and reports whether there were any.
 func (l *ledger) missQueuedTicks(now time.Time) bool {
-	waits := l.isQueued() || l.ticket.isWaiting()
+	waits := l.isQueued() || l.queueClient.isWaiting()
 	if !waits || !isDue(l.Next, now) {
 		return false
 	}
@@ -84,27 +84,27 @@ func (s *state) isQueued() bool { return s.Queued != 0 && s.Queued == milliOf(s.
 // hasUnstartedRun reports whether the open run waits for its first attempt.
 func (s *state) hasUnstartedRun() bool { return s.Run != nil && s.Run.Attempts == 0 }
 
-// turns returns the runs that are going, and the next one.
-func (l *ledger) turns(now time.Time) []cronline.Turn {
-	var turns []cronline.Turn
+// runsToAnnounce returns the runs that are going, and the next one.
+func (l *ledger) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
+	var runs []cronline.AnnouncedRun
 	for _, run := range l.goingRuns() {
 		switch {
 		case !l.awaitsReport():
-			turns = append(turns, cronline.Turn{Tick: run.Tick.time(), Started: run.started()})
+			runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick.time(), Started: run.started()})
 		case l.plan.Rerun && !l.Paused:
-			turns = append(turns, cronline.Turn{Tick: run.Tick.time()})
+			runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick.time()})
 		}
 	}
-	return append(turns, l.nextTurn(now)...)
+	return append(runs, l.nextRunToAnnounce(now)...)
 }
 
-// nextTurn returns the tick that the job is to take next, if it has one.
-func (l *ledger) nextTurn(now time.Time) []cronline.Turn {
+// nextRunToAnnounce returns the tick that the job is to take next, if it has one.
+func (l *ledger) nextRunToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	if l.Next.IsZero() {
 		return nil
 	}
 	if count, latest := ticksBetween(l.plan.schedule, l.Last, now); count > 0 {
-		return []cronline.Turn{{Tick: latest}}
+		return []cronline.AnnouncedRun{{Tick: latest}}
 	}
-	return []cronline.Turn{{Tick: l.Next}}
+	return []cronline.AnnouncedRun{{Tick: l.Next}}
 }

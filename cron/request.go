@@ -97,7 +97,7 @@ func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
 // is stored like a run that was given back, which the holders of all releases start.
 func (l *ledger) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if l.ticket.isWaiting() && !l.mayBegin(now, now) { // the run that is queued will do the work
+	if l.queueClient.isWaiting() && !l.mayBegin(now, now) { // the run that is queued will do the work
 		return false
 	}
 	if !l.hasRoom() {
@@ -109,7 +109,7 @@ func (l *ledger) trigger(now time.Time) bool {
 	run.Outcome = Interrupted
 	l.openRun(&run)
 	l.RetryAt = milliOf(now)
-	l.beginInTurn(now)
+	l.prepareUnlessQueued(now)
 	return true
 }
 

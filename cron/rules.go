@@ -27,7 +27,7 @@ type ledger struct {
 	node string
 	log  *slog.Logger
 
-	ticket ticket
+	queueClient queueClient
 
 	reportDue          time.Time // until then, the open runs of an earlier holder wait for their reports
 	dropped            bool      // a tick was dropped or put back after its save, and no attempt has started since
@@ -115,7 +115,7 @@ func (l *ledger) hasBegun() bool {
 
 // advance deals with what is due. It begins one attempt at most.
 func (l *ledger) advance(now time.Time) {
-	l.ticket.askAgainAt = time.Time{}
+	l.queueClient.askAgainAt = time.Time{}
 	if l.awaitsReport() {
 		// A rerun must wait for the report. A tick need not, as the result can be corrected.
 		runIsDue := l.takeOverRunPending || isDue(l.Next, now)
@@ -128,13 +128,13 @@ func (l *ledger) advance(now time.Time) {
 	l.runAtTakeOver(now)
 	l.retry(now)
 	l.rerunEarlier(now)
-	rerunWaits := l.ticket.isWaiting() && (l.awaitsRetry() || l.earlierRerun() != nil)
+	rerunWaits := l.queueClient.isWaiting() && (l.awaitsRetry() || l.earlierRerun() != nil)
 	attemptGoesFirst := rerunWaits || l.plan.Overlap && l.hasBegun()
 	if isDue(l.Next, now) && !attemptGoesFirst {
 		l.takeTicks(now)
 	}
-	if l.ticket.isWaiting() { // the next tick may replace what waits
-		l.ticket.askAgainBy(now, nextTick(l.plan.schedule, now))
+	if l.queueClient.isWaiting() { // the next tick may replace what waits
+		l.queueClient.askAgainBy(now, nextTick(l.plan.schedule, now))
 	}
 }
 
@@ -147,22 +147,22 @@ func (l *ledger) retry(now time.Time) {
 	givenBack := l.Run.Attempts == 0
 	switch {
 	case givenBack && l.Run.Manual:
-		if l.beginInTurn(now); l.ticket.isWaiting() && isDue(l.Next, now) { // the tick takes its place
+		if l.prepareUnlessQueued(now); l.queueClient.isWaiting() && isDue(l.Next, now) { // the tick takes its place
 			l.closeRun(l.Run)
 		}
 	case l.Paused, givenBack && isDue(l.Next, now):
 		l.closeRun(l.Run)
 	case l.Run.Outcome == Interrupted:
-		l.beginInTurn(now)
+		l.prepareUnlessQueued(now)
 	case isDue(l.Next, now): // the next tick replaces the retries
 		l.closeRun(l.Run)
 	case isDue(l.RetryAt.time(), now):
-		l.beginInTurn(now)
+		l.prepareUnlessQueued(now)
 	}
 }
 
-// beginInTurn begins the next attempt of the run, unless that has to wait in the queue.
-func (l *ledger) beginInTurn(now time.Time) {
+// prepareUnlessQueued begins the next attempt of the run, unless that has to wait in the queue.
+func (l *ledger) prepareUnlessQueued(now time.Time) {
 	if l.mayBegin(now, l.Run.Tick.time()) {
 		l.beginAttempt(now)
 	}
@@ -229,8 +229,8 @@ func (l *ledger) dropIfLate(now time.Time) bool {
 
 // wakeAt returns when advance has something to do next; zero if never.
 func (l *ledger) wakeAt(now time.Time) time.Time {
-	if l.ticket.isWaiting() {
-		return l.ticket.askAgainAt
+	if l.queueClient.isWaiting() {
+		return l.queueClient.askAgainAt
 	}
 
 	var runDue time.Time

@@ -49,7 +49,7 @@ func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder 
 			plan:               p,
 			node:               lease.Node,
 			log:                p.Logger.With("id", lease.ID, "node", lease.Node),
-			ticket:             ticket{queue: line},
+			queueClient:        queueClient{queue: line},
 			takeOverRunPending: p.kind.RunsAtTakeOver && !lease.Since.Equal(s.attemptedIn),
 			unsaved:            slices.Clone(s.unsaved),
 		},

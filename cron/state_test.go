@@ -20,7 +20,7 @@ func newTestLedger(t *testing.T, job Job, now time.Time) *ledger {
 	job.Run = func(context.Context) error { return nil }
 	p, err := newPlan(job)
 	must(t, err)
-	return &ledger{state: newState(p, now), plan: p, node: "a#1", ticket: ticket{queue: standalone{}}, log: slog.New(slog.DiscardHandler)}
+	return &ledger{state: newState(p, now), plan: p, node: "a#1", queueClient: queueClient{queue: standalone{}}, log: slog.New(slog.DiscardHandler)}
 }
 
 func TestTenResultsFitWithLongNamesAndErrors(t *testing.T) {

@@ -39,7 +39,7 @@ type Line[J any] interface {
 	// AttemptFailed reports that an attempt on this node has not succeeded. It does not block.
 	AttemptFailed()
 
-	// Changed receives a value when the result of Spec, Enter, WaitForTurn or TakeSlot may have changed.
+	// Changed receives a value when the result of Spec, Enter, DelayForEarlierRuns or TakeSlot may have changed.
 	Changed() <-chan struct{}
 
 	// Lifetime ends when the node stops serving the set. A job may be stopped long before that.

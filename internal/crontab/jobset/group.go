@@ -63,7 +63,7 @@ func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 		if l.open(job, join) {
 			return l.scheduler
 		}
-		defer g.queue.post(l, nil) // once its replacement has posted
+		defer g.queue.announce(l, nil) // once its replacement has posted
 	}
 
 	ctx, stop := context.WithCancelCause(g.values)
@@ -119,7 +119,7 @@ func (g *group) end(cause error) {
 	}
 	defer func() { // not earlier, or a job would start a run that had to wait for these turns
 		for _, l := range g.lines {
-			g.queue.post(l, nil)
+			g.queue.announce(l, nil)
 		}
 		g.queue.clearFailures()
 	}()

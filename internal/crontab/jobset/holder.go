@@ -184,8 +184,8 @@ func (h *nameHolder) activateLatest(ctx context.Context) error {
 // A line whose id has changed is served under its former id until it is idle. So it does not overlap
 // with itself, and an open run is recorded, stopped and reported as that of any line.
 func (h *nameHolder) activate(ctx context.Context) error {
-	h.queue.post(nil, unknownTurns()) // no late run starts until all lines are open
-	defer h.queue.post(nil, nil)
+	h.queue.announce(nil, unknownRuns()) // no late run starts until all lines are open
+	defer h.queue.announce(nil, nil)
 
 	now := time.Now().Round(0)
 	before := h.roster()
@@ -298,7 +298,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 			h.open(job, join)
 		}
 	}
-	h.postRunsElsewhere(report)
+	h.announceRunsElsewhere(report)
 	return nil
 }
 

@@ -52,7 +52,7 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 
 	l.index.Store(int64(job.index))
 	if l.closed || l.spec.Job == nil {
-		l.group.queue.post(l, unknownTurns())
+		l.group.queue.announce(l, unknownRuns())
 	}
 	l.closed, l.readyToRename = false, false
 	l.spec.Job = &job.Job
@@ -70,7 +70,7 @@ func (l *line) close() bool {
 	defer l.mu.Unlock()
 	wasOpen := l.isOpenLocked()
 	l.closed, l.readyToRename = true, false
-	l.group.queue.post(l, nil)
+	l.group.queue.announce(l, nil)
 	l.stopIfIdle()
 	return wasOpen
 }
@@ -143,7 +143,9 @@ func (l *line) hasStopped() bool {
 	return l.stopped
 }
 
-func (l *line) placeOf(tick time.Time) place { return place{tick: tick, index: l.index.Load()} }
+func (l *line) positionOf(tick time.Time) position {
+	return position{tick: tick, index: l.index.Load()}
+}
 
 // The remaining methods implement [cronline.Line].
 
@@ -170,7 +172,7 @@ func (l *line) Enter() bool {
 	defer l.mu.Unlock()
 	l.entered = isHeld && !l.closed
 	if l.entered {
-		l.group.queue.hold(l)
+		l.group.queue.keepValid(l)
 	}
 	return l.entered
 }
@@ -187,22 +189,22 @@ func (l *line) Leave(idle bool) {
 	l.stopIfIdle()
 }
 
-func (l *line) Post(turns []cronline.Turn, waiting bool) {
+func (l *line) Announce(runs []cronline.AnnouncedRun, waiting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed { // one that is handed over keeps its place until it is opened under its new id
-		l.group.queue.post(l, turns)
+		l.group.queue.announce(l, runs)
 	}
 	if !waiting {
 		l.group.queue.leave(l)
 	}
 }
 
-func (l *line) WaitForTurn(tick time.Time) time.Duration {
+func (l *line) DelayForEarlierRuns(tick time.Time) time.Duration {
 	if l.group.set.Name == "" { // its jobs may be on any node
 		return 0
 	}
-	return l.group.queue.wait(l, tick)
+	return l.group.queue.delayFor(l, tick)
 }
 
 func (l *line) TakeSlot(tick time.Time) cronline.Slot { return l.group.queue.takeSlot(l, tick) }

@@ -13,13 +13,13 @@ import (
 // commands that compute can already stall a node with a quarter of a core for over a second.
 const maxStarting = 8
 
-// place orders the runs that wait for a slot.
-type place struct {
+// position orders the runs that wait for a slot.
+type position struct {
 	tick  time.Time
 	index int64 // of the line in its set
 }
 
-func (p place) isBefore(other place) bool {
+func (p position) isBefore(other position) bool {
 	return cmp.Or(p.tick.Compare(other.tick), cmp.Compare(p.index, other.index)) < 0
 }
 
@@ -27,7 +27,7 @@ func (p place) isBefore(other place) bool {
 func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.hasSlotFor(q.enter(l, tick)) {
+	if !q.hasSlotFor(q.waiterFor(l, tick)) {
 		return nil
 	}
 
@@ -58,7 +58,7 @@ func (q *queue) hasSlotFor(w *waiter) bool {
 		}
 	}
 	if q.maxRuns > 0 { // otherwise nothing depends on the exact order
-		free -= q.expectedBefore(w.place)
+		free -= q.expectedBefore(w.position)
 	}
 	return free > 0
 }
@@ -67,17 +67,17 @@ func (q *queue) hasSlotFor(w *waiter) bool {
 func (w *waiter) isAheadOf(other *waiter) bool {
 	// Late runs of one tick are held up by the same runs, so w has only yet to learn that it may go.
 	isAboutToAsk := other.late && w.tick.Equal(other.tick)
-	return w.place.isBefore(other.place) && (!w.heldUp || isAboutToAsk)
+	return w.position.isBefore(other.position) && (!w.delayed || isAboutToAsk)
 }
 
 // expectedBefore counts the lines before a place whose tick has just come, and which are not waiting.
 // The timers of one tick fire in any order.
-func (q *queue) expectedBefore(p place) (lines int) {
+func (q *queue) expectedBefore(p position) (lines int) {
 	now := time.Now()
-	for l, post := range q.posts {
-		next := post.turns[len(post.turns)-1]
-		hasJustCome := next.Started.IsZero() && now.Sub(next.Tick) < cronline.LateAfter
-		if hasJustCome && q.waiters[l] == nil && l.placeOf(next.Tick).isBefore(p) {
+	for l, a := range q.announcements {
+		next := a.runs[len(a.runs)-1]
+		isJustDue := next.Started.IsZero() && now.Sub(next.Tick) < cronline.LateAfter
+		if isJustDue && q.waiters[l] == nil && l.positionOf(next.Tick).isBefore(p) {
 			lines++
 		}
 	}
@@ -91,7 +91,7 @@ func (q *queue) wakeFirst() {
 	}
 	var first *waiter
 	for _, w := range q.waiters {
-		if !w.heldUp && (first == nil || w.place.isBefore(first.place)) {
+		if !w.delayed && (first == nil || w.position.isBefore(first.position)) {
 			first = w
 		}
 	}
@@ -122,15 +122,15 @@ type slot struct {
 	started, released bool
 }
 
-func (s *slot) Started() { s.uncount(&s.started, &s.queue.starting) }
+func (s *slot) Started() { s.decrementOnce(&s.started, &s.queue.starting) }
 
 func (s *slot) Release() {
 	s.Started()
-	s.uncount(&s.released, &s.queue.taken)
+	s.decrementOnce(&s.released, &s.queue.taken)
 }
 
-// uncount takes the slot out of one count of its queue, unless that is done.
-func (s *slot) uncount(done *bool, count *int) {
+// decrementOnce takes the slot out of one count of its queue, unless that is done.
+func (s *slot) decrementOnce(done *bool, count *int) {
 	s.queue.mu.Lock()
 	defer s.queue.mu.Unlock()
 	if !*done {

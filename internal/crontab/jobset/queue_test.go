@@ -152,7 +152,7 @@ func TestLateRunWaitsForTheRerunOfAnEarlierOne(t *testing.T) {
 }
 
 // A job may get its lease before the crontab has inspected the cluster. Here the job then says nothing,
-// so the later run waits for as long as the queue's turnTimeout.
+// so the later run waits for as long as the queue's announcementTimeout.
 func TestRunOfADeadHolderIsNotTakenForOneThatDrains(t *testing.T) {
 	inNight(t, func(t *testing.T, n *night) {
 		backup, purge := n.line("backup", "02:00", 20*time.Second), n.line("purge", "03:00", 0)

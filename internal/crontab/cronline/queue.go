@@ -8,21 +8,21 @@ const LateAfter = time.Second
 // Queue decides which run of a set starts next. No method blocks: a job that has to wait asks again
 // when [Line.Changed] tells it to.
 type Queue interface {
-	// Post replaces the turns of the job, which gives up its place unless it is waiting. A job that is
+	// Announce replaces the turns of the job, which gives up its place unless it is waiting. A job that is
 	// not stopping calls Post at least every ten seconds.
-	Post(turns []Turn, waiting bool)
+	Announce(runs []AnnouncedRun, waiting bool)
 
-	// WaitForTurn returns how long a late tick has to wait for the runs of earlier ticks before the job
+	// DelayForEarlierRuns returns how long a late tick has to wait for the runs of earlier ticks before the job
 	// asks again. It returns zero if the job may ask for a slot.
-	WaitForTurn(tick time.Time) time.Duration
+	DelayForEarlierRuns(tick time.Time) time.Duration
 
 	// TakeSlot returns the slot for an attempt, or nil if the job has to wait.
 	TakeSlot(tick time.Time) Slot
 }
 
-// Turn is a run that is going, or the run that a job is to start next. Late runs of other jobs with
+// AnnouncedRun is a run that is going, or the run that a job is to start next. Late runs of other jobs with
 // later ticks wait for it.
-type Turn struct {
+type AnnouncedRun struct {
 	Tick    time.Time
 	Started time.Time // zero until the run has started
 }
