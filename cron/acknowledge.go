@@ -30,17 +30,17 @@ func openFailures(results []Result) (indexes []int) {
 }
 
 // acknowledge marks the open failures, and reports whether there were any.
-func (l *ledger) acknowledge(now time.Time) bool {
-	open := openFailures(l.status().Results)
+func (m *stateMachine) acknowledge(now time.Time) bool {
+	open := openFailures(m.status().Results)
 	if len(open) == 0 {
 		return false
 	}
 
 	for _, i := range open {
-		l.Results[i].Acknowledged = max(l.Results[i].Ticks, 1)
+		m.Results[i].Acknowledged = max(m.Results[i].Ticks, 1)
 	}
-	l.AcknowledgedAt = milliOf(now)
-	l.ended = append(l.ended, runEnd{RunEnd: hooks.RunEnd{Acknowledges: true}})
+	m.AcknowledgedAt = milliOf(now)
+	m.ended = append(m.ended, runEnd{RunEnd: hooks.RunEnd{Acknowledges: true}})
 	return true
 }
 

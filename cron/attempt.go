@@ -33,7 +33,7 @@ type attempt struct {
 	stop context.CancelCauseFunc
 	slot cronline.Slot
 
-	over     chan struct{} // closed when Job.Run has returned, or has only daemons left
+	finished chan struct{} // closed when Job.Run has returned, or has only daemons left
 	returned chan struct{} // closed when Job.Run has returned
 
 	// ends gets the result. If that has BackgroundRunning, the end of the background work follows.
@@ -52,7 +52,7 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 		run:       run,
 		stop:      stop,
 		slot:      slot,
-		over:      make(chan struct{}),
+		finished:  make(chan struct{}),
 		returned:  make(chan struct{}),
 		ends:      make(chan attemptEnd, 2),
 		outputDue: time.Now().Add(firstOutputAfter),
@@ -69,7 +69,7 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 		p.runOnce(ctx, call, func(end attemptEnd) {
 			a.ends <- end
 			if end.background == "" {
-				close(a.over)
+				close(a.finished)
 			}
 			wake()
 		})
@@ -90,7 +90,7 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 	end := func(err error, background Background) {
 		err = safeerr.Of(err)
 		stopped := context.Cause(ctx)
-		outcome, cause := p.judge(stopped, err)
+		outcome, cause := p.outcomeOf(stopped, err)
 		report(attemptEnd{
 			outcome:    outcome,
 			took:       time.Since(started),
@@ -121,9 +121,9 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 	err = p.Run(cronline.WithAttempt(ctx, call))
 }
 
-// judge returns the outcome of an attempt that returned err. If it was told to stop, nil does
+// outcomeOf returns the outcome of an attempt that returned err. If it was told to stop, nil does
 // not mean that its work is done.
-func (p *plan) judge(stopped, err error) (outcome Outcome, cause string) {
+func (p *plan) outcomeOf(stopped, err error) (outcome Outcome, cause string) {
 	switch {
 	case stopped == ErrTimeout:
 		return TimedOut, fmt.Sprintf("stopped after %v", p.Timeout)
@@ -143,10 +143,10 @@ func (p *plan) judge(stopped, err error) (outcome Outcome, cause string) {
 // even during a shutdown.
 func (h *holder) startAttempt(ctx context.Context) error {
 	if !hooks.IsHeld(h.lease) || h.runCtx.Err() != nil {
-		return cmp.Or(h.leaveRun(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
+		return cmp.Or(h.leaveAttemptToNextHolder(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
 	}
 	if len(h.attempts) == 0 && !h.pin() {
-		return cmp.Or(h.leaveRun(ctx), errAskedToMove)
+		return cmp.Or(h.leaveAttemptToNextHolder(ctx), errAskedToMove)
 	}
 
 	h.attempted = true

@@ -8,45 +8,45 @@ import (
 )
 
 // endBackground records how the background processes of an attempt have ended.
-func (l *ledger) endBackground(run entry, end attemptEnd) {
-	l.inBackground--
+func (m *stateMachine) endBackground(run entry, end attemptEnd) {
+	m.inBackground--
 	background := BackgroundEnded
-	attrs := []any{"tick", l.format(run.Tick.time()), "duration", end.took.Round(time.Millisecond)}
+	attrs := []any{"tick", m.format(run.Tick.time()), "duration", end.took.Round(time.Millisecond)}
 	if end.outcome == Succeeded {
-		l.log.Info("the background processes of a run have ended", attrs...)
+		m.log.Info("the background processes of a run have ended", attrs...)
 	} else {
 		background = BackgroundStopped
-		l.log.Warn("the background processes of a run were stopped", append(attrs, "cause", end.cause)...)
-		l.noteStoppedBackground(run, end)
+		m.log.Warn("the background processes of a run were stopped", append(attrs, "cause", end.cause)...)
+		m.noteStoppedBackground(run, end)
 	}
 
-	for _, e := range l.entries() {
+	for _, e := range m.entries() {
 		if e.Background == BackgroundRunning && e.Tick == run.Tick && e.Attempts == run.Attempts {
 			e.Background = background
-			l.changed = true
+			m.changed = true
 		}
 	}
 }
 
 // noteStoppedBackground makes a run the last failure of its job, unless its command has failed already,
 // or its processes were meant to stop: at an operator's request, or together with the holder.
-func (l *ledger) noteStoppedBackground(run entry, end attemptEnd) {
-	if run.Outcome.IsFailure() || end.byOperator || l.endsWithHolder() {
+func (m *stateMachine) noteStoppedBackground(run entry, end attemptEnd) {
+	if run.Outcome.IsFailure() || end.byOperator || m.endsWithHolder() {
 		return
 	}
 
 	failure := fmt.Sprintf("%s: its background processes were stopped: %s", end.outcome, end.cause)
 	stopped := hooks.RunEnd{Tick: run.Tick.time(), Time: run.started().Add(end.took), Node: run.Node, Error: failure}
-	l.ended = append(l.ended, runEnd{RunEnd: stopped})
-	l.changed = true
+	m.ended = append(m.ended, runEnd{RunEnd: stopped})
+	m.changed = true
 }
 
 // abandonBackground records that no background process has outlived the lease of an earlier holder.
-func (l *ledger) abandonBackground() {
-	for _, e := range l.entries() {
+func (m *stateMachine) abandonBackground() {
+	for _, e := range m.entries() {
 		if e.Background == BackgroundRunning {
 			e.Background = BackgroundStopped
-			l.changed = true
+			m.changed = true
 		}
 	}
 }

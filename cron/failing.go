@@ -29,15 +29,15 @@ func hostDigest(node string) string { return digest(nodename.Host(safeerr.Line(n
 
 // countFailure updates the count after an attempt. A tick counts from its first failure on, since its
 // retries may last until the next tick, which is to run elsewhere.
-func (l *ledger) countFailure(run *entry) {
+func (m *stateMachine) countFailure(run *entry) {
 	switch {
 	case run.Outcome == Succeeded:
-		l.Failing = failureCount{}
-	case run.Outcome == Interrupted || run.Manual || l.plan.failures(run) > 1:
-	case l.Failing.Host == hostDigest(run.Node):
-		l.Failing.Ticks++
+		m.Failing = failureCount{}
+	case run.Outcome == Interrupted || run.Manual || m.plan.failures(run) > 1:
+	case m.Failing.Host == hostDigest(run.Node):
+		m.Failing.Ticks++
 	default:
-		l.Failing = failureCount{Host: hostDigest(run.Node), Ticks: 1}
+		m.Failing = failureCount{Host: hostDigest(run.Node), Ticks: 1}
 	}
 }
 
@@ -46,7 +46,7 @@ func (l *ledger) countFailure(run *entry) {
 // and moved the job back to try it.
 func (h *holder) heir(ctx context.Context) string {
 	failsHere := h.Failing.Ticks >= maxFailedTicks && h.Failing.Host == hostDigest(h.node)
-	if ctx.Err() != nil || !failsHere || len(h.goingRuns()) > 0 || len(h.attempts) > 0 || !h.attempted && !isDue(h.Next, wallClock()) {
+	if ctx.Err() != nil || !failsHere || len(h.runsInProgress()) > 0 || len(h.attempts) > 0 || !h.attempted && !isDue(h.Next, wallClock()) {
 		return ""
 	}
 

@@ -30,7 +30,7 @@ const (
 
 // holder serves a job during one lease. The goroutine of hold owns all fields.
 type holder struct {
-	ledger
+	stateMachine
 	cluster highlander.Cluster
 	lease   highlander.LeaseInfo
 	control hooks.Control
@@ -212,9 +212,9 @@ func (h *holder) step(ctx context.Context, message string) error {
 	for {
 		checkTime, ineligible := h.checkEligibility()
 		if ineligible != nil && h.runCtx.Err() == nil {
-			return cmp.Or(h.leaveRun(ctx), ineligible)
+			return cmp.Or(h.leaveAttemptToNextHolder(ctx), ineligible)
 		}
-		if err := h.save(ctx); err != nil || !h.hasBegun() {
+		if err := h.save(ctx); err != nil || !h.hasPreparedAttempt() {
 			return err
 		}
 		if now := wallClock().Add(-checkTime); !h.dropIfLate(now) && !h.requeueIfLate(now) {
@@ -246,7 +246,7 @@ func (h *holder) answer(ctx context.Context, r request) {
 	if !h.mayAdvance(ctx) && (len(h.attempts) == 0 || r.action == actionTrigger) {
 		return
 	}
-	if r.action == actionStop && h.hasBegun() { // the operator means an earlier run, and asks again
+	if r.action == actionStop && h.hasPreparedAttempt() { // the operator means an earlier run, and asks again
 		return
 	}
 
@@ -266,7 +266,7 @@ func (h *holder) answer(ctx context.Context, r request) {
 // for every few runs of a burst.
 func (h *holder) checkEligibility() (took time.Duration, err error) {
 	isCurrent := time.Since(h.checkedAt) < clockCheckInterval
-	if (h.hasBegun() || h.isWaiting()) && !isCurrent {
+	if (h.hasPreparedAttempt() || h.isWaiting()) && !isCurrent {
 		start := time.Now()
 		err = h.control.CheckEligibility(h.runCtx)
 		h.checkedAt, took = time.Now(), time.Since(start)
@@ -277,8 +277,8 @@ func (h *holder) checkEligibility() (took time.Duration, err error) {
 	return took, err
 }
 
-// leaveRun gives the attempt that it has begun, and not started, to the next holder.
-func (h *holder) leaveRun(ctx context.Context) error {
+// leaveAttemptToNextHolder gives the attempt that it has begun, and not started, to the next holder.
+func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 	h.applyUnsaved(wallClock())
 	return h.save(ctx)
 }
@@ -307,7 +307,7 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	case <-time.After(sleep):
 	case <-stop:
 	}
-	h.savedEnds.passOn(wallClock(), h.control.ReportRun)
+	h.savedEnds.flush(wallClock(), h.control.ReportRun)
 	h.collectAttempts() // in any case: a run that has ended must not make a tick be skipped
 	return message
 }
@@ -339,7 +339,7 @@ func (h *holder) save(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() {
 		for _, a := range attempts { // giving up would cut their drain short
 			select {
-			case <-a.over:
+			case <-a.finished:
 			case <-h.runCtx.Done():
 			case <-saving.Done():
 			}
@@ -360,7 +360,7 @@ func (h *holder) save(ctx context.Context) error {
 		h.savedEnds.add(end)
 	}
 	h.ended = nil
-	h.savedEnds.passOn(wallClock(), h.control.ReportRun)
+	h.savedEnds.flush(wallClock(), h.control.ReportRun)
 	h.line.Joined(h.joined)
 	return nil
 }

@@ -124,11 +124,11 @@ func TickOf(ctx context.Context) time.Time {
 
 // Scheduler is the wrapper around a job on one node. It is a highlander.Service.
 type Scheduler struct {
-	id        string
-	singleton *highlander.Singleton
-	plan      *plan
-	courier   *courier
-	invalid   error // what is wrong with the arguments of Wrap
+	id           string
+	singleton    *highlander.Singleton
+	plan         *plan
+	reportSender *reportSender
+	invalid      error // what is wrong with the arguments of Wrap
 }
 
 // Wrap returns a Scheduler that runs job on one node of the cluster c. The options are those of
@@ -137,8 +137,8 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 	s := &Scheduler{id: job.ID}
 	spec := highlander.ChildSpec{ID: job.ID}
 	if s.plan, s.invalid = newPlan(job); s.invalid == nil {
-		s.courier = newCourier(c, job.ID)
-		service := &service{cluster: c, courier: s.courier}
+		s.reportSender = newReportSender(c, job.ID)
+		service := &service{cluster: c, reportSender: s.reportSender}
 		service.latest.Store(s.plan)
 		spec.Service, spec.Shutdown = hooks.JobService{Job: service}, s.plan.Shutdown
 		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(retry.MaxChildBackoff)}
@@ -160,17 +160,17 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	// A crontab stops its jobs when it loses its lease, which is when they have reports to deliver.
 	var delivering sync.WaitGroup
 	defer delivering.Wait()
-	courierCtx, stopCourier := context.WithCancel(lineOf(ctx).Lifetime())
+	senderCtx, stopSender := context.WithCancel(lineOf(ctx).Lifetime())
 	served := make(chan struct{})
 	defer close(served)
 	delivering.Go(func() {
-		defer stopCourier()
-		s.courier.run(courierCtx, served)
+		defer stopSender()
+		s.reportSender.run(senderCtx, served)
 	})
 
 	err := s.singleton.Serve(ctx)
 	if ctx.Err() == nil {
-		stopCourier()
+		stopSender()
 	}
 	return err
 }

@@ -60,25 +60,25 @@ func (h *holder) followLine(now time.Time) {
 // followCrontabPause pauses and resumes the job with its crontab, unless it has a pause of its own.
 // A job that drains on another node for the whole pause never learns of it, and may catch up on a tick
 // from that time.
-func (l *ledger) followCrontabPause(now time.Time, paused bool) {
-	if l.knowsCrontab && paused != l.crontabPaused { // a pause that the job finds at its start is older
-		l.noteCrontabPause(now, paused)
+func (m *stateMachine) followCrontabPause(now time.Time, paused bool) {
+	if m.knowsCrontab && paused != m.crontabPaused { // a pause that the job finds at its start is older
+		m.noteCrontabPause(now, paused)
 	}
-	l.crontabPaused, l.knowsCrontab = paused, true
-	if !l.followsCrontab(paused) {
-		l.setPaused(now, paused)
-		l.ByCrontab = paused
-		l.changed = true
+	m.crontabPaused, m.knowsCrontab = paused, true
+	if !m.followsCrontab(paused) {
+		m.setPaused(now, paused)
+		m.ByCrontab = paused
+		m.changed = true
 	}
 }
 
-func (l *ledger) noteCrontabPause(now time.Time, paused bool) {
+func (m *stateMachine) noteCrontabPause(now time.Time, paused bool) {
 	if paused {
-		l.CrontabPausedAt = milliOf(now)
+		m.CrontabPausedAt = milliOf(now)
 	} else {
-		l.CrontabResumedAt = milliOf(now)
+		m.CrontabResumedAt = milliOf(now)
 	}
-	l.changed = true
+	m.changed = true
 }
 
 // followsCrontab reports whether the state agrees with a crontab that is paused, or is not.
@@ -91,24 +91,24 @@ func (s *state) followsCrontab(paused bool) bool {
 
 // join makes the job take only the ticks after j.After. If the job has been in its crontab before,
 // it catches up on neither the ticks nor the retries of that time.
-func (l *ledger) join(j *cronline.Join) {
-	l.endRetries()
+func (m *stateMachine) join(j *cronline.Join) {
+	m.endRetries()
 	if former, err := decodeState(j.Former); err == nil {
-		l.inherit(former)
-		l.LineKey = j.Key[:]
+		m.inherit(former)
+		m.LineKey = j.Key[:]
 	}
 
-	if j.Continues && !l.Paused { // a paused job may still owe the run of this take-over
-		l.takeOverRunPending = false
+	if j.Continues && !m.Paused { // a paused job may still owe the run of this take-over
+		m.takeOverRunPending = false
 	}
 	if !j.Missed.IsZero() {
-		l.pass(Missed, j.Missed, 1)
+		m.recordNotRun(Missed, j.Missed, 1)
 	}
-	if j.After.After(l.Last) {
-		l.Last = j.After
+	if j.After.After(m.Last) {
+		m.Last = j.After
 	}
-	l.setSchedule(l.plan)
-	l.changed = true
+	m.setSchedule(m.plan)
+	m.changed = true
 }
 
 // inherit takes over the history and the pause that the job's line had under another id.

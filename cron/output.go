@@ -59,15 +59,15 @@ func (o *runOutput) shorten() bool {
 	return true
 }
 
-// settleOutput takes the output out of the state when an attempt has ended, unless an operator has
+// finishOutput takes the output out of the state when an attempt has ended, unless an operator has
 // stopped it. If the attempt was on another node, that output is all that this holder knows.
-func (l *ledger) settleOutput(run *entry) {
-	run.evidence.Output = cmp.Or(run.evidence.Output, l.Output.of(*run))
+func (m *stateMachine) finishOutput(run *entry) {
+	run.evidence.Output = cmp.Or(run.evidence.Output, m.Output.of(*run))
 	switch {
 	case run.byOperator:
-		l.Output = newRunOutput(*run, run.evidence.Output)
-	case len(l.goingRuns()) == 0, l.Output.of(*run) != "":
-		l.Output = runOutput{}
+		m.Output = newRunOutput(*run, run.evidence.Output)
+	case len(m.runsInProgress()) == 0, m.Output.of(*run) != "":
+		m.Output = runOutput{}
 	}
 }
 

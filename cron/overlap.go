@@ -20,41 +20,41 @@ func (s *state) openRuns() []*entry {
 	return runs
 }
 
-// goingRuns returns the open runs whose attempt has no known outcome.
-func (s *state) goingRuns() []*entry {
+// runsInProgress returns the open runs whose attempt has no known outcome.
+func (s *state) runsInProgress() []*entry {
 	return slices.DeleteFunc(s.openRuns(), func(run *entry) bool { return run.Outcome != "" })
 }
 
-// hasRoom reports whether another run may begin, in place of a retry if one waits.
-func (l *ledger) hasRoom() bool {
-	others := len(l.Earlier)
-	if l.isRunning() {
+// canOpenRun reports whether another run may begin, in place of a retry if one waits.
+func (m *stateMachine) canOpenRun() bool {
+	others := len(m.Earlier)
+	if m.isRunning() {
 		others++
 	}
-	return others == 0 || l.plan.Overlap && others < maxOverlap && !l.hasBegun() && !l.awaitsReport()
+	return others == 0 || m.plan.Overlap && others < maxOverlap && !m.hasPreparedAttempt() && !m.awaitsReport()
 }
 
-// beginRun begins an attempt of run, beside those that are going.
-func (l *ledger) beginRun(now time.Time, run *entry) {
-	l.openRun(run)
-	l.beginAttempt(now)
+// prepareRun begins an attempt of run, beside those that are going.
+func (m *stateMachine) prepareRun(now time.Time, run *entry) {
+	m.openRun(run)
+	m.prepareAttempt(now)
 }
 
 // openRun makes run the latest open run, in place of one that waits for a retry.
-func (l *ledger) openRun(run *entry) {
-	if l.awaitsRetry() {
-		l.closeRun(l.Run)
+func (m *stateMachine) openRun(run *entry) {
+	if m.awaitsRetry() {
+		m.closeRun(m.Run)
 	}
-	l.Earlier = slices.DeleteFunc(l.openRuns(), func(open *entry) bool { return open == run })
-	l.Run, l.takeOverRunPending = run, false
+	m.Earlier = slices.DeleteFunc(m.openRuns(), func(open *entry) bool { return open == run })
+	m.Run, m.takeOverRunPending = run, false
 }
 
 // earlierRerun returns an earlier run that was interrupted and can start again now, or nil.
-func (l *ledger) earlierRerun() *entry {
-	if l.hasBegun() || l.awaitsRetry() || l.awaitsReport() {
+func (m *stateMachine) earlierRerun() *entry {
+	if m.hasPreparedAttempt() || m.awaitsRetry() || m.awaitsReport() {
 		return nil
 	}
-	for _, run := range slices.Backward(l.Earlier) {
+	for _, run := range slices.Backward(m.Earlier) {
 		if run.Outcome != "" {
 			return run
 		}
@@ -63,12 +63,12 @@ func (l *ledger) earlierRerun() *entry {
 }
 
 // rerunEarlier begins one rerun of an earlier run, or gives it up.
-func (l *ledger) rerunEarlier(now time.Time) {
-	switch run := l.earlierRerun(); {
+func (m *stateMachine) rerunEarlier(now time.Time) {
+	switch run := m.earlierRerun(); {
 	case run == nil:
-	case l.Paused || !l.plan.Overlap:
-		l.closeRun(run)
-	case l.mayBegin(now, run.Tick.time()):
-		l.beginRun(now, run)
+	case m.Paused || !m.plan.Overlap:
+		m.closeRun(run)
+	case m.takeSlotIfNeeded(now, run.Tick.time()):
+		m.prepareRun(now, run)
 	}
 }

@@ -16,19 +16,19 @@ func (reboot) Kind() cronline.Kind {
 }
 
 // runAtTakeOver begins the run that a new holder owes the job, if any. It replaces a retry or rerun.
-func (l *ledger) runAtTakeOver(now time.Time) {
-	if l.takeOverRunPending && !l.Paused {
-		l.log.Info("this node has taken the job over, and runs it once")
-		l.endRetries()
-		l.beginRun(now, &entry{Tick: milliOf(now)})
+func (m *stateMachine) runAtTakeOver(now time.Time) {
+	if m.takeOverRunPending && !m.Paused {
+		m.log.Info("this node has taken the job over, and runs it once")
+		m.endRetries()
+		m.prepareRun(now, &entry{Tick: milliOf(now)})
 	}
 }
 
 // endsWithHolder reports whether this holder is leaving, and that is the normal end of its runs.
-func (l *ledger) endsWithHolder() bool { return l.plan.kind.OpenEnded && l.leaving }
+func (m *stateMachine) endsWithHolder() bool { return m.plan.kind.OpenEnded && m.leaving }
 
 // isReplacedAtTakeOver reports whether a change of holder has interrupted a run that the next holder
 // starts anew. That is how a daemon ends, and no work is lost, so the run is not recorded.
-func (l *ledger) isReplacedAtTakeOver(run *entry) bool {
-	return run.Outcome == Interrupted && !run.Final && (l.endsWithHolder() || l.takeOverRunPending)
+func (m *stateMachine) isReplacedAtTakeOver(run *entry) bool {
+	return run.Outcome == Interrupted && !run.Final && (m.endsWithHolder() || m.takeOverRunPending)
 }

@@ -23,8 +23,8 @@ import (
 // an outage, the other node needs that time to reconnect.
 const reportWait = 10 * time.Second
 
-// report says what has become of an attempt.
-type report struct {
+// attemptReport says what has become of an attempt.
+type attemptReport struct {
 	key     string // entry.Key
 	attempt int    // entry.Attempts
 	started bool
@@ -38,7 +38,7 @@ type report struct {
 }
 
 // undo takes back from e an attempt that was not started.
-func (r report) undo(e *entry) {
+func (r attemptReport) undo(e *entry) {
 	e.Attempts--
 	e.Node = cmp.Or(r.nodeBefore, e.Node)
 	if e.StartBefore != 0 {
@@ -49,17 +49,17 @@ func (r report) undo(e *entry) {
 
 // String returns the report as a message, which has no room for the output:
 // "cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND EXITCODE CAUSE".
-func (r report) String() string {
+func (r attemptReport) String() string {
 	head := fmt.Sprintf("cron report %s %d %t %s %d %s %d ",
 		r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background, r.end.evidence.ExitCode)
 	return head + safeerr.Line(safeerr.ForStorage(r.end.cause), highlander.MaxMessageLen-len(head))
 }
 
-func parseReport(message string) (r report, ok bool) {
+func parseReport(message string) (r attemptReport, ok bool) {
 	rest, ok := strings.CutPrefix(message, "cron report ")
 	words := strings.SplitN(rest, " ", 8)
 	if !ok || len(words) != 8 {
-		return report{}, false
+		return attemptReport{}, false
 	}
 
 	attempt, attemptErr := strconv.Atoi(words[1])
@@ -70,17 +70,17 @@ func parseReport(message string) (r report, ok bool) {
 	end.evidence.ExitCode = exitCode
 	end.byOperator = end.outcome == Interrupted && cronline.MeansStopped(end.cause)
 	ok = cmp.Or(attemptErr, startedErr, millisErr, exitCodeErr) == nil && (end.outcome == Succeeded || end.outcome.IsFailure())
-	return report{key: words[0], attempt: attempt, started: started, end: end}, ok
+	return attemptReport{key: words[0], attempt: attempt, started: started, end: end}, ok
 }
 
 // isAbout reports whether e is the attempt of the report, and its outcome is still unknown. A node
 // of release 0.2 keeps the key when it starts another attempt.
-func (r report) isAbout(e entry) bool {
+func (r attemptReport) isAbout(e entry) bool {
 	return e.Key != "" && e.Key == r.key && e.Attempts == r.attempt && (e.Outcome == "" || e.Outcome == Interrupted)
 }
 
 // openRunOf returns the open run that r is about, or nil.
-func (s *state) openRunOf(r report) *entry {
+func (s *state) openRunOf(r attemptReport) *entry {
 	for _, run := range s.openRuns() {
 		if r.isAbout(*run) {
 			return run
@@ -90,69 +90,69 @@ func (s *state) openRunOf(r report) *entry {
 }
 
 // awaitsReport reports whether the runs that are going are those of an earlier holder.
-func (l *ledger) awaitsReport() bool { return !l.reportDue.IsZero() }
+func (m *stateMachine) awaitsReport() bool { return !m.reportDue.IsZero() }
 
-// beginWait has the open runs of an earlier holder wait for their reports. The end of the wait is
+// beginReportWait has the open runs of an earlier holder wait for their reports. The end of the wait is
 // saved, or holders that each live for less than reportWait would never get to the next tick.
-func (l *ledger) beginWait(now time.Time) {
-	for _, run := range l.goingRuns() {
+func (m *stateMachine) beginReportWait(now time.Time) {
+	for _, run := range m.runsInProgress() {
 		if latest := milliOf(now.Add(reportWait)); run.WaitEnds == 0 || run.WaitEnds > latest {
 			run.WaitEnds = latest
-			l.changed = true
+			m.changed = true
 		}
-		l.reportDue = run.WaitEnds.time()
+		m.reportDue = run.WaitEnds.time()
 	}
 }
 
 // abandonRuns records the open runs of an earlier holder as interrupted. They keep their keys, as
 // the reports may yet come.
-func (l *ledger) abandonRuns(now time.Time) {
-	known := len(l.ended)
-	for _, run := range slices.Backward(l.goingRuns()) {
-		l.endAttempt(now, run, attemptEnd{outcome: Interrupted, cause: "the node died or lost the lease"})
+func (m *stateMachine) abandonRuns(now time.Time) {
+	known := len(m.ended)
+	for _, run := range slices.Backward(m.runsInProgress()) {
+		m.endAttempt(now, run, attemptEnd{outcome: Interrupted, cause: "the node died or lost the lease"})
 	}
 
-	for i := known; i < len(l.ended); i++ {
-		l.ended[i].guessedUntil = l.reportDue
+	for i := known; i < len(m.ended); i++ {
+		m.ended[i].provisionalUntil = m.reportDue
 	}
-	l.reportDue = time.Time{}
+	m.reportDue = time.Time{}
 }
 
 // applyReport applies a report, unless the state has moved on or has it already.
-func (l *ledger) applyReport(now time.Time, r report) {
-	run := l.openRunOf(r)
+func (m *stateMachine) applyReport(now time.Time, r attemptReport) {
+	run := m.openRunOf(r)
 	if run == nil {
-		if i := slices.IndexFunc(l.Results, r.isAbout); i >= 0 {
-			l.correctResult(now, i, r)
+		if i := slices.IndexFunc(m.Results, r.isAbout); i >= 0 {
+			m.correctResult(now, i, r)
 		}
 		return
 	}
 
 	run.Key = ""
-	if r.started || run != l.Run {
-		l.endAttempt(now, run, r.end)
+	if r.started || run != m.Run {
+		m.endAttempt(now, run, r.end)
 	} else {
-		l.giveBack(now, r)
+		m.undoAttempt(now, r)
 	}
-	if len(l.goingRuns()) == 0 {
-		l.reportDue = time.Time{}
+	if len(m.runsInProgress()) == 0 {
+		m.reportDue = time.Time{}
 	}
 }
 
-// giveBack undoes beginAttempt. The attempt is due again at once, also for a holder of release 0.2,
+// undoAttempt undoes prepareAttempt. The attempt is due again at once, also for a holder of release 0.2,
 // which takes a run without attempts for one to rerun.
-func (l *ledger) giveBack(now time.Time, r report) {
-	l.log.Warn("run could not start, and is due again", "tick", l.format(l.Run.Tick.time()), "due_on", l.Run.Node)
-	r.undo(l.Run)
-	l.RetryAt = milliOf(now)
-	l.changed = true
+func (m *stateMachine) undoAttempt(now time.Time, r attemptReport) {
+	m.log.Warn("run could not start, and is due again", "tick", m.format(m.Run.Tick.time()), "due_on", m.Run.Node)
+	r.undo(m.Run)
+	m.RetryAt = milliOf(now)
+	m.changed = true
 }
 
 // correctResult replaces the result at index i, which was recorded as interrupted for want of r.
-func (l *ledger) correctResult(now time.Time, i int, r report) {
-	e := l.Results[i]
+func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
+	e := m.Results[i]
 	e.Key = ""
-	l.count(string(Interrupted), -1)
+	m.count(string(Interrupted), -1)
 
 	switch {
 	case r.started:
@@ -160,20 +160,20 @@ func (l *ledger) correctResult(now time.Time, i int, r report) {
 		e.setEnd(r.end)
 	case e.Attempts > 1:
 		r.undo(&e)
-	case !e.Manual && l.Run == nil && e.Tick == milliOf(l.Last): // still the latest tick
-		l.Results = slices.Delete(l.Results, i, i+1)
-		l.Run, e.Acknowledged = &e, 0
-		l.giveBack(now, r)
-		l.noteEnd(e.asMissed(), true)
+	case !e.Manual && m.Run == nil && e.Tick == milliOf(m.Last): // still the latest tick
+		m.Results = slices.Delete(m.Results, i, i+1)
+		m.Run, e.Acknowledged = &e, 0
+		m.undoAttempt(now, r)
+		m.noteEnd(e.asMissed(), true)
 		return
 	default:
 		e = e.asMissed()
 	}
 
-	l.log.Info("the result of a run has arrived late", "tick", l.format(e.Tick.time()), "outcome", e.Outcome)
-	l.Results[i] = e
-	l.count(string(e.Outcome), 1)
-	l.noteEnd(e, true)
+	m.log.Info("the result of a run has arrived late", "tick", m.format(e.Tick.time()), "outcome", e.Outcome)
+	m.Results[i] = e
+	m.count(string(e.Outcome), 1)
+	m.noteEnd(e, true)
 }
 
 const (
@@ -184,54 +184,54 @@ const (
 	holderInterval   = 100 * time.Millisecond // the first pause while there is no new holder
 )
 
-// parcel has the reports that a holder could not save.
-type parcel struct {
+// unsavedReports has the reports that a holder could not save.
+type unsavedReports struct {
 	token   uint64 // of its lease
-	reports []report
+	reports []attemptReport
 }
 
-// courier takes the reports of this node's last holder to the next one, on whichever node that is.
-type courier struct {
+// reportSender takes the reports of this node's last holder to the next one, on whichever node that is.
+type reportSender struct {
 	cluster highlander.Cluster
 	id      string
-	parcels chan parcel // has room for the newest
+	pending chan unsavedReports // has room for the newest
 }
 
-func newCourier(c highlander.Cluster, id string) *courier {
-	return &courier{cluster: c, id: id, parcels: make(chan parcel, 1)}
+func newReportSender(s highlander.Cluster, id string) *reportSender {
+	return &reportSender{cluster: s, id: id, pending: make(chan unsavedReports, 1)}
 }
 
 // replace gives the courier a parcel in place of the last one. It does not block. Only the
 // holder calls it, and there is one at a time.
-func (c *courier) replace(p parcel) {
+func (s *reportSender) replace(unsaved unsavedReports) {
 	select {
-	case <-c.parcels:
+	case <-s.pending:
 	default:
 	}
-	c.parcels <- p
+	s.pending <- unsaved
 }
 
 // run delivers parcels until ctx ends, or until served is closed and the last one is delivered.
-func (c *courier) run(ctx context.Context, served <-chan struct{}) {
-	sender, ok := c.cluster.(highlander.MessageSender)
+func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
+	sender, ok := s.cluster.(highlander.MessageSender)
 	if !ok {
 		return
 	}
 
 	var (
-		current parcel
+		current unsavedReports
 		left    int
 		next    <-chan time.Time
 		pauses  = retry.Backoff{First: holderInterval, Max: deliveryInterval}
 	)
-	for served != nil || next != nil || len(c.parcels) > 0 {
+	for served != nil || next != nil || len(s.pending) > 0 {
 		select {
 		case <-ctx.Done():
 			return
 		case <-served:
 			served = nil
 			continue
-		case current = <-c.parcels:
+		case current = <-s.pending:
 			left = deliveries
 			pauses.Reset()
 		case <-next:
@@ -240,7 +240,7 @@ func (c *courier) run(ctx context.Context, served <-chan struct{}) {
 		switch {
 		case len(current.reports) == 0 || left == 0:
 			next = nil
-		case c.deliver(ctx, sender, current):
+		case s.deliver(ctx, sender, current):
 			left--
 			next = time.After(deliveryInterval)
 		default:
@@ -250,15 +250,15 @@ func (c *courier) run(ctx context.Context, served <-chan struct{}) {
 }
 
 // deliver sends the reports, and reports whether the id has a later holder that they were sent to.
-func (c *courier) deliver(ctx context.Context, sender highlander.MessageSender, p parcel) bool {
+func (s *reportSender) deliver(ctx context.Context, sender highlander.MessageSender, unsaved unsavedReports) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportWait/2)
 	defer cancel()
-	if holder, err := c.cluster.Lookup(ctx, c.id); err != nil || holder.Token <= p.token {
+	if holder, err := s.cluster.Lookup(ctx, s.id); err != nil || holder.Token <= unsaved.token {
 		return false
 	}
 
-	for _, r := range p.reports {
-		if sender.Send(ctx, c.id, r.String()) != nil {
+	for _, r := range unsaved.reports {
+		if sender.Send(ctx, s.id, r.String()) != nil {
 			return false
 		}
 	}

@@ -115,11 +115,11 @@ func TestTickThatWasNeverStartedRunsLate(t *testing.T) {
 
 func TestReportOfARetryThatWasNeverStartedNeedsNoTime(t *testing.T) {
 	tick := time.Unix(600, 0)
-	l := &ledger{node: "a", state: &state{Run: &entry{Tick: milliOf(tick), Late: 5, Attempts: 1, Outcome: Failed}}}
-	l.beginAttempt(tick.Add(time.Minute))
-	sent, _ := parseReport(l.unsaved[0].String())
-	if sent.undo(l.Run); l.Run.Attempts != 1 || l.Run.Late != 5 {
-		t.Errorf("another node has the run %+v, want one attempt that started 5 ms late", l.Run)
+	m := &stateMachine{node: "a", state: &state{Run: &entry{Tick: milliOf(tick), Late: 5, Attempts: 1, Outcome: Failed}}}
+	m.prepareAttempt(tick.Add(time.Minute))
+	sent, _ := parseReport(m.unsaved[0].String())
+	if sent.undo(m.Run); m.Run.Attempts != 1 || m.Run.Late != 5 {
+		t.Errorf("another node has the run %+v, want one attempt that started 5 ms late", m.Run)
 	}
 }
 
@@ -204,45 +204,45 @@ func TestResultThatCouldNotBeSavedIsRecorded(t *testing.T) {
 
 func TestReportCannotGiveBackAnAttemptThatHasStarted(t *testing.T) {
 	now := at("2027-01-01T00:00:00Z")
-	l := newTestLedger(t, Job{Schedule: "@hourly"}, now)
+	m := newTestStateMachine(t, Job{Schedule: "@hourly"}, now)
 	now = now.Add(time.Hour)
-	l.advance(now)
-	first := l.unsaved[0]
-	l.applyReport(now, first)
+	m.advance(now)
+	first := m.unsaved[0]
+	m.applyReport(now, first)
 
-	l.advance(now) // the same tick, node and time
-	l.markStarted(now)
-	l.applyUnsaved(now)
-	l.applyReport(now, first)
-	if !l.isRunning() {
-		t.Errorf("a repeated report has given the run back: %+v", l.Run)
+	m.advance(now) // the same tick, node and time
+	m.markStarted(now)
+	m.applyUnsaved(now)
+	m.applyReport(now, first)
+	if !m.isRunning() {
+		t.Errorf("a repeated report has given the run back: %+v", m.Run)
 	}
 
 	// A node of release 0.2 has rerun the tick, and kept its key.
-	l.Run.Key, l.Run.Attempts = first.key, 2
-	l.applyReport(now, first)
-	if !l.isRunning() {
-		t.Errorf("a report on the first attempt has given the second back: %+v", l.Run)
+	m.Run.Key, m.Run.Attempts = first.key, 2
+	m.applyReport(now, first)
+	if !m.isRunning() {
+		t.Errorf("a report on the first attempt has given the second back: %+v", m.Run)
 	}
 }
 
 func TestWaitForAReportDoesNotBeginAnewWithEachHolder(t *testing.T) {
 	now := at("2027-01-01T00:00:00Z")
-	l := newTestLedger(t, Job{Schedule: "@hourly", Rerun: true}, now)
+	m := newTestStateMachine(t, Job{Schedule: "@hourly", Rerun: true}, now)
 	now = now.Add(time.Hour)
-	l.advance(now)
+	m.advance(now)
 
 	for _, wantAttempts := range []int{1, 1, 2} {
-		data, err := l.encode()
+		data, err := m.encode()
 		must(t, err)
-		l = newTestLedger(t, Job{Schedule: "@hourly", Rerun: true}, now)
-		l.state, err = decodeState(data)
+		m = newTestStateMachine(t, Job{Schedule: "@hourly", Rerun: true}, now)
+		m.state, err = decodeState(data)
 		must(t, err)
 
-		l.takeOver(now, true)
-		l.advance(now)
-		if l.Run.Attempts != wantAttempts {
-			t.Fatalf("at %v the run has had %d attempts, want %d", now, l.Run.Attempts, wantAttempts)
+		m.takeOver(now, true)
+		m.advance(now)
+		if m.Run.Attempts != wantAttempts {
+			t.Fatalf("at %v the run has had %d attempts, want %d", now, m.Run.Attempts, wantAttempts)
 		}
 		now = now.Add(reportWait / 2)
 	}
@@ -250,7 +250,7 @@ func TestWaitForAReportDoesNotBeginAnewWithEachHolder(t *testing.T) {
 
 func TestReportFitsIntoAMessage(t *testing.T) {
 	for _, cause := range []string{"", "exit status 1", strings.Repeat("語\n", 500)} {
-		sent := report{key: "ABCDEFGH", attempt: 1 << 30, end: attemptEnd{outcome: Interrupted, took: 100_000 * time.Hour, cause: cause}}
+		sent := attemptReport{key: "ABCDEFGH", attempt: 1 << 30, end: attemptEnd{outcome: Interrupted, took: 100_000 * time.Hour, cause: cause}}
 		must(t, highlander.ValidateMessage(sent.String()))
 		got, ok := parseReport(sent.String())
 		if len(cause) > 20 {
@@ -263,7 +263,7 @@ func TestReportFitsIntoAMessage(t *testing.T) {
 }
 
 func TestReportHasNoQueryOfAURL(t *testing.T) {
-	message := report{end: attemptEnd{outcome: Failed, cause: "https://shop/?key=s3cret"}}.String()
+	message := attemptReport{end: attemptEnd{outcome: Failed, cause: "https://shop/?key=s3cret"}}.String()
 	if !strings.HasSuffix(message, " https://shop/?xxxxx") {
 		t.Errorf("the message is %q", message)
 	}

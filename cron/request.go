@@ -58,82 +58,82 @@ func (s *state) replyTo(r request) (reply, bool) {
 }
 
 // handleRequest applies a request, unless that was done before, and reports whether it had an effect.
-func (l *ledger) handleRequest(now time.Time, r request) (applied bool) {
-	if _, done := l.replyTo(r); done {
+func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
+	if _, done := m.replyTo(r); done {
 		return false
 	}
 
 	switch r.action {
 	case actionTrigger:
-		applied = l.trigger(now)
+		applied = m.trigger(now)
 	case actionPause:
-		if !l.Paused || l.ByCrontab {
-			l.PausedAt = milliOf(now)
+		if !m.Paused || m.ByCrontab {
+			m.PausedAt = milliOf(now)
 		}
-		l.setPaused(now, true)
-		l.ByCrontab, applied = false, true
+		m.setPaused(now, true)
+		m.ByCrontab, applied = false, true
 	case actionResume:
-		if applied = !l.crontabPaused; applied {
-			if l.Paused {
-				l.ResumedAt = milliOf(now)
+		if applied = !m.crontabPaused; applied {
+			if m.Paused {
+				m.ResumedAt = milliOf(now)
 			}
-			l.setPaused(now, false)
+			m.setPaused(now, false)
 		}
 	case actionReset:
-		applied = l.reset(now)
+		applied = m.reset(now)
 	case actionStop: // the holder stops the attempts
-		applied = len(l.openRuns()) > 0 || l.inBackground > 0 || l.missQueuedTicks(now) || l.hasDaemons
-		l.endRetries()
+		applied = len(m.openRuns()) > 0 || m.inBackground > 0 || m.missQueuedTicks(now) || m.hasDaemons
+		m.endRetries()
 	default: // of a later release
 		return false
 	}
-	l.log.Info("job got a request", "action", r.action, "applied", applied)
-	l.Replies = slices.Insert(l.Replies[:min(len(l.Replies), maxReplies-1)], 0, reply{Key: r.key, Refused: !applied})
-	l.changed = true
+	m.log.Info("job got a request", "action", r.action, "applied", applied)
+	m.Replies = slices.Insert(m.Replies[:min(len(m.Replies), maxReplies-1)], 0, reply{Key: r.key, Refused: !applied})
+	m.changed = true
 	return applied
 }
 
 // trigger opens a run beside the schedule, if there is room for one. While the run waits in the queue, it
 // is stored like a run that was given back, which the holders of all releases start.
-func (l *ledger) trigger(now time.Time) bool {
+func (m *stateMachine) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if l.queueClient.isWaiting() && !l.mayBegin(now, now) { // the run that is queued will do the work
+	if m.queueClient.isWaiting() && !m.takeSlotIfNeeded(now, now) { // the run that is queued will do the work
 		return false
 	}
-	if !l.hasRoom() {
+	if !m.canOpenRun() {
 		run.Outcome = Skipped
-		l.record(run)
+		m.record(run)
 		return false
 	}
 
 	run.Outcome = Interrupted
-	l.openRun(&run)
-	l.RetryAt = milliOf(now)
-	l.prepareUnlessQueued(now)
+	m.openRun(&run)
+	m.RetryAt = milliOf(now)
+	m.prepareUnlessQueued(now)
 	return true
 }
 
-func (l *ledger) setPaused(now time.Time, paused bool) {
+func (m *stateMachine) setPaused(now time.Time, paused bool) {
 	if paused {
-		l.missQueuedTicks(now) // they were due before the pause
+		m.missQueuedTicks(now) // they were due before the pause
 	}
-	last := l.Last
-	if l.Paused && !paused { // no catch-up
-		if count, latest := ticksBetween(l.plan.schedule, l.Last, now); count > 0 {
-			l.count(countPaused, count)
+	last := m.Last
+	if m.Paused && !paused { // no catch-up
+		if count, latest := ticksBetween(m.plan.schedule, m.Last, now); count > 0 {
+			m.count(countPaused, count)
 			last = latest
 		}
 	}
-	l.Paused = paused
-	l.setLast(l.plan, last)
+	m.Paused = paused
+	m.setLast(m.plan, last)
 }
 
 // reset acknowledges the job's failures, and forgets a last tick that is in the future. It leaves any
 // other last tick alone, as that could repeat a tick.
-func (l *ledger) reset(now time.Time) bool {
-	wasAhead := isAhead(l.Last, now)
+func (m *stateMachine) reset(now time.Time) bool {
+	wasAhead := isAhead(m.Last, now)
 	if wasAhead {
-		l.setLast(l.plan, now)
+		m.setLast(m.plan, now)
 	}
-	return l.acknowledge(now) || wasAhead
+	return m.acknowledge(now) || wasAhead
 }

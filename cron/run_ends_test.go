@@ -129,7 +129,7 @@ func TestCertainFailureDoesNotWaitBehindAGuess(t *testing.T) {
 	q.add(runEnd{RunEnd: hooks.RunEnd{Tick: now.Add(time.Second), Error: "certain"}})
 
 	var got []string
-	q.passOn(now, func(end hooks.RunEnd) { got = append(got, end.Error) })
+	q.flush(now, func(end hooks.RunEnd) { got = append(got, end.Error) })
 	if want := []string{"guess", "certain"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -13,14 +13,14 @@ import (
 
 // service is a job as the child of its singleton. It outlives the job's leases on this node.
 type service struct {
-	cluster highlander.Cluster
-	courier *courier
-	latest  atomic.Pointer[plan] // a crontab may replace it
+	cluster      highlander.Cluster
+	reportSender *reportSender
+	latest       atomic.Pointer[plan] // a crontab may replace it
 
 	// Owned by the holder.
-	latestJob   *Job      // the cronline.Spec.Job of latest
-	unsaved     []report  // of the last holder on this node
-	attemptedIn time.Time // the start of the last lease during which an attempt has started
+	latestJob   *Job            // the cronline.Spec.Job of latest
+	unsaved     []attemptReport // of the last holder on this node
+	attemptedIn time.Time       // the start of the last lease during which an attempt has started
 }
 
 var _ hooks.Job = (*service)(nil)
@@ -28,14 +28,14 @@ var _ hooks.Job = (*service)(nil)
 // Serve serves the job during one lease. After an error it is called again, and loads what was saved.
 func (s *service) Serve(ctx context.Context, control hooks.Control) error {
 	h := s.newHolder(ctx, control)
-	s.courier.replace(parcel{}) // this holder applies the reports itself
+	s.reportSender.replace(unsavedReports{}) // this holder applies the reports itself
 	err := h.hold(ctx)
 
 	if h.attempted {
 		s.attemptedIn = h.lease.Since
 	}
 	s.unsaved = h.unsaved
-	s.courier.replace(parcel{token: h.lease.Token(), reports: h.unsaved})
+	s.reportSender.replace(unsavedReports{token: h.lease.Token(), reports: h.unsaved})
 	return err
 }
 
@@ -45,7 +45,7 @@ func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder 
 	line := lineOf(ctx)
 	p := s.planFor(line.Spec())
 	return &holder{
-		ledger: ledger{
+		stateMachine: stateMachine{
 			plan:               p,
 			node:               lease.Node,
 			log:                p.Logger.With("id", lease.ID, "node", lease.Node),

@@ -14,13 +14,13 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-func newTestLedger(t *testing.T, job Job, now time.Time) *ledger {
+func newTestStateMachine(t *testing.T, job Job, now time.Time) *stateMachine {
 	t.Helper()
 	job.ID = "job"
 	job.Run = func(context.Context) error { return nil }
 	p, err := newPlan(job)
 	must(t, err)
-	return &ledger{state: newState(p, now), plan: p, node: "a#1", queueClient: queueClient{queue: standalone{}}, log: slog.New(slog.DiscardHandler)}
+	return &stateMachine{state: newState(p, now), plan: p, node: "a#1", queueClient: queueClient{queue: standalone{}}, log: slog.New(slog.DiscardHandler)}
 }
 
 func TestTenResultsFitWithLongNamesAndErrors(t *testing.T) {
@@ -28,25 +28,25 @@ func TestTenResultsFitWithLongNamesAndErrors(t *testing.T) {
 		zone, err := LoadZone("America/Argentina/ComodRivadavia")
 		must(t, err)
 		now := at("2027-01-01T00:00:00Z")
-		l := newTestLedger(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Zone: zone, Retries: 1}, now)
-		l.node = strings.Repeat(filler, 255) + "#7"
+		m := newTestStateMachine(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Zone: zone, Retries: 1}, now)
+		m.node = strings.Repeat(filler, 255) + "#7"
 		for _, name := range []Outcome{Succeeded, Failed, TimedOut, Interrupted, Missed, Skipped, countPaused, countTriggered} {
-			l.count(string(name), 9_999_999_999)
+			m.count(string(name), 9_999_999_999)
 		}
 
 		for range 2 * MaxResults {
-			l.handleRequest(now, newRequest(actionTrigger))
+			m.handleRequest(now, newRequest(actionTrigger))
 			now = now.Add(1000 * time.Hour)
-			l.endOwnAttempt(now, *l.Run, attemptEnd{outcome: Failed, took: 1000 * time.Hour, cause: strings.Repeat(filler, 5000)})
-			l.Run.Late = l.Run.Millis
-			data, err := l.encode()
+			m.endOwnAttempt(now, *m.Run, attemptEnd{outcome: Failed, took: 1000 * time.Hour, cause: strings.Repeat(filler, 5000)})
+			m.Run.Late = m.Run.Millis
+			data, err := m.encode()
 			must(t, err)
 			must(t, highlander.ValidateCheckpoint(data))
-			l.state, err = decodeState(data)
+			m.state, err = decodeState(data)
 			must(t, err)
 		}
 
-		results := l.status().Results
+		results := m.status().Results
 		if len(results) != MaxResults || filler == "x" && results[0].Error == "" {
 			t.Errorf("with %q: %d results, the newest with the error %q", filler, len(results), results[0].Error)
 		}
@@ -75,12 +75,12 @@ func TestStoredStateIsReadAndUnknownDataKept(t *testing.T) {
 		t.Errorf("status %+v", status)
 	}
 
-	l := newTestLedger(t, Job{Schedule: "@hourly"}, tick)
-	l.state, err = decodeState([]byte(storedState))
+	m := newTestStateMachine(t, Job{Schedule: "@hourly"}, tick)
+	m.state, err = decodeState([]byte(storedState))
 	must(t, err)
-	l.advance(tick.Add(time.Hour))
-	l.endOwnAttempt(tick.Add(time.Hour), *l.Run, attemptEnd{outcome: Succeeded, took: 0, cause: ""})
-	data, err := l.encode()
+	m.advance(tick.Add(time.Hour))
+	m.endOwnAttempt(tick.Add(time.Hour), *m.Run, attemptEnd{outcome: Succeeded, took: 0, cause: ""})
+	data, err := m.encode()
 	must(t, err)
 	for _, kept := range []string{`"owner":{"team":"a"}`, `"vetoed":7`, `"rss":42`, `"succeeded":1`} {
 		if !strings.Contains(string(data), kept) {
@@ -118,16 +118,16 @@ func TestOtherCheckpointsAreNoJobs(t *testing.T) {
 	}
 }
 
-// Virtual time cannot be set, so the clock changes are tested on the ledger.
+// Virtual time cannot be set, so the clock changes are tested on the stateMachine.
 func TestNoTickRepeatsWhenTheClockIsSetBack(t *testing.T) {
 	start := at("2027-01-01T00:00:00Z")
-	l := newTestLedger(t, Job{Schedule: "@hourly"}, start)
+	m := newTestStateMachine(t, Job{Schedule: "@hourly"}, start)
 	var started []int
 	for _, hour := range []int{1, 2, 0, 1, 2, 3} {
 		now := start.Add(time.Duration(hour) * time.Hour)
-		if l.advance(now); l.isRunning() {
-			started = append(started, l.Run.Tick.time().Hour())
-			l.endOwnAttempt(now, *l.Run, attemptEnd{outcome: Succeeded, took: 0, cause: ""})
+		if m.advance(now); m.isRunning() {
+			started = append(started, m.Run.Tick.time().Hour())
+			m.endOwnAttempt(now, *m.Run, attemptEnd{outcome: Succeeded, took: 0, cause: ""})
 		}
 	}
 	if len(started) != 3 || started[2] != 3 {
@@ -137,35 +137,35 @@ func TestNoTickRepeatsWhenTheClockIsSetBack(t *testing.T) {
 
 func TestSlowSaveCountsAgainstMaxLate(t *testing.T) {
 	tick := at("2027-01-01T01:00:00Z")
-	l := newTestLedger(t, Job{Schedule: "@hourly", MaxLate: time.Second}, tick.Add(-time.Minute))
-	l.advance(tick)
-	if l.dropIfLate(tick.Add(time.Second)) || !l.dropIfLate(tick.Add(2*time.Second)) || l.status().Counts != (Counts{Missed: 1}) {
-		t.Errorf("status %+v", l.status())
+	m := newTestStateMachine(t, Job{Schedule: "@hourly", MaxLate: time.Second}, tick.Add(-time.Minute))
+	m.advance(tick)
+	if m.dropIfLate(tick.Add(time.Second)) || !m.dropIfLate(tick.Add(2*time.Second)) || m.status().Counts != (Counts{Missed: 1}) {
+		t.Errorf("status %+v", m.status())
 	}
 }
 
 func TestAllOverlappingRunsFit(t *testing.T) {
 	now := at("2027-01-01T00:00:00Z")
-	l := newTestLedger(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Overlap: true, Rerun: true}, now)
-	l.node = strings.Repeat("x", 255)
-	l.Origin = cronline.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43), NewID: "3fa81c07"}
-	l.Origin.Parts = strings.Repeat("x", 128)
-	l.LineKey = make([]byte, len(cronline.Key{}))
-	l.Origin.Source = cronline.Source{Line: 999_999, Command: strings.Repeat(`"`, cronline.MaxCommandLen)}
-	l.PausedAt, l.ResumedAt = milliOf(now), milliOf(now)
-	l.CrontabPausedAt, l.CrontabResumedAt = milliOf(now), milliOf(now)
+	m := newTestStateMachine(t, Job{Schedule: strings.Repeat("0,", 100) + "0 0 1 * *", Overlap: true, Rerun: true}, now)
+	m.node = strings.Repeat("x", 255)
+	m.Origin = cronline.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43), NewID: "3fa81c07"}
+	m.Origin.Parts = strings.Repeat("x", 128)
+	m.LineKey = make([]byte, len(cronline.Key{}))
+	m.Origin.Source = cronline.Source{Line: 999_999, Command: strings.Repeat(`"`, cronline.MaxCommandLen)}
+	m.PausedAt, m.ResumedAt = milliOf(now), milliOf(now)
+	m.CrontabPausedAt, m.CrontabResumedAt = milliOf(now), milliOf(now)
 	for _, name := range []Outcome{Succeeded, Failed, TimedOut, Interrupted, Missed, Skipped, countPaused, countTriggered} {
-		l.count(string(name), 9_999_999_999)
+		m.count(string(name), 9_999_999_999)
 	}
 	for range maxOverlap + MaxResults {
-		if l.handleRequest(now, newRequest(actionTrigger)) {
-			l.markStarted(now.Add(time.Hour))
+		if m.handleRequest(now, newRequest(actionTrigger)) {
+			m.markStarted(now.Add(time.Hour))
 		}
 	}
-	l.beginWait(now)
-	l.endRetries()
+	m.beginReportWait(now)
+	m.endRetries()
 
-	data, err := l.encode()
+	data, err := m.encode()
 	must(t, err)
 	status, err := DecodeStatus(data)
 	must(t, err)

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// closeTime is the name's ChildSpec.Shutdown. It is shorter than that of any command, so that
+	// nameShutdownTime is the name's ChildSpec.Shutdown. It is shorter than that of any command, so that
 	// an outage which the jobs survive does not end the name's lease.
-	closeTime = 400 * time.Millisecond
+	nameShutdownTime = 400 * time.Millisecond
 
-	// leaveTime is how long a planned stop may take in addition: the jobs save their last ticks,
+	// nameDrainTime is how long a planned stop may take in addition: the jobs save their last ticks,
 	// and then the name its roster.
-	leaveTime = 10 * time.Second
+	nameDrainTime = 10 * time.Second
 
 	// requestTimeout limits a round of retirements, and the last save.
 	requestTimeout = 5 * time.Second
@@ -33,7 +33,7 @@ const (
 )
 
 func (s *Set) wrapName() *highlander.Singleton {
-	spec := highlander.ChildSpec{ID: s.Name, Service: hooks.JobService{Job: nameService{s}}, Shutdown: closeTime}
+	spec := highlander.ChildSpec{ID: s.Name, Service: hooks.JobService{Job: nameService{s}}, Shutdown: nameShutdownTime}
 	options := []highlander.Option{highlander.WithLogger(s.Logger), highlander.WithBackoff(retry.MaxChildBackoff)}
 	return highlander.Wrap(s.cluster, spec, append(options, s.Options...)...)
 }
@@ -42,7 +42,7 @@ func (s *Set) wrapName() *highlander.Singleton {
 type nameService struct{ set *Set }
 
 // DrainTime implements [hooks.Job].
-func (nameService) DrainTime() time.Duration { return leaveTime }
+func (nameService) DrainTime() time.Duration { return nameDrainTime }
 
 // Serve serves the jobs during one lease of the name.
 func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
@@ -91,7 +91,7 @@ type nameHolder struct {
 	badDisk   diskErrors
 	messages  <-chan string
 
-	saved      roster               // as in the checkpoint
+	saved      joinedJobs           // as in the checkpoint
 	savedPause bool                 // as in the checkpoint
 	version    []Job                // the active one
 	jobs       []Job                // version, with the ids under which its lines are served now
@@ -113,7 +113,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if h.saved, err = decodeRoster(data); err != nil {
+	if h.saved, err = decodeJoinedJobs(data); err != nil {
 		return err
 	}
 	h.savedPause = cronline.IsPaused(data)
@@ -134,7 +134,7 @@ func (h *nameHolder) hold(ctx context.Context) error {
 			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isReadyToRename(job.ID) }) {
 				err, retireAt = h.activate(ctx), time.Now()
 			} else {
-				err = h.save(ctx, h.roster())
+				err = h.save(ctx, h.joinedJobs())
 			}
 		case message := <-h.messages:
 			err = h.handleMessage(ctx, message)
@@ -157,20 +157,20 @@ func (h *nameHolder) hold(ctx context.Context) error {
 // end stops all lines, and saves the jobs that have joined at the last moment. If that fails, they
 // join again under the next holder, which repeats no tick.
 func (h *nameHolder) end(cause error) {
-	r := h.roster()
-	maps.Copy(r, h.saved) // only an activation that goes on removes jobs
+	joined := h.joinedJobs()
+	maps.Copy(joined, h.saved) // only an activation that goes on removes jobs
 	h.group.end(cause)
 	h.set.monitor(h.set.version())
 	if h.lease.isHeld() {
 		ctx, cancel := context.WithTimeout(h.values, requestTimeout)
 		defer cancel()
-		_ = h.save(ctx, r)
+		_ = h.save(ctx, joined)
 	}
 }
 
 // activateLatest makes this node's latest version the active one.
 func (h *nameHolder) activateLatest(ctx context.Context) error {
-	drain(h.set.updated)
+	clearNotification(h.set.updated)
 	h.version = h.set.version()
 	if err := h.activate(ctx); err != nil {
 		return err
@@ -188,7 +188,7 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	defer h.queue.announce(nil, nil)
 
 	now := time.Now().Round(0)
-	before := h.roster()
+	before := h.joinedJobs()
 	maps.Copy(before, h.saved)
 
 	report, err := h.inspect(ctx)
@@ -200,11 +200,11 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		listed[id.ID] = true
 	}
 	// A job that an operator has forgotten joins again. One that the server has lost has to catch up.
-	goesOn := func(id string) bool { return h.saved.has(id) && (listed[id] || h.isLost(id)) }
+	isStillMember := func(id string) bool { return h.saved.has(id) && (listed[id] || h.isLost(id)) }
 
 	var jobs, joining []Job
 	for _, job := range h.version {
-		if goesOn(job.ID) || h.isOpen(job.ID) {
+		if isStillMember(job.ID) || h.isOpen(job.ID) {
 			h.open(job, nil)
 			jobs = append(jobs, job)
 		} else {
@@ -233,7 +233,7 @@ func (h *nameHolder) activate(ctx context.Context) error {
 		l.awaitReleaseIfIdle(ctx)
 	}
 	h.pauses = retry.Backoff{First: firstRetry, Max: retryInterval}
-	return h.admit(ctx, joining, formers, before, now)
+	return h.openJoiningJobs(ctx, joining, formers, before, now)
 }
 
 // aliasOf returns a job under the id of its predecessor, if that is certainly the same line and has
@@ -242,7 +242,7 @@ func (h *nameHolder) activate(ctx context.Context) error {
 // An id that the same edit gives to another line is not removed, so it is nobody's predecessor. Its
 // former line can then start beside its own run.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
-	if !former.recent || !former.isSameLine(job) || former.readyToRename {
+	if !former.inPreviousVersion || !former.isSameLine(job) || former.readyToRename {
 		return Job{}, false
 	}
 	if job.schedule.RunsAtTakeOver && !h.isOpen(former.ID) { // it runs at this take-over in any case
@@ -261,8 +261,8 @@ func (h *nameHolder) underFormerID(job Job, former *removedJob) Job {
 	return job
 }
 
-// admit opens the jobs that join. The lines that they replace must be closed.
-func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[string]*removedJob, before roster, now time.Time) error {
+// openJoiningJobs opens the jobs that join. The lines that they replace must be closed.
+func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers map[string]*removedJob, before joinedJobs, now time.Time) error {
 	report, err := h.inspect(ctx) // with their last ticks
 	if err != nil {
 		return err
@@ -270,7 +270,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 	removed := removedJobs(report, h.set.Name, h.jobs, before)
 	aliases := map[string]Job{} // by the new id
 	for i, job := range h.jobs {
-		if former := formers[job.ID].latestIn(removed); former != nil && (former.holdsUp(job) || former.hasLostRun(job)) {
+		if former := formers[job.ID].latestIn(removed); former != nil && (former.hasBlockingRun(job) || former.hasLostRun(job)) {
 			h.jobs[i] = h.underFormerID(job, former)
 			aliases[job.ID] = h.jobs[i]
 		}
@@ -278,7 +278,7 @@ func (h *nameHolder) admit(ctx context.Context, joining []Job, formers map[strin
 	h.set.monitor(h.jobs)
 
 	// Removed jobs leave the roster before others take their ticks, or a rollback would repeat those.
-	if err := h.save(ctx, h.roster()); err != nil {
+	if err := h.save(ctx, h.joinedJobs()); err != nil {
 		return err
 	}
 
@@ -313,27 +313,27 @@ func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	}
 }
 
-// roster returns the jobs of the active version that have joined it. A line that is served under its
+// joinedJobs returns the jobs of the active version that have joined it. A line that is served under its
 // former id has never left.
-func (h *nameHolder) roster() roster {
-	r := roster{}
+func (h *nameHolder) joinedJobs() joinedJobs {
+	joined := joinedJobs{}
 	for _, job := range h.jobs {
 		if l := h.lines[job.ID]; job.hasFormerID() || (l != nil && l.hasJoined()) {
-			r.add(job.ID)
+			joined.add(job.ID)
 		}
 	}
-	return r
+	return joined
 }
 
 // save saves a roster and the pause, if either has changed.
-func (h *nameHolder) save(ctx context.Context, r roster) error {
+func (h *nameHolder) save(ctx context.Context, joined joinedJobs) error {
 	paused := h.paused.Load()
-	if maps.Equal(r, h.saved) && paused == h.savedPause {
+	if maps.Equal(joined, h.saved) && paused == h.savedPause {
 		return nil
 	}
-	if err := h.state.Save(ctx, r.encode(paused)); err != nil {
+	if err := h.state.Save(ctx, joined.encode(paused)); err != nil {
 		return err
 	}
-	h.saved, h.savedPause = r, paused
+	h.saved, h.savedPause = joined, paused
 	return nil
 }

@@ -95,10 +95,10 @@ func TestPauseOfACrontabFailsIfItsHolderDoesNotAnswer(t *testing.T) {
 // Release 0.3 requires its header, and then whole keys.
 func TestStoredPauseIsRead(t *testing.T) {
 	const stored = "crontab 1\n\x00\x00\x00\x00\xba\x78\x16\xbf"
-	r, err := decodeRoster([]byte(stored))
+	r, err := decodeJoinedJobs([]byte(stored))
 	must(t, err)
 	if !cronline.IsPaused([]byte(stored)) || len(r) != 1 || string(r.encode(true)) != stored || cronline.IsPaused(r.encode(false)) {
-		t.Errorf("roster %v is stored as %q", r, r.encode(true))
+		t.Errorf("joined jobs %v is stored as %q", r, r.encode(true))
 	}
 }
 

@@ -172,7 +172,7 @@ func (g *group) announceRunsElsewhere(report highlander.Report) {
 
 		status, _ := cron.DecodeStatus(id.Checkpoint) // without a state it has no runs
 		var runs []cronline.AnnouncedRun
-		for _, run := range goingRuns(id, status) {
+		for _, run := range runsInProgress(id, status) {
 			if run.Node == id.Holder.Node { // otherwise its node has lost the job, which may rerun it
 				runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick, Started: run.Started})
 			}

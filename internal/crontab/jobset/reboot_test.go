@@ -120,7 +120,7 @@ func TestDaemonDoesNotKeepPlacementWaiting(t *testing.T) {
 
 func TestDaemonWaitsForTheLatestOfItsPredecessors(t *testing.T) {
 	third := daemons(t)("third").inSet("shop")
-	removed := []removedJob{{recent: false}, {recent: true}}
+	removed := []removedJob{{inPreviousVersion: false}, {inPreviousVersion: true}}
 	for i, id := range []string{"first", "second"} {
 		removed[i].ID, removed[i].kind = id, third.schedule.Kind
 	}
@@ -194,7 +194,7 @@ func TestRebootLineThatBecomesIdleDuringAReloadDoesNotRunAgain(t *testing.T) {
 func TestRebootLineThatHasJustBecomeIdleKeepsItsFormerID(t *testing.T) {
 	g, l := openLine(t, noLease{})
 	job := daemons(t)("daemon").inSet("shop")
-	former := &removedJob{IDStatus: highlander.IDStatus{ID: same.ID}, origin: job.origin, recent: true}
+	former := &removedJob{IDStatus: highlander.IDStatus{ID: same.ID}, origin: job.origin, inPreviousVersion: true}
 	h := &nameHolder{group: g, log: quiet}
 	l.open(h.underFormerID(job, former), nil)
 	l.Enter()

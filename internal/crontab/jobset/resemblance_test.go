@@ -49,7 +49,7 @@ func expectContinued(t *testing.T, stored func(*cronline.Origin), before, after 
 	var removed []removedJob
 	ids := map[string]string{}
 	for _, job := range before {
-		r := removedJob{origin: job.origin, recent: true, status: cron.Status{Schedule: job.Schedule, Paused: true}}
+		r := removedJob{origin: job.origin, inPreviousVersion: true, status: cron.Status{Schedule: job.Schedule, Paused: true}}
 		r.ID, ids[job.Definition] = job.ID, job.ID
 		stored(&r.origin)
 		removed = append(removed, r)

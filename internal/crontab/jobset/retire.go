@@ -26,14 +26,14 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 
 	// A job that was removed before its first save has no state that names its crontab.
 	kept := idsOf(h.jobs)
-	left := map[string]removedJob{}
+	remaining := map[string]removedJob{}
 	for _, id := range report.IDs {
 		if h.closed[id.ID] && !kept[id.ID] {
-			left[id.ID] = removedJob{}
+			remaining[id.ID] = removedJob{}
 		}
 	}
 	for _, r := range removedJobs(report, h.set.Name, h.jobs, nil) {
-		left[r.ID] = r
+		remaining[r.ID] = r
 	}
 
 	held := map[string]bool{}
@@ -51,12 +51,12 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 		}
 	}
 
-	maps.DeleteFunc(left, func(id string, last removedJob) bool {
+	maps.DeleteFunc(remaining, func(id string, last removedJob) bool {
 		_, awaitsSuccessor := h.successors[id]
 		return !held[id] && !awaitsSuccessor && h.forget(ctx, id, last)
 	})
-	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := left[id]; return !ok })
-	if len(left) > 0 {
+	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := remaining[id]; return !ok })
+	if len(remaining) > 0 {
 		return h.pauses.Next()
 	}
 	return reviewInterval

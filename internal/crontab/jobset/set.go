@@ -187,7 +187,7 @@ func (s *Set) serveUnnamed(ctx context.Context) {
 	defer g.end(nil)
 
 	for {
-		drain(s.updated)
+		clearNotification(s.updated)
 		jobs := s.version()
 		g.closeAllBut(jobs)
 		var singletons []*highlander.Singleton
@@ -217,8 +217,8 @@ func notify(c chan<- struct{}) {
 	}
 }
 
-// drain takes the element of such a channel, if there is one.
-func drain(c <-chan struct{}) {
+// clearNotification takes the element of such a channel, if there is one.
+func clearNotification(c <-chan struct{}) {
 	select {
 	case <-c:
 	default:

@@ -93,21 +93,21 @@ func (s *heldUpStore) Swap(ctx context.Context, records ...store.Record) error {
 	return s.Store.Swap(ctx, records...)
 }
 
-// If the holder died in between, a rollback would find the old line in the roster and repeat the tick.
-func TestEditedLineTakesNoTickUntilTheOldOneHasLeftTheRoster(t *testing.T) {
+// If the holder died in between, a rollback would find the old line among the joined jobs and repeat the tick.
+func TestEditedLineTakesNoTickUntilTheOldOneHasLeftTheJoinedJobs(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.ttl = store.DefaultTTL
-		roster := &heldUpStore{key: "checkpoint/shop"}
-		w.wrap = func(s store.Store) store.Store { roster.Store = s; return roster }
+		nameStore := &heldUpStore{key: "checkpoint/shop"}
+		w.wrap = func(s store.Store) store.Store { nameStore.Store = s; return nameStore }
 		a := w.serve("a", old)
 
 		w.until("59m59s")
-		roster.shut.Store(true)
+		nameStore.shut.Store(true)
 		a.reload(edited)
 		w.until("1h0m1s")
 		w.expectStarts("")
 
-		roster.shut.Store(false)
+		nameStore.shut.Store(false)
 		w.until("1h1m")
 		w.expectStarts("edited@01:00/a")
 	})

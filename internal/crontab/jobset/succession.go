@@ -23,8 +23,8 @@ type removedJob struct {
 	origin cronline.Origin
 	kind   cronline.Kind
 
-	recent        bool // the version before the active one had it
-	readyToRename bool // this holder has served its line under this id until now
+	inPreviousVersion bool // the version before the active one had it
+	readyToRename     bool // this holder has served its line under this id until now
 }
 
 // latestIn returns r as a later list has it, or nil. r may be nil.
@@ -40,7 +40,7 @@ func (r *removedJob) latestIn(later []removedJob) *removedJob {
 
 // removedJobs returns the jobs of a crontab in a report, except those that are kept. Other ids may
 // begin with its name, too.
-func removedJobs(report highlander.Report, name string, kept []Job, before roster) []removedJob {
+func removedJobs(report highlander.Report, name string, kept []Job, before joinedJobs) []removedJob {
 	var removed []removedJob
 	isKept := idsOf(kept)
 	for _, id := range report.IDs {
@@ -49,11 +49,11 @@ func removedJobs(report highlander.Report, name string, kept []Job, before roste
 		}
 		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil && status.Crontab == name {
 			removed = append(removed, removedJob{
-				IDStatus: id,
-				status:   status,
-				origin:   cronline.OriginOf(id.Checkpoint),
-				kind:     parseSchedule(status.Schedule, nil).Kind,
-				recent:   before.has(id.ID),
+				IDStatus:          id,
+				status:            status,
+				origin:            cronline.OriginOf(id.Checkpoint),
+				kind:              parseSchedule(status.Schedule, nil).Kind,
+				inPreviousVersion: before.has(id.ID),
 			})
 		}
 	}
@@ -74,7 +74,7 @@ func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 		for i := range removed {
 			if r := &removed[i]; r.isSameLine(job) || r.hasScheduleOf(job) {
 				shared, different := r.compare(job)
-				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.recent), -shared, different, r.origin.Source.Line}
+				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.inPreviousVersion), -shared, different, r.origin.Source.Line}
 				pairs = append(pairs, pair{job.ID, r, rank})
 			}
 		}
@@ -117,23 +117,23 @@ func (r removedJob) hasScheduleOf(job Job) bool {
 		return true
 	}
 	last, next := r.progress()
-	return r.recent && !next.IsZero() && job.schedule.Next(last).Equal(next)
+	return r.inPreviousVersion && !next.IsZero() && job.schedule.Next(last).Equal(next)
 }
 
-// holdsUp reports whether r has a run that its successor must not overlap. A daemon is stopped instead.
-func (r removedJob) holdsUp(successor Job) bool {
+// hasBlockingRun reports whether r has a run that its successor must not overlap. A daemon is stopped instead.
+func (r removedJob) hasBlockingRun(successor Job) bool {
 	waitsForRuns := !successor.Overlap && !successor.schedule.OpenEnded
-	return r.recent && waitsForRuns && len(goingRuns(r.IDStatus, r.status)) > 0
+	return r.inPreviousVersion && waitsForRuns && len(runsInProgress(r.IDStatus, r.status)) > 0
 }
 
 // hasLostRun reports whether r has lost its holder during a run, which only a holder of r can record.
 func (r removedJob) hasLostRun(successor Job) bool {
 	isAbandoned := r.Holder.Node == "" && len(unendedRuns(r.status)) > 0
-	return r.recent && isAbandoned && !successor.schedule.OpenEnded
+	return r.inPreviousVersion && isAbandoned && !successor.schedule.OpenEnded
 }
 
-// goingRuns returns the runs of a job that may still be going on the node that holds it.
-func goingRuns(id highlander.IDStatus, status cron.Status) []cron.Result {
+// runsInProgress returns the runs of a job that may still be going on the node that holds it.
+func runsInProgress(id highlander.IDStatus, status cron.Status) []cron.Result {
 	if id.Holder.Node == "" {
 		return nil
 	}
@@ -152,18 +152,18 @@ func unendedRuns(status cron.Status) []cron.Result {
 // joinOf returns where a job goes on that joins at now. Without a predecessor it does not catch up.
 func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Time) *cronline.Join {
 	if predecessor == nil {
-		return &cronline.Join{After: floorOf(job, now, removed, now)}
+		return &cronline.Join{After: skipStartedTicks(job, now, removed, now)}
 	}
 
 	last, next := predecessor.progress()
 	if predecessor.isSameLine(job) {
 		// The crontab has been without the line. If that was only for a moment, a holder has stopped
 		// in the middle of a change of id, which must not cost a tick.
-		if !predecessor.recent {
+		if !predecessor.inPreviousVersion {
 			if now.Sub(next) > reviewInterval {
 				last = now
 			}
-			last = floorOf(job, last, removed, now)
+			last = skipStartedTicks(job, last, removed, now)
 		}
 		join := predecessor.joinAfter(last)
 		join.Continues = predecessor.readyToRename
@@ -173,7 +173,7 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 		last = now
 	}
 
-	join := predecessor.joinAfter(floorOf(job, last, removed, now))
+	join := predecessor.joinAfter(skipStartedTicks(job, last, removed, now))
 	if !next.After(join.After) {
 		join.Missed = next
 	}
@@ -195,9 +195,9 @@ func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 	return join
 }
 
-// floorOf raises floor past the ticks that a removed job has started. The predecessor of a job is only
+// skipStartedTicks raises floor past the ticks that a removed job has started. The predecessor of a job is only
 // a guess, so any removed job may have been the same line, and its tick would run twice.
-func floorOf(job Job, floor time.Time, removed []removedJob, now time.Time) time.Time {
+func skipStartedTicks(job Job, floor time.Time, removed []removedJob, now time.Time) time.Time {
 	for _, r := range removed {
 		// This tick is later than now if the clock of this node is a little behind.
 		tick := r.lastStarted()

@@ -12,11 +12,11 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// roster is the checkpoint of a name: the jobs that belong to the active version, and whose saved
+// joinedJobs is the checkpoint of a name: the jobs that belong to the active version, and whose saved
 // progress is current. Any other job is new or has returned.
 //
 // It is stored as the sorted keys, after [cronline.Header] and any [cronline.PauseMark].
-type roster map[jobKey]struct{}
+type joinedJobs map[jobKey]struct{}
 
 // jobKey is the beginning of the SHA-256 sum of an id.
 type jobKey [4]byte
@@ -24,26 +24,26 @@ type jobKey [4]byte
 // MaxNamedJobs is how many jobs the checkpoint of a name has room for, rounded down.
 const MaxNamedJobs = (highlander.MaxCheckpointLen - len(cronline.Header+cronline.PauseMark)) / len(jobKey{}) / 100 * 100
 
-var errNotRoster = errors.New("the id has a checkpoint that is not a crontab's, or is of a newer release; use another id, or upgrade this node")
+var errNotCrontab = errors.New("the id has a checkpoint that is not a crontab's, or is of a newer release; use another id, or upgrade this node")
 
 func keyOf(id string) jobKey {
 	sum := sha256.Sum256([]byte(id))
 	return jobKey(sum[:])
 }
 
-func (r roster) add(id string) { r[keyOf(id)] = struct{}{} }
+func (j joinedJobs) add(id string) { j[keyOf(id)] = struct{}{} }
 
-func (r roster) has(id string) bool {
-	_, ok := r[keyOf(id)]
+func (j joinedJobs) has(id string) bool {
+	_, ok := j[keyOf(id)]
 	return ok
 }
 
-func (r roster) encode(paused bool) []byte {
+func (j joinedJobs) encode(paused bool) []byte {
 	data := []byte(cronline.Header)
 	if paused {
 		data = append(data, cronline.PauseMark...)
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(r), func(a, b jobKey) int { return bytes.Compare(a[:], b[:]) }) {
+	for _, key := range slices.SortedFunc(maps.Keys(j), func(a, b jobKey) int { return bytes.Compare(a[:], b[:]) }) {
 		data = append(data, key[:]...)
 	}
 	return data
@@ -53,21 +53,21 @@ func (r roster) encode(paused bool) []byte {
 func storedKeys(data []byte) (iter.Seq[[]byte], error) {
 	keys, ok := bytes.CutPrefix(data, []byte(cronline.Header))
 	if len(data) > 0 && !ok || len(keys)%len(jobKey{}) != 0 {
-		return nil, errNotRoster
+		return nil, errNotCrontab
 	}
 	return slices.Chunk(bytes.TrimPrefix(keys, []byte(cronline.PauseMark)), len(jobKey{})), nil
 }
 
-func decodeRoster(data []byte) (roster, error) {
+func decodeJoinedJobs(data []byte) (joinedJobs, error) {
 	keys, err := storedKeys(data)
 	if err != nil {
 		return nil, err
 	}
-	r := roster{}
+	j := joinedJobs{}
 	for key := range keys {
-		r[jobKey(key)] = struct{}{}
+		j[jobKey(key)] = struct{}{}
 	}
-	return r, nil
+	return j, nil
 }
 
 // IsCrontab reports whether a checkpoint is that of the name of a set.

@@ -8,7 +8,7 @@ import (
 )
 
 func TestLargestCrontabFitsItsCheckpoint(t *testing.T) {
-	r := roster{}
+	r := joinedJobs{}
 	for i := range MaxNamedJobs {
 		r.add(fmt.Sprint("job-", i))
 	}
@@ -16,10 +16,10 @@ func TestLargestCrontabFitsItsCheckpoint(t *testing.T) {
 }
 
 // The checkpoint of a name must stay readable.
-func TestStoredRosterIsRead(t *testing.T) {
-	r, err := decodeRoster([]byte("crontab 1\n\xba\x78\x16\xbf"))
+func TestStoredJoinedJobsAreRead(t *testing.T) {
+	r, err := decodeJoinedJobs([]byte("crontab 1\n\xba\x78\x16\xbf"))
 	must(t, err)
 	if !r.has("abc") || r.has("abd") {
-		t.Errorf("roster %v", r)
+		t.Errorf("joined jobs %v", r)
 	}
 }
