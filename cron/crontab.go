@@ -16,25 +16,26 @@ import (
 type Crontab struct {
 	Entries []Entry
 
-	// Warnings are about lines that may not do what their author expects. Each is one line that
-	// begins with "line N: ".
+	// Warnings describe lines that are valid, but may not do what their author expects. Each
+	// warning is one line of text that begins with "line N: ".
 	Warnings []string
 }
 
 // Entry is one job of a crontab.
 type Entry struct {
-	// ID comes from an "# id: NAME" comment above the line, or else from the command.
+	// ID comes from an "# id: NAME" comment above the line. Without that comment, it is derived
+	// from the command.
 	ID   string
-	Line int // from 1
+	Line int // the line number, counted from 1
 
 	Schedule string
-	Zone     *time.Location // CRON_TZ, or else the zone given to the parser
+	Zone     *time.Location // from CRON_TZ, or else the zone given to the parser
 
-	Command string   // for the shell
-	Input   string   // its standard input: what follows a % in the line
+	Command string   // the command line, to be run by a shell
+	Input   string   // the command's standard input: what follows a % in the line
 	Env     []string // the variables that are set above the line, as NAME=value
 
-	NamedID bool     // ID comes from a comment
+	NamedID bool     // ID comes from an "# id:" comment
 	User    string   // the user column of a system crontab, or ""
 	Flags   []string // the words of the "# highlander: --flag" comments above the line, unchecked
 }
@@ -51,11 +52,13 @@ func getenv(env []string, name string) string {
 	return ""
 }
 
-// ParseCrontab reads a user's crontab as cron does. zone applies until a CRON_TZ line; nil means
-// UTC. The error joins one error for each bad line, with its number, the field and the cause.
+// ParseCrontab reads a user's crontab as cron does. zone applies to the jobs above the first
+// CRON_TZ line; nil means UTC. The error joins one error for each bad line, with its number, the
+// field and the cause.
 //
-// A system crontab is refused, and a final & is removed from a command, so that its work ends with
-// its run. A caller that honors [Entry.User] and guards background processes uses [CrontabFile.Parse].
+// ParseCrontab refuses a system crontab, which has a user column. It also removes a final & from a
+// command, so that the command's work does not outlast its run. Use [CrontabFile.Parse] instead if
+// you run commands as [Entry.User] and supervise their background processes.
 func ParseCrontab(data []byte, zone *time.Location) (Crontab, error) {
 	tab, err := CrontabFile{Zone: zone}.Parse(data)
 	if err != nil {
@@ -77,28 +80,30 @@ func ParseCrontab(data []byte, zone *time.Location) (Crontab, error) {
 
 // CrontabFile says how to read a crontab that may have a user column.
 type CrontabFile struct {
-	// Zone applies until a CRON_TZ line; nil means UTC.
+	// Zone applies to the jobs above the first CRON_TZ line; nil means UTC.
 	Zone *time.Location
 
-	// System says whether the jobs have a user column. If it is nil, their text and Path decide, and
-	// a file that is ambiguous is refused.
+	// System says whether the jobs have a user column, as in /etc/crontab. If it is nil, Parse
+	// decides from the text of the jobs and from Path, and refuses a file that is ambiguous.
 	System *bool
 
-	// Path is the absolute path of the file, if it has one. Parse does not open it.
+	// Path is the absolute path of the file, or empty. Parse does not open it, and uses it only to
+	// recognize /etc/crontab and the files in /etc/cron.d.
 	Path string
 }
 
 // Parse reads a user's crontab or a system crontab. The result does not depend on the programs or
 // the users of this host.
 //
-// The error joins one error for each bad line, which begins with "line N: ". The Crontab then has
-// the other lines, for further checks; do not run them, as their ids may be wrong.
+// The error joins one error for each bad line, and each begins with "line N: ". The returned
+// Crontab then has the valid lines, so that the caller can check them further. Do not run those
+// lines, because their ids may differ from the ids in the corrected file.
 func (f CrontabFile) Parse(data []byte) (Crontab, error) {
 	zone := cmp.Or(f.Zone, time.UTC)
 	p := &crontabParser{defaultZone: zone, zone: zone, warned: map[string]bool{}, errors: map[int]error{}}
 	for i, line := range splitLines(data) {
 		p.line = i + 1
-		if strings.Contains(line, "\x00") { // the other lines of a binary file are of no interest
+		if strings.Contains(line, "\x00") { // the file is probably binary, so report only this error
 			return Crontab{}, errors.Join(fmt.Errorf("line %d: it has a NUL byte; a text file in UTF-8 is required", p.line))
 		}
 		p.fail(p.line, p.parseLine(line))
@@ -123,16 +128,17 @@ func (f CrontabFile) Parse(data []byte) (Crontab, error) {
 type crontabParser struct {
 	Crontab
 	defaultZone *time.Location
-	errors      map[int]error // by line
+	errors      map[int]error // by line number
 
 	line   int
 	zone   *time.Location
 	env    []string
-	next   annotations     // for the next entry
-	warned map[string]bool // by variable
+	next   annotations     // from the comments since the last entry
+	warned map[string]bool // the variables for which a warning has been given
 }
 
-// fail records err, which may be nil, unless the line already has an error.
+// fail records err as the error of a line. It does nothing if err is nil or the line already has an
+// error.
 func (p *crontabParser) fail(line int, err error) {
 	if err != nil && p.errors[line] == nil {
 		p.errors[line] = err
@@ -164,7 +170,8 @@ func (p *crontabParser) parseLine(line string) error {
 	return p.parseEntry(line)
 }
 
-// parseAssignment keeps the value out of errors and warnings, as it may be a secret.
+// parseAssignment sets a variable for the following entries. It keeps the value out of errors and
+// warnings, because the value may be a secret.
 func (p *crontabParser) parseAssignment(name, value string) error {
 	if err := checkHiddenJob(name, value); err != nil {
 		return err
@@ -193,11 +200,12 @@ func (p *crontabParser) parseAssignment(name, value string) error {
 	return nil
 }
 
-// afterValues matches the value of a variable, any further assignments, and captures the rest.
+// afterValues matches the value of a variable and any further assignments after it, and captures
+// the rest of the line.
 var afterValues = regexp.MustCompile(`^(?:"[^"]*"|'[^']*'|[^\s"']\S*)(?:\s+\w+=(?:"[^"]*"|'[^']*'|\S*))*\s+(.+)$`)
 
-// checkHiddenJob refuses a line such as "TZ=Asia/Tokyo 0 5 * * * ./report", whose job would become
-// part of the value.
+// checkHiddenJob refuses a line such as "TZ=Asia/Tokyo 0 5 * * * ./report". Cron would take the job
+// for a part of the variable's value, and never run it.
 func checkHiddenJob(name, value string) error {
 	m := afterValues.FindStringSubmatch(strings.ReplaceAll(value, "\u00a0", " "))
 	if m == nil {
@@ -209,7 +217,9 @@ func checkHiddenJob(name, value string) error {
 		return nil //nolint:nilerr // it is an ordinary value
 	case name == "TZ" || name == "CRON_TZ":
 		return fmt.Errorf("variable %s: a job follows its value; write CRON_TZ=ZONE on a line of its own, above the job", name)
-	case slices.ContainsFunc(words, isWildcard) || strings.Contains(command, "/"): // unlike a list of numbers, or prose
+	// A wildcard or a path tells a job from an ordinary value that happens to begin with five
+	// numbers.
+	case slices.ContainsFunc(words, isWildcard) || strings.Contains(command, "/"):
 		return fmt.Errorf("variable %.40s: a job follows its value; write the variable on a line of its own, or quote the whole value", name)
 	}
 	return nil
@@ -231,7 +241,8 @@ func (p *crontabParser) warningFor(name, value string) string {
 	return ""
 }
 
-// parseEntry leaves a user column in the command, as only the whole file shows whether it has one.
+// parseEntry parses the line of a job. A user column stays in Entry.Command for now, because only
+// the whole file shows whether there is such a column.
 func (p *crontabParser) parseEntry(line string) error {
 	above := p.next
 	p.next = annotations{}

@@ -12,7 +12,8 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// annotations are what comments say about the job below them.
+// annotations are the settings that "# id:" and "# highlander:" comments make for the next job in
+// the file.
 type annotations struct {
 	id        string
 	idWarning string
@@ -23,11 +24,13 @@ type annotations struct {
 var (
 	idComment = regexp.MustCompile(`^(?i:id)\s*:(.*)$`)
 
-	// flagsComment does not match prose. It matches the dashes that word processors make of "--", so
-	// that they are reported.
+	// flagsComment matches a comment such as "# highlander: --overlap". It requires a dash, so that
+	// it does not match prose. It also accepts the long dashes into which word processors turn
+	// "--", so that such a flag is reported as invalid instead of being ignored.
 	flagsComment = regexp.MustCompile(`^(?i:highlander)[\s\x{a0}]*:[\s\x{a0}]*((?:--?|[–—])[A-Za-z].*?)(?:\s#.*)?$`)
 
-	// almostFlags matches a comment that lacks the colon or the dashes.
+	// almostFlags matches a comment that is probably meant to set flags, but lacks the colon or the
+	// dashes.
 	almostFlags = regexp.MustCompile(`^(?i:highlander)(?:\s+--|\s*:\s*)(?:overlap|timeout|max-late|retries|rerun|raw-output)\b`)
 )
 
@@ -53,7 +56,8 @@ func (p *crontabParser) parseComment(text string) error {
 	return nil
 }
 
-// skipDisabledJob drops the annotations of a job that is commented out.
+// skipDisabledJob discards the pending id and flags if the comment is a job that has been commented
+// out, so that they do not apply to the next job.
 func (p *crontabParser) skipDisabledJob(comment string) {
 	if startsWithClassicSchedule(comment) {
 		p.next = annotations{}
@@ -63,14 +67,15 @@ func (p *crontabParser) skipDisabledJob(comment string) {
 		return
 	}
 
-	// Release 0.2 takes this line for prose and gives the id to the next job. Ids must not change.
+	// Release 0.2 does not recognize this comment as a job, and so gives the pending id to the next
+	// job. Keep the id and only warn, because all releases must derive the same ids.
 	p.next.flags = nil
 	if p.next.id != "" {
 		p.next.idWarning = fmt.Sprintf("this job has the id %q from above line %d; if that id belongs to the job that is commented out there, remove it", p.next.id, p.line)
 	}
 }
 
-// classicField matches a field without the extensions ?, L, W, # and 0/15.
+// classicField matches a field of a schedule that uses none of the extensions ?, L, W, # and 0/15.
 var classicField = func() *regexp.Regexp {
 	values := []string{`\d+`}
 	for _, name := range slices.Concat(monthField.names, weekdayField.names) {

@@ -9,11 +9,12 @@ import (
 	"strings"
 )
 
-// assignIDs gives each entry without an id one that does not depend on its place in the file: the
-// name of its program and a digest of its command. The digest also covers the schedule if entries
-// share a command, and the variables if they share that, too.
+// assignIDs derives an id for each entry that has no id comment. The id does not depend on the
+// entry's position in the file: it is the name of the program and a hash of the command. If several
+// entries have the same command, the hash also covers the schedule, and if they have the same
+// schedule too, it also covers the variables.
 //
-// Replicas of different releases must derive the same ids, or a job would run twice.
+// All releases must derive the same ids, because a job that had two ids would run twice.
 func (p *crontabParser) assignIDs() {
 	entries := p.Entries
 	alike := map[string]int{}
@@ -25,8 +26,8 @@ func (p *crontabParser) assignIDs() {
 		}
 	}
 
-	lines := map[string]int{}  // by id
-	copies := map[string]int{} // of entries that are the same in every respect
+	lines := map[string]int{}  // the line number of each id
+	copies := map[string]int{} // counts identical entries, to number their ids
 	for i := range entries {
 		e := &entries[i]
 		if e.ID == "" {
@@ -47,10 +48,12 @@ func (p *crontabParser) assignIDs() {
 	}
 }
 
-// candidateIDs returns the ids that e may get, from the least specific one on.
+// candidateIDs returns the three ids that e can get, from the least to the most specific.
 //
-// They cover the user column as if it were part of the command, so that they are the same however a
-// host or a release reads the line. Only a name that is always a user gives way to the program's.
+// The hashes include the user column as if it were part of the command, so that the ids are the
+// same whether or not a host or a release recognizes that column. For the same reason the id begins
+// with the user's name, unless that name is in certainUsers; it then begins with the program's
+// name.
 func candidateIDs(e Entry) []string {
 	text := finalAmpersand.ReplaceAllString(e.Command, "$1")
 	prefix := programName(text) + "-"
@@ -73,12 +76,15 @@ var (
 	plainName        = regexp.MustCompile(`^\w[\w.-]{0,39}$`)
 )
 
-// programName returns the name of the program that a command is about, or "job".
+// programName returns the name of the main program of a shell command, skipping preliminaries such
+// as cd and test. It returns "job" if it finds no suitable name.
 func programName(command string) string {
 	for _, part := range commandSeparator.Split(command, -1) {
 		word, _ := cutWord(strings.TrimSpace(part))
 		switch {
-		case strings.Contains(word, "="): // what follows may be the rest of a quoted secret
+		// After an assignment, the next word may be part of a quoted secret, which must not get
+		// into an id.
+		case strings.Contains(word, "="):
 			return "job"
 		case slices.Contains([]string{"", "cd", "test", "[", ".", "source"}, word):
 			continue

@@ -12,20 +12,22 @@ import (
 	"unicode/utf16"
 )
 
-// splitLines accepts the encodings and line ends of any editor.
+// splitLines splits a crontab into trimmed lines. It accepts UTF-8, UTF-16 with a byte order mark,
+// and the line ends of Unix, Windows and classic Mac OS.
 func splitLines(data []byte) []string {
 	text := string(data)
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		if len(data) >= 2 && order.Uint16(data) == 0xfeff {
 			units := make([]uint16, len(data)/2)
-			_ = binary.Read(bytes.NewReader(data), order, units) // data is long enough
+			_ = binary.Read(bytes.NewReader(data), order, units) // cannot fail, because units is sized to fit data
 			text = string(utf16.Decode(units))
 		}
 	}
 
 	lines := regexp.MustCompile(`\r*\n|\r`).Split(strings.TrimSuffix(text, "\x1a"), -1)
 	for i, line := range lines {
-		lines[i] = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff")) // files may have been concatenated
+		// Any line can begin with a byte order mark, because files may have been concatenated.
+		lines[i] = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
 	}
 	return lines
 }
@@ -47,9 +49,10 @@ var fieldLike = regexp.MustCompile(`^(?i:[*?0-9]|` + dayName + `|[,/-][*0-9]|[,-
 
 const dayName = `(sun|mon|tue|wed|thu|fri|sat)`
 
-// cutJob splits a line into the words of a valid schedule and the rest, which has a command.
+// cutJob splits a job's line into the words of its schedule and the rest of the line. It returns an
+// error if the schedule is invalid or no command follows it.
 func cutJob(line string) (words []string, rest string, err error) {
-	if len(line) > 1 && line[0] == '-' { // asks cronie not to log the job
+	if len(line) > 1 && line[0] == '-' { // in cronie, a leading - turns off the logging of the job
 		line = strings.TrimSpace(line[1:])
 	}
 	words, rest = cutWords(line, countFields(line))
@@ -111,7 +114,8 @@ func cutWord(text string) (word, rest string) {
 	return text[:end], strings.TrimLeftFunc(text[end:], unicode.IsSpace)
 }
 
-// cutInput splits a command at its first unescaped %. Further ones stand for line breaks.
+// cutInput splits text at its first unescaped % into the command and its standard input, as cron
+// does. Each further unescaped % becomes a line break in the input.
 func cutInput(text string) (command, input string, hasInput bool) {
 	var parts []string
 	var part []byte

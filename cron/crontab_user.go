@@ -9,23 +9,25 @@ import (
 	"strings"
 )
 
-// This file decides whether a crontab has a user column. All hosts must decide alike, so it goes by
-// fixed lists of names, and never by PATH or the user database. A change to a list changes how
-// existing files are read; one to certainUsers also changes their ids.
+// This file decides whether a crontab has a user column. All hosts must reach the same decision, so
+// it uses fixed lists of names, and never PATH or the user database. Changing a list changes how
+// existing crontabs are read. Changing certainUsers also changes the ids of their jobs.
 
 var (
 	certainUsers = strings.Fields("root www-data nobody daemon apache ubuntu ec2-user")
 
-	// serviceUsers are accounts. A program of such a name takes no command as its argument.
+	// serviceUsers are accounts of services and distributions. A program with such a name does not
+	// take a command as its argument, so before a command the name is certainly a user.
 	serviceUsers = strings.Fields("centos debian jenkins munin nagios pi postgres tomcat vagrant www wwwrun zabbix")
 
-	// likelyUsers are common accounts, but could be the names of someone's programs.
+	// likelyUsers are common names of accounts, but could also be the names of someone's programs.
 	likelyUsers = strings.Fields("admin app application deploy deployer django forge http user web webapp")
 
-	// usersAndPrograms are common as both.
+	// usersAndPrograms are common names of both accounts and programs.
 	usersAndPrograms = strings.Fields("backup git mail mysql nginx node sync")
 
-	// programs are common at the start of a command, and are not accounts. Versions are left out.
+	// programs are common first words of a command, and are not accounts. They are listed without
+	// version numbers: python also stands for python3.12.
 	programs = strings.Fields(`. : [ [[ { alias builtin case cd command declare echo eval exec exit export
 		false for function if kill let printf pwd read set source test time trap true type ulimit umask
 		unset until wait while
@@ -44,23 +46,26 @@ var (
 	userName   = regexp.MustCompile(`^\w[\w.@-]*\$?$`)
 	scriptName = regexp.MustCompile(`\.(sh|bash|py|php|pl|rb|js)$`)
 
-	// argument matches what can follow a program, but cannot begin a command.
+	// argument matches text that can follow a program's name but cannot begin a command, such as an
+	// option or a redirection.
 	argument = regexp.MustCompile(`^([-+<>|&;#]|\d+[<>]|\d+(\s|$)|\w+://)`)
 
-	// shellSyntax matches the start of a command that no program takes as its arguments.
+	// shellSyntax matches text that can begin a shell command but is no program's arguments, such
+	// as "cd /srv &&". The word before such text must be a user.
 	shellSyntax = regexp.MustCompile(`^(cd\s+\S+\s*(&&|;)|\[\[?\s+(!\s+)?(-[a-zA-Z]\s|["$])|if\s.*;\s*then\s|test\s+-[a-z]\s+/\S*\s+(&&|\|\||-a)\s|command\s+-v\s|\([^)])`)
 )
 
-// firstWord is what the word after a schedule seems to be.
+// firstWord says how likely it is that the word after a schedule is a user name. The comments at
+// its values give examples.
 type firstWord int
 
 const (
-	notUser         firstWord = iota // ./report, php artisan, report --all
-	probablyProgram                  // git pull
-	unknownWord                      // shop sweep
-	perhapsUser                      // shop /srv/sweep, deploy sweep
-	probablyUser                     // deploy /srv/sweep
-	certainlyUser                    // root sweep, shop cd /srv && ./sweep
+	notUser         firstWord = iota // e.g. "./report", "php artisan", "report --all"
+	probablyProgram                  // e.g. "git pull"
+	unknownWord                      // e.g. "shop sweep"
+	perhapsUser                      // e.g. "shop /srv/sweep", "deploy sweep"
+	probablyUser                     // e.g. "deploy /srv/sweep"
+	certainlyUser                    // e.g. "root sweep", "shop cd /srv && ./sweep"
 )
 
 func classifyFirstWord(text string) firstWord {
@@ -77,7 +82,8 @@ func classifyFirstWord(text string) firstWord {
 		return certainlyUser
 	}
 
-	// The exceptions are also common as subcommands, as in "shop exec" and "shop test".
+	// The listed words do not count as programs here, because they are also common as subcommands,
+	// as in "shop exec" and "shop test".
 	isProgram := isCommonProgram(second) && !slices.Contains([]string{"exec", "export", "test", "set", "service"}, second) || second == "node"
 	isCommand := isProgram || isPath
 
@@ -96,14 +102,15 @@ func classifyFirstWord(text string) firstWord {
 	return unknownWord
 }
 
-// classifyUserOrProgram classifies one of usersAndPrograms by the word that follows it.
+// classifyUserOrProgram classifies a name from usersAndPrograms by whether the next word is a known
+// program or a path.
 func classifyUserOrProgram(name string, beforeProgram, beforePath bool) firstWord {
 	switch {
 	case beforeProgram:
 		return probablyUser
 	case !beforePath || name == "node":
 		return probablyProgram
-	case name == "git" || name == "mysql" || name == "nginx": // their first argument is never a path
+	case name == "git" || name == "mysql" || name == "nginx": // as programs, these never take a path as their first argument
 		return probablyUser
 	}
 	return perhapsUser
@@ -113,7 +120,8 @@ func isCommonProgram(word string) bool {
 	return slices.Contains(programs, word) || slices.Contains(programs, strings.TrimRight(word, "0123456789.-"))
 }
 
-// hasUserColumn decides for the whole file, and records an error where it cannot.
+// hasUserColumn reports whether the file has a user column, judging by all of its entries. It
+// records an error for a line that is ambiguous or contradicts the others.
 func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
 	if f.System != nil {
 		return *f.System
@@ -133,7 +141,9 @@ func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
 		}
 		return true
 
-	case has(notUser): // containers often keep a user's crontab at a system path
+	// This comes before the test of the path, because containers often keep a crontab without a
+	// user column in /etc/cron.d.
+	case has(notUser):
 		return false
 
 	case isSystemPath(f.Path):
@@ -147,7 +157,8 @@ func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
 	return false
 }
 
-// isSystemPath also accepts such a path below another root, as in a package's source tree.
+// isSystemPath reports whether file is /etc/crontab or in /etc/cron.d. It also accepts those paths
+// below another directory, as in the source tree of a package.
 func isSystemPath(file string) bool {
 	return strings.HasSuffix(file, "/etc/crontab") || strings.HasSuffix(path.Dir(file), "/etc/cron.d")
 }
@@ -158,7 +169,9 @@ func (p *crontabParser) cutUserColumn() {
 		e := &p.Entries[i]
 		e.User, e.Command = cutWord(e.Command)
 		switch {
-		case !userName.MatchString(e.User): // not shown, as it may be a variable with a secret
+		// The error does not quote the word, because it may be an assignment that contains a
+		// secret.
+		case !userName.MatchString(e.User):
 			p.fail(e.Line, errors.New("user: a name such as www-data is required between the schedule and the command of a system crontab"))
 		case isMissing(e.Command):
 			p.fail(e.Line, fmt.Errorf("command: it is missing; write it after the user %.40q", e.User))

@@ -91,7 +91,7 @@ func parseInterval(text string, zone *time.Location) (Schedule, error) {
 type field struct {
 	name      string
 	low, high int
-	names     []string // of the values from low on
+	names     []string // the names of the values, beginning with low; nil if they have none
 }
 
 var (
@@ -106,7 +106,7 @@ var (
 	yearField = field{name: "year", low: 1970, high: 2099}
 )
 
-// parseCalendar reads five or seven fields.
+// parseCalendar parses a schedule of five or seven fields.
 func parseCalendar(words []string, zone *time.Location) (Schedule, error) {
 	if len(words) == 5 {
 		words = slices.Concat([]string{"0"}, words, []string{"*"})
@@ -142,12 +142,13 @@ func parseCalendar(words []string, zone *time.Location) (Schedule, error) {
 
 func isWildcard(word string) bool { return word[0] == '*' || word[0] == '?' }
 
-// isOpenStep reports whether word is like 0/15, which is another way to write */15.
+// isOpenStep reports whether word has a step but no range or list, such as 0/15, which is another
+// way to write */15.
 func isOpenStep(word string) bool {
 	return strings.Contains(word, "/") && !strings.ContainsAny(word, "-,")
 }
 
-// hasDate reports whether any date matches.
+// hasDate reports whether the schedule has any tick at all, which "0 0 30 2 *" has not.
 func (c *calendar) hasDate() bool {
 	first := time.Date(yearField.low, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 	return c.nextOnClock(first, endOfYears) < endOfYears
@@ -155,13 +156,14 @@ func (c *calendar) hasDate() bool {
 
 func (c *calendar) parseYear(item string) error {
 	years, err := yearField.parseItem(item)
-	if item != "*" && item != "?" { // these also match the years after 2099
+	if item != "*" && item != "?" { // a wildcard leaves c.years nil, so that years after 2099 match too
 		c.years = append(c.years, years...)
 	}
 	return err
 }
 
-// parseList passes each item of a list to parseItem.
+// parseList calls parseItem for each item of a comma-separated list, and adds the field's name to
+// an error.
 func (f field) parseList(text string, parseItem func(item string) error) error {
 	for item := range strings.SplitSeq(text, ",") {
 		if err := parseItem(item); err != nil {
@@ -171,7 +173,7 @@ func (f field) parseList(text string, parseItem func(item string) error) error {
 	return nil
 }
 
-// addTo returns a function that adds the values of an item to s.
+// addTo returns a function that parses one item of a list and adds its values to s.
 func (f field) addTo(s *set) func(item string) error {
 	return func(item string) error {
 		values, err := f.parseItem(item)
@@ -180,7 +182,8 @@ func (f field) addTo(s *set) func(item string) error {
 	}
 }
 
-// parseItem reads a value or a range, with an optional step.
+// parseItem parses a value or a range with an optional step, such as 5, 1-5 or */15, and returns
+// the values that it matches.
 func (f field) parseItem(item string) (values []int, err error) {
 	span, stepText, hasStep := strings.Cut(item, "/")
 	low, high, err := f.parseRange(span)
@@ -196,7 +199,9 @@ func (f field) parseItem(item string) (values []int, err error) {
 		}
 		if isOpenStep(item) {
 			high = f.high
-			if f.name == weekdayField.name { // Mon/2 ends with the week, and does not include Sunday
+			// A step without a range stops at Saturday, so that Mon/2 does not include Sunday as
+			// day 7.
+			if f.name == weekdayField.name {
 				low, high = low%7, 6
 			}
 		}
@@ -220,7 +225,7 @@ func (f field) parseRange(text string) (low, high int, err error) {
 		return 0, 0, err
 	}
 
-	if f.name == weekdayField.name && high == 0 && low > 0 { // as in Mon-Sun
+	if f.name == weekdayField.name && high == 0 && low > 0 { // Sunday at the end of a range, as in Mon-Sun, is day 7
 		high = 7
 	}
 	if low > high {

@@ -9,7 +9,8 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// Schedule says when a job is due. Parse returns one; so do the parsers of most cron libraries.
+// Schedule says when a job is due. [Parse] returns a Schedule, and the schedules of most cron
+// libraries implement it too.
 type Schedule interface {
 	// Next returns the first tick that is later than after, or the zero time if there is none.
 	// It must return the same result on every node.
@@ -47,7 +48,7 @@ func (interval) Kind() cronline.Kind { return cronline.Kind{IgnoresZone: true} }
 // floorTo rounds n down to a multiple of step.
 func floorTo(n, step int64) int64 { return n - (n%step+step)%step }
 
-// set has one bit for each value of a field.
+// set is a set of the values of one field of a schedule, with one bit for each value.
 type set uint64
 
 func (s set) has(value int) bool { return s&(1<<value) != 0 }
@@ -67,23 +68,28 @@ type calendar struct {
 
 	days     monthDays
 	weekdays weekdays
-	years    []int // nil: every year
+	years    []int // nil matches every year
 
-	bothDays  bool // a day field begins with *, so both must match
-	fixedTime bool // neither the minute nor the hour is like *, */15 or 0/15
+	// bothDays is true if a day has to match both days and weekdays. As in cron, that is so if one
+	// of the two fields begins with *; otherwise a match of either field is enough.
+	bothDays bool
+	// fixedTime is true if neither the minute nor the hour is like *, */15 or 0/15. It selects the
+	// behavior at daylight saving changes: see Next.
+	fixedTime bool
 	zone      *time.Location
 }
 
-// searchYears is longer than any gap between two ticks: 29 February may take 40 years to
-// fall on the same weekday again.
+// searchYears is how far Next searches. It is longer than any gap between two ticks: 29 February
+// can take 40 years to fall on the same weekday again.
 const searchYears = 50
 
 // endOfYears is later than any tick of a schedule that lists its years, in any zone.
 var endOfYears = time.Date(yearField.high+1, 1, 2, 0, 0, 0, 0, time.UTC).Unix()
 
-// Next goes through the periods in which the zone's offset is constant. At a clock change it does
-// what cron does: a schedule with a wildcard follows the clock, while a fixed time runs right after
-// a gap that it falls into, and only in the first pass of a repeated hour.
+// Next implements [Schedule]. It searches the periods in which the zone's UTC offset is constant,
+// one after the other. At a daylight saving change it behaves like cron. A schedule with a wildcard
+// in its minute or hour follows the local clock. A fixed time that the clock skips runs right after
+// the change, and a fixed time that the clock repeats runs only the first time.
 func (c *calendar) Next(after time.Time) time.Time {
 	limit := after.AddDate(searchYears, 0, 0).Unix()
 	if c.years != nil {
@@ -109,14 +115,16 @@ func (c *calendar) Next(after time.Time) time.Time {
 	return time.Time{}
 }
 
-// period returns the bounds of a span around at in which the zone's offset is constant. All
-// values are in seconds.
+// period returns the start and end of a span of time that contains at and in which the zone's UTC
+// offset is constant, and that offset. Times are Unix times, and the offset is in seconds.
 func (c *calendar) period(at, limit int64) (start, end, offset int64) {
 	first, next := time.Unix(at, 0).In(c.zone).ZoneBounds()
 	switch {
 	case next.IsZero():
 		end = limit
-	case next.Unix() <= at: // ZoneBounds ends a leap year one day early
+	// ZoneBounds can end a period one day early in a leap year, and then returns an end that is not
+	// after at. Advance by an hour instead.
+	case next.Unix() <= at:
 		end = at + 3600
 	default:
 		end = next.Unix()
@@ -129,8 +137,9 @@ func (c *calendar) offsetAt(at int64) int64 {
 	return int64(offset)
 }
 
-// nextOnClock returns the first matching clock reading from earliest on. If there is none before
-// limit, the result is at least limit. A reading is in seconds, as if the zone were UTC.
+// nextOnClock returns the first local time from earliest on that matches the schedule. If there is
+// none before limit, the result is at least limit. All three are local times, written as Unix times
+// as if the zone were UTC.
 func (c *calendar) nextOnClock(earliest, limit int64) int64 {
 	t := time.Unix(earliest, 0).UTC()
 	for t.Unix() < limit {
@@ -164,8 +173,8 @@ func (c *calendar) matchesDay(t time.Time) bool {
 	return c.days.match(d) || c.weekdays.match(d)
 }
 
-// nextTick calls s.Next, and takes a result that is not later than after for the end of the
-// schedule: a foreign Schedule must not make a tick repeat.
+// nextTick returns s.Next(after), or the zero time if that is not later than after. So a faulty
+// custom Schedule ends, instead of making a tick run twice.
 func nextTick(s Schedule, after time.Time) time.Time {
 	if next := s.Next(after).Round(0); next.After(after) {
 		return next
@@ -173,11 +182,12 @@ func nextTick(s Schedule, after time.Time) time.Time {
 	return time.Time{}
 }
 
-// maxCounted bounds the work of ticksBetween after a clock has jumped by years.
+// maxCounted is how many ticks ticksBetween counts one by one. It bounds the work after a clock has
+// jumped forward by years.
 const maxCounted = 1 << 20
 
-// ticksBetween returns how many ticks are later than after and not later than until, and the last
-// of them. Beyond maxCounted the count may be too low.
+// ticksBetween returns the number of ticks in the interval (after, until], and the last of those
+// ticks. If there are more than maxCounted, the number may be too low, but the last tick is exact.
 func ticksBetween(s Schedule, after, until time.Time) (count int64, last time.Time) {
 	if i, ok := s.(interval); ok {
 		first, latest := i.Next(after).Unix(), floorTo(until.Unix(), i.seconds)
@@ -197,7 +207,8 @@ func ticksBetween(s Schedule, after, until time.Time) (count int64, last time.Ti
 	return count, last
 }
 
-// skipAhead returns a time from after on that is shortly before the last tick up to until.
+// skipAhead returns a time shortly before the last tick in the interval (after, until], so that the
+// caller need not visit all earlier ticks. The result is never before after.
 func skipAhead(s Schedule, after, until time.Time) time.Time {
 	for back := time.Second; back > 0 && until.Add(-back).After(after); back *= 2 {
 		if from := until.Add(-back); isDue(nextTick(s, from), until) {

@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// date is what the two day fields need to know about a day.
+// date has the properties of a day that the fields "day of month" and "day of week" are matched
+// against.
 type date struct {
-	day, lastDay int // of the month
+	day, lastDay int // the day of the month, and the last day of that month
 	weekday      time.Weekday
 }
 
@@ -17,8 +18,8 @@ func dateOf(t time.Time) date {
 	return date{day: day, lastDay: time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day(), weekday: t.Weekday()}
 }
 
-// nearestTo returns the days of the month for which d is the nearest day from Monday to Friday
-// within that month.
+// nearestTo returns each day N of the month for which the item NW ("the weekday nearest to day N")
+// selects d. Only Monday to Friday are selected, and never a day of another month.
 func (d date) nearestTo() (days set) {
 	switch d.weekday {
 	case time.Saturday, time.Sunday:
@@ -41,12 +42,12 @@ func (d date) nearestTo() (days set) {
 	return days
 }
 
-// monthDays is the field for the day of the month.
+// monthDays is the parsed field "day of month".
 type monthDays struct {
 	days        set
-	beforeLast  set  // L is 0, and L-2 is 2
-	nearest     set  // 15W
-	nearestLast bool // LW
+	beforeLast  set  // days before the month's last day: L is 0, and L-2 is 2
+	nearest     set  // days whose nearest weekday matches: 15W is 15
+	nearestLast bool // LW: the last weekday of the month
 }
 
 func (m *monthDays) match(d date) bool {
@@ -77,11 +78,11 @@ func (m *monthDays) parseItem(item string) error {
 	return nil
 }
 
-// weekdays is the field for the day of the week. Its sets may have Sunday as 0 or as 7.
+// weekdays is the parsed field "day of week". In its sets, Sunday can be 0 or 7.
 type weekdays struct {
 	every set
-	last  set    // 5L
-	nth   [5]set // 1#2 is in nth[1]
+	last  set    // days that match only the last time in a month: 5L is 5
+	nth   [5]set // nth[i] has the days that match the (i+1)th time in a month: 1#2 is in nth[1]
 }
 
 func (w *weekdays) match(d date) bool {
