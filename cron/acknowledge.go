@@ -6,16 +6,21 @@ import (
 	"highlander/internal/hooks"
 )
 
-// An operator acknowledges failures with [Client.Reset]. The mark is part of each result, so it follows
-// the history to the next holder or to a new id, and never covers a later failure.
+// An operator acknowledges failures with [Client.Reset]. The acknowledgement is stored in each
+// affected result. So it moves with the results to the next holder or to a new id, and never
+// applies to a later failure.
 
-// IsFailing reports whether [Client.Reset] has something to acknowledge: a run that has not succeeded,
-// or a missed tick, since the last success or reset. A pause does not change that.
+// IsFailing reports whether a run has not succeeded, or a tick was missed, since the job's last
+// success or reset. [Client.Reset] acknowledges such failures. Pausing the job does not change the
+// answer.
 func (s Status) IsFailing() bool { return len(openFailures(s.Results)) > 0 }
 
-// openFailures returns the indexes of the failures that are neither acknowledged nor followed by a success.
+// openFailures returns the indexes of the failed runs and missed ticks in results that are neither
+// acknowledged nor followed by a successful run of a later tick.
 func openFailures(results []Result) (indexes []int) {
-	var succeeded time.Time // a tick; if runs overlap, a later tick may have failed before that run ended
+	// succeeded is the latest tick that has succeeded. Ticks are compared, and not positions in
+	// results, because overlapping runs can end out of order.
+	var succeeded time.Time
 	for i, r := range results {
 		isFailure := r.Outcome.IsFailure() || r.Outcome == Missed || r.Background == BackgroundStopped
 		switch {
@@ -29,7 +34,8 @@ func openFailures(results []Result) (indexes []int) {
 	return indexes
 }
 
-// acknowledge marks the open failures, and reports whether there were any.
+// acknowledge marks the results that openFailures finds as acknowledged, and reports whether there
+// were any.
 func (m *stateMachine) acknowledge(now time.Time) bool {
 	open := openFailures(m.status().Results)
 	if len(open) == 0 {
@@ -44,8 +50,9 @@ func (m *stateMachine) acknowledge(now time.Time) bool {
 	return true
 }
 
-// repeatAcknowledgement ends the id's series of failures, in case the last holder has saved an
-// acknowledgement and died before it could do that.
+// repeatAcknowledgement tells the singleton that the job's last failure is acknowledged, if the
+// state says so. The previous holder may have saved the acknowledgement, and died before it could
+// tell its own singleton.
 func (h *holder) repeatAcknowledgement() {
 	if run, _ := h.status().LastRun(); run.Acknowledged {
 		h.control.ReportRun(hooks.RunEnd{Acknowledges: true})

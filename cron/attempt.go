@@ -16,36 +16,41 @@ import (
 	"highlander/internal/hooks"
 )
 
-// attemptEnd is how one call of Job.Run has ended.
+// attemptEnd is the result of one attempt, that is, of one call of Job.Run.
 type attemptEnd struct {
 	outcome    Outcome
 	took       time.Duration
 	cause      string
-	byOperator bool // the cause is [cronline.ErrStopped]
+	byOperator bool // an operator stopped the attempt: see [cronline.ErrStopped]
 	background Background
-	detached   bool // Job.Run goes on for its daemons: see [cronline.Detach]
+	detached   bool // Job.Run continues, only to supervise daemons: see [cronline.Detach]
 	evidence   hooks.Evidence
 }
 
-// attempt is one call of Job.Run, as its holder sees it.
+// attempt is the holder's handle on one call of Job.Run, which runs in its own goroutine.
 type attempt struct {
-	run  entry // at the start; with the outcome of its command once it is in the background
+	// run is a copy of the entry that was saved when the attempt started. When only background
+	// processes are left, it also has the command's outcome.
+	run entry
+
 	stop context.CancelCauseFunc
 	slot cronline.Slot
 
-	finished chan struct{} // closed when Job.Run has returned, or has only daemons left
+	finished chan struct{} // closed when Job.Run has returned, or only supervises daemons
 	returned chan struct{} // closed when Job.Run has returned
 
-	// ends gets the result. If that has BackgroundRunning, the end of the background work follows.
+	// ends receives the result of the attempt. If the command has left background processes
+	// running, a second value follows when those processes have ended.
 	ends         chan attemptEnd
-	inBackground bool // the holder has received such a result
+	inBackground bool // the command has ended, and its background processes are running
 
-	readOutput  atomic.Pointer[func() string] // see [cronline.ShowOutput]
-	savedOutput runOutput                     // by saveOutput
-	outputDue   time.Time
+	readOutput  atomic.Pointer[func() string] // returns the latest output: see [cronline.ShowOutput]
+	savedOutput runOutput                     // the output that saveOutput saved last
+	outputDue   time.Time                     // the earliest time for the next saveOutput
 }
 
-// startAttempt calls Job.Run in a goroutine, which calls wake after each send to attempt.ends.
+// startAttempt calls Job.Run in a new goroutine. That goroutine calls wake after each result that
+// it sends to attempt.ends.
 func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, wake func()) *attempt {
 	ctx, stop := context.WithCancelCause(ctx)
 	a := &attempt{
@@ -59,7 +64,7 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 	}
 	go func() {
 		defer close(a.returned)
-		defer stop(nil) // ends goroutines that Run leaves behind
+		defer stop(nil) // cancels the context for any goroutines that Job.Run has left behind
 		call := cronline.Attempt{
 			Tick:      run.Tick.time().In(p.Zone),
 			OpenEnded: p.kind.OpenEnded,
@@ -77,7 +82,9 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 	return a
 }
 
-// runOnce calls Job.Run, and reports how it has ended.
+// runOnce calls Job.Run with the job's time-out, and passes the result to report, even after a
+// panic. It calls report twice if the command leaves background processes: when the command ends,
+// and when those processes end.
 func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(attemptEnd)) {
 	withoutTimeout := ctx
 	if p.Timeout > 0 {
@@ -121,8 +128,9 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 	err = p.Run(cronline.WithAttempt(ctx, call))
 }
 
-// outcomeOf returns the outcome of an attempt that returned err. If it was told to stop, nil does
-// not mean that its work is done.
+// outcomeOf returns the outcome of an attempt whose Job.Run returned err. stopped is the cause with
+// which the attempt's context was canceled, or nil. An attempt that was told to stop never
+// succeeds, because Job.Run may return nil without having finished its work.
 func (p *plan) outcomeOf(stopped, err error) (outcome Outcome, cause string) {
 	switch {
 	case stopped == ErrTimeout:
@@ -136,11 +144,12 @@ func (p *plan) outcomeOf(stopped, err error) (outcome Outcome, cause string) {
 	case errors.Is(err, ErrInterrupted):
 		return Interrupted, fmt.Sprint(err)
 	}
-	return Failed, fmt.Sprint(err) // unlike err.Error, it survives a nil pointer in err
+	return Failed, fmt.Sprint(err) // unlike err.Error, Sprint does not panic on a nil pointer in err
 }
 
-// startAttempt starts the attempt that has been saved. No other node will start it, so it starts
-// even during a shutdown.
+// startAttempt starts the attempt that has just been saved. It does so even during a shutdown,
+// because other nodes take a saved attempt for started. If the lease is lost or about to move, or
+// the runs have been told to stop, it leaves the attempt to the next holder instead.
 func (h *holder) startAttempt(ctx context.Context) error {
 	if !hooks.IsHeld(h.lease) || h.runCtx.Err() != nil {
 		return cmp.Or(h.leaveAttemptToNextHolder(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
@@ -161,8 +170,9 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	return nil
 }
 
-// pin keeps placement from moving the job or its crontab during a run, and reports false if it is
-// too late for that. A run that may never end is not pinned, or they could never move.
+// pin keeps placement from moving the job or its crontab to another node during a run. It reports
+// false if a move has been requested already. A run that may never end (@reboot) pins nothing,
+// because the job and its crontab could then never move.
 func (h *holder) pin() bool {
 	if h.plan.kind.OpenEnded {
 		return true
@@ -177,7 +187,8 @@ func (h *holder) pin() bool {
 	return true
 }
 
-// collectAttempts records what the attempts have sent. It does not block.
+// collectAttempts records the results that the attempts have sent, and unpins the job when no
+// attempt is left. It does not block.
 func (h *holder) collectAttempts() {
 	if len(h.attempts) == 0 {
 		return
@@ -189,7 +200,8 @@ func (h *holder) collectAttempts() {
 	}
 }
 
-// collect records what an attempt has sent, and reports whether it is over.
+// collect records the results that one attempt has sent, and reports whether the attempt has
+// finished, including its background processes.
 func (h *holder) collect(a *attempt) bool {
 	for len(a.ends) > 0 {
 		end := h.explainDrain(<-a.ends)
@@ -202,7 +214,9 @@ func (h *holder) collect(a *attempt) bool {
 		}
 
 		h.endOwnAttempt(wallClock(), a.run, end)
-		h.queueClient.returnSlot(a.slot) // background processes may never end
+		// Free the slot in the queue as soon as the command has ended, because its background
+		// processes may never end.
+		h.queueClient.returnSlot(a.slot)
 		if end.outcome.IsFailure() {
 			h.line.AttemptFailed()
 		}
@@ -214,8 +228,9 @@ func (h *holder) collect(a *attempt) bool {
 	return false
 }
 
-// explainDrain names the setting that would have given a run more time. The run itself gets the plain
-// cause, which programs compare with ==.
+// explainDrain adds a mention of --drain to the recorded cause if the attempt was stopped because
+// Job.Drain ran out. The cause in the run's context stays unchanged, because programs compare that
+// error with ==.
 func (h *holder) explainDrain(end attemptEnd) attemptEnd {
 	if cause := context.Cause(h.runCtx); h.drained.Load() && cause != nil && end.cause == cause.Error() {
 		end.cause += fmt.Sprintf("; the run outlasted --drain of %v", h.plan.Drain)

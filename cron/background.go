@@ -7,7 +7,8 @@ import (
 	"highlander/internal/hooks"
 )
 
-// endBackground records how the background processes of an attempt have ended.
+// endBackground records how the background processes that an attempt's command left behind have
+// ended: by themselves, or because they were stopped.
 func (m *stateMachine) endBackground(run entry, end attemptEnd) {
 	m.inBackground--
 	background := BackgroundEnded
@@ -28,8 +29,9 @@ func (m *stateMachine) endBackground(run entry, end attemptEnd) {
 	}
 }
 
-// noteStoppedBackground makes a run the last failure of its job, unless its command has failed already,
-// or its processes were meant to stop: at an operator's request, or together with the holder.
+// noteStoppedBackground reports a run as the job's last failure because its background processes
+// were stopped. It does nothing if the run's command has already failed, or if the stop was
+// intended: an operator asked for it, or an @reboot run ended with its holder.
 func (m *stateMachine) noteStoppedBackground(run entry, end attemptEnd) {
 	if run.Outcome.IsFailure() || end.byOperator || m.endsWithHolder() {
 		return
@@ -41,7 +43,8 @@ func (m *stateMachine) noteStoppedBackground(run entry, end attemptEnd) {
 	m.changed = true
 }
 
-// abandonBackground records that no background process has outlived the lease of an earlier holder.
+// abandonBackground marks the background processes of an earlier holder as stopped, because they
+// were stopped when that holder's lease ended.
 func (m *stateMachine) abandonBackground() {
 	for _, e := range m.entries() {
 		if e.Background == BackgroundRunning {
@@ -51,7 +54,7 @@ func (m *stateMachine) abandonBackground() {
 	}
 }
 
-// entries returns the open runs and the results.
+// entries returns pointers to all open runs and all results, so that the caller can change them.
 func (s *state) entries() []*entry {
 	all := s.openRuns()
 	for i := range s.Results {

@@ -15,30 +15,34 @@ import (
 )
 
 var (
-	// ErrRunning is matched by the error of Client.Trigger if a run is going.
+	// ErrRunning is matched by the error of [Client.Trigger] if a run is going or queued.
 	ErrRunning = errors.New("the last run is still going, or is queued")
 
 	// ErrNotRunning is matched by the error of [Client.Stop] if there is nothing to stop.
 	ErrNotRunning = errors.New("no run is going")
 
-	// ErrNotAhead is matched by the error of Client.Reset if there is nothing to reset.
+	// ErrNotAhead is matched by the error of [Client.Reset] if there is nothing to reset: the job
+	// is not failing, and its last tick is not in the future.
 	ErrNotAhead = errors.New("it has no failure to acknowledge, and its last tick is not in the future")
 )
 
-// Client reads and controls the jobs of a cluster, on whichever node they are.
+// Client reads and controls the jobs of a cluster, on whichever nodes they run.
 //
-// A request goes to the job's holder, and is sent again until its effect is saved; it takes effect
-// once. While the job has no holder the request waits, so give ctx a deadline. If ctx ends first,
-// the request may have taken effect or not. If the server denies this client the right to write, the
-// request fails at once, and the error matches [fs.ErrPermission].
+// Trigger, Stop, Pause, Resume and Reset send a request to the job's holder, and resend it until
+// the holder has saved its effect. The request takes effect once. While the job has no holder, the
+// methods wait, so give ctx a deadline. If ctx ends first, the request may or may not have taken
+// effect. If the server denies this client the right to write, the request fails at once, and the
+// error matches [fs.ErrPermission].
 type Client struct {
-	// Inspect and Send are the methods of highlander.Inspector and highlander.MessageSender.
+	// Inspect and Send are the client's access to the cluster. [NewClient] sets them to the methods
+	// of highlander.Inspector and highlander.MessageSender.
 	Inspect func(ctx context.Context) (highlander.Report, error)
 	Send    func(ctx context.Context, id, message string) error
 }
 
-// NewClient returns a client for the jobs of c. If c lacks one of the two interfaces, the methods
-// that need it return an error that matches errors.ErrUnsupported.
+// NewClient returns a client for the jobs of c. If c does not implement highlander.Inspector or
+// highlander.MessageSender, the methods that need the missing interface return an error that
+// matches errors.ErrUnsupported.
 func NewClient(c highlander.Cluster) *Client {
 	return &Client{
 		Inspect: func(ctx context.Context) (highlander.Report, error) {
@@ -70,15 +74,18 @@ func (c *Client) Status(ctx context.Context, id string) (Status, error) {
 	return s.status(), nil
 }
 
-// Trigger starts a run now, even if the job is paused, and does not wait for its end. If a tick would
-// be skipped now, the trigger is recorded as skipped, and the error matches [ErrRunning].
+// Trigger starts a run now, even if the job is paused, and does not wait for the run to end. If
+// other runs of the job prevent that, as they would make a tick be skipped, the error matches
+// [ErrRunning], and the trigger is recorded as skipped. If a run of the job is waiting in its
+// crontab's queue, the error is the same, and nothing is recorded.
 func (c *Client) Trigger(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionTrigger, ErrRunning)
 }
 
-// Stop tells all runs of a job to stop, and does not wait for their end. They are recorded as
-// interrupted, and are neither retried nor rerun. The next tick runs as usual. If no run is going
-// or waits for a retry, the error matches [ErrNotRunning].
+// Stop tells all runs of a job to stop, and does not wait for them to end. They are recorded as
+// interrupted, and are neither retried nor rerun. If the job has no run but a tick is queued, that
+// tick is recorded as missed. The next tick runs as usual. If no run is going, queued or waiting
+// for a retry, and no run has left processes behind, the error matches [ErrNotRunning].
 func (c *Client) Stop(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionStop, ErrNotRunning)
 }
@@ -90,19 +97,21 @@ func (c *Client) Pause(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionPause, nil)
 }
 
-// Resume ends a pause. The job does not catch up. Resuming a crontab leaves alone the jobs that were
-// paused by themselves. Resuming one job fails while its whole crontab is paused.
+// Resume ends a pause. The job does not catch up on the ticks of the pause. If id is the name of a
+// crontab, jobs that were paused individually stay paused. Resuming a single job fails while its
+// whole crontab is paused.
 func (c *Client) Resume(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionResume, errCrontabPaused)
 }
 
-// Reset acknowledges the failure of a job, and starts nothing: see [Status.IsFailing]. The results
-// keep the failure, but it is no longer reported as a problem. The next failure is reported again.
-// If id is the name of a crontab, each of its jobs that needs it is reset.
+// Reset acknowledges the failures of a job (see [Status.IsFailing]), and starts no run. The
+// failures stay in the results, but are no longer reported as a problem. The next failure is
+// reported again. If id is the name of a crontab, each of its jobs that needs a reset is reset.
 //
-// Reset also lets a job whose last tick is in the future go on from now: see [Status.IsAhead]. Ticks
-// up to that time may then start a second time. And it discards a checkpoint that is damaged or not
-// a job's. If there is nothing to reset, the error matches [ErrNotAhead].
+// If the job's last tick is in the future (see [Status.IsAhead]), Reset makes the job continue from
+// now. The ticks between now and that last tick may then start a second time. Reset also discards a
+// checkpoint that is damaged or not a job's. If there is nothing to reset, the error matches
+// [ErrNotAhead].
 func (c *Client) Reset(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionReset, ErrNotAhead)
 }
@@ -112,7 +121,8 @@ const (
 	resendInterval     = time.Second
 )
 
-// request sends a request until its effect is saved. It returns refusal if the holder did not apply it.
+// request sends an action to the holder of id until the holder has saved a reply. If the holder has
+// refused the action, the returned error wraps refusal; if refusal is nil, that is no error.
 func (c *Client) request(ctx context.Context, id string, a action, refusal error) error {
 	if err := c.deliver(ctx, id, newRequest(a), refusal); err != nil {
 		return fmt.Errorf("%s %q: %w", a, id, err)
@@ -139,7 +149,8 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 	err = sendUntil(ctx, send, errNoReply, func() (found bool) {
 		latest, err := c.find(ctx, id)
 		if err != nil {
-			// An id that has left its crontab is retired, with its replies, as soon as it has no run.
+			// The id of a job that was removed from its crontab is deleted, with its replies, as
+			// soon as its last run has ended. So for a stop, an unknown id means success.
 			return r.action == actionStop && errors.Is(err, highlander.ErrUnknownID)
 		}
 		target = latest
@@ -160,8 +171,9 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 	return refusal
 }
 
-// sendUntil sends a message again and again until isDone. If ctx ends first, the error has what
-// kept the message from being sent, or else unanswered.
+// sendUntil calls send once in each resendInterval until isDone returns true, or send fails
+// permanently. If ctx ends first, the returned error includes the error of the last send, or
+// unanswered if that send succeeded.
 func sendUntil(ctx context.Context, send func() error, unanswered error, isDone func() bool) error {
 	var sentAt time.Time
 	var obstacle error
@@ -189,8 +201,9 @@ var (
 	errCannotAcknowledge = errors.New("its holder is of release 0.4 or earlier, which cannot acknowledge a failure; upgrade that node")
 )
 
-// find returns the status of an id. A renamed line of a crontab is served under its former id until
-// it has no run, so that id stands in until the new one is in use.
+// find returns the status of an id. When an edit changes the id of a crontab line, the line is
+// served under its former id until it has no run. During that time, find returns the status of the
+// former id.
 func (c *Client) find(ctx context.Context, id string) (highlander.IDStatus, error) {
 	report, err := c.Inspect(ctx)
 	if err != nil {

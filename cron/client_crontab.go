@@ -18,10 +18,11 @@ var (
 	errNoCrontabReply = fmt.Errorf("%w; a holder of release 0.3 cannot pause or resume a whole crontab", errNoReply)
 )
 
-// maxConcurrentResets limits the load on the cluster, since each request polls for its reply.
+// maxConcurrentResets is how many jobs of a crontab are reset at once. It limits the load on the
+// cluster, because each request polls for its reply.
 const maxConcurrentResets = 8
 
-// deliverToCrontab applies an action to the crontab with a name.
+// deliverToCrontab applies an action to the whole crontab that has the given name.
 func (c *Client) deliverToCrontab(ctx context.Context, name string, a action) error {
 	switch a {
 	case actionPause, actionResume:
@@ -33,7 +34,8 @@ func (c *Client) deliverToCrontab(ctx context.Context, name string, a action) er
 	}
 }
 
-// resetCrontab resets each job of a crontab that is failing or ahead. It stops at the first error.
+// resetCrontab resets each job of a crontab that is failing, or whose last tick is in the future.
+// It stops after the first batch of jobs that has an error.
 func (c *Client) resetCrontab(ctx context.Context, name string) error {
 	report, err := c.Inspect(ctx)
 	if err != nil {
@@ -41,7 +43,7 @@ func (c *Client) resetCrontab(ctx context.Context, name string) error {
 	}
 	var ids []string
 	for _, id := range report.IDs {
-		job, _ := DecodeStatus(id.Checkpoint) // other ids have no crontab
+		job, _ := DecodeStatus(id.Checkpoint) // for an id that is no job, job.Crontab is empty
 		if job.Crontab == name && (job.IsFailing() || job.IsAhead(wallClock())) {
 			ids = append(ids, id.ID)
 		}
@@ -55,7 +57,8 @@ func (c *Client) resetCrontab(ctx context.Context, name string) error {
 		errs := make([]error, len(batch))
 		for i, id := range batch {
 			requests.Go(func() {
-				// A job that refuses has recovered meanwhile, which is no error.
+				// A job refuses the reset if it has recovered in the meantime, so a refusal is no
+				// error.
 				if err := c.deliver(ctx, id, newRequest(actionReset), nil); err != nil {
 					errs[i] = fmt.Errorf("job %q: %w", id, err)
 				}
@@ -69,7 +72,7 @@ func (c *Client) resetCrontab(ctx context.Context, name string) error {
 	return nil
 }
 
-// pauseCrontab pauses or resumes the crontab with a name.
+// pauseCrontab pauses or resumes a whole crontab, and waits until the change is saved.
 func (c *Client) pauseCrontab(ctx context.Context, name string, paused bool) error {
 	message := cronline.ResumeMessage
 	if paused {
@@ -82,8 +85,9 @@ func (c *Client) pauseCrontab(ctx context.Context, name string, paused bool) err
 	})
 }
 
-// hasSavedPause reports whether the holder of a crontab has saved its pause, or the end of that, for
-// the name and for the jobs. A job that still drains for an earlier holder starts no run anyway.
+// hasSavedPause reports whether the given value of paused is saved both in the checkpoint of the
+// crontab's name and in the states of its jobs. It ignores jobs whose leases belong to an earlier
+// holder of the crontab, because those only finish their runs and start no new run.
 func hasSavedPause(report highlander.Report, name string, paused bool) bool {
 	i := slices.IndexFunc(report.IDs, func(id highlander.IDStatus) bool { return id.ID == name })
 	if i < 0 || cronline.IsPaused(report.IDs[i].Checkpoint) != paused {

@@ -6,9 +6,9 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// daemons has the attempts that are over, and whose calls of Job.Run go on for the daemons that they
-// have left. Nothing of that is saved. Their contexts end with holder.runCtx, so after the runs have
-// drained.
+// daemons lists the attempts that have finished, but whose call of Job.Run continues in order to
+// supervise daemon processes that the command has started. The list is not saved. The daemons are
+// stopped when holder.runCtx is canceled, which is after the runs have drained.
 type daemons []*attempt
 
 func (d *daemons) add(a *attempt) { *d = append(slices.DeleteFunc(*d, (*attempt).hasReturned), a) }
@@ -25,7 +25,8 @@ func (d *daemons) stop() {
 	}
 }
 
-// wait returns when all daemons are gone. The lease must be kept until then.
+// wait blocks until all daemons have ended. The holder must keep the lease until then, or the next
+// holder could start a second copy of a daemon.
 func (d *daemons) wait() {
 	for _, a := range *d {
 		<-a.returned

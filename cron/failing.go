@@ -14,21 +14,23 @@ const (
 	// maxFailedTicks is how many ticks in a row may fail on one host before the job moves.
 	maxFailedTicks = 3
 
-	// lookupTimeout limits how long the question for another node holds up a tick.
+	// lookupTimeout limits how long the search for a standby may delay a tick.
 	lookupTimeout = 500 * time.Millisecond
 )
 
-// failureCount counts the ticks that have failed in a row on one host. It is part of the state, so that
-// a daily job gets away from a bad host although each deploy restarts its process.
+// failureCount counts the ticks that have failed in a row on one host. It is saved in the state,
+// because a count in memory would be reset by each deploy, and a daily job might then never leave a
+// bad host.
 type failureCount struct {
-	Host  string `json:"h"` // a digest
+	Host  string `json:"h"` // a hash of the host's name: see hostDigest
 	Ticks int    `json:"c"`
 }
 
 func hostDigest(node string) string { return digest(nodename.Host(safeerr.Line(node, maxNodeLen))) }
 
-// countFailure updates the count after an attempt. A tick counts from its first failure on, since its
-// retries may last until the next tick, which is to run elsewhere.
+// countFailure updates state.Failing after an attempt. A tick is counted at its first failed
+// attempt and not at its last, because the retries may continue until the next tick, and that tick
+// should already run on another host.
 func (m *stateMachine) countFailure(run *entry) {
 	switch {
 	case run.Outcome == Succeeded:
@@ -41,9 +43,9 @@ func (m *stateMachine) countFailure(run *entry) {
 	}
 }
 
-// heir returns the node that is to take over a job that keeps failing on this host, or "".
-// A holder that has made no attempt yet waits for a tick: an operator may have repaired the host,
-// and moved the job back to try it.
+// heir returns the standby that should take over because the job keeps failing on this host, or ""
+// if the job stays. A holder that has made no attempt yet keeps the job until a tick is due,
+// because an operator may have repaired the host and moved the job back to trigger a run there.
 func (h *holder) heir(ctx context.Context) string {
 	failsHere := h.Failing.Ticks >= maxFailedTicks && h.Failing.Host == hostDigest(h.node)
 	if ctx.Err() != nil || !failsHere || len(h.runsInProgress()) > 0 || len(h.attempts) > 0 || !h.attempted && !isDue(h.Next, wallClock()) {
@@ -59,10 +61,12 @@ func (h *holder) heir(ctx context.Context) string {
 	return holder.Next
 }
 
-// handOver returns the error that has the singleton give the job to its heir.
+// handOver saves the state, and returns the error that makes the singleton hand the job over to the
+// standby heir.
 //
-// The count stays until a tick has run elsewhere, as a deploy may bring the job back before that. An
-// heir on this host may be another build, and gets one tick.
+// The count of failed ticks is not reset, because a deploy may bring the job back to this host
+// before a tick has run elsewhere. If heir is on the same host, the count is lowered to allow it
+// one tick, because it may run a corrected build.
 func (h *holder) handOver(ctx context.Context, heir string) error {
 	failed := h.Failing.Ticks
 	if hostDigest(heir) == h.Failing.Host {
@@ -75,7 +79,9 @@ func (h *holder) handOver(ctx context.Context, heir string) error {
 
 	now := wallClock()
 	until := now
-	for range maxFailedTicks + 1 { // the last of their runs has time to end
+	// This node is chosen last until other hosts have had maxFailedTicks ticks. One more tick gives
+	// the last of those runs time to end.
+	for range maxFailedTicks + 1 {
 		if next := nextTick(h.plan.schedule, until); !next.IsZero() {
 			until = next
 		}

@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// clockCheckInterval is the longest sleep. Timers notice neither a change of the clock nor
-	// the time for which the machine was suspended.
+	// clockCheckInterval is the longest time for which a holder sleeps before it reads the clock
+	// again, because timers notice neither a change of the clock nor a suspension of the machine.
 	clockCheckInterval = 10 * time.Second
 
-	// lastSaveTimeout is how long a holder that is stopping waits for a save.
+	// lastSaveTimeout is how long a holder that is stopping waits for the cluster to confirm a
+	// save.
 	lastSaveTimeout = 5 * time.Second
 
 	// returnMargin is how long before its lease expires a holder has to return, so that
@@ -28,7 +29,9 @@ const (
 	returnMargin = hooks.ExitMargin + 100*time.Millisecond
 )
 
-// holder serves a job during one lease. The goroutine of hold owns all fields.
+// holder serves a job during one lease. It does the I/O for the stateMachine: it loads and saves
+// the state, sleeps until the next tick, and starts attempts. Its fields belong to the goroutine
+// that calls hold, unless their comments say otherwise.
 type holder struct {
 	stateMachine
 	cluster highlander.Cluster
@@ -36,22 +39,23 @@ type holder struct {
 	control hooks.Control
 	line    cronline.Line[Job]
 	planFor func(cronline.Spec[Job]) *plan
-	latest  *atomic.Pointer[plan] // the last result of planFor, for the goroutine of drain
+	latest  *atomic.Pointer[plan] // the last result of planFor; the goroutine of drain reads it
 
-	runCtx        context.Context // ends when the runs have to stop
-	drained       atomic.Bool     // runCtx ends because Job.Drain is up; the goroutine of drain sets it
-	attempts      []*attempt      // the calls of Job.Run that are not over
+	runCtx        context.Context // canceled when the runs have to stop
+	drained       atomic.Bool     // Job.Drain has run out; set by the goroutine of drain
+	attempts      []*attempt      // the calls of Job.Run that have not finished
 	daemons       daemons
-	attemptEnded  chan struct{}  // has an element after a send to an attempt.ends
-	takesTicks    bool           // as of the last step
-	attempted     bool           // during this lease
-	checkedAt     time.Time      // the last eligibility check for the attempt that waits in the queue
-	joined        *cronline.Join // the last one that was applied
-	savedEnds     endQueue
-	reportedAhead bool
+	attemptEnded  chan struct{}  // signaled whenever an attempt has sent a result
+	takesTicks    bool           // in the last step, this holder was allowed to take ticks
+	attempted     bool           // an attempt has started during this lease
+	checkedAt     time.Time      // when the job, while queued, last checked the node's eligibility
+	joined        *cronline.Join // the crontab's last Join that was applied to the state
+	savedEnds     endQueue       // saved results that wait to be passed to control.ReportRun
+	reportedAhead bool           // reportClock has logged that the last tick is in the future
 }
 
-// hold returns when ctx has ended or the job cannot go on here, and no run or daemon is left.
+// hold serves the job until ctx ends or the job cannot continue on this node. It returns only when
+// all runs and daemons have ended, because the lease is released afterwards.
 func (h *holder) hold(ctx context.Context) error {
 	var draining sync.WaitGroup
 	defer draining.Wait()
@@ -63,15 +67,17 @@ func (h *holder) hold(ctx context.Context) error {
 	defer func() {
 		if hooks.IsHeld(h.lease) {
 			stopRun(highlander.ErrShutdown)
-		} else { // a save can fail for that before ctx ends
+		} else { // a save can notice the lost lease before ctx is canceled
 			stopRun(highlander.ErrLeaseLost)
 		}
-		for len(h.attempts) > 0 { // for the reports
+		// Collect the remaining results, so that they can be sent to the next holder.
+		for len(h.attempts) > 0 {
 			<-h.attemptEnded
 			h.collectAttempts()
 		}
 		h.queueClient.releaseSlots()
-		for _, end := range h.savedEnds { // the next holder knows nothing of them
+		// Pass on the results that are still held back, because the next holder will not do so.
+		for _, end := range h.savedEnds {
 			h.control.ReportRun(end.RunEnd)
 		}
 		h.daemons.wait()
@@ -82,7 +88,8 @@ func (h *holder) hold(ctx context.Context) error {
 		err = h.serve(ctx)
 	}
 	if errors.As(err, new(hooks.IneligibleError)) && len(h.attempts) > 0 {
-		leave(highlander.ErrMoved) // the earlier runs get their time to drain
+		// This node has become ineligible. As in a move, the runs get Job.Drain to finish.
+		leave(highlander.ErrMoved)
 		return cmp.Or(h.serve(ctx), err)
 	}
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, cause) {
@@ -91,8 +98,9 @@ func (h *holder) hold(ctx context.Context) error {
 	return err
 }
 
-// drain returns when a run has to stop, and why. It has its own goroutine, since that of the
-// holder may be waiting for a save.
+// drain blocks until the runs have to stop, and returns the cause. After a shutdown or a move, that
+// is Job.Drain after ctx has ended; after any other cause, it is at once. drain needs its own
+// goroutine, because the holder's goroutine may be blocked in a save.
 func (h *holder) drain(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -100,7 +108,8 @@ func (h *holder) drain(ctx context.Context) error {
 		return nil
 	}
 	cause := context.Cause(ctx)
-	if cause != highlander.ErrShutdown && cause != highlander.ErrMoved { // errors.Is would match every cause
+	// Compare with ==, because the other causes of a stop also match ErrShutdown under errors.Is.
+	if cause != highlander.ErrShutdown && cause != highlander.ErrMoved {
 		return cause
 	}
 
@@ -114,6 +123,9 @@ func (h *holder) drain(ctx context.Context) error {
 	return cause
 }
 
+// load reads the job's state from the checkpoint and takes it over, or creates the state if there
+// is no checkpoint. If the checkpoint is damaged or not a job's, load waits for an operator's
+// reset.
 func (h *holder) load(ctx context.Context) error {
 	data, err := h.control.State.Load(ctx)
 	if err != nil {
@@ -122,7 +134,9 @@ func (h *holder) load(ctx context.Context) error {
 	if len(data) == 0 {
 		h.state = newState(h.plan, wallClock())
 		h.changed = true
-		if join := h.line.Spec().Join; join != nil { // an edited line takes ticks from before its first deploy
+		// An edited crontab line has a new id and so no state, but it continues after the last tick
+		// of its former id.
+		if join := h.line.Spec().Join; join != nil {
 			h.setLast(h.plan, join.After)
 		}
 		return nil
@@ -130,7 +144,7 @@ func (h *holder) load(ctx context.Context) error {
 
 	h.state, err = decodeState(data)
 	switch {
-	case errors.Is(err, errNewerFormat): // another node may be able to read it
+	case errors.Is(err, errNewerFormat): // a node with a newer release can serve the job
 		return err
 	case err != nil:
 		h.log.Error("job does not run: its id has a checkpoint that it cannot read; use another id, or discard the checkpoint with highlander cron reset", "error", err)
@@ -142,17 +156,20 @@ func (h *holder) load(ctx context.Context) error {
 	h.followLine(wallClock())
 	h.repeatAcknowledgement()
 
-	// A job that was forgotten owes no ticks from before its return, unless its crontab says so.
+	// If the id was forgotten (highlander forget) and is now served again, do not catch up on the
+	// ticks in between. If the job's crontab has supplied a starting point, that applies instead.
 	if returns := h.control.WasForgotten && h.Last.Before(h.lease.Since); returns && h.joined == nil {
 		h.join(&cronline.Join{After: h.lease.Since})
 	}
 
-	// Where leases do not expire, the last holder has died or is out of reach for an unknown time.
+	// Wait for the previous holder to report on its runs only in a cluster whose leases expire. In
+	// other clusters, the previous holder has died or is unreachable for an unknown time.
 	h.takeOver(wallClock(), !h.lease.Expires().IsZero())
 	return nil
 }
 
-// awaitReset replaces a foreign or damaged checkpoint when an operator asks for that.
+// awaitReset waits for an operator's reset request, and then replaces the unreadable state with a
+// new state.
 func (h *holder) awaitReset(ctx context.Context) error {
 	for {
 		select {
@@ -169,9 +186,12 @@ func (h *holder) awaitReset(ctx context.Context) error {
 	}
 }
 
-// serve returns when ctx has ended and the last result is saved.
+// serve is the holder's main loop. Unless it fails, it returns when ctx has ended and the result of
+// the last attempt is saved.
 func (h *holder) serve(ctx context.Context) error {
-	defer func() { h.line.Announce(h.nextRunToAnnounce(wallClock()), false) }() // its runs end with this holder
+	// At the end, announce only the next tick to the crontab's queue, because the runs in progress
+	// end with this holder.
+	defer func() { h.line.Announce(h.nextRunToAnnounce(wallClock()), false) }()
 	for message := ""; ; message = h.wait(ctx) {
 		err := h.step(ctx, message)
 		h.line.Announce(h.runsToAnnounce(wallClock()), h.isWaiting())
@@ -189,10 +209,12 @@ func (h *holder) serve(ctx context.Context) error {
 	}
 }
 
-// errAskedToMove says that a move has come before an attempt, and is about to end the holder's context.
+// errAskedToMove says that an attempt was not started because the job or its crontab has been asked
+// to move to another node. The holder's context is about to be canceled.
 var errAskedToMove = errors.New("asked to move")
 
-// step deals with a message, if any, and with what is due, and saves the result.
+// step is one pass of the main loop. It applies the message, if there is one, handles the ticks and
+// retries that are due, and saves the state. If that has prepared an attempt, step then starts it.
 func (h *holder) step(ctx context.Context, message string) error {
 	if h.takesTicks = ctx.Err() == nil && h.line.Enter(); h.takesTicks {
 		defer func() { h.line.Leave(len(h.openRuns())+len(h.attempts) == 0 && !h.changed) }()
@@ -217,6 +239,8 @@ func (h *holder) step(ctx context.Context, message string) error {
 		if err := h.save(ctx); err != nil || !h.hasPreparedAttempt() {
 			return err
 		}
+		// The save may have taken so long that the attempt must not start now. The time spent on
+		// the eligibility check does not count as lateness.
 		if now := wallClock().Add(-checkTime); !h.dropIfLate(now) && !h.requeueIfLate(now) {
 			return h.startAttempt(ctx)
 		}
@@ -224,13 +248,14 @@ func (h *holder) step(ctx context.Context, message string) error {
 	}
 }
 
-// mayAdvance reports whether this holder deals with the ticks. One that is stopping leaves them to
-// the next one, except those that it skips. A job that has left its crontab has none.
+// mayAdvance reports whether this holder may handle the ticks that are due. A holder that is
+// stopping leaves them to the next holder, unless they have to be recorded as skipped because its
+// own run is still in progress. A job that was removed from its crontab takes no ticks.
 func (h *holder) mayAdvance(ctx context.Context) bool {
 	return h.takesTicks || ctx.Err() != nil && h.isRunning() && !h.awaitsReport() && !h.plan.Overlap
 }
 
-// isWaiting reports whether this holder waits in the queue of its crontab.
+// isWaiting reports whether the job is waiting in its crontab's queue to start a run.
 func (h *holder) isWaiting() bool { return h.takesTicks && h.queueClient.isWaiting() }
 
 func (h *holder) advanceNow(ctx context.Context) {
@@ -241,12 +266,14 @@ func (h *holder) advanceNow(ctx context.Context) {
 	}
 }
 
-// answer applies a request, or leaves it to the next holder, to which it will be sent again.
+// answer applies an operator's request, or ignores it if this holder cannot serve it now. Ignoring
+// is safe, because the client repeats a request until some holder has saved a reply.
 func (h *holder) answer(ctx context.Context, r request) {
 	if !h.mayAdvance(ctx) && (len(h.attempts) == 0 || r.action == actionTrigger) {
 		return
 	}
-	if r.action == actionStop && h.hasPreparedAttempt() { // the operator means an earlier run, and asks again
+	if r.action == actionStop && h.hasPreparedAttempt() {
+		// The request cannot mean the attempt that has not started yet. The client will repeat it.
 		return
 	}
 
@@ -259,11 +286,12 @@ func (h *holder) answer(ctx context.Context, r request) {
 	}
 }
 
-// checkEligibility runs the check before an attempt is saved, so that a node that dies meanwhile
-// loses no tick. It returns how long that took, which does not make the tick too late.
+// checkEligibility runs the node's eligibility check (--only-if) if an attempt is prepared or
+// queued, and returns how long the check took. The check comes before the attempt is saved, so that
+// a node that dies during the check loses no tick.
 //
-// Jobs that wait in the queue check meanwhile, all at once. Otherwise a slow check would be repeated
-// for every few runs of a burst.
+// A queued job checks while it waits, and the result is valid for clockCheckInterval. So all queued
+// jobs check concurrently, and a slow check does not delay each of their starts in turn.
 func (h *holder) checkEligibility() (took time.Duration, err error) {
 	isCurrent := time.Since(h.checkedAt) < clockCheckInterval
 	if (h.hasPreparedAttempt() || h.isWaiting()) && !isCurrent {
@@ -277,13 +305,15 @@ func (h *holder) checkEligibility() (took time.Duration, err error) {
 	return took, err
 }
 
-// leaveAttemptToNextHolder gives the attempt that it has begun, and not started, to the next holder.
+// leaveAttemptToNextHolder undoes the attempt that is prepared but not started, and saves the
+// state, so that the next holder finds the attempt due.
 func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 	h.applyUnsaved(wallClock())
 	return h.save(ctx)
 }
 
-// wait returns when something may have to be done, with the message that has arrived, if any.
+// wait sleeps until the next step may have work: a tick or retry is due, an attempt has ended, the
+// crontab has changed, or a message has arrived. It returns that message, or "".
 func (h *holder) wait(ctx context.Context) (message string) {
 	now, sleep := wallClock(), clockCheckInterval
 	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) {
@@ -292,11 +322,12 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	if len(h.savedEnds) > 0 {
 		sleep = min(sleep, h.savedEnds.dueAt().Sub(now))
 	}
-	if h.changed { // by markStarted
+	if h.changed { // markStarted has corrected a start time, which has to be saved
 		sleep = 0
 	}
 	stop := ctx.Done()
-	if len(h.attempts) > 0 { // drain ends them
+	// While attempts are running, wait for their end and not for ctx. holder.drain stops them.
+	if len(h.attempts) > 0 {
 		stop = nil
 	}
 
@@ -308,10 +339,13 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	case <-stop:
 	}
 	h.savedEnds.flush(wallClock(), h.control.ReportRun)
-	h.collectAttempts() // in any case: a run that has ended must not make a tick be skipped
+	// Collect whatever ended the sleep, or a tick could be skipped for a run that has already
+	// ended.
+	h.collectAttempts()
 	return message
 }
 
+// reportClock logs an error, once, if the saved last tick is in the future.
 func (h *holder) reportClock(now time.Time) {
 	ahead := isAhead(h.Last, now)
 	if ahead && !h.reportedAhead {
@@ -320,8 +354,9 @@ func (h *holder) reportClock(now time.Time) {
 	h.reportedAhead = ahead
 }
 
-// save saves the state if it has changed. When the holder has to stop and its runs have ended, the
-// save gets a little more time.
+// save writes the state to the checkpoint if it has changed, and waits for the cluster's
+// confirmation. The end of ctx does not abort the write at once: the write may continue until the
+// attempts have ended or were told to stop, and then for timeToSave.
 func (h *holder) save(ctx context.Context) error {
 	if !h.changed {
 		h.markSaved()
@@ -337,7 +372,9 @@ func (h *holder) save(ctx context.Context) error {
 	saving, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
-		for _, a := range attempts { // giving up would cut their drain short
+		// Wait for the attempts first, because a failed save would stop them before Job.Drain is
+		// over.
+		for _, a := range attempts {
 			select {
 			case <-a.finished:
 			case <-h.runCtx.Done():
@@ -356,7 +393,9 @@ func (h *holder) save(ctx context.Context) error {
 	}
 	h.queueClient.noteSave(time.Since(begin))
 	h.markSaved()
-	for _, end := range h.ended { // only now: the next holder would report them again
+	// Pass results on only after the save. Otherwise, if the save failed, the next holder would
+	// record and pass on the same results again.
+	for _, end := range h.ended {
 		h.savedEnds.add(end)
 	}
 	h.ended = nil
@@ -365,7 +404,8 @@ func (h *holder) save(ctx context.Context) error {
 	return nil
 }
 
-// timeToSave leaves the holder time to return before its lease expires.
+// timeToSave returns how long a holder that is stopping may wait for a save, and still return
+// before its lease expires.
 func (h *holder) timeToSave() time.Duration {
 	if expires := h.lease.Expires(); !expires.IsZero() {
 		return min(lastSaveTimeout, (time.Until(expires)-returnMargin)/2)
@@ -373,5 +413,6 @@ func (h *holder) timeToSave() time.Duration {
 	return lastSaveTimeout
 }
 
-// wallClock returns the time without its monotonic reading, so that comparisons follow the clock.
+// wallClock returns the current time without its monotonic reading, so that comparisons with ticks
+// follow changes of the system clock.
 func wallClock() time.Time { return time.Now().Round(0) }

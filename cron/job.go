@@ -2,16 +2,20 @@
 //
 //	cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "30 2 * * *", Zone: berlin, Run: report}).Serve(ctx)
 //
-// A job is an ordinary singleton. Its holder saves each tick in the id's checkpoint, waits until
-// the cluster has confirmed that, starts the run, and saves the result. So where a server keeps the
-// leases, a tick starts at most once, as long as only one primary accepts writes. A tick that did
-// not run or finish is recorded.
+// A tick is a planned time of a job, and a run is the work for one tick. Each call of [Job.Run] is
+// an attempt; a run has several attempts only with [Job.Retries] or [Job.Rerun]. The node that has
+// the job's lease, and starts the runs, is its holder.
 //
-// In an embedded cluster, each side of a netsplit runs the job by itself. Unless the nodes have state
-// folders, the record is lost when all of them stop, and the job begins anew, without catching up.
+// Where a server keeps the leases, a tick starts at most once, as long as only one primary accepts
+// writes. A tick that did not run or finish is recorded.
+//
+// In an embedded cluster, each side of a netsplit runs the job by itself. Unless the nodes have
+// state folders, the record of the ticks is lost when all nodes stop, and the job then begins anew,
+// without catching up.
 //
 // The package reads the clock only through package time, so a month of ticks takes a moment with
-// testing/synctest and package highlandertest. See docs/go/jobs.md for the manual.
+// testing/synctest and package highlandertest. See docs/go/jobs.md for the manual, and
+// docs/design/life-of-a-tick.md for the design.
 package cron
 
 import (
@@ -40,99 +44,107 @@ const (
 
 // Job describes a scheduled job.
 type Job struct {
-	// ID is the uniqueness key, as highlander.ChildSpec.ID. Required.
+	// ID names the job in the cluster, like highlander.ChildSpec.ID. Of all nodes that serve a job
+	// with this ID, one runs it. Required.
 	ID string
 
 	// Schedule says when the job is due, in a form that Parse accepts, such as "30 2 * * *".
 	// Either Schedule or Custom is required. With "@reboot", the job runs whenever a node takes it over.
 	Schedule string
 
-	// Custom is a schedule of your own or of another library. If it has a String method, the
-	// status shows that.
+	// Custom is a schedule of your own or of another library, in place of Schedule. If it has a
+	// String method, [Status.Schedule] shows the result.
 	Custom Schedule
 
 	// Zone is the time zone of the schedule; UTC if nil.
 	Zone *time.Location
 
-	// Run does the work of one tick. Required. TickOf(ctx) is its planned time, and
-	// highlander.FromContext(ctx) has the fencing token. Run must return soon after ctx ends; it
-	// then counts as timed out or interrupted, whatever it returns. The lease's Save and Load use
-	// a checkpoint of the job's own, which is the place for a cursor.
+	// Run does the work of one tick. Required. TickOf(ctx) returns the tick, and
+	// highlander.FromContext(ctx) returns the lease with its fencing token. Run must return soon
+	// after ctx ends; the attempt then counts as timed out or interrupted, whatever Run returns.
+	// The lease's Save and Load use a checkpoint that is reserved for Run, for example to keep a
+	// cursor between runs.
 	//
-	// After three ticks in a row have failed on one host, the job moves to another node, if one waits.
+	// After three ticks in a row have failed on one host, the job moves to a standby, if there is
+	// one.
 	Run func(ctx context.Context) error
 
-	// MaxLate is how late a run may start, as after an outage; a later tick is recorded as missed.
-	// No limit if zero.
+	// MaxLate is how long after its tick a run may still start, for example after an outage. A tick
+	// that would start later is recorded as missed. No limit if zero.
 	MaxLate time.Duration
 
-	// Timeout is how long an attempt may take before it is told to stop, with the cause
-	// ErrTimeout. No limit if zero.
+	// Timeout is how long an attempt may take before its context is canceled with the cause
+	// [ErrTimeout]. No limit if zero.
 	Timeout time.Duration
 
-	// Drain is how long a run may go on after a shutdown or an operator's move before it is told to
-	// stop. The lease is renewed meanwhile. DefaultDrain if zero, no time if negative. Placement
-	// never stops a run.
+	// Drain is how long a run may continue after a shutdown or an operator's move before its
+	// context is canceled. The lease is renewed meanwhile. Zero means DefaultDrain, and a negative
+	// value cancels the context at once. Automatic moves, such as to a node of higher priority,
+	// wait for the run to end, unless the schedule is @reboot.
 	Drain time.Duration
 
-	// Shutdown is how long a run may take to return once it was told to stop;
+	// Shutdown is how long Run may take to return after its context was canceled;
 	// highlander.DefaultShutdown if zero. See highlander.ChildSpec.Shutdown.
 	Shutdown time.Duration
 
-	// Retries is how often a run that failed or timed out is tried again. The first pause is
-	// RetryDelay (DefaultRetryDelay if zero), and each further one is twice as long, up to an hour.
-	// Retries go on after a take-over, and end when the next tick is due.
+	// Retries is how many times a run that failed or timed out is tried again. The first pause is
+	// RetryDelay (DefaultRetryDelay if zero), and each further pause is twice as long, up to an
+	// hour. Retries continue on the next holder after a take-over, and end when the next tick is
+	// due.
 	Retries    int
 	RetryDelay time.Duration
 
-	// Rerun starts an interrupted run again, up to three times. Set it only for an idempotent job:
-	// its tick then starts more than once.
+	// Rerun starts an interrupted run again, up to three times. Set it only for an idempotent job,
+	// because the interrupted attempt may have done some or all of its work.
 	Rerun bool
 
 	// Overlap starts a tick while earlier runs are still going, up to ten at once, so Run is called
 	// concurrently. Without it, such a tick is skipped.
 	Overlap bool
 
-	// Logger gets the lines about ticks and runs, and those of the singleton unless
-	// highlander.WithLogger is given; slog.Default if nil.
+	// Logger receives the log records about ticks and runs; slog.Default if nil. It also receives
+	// the records of the job's singleton, unless Wrap is given highlander.WithLogger.
 	Logger *slog.Logger
 }
 
 var (
-	// ErrTimeout is the cause with which a run is told to stop after Job.Timeout. It matches
-	// [context.DeadlineExceeded], and every other cause matches [context.Canceled].
+	// ErrTimeout is the context.Cause of a run's context after Job.Timeout. It matches
+	// [context.DeadlineExceeded], and every other cause of a stop matches [context.Canceled].
 	ErrTimeout error = timeoutError{}
 
-	// ErrInterrupted, if the error of Job.Run matches it, has the run recorded as interrupted
-	// instead of failed.
+	// ErrInterrupted can be returned or wrapped by Job.Run, to have the attempt recorded as
+	// interrupted instead of failed.
 	ErrInterrupted = errors.New("the run was interrupted")
 )
 
-// timeoutError stands in for context.DeadlineExceeded where a library, such as net/http, returns the
-// cause of a context instead of its error.
+// timeoutError is the type of ErrTimeout. It behaves like context.DeadlineExceeded, because some
+// libraries, such as net/http, return the cause of a context instead of its Err.
 type timeoutError struct{}
 
 func (timeoutError) Error() string        { return "cron: the run has timed out" }
 func (timeoutError) Is(target error) bool { return target == context.DeadlineExceeded }
 func (timeoutError) Timeout() bool        { return true }
 
-// TickOf returns the planned time of a run in the job's zone, given its context. For a run that was
-// triggered by hand, that is the time of the trigger. Outside of a run it is zero.
+// TickOf returns the planned time of the run whose context is ctx, in the job's zone. For a run
+// that was triggered by hand, it returns the time of the trigger. For any other context, it returns
+// the zero time.
 func TickOf(ctx context.Context) time.Time {
 	return cronline.AttemptOf(ctx).Tick
 }
 
-// Scheduler is the wrapper around a job on one node. It is a highlander.Service.
+// Scheduler serves one job on one node, as the holder or as a standby. [Wrap] creates it. It is a
+// highlander.Service.
 type Scheduler struct {
 	id           string
 	singleton    *highlander.Singleton
 	plan         *plan
 	reportSender *reportSender
-	invalid      error // what is wrong with the arguments of Wrap
+	invalid      error // why the job given to Wrap is invalid; Serve returns it
 }
 
-// Wrap returns a Scheduler that runs job on one node of the cluster c. The options are those of
-// the job's singleton. Wrap never fails: if job is not valid, Serve returns the error.
+// Wrap returns a Scheduler that runs job on one node of the cluster c. It passes opts to
+// highlander.Wrap, for the job's singleton. Wrap never fails: if job is not valid, Serve returns
+// the error.
 func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 	s := &Scheduler{id: job.ID}
 	spec := highlander.ChildSpec{ID: job.ID}
@@ -149,15 +161,18 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 }
 
 // Serve waits for the lease of the job's id, and runs the job at its ticks while it has the lease.
-// When ctx ends, a run that is going gets Job.Drain to finish. A run that fails does not end Serve.
-// The errors are those of highlander.Singleton.Serve.
+// When ctx ends, a run in progress gets Job.Drain to finish. A run that fails does not end Serve.
+// Serve returns an error if the job is not valid, and otherwise what highlander.Singleton.Serve
+// returns.
 func (s *Scheduler) Serve(ctx context.Context) error {
 	if s.invalid != nil {
 		return s.invalid
 	}
 	s.plan.logSchedule()
 
-	// A crontab stops its jobs when it loses its lease, which is when they have reports to deliver.
+	// The reportSender lives as long as the job's crontab, and not only as long as ctx. A crontab
+	// cancels ctx when it loses its lease, and that is exactly when its jobs have unsaved results
+	// to send to the next holder.
 	var delivering sync.WaitGroup
 	defer delivering.Wait()
 	senderCtx, stopSender := context.WithCancel(lineOf(ctx).Lifetime())
@@ -178,20 +193,20 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 // ID returns the id of the job.
 func (s *Scheduler) ID() string { return s.id }
 
-// Singleton returns the job's singleton, for its Status, Move, metrics and health checks. Call
-// Serve on the Scheduler, not on the Singleton.
+// Singleton returns the job's singleton, for its methods Status and Move, and for metrics and
+// health checks. Call Serve on the Scheduler, not on the Singleton.
 func (s *Scheduler) Singleton() *highlander.Singleton { return s.singleton }
 
 // String returns the name of the job for logs, as supervisors show it.
 func (s *Scheduler) String() string { return fmt.Sprintf("job %q", s.id) }
 
-// plan is a valid Job with its defaults filled in. It does not change.
+// plan is a valid Job with its defaults filled in and its schedule parsed. It is immutable.
 type plan struct {
 	Job
 	schedule Schedule
-	kind     cronline.Kind // of the schedule
-	text     string        // of the schedule
-	digest   string        // of text and Zone
+	kind     cronline.Kind // how the form of the schedule, such as @reboot, affects the job
+	text     string        // the schedule as the status and the log show it
+	digest   string        // a hash of text and Zone, to detect a changed schedule
 }
 
 func newPlan(job Job) (*plan, error) {
@@ -261,7 +276,8 @@ func (p *plan) logSchedule() {
 	p.Logger.Info("job scheduled", "id", p.ID, "schedule", p.text, "zone", p.Zone.String(), "next", next)
 }
 
-// inZone asks a custom schedule in the job's zone, as many go by the zone of their argument.
+// inZone converts the argument of a custom schedule's Next to the job's zone, because many cron
+// libraries evaluate a schedule in the zone of that argument.
 type inZone struct {
 	schedule Schedule
 	zone     *time.Location
@@ -269,8 +285,8 @@ type inZone struct {
 
 func (z inZone) Next(after time.Time) time.Time { return z.schedule.Next(after.In(z.zone)) }
 
-// digest returns eight hexadecimal digits that stand for parts. Stored states and the ids of
-// crontab entries depend on it, so it must never change.
+// digest returns a hash of parts, as eight hexadecimal digits. The algorithm must never change,
+// because stored states and the ids of crontab entries contain its results.
 func digest(parts ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
 	return fmt.Sprintf("%x", sum[:4])

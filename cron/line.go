@@ -7,9 +7,11 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// This file has the job's side of its connection to a crontab: see [cronline.Line].
+// This file has the job's side of [cronline.Line], the interface through which a crontab controls
+// each of its jobs.
 
-// lineOf returns the line of the job that is served with ctx.
+// lineOf returns the connection to the crontab that has passed ctx to Scheduler.Serve, or a
+// standalone if the job belongs to no crontab.
 func lineOf(ctx context.Context) cronline.Line[Job] {
 	if line, ok := cronline.LineOf[Job](ctx); ok {
 		return line
@@ -17,7 +19,8 @@ func lineOf(ctx context.Context) cronline.Line[Job] {
 	return standalone{lifetime: ctx}
 }
 
-// standalone is the line of a job that belongs to no crontab.
+// standalone is the [cronline.Line] of a job that belongs to no crontab. It permits everything, and
+// never changes the job.
 type standalone struct{ lifetime context.Context }
 
 func (standalone) Pin() bool                                   { return true }
@@ -33,7 +36,8 @@ func (standalone) TakeSlot(time.Time) cronline.Slot            { return freeSlot
 func (standalone) Changed() <-chan struct{}                    { return nil }
 func (s standalone) Lifetime() context.Context                 { return s.lifetime }
 
-// followLine applies what the crontab asks of the job.
+// followLine brings the job up to date with its crontab: the job's settings, its position in the
+// file, its starting point if it has just been added, and the pause of the whole crontab.
 func (h *holder) followLine(now time.Time) {
 	spec := h.line.Spec()
 	before := h.plan
@@ -57,11 +61,15 @@ func (h *holder) followLine(now time.Time) {
 	h.followCrontabPause(now, spec.Paused)
 }
 
-// followCrontabPause pauses and resumes the job with its crontab, unless it has a pause of its own.
-// A job that drains on another node for the whole pause never learns of it, and may catch up on a tick
-// from that time.
+// followCrontabPause pauses and resumes the job together with its crontab. A job that an operator
+// has paused individually stays paused.
+//
+// Known limit: if the job's last run is draining on another node during the whole pause, the job
+// never sees the pause, and may catch up on a tick from that time.
 func (m *stateMachine) followCrontabPause(now time.Time, paused bool) {
-	if m.knowsCrontab && paused != m.crontabPaused { // a pause that the job finds at its start is older
+	// Record the time only for a change that this holder sees. A pause that it finds when it starts
+	// began at an earlier, unknown time.
+	if m.knowsCrontab && paused != m.crontabPaused {
 		m.noteCrontabPause(now, paused)
 	}
 	m.crontabPaused, m.knowsCrontab = paused, true
@@ -81,7 +89,8 @@ func (m *stateMachine) noteCrontabPause(now time.Time, paused bool) {
 	m.changed = true
 }
 
-// followsCrontab reports whether the state agrees with a crontab that is paused, or is not.
+// followsCrontab reports whether the state already reflects the pause of the job's crontab: the job
+// is paused if the crontab is paused, and otherwise is not paused on the crontab's account.
 func (s *state) followsCrontab(paused bool) bool {
 	if paused {
 		return s.Paused
@@ -89,8 +98,9 @@ func (s *state) followsCrontab(paused bool) bool {
 	return !s.ByCrontab
 }
 
-// join makes the job take only the ticks after j.After. If the job has been in its crontab before,
-// it catches up on neither the ticks nor the retries of that time.
+// join applies the starting point of a job that was added to its crontab: the job takes only the
+// ticks after j.After. If the job was in the crontab before, it does not catch up on the ticks of
+// its absence, and does not continue old retries.
 func (m *stateMachine) join(j *cronline.Join) {
 	m.endRetries()
 	if former, err := decodeState(j.Former); err == nil {
@@ -98,7 +108,9 @@ func (m *stateMachine) join(j *cronline.Join) {
 		m.LineKey = j.Key[:]
 	}
 
-	if j.Continues && !m.Paused { // a paused job may still owe the run of this take-over
+	// A line that has only changed its id on this node does not repeat its @reboot run. A paused
+	// job is the exception, because it may not have made that run yet.
+	if j.Continues && !m.Paused {
 		m.takeOverRunPending = false
 	}
 	if !j.Missed.IsZero() {
@@ -111,15 +123,18 @@ func (m *stateMachine) join(j *cronline.Join) {
 	m.changed = true
 }
 
-// inherit takes over the history and the pause that the job's line had under another id.
+// inherit copies the history and the pause from the state that the job's crontab line had under its
+// former id.
 func (s *state) inherit(former *state) {
 	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
 	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
 	s.LastSuccess, s.AcknowledgedAt, s.Output = former.LastSuccess, former.AcknowledgedAt, former.Output
-	s.Replies = former.Replies // a request follows the line to its new id, and must take effect once
+	// A client resends its request to the new id, and the replies keep it from being applied twice.
+	s.Replies = former.Replies
 	for i := range s.Results {
-		if e := &s.Results[i]; e.Background == BackgroundRunning { // their end is not reported here
+		// The holder of the new id will never learn when these background processes end.
+		if e := &s.Results[i]; e.Background == BackgroundRunning {
 			e.Background = ""
 		}
 	}

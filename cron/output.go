@@ -10,24 +10,27 @@ import (
 	"highlander/internal/hooks"
 )
 
-// The last lines of a failed run are part of its highlander.Failure. A run that hangs or that an
-// operator stops has no Failure, and a node that dies cannot report one. So the state has the last
-// lines of one such run.
+// The last lines of output of a failed run are stored in its highlander.Failure. But there is no
+// Failure for a run that hangs or that an operator has stopped, and a node that dies cannot write
+// one. For these cases, the job's state has the last lines of output of one run.
 
 const (
-	// The output of a run is saved with every other change, and by itself at these times.
+	// A run's output is included in every save of the state. New output alone causes a save only
+	// firstOutputAfter after the start, and then at most once in each outputInterval.
 	firstOutputAfter = 10 * time.Second
 	outputInterval   = time.Minute
 
 	outputSaveTimeout = time.Second
 
-	// In a full checkpoint, the output shrinks to minOutputLen before the results lose any detail.
+	// The stored output has at most maxOutputLen bytes. If the checkpoint is full, the output is
+	// shortened to minOutputLen before the results lose any detail.
 	maxOutputLen = 1000
 	minOutputLen = 160
 )
 
-// runOutput is the end of what an attempt has printed. It names the attempt, because releases up to
-// 0.4 keep it in the state for ever.
+// runOutput has the last lines that an attempt has printed. Tick and Attempt identify the attempt,
+// because holders of releases up to 0.4 preserve the field without ever clearing it, so it may
+// belong to an old run.
 type runOutput struct {
 	Tick    unixMilli `json:"t"`
 	Attempt int       `json:"a"`
@@ -50,7 +53,8 @@ func (o runOutput) of(run entry) string {
 	return o.Text
 }
 
-// shorten drops the beginning of the text, and reports whether it was long enough for that.
+// shorten removes about a quarter of the text from its beginning. It reports false if the text is
+// already as short as minOutputLen.
 func (o *runOutput) shorten() bool {
 	if len(o.Text) <= minOutputLen {
 		return false
@@ -59,8 +63,10 @@ func (o *runOutput) shorten() bool {
 	return true
 }
 
-// finishOutput takes the output out of the state when an attempt has ended, unless an operator has
-// stopped it. If the attempt was on another node, that output is all that this holder knows.
+// finishOutput is called when an attempt has ended. If the attempt's result has no output, as when
+// it ran on another node, the result gets the output from the state. The output is then removed
+// from the state, unless an operator has stopped the attempt, or the output belongs to another run
+// that is still in progress.
 func (m *stateMachine) finishOutput(run *entry) {
 	run.evidence.Output = cmp.Or(run.evidence.Output, m.Output.of(*run))
 	switch {
@@ -71,8 +77,9 @@ func (m *stateMachine) finishOutput(run *entry) {
 	}
 }
 
-// noteOutput puts the output of the oldest attempt that is going into the state, and returns that
-// attempt, or nil. A daemon neither hangs nor is interrupted, so its output is left out.
+// noteOutput copies the output of the oldest running attempt into the state, and returns that
+// attempt, or nil. It ignores @reboot jobs, because it is normal for their runs to last long and to
+// be stopped with their holder.
 func (h *holder) noteOutput() *attempt {
 	i := slices.IndexFunc(h.attempts, func(a *attempt) bool { return !a.inBackground })
 	if i < 0 || h.plan.kind.OpenEnded {
@@ -85,8 +92,9 @@ func (h *holder) noteOutput() *attempt {
 	return a
 }
 
-// saveOutput saves new output if that is due. Unlike any other save it may fail, since a full disk
-// must not stop a run for the sake of its last lines.
+// saveOutput saves the state if a running attempt has new output and a save for that is due. Unlike
+// holder.save, it ignores errors, because a failure to store output, as on a full disk, must not
+// stop the run.
 func (h *holder) saveOutput() {
 	a := h.noteOutput()
 	if a == nil || h.changed || h.Output == a.savedOutput || time.Now().Before(a.outputDue) {
@@ -96,7 +104,7 @@ func (h *holder) saveOutput() {
 
 	ctx, cancel := context.WithTimeout(h.runCtx, outputSaveTimeout)
 	defer cancel()
-	whole := h.Output // encode may shorten it
+	whole := h.Output // copied first, because encode may shorten h.Output
 	if data, err := h.encode(); err == nil && h.control.State.Save(ctx, data) == nil {
 		a.savedOutput = whole
 	}

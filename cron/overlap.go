@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// With Job.Overlap, several runs are open at once. state.Run is the one that began last, and the
-// only one that can be retried or given back. The others are in state.Earlier.
+// With Job.Overlap, several runs can be open at once. state.Run is the run that was opened last,
+// and the only run whose failed attempt is retried, or whose unstarted attempt is undone. The other
+// open runs are in state.Earlier.
 
-// maxOverlap is how many runs of a job may go at once. They have to fit into its checkpoint.
+// maxOverlap is how many runs of a job may be in progress at once. The limit exists because all
+// open runs have to fit into the job's checkpoint.
 const maxOverlap = 10
 
-// openRuns returns the runs that are going or wait for another attempt, the one that began last first.
+// openRuns returns the runs that are in progress or wait for another attempt, the latest first.
 func (s *state) openRuns() []*entry {
 	runs := slices.Clone(s.Earlier)
 	if s.Run != nil {
@@ -20,12 +22,14 @@ func (s *state) openRuns() []*entry {
 	return runs
 }
 
-// runsInProgress returns the open runs whose attempt has no known outcome.
+// runsInProgress returns the open runs whose current attempt has no known outcome yet.
 func (s *state) runsInProgress() []*entry {
 	return slices.DeleteFunc(s.openRuns(), func(run *entry) bool { return run.Outcome != "" })
 }
 
-// canOpenRun reports whether another run may begin, in place of a retry if one waits.
+// canOpenRun reports whether a new run may be opened now, given the runs that are open and
+// Job.Overlap. If state.Run only waits for a retry, it does not count, because the new run replaces
+// it.
 func (m *stateMachine) canOpenRun() bool {
 	others := len(m.Earlier)
 	if m.isRunning() {
@@ -34,13 +38,14 @@ func (m *stateMachine) canOpenRun() bool {
 	return others == 0 || m.plan.Overlap && others < maxOverlap && !m.hasPreparedAttempt() && !m.awaitsReport()
 }
 
-// prepareRun begins an attempt of run, beside those that are going.
+// prepareRun makes run the latest open run, and prepares its next attempt.
 func (m *stateMachine) prepareRun(now time.Time, run *entry) {
 	m.openRun(run)
 	m.prepareAttempt(now)
 }
 
-// openRun makes run the latest open run, in place of one that waits for a retry.
+// openRun makes run the latest open run, state.Run. The previous state.Run is closed if it waits
+// for a retry, and otherwise moves to state.Earlier.
 func (m *stateMachine) openRun(run *entry) {
 	if m.awaitsRetry() {
 		m.closeRun(m.Run)
@@ -49,7 +54,8 @@ func (m *stateMachine) openRun(run *entry) {
 	m.Run, m.takeOverRunPending = run, false
 }
 
-// earlierRerun returns an earlier run that was interrupted and can start again now, or nil.
+// earlierRerun returns the oldest run in state.Earlier that was interrupted and waits for a rerun.
+// It returns nil if there is none, or if the job has to finish handling another attempt first.
 func (m *stateMachine) earlierRerun() *entry {
 	if m.hasPreparedAttempt() || m.awaitsRetry() || m.awaitsReport() {
 		return nil
@@ -62,7 +68,8 @@ func (m *stateMachine) earlierRerun() *entry {
 	return nil
 }
 
-// rerunEarlier begins one rerun of an earlier run, or gives it up.
+// rerunEarlier prepares the rerun of one interrupted run in state.Earlier. It closes that run
+// instead if the job is paused, or no longer has Job.Overlap.
 func (m *stateMachine) rerunEarlier(now time.Time) {
 	switch run := m.earlierRerun(); {
 	case run == nil:

@@ -6,27 +6,32 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// The runs of a crontab start in the order of one queue. Each job posts its turns to it, and begins an
-// attempt only with its permission.
+// The jobs of a crontab share one queue, which decides the order in which their runs start. Each
+// job announces its current and next runs to the queue, and prepares an attempt only when the queue
+// has given it a slot.
 
-// takeSlotIfNeeded reports whether an attempt for a tick may begin now. Otherwise the job waits in the queue.
+// takeSlotIfNeeded reports whether an attempt for a tick may be prepared now. If not, the job waits
+// in the queue. A run that may never end (@reboot) needs no slot.
 func (m *stateMachine) takeSlotIfNeeded(now, tick time.Time) bool {
 	return m.plan.kind.OpenEnded || m.queueClient.takeSlot(now, tick)
 }
 
-// queueBehindOthers reports whether the latest of count ticks that are due has to wait for other jobs.
-// That tick then stays due.
+// queueBehindOthers asks the queue whether tick, the latest of count due ticks, can run now. It
+// returns true if the run has to wait for other jobs. The tick then stays due.
 func (m *stateMachine) queueBehindOthers(now, tick time.Time, count int64) bool {
 	replacesQueued := m.queueClient.tick.After(m.Last) && m.queueClient.tick.Before(tick)
 	if m.queueClient.mayAskForSlot(now, tick) && m.takeSlotIfNeeded(now, tick) {
 		return false
 	}
 
-	if replacesQueued { // recorded now, or a queue that never moves would look healthy
+	// A newer tick replaces the tick that was queued. Record the older ticks as missed now, because
+	// otherwise a job whose queue never advances would look healthy.
+	if replacesQueued {
 		m.recordNotRun(Missed, m.Next, count-1)
 		m.setLast(m.plan, tick.Add(-time.Nanosecond))
 	}
-	if replacesQueued || now.Sub(tick) >= cronline.LateAfter { // a shorter wait is not worth a save
+	// Showing the tick as queued costs a save, so a short wait is not shown.
+	if replacesQueued || now.Sub(tick) >= cronline.LateAfter {
 		m.markQueued(tick)
 	}
 	if m.plan.MaxLate > 0 {
@@ -35,9 +40,10 @@ func (m *stateMachine) queueBehindOthers(now, tick time.Time, count int64) bool 
 	return true
 }
 
-// requeueIfLate makes the tick of the run that has begun due again if it has become late during
-// its save, as in an outage, and has to wait for other jobs. It reports whether it has done so.
-// Like dropIfLate, it gives up no two ticks in a row.
+// requeueIfLate handles a prepared run whose tick has become late during its save, as in an outage.
+// If the run now has to wait for other jobs' runs of earlier ticks, requeueIfLate removes the run,
+// makes its tick due again, and returns true. Like dropIfLate, it never does so twice in a row,
+// because on a slow server no run would ever start.
 func (m *stateMachine) requeueIfLate(now time.Time) bool {
 	run, tick := m.Run, m.Last
 	isLastTick := !run.Manual && !m.plan.kind.RunsAtTakeOver && run.Tick == milliOf(tick)
@@ -49,13 +55,15 @@ func (m *stateMachine) requeueIfLate(now time.Time) bool {
 	}
 
 	m.droppedAfterSave = true
-	m.dropRun(run) // its report is kept until this is saved
+	// The "not started" report stays in m.unsaved until this change is saved, in case the save
+	// fails.
+	m.dropRun(run)
 	m.setLast(m.plan, tick.Add(-time.Nanosecond))
 	m.markQueued(tick)
 	return true
 }
 
-// markQueued records that the tick which is due waits for other jobs.
+// markQueued records in the state, for the status, that the due tick is waiting in the queue.
 func (m *stateMachine) markQueued(tick time.Time) {
 	if !m.isQueued() {
 		m.log.Info("run is queued behind other runs of its crontab", "tick", m.format(tick))
@@ -64,7 +72,8 @@ func (m *stateMachine) markQueued(tick time.Time) {
 	}
 }
 
-// missQueuedTicks records the ticks that wait in the queue as missed, and reports whether there were any.
+// missQueuedTicks records the due ticks as missed if the job is waiting in the queue, and reports
+// whether there were any.
 func (m *stateMachine) missQueuedTicks(now time.Time) bool {
 	waits := m.isQueued() || m.queueClient.isWaiting()
 	if !waits || !isDue(m.Next, now) {
@@ -78,13 +87,14 @@ func (m *stateMachine) missQueuedTicks(now time.Time) bool {
 	return count > 0
 }
 
-// isQueued reports whether the tick that is due waits for other jobs.
+// isQueued reports whether the state shows the due tick as waiting in the crontab's queue.
 func (s *state) isQueued() bool { return s.Queued != 0 && s.Queued == milliOf(s.Next) }
 
-// hasUnstartedRun reports whether the open run waits for its first attempt.
+// hasUnstartedRun reports whether the latest open run is still waiting for its first attempt.
 func (s *state) hasUnstartedRun() bool { return s.Run != nil && s.Run.Attempts == 0 }
 
-// runsToAnnounce returns the runs that are going, and the next one.
+// runsToAnnounce returns the runs that late runs of other jobs may have to wait for: this job's
+// runs in progress, and its next run. An earlier holder's run counts only if it may be rerun.
 func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	var runs []cronline.AnnouncedRun
 	for _, run := range m.runsInProgress() {
@@ -98,7 +108,8 @@ func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	return append(runs, m.nextRunToAnnounce(now)...)
 }
 
-// nextRunToAnnounce returns the tick that the job is to take next, if it has one.
+// nextRunToAnnounce returns the job's next run: for the latest due tick, or else for the next tick.
+// It returns nil if the job has no next tick.
 func (m *stateMachine) nextRunToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	if m.Next.IsZero() {
 		return nil

@@ -6,24 +6,28 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// queueClient is a job's side of the queue of its crontab. A job asks the queue before it begins an attempt,
-// and then has either a slot or a time at which to ask again.
+// queueClient is a job's connection to the queue that orders the runs of its crontab. Before it
+// prepares an attempt, the job asks the queue for a slot, which is the permission to start. It then
+// has either a slot or a time at which to ask again.
 type queueClient struct {
 	queue cronline.Queue
 
-	slot       cronline.Slot   // from the beginning of an attempt until its start
-	returned   []cronline.Slot // of attempts that have ended since the last release
-	askAgainAt time.Time       // zero unless the job waits
+	slot       cronline.Slot   // the slot of the prepared attempt, until that attempt starts
+	returned   []cronline.Slot // slots of ended attempts, which releaseSlots will give to the queue
+	askAgainAt time.Time       // zero unless the job is waiting in the queue
 
-	// tick is the last tick for which the job has asked. It is late if the job has come late for it,
-	// not if it only waits for a slot: a late run may have to leave free slots unused.
+	// tick is the last tick that the job has asked to run. late is true if that tick was already
+	// late when the job first asked, or if a save was slow. A wait for a slot does not set late,
+	// because a late run also waits for the runs of earlier ticks, even while slots are free.
 	tick time.Time
 	late bool
 }
 
 func (c *queueClient) isWaiting() bool { return !c.askAgainAt.IsZero() }
 
-// mayAskForSlot reports whether a tick is on time, or need no longer wait for the runs of earlier ticks.
+// mayAskForSlot reports whether the job may ask for a slot for a tick. A tick that is on time
+// always may. A late tick first waits for other jobs' runs of earlier ticks; in that case
+// mayAskForSlot sets askAgainAt.
 func (c *queueClient) mayAskForSlot(now, tick time.Time) bool {
 	if !tick.Equal(c.tick) {
 		c.tick, c.late = tick, now.Sub(tick) >= cronline.LateAfter
@@ -38,10 +42,12 @@ func (c *queueClient) mayAskForSlot(now, tick time.Time) bool {
 	return wait == 0
 }
 
-// noteSave makes the tick late if a save has taken long, as in an outage that the lease survives.
+// noteSave marks the current tick as late if a save has taken long, for example during an outage of
+// the server that the lease has survived.
 func (c *queueClient) noteSave(took time.Duration) { c.late = c.late || took >= cronline.LateAfter }
 
-// takeSlot reports whether the job has a slot for an attempt.
+// takeSlot asks the queue for a slot, unless the job already has one, and reports whether the job
+// has a slot now. If not, it sets askAgainAt.
 func (c *queueClient) takeSlot(now, tick time.Time) bool {
 	if c.slot == nil {
 		c.slot = c.queue.TakeSlot(tick)
@@ -51,18 +57,22 @@ func (c *queueClient) takeSlot(now, tick time.Time) bool {
 		return true
 	}
 	c.askAgainAt = now.Add(clockCheckInterval)
-	c.askAgainBy(now, tick.Add(cronline.LateAfter)) // until then, slots are kept for lines that have not asked
+	// Ask again when the tick becomes late, because the queue then stops reserving slots for
+	// earlier lines of the crontab that are due and have not asked yet.
+	c.askAgainBy(now, tick.Add(cronline.LateAfter))
 	return false
 }
 
-// askAgainBy ends the wait at the given time at the latest, unless that has passed.
+// askAgainBy makes a waiting job ask the queue again no later than at. It ignores a time that is
+// not in the future.
 func (c *queueClient) askAgainBy(now, at time.Time) {
 	if at.After(now) && at.Before(c.askAgainAt) {
 		c.askAgainAt = at
 	}
 }
 
-// transferSlot returns the slot for the attempt that starts.
+// transferSlot gives the job's slot to the caller, which starts an attempt with it. If the job has
+// no slot, it returns a slot that does nothing.
 func (c *queueClient) transferSlot() cronline.Slot {
 	slot := c.slot
 	if slot == nil {
@@ -72,11 +82,12 @@ func (c *queueClient) transferSlot() cronline.Slot {
 	return slot
 }
 
-// returnSlot takes back the slot of an attempt that has ended.
+// returnSlot takes back the slot of an attempt that has ended. The queue gets it in releaseSlots.
 func (c *queueClient) returnSlot(slot cronline.Slot) { c.returned = append(c.returned, slot) }
 
-// releaseSlots releases the slots that no attempt has. Post the job's turns first: otherwise a late run
-// would still wait for the run that has ended, and a later run would get its slot.
+// releaseSlots gives the queue all slots that no running attempt uses. Call Line.Announce first.
+// Otherwise the queue would still delay a late run for the run that has just ended, and would give
+// the free slot to a later run.
 func (c *queueClient) releaseSlots() {
 	for _, slot := range append(c.returned, c.transferSlot()) {
 		slot.Release()
@@ -84,7 +95,7 @@ func (c *queueClient) releaseSlots() {
 	c.returned = nil
 }
 
-// freeSlot is the slot of an attempt that no queue counts.
+// freeSlot is a slot that does nothing, for an attempt that no queue limits.
 type freeSlot struct{}
 
 func (freeSlot) Started() {}

@@ -6,7 +6,8 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// reboot is the schedule @reboot. Its kind is all that other code knows of it.
+// reboot is the schedule @reboot, which has no ticks. Other code does not test for this type, but
+// reads the fields of its Kind.
 type reboot struct{}
 
 func (reboot) Next(time.Time) time.Time { return time.Time{} }
@@ -15,7 +16,8 @@ func (reboot) Kind() cronline.Kind {
 	return cronline.Kind{IgnoresZone: true, RunsAtTakeOver: true, OpenEnded: true}
 }
 
-// runAtTakeOver begins the run that a new holder owes the job, if any. It replaces a retry or rerun.
+// runAtTakeOver prepares the run that each new holder of an @reboot job makes once, unless the job
+// is paused. That run replaces any pending retry or rerun.
 func (m *stateMachine) runAtTakeOver(now time.Time) {
 	if m.takeOverRunPending && !m.Paused {
 		m.log.Info("this node has taken the job over, and runs it once")
@@ -24,11 +26,13 @@ func (m *stateMachine) runAtTakeOver(now time.Time) {
 	}
 }
 
-// endsWithHolder reports whether this holder is leaving, and that is the normal end of its runs.
+// endsWithHolder reports whether the job's runs are being stopped because this holder is stopping,
+// and that is their normal end, as it is for @reboot.
 func (m *stateMachine) endsWithHolder() bool { return m.plan.kind.OpenEnded && m.leaving }
 
-// isReplacedAtTakeOver reports whether a change of holder has interrupted a run that the next holder
-// starts anew. That is how a daemon ends, and no work is lost, so the run is not recorded.
+// isReplacedAtTakeOver reports whether run is an @reboot run that was interrupted by a change of
+// holder. Such a run is not recorded as a result, because that is how a long-running command
+// normally ends, and the next holder starts the command again.
 func (m *stateMachine) isReplacedAtTakeOver(run *entry) bool {
 	return run.Outcome == Interrupted && !run.Final && (m.endsWithHolder() || m.takeOverRunPending)
 }

@@ -15,29 +15,32 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// A holder that loses its lease may know more than the saved state shows: that it never started
-// the attempt that it has saved, or how that attempt has ended. It keeps a report of that, and the
-// next holder applies it.
+// A holder that loses its lease may know more than the saved state shows: that it never started the
+// attempt that it has saved, or how that attempt ended. It can no longer save this, so it sends an
+// attemptReport to the next holder, which applies the report to the state.
 
-// reportWait is how long a holder waits for the report on an attempt that it has found open. After
-// an outage, the other node needs that time to reconnect.
+// reportWait is how long a new holder waits for the previous holder to report on an attempt that
+// the state shows as in progress. After an outage, the previous holder needs this time to
+// reconnect.
 const reportWait = 10 * time.Second
 
-// attemptReport says what has become of an attempt.
+// attemptReport says whether an attempt was started, and how it ended.
 type attemptReport struct {
-	key     string // entry.Key
-	attempt int    // entry.Attempts
+	key     string // identifies the attempt: equals entry.Key
+	attempt int    // the number of the attempt: equals entry.Attempts
 	started bool
 
-	// end is that of the attempt. If it was not started, end is that of the attempt before, if any.
+	// end is the result of the attempt. If the attempt was not started, end is the result of the
+	// run's previous attempt, if there was one, so that undo can restore it.
 	end attemptEnd
 
-	// nodeBefore is where the attempt before was started. A message has no room for it, so a holder on
-	// another node keeps the node of the attempt that was not started.
+	// nodeBefore is the node of the run's previous attempt, for undo. It is not sent to other
+	// nodes, because a message has no room for it. After an undo on another node, the run therefore
+	// still names the node of the attempt that was not started.
 	nodeBefore string
 }
 
-// undo takes back from e an attempt that was not started.
+// undo removes the attempt that was not started from the run e, and restores the previous attempt.
 func (r attemptReport) undo(e *entry) {
 	e.Attempts--
 	e.Node = cmp.Or(r.nodeBefore, e.Node)
@@ -47,8 +50,10 @@ func (r attemptReport) undo(e *entry) {
 	e.setEnd(r.end)
 }
 
-// String returns the report as a message, which has no room for the output:
-// "cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND EXITCODE CAUSE".
+// String encodes the report as a message to the job's holder. The command's output is left out,
+// because a message has no room for it. The format is:
+//
+//	cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND EXITCODE CAUSE
 func (r attemptReport) String() string {
 	head := fmt.Sprintf("cron report %s %d %t %s %d %s %d ",
 		r.key, r.attempt, r.started, r.end.outcome, r.end.took.Milliseconds(), r.end.background, r.end.evidence.ExitCode)
@@ -73,13 +78,14 @@ func parseReport(message string) (r attemptReport, ok bool) {
 	return attemptReport{key: words[0], attempt: attempt, started: started, end: end}, ok
 }
 
-// isAbout reports whether e is the attempt of the report, and its outcome is still unknown. A node
-// of release 0.2 keeps the key when it starts another attempt.
+// isAbout reports whether r describes the current attempt of the run e, and the real outcome of
+// that attempt is still unknown. It compares the attempt's number as well as its key, because
+// release 0.2 does not change the key when it starts another attempt.
 func (r attemptReport) isAbout(e entry) bool {
 	return e.Key != "" && e.Key == r.key && e.Attempts == r.attempt && (e.Outcome == "" || e.Outcome == Interrupted)
 }
 
-// openRunOf returns the open run that r is about, or nil.
+// openRunOf returns the open run whose current attempt r describes, or nil.
 func (s *state) openRunOf(r attemptReport) *entry {
 	for _, run := range s.openRuns() {
 		if r.isAbout(*run) {
@@ -89,11 +95,13 @@ func (s *state) openRunOf(r attemptReport) *entry {
 	return nil
 }
 
-// awaitsReport reports whether the runs that are going are those of an earlier holder.
+// awaitsReport reports whether the runs in progress were started by an earlier holder, and this
+// holder is waiting for that holder to send their results.
 func (m *stateMachine) awaitsReport() bool { return !m.reportDue.IsZero() }
 
-// beginReportWait has the open runs of an earlier holder wait for their reports. The end of the wait is
-// saved, or holders that each live for less than reportWait would never get to the next tick.
+// beginReportWait starts the wait for an earlier holder to send the results of its runs. The
+// deadline is saved in the state, because otherwise a series of holders that each live for less
+// than reportWait would each wait anew, and never get to the next tick.
 func (m *stateMachine) beginReportWait(now time.Time) {
 	for _, run := range m.runsInProgress() {
 		if latest := milliOf(now.Add(reportWait)); run.WaitEnds == 0 || run.WaitEnds > latest {
@@ -104,8 +112,8 @@ func (m *stateMachine) beginReportWait(now time.Time) {
 	}
 }
 
-// abandonRuns records the open runs of an earlier holder as interrupted. They keep their keys, as
-// the reports may yet come.
+// abandonRuns records the runs that an earlier holder has left in progress as interrupted. The runs
+// keep their keys, so that a report that arrives later can still correct the result.
 func (m *stateMachine) abandonRuns(now time.Time) {
 	known := len(m.ended)
 	for _, run := range slices.Backward(m.runsInProgress()) {
@@ -118,7 +126,8 @@ func (m *stateMachine) abandonRuns(now time.Time) {
 	m.reportDue = time.Time{}
 }
 
-// applyReport applies a report, unless the state has moved on or has it already.
+// applyReport applies a report to the open run that it describes, or corrects the result if that
+// run has been closed as interrupted. A repeated or outdated report has no effect.
 func (m *stateMachine) applyReport(now time.Time, r attemptReport) {
 	run := m.openRunOf(r)
 	if run == nil {
@@ -139,8 +148,9 @@ func (m *stateMachine) applyReport(now time.Time, r attemptReport) {
 	}
 }
 
-// undoAttempt undoes prepareAttempt. The attempt is due again at once, also for a holder of release 0.2,
-// which takes a run without attempts for one to rerun.
+// undoAttempt reverses prepareAttempt for an attempt that never started, and makes the attempt due
+// again at once. Holders of release 0.2 start such an attempt too, because they treat a run with
+// zero attempts as due for a rerun.
 func (m *stateMachine) undoAttempt(now time.Time, r attemptReport) {
 	m.log.Warn("run could not start, and is due again", "tick", m.format(m.Run.Tick.time()), "due_on", m.Run.Node)
 	r.undo(m.Run)
@@ -148,7 +158,8 @@ func (m *stateMachine) undoAttempt(now time.Time, r attemptReport) {
 	m.changed = true
 }
 
-// correctResult replaces the result at index i, which was recorded as interrupted for want of r.
+// correctResult corrects the result at index i, which was recorded as interrupted because the
+// report r had not arrived yet.
 func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 	e := m.Results[i]
 	e.Key = ""
@@ -160,7 +171,8 @@ func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 		e.setEnd(r.end)
 	case e.Attempts > 1:
 		r.undo(&e)
-	case !e.Manual && m.Run == nil && e.Tick == milliOf(m.Last): // still the latest tick
+	case !e.Manual && m.Run == nil && e.Tick == milliOf(m.Last):
+		// The run never started and its tick is still the latest, so reopen the run.
 		m.Results = slices.Delete(m.Results, i, i+1)
 		m.Run, e.Acknowledged = &e, 0
 		m.undoAttempt(now, r)
@@ -177,32 +189,34 @@ func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 }
 
 const (
-	// deliveries is how often a report is sent. Messages may be lost, and repeating one does no harm.
+	// deliveries is how many times each report is sent, because messages can be lost. A repeated
+	// report has no effect.
 	deliveries = 3
 
 	deliveryInterval = time.Second
-	holderInterval   = 100 * time.Millisecond // the first pause while there is no new holder
+	holderInterval   = 100 * time.Millisecond // the first pause before looking for a new holder again
 )
 
-// unsavedReports has the reports that a holder could not save.
+// unsavedReports has the reports that a holder could not save before its lease ended.
 type unsavedReports struct {
-	token   uint64 // of its lease
+	token   uint64 // the fencing token of that lease; a later holder has a higher token
 	reports []attemptReport
 }
 
-// reportSender takes the reports of this node's last holder to the next one, on whichever node that is.
+// reportSender sends the results that this node could not save to the job's next holder, on
+// whichever node that is.
 type reportSender struct {
 	cluster highlander.Cluster
 	id      string
-	pending chan unsavedReports // has room for the newest
+	pending chan unsavedReports // a buffer of one, which holds the newest value
 }
 
 func newReportSender(s highlander.Cluster, id string) *reportSender {
 	return &reportSender{cluster: s, id: id, pending: make(chan unsavedReports, 1)}
 }
 
-// replace gives the courier a parcel in place of the last one. It does not block. Only the
-// holder calls it, and there is one at a time.
+// replace sets the reports to send, and discards any earlier reports. It never blocks, because only
+// the job's holder calls it, and a node has one holder of the job at a time.
 func (s *reportSender) replace(unsaved unsavedReports) {
 	select {
 	case <-s.pending:
@@ -211,7 +225,8 @@ func (s *reportSender) replace(unsaved unsavedReports) {
 	s.pending <- unsaved
 }
 
-// run delivers parcels until ctx ends, or until served is closed and the last one is delivered.
+// run sends the reports that it gets from replace. It returns when ctx ends, or when served is
+// closed and no report is left to send.
 func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 	sender, ok := s.cluster.(highlander.MessageSender)
 	if !ok {
@@ -249,7 +264,8 @@ func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 	}
 }
 
-// deliver sends the reports, and reports whether the id has a later holder that they were sent to.
+// deliver sends the reports to the job's holder. It returns false if the job has no newer holder
+// yet, or if a send fails.
 func (s *reportSender) deliver(ctx context.Context, sender highlander.MessageSender, unsaved unsavedReports) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportWait/2)
 	defer cancel()

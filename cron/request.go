@@ -18,8 +18,9 @@ const (
 	actionStop    action = "stop"
 )
 
-// request is a message to the holder of a job: "cron ACTION KEY". The key is random, and the
-// same when the message is sent again.
+// request is an operator's message to the holder of a job, encoded as "cron ACTION KEY". The key is
+// random, and stays the same when the client resends the message, so that holders can recognize a
+// repetition.
 type request struct {
 	action action
 	key    string
@@ -39,14 +40,16 @@ func parseRequest(message string) (request, bool) {
 	return request{action: action(words[1]), key: words[2]}, true
 }
 
-// reply is saved together with the effect of a request. It tells the sender that the request has
-// arrived, and every holder not to apply it again.
+// reply is the answer to a request. It is saved in the state together with the request's effect.
+// The client polls the state for the reply, and later holders use it to avoid applying the request
+// again.
 type reply struct {
 	Key     string `json:"k"`
 	Refused bool   `json:"r,omitempty"`
 }
 
-// maxReplies is how many requests may overtake one before its sender has seen the reply.
+// maxReplies is how many replies the state keeps. If that many later requests are answered before a
+// client has seen its reply, the client's request can be applied a second time.
 const maxReplies = 6
 
 func (s *state) replyTo(r request) (reply, bool) {
@@ -57,7 +60,8 @@ func (s *state) replyTo(r request) (reply, bool) {
 	return s.Replies[i], true
 }
 
-// handleRequest applies a request, unless that was done before, and reports whether it had an effect.
+// handleRequest applies an operator's request and records the reply, unless the state already has a
+// reply to it. It reports whether the request was applied now.
 func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 	if _, done := m.replyTo(r); done {
 		return false
@@ -81,10 +85,10 @@ func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 		}
 	case actionReset:
 		applied = m.reset(now)
-	case actionStop: // the holder stops the attempts
+	case actionStop: // this only ends the retries; holder.answer stops the running attempts
 		applied = len(m.openRuns()) > 0 || m.inBackground > 0 || m.missQueuedTicks(now) || m.hasDaemons
 		m.endRetries()
-	default: // of a later release
+	default: // an action that a later release has added
 		return false
 	}
 	m.log.Info("job got a request", "action", r.action, "applied", applied)
@@ -93,11 +97,12 @@ func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 	return applied
 }
 
-// trigger opens a run beside the schedule, if there is room for one. While the run waits in the queue, it
-// is stored like a run that was given back, which the holders of all releases start.
+// trigger opens a run outside of the schedule, and reports false if other runs prevent that. Until
+// its first attempt is prepared, the run is stored as interrupted with zero attempts. Holders of
+// all releases start such a run, so it survives a change of holder while it waits in the queue.
 func (m *stateMachine) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if m.queueClient.isWaiting() && !m.takeSlotIfNeeded(now, now) { // the run that is queued will do the work
+	if m.queueClient.isWaiting() && !m.takeSlotIfNeeded(now, now) { // a run of this job is already queued, and will do the work
 		return false
 	}
 	if !m.canOpenRun() {
@@ -115,10 +120,10 @@ func (m *stateMachine) trigger(now time.Time) bool {
 
 func (m *stateMachine) setPaused(now time.Time, paused bool) {
 	if paused {
-		m.missQueuedTicks(now) // they were due before the pause
+		m.missQueuedTicks(now) // queued ticks were due before the pause, so they count as missed
 	}
 	last := m.Last
-	if m.Paused && !paused { // no catch-up
+	if m.Paused && !paused { // on resuming, count the ticks of the pause and do not run them
 		if count, latest := ticksBetween(m.plan.schedule, m.Last, now); count > 0 {
 			m.count(countPaused, count)
 			last = latest
@@ -128,8 +133,9 @@ func (m *stateMachine) setPaused(now time.Time, paused bool) {
 	m.setLast(m.plan, last)
 }
 
-// reset acknowledges the job's failures, and forgets a last tick that is in the future. It leaves any
-// other last tick alone, as that could repeat a tick.
+// reset acknowledges the job's failures and, if the saved last tick is in the future, sets it back
+// to now. It reports whether there was anything to do. A last tick in the past is never changed,
+// because that could make a tick run twice.
 func (m *stateMachine) reset(now time.Time) bool {
 	wasAhead := isAhead(m.Last, now)
 	if wasAhead {

@@ -7,20 +7,23 @@ import (
 	"highlander/internal/hooks"
 )
 
-// runEnd is the result of a run, for the last failure of the id and for its alarm.
+// runEnd is the final result of a run as the holder passes it to the singleton, which updates the
+// id's last failure and raises alarms.
 type runEnd struct {
 	hooks.RunEnd
 
-	// provisionalUntil is set if the run was recorded as interrupted because a tick was due, and its node
-	// still has until then to report what has become of it.
+	// provisionalUntil is set if an earlier holder's run was recorded as interrupted only because
+	// the next tick could not wait. Until this time, that holder may still send the real result.
 	provisionalUntil time.Time
 }
 
-// endQueue has the results that are saved and not yet passed on, the oldest first. It holds back a
-// provisional, which would raise a false alarm and displace the last real failure.
+// endQueue has the results that are saved but not yet passed to the singleton, the oldest first. It
+// delays a provisional "interrupted" result, because passing it on could raise a false alarm and
+// overwrite the id's last real failure.
 type endQueue []runEnd
 
-// add appends a result. A correction replaces a guess that is still queued.
+// add appends a result. If the result corrects a provisional result that is still queued, a failure
+// replaces the provisional result, and a success removes it.
 func (q *endQueue) add(end runEnd) {
 	provisional := slices.IndexFunc(*q, func(e runEnd) bool { return !e.provisionalUntil.IsZero() && e.Tick.Equal(end.Tick) })
 	switch {
@@ -34,8 +37,9 @@ func (q *endQueue) add(end runEnd) {
 	}
 }
 
-// dueAt returns when the first result is to be passed on: at once, unless it is a guess that no
-// certain failure waits behind.
+// dueAt returns when the oldest result is to be passed on; the zero time means at once. A
+// provisional result waits until its deadline, unless that would delay a definite failure behind
+// it. q must not be empty.
 func (q endQueue) dueAt() time.Time {
 	if slices.ContainsFunc(q, func(e runEnd) bool { return e.Error != "" && e.provisionalUntil.IsZero() }) {
 		return time.Time{}
@@ -43,7 +47,7 @@ func (q endQueue) dueAt() time.Time {
 	return q[0].provisionalUntil
 }
 
-// flush removes the results that are due, and calls report with each.
+// flush removes the results that are due, and calls report with each of them.
 func (q *endQueue) flush(now time.Time, report func(hooks.RunEnd)) {
 	for len(*q) > 0 && !now.Before(q.dueAt()) {
 		report((*q)[0].RunEnd)

@@ -11,24 +11,27 @@ import (
 	"highlander/internal/hooks"
 )
 
-// service is a job as the child of its singleton. It outlives the job's leases on this node.
+// service is the child that the job's singleton runs. It creates a holder for each lease, and keeps
+// what this node has to remember from one lease to the next.
 type service struct {
 	cluster      highlander.Cluster
 	reportSender *reportSender
-	latest       atomic.Pointer[plan] // a crontab may replace it
+	latest       atomic.Pointer[plan] // the job's current settings; a reload of its crontab replaces them
 
-	// Owned by the holder.
-	latestJob   *Job            // the cronline.Spec.Job of latest
-	unsaved     []attemptReport // of the last holder on this node
-	attemptedIn time.Time       // the start of the last lease during which an attempt has started
+	// Only the goroutine of the current holder uses these fields.
+	latestJob   *Job            // the crontab's Job from which s.latest was built; nil without a crontab
+	unsaved     []attemptReport // what the previous holder on this node could not save
+	attemptedIn time.Time       // identifies, by its start, the last lease in which an attempt started
 }
 
 var _ hooks.Job = (*service)(nil)
 
-// Serve serves the job during one lease. After an error it is called again, and loads what was saved.
+// Serve serves the job during one lease. After an error, the singleton may call it again for the
+// same lease, and the new holder continues from the saved state.
 func (s *service) Serve(ctx context.Context, control hooks.Control) error {
 	h := s.newHolder(ctx, control)
-	s.reportSender.replace(unsavedReports{}) // this holder applies the reports itself
+	// Stop sending the previous holder's reports, because the new holder applies them itself.
+	s.reportSender.replace(unsavedReports{})
 	err := h.hold(ctx)
 
 	if h.attempted {
@@ -63,7 +66,8 @@ func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder 
 	}
 }
 
-// planFor returns the plan for the spec of a crontab, and makes it the latest.
+// planFor returns the plan for the job in spec, and stores it in s.latest. It keeps the previous
+// plan if that job is unchanged or invalid.
 func (s *service) planFor(spec cronline.Spec[Job]) *plan {
 	if spec.Job == s.latestJob {
 		return s.latest.Load()

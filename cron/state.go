@@ -17,21 +17,23 @@ import (
 	"highlander/internal/hooks"
 )
 
-// stateFormat is raised only for a change that older nodes must not work with. They keep fields
-// and counts that they do not know, so adding one needs no new format.
+// stateFormat is the version of the stored state. Raise it only for a change that older nodes must
+// refuse. A new field or count needs no new version, because older nodes preserve fields and counts
+// that they do not know.
 const stateFormat = 1
 
-// state is the checkpoint of a job. It is stored as JSON.
+// state is what a job saves in the checkpoint of its id, as JSON.
 type state struct {
-	Format   int    `json:"cron"` // also tells a job from other checkpoints
+	Format   int    `json:"cron"` // stateFormat; also marks the checkpoint as a job's
 	Schedule string `json:"schedule"`
 	Zone     string `json:"zone"`
-	Digest   string `json:"digest"` // of the whole schedule and zone
+	Digest   string `json:"digest"` // a hash of the schedule and zone, before shortening
 	Paused   bool   `json:"paused,omitempty"`
 
 	Origin cronline.Origin `json:"origin,omitzero"`
 
-	// LineKey is set if the job's line has had another id: see [cronline.KeyOf].
+	// LineKey is a hash of the first id of the job's crontab line. It is set only if an edit has
+	// changed that id: see [cronline.KeyOf].
 	LineKey []byte `json:"line_key,omitempty"`
 
 	// ByCrontab says that Paused is set only because the job's crontab is paused.
@@ -46,30 +48,37 @@ type state struct {
 	AcknowledgedAt unixMilli `json:"ack_at,omitempty"`
 
 	Since unixMilli `json:"since"`
-	Last  time.Time `json:"last"` // in full precision, or a tick could repeat
+	Last  time.Time `json:"last"` // ticks up to here are handled; not rounded, or a tick could repeat
 	Next  time.Time `json:"next,omitzero"`
 
-	// Queued equals Next while that tick waits for other jobs. As a time, it does not outlast the
-	// tick under a holder of release 0.3.
+	// Queued equals Next while that tick waits in the crontab's queue. It is a time and not a flag,
+	// because a holder of release 0.3 preserves the field without updating it. A stale time no
+	// longer equals Next, whereas a stale flag would stay true.
 	Queued unixMilli `json:"queued,omitempty"`
 
+	// A run is open until its result is final: while an attempt is in progress, and while the run
+	// waits for another attempt. Run is the latest open run. Earlier has the other open runs of a
+	// job with Job.Overlap, the latest first; release 0.2 preserves them and does not handle them.
 	Run     *entry       `json:"run,omitempty"`
-	Earlier []*entry     `json:"earlier,omitempty"` // other open runs, the latest first; 0.2 leaves them alone
+	Earlier []*entry     `json:"earlier,omitempty"`
 	RetryAt unixMilli    `json:"retry,omitempty"`
 	Failing failureCount `json:"failing,omitzero"`
 	Output  runOutput    `json:"output,omitzero"`
 
-	// LastSuccess outlasts the results. Releases up to 0.4 do not update it: see [state.lastSuccess].
+	// LastSuccess is when the last successful run ended. It is stored separately, because that run
+	// may no longer be in Results. Releases up to 0.4 do not update it, so read it with
+	// [state.lastSuccess].
 	LastSuccess unixMilli `json:"ok_at,omitempty"`
 
 	Results []entry          `json:"results,omitempty"` // the newest first
-	Counts  map[string]int64 `json:"counts,omitempty"`  // by Outcome, countPaused and countTriggered
-	Replies []reply          `json:"replies,omitempty"` // to the last requests, the newest first
+	Counts  map[string]int64 `json:"counts,omitempty"`  // the keys are each Outcome, countPaused and countTriggered
+	Replies []reply          `json:"replies,omitempty"` // to the operators' last requests, the newest first
 
 	unknown unknownFields
 }
 
-// lastSuccess returns when the last successful run has ended.
+// lastSuccess returns when the last successful run ended. It also searches the results, because
+// holders of releases up to 0.4 do not update LastSuccess.
 func (s *state) lastSuccess() unixMilli {
 	last := s.LastSuccess
 	for _, e := range s.Results {
@@ -85,7 +94,8 @@ const (
 	countTriggered = "triggered"
 )
 
-// entry is a Result as it is stored. The names are short, as twenty have to fit.
+// entry is the stored form of a [Result]: a run, or a series of ticks that did not run. The JSON
+// names are short, because ten results and ten open runs have to fit into one checkpoint.
 type entry struct {
 	Tick     unixMilli `json:"t"`
 	Ticks    int64     `json:"c,omitempty"`
@@ -95,24 +105,26 @@ type entry struct {
 	Late     int64     `json:"l,omitempty"` // from the tick to the start, in milliseconds
 	Millis   int64     `json:"d,omitempty"`
 	Attempts int       `json:"a,omitempty"`
-	Failures int       `json:"f,omitempty"` // attempts that failed or timed out, while the run is open; 0.2 does not count them
+	Failures int       `json:"f,omitempty"` // failed or timed-out attempts of an open run; not set by release 0.2
 	Error    string    `json:"e,omitempty"`
-	Key      string    `json:"k,omitempty"` // identifies the attempt for a report, while its outcome is unknown
-	WaitEnds unixMilli `json:"w,omitempty"` // of the wait for that report, once a holder has begun it
+	Key      string    `json:"k,omitempty"` // random; matches an attemptReport to an attempt whose outcome is unknown
+	WaitEnds unixMilli `json:"w,omitempty"` // when later holders stop waiting for that attemptReport
 
-	// StartBefore is when the attempt before this one started, in case a report says that this one
-	// has not. It is dropped once such a report can no longer apply. Releases up to 0.3 do not set it.
+	// StartBefore is the start time of the previous attempt. It restores Late if the current
+	// attempt turns out never to have started, and is cleared once the current attempt is known to
+	// have run. Releases up to 0.3 do not set it.
 	StartBefore unixMilli `json:"p,omitempty"`
 
-	// Acknowledged is how many ticks of this result an operator has acknowledged. It is not a flag, because
-	// releases up to 0.4 would keep that when they extend a series of missed ticks.
+	// Acknowledged is how many ticks of this result an operator has acknowledged with
+	// [Client.Reset]. It is a count and not a flag, because releases up to 0.4 would preserve a
+	// flag when they add new missed ticks to the series, and so hide those ticks.
 	Acknowledged int64 `json:"r,omitempty"`
 
 	Background Background `json:"b,omitempty"`
-	Final      bool       `json:"x,omitempty"` // no attempt follows this one, while the run is open
+	Final      bool       `json:"x,omitempty"` // the open run gets no further retry or rerun
 
-	evidence   hooks.Evidence // of the last attempt; only the node that has made it knows this
-	byOperator bool           // an operator has stopped the last attempt; stored only as the text of Error
+	evidence   hooks.Evidence // exit code and output of the last attempt; not stored
+	byOperator bool           // an operator stopped the last attempt; restored from the text of Error
 	unknown    unknownFields
 }
 
@@ -140,7 +152,7 @@ func (e *entry) setEnd(end attemptEnd) {
 	e.Error = safeerr.Line(safeerr.ForStorage(end.cause), maxErrorLen)
 }
 
-// asMissed returns the result of a run that has not started.
+// asMissed returns the result that records the run e as missed, for a run that has never started.
 func (e entry) asMissed() entry {
 	if e.Manual {
 		return entry{Tick: e.Tick, Outcome: Missed, Manual: true}
@@ -155,7 +167,7 @@ func (e entry) started() time.Time {
 	return (e.Tick + unixMilli(e.Late)).time()
 }
 
-// unixMilli is a time in milliseconds since the Unix epoch; 0 is none.
+// unixMilli is a time in milliseconds since the Unix epoch. 0 stands for the zero time.
 type unixMilli int64
 
 func milliOf(t time.Time) unixMilli { return unixMilli(t.UnixMilli()) }
@@ -184,8 +196,9 @@ func decodeState(data []byte) (s *state, err error) {
 	return s, nil
 }
 
-// decodeKnownState is a faster decodeAnyState for a state without unknown fields, and returns nil
-// for other data. A node with --notify decodes all jobs every two seconds.
+// decodeKnownState is a fast path for decodeAnyState. It decodes a valid state that has no unknown
+// fields, and returns nil for any other data. Speed matters, because a node with --notify decodes
+// the states of all jobs every two seconds.
 func decodeKnownState(data []byte) *state {
 	var known struct {
 		state
@@ -225,7 +238,8 @@ func decodeAnyState(data []byte) (*state, error) {
 	return s, nil
 }
 
-// The longest texts in a state, in bytes. A node name may get shorter still: see shrink.
+// The maximum lengths of the texts in a state, in bytes. [state.shrink] shortens node names and
+// errors further if the checkpoint is full.
 const (
 	maxScheduleLen = 80
 	maxZoneLen     = 40
@@ -233,8 +247,8 @@ const (
 	maxErrorLen    = 200
 )
 
-// encode returns the state in at most highlander.MaxCheckpointLen bytes. It shortens the
-// results as far as that requires.
+// encode returns the state as JSON of at most highlander.MaxCheckpointLen bytes. If necessary, it
+// removes details from s until the JSON fits.
 func (s *state) encode() ([]byte, error) {
 	for {
 		data, err := marshalKeeping(s, s.unknown)
@@ -247,13 +261,16 @@ func (s *state) encode() ([]byte, error) {
 	}
 }
 
-// shrink gives up the least useful detail, and reports whether there was one. It drops a
-// whole result only to make room for many open runs, or for the fields of a later release.
+// shrink removes the least useful detail from the state, and reports false if nothing is left to
+// remove. Texts are shortened first. Whole results are dropped only if that is not enough, which
+// takes many open runs, or large fields from a later release.
 func (s *state) shrink() bool {
 	if s.Output.shorten() {
 		return true
 	}
 
+	// Each step shortens errors and node names further, from the oldest entry on. A step with
+	// spared == 1 leaves the newest result and the latest open run as they are.
 	steps := []struct{ spared, errorLen, nodeLen int }{
 		{spared: 1, errorLen: 40, nodeLen: maxNodeLen},
 		{spared: 1, errorLen: 40, nodeLen: 40},
@@ -279,9 +296,9 @@ func (s *state) shrink() bool {
 		s.Output = runOutput{}
 	case len(s.Results) > 0:
 		s.Results = s.Results[:len(s.Results)-1]
-	case s.Origin.Source.Command != "": // the holder sets it again at its next step
+	case s.Origin.Source.Command != "": // the holder restores it from the crontab at its next step
 		s.Origin.Source.Command = ""
-	case s.Origin.Parts != "": // likewise; until then, an edit compares Words
+	case s.Origin.Parts != "": // also restored; meanwhile, edited lines are matched by Origin.Words
 		s.Origin.Parts = ""
 	default:
 		return false
@@ -296,7 +313,8 @@ func (e *entry) shorten(errorLen, nodeLen int) bool {
 	return len(e.Error)+len(e.Node) < before
 }
 
-// plainEntry is an entry without its JSON methods.
+// plainEntry is an entry without the methods MarshalJSON and UnmarshalJSON, so that those methods
+// can use the default encoding without calling themselves.
 type plainEntry entry
 
 func (e entry) MarshalJSON() ([]byte, error) { return marshalKeeping(plainEntry(e), e.unknown) }
@@ -311,10 +329,12 @@ func (e *entry) restoreByOperator() {
 	e.byOperator = e.Outcome == Interrupted && cronline.MeansStopped(e.Error)
 }
 
-// unknownFields are the members of a JSON object that a later release has added.
+// unknownFields are the members of a stored JSON object that this release does not know. They are
+// written back unchanged, because a later release may have added them.
 type unknownFields map[string]json.RawMessage
 
-// unmarshalKeeping decodes an object into the struct *v, and returns the members that T lacks.
+// unmarshalKeeping decodes a JSON object into the struct *v, and returns the members for which the
+// struct has no field.
 func unmarshalKeeping[T any](data []byte, v *T) (unknownFields, error) {
 	var unknown unknownFields
 	if err := json.Unmarshal(data, &unknown); err != nil {
@@ -327,7 +347,7 @@ func unmarshalKeeping[T any](data []byte, v *T) (unknownFields, error) {
 	return unknown, json.Unmarshal(data, v)
 }
 
-// marshalKeeping encodes the struct v, with the unknown members beside its own.
+// marshalKeeping encodes the struct v as a JSON object, and adds the unknown members to it.
 func marshalKeeping(v any, unknown unknownFields) ([]byte, error) {
 	data, err := marshal(v)
 	if err != nil || len(unknown) == 0 {
@@ -340,7 +360,8 @@ func marshalKeeping(v any, unknown unknownFields) ([]byte, error) {
 	return marshal(all)
 }
 
-// marshal is json.Marshal without the escapes for HTML, which take six bytes each.
+// marshal is json.Marshal without the escaping of <, > and &, which would take six bytes of the
+// checkpoint for each such character.
 func marshal(v any) ([]byte, error) {
 	var data bytes.Buffer
 	encoder := json.NewEncoder(&data)

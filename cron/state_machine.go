@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// maxReruns keeps a job that kills its node from killing all of them for ever.
+	// maxReruns limits how often an interrupted run starts again, so that a job that crashes its
+	// node does not crash one node after another for ever.
 	maxReruns = 3
 
 	maxRetryDelay = time.Hour
 )
 
-// stateMachine decides what becomes of each tick, and records that in a state. Apart from logging, it
-// does no I/O and reads no clock. The holder saves the state after each change, and only then starts
-// an attempt that the ledger has begun.
+// stateMachine decides what happens to each tick, and records that in the job's state. Apart from
+// logging, it does no I/O and reads no clock. It only prepares an attempt, by recording it in the
+// state; the holder then saves the state, and starts the attempt after the save.
 type stateMachine struct {
 	*state
 	plan *plan
@@ -29,23 +30,24 @@ type stateMachine struct {
 
 	queueClient queueClient
 
-	reportDue          time.Time // until then, the open runs of an earlier holder wait for their reports
-	droppedAfterSave   bool      // a tick was dropped or put back after its save, and no attempt has started since
-	takeOverRunPending bool      // the job runs at each take-over, and this holder has not begun that run
+	reportDue          time.Time // if set, the end of the wait for an earlier holder's results
+	droppedAfterSave   bool      // no attempt has started since a saved tick was dropped or requeued
+	takeOverRunPending bool      // the job is @reboot, and this holder has yet to prepare its run
 	crontabPaused      bool      // the job's crontab is paused as a whole
-	knowsCrontab       bool      // crontabPaused has been set
-	leaving            bool      // the runs were told to stop because this holder ends
-	inBackground       int       // attempts of this holder whose background processes are running
-	hasDaemons         bool      // as of the request that is being handled
+	knowsCrontab       bool      // crontabPaused has been read from the crontab at least once
+	leaving            bool      // the runs were told to stop because this holder is stopping
+	inBackground       int       // the number of this holder's attempts with background processes
+	hasDaemons         bool      // runs have left daemons; updated before each operator's request
 
-	// Since the last save.
-	unsaved []attemptReport // what this node knows of its attempts beyond the saved state
-	changed bool
-	notRun  []entry  // series of ticks that did not run
-	ended   []runEnd // runs whose results are final
+	// The remaining fields describe what has happened since the last save.
+	unsaved []attemptReport // what the saved state does not show about this node's attempts
+	changed bool            // the state has to be saved
+	notRun  []entry         // series of missed or skipped ticks, to be logged after the save
+	ended   []runEnd        // final results, to be passed to the singleton after the save
 }
 
-// newState returns the state of a first deploy, which does not catch up.
+// newState returns the state of a job at its first deploy. Last is now, so the job does not catch
+// up on earlier ticks.
 func newState(p *plan, now time.Time) *state {
 	s := &state{Format: stateFormat, Since: milliOf(now), Last: now.UTC()}
 	s.setSchedule(p)
@@ -59,6 +61,8 @@ func (s *state) setSchedule(p *plan) {
 	s.setLast(p, s.Last)
 }
 
+// setLast marks all ticks up to last as handled, and computes the next tick. A paused job has no
+// next tick.
 func (s *state) setLast(p *plan, last time.Time) {
 	s.Last = last.UTC()
 	s.Next, s.Queued = time.Time{}, 0
@@ -67,8 +71,9 @@ func (s *state) setLast(p *plan, last time.Time) {
 	}
 }
 
-// takeOver continues the state of an earlier holder. mayReport says whether that one may soon tell
-// what has become of the runs that it has left open.
+// takeOver continues from the state that an earlier holder has saved. Runs that the state shows as
+// in progress are recorded as interrupted. If mayReport is true, that is postponed, because the
+// earlier holder may soon send their real results.
 func (m *stateMachine) takeOver(now time.Time, mayReport bool) {
 	m.applyUnsaved(now)
 	m.abandonBackground()
@@ -80,14 +85,17 @@ func (m *stateMachine) takeOver(now time.Time, mayReport bool) {
 	m.adoptSchedule(now)
 }
 
-// adoptSchedule replaces the schedule in the state with that of the plan, if they differ.
+// adoptSchedule stores the job's configured schedule in the state, if the state has another
+// schedule. The new schedule applies from now, without catching up.
 func (m *stateMachine) adoptSchedule(now time.Time) {
 	if !m.scheduleChanged() {
 		return
 	}
 
 	m.log.Info("job has a new schedule; not catching up", "old", m.Schedule, "old_zone", m.Zone)
-	if isDue(m.Next, now) { // the only tick of the old schedule that is known here
+	// Record the old schedule's overdue tick as missed. Any later ticks of that schedule are not
+	// counted, because the state has only its next tick.
+	if isDue(m.Next, now) {
 		m.recordNotRun(Missed, m.Next, 1)
 	}
 	if now.After(m.Last) {
@@ -101,23 +109,28 @@ func (m *stateMachine) scheduleChanged() bool {
 	if m.Digest != m.plan.digest {
 		return true
 	}
-	// The text of a custom schedule may say nothing about its ticks.
+	// A custom schedule can change while its text, and so its digest, stays the same. Compare its
+	// next tick too.
 	return m.plan.Custom != nil && !m.Paused && !m.Next.Equal(nextTick(m.plan.schedule, m.Last))
 }
 
 func (m *stateMachine) isRunning() bool   { return m.Run != nil && m.Run.Outcome == "" }
 func (m *stateMachine) awaitsRetry() bool { return m.Run != nil && m.Run.Outcome != "" }
 
-// hasPreparedAttempt reports whether this holder has begun an attempt that it has yet to start.
+// hasPreparedAttempt reports whether this holder has recorded an attempt in the state, and has not
+// started it yet.
 func (m *stateMachine) hasPreparedAttempt() bool {
 	return m.isRunning() && slices.ContainsFunc(m.unsaved, func(r attemptReport) bool { return !r.started && r.isAbout(*m.Run) })
 }
 
-// advance deals with what is due. It begins one attempt at most.
+// advance handles what is due at now: the run of @reboot, a retry, a rerun, or new ticks. It
+// prepares at most one attempt.
 func (m *stateMachine) advance(now time.Time) {
 	m.queueClient.askAgainAt = time.Time{}
 	if m.awaitsReport() {
-		// A rerun must wait for the report. A tick need not, as the result can be corrected.
+		// An earlier holder may still send the result of its run. With Job.Rerun, wait for it,
+		// because a run that has succeeded must not be rerun. Otherwise stop waiting when a new run
+		// is due: the old run is recorded as interrupted, and a late result corrects that.
 		runIsDue := m.takeOverRunPending || isDue(m.Next, now)
 		if now.Before(m.reportDue) && (m.plan.Rerun || !runIsDue) {
 			return
@@ -133,12 +146,14 @@ func (m *stateMachine) advance(now time.Time) {
 	if isDue(m.Next, now) && !attemptGoesFirst {
 		m.takeTicks(now)
 	}
-	if m.queueClient.isWaiting() { // the next tick may replace what waits
+	// Wake up at the next tick at the latest, because that tick may replace the queued run.
+	if m.queueClient.isWaiting() {
 		m.queueClient.askAgainBy(now, nextTick(m.plan.schedule, now))
 	}
 }
 
-// retry begins the next attempt of a run that waits for one, or gives the run up.
+// retry handles a run that waits for its next attempt. It prepares that attempt if it is due, or
+// closes the run if a pause or the next tick has made the attempt obsolete.
 func (m *stateMachine) retry(now time.Time) {
 	if !m.awaitsRetry() {
 		return
@@ -147,28 +162,31 @@ func (m *stateMachine) retry(now time.Time) {
 	neverStarted := m.Run.Attempts == 0
 	switch {
 	case neverStarted && m.Run.Manual:
-		if m.prepareUnlessQueued(now); m.queueClient.isWaiting() && isDue(m.Next, now) { // the tick takes its place
+		if m.prepareUnlessQueued(now); m.queueClient.isWaiting() && isDue(m.Next, now) {
+			// The triggered run is still queued, so the due tick replaces it.
 			m.closeRun(m.Run)
 		}
 	case m.Paused, neverStarted && isDue(m.Next, now):
 		m.closeRun(m.Run)
 	case m.Run.Outcome == Interrupted:
 		m.prepareUnlessQueued(now)
-	case isDue(m.Next, now): // the next tick replaces the retries
+	case isDue(m.Next, now): // a new tick is due, so give up the remaining retries
 		m.closeRun(m.Run)
 	case isDue(m.RetryAt.time(), now):
 		m.prepareUnlessQueued(now)
 	}
 }
 
-// prepareUnlessQueued begins the next attempt of the run, unless that has to wait in the queue.
+// prepareUnlessQueued prepares the next attempt of state.Run, unless the attempt has to wait in the
+// crontab's queue.
 func (m *stateMachine) prepareUnlessQueued(now time.Time) {
 	if m.takeSlotIfNeeded(now, m.Run.Tick.time()) {
 		m.prepareAttempt(now)
 	}
 }
 
-// endRetries makes the current or last attempt of each open run its final one.
+// endRetries prevents any further attempt of the open runs. A run that waits for a retry is closed
+// now, and a run in progress is closed when its attempt ends.
 func (m *stateMachine) endRetries() {
 	for _, run := range m.openRuns() {
 		if run.Outcome != "" {
@@ -180,7 +198,9 @@ func (m *stateMachine) endRetries() {
 	}
 }
 
-// takeTicks begins a run for the latest tick that is due, and records the others.
+// takeTicks prepares a run for the latest tick that is due, and records the earlier due ticks as
+// missed. If no run can start, it records all due ticks as skipped or missed. If the run has to
+// wait in the crontab's queue, the latest tick stays due.
 func (m *stateMachine) takeTicks(now time.Time) {
 	first := m.Next
 	count, latest := ticksBetween(m.plan.schedule, m.Last, now)
@@ -190,7 +210,9 @@ func (m *stateMachine) takeTicks(now time.Time) {
 	}
 
 	m.changed = true
-	if count == 0 { // the earlier holder had other zone data
+	// The saved Next is no tick on this node, because the holder that computed it had other time
+	// zone data. Compute Next again.
+	if count == 0 {
 		m.setLast(m.plan, m.Last)
 		return
 	}
@@ -209,8 +231,10 @@ func (m *stateMachine) takeTicks(now time.Time) {
 
 func (p *plan) isTooLate(tick, now time.Time) bool { return p.MaxLate > 0 && now.Sub(tick) > p.MaxLate }
 
-// dropIfLate records a run as missed if saving its tick has taken too long, and reports that. It
-// drops no two in a row for a later tick: on a server that is slower than the schedule, none would run.
+// dropIfLate records the prepared run as missed if saving it has taken longer than Job.MaxLate
+// allows, and reports whether it has done so. A run is also dropped if the next tick is already
+// due, but never twice in a row, because on a slow server no run would ever start. Triggered runs,
+// retries and reruns are never dropped.
 func (m *stateMachine) dropIfLate(now time.Time) bool {
 	run := m.Run
 	if run.Manual || run.Attempts > 1 {
@@ -227,7 +251,7 @@ func (m *stateMachine) dropIfLate(now time.Time) bool {
 	return true
 }
 
-// wakeAt returns when advance has something to do next; zero if never.
+// wakeAt returns the next time at which advance has work to do, or the zero time if there is none.
 func (m *stateMachine) wakeAt(now time.Time) time.Time {
 	if m.queueClient.isWaiting() {
 		return m.queueClient.askAgainAt
@@ -253,7 +277,9 @@ func (m *stateMachine) wakeAt(now time.Time) time.Time {
 	return m.Next
 }
 
-// prepareAttempt begins the next attempt of the run. Until markStarted, this node can give it back.
+// prepareAttempt records the next attempt of state.Run, without starting it. It also keeps an
+// attemptReport that says "not started", with which the attempt can be undone until markStarted is
+// called.
 func (m *stateMachine) prepareAttempt(now time.Time) {
 	run := m.Run
 	unstarted := attemptReport{end: attemptEnd{outcome: Interrupted, cause: "it has not started yet"}}
@@ -273,35 +299,42 @@ func (m *stateMachine) prepareAttempt(now time.Time) {
 	m.unsaved = append(m.unsaved, unstarted)
 }
 
-// markStarted notes that the saved attempt is about to start, and can no longer be given back.
+// markStarted records that the saved attempt is starting now. The attempt can no longer be undone.
 func (m *stateMachine) markStarted(now time.Time) {
 	m.droppedAfterSave = false
-	if now.Sub(m.Run.started()) >= cronline.LateAfter { // the save has taken long, so the saved start is wrong
+	// After a slow save, the start time that was saved is too early. Save the real start time.
+	if now.Sub(m.Run.started()) >= cronline.LateAfter {
 		m.changed = true
 	}
 	m.Run.Late = int64(milliOf(now) - m.Run.Tick)
 	m.unsaved = slices.DeleteFunc(m.unsaved, func(r attemptReport) bool { return r.isAbout(*m.Run) })
 }
 
-// endOwnAttempt records how an attempt that this holder has started has ended.
+// endOwnAttempt records the result of an attempt that this holder has started. It also keeps an
+// attemptReport, to send to the next holder if the result cannot be saved.
 func (m *stateMachine) endOwnAttempt(now time.Time, run entry, end attemptEnd) {
 	r := attemptReport{key: run.Key, attempt: run.Attempts, started: true, end: end}
 	m.applyReport(now, r)
 
 	if end.background == BackgroundRunning {
 		m.inBackground++
-		r.end.background = BackgroundStopped // by the time that another holder needs the report
+		// Another holder uses the report only after this lease has ended, and the background
+		// processes are stopped with the lease.
+		r.end.background = BackgroundStopped
 	}
 	m.unsaved = append(m.unsaved, r)
 }
 
+// applyUnsaved applies to the state what this node knows about its attempts and has not saved. In
+// particular, it undoes an attempt that was prepared and not started.
 func (m *stateMachine) applyUnsaved(now time.Time) {
 	for _, r := range m.unsaved {
 		m.applyReport(now, r)
 	}
 }
 
-// endAttempt records how an attempt has ended, and plans another one if the job asks for that.
+// endAttempt records the result of an attempt. It then schedules a retry or rerun if the job allows
+// one, and otherwise closes the run.
 func (m *stateMachine) endAttempt(now time.Time, run *entry, end attemptEnd) {
 	run.setEnd(end)
 	m.finishOutput(run)
@@ -329,7 +362,8 @@ func (m *stateMachine) endAttempt(now time.Time, run *entry, end attemptEnd) {
 
 	attrs = append(attrs, "outcome", end.outcome, "ran_on", run.Node, "error", end.cause)
 	pause, again := m.plan.retryPause(run)
-	replaced := run != m.Run && end.outcome != Interrupted // a later run has taken the place of its retries
+	// With Job.Overlap, a failed run is not retried once a later run has started.
+	replaced := run != m.Run && end.outcome != Interrupted
 	if !again || replaced || run.Final {
 		m.log.Error("run did not succeed", attrs...)
 		m.closeRun(run)
@@ -342,7 +376,8 @@ func (m *stateMachine) endAttempt(now time.Time, run *entry, end attemptEnd) {
 	}
 }
 
-// retryPause returns how long after an unsuccessful attempt the next one is due, if there is one.
+// retryPause reports whether a run whose last attempt did not succeed gets another attempt, and
+// after what pause.
 func (p *plan) retryPause(run *entry) (pause time.Duration, again bool) {
 	if run.Outcome == Interrupted {
 		return 0, p.Rerun && run.Attempts-run.Failures <= maxReruns
@@ -356,8 +391,8 @@ func (p *plan) retryPause(run *entry) (pause time.Duration, again bool) {
 	return pause, failures <= p.Retries
 }
 
-// failures returns how many attempts of a run have failed, given that the last one has. Without
-// reruns that is all of them, which also counts those of release 0.2.
+// failures returns the number of failed attempts of a run whose last attempt has failed. Without
+// Job.Rerun, every attempt has failed, so it uses Attempts: release 0.2 does not maintain Failures.
 func (p *plan) failures(run *entry) int {
 	if p.Rerun {
 		return run.Failures
@@ -365,7 +400,8 @@ func (p *plan) failures(run *entry) int {
 	return run.Attempts
 }
 
-// closeRun makes the outcome of the last attempt that of the run. One that was given back is missed.
+// closeRun moves an open run to the results, with the outcome of its last attempt. A run that has
+// never started is recorded as missed.
 func (m *stateMachine) closeRun(run *entry) {
 	run.Failures, run.Final = 0, false
 	if run.Attempts == 0 {
@@ -378,8 +414,9 @@ func (m *stateMachine) closeRun(run *entry) {
 	m.dropRun(run)
 }
 
-// noteEnd keeps the final result of a run, for the status of the id. A run that an operator has
-// stopped has neither failed nor succeeded.
+// noteEnd keeps the final result of a run, which the holder passes to the singleton after the next
+// save, for the id's last failure. corrects is true if the result replaces an earlier result of the
+// run. A run that an operator has stopped is left out, because it has neither failed nor succeeded.
 func (m *stateMachine) noteEnd(run entry, corrects bool) {
 	if run.byOperator {
 		return
@@ -402,6 +439,7 @@ func (e entry) describeFailure() string {
 	return string(e.Outcome) + ": " + e.Error
 }
 
+// dropRun removes a run from the open runs, without recording a result.
 func (m *stateMachine) dropRun(run *entry) {
 	m.Earlier = slices.DeleteFunc(m.Earlier, func(open *entry) bool { return open == run })
 	if run == m.Run {
@@ -409,7 +447,7 @@ func (m *stateMachine) dropRun(run *entry) {
 	}
 }
 
-// recordNotRun records a series of ticks that do not run.
+// recordNotRun records count consecutive ticks, from first on, as missed or skipped.
 func (m *stateMachine) recordNotRun(outcome Outcome, first time.Time, count int64) {
 	if count > 0 {
 		series := entry{Tick: milliOf(first), Ticks: count, Outcome: outcome}
@@ -421,8 +459,9 @@ func (m *stateMachine) recordNotRun(outcome Outcome, first time.Time, count int6
 	}
 }
 
-// markSaved logs missed ticks after the save, when they are certain. A holder that was frozen takes
-// its successor's ticks for missed, and only its failed save tells it otherwise.
+// markSaved is called when the state has been saved. It logs missed and skipped ticks only now,
+// because they are not certain before: a holder that was frozen sees the ticks that its successor
+// has run as missed, and learns otherwise only when its save fails.
 func (m *stateMachine) markSaved() {
 	for _, series := range m.notRun {
 		attrs := []any{"tick", m.format(series.Tick.time()), "ticks", series.Ticks}
@@ -442,8 +481,9 @@ func (m *stateMachine) markSaved() {
 	m.unsaved = slices.DeleteFunc(m.unsaved, func(r attemptReport) bool { return m.openRunOf(r) == nil })
 }
 
-// record counts a result and adds it to the last ones. It extends a series of the same outcome,
-// so that a run that hangs does not push all others out.
+// record counts a result and adds it to state.Results. Consecutive missed or skipped ticks are
+// merged into one result, so that the ticks that are skipped during a long run do not displace all
+// other results.
 func (m *stateMachine) record(e entry) {
 	m.count(string(e.Outcome), max(e.Ticks, 1))
 	if e.Manual {

@@ -7,10 +7,10 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// MaxResults is the length of the longest Status.Results.
+// MaxResults is the maximum length of Status.Results.
 const MaxResults = 10
 
-// Outcome says what became of a tick. Later releases may add values.
+// Outcome says how a run ended, or why a tick did not run. Later releases may add values.
 type Outcome string
 
 // The outcomes of a tick.
@@ -23,49 +23,53 @@ const (
 	Skipped     Outcome = "skipped"     // the previous run was still going
 )
 
-// IsFailure reports whether the outcome is that of a run which did not succeed.
+// IsFailure reports whether o is Failed, TimedOut or Interrupted: a run started and did not
+// succeed. It is false for Missed and Skipped.
 func (o Outcome) IsFailure() bool { return o == Failed || o == TimedOut || o == Interrupted }
 
-// Result is one run, or a series of ticks that did not run.
+// Result describes one run, or a series of consecutive ticks that did not run.
 type Result struct {
-	Tick    time.Time `json:"tick"`              // the planned time; of a series, the first one
-	Ticks   int64     `json:"ticks"`             // the length of a series; 1 for a run
+	Tick    time.Time `json:"tick"`              // the planned time; for a series, its first tick
+	Ticks   int64     `json:"ticks"`             // the number of ticks in a series; 1 for a run
 	Outcome Outcome   `json:"outcome,omitempty"` // empty while the run is going
-	Manual  bool      `json:"manual,omitempty"`  // it was triggered by hand
+	Manual  bool      `json:"manual,omitempty"`  // the run was started by Client.Trigger
 
-	// These describe the last attempt of a run. A long Node or Error is shortened. Duration is
-	// zero if the node died. A missed tick has an Error if it was queued.
+	// These fields describe the last attempt of a run, and Attempts counts all of its attempts. A
+	// long Node or Error is shortened. Duration is zero if the node died during the attempt. A
+	// missed tick has an Error only if it was waiting in its crontab's queue.
 	Node     string        `json:"node,omitempty"`
 	Started  time.Time     `json:"started,omitzero"`
 	Duration time.Duration `json:"duration_ns,omitempty"`
 	Attempts int           `json:"attempts,omitempty"`
 	Error    string        `json:"error,omitempty"`
 
-	// Output has the last lines of a command of "highlander cron", for the oldest run that is going, or
-	// else for a last run that an operator has stopped. For a failed run, see highlander.Failure.
+	// Output has the last lines that a command of "highlander cron" has printed. It is set for at
+	// most one run: the oldest run in progress, or else the last run if an operator has stopped it.
+	// The output of a failed run is in highlander.Failure.
 	Output string `json:"output,omitempty"`
 
-	// Background is empty unless a command has left processes behind. The other fields describe the
-	// command itself.
+	// Background is the state of the processes that the run's command has left in the background,
+	// or empty if it has left none. The other fields describe the command itself.
 	Background Background `json:"background,omitempty"`
 
-	// Acknowledged says that an operator has dealt with this failure: see [Client.Reset].
+	// Acknowledged says that an operator has acknowledged this failure with [Client.Reset].
 	Acknowledged bool `json:"acknowledged,omitempty"`
 }
 
-// Background says what became of the processes that a command of "highlander cron" has left behind.
+// Background is the state of the processes that a command of "highlander cron" has left running
+// when it exited.
 type Background string
 
 // The states of background processes.
 const (
 	BackgroundRunning Background = "running"
-	BackgroundEnded   Background = "ended"   // by themselves
-	BackgroundStopped Background = "stopped" // with the lease, after the time-out, or by an operator
+	BackgroundEnded   Background = "ended"   // they have exited by themselves
+	BackgroundStopped Background = "stopped" // they were stopped at the end of the lease, by the time-out, or by an operator
 )
 
-// Counts accounts for the ticks of a job since its first deploy. Each tick up to Status.Last and
-// each trigger is counted under one outcome or under Paused, except for the runs that are open:
-// Status.Running and Status.Earlier.
+// Counts has the number of ticks of a job by outcome, since its first deploy. Each tick up to
+// Status.Last, and each trigger, is counted once: under its outcome, or under Paused. The runs in
+// Status.Running and Status.Earlier are not counted until they have ended.
 type Counts struct {
 	Succeeded   int64 `json:"succeeded"`
 	Failed      int64 `json:"failed"`
@@ -73,23 +77,25 @@ type Counts struct {
 	Interrupted int64 `json:"interrupted"`
 	Missed      int64 `json:"missed"`
 	Skipped     int64 `json:"skipped"`
-	Paused      int64 `json:"paused"` // counted when the job is resumed
+	Paused      int64 `json:"paused"` // ticks during a pause; counted when the job is resumed
 
-	// Triggered is how many of the above were triggers, not ticks of the schedule.
+	// Triggered is how many of the runs and ticks in the other fields came from Client.Trigger, and
+	// not from the schedule.
 	Triggered int64 `json:"triggered"`
 }
 
-// Ticks returns how many ticks of the schedule are counted.
+// Ticks returns how many ticks of the schedule are counted: the sum of all counts, without the
+// triggers.
 func (c Counts) Ticks() int64 {
 	return c.Succeeded + c.Failed + c.TimedOut + c.Interrupted + c.Missed + c.Skipped + c.Paused - c.Triggered
 }
 
-// Status is a job as its last holder has saved it. Its times are in UTC.
+// Status is the state of a job as its holder last saved it. Its times are in UTC.
 type Status struct {
 	Schedule string `json:"schedule"` // shortened if it is long
 	Zone     string `json:"zone"`
 	Paused   bool   `json:"paused"`
-	Crontab  string `json:"crontab,omitempty"` // the name of the crontab that serves the job, if it has one
+	Crontab  string `json:"crontab,omitempty"` // the name of the job's crontab; empty unless that has a name
 
 	// Line and Command say which line of a crontab "highlander cron" runs as this job. Command is
 	// shortened and without passwords, and empty with --private-output.
@@ -99,8 +105,9 @@ type Status struct {
 	// PausedByCrontab says that Paused is set only because the whole crontab is paused.
 	PausedByCrontab bool `json:"paused_by_crontab,omitempty"`
 
-	// PausedAt and ResumedAt are when the job itself was last paused and resumed, and the other two
-	// when it last saw that happen to its crontab. Holders of releases up to 0.3 do not update them.
+	// PausedAt and ResumedAt are when the job itself was last paused and resumed. CrontabPausedAt
+	// and CrontabResumedAt are when the job last saw its whole crontab being paused and resumed.
+	// Holders of releases up to 0.3 do not update these fields.
 	PausedAt         time.Time `json:"paused_at,omitzero"`
 	ResumedAt        time.Time `json:"resumed_at,omitzero"`
 	CrontabPausedAt  time.Time `json:"crontab_paused_at,omitzero"`
@@ -109,8 +116,9 @@ type Status struct {
 	// AcknowledgedAt is when [Client.Reset] last acknowledged a failure.
 	AcknowledgedAt time.Time `json:"acknowledged_at,omitzero"`
 
-	// Since is the first deploy. Last is the time up to which all ticks are dealt with: the last
-	// tick, or else the time of the first deploy or of a change of schedule.
+	// Since is the time of the job's first deploy. Last is the time up to which all ticks have been
+	// started or recorded: the last tick, or else the time of the first deploy or of a change of
+	// schedule.
 	Since time.Time `json:"since"`
 	Last  time.Time `json:"last"`
 
@@ -118,16 +126,19 @@ type Status struct {
 	// if the job is paused or its schedule has ended.
 	Next time.Time `json:"next,omitzero"`
 
-	// Queued says that a run has not started because it waits for other runs of the crontab. It is the run
-	// of Next, which is then in the past, or Running, which then has no Attempts.
+	// Queued says that a run has not started because it is waiting for other runs of the crontab.
+	// The waiting run is either the run for Next, which is then in the past, or Running, whose
+	// Attempts is then zero.
 	Queued bool `json:"queued,omitempty"`
 
-	// Running is the run that is going, or nil. If the id has no holder, its node has died. If it
-	// has an Outcome, that is of its last attempt, and the next one is due at RetryAt.
+	// Running is the latest run that has no final result yet, or nil. If the id has no holder, the
+	// node that was running it has died. If Running has an Outcome, that is the outcome of its last
+	// attempt, and the next attempt is due at RetryAt.
 	Running *Result   `json:"running,omitempty"`
 	RetryAt time.Time `json:"retry_at,omitzero"`
 
-	// Earlier has the runs that began before Running and are still open: see [Job.Overlap].
+	// Earlier has the runs that started before Running and have no final result yet: see
+	// [Job.Overlap].
 	Earlier []Result `json:"earlier,omitempty"`
 
 	// LastSuccess is when the last successful run ended, even if Results no longer has that run.
@@ -137,11 +148,13 @@ type Status struct {
 	Counts  Counts   `json:"counts"`
 }
 
-// ErrNotJob is matched by the error for an id whose checkpoint is absent or not that of a job.
+// ErrNotJob is matched by the error for an id that is not a job: it has no checkpoint, or its
+// checkpoint was not written by a job.
 var ErrNotJob = errors.New("not a scheduled job")
 
-// DecodeStatus returns the status in a highlander.IDStatus.Checkpoint. An error other than
-// ErrNotJob means that the id is a job, but its state is damaged or of a newer format.
+// DecodeStatus decodes the status of a job from its highlander.IDStatus.Checkpoint. The error
+// matches [ErrNotJob] if the checkpoint is empty or not a job's. Any other error means that the id
+// is a job, but its state is damaged or has a newer format.
 func DecodeStatus(checkpoint []byte) (Status, error) {
 	s, err := decodeState(checkpoint)
 	if err != nil {
@@ -150,7 +163,8 @@ func DecodeStatus(checkpoint []byte) (Status, error) {
 	return s.status(), nil
 }
 
-// clockTolerance is how far the clocks of two nodes may differ before that is reported.
+// clockTolerance is how far the last tick may be in the future before IsAhead reports it. It allows
+// for small differences between the clocks of nodes.
 const clockTolerance = 5 * time.Second
 
 // IsAhead reports whether Last is in the future, because a clock was set back or was far ahead.
@@ -159,8 +173,8 @@ func (s Status) IsAhead(now time.Time) bool { return isAhead(s.Last, now) }
 
 func isAhead(last, now time.Time) bool { return last.Sub(now) > clockTolerance }
 
-// Due returns since when a run should have started, or when the next one should: the first tick
-// that was skipped for the run that is going, or else Next.
+// Due returns the time at which the job's next run is or was due. That is normally Next. If ticks
+// have been skipped because the current run is still going, it is the first of those ticks.
 func (s Status) Due() time.Time {
 	due := s.Next
 	if s.Running == nil || s.Paused {
@@ -177,8 +191,9 @@ func (s Status) Due() time.Time {
 	return due
 }
 
-// LastRun returns the newest result that is a run, and false if there is none. With the schedule
-// @reboot there is none while a run is going, which may be for as long as its holder lives.
+// LastRun returns the newest result of a run that has started, and false if there is none; missed
+// and skipped ticks do not count. For the schedule @reboot, it also returns false while a run is
+// going, because that run may last as long as its holder, and makes earlier results obsolete.
 func (s Status) LastRun() (Result, bool) {
 	if s.Running != nil && s.Running.Outcome == "" && s.kind().OpenEnded {
 		return Result{}, false
@@ -191,9 +206,11 @@ func (s Status) LastRun() (Result, bool) {
 	return Result{}, false
 }
 
-// kind returns the kind of the stored schedule.
+// kind returns the properties of the stored schedule, such as whether it is @reboot.
 func (s Status) kind() cronline.Kind {
-	schedule, _ := Parse(s.Schedule, nil) // a custom or shortened one does not parse, and has the zero kind
+	// A custom or shortened schedule does not parse. It then gets the zero Kind, like an ordinary
+	// schedule.
+	schedule, _ := Parse(s.Schedule, nil)
 	return cronline.KindOf(schedule)
 }
 
