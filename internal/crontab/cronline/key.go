@@ -6,16 +6,19 @@ import (
 	"encoding/json"
 )
 
-// Key is a short digest of the first id of a line. An edited line keeps its key when it gets a new id.
-// Keys are not unique.
+// Key is a short hash of the first id that a crontab line has had. The line keeps its key when an
+// edit gives it a new id. Different lines can have the same key.
 type Key [3]byte
 
-// KeyOf returns the key of any id. Its checkpoint, which may be nil, has the key if that is inherited.
+// KeyOf returns the key of an id, which need not be a job's. If the id's checkpoint has a key that
+// was inherited from a former id, KeyOf returns that key, and otherwise the hash of id. checkpoint
+// may be nil.
 func KeyOf(id string, checkpoint []byte) Key {
 	var state struct {
 		Key []byte `json:"line_key"`
 	}
-	mayHaveKey := bytes.Contains(checkpoint, []byte(`"line_key"`)) // most have none, and decoding is slow
+	// Search before decoding, because most checkpoints have no key and decoding is slow.
+	mayHaveKey := bytes.Contains(checkpoint, []byte(`"line_key"`))
 	if mayHaveKey && json.Unmarshal(checkpoint, &state) == nil && len(state.Key) == len(Key{}) {
 		return Key(state.Key)
 	}

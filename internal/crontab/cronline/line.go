@@ -1,5 +1,8 @@
-// Package cronline connects a job of package cron to the crontab that it is a line of: the set of
-// jobs that serves it, and the command that it runs.
+// Package cronline has the types through which a job of package cron communicates with the crontab
+// that it is a line of, and with the command that it runs.
+//
+// In this package, a set is the jobs of one crontab on one node, as package jobset serves them. See
+// docs/design/life-of-a-tick.md.
 package cronline
 
 import (
@@ -12,103 +15,114 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Line ties a scheduled job to the set of jobs that serves it, such as a crontab. The set puts it
-// into the context of the job's Serve. J is cron.Job, which this package cannot import.
+// Line is the connection between one job and the set that serves it. The set implements Line, and
+// passes it to the job in the context of the job's Serve. J is cron.Job; it is a type parameter
+// because package cron imports this package.
 //
 // The job's holder calls the methods, from one goroutine at a time.
 type Line[J any] interface {
-	// Pinner is pinned while the job has a run that is expected to end. Until then, placement does
-	// not move the set, and a job that is removed from the set is not stopped.
+	// The job pins its line while it has a run that is expected to end. While the line is pinned,
+	// placement does not move the set to another node, and the job is not stopped even if it is
+	// removed from the set.
 	hooks.Pinner
 
 	Queue
 
-	// Spec returns what the set asks of the job now. It may be called concurrently.
+	// Spec returns the job's current settings. Unlike the other methods, it may be called
+	// concurrently.
 	Spec() Spec[J]
 
-	// Joined reports that the job has saved the effect of a [Spec.Join]. The set then removes that
-	// Join from the Spec.
+	// Joined tells the set that the job has applied a [Spec.Join] and saved the result. The set
+	// then removes that Join from the Spec.
 	Joined(*Join)
 
-	// Enter reports whether the job may take ticks. If so, the job calls Leave once it has saved and
-	// started what was due. The set waits for Leave before it lets another job take those ticks.
-	// idle is true if the job has no open run and nothing to save.
+	// Enter reports whether the job may take ticks now. If it may, the job calls Leave after it has
+	// saved and started whatever was due. The set waits for Leave before it lets another job take
+	// over those ticks, so that no tick starts twice. idle is true if the job has no open run and
+	// nothing to save.
 	Enter() bool
 	Leave(idle bool)
 
-	// AttemptFailed reports that an attempt on this node has not succeeded. It does not block.
+	// AttemptFailed tells the set that an attempt on this node has not succeeded, so that the set
+	// can check whether the node is still eligible. It does not block.
 	AttemptFailed()
 
-	// Changed receives a value when the result of Spec, Enter, DelayForEarlierRuns or TakeSlot may have changed.
+	// Changed returns a channel that receives a value when the result of Spec, Enter,
+	// DelayForEarlierRuns or TakeSlot may have changed.
 	Changed() <-chan struct{}
 
-	// Lifetime ends when the node stops serving the set. A job may be stopped long before that.
+	// Lifetime returns a context that ends when the node stops serving the set. The job's own
+	// context can end much earlier, for example when the set loses its lease.
 	Lifetime() context.Context
 }
 
-// Spec is what a set asks of one of its jobs.
+// Spec is the current settings that a set has for one of its jobs.
 type Spec[J any] struct {
-	Job    *J // replaces the job that was wrapped, unless it is nil; what it points to never changes
+	Job    *J // if not nil, replaces the job given to cron.Wrap; *Job is immutable
 	Origin Origin
 	Join   *Join // nil unless the job is new to a named set, or has returned to it
 	Paused bool  // the whole set is paused
 }
 
-// Origin is the part of a job's state that says which line of which crontab it is.
+// Origin identifies the crontab line that a job comes from. It is saved in the job's state, so that
+// later holders can match edited lines with the jobs that they replace.
 type Origin struct {
-	// Source is dropped by a holder of release 0.3, which could not keep it up to date.
+	// A holder of release 0.3 drops Source when it saves the state. That is intended, because it
+	// could not keep Source up to date.
 	Source Source `json:"source,omitzero"`
 
-	// The rest is zero unless the crontab has a name.
+	// The remaining fields are set only if the crontab has a name.
 	Crontab string `json:"crontab,omitempty"`
-	Command string `json:"command,omitempty"` // a digest
-	Parts   string `json:"parts,omitempty"`   // a digest of each word, or part of a path, of the line and its variables
-	Words   string `json:"words,omitempty"`   // one bit for each whole word; releases 0.3 and 0.4 use it, and drop Parts
-	NewID   string `json:"new_id,omitempty"`  // a digest of the id that the line takes when it is idle
+	Command string `json:"command,omitempty"` // the [Digest] of the line's command
+	Parts   string `json:"parts,omitempty"`   // a short hash of each word and path element of the line and its variables
+	Words   string `json:"words,omitempty"`   // a coarser form of Parts, for releases 0.3 and 0.4, which drop Parts
+	NewID   string `json:"new_id,omitempty"`  // the [Digest] of the id that the line gets as soon as it has no run
 }
 
-// Becomes reports whether the line is to take an id when it is idle.
+// Becomes reports whether id is the new id that the line gets as soon as it has no run.
 func (o Origin) Becomes(id string) bool { return o.NewID == Digest(id) }
 
-// Digest returns what an [Origin] stores of a command or an id.
+// Digest returns the short hash that an [Origin] stores in place of a command or an id.
 func Digest(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:4])
 }
 
-// OriginOf returns the origin in the checkpoint of a job.
+// OriginOf returns the Origin in a job's checkpoint, or the zero Origin for any other checkpoint.
 func OriginOf(checkpoint []byte) Origin {
 	var state struct {
 		Origin Origin `json:"origin"`
 	}
-	_ = json.Unmarshal(checkpoint, &state) // other checkpoints have none
+	_ = json.Unmarshal(checkpoint, &state) // an error means that the checkpoint is not a job's
 	return state.Origin
 }
 
-// Join is the starting point of a job that is added to a set.
+// Join tells a job that is added to a set at which tick to start, and what it inherits from its
+// predecessor: the removed job that it replaces, if the line was edited.
 type Join struct {
-	After  time.Time // the job takes only later ticks
-	Missed time.Time // a tick up to After that the job's predecessor has not started, if any
+	After  time.Time // the job takes only the ticks after this time
+	Missed time.Time // if set, a tick of the predecessor that the job records as missed
 
-	// Former is the checkpoint that the line had under another id, if any, and Key is the key of that id.
+	// Former is the predecessor's checkpoint, or nil. Key is the predecessor's [Key].
 	Former []byte
 	Key    Key
 
-	// Failing is nil unless the runs under that id were failing.
+	// Failing is the predecessor's current series of failed runs, or nil.
 	Failing *hooks.FailedRuns
 
-	// Continues is true if this node has served the line until now, so that this is not a take-over.
+	// Continues is true if this node has served the line under its former id until now. The change
+	// of id is then no take-over, so an @reboot job does not run again.
 	Continues bool
 }
 
 type lineKey struct{}
 
-// WithLine returns the context for serving a job of a set.
+// WithLine returns a context that carries line. A set passes it to the Serve of the line's job.
 func WithLine[J any](ctx context.Context, line Line[J]) context.Context {
 	return context.WithValue(ctx, lineKey{}, line)
 }
 
-// LineOf returns the line in the context of a job, and false if the job is served by itself.
+// LineOf returns the Line that [WithLine] has put into ctx, and false if the job belongs to no set.
 func LineOf[J any](ctx context.Context) (Line[J], bool) {
 	line, ok := ctx.Value(lineKey{}).(Line[J])
 	return line, ok

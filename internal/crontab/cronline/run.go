@@ -5,24 +5,27 @@ import (
 	"time"
 )
 
-// ErrStopped is the cause with which a run is told to stop at an operator's request. Its text is
-// part of the stored format: see [MeansStopped].
+// ErrStopped is the context.Cause of a run that an operator has stopped. Its text must not change,
+// because it is part of the stored format: see [MeansStopped].
 var ErrStopped error = stoppedError{}
 
-// stoppedError matches context.Canceled, as every cause of a stop does.
+// stoppedError is the type of ErrStopped. It matches context.Canceled, like the causes of a
+// shutdown or a lost lease.
 type stoppedError struct{}
 
 func (stoppedError) Error() string        { return "stopped by an operator" }
 func (stoppedError) Is(target error) bool { return target == context.Canceled }
 
-// MeansStopped decodes the error of a stored or reported run, and reports whether an operator has
-// stopped that run. Neither format has another field that says so.
+// MeansStopped reports whether the error text of a run says that an operator has stopped the run.
+// The text has to be compared, because neither a job's saved state nor the messages between its
+// holders have a field for this.
 func MeansStopped(storedError string) bool { return storedError == ErrStopped.Error() }
 
-// Attempt is what the context of one call of a job's function carries.
+// Attempt is the value that the context of each call of cron.Job.Run carries. Its functions let the
+// call notify the job's holder.
 type Attempt struct {
-	Tick         time.Time                   // in the job's zone
-	OpenEnded    bool                        // see [Kind]
+	Tick         time.Time                   // the planned time of the run, in the job's zone
+	OpenEnded    bool                        // the run may last until it is stopped: see [Kind]
 	OnStarted    func()                      // implements [ReportStarted]
 	OnBackground func(error)                 // implements [GoOnInBackground]
 	OnDetach     func(error) context.Context // implements [Detach]
@@ -31,29 +34,32 @@ type Attempt struct {
 
 type attemptKey struct{}
 
-// WithAttempt returns the context for one attempt of a job.
+// WithAttempt returns a context that carries a, for one call of cron.Job.Run.
 func WithAttempt(ctx context.Context, a Attempt) context.Context {
 	return context.WithValue(ctx, attemptKey{}, a)
 }
 
-// AttemptOf returns the attempt that has ctx. Outside of a run it is zero.
+// AttemptOf returns the Attempt that [WithAttempt] has put into ctx, or the zero Attempt outside of
+// a run.
 func AttemptOf(ctx context.Context) Attempt {
 	a, _ := ctx.Value(attemptKey{}).(Attempt)
 	return a
 }
 
-// ReportStarted says that the command of the attempt that has ctx is running, or that its start
-// hangs. A set starts only a few attempts at a time, so each of its jobs must call this. It does not
-// block, and may be called again.
+// ReportStarted tells the set that the attempt whose context is ctx has started its command, or has
+// waited too long for the command to start. Every job of a set must call it, because the set lets
+// only a few attempts be starting at a time. It does not block, and may be called more than once.
 func ReportStarted(ctx context.Context) {
 	if report := AttemptOf(ctx).OnStarted; report != nil {
 		report()
 	}
 }
 
-// GoOnInBackground makes err the result of the attempt that has ctx, although its function has not
-// returned. The job's next tick no longer waits for it, but its lease does: the function is drained
-// and told to stop like any run. It then returns nil if its work has ended by itself.
+// GoOnInBackground records err as the result of the attempt whose context is ctx, although Job.Run
+// has not returned, because the command has left background processes. The job's next tick no
+// longer waits for Job.Run. The release of the lease still does: Job.Run gets Job.Drain and is then
+// told to stop, like any run. It should return nil if the background processes have ended by
+// themselves.
 //
 // GoOnInBackground does not block. Call it at most once, from the goroutine of the attempt.
 func GoOnInBackground(ctx context.Context, err error) {
@@ -62,10 +68,11 @@ func GoOnInBackground(ctx context.Context, err error) {
 	}
 }
 
-// Detach ends the attempt that has ctx as if its function had returned err. The function goes on to
-// supervise the daemons that the attempt has left, and must return soon after the returned context ends:
-// with the lease, or with [ErrStopped]. No tick, time-out, drain or move waits for that, and what the
-// function then returns is ignored.
+// Detach ends the attempt whose context is ctx as if Job.Run had returned err. Job.Run continues,
+// to supervise the daemons that the command has left. It must return soon after the returned
+// context ends, which happens when the holder stops, or with the cause [ErrStopped]. Ticks, moves
+// and Job.Drain do not wait for the daemons, Job.Timeout does not apply to them, and the later
+// result of Job.Run is ignored.
 //
 // Detach does not block. Call it at most once, from the goroutine of the attempt.
 func Detach(ctx context.Context, err error) context.Context {
@@ -75,8 +82,9 @@ func Detach(ctx context.Context, err error) context.Context {
 	return ctx
 }
 
-// ShowOutput lets the job store the last lines of the attempt that has ctx while it is going. read
-// returns what the attempt has printed last. It is called from another goroutine, and must not block.
+// ShowOutput registers a function that returns the latest output of the attempt whose context is
+// ctx, so that the job can save the last lines while the attempt is running. read is called from
+// another goroutine, and must not block.
 func ShowOutput(ctx context.Context, read func() string) {
 	if show := AttemptOf(ctx).OnOutput; show != nil {
 		show(read)

@@ -2,13 +2,14 @@ package cronline
 
 import "strconv"
 
-// MaxCommandLen is the length of the longest [Source.Command], in bytes.
+// MaxCommandLen is the maximum length of [Source.Command], in bytes.
 const MaxCommandLen = 80
 
-// Source tells people which line of a crontab a job is. It is zero for other jobs.
+// Source is the line number and command of a job from a crontab, for display. It is zero for other
+// jobs.
 type Source struct {
-	Line    int    `json:"line,omitempty"`    // from 1
-	Command string `json:"command,omitempty"` // shortened and without passwords; empty if it is private
+	Line    int    `json:"line,omitempty"`    // counted from 1
+	Command string `json:"command,omitempty"` // shortened and without passwords; empty with --private-output
 }
 
 // Describe returns a text such as "line 12: ./report", or "" for the zero value.

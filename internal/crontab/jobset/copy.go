@@ -11,22 +11,24 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Copy is what a node tells the cluster about its copy of a crontab. It travels as the node's hint,
-// in the form of a URL query, to which later releases may add keys.
+// Copy summarizes a node's copy of a crontab, so that the status can show nodes whose copies
+// differ. The node publishes it as its hint (see hooks.Hint), encoded as a URL query, to which
+// later releases may add keys.
 type Copy struct {
-	Name string // of the crontab; empty if it has none
+	Name string // the crontab's name; empty if it has none
 	Jobs int
-	Bad  bool // the file cannot be loaded; the other fields describe the last one that could
+	Bad  bool // the file cannot be loaded; the other fields describe the last good file
 
-	// Digest is the same for copies with the same jobs, in any order. It is short, because whoever
-	// can read the cluster sees it. Releases that share a cluster must compute the same one.
+	// Digest is a hash that is the same for copies with the same jobs, in any order. It is short so
+	// that it reveals little about the commands, because everyone who can read the cluster sees it.
+	// All releases must compute the same value.
 	Digest string
 }
 
-// digestLen is the length of the sum in Copy.Digest, in bytes.
+// digestLen is the length of the hash in Copy.Digest, in bytes.
 const digestLen = 3
 
-// copyOf describes the jobs of the set with a name, which may be empty.
+// copyOf returns the Copy for the jobs of the set that has the given name, which may be empty.
 func copyOf(name string, jobs []Job) Copy {
 	lines := make([]string, len(jobs))
 	for i, job := range jobs {
@@ -36,13 +38,13 @@ func copyOf(name string, jobs []Job) Copy {
 
 	sum := sha256.New()
 	for _, line := range lines {
-		_, _ = fmt.Fprintf(sum, "%d:%s", len(line), line) // a hash does not fail
+		_, _ = fmt.Fprintf(sum, "%d:%s", len(line), line) // writing to a hash never fails
 	}
 	return Copy{Name: name, Jobs: len(jobs), Digest: fmt.Sprintf("%x", sum.Sum(nil)[:digestLen])}
 }
 
-// Hint returns the hint of a node that has this copy. Crontabs without a name are not compared, so
-// such a copy has a hint only if it is bad or empty.
+// Hint encodes c as a node's hint. Crontabs without a name are not compared between nodes, so for
+// them it returns "" unless the file is bad or has no jobs.
 func (c Copy) Hint() hooks.Hint {
 	if c.Name == "" && !c.Bad && c.Jobs > 0 {
 		return ""
@@ -54,9 +56,9 @@ func (c Copy) Hint() hooks.Hint {
 	return hooks.Hint(values.Encode())
 }
 
-// CopyOn returns the copy of a crontab that a member of a report has, if it tells of one.
+// CopyOn decodes the Copy in the hint of a cluster member. found is false if the hint has none.
 func CopyOn(m highlander.Member) (_ Copy, found bool) {
-	values, _ := url.ParseQuery(m.Hint) // it skips what it cannot parse
+	values, _ := url.ParseQuery(m.Hint) // ParseQuery returns the valid pairs even after an error
 	jobs, err := strconv.Atoi(values.Get("jobs"))
 	if err != nil || !values.Has("crontab") {
 		return Copy{}, false
@@ -64,9 +66,10 @@ func CopyOn(m highlander.Member) (_ Copy, found bool) {
 	return Copy{Name: values.Get("crontab"), Jobs: jobs, Bad: values.Has("bad"), Digest: values.Get("digest")}, true
 }
 
-// publishCopy tells the cluster which copy this node has. The caller holds s.mu.
+// publishCopy publishes the summary of this node's crontab as its hint. The caller must hold s.mu.
 func (s *Set) publishCopy() {
 	c := copyOf(s.Name, s.jobs)
-	c.Bad = s.reloadErr != nil // the error itself may quote the file
+	// Publish only a flag, because the error's text may quote secrets from the file.
+	c.Bad = s.reloadErr != nil
 	s.Hint.SetHint(c.Hint())
 }

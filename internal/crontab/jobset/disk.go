@@ -10,18 +10,21 @@ import (
 	"highlander/internal/hooks"
 )
 
-// No other node waits for a job of a named set, so a job cannot get away from a bad disk by itself.
-// When it backs off because of this node's disk, the whole set moves. Other failures of a job do
-// not move the set while the node is eligible: they would recur on the next node, and each move stops
-// the runs of all jobs.
+// A job of a named set has no standby of its own, because only the holder of the name serves it. So
+// it cannot leave a node with a bad disk by itself. When a job backs off because of this node's
+// disk, the whole set moves instead. Other failures of a job do not move the set while the node is
+// eligible, because they would recur on the next node, and each move stops the runs of all jobs.
 
-// handOverInterval is the least time between two such moves from one node. All disks may be full.
+// handOverInterval is the minimum time between two moves away from one node for disk errors. It
+// keeps the set from moving constantly when the disks of all nodes are full.
 const handOverInterval = time.Minute
 
-// diskErrors passes the errors of jobs that back off to the holder of the name. It has room for one.
+// diskErrors passes disk errors from the jobs' singletons to the nameHolder. It has a buffer of
+// one, and further errors are dropped.
 type diskErrors chan error
 
-// observe is the observer of the jobs' singletons.
+// observe is the observer of each job's singleton. It forwards the error of a back-off that a disk
+// error has caused.
 func (d diskErrors) observe(e highlander.Event) {
 	if e.Kind != highlander.EventBackoff || !errors.As(e.Err, new(hooks.DiskError)) {
 		return
@@ -32,8 +35,9 @@ func (d diskErrors) observe(e highlander.Event) {
 	}
 }
 
-// leaveBadDisk returns the error that hands the set over, or nil if it stays for now. The job
-// reports its error again after each back-off.
+// leaveBadDisk returns the error that hands the set over to another node. It returns nil if no
+// standby waits, or if the set has left this node recently. No retry is needed then, because the
+// job reports its error again after each back-off.
 func (h *nameHolder) leaveBadDisk(ctx context.Context, cause error) error {
 	if time.Since(h.set.handedOverAt) < handOverInterval || !h.anotherNodeWaits(ctx) {
 		return nil

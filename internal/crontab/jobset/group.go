@@ -12,25 +12,26 @@ import (
 	"highlander/internal/hooks"
 )
 
-// group is the lines that this node serves during one lease of the set's name or, without a name,
-// during all of [Set.Serve]. The goroutine that has created it owns lines.
+// group has the lines that this node serves during one lease of the set's name or, if the set has
+// no name, during all of [Set.Serve]. Only the goroutine that has created the group uses the map
+// lines.
 type group struct {
 	set     *Set
 	lease   setLease
-	options []highlander.Option // of the jobs
-	values  context.Context     // for the jobs; it is never canceled
-	lines   map[string]*line    // by id, until they have stopped
-	changed chan struct{}       // receives a value when a line has joined or has been handed over
-	failed  chan struct{}       // receives a value when an attempt has not succeeded
+	options []highlander.Option // for the singleton of each job
+	values  context.Context     // the parent of the jobs' contexts; it is never canceled
+	lines   map[string]*line    // by id; a line is removed after it has stopped
+	changed chan struct{}       // signaled when a job has joined, or has become ready to rename
+	failed  chan struct{}       // signaled when an attempt has not succeeded
 
-	queue  *queue      // of the set
-	paused atomic.Bool // as a whole
+	queue  *queue      // the same as set.queue
+	paused atomic.Bool // the whole crontab is paused
 
 	mu     sync.Mutex
 	pinned int // the number of pinned lines
 }
 
-// setLease is the lease of a whole set. Its jobs take ticks only while it is held.
+// setLease is the lease of a whole set. The set's jobs take ticks only while this lease is held.
 type setLease interface {
 	hooks.Pinner
 	isHeld() bool
@@ -56,14 +57,16 @@ func newGroup(ctx context.Context, s *Set, l setLease, options []highlander.Opti
 	}
 }
 
-// open lets a job take ticks, and returns its scheduler. If join is nil, the job goes on from
-// its own last tick.
+// open starts serving a job, or updates the job if it is already served, and returns its scheduler.
+// join is the starting point of a new job; if it is nil, the job continues from its own last tick.
 func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 	if l := g.lines[job.ID]; l != nil {
 		if l.open(job, join) {
 			return l.scheduler
 		}
-		defer g.queue.announce(l, nil) // once its replacement has posted
+		// Remove the stopped line's announcement only after the new line has made its own, so that
+		// no late run starts in between.
+		defer g.queue.announce(l, nil)
 	}
 
 	ctx, stop := context.WithCancelCause(g.values)
@@ -78,21 +81,23 @@ func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 	return l.scheduler
 }
 
-// isOpen reports whether the job with an id may take ticks, or is handed over.
+// isOpen reports whether the job with the given id may take ticks, or has only stopped taking them
+// in order to change its id.
 func (g *group) isOpen(id string) bool {
 	l := g.lines[id]
 	return l != nil && l.isOpen()
 }
 
-// isReadyToRename reports whether the job with an id was served for a line with another id, and has
-// become idle.
+// isReadyToRename reports whether id is the former id of a renamed line that no longer has a run,
+// so that its job can now be served under its new id.
 func (g *group) isReadyToRename(id string) bool {
 	l := g.lines[id]
 	return l != nil && l.isReadyToRename()
 }
 
-// closeAllBut closes the lines of all other jobs, waits until they can take no further tick, and
-// returns them by id. A run that has pinned its line continues; any other run is stopped.
+// closeAllBut closes every line that is not in jobs, waits until those lines can take no further
+// tick, and returns them by id. A run that has pinned its line continues. An @reboot run, which
+// pins nothing, is stopped.
 func (g *group) closeAllBut(jobs []Job) map[string]*line {
 	kept, closed := idsOf(jobs), map[string]*line{}
 	for id, l := range g.lines {
@@ -108,16 +113,18 @@ func (g *group) closeAllBut(jobs []Job) map[string]*line {
 	return closed
 }
 
-// end stops all lines with a cause, and waits until no job can take another tick. Runs get their
-// time to drain.
+// end stops all lines with a cause, and waits until no job can take another tick. It does not wait
+// for the runs, which may still drain.
 //
-// It does not wait if the set's lease is lost. A job then starts nothing more, but it may wait
-// for a save for longer than the set has to stop.
+// If the set's lease is lost, end does not wait at all. No job can enter its line then, and a job
+// may be blocked in a save for longer than the set has to stop.
 func (g *group) end(cause error) {
 	for _, l := range g.lines {
 		l.shutDown(cause)
 	}
-	defer func() { // not earlier, or a job would start a run that had to wait for these turns
+	// Remove the announcements last. Otherwise a job that has not stopped yet could start a late
+	// run that should have waited for them.
+	defer func() {
 		for _, l := range g.lines {
 			g.queue.announce(l, nil)
 		}
@@ -131,7 +138,8 @@ func (g *group) end(cause error) {
 	}
 }
 
-// pin keeps placement from moving the set until unpin has been called as often as pin has succeeded.
+// pin keeps placement from moving the set to another node, and reports false if a move has been
+// requested already. The set stays pinned until each successful call has been matched by unpin.
 func (g *group) pin() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

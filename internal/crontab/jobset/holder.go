@@ -17,15 +17,17 @@ import (
 )
 
 const (
-	// nameShutdownTime is the name's ChildSpec.Shutdown. It is shorter than that of any command, so that
-	// an outage which the jobs survive does not end the name's lease.
+	// nameShutdownTime is the ChildSpec.Shutdown of the name's singleton. In an outage, a child is
+	// told to stop that long before its lease expires. The value is shorter than the Shutdown of
+	// any command's job, so that the name survives every outage that its jobs survive.
 	nameShutdownTime = 400 * time.Millisecond
 
-	// nameDrainTime is how long a planned stop may take in addition: the jobs save their last ticks,
-	// and then the name its roster.
+	// nameDrainTime is how much longer a planned stop of the name may take. In this time, the jobs
+	// save the ticks that they are handling, and then the nameHolder saves the list of joined jobs.
 	nameDrainTime = 10 * time.Second
 
-	// requestTimeout limits a round of retirements, and the last save.
+	// requestTimeout limits the requests to the cluster that are not retried at once: one call of
+	// retire, the search for a standby, and the holder's last save.
 	requestTimeout = 5 * time.Second
 
 	firstRetry    = 50 * time.Millisecond
@@ -38,13 +40,13 @@ func (s *Set) wrapName() *highlander.Singleton {
 	return highlander.Wrap(s.cluster, spec, append(options, s.Options...)...)
 }
 
-// nameService is the child of the name's singleton.
+// nameService is the child that the singleton of a crontab's name runs.
 type nameService struct{ set *Set }
 
 // DrainTime implements [hooks.Job].
 func (nameService) DrainTime() time.Duration { return nameDrainTime }
 
-// Serve serves the jobs during one lease of the name.
+// Serve serves all jobs of the crontab for as long as this node has the lease of its name.
 func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	inspector, ok := n.set.cluster.(highlander.Inspector)
 	if !ok {
@@ -72,7 +74,7 @@ func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	return nil
 }
 
-// nameLease is the setLease of a named set.
+// nameLease implements setLease with the lease of the crontab's name.
 type nameLease struct {
 	hooks.Pinner
 	lease highlander.LeaseInfo
@@ -80,34 +82,37 @@ type nameLease struct {
 
 func (n nameLease) isHeld() bool { return hooks.IsHeld(n.lease) }
 
-// nameHolder serves the jobs during one lease of the name. The goroutine of hold owns its fields.
+// nameHolder serves the jobs of a named crontab during one lease of the name. Its fields belong to
+// the goroutine that calls hold.
 type nameHolder struct {
 	*group
 	inspector highlander.Inspector
 	state     hooks.Checkpointer
 	isLost    func(id string) bool
-	checkNode func(context.Context) error // for eligibility
+	checkNode func(context.Context) error // the node's eligibility check
 	log       *slog.Logger
 	badDisk   diskErrors
 	messages  <-chan string
 
-	saved      joinedJobs           // as in the checkpoint
-	savedPause bool                 // as in the checkpoint
-	version    []Job                // the active one
-	jobs       []Job                // version, with the ids under which its lines are served now
-	successors map[string]successor // by the id of the removed job
-	closed     map[string]bool      // the ids that this holder has removed, until they are retired
-	pauses     retry.Backoff        // between attempts to retire jobs
+	saved      joinedJobs           // the jobs that the name's checkpoint lists
+	savedPause bool                 // whether the name's checkpoint says that the crontab is paused
+	version    []Job                // the active version
+	jobs       []Job                // like version, but a renamed job keeps its former id while it has a run
+	successors map[string]successor // by the id of the removed job that each replaces
+	closed     map[string]bool      // the ids of the jobs that this holder has closed, until they are retired
+	pauses     retry.Backoff        // the pauses between calls of retire
 }
 
-// successor is a job that replaces a removed job. The removed job is not retired until its successor
-// has joined, so that another holder could still derive the successor's starting point from it.
+// successor is a job that replaces a removed job, because its line was edited. The removed job's
+// records are kept until the successor has saved its starting point, so that after a crash the next
+// holder can derive that starting point again.
 type successor struct {
 	job  Job
-	join *cronline.Join // not nil while the job waits for the run of the removed job to stop
+	join *cronline.Join // the starting point, while the job waits for the removed job to stop; else nil
 }
 
-// hold returns when ctx has ended or the set cannot go on here, and no job can take another tick.
+// hold serves the jobs until ctx ends or the set cannot continue on this node. It returns only when
+// no job can take another tick, because the name's lease is released afterwards.
 func (h *nameHolder) hold(ctx context.Context) error {
 	data, err := h.state.Load(ctx)
 	if err != nil {
@@ -154,11 +159,13 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	return err
 }
 
-// end stops all lines, and saves the jobs that have joined at the last moment. If that fails, they
-// join again under the next holder, which repeats no tick.
+// end stops all lines, and adds to the name's checkpoint the jobs that have joined since its last
+// save. A failure of that save is harmless: those jobs join again under the next holder, and no
+// tick is repeated.
 func (h *nameHolder) end(cause error) {
 	joined := h.joinedJobs()
-	maps.Copy(joined, h.saved) // only an activation that goes on removes jobs
+	// Only add jobs here. Removing jobs is left to activate, which may have been interrupted.
+	maps.Copy(joined, h.saved)
 	h.group.end(cause)
 	h.set.monitor(h.set.version())
 	if h.lease.isHeld() {
@@ -168,7 +175,7 @@ func (h *nameHolder) end(cause error) {
 	}
 }
 
-// activateLatest makes this node's latest version the active one.
+// activateLatest makes the jobs of the last Set.Update the active version.
 func (h *nameHolder) activateLatest(ctx context.Context) error {
 	clearNotification(h.set.updated)
 	h.version = h.set.version()
@@ -179,12 +186,14 @@ func (h *nameHolder) activateLatest(ctx context.Context) error {
 	return nil
 }
 
-// activate serves the lines of the active version, and closes all others.
+// activate opens the lines of the active version, and closes all other lines.
 //
-// A line whose id has changed is served under its former id until it is idle. So it does not overlap
-// with itself, and an open run is recorded, stopped and reported as that of any line.
+// A line whose id has changed is served under its former id until it has no run. That keeps the
+// line from overlapping with its own run, and lets that run be recorded, stopped and reported as
+// usual.
 func (h *nameHolder) activate(ctx context.Context) error {
-	h.queue.announce(nil, unknownRuns()) // no late run starts until all lines are open
+	// Delay all late runs until every line is open, because any line may have an earlier tick.
+	h.queue.announce(nil, unknownRuns())
 	defer h.queue.announce(nil, nil)
 
 	now := time.Now().Round(0)
@@ -199,7 +208,9 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	for _, id := range report.IDs {
 		listed[id.ID] = true
 	}
-	// A job that an operator has forgotten joins again. One that the server has lost has to catch up.
+	// A job in the name's checkpoint that the cluster does not list was either forgotten by an
+	// operator or lost by the server. A forgotten job joins like a new job. A lost job is still a
+	// member, so that it catches up.
 	isStillMember := func(id string) bool { return h.saved.has(id) && (listed[id] || h.isLost(id)) }
 
 	var jobs, joining []Job
@@ -236,22 +247,27 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	return h.openJoiningJobs(ctx, joining, formers, before, now)
 }
 
-// aliasOf returns a job under the id of its predecessor, if that is certainly the same line and has
-// not become idle yet. For a predecessor that is only a guess, admit decides.
+// aliasOf decides whether a line whose id was changed by an edit keeps its former id for now. It
+// does if the removed job former is certainly the same line, and may still have a run. aliasOf then
+// returns job with the former id, and true. If former only resembles the line, openJoiningJobs
+// decides later.
 //
-// An id that the same edit gives to another line is not removed, so it is nobody's predecessor. Its
-// former line can then start beside its own run.
+// Known limit: if the same edit gives a line's former id to another line, no removed job has that
+// id. The renamed line can then start while its run under the former id is still going.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
 	if !former.inPreviousVersion || !former.isSameLine(job) || former.readyToRename {
 		return Job{}, false
 	}
-	if job.schedule.RunsAtTakeOver && !h.isOpen(former.ID) { // it runs at this take-over in any case
+	// After a take-over, an @reboot job starts a new run in any case, so it can use its new id at
+	// once.
+	if job.schedule.RunsAtTakeOver && !h.isOpen(former.ID) {
 		return Job{}, false
 	}
 	return h.underFormerID(job, former), true
 }
 
-// underFormerID returns a job as it is served until its predecessor is idle.
+// underFormerID returns job with the id of the removed job that it replaces. The job is served
+// under that id until it has no run, and its origin records the new id.
 func (h *nameHolder) underFormerID(job Job, former *removedJob) Job {
 	if !h.isOpen(former.ID) || !former.wasToBecome(job) {
 		h.log.Info("a line has a new id, which it takes when it has no run", "job", former.ID, "new", job.ID)
@@ -261,14 +277,16 @@ func (h *nameHolder) underFormerID(job Job, former *removedJob) Job {
 	return job
 }
 
-// openJoiningJobs opens the jobs that join. The lines that they replace must be closed.
+// openJoiningJobs gives each job that is new in the active version its starting point, and opens
+// its line. formers has the predecessors by the new jobs' ids. The caller must have closed the
+// predecessors' lines.
 func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers map[string]*removedJob, before joinedJobs, now time.Time) error {
-	report, err := h.inspect(ctx) // with their last ticks
+	report, err := h.inspect(ctx) // read again, to get the last ticks of the lines that are now closed
 	if err != nil {
 		return err
 	}
 	removed := removedJobs(report, h.set.Name, h.jobs, before)
-	aliases := map[string]Job{} // by the new id
+	aliases := map[string]Job{} // the jobs that keep a former id for now, by their new ids
 	for i, job := range h.jobs {
 		if former := formers[job.ID].latestIn(removed); former != nil && (former.hasBlockingRun(job) || former.hasLostRun(job)) {
 			h.jobs[i] = h.underFormerID(job, former)
@@ -277,7 +295,9 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 	}
 	h.set.monitor(h.jobs)
 
-	// Removed jobs leave the roster before others take their ticks, or a rollback would repeat those.
+	// Delete the removed jobs from the name's checkpoint before their successors take any tick.
+	// Otherwise, after a rollback, a removed job would continue from its own last tick, and repeat
+	// the ticks that its successor has run.
 	if err := h.save(ctx, h.joinedJobs()); err != nil {
 		return err
 	}
@@ -289,9 +309,11 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 		switch alias, isAlias := aliases[job.ID]; {
 		case former == nil:
 			h.open(job, join)
-		case isAlias: // the state under that id has the history and the pause already
+		case isAlias: // the state under the former id already has the history and the pause
 			h.open(alias, &cronline.Join{After: join.After})
-		case job.schedule.OpenEnded && !former.readyToRename: // two versions of a daemon must not overlap
+		case job.schedule.OpenEnded && !former.readyToRename:
+			// Two versions of an @reboot command must not overlap, so retire opens this job after
+			// the old command has stopped.
 			h.successors[former.ID] = successor{job, join}
 		default:
 			h.successors[former.ID] = successor{job: job}
@@ -302,7 +324,7 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 	return nil
 }
 
-// inspect asks the cluster until it answers, or ctx ends.
+// inspect returns the cluster's report. It retries after errors until ctx ends.
 func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	pause := retry.Backoff{First: firstRetry, Max: retryInterval}
 	for {
@@ -313,8 +335,8 @@ func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	}
 }
 
-// joinedJobs returns the jobs of the active version that have joined it. A line that is served under its
-// former id has never left.
+// joinedJobs returns the jobs of the active version that have saved their starting points. A job
+// that is served under its former id is always included, because that id was never removed.
 func (h *nameHolder) joinedJobs() joinedJobs {
 	joined := joinedJobs{}
 	for _, job := range h.jobs {
@@ -325,7 +347,8 @@ func (h *nameHolder) joinedJobs() joinedJobs {
 	return joined
 }
 
-// save saves a roster and the pause, if either has changed.
+// save writes the joined jobs and the crontab's pause to the name's checkpoint, if either has
+// changed.
 func (h *nameHolder) save(ctx context.Context, joined joinedJobs) error {
 	paused := h.paused.Load()
 	if maps.Equal(joined, h.saved) && paused == h.savedPause {

@@ -7,29 +7,33 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// Job is one line of a crontab. Its Schedule must be set, not its Custom, and its Run must call
-// [cronline.ReportStarted].
+// Job is one line of a crontab. Its Schedule must be set and its Custom must be nil. Its Run must
+// call [cronline.ReportStarted].
 type Job struct {
 	cron.Job
 
-	// Command and Env tell a named set which line has become which. Only digests are stored.
+	// A named set uses Command and Env to match an edited line with the job that it replaces. Only
+	// hashes of them are stored.
 	Command string
 	Env     []string
 
-	// Source is stored in the job's state, for people and for the order of the lines.
+	// Source is stored in the job's state. It is shown in the status, and its line number breaks
+	// ties when edited lines are matched.
 	Source cronline.Source
 
-	// Definition is all that the file says about the job. Only [Copy.Digest] is published.
+	// Definition is everything that the file says about the job, for comparing the copies of the
+	// crontab on different nodes. Only a hash is published: see [Copy.Digest].
 	Definition string
 
-	index int // among the jobs of [Set.Update]
+	index int // the job's position in the argument of [Set.Update]
 
-	// Set by inSet.
+	// inSet computes these fields.
 	origin   cronline.Origin
 	schedule schedule
 }
 
-// inSet returns the job as a member of the set with a name, which may be empty.
+// inSet returns the job with its full id, origin and parsed schedule for the set that has the given
+// name, which may be empty.
 func (j Job) inSet(name string) Job {
 	j.ID = JobID(name, j.ID)
 	j.origin = j.originIn(name)
@@ -38,7 +42,8 @@ func (j Job) inSet(name string) Job {
 	return j
 }
 
-// originIn returns what the state of the job says about it in the set with a name.
+// originIn returns the Origin that the job saves in its state in the set that has the given name.
+// It is zero if the name is empty.
 func (j Job) originIn(name string) cronline.Origin {
 	if name == "" {
 		return cronline.Origin{}
@@ -48,7 +53,8 @@ func (j Job) originIn(name string) cronline.Origin {
 	return cronline.Origin{Crontab: name, Command: cronline.Digest(j.Command), Parts: encodeParts(words), Words: encodeWords(words)}
 }
 
-// hasFormerID reports whether the job is served under the id that its line had before.
+// hasFormerID reports whether an edit has changed the job's id, and the job is still served under
+// its former id.
 func (j Job) hasFormerID() bool { return j.origin.NewID != "" }
 
 // schedule is a parsed schedule, with its kind.
@@ -57,7 +63,8 @@ type schedule struct {
 	cronline.Kind
 }
 
-// parseSchedule returns a schedule without ticks if text is not valid. The job's Serve reports that.
+// parseSchedule parses text. If text is invalid, it returns a schedule without ticks and no error,
+// because the job's Serve reports that error.
 func parseSchedule(text string, zone *time.Location) schedule {
 	parsed, err := cron.Parse(text, zone)
 	if err != nil {

@@ -12,16 +12,19 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// joinedJobs is the checkpoint of a name: the jobs that belong to the active version, and whose saved
-// progress is current. Any other job is new or has returned.
+// joinedJobs is the set of jobs that belong to the active version and have saved their starting
+// points. Such a job continues from its own last tick. Any other job is new or has returned, and
+// needs a starting point: see [cronline.Join].
 //
-// It is stored as the sorted keys, after [cronline.Header] and any [cronline.PauseMark].
+// It is stored in the checkpoint of the crontab's name, as the sorted keys after [cronline.Header]
+// and an optional [cronline.PauseMark].
 type joinedJobs map[jobKey]struct{}
 
-// jobKey is the beginning of the SHA-256 sum of an id.
+// jobKey is the first four bytes of the SHA-256 hash of a job's id.
 type jobKey [4]byte
 
-// MaxNamedJobs is how many jobs the checkpoint of a name has room for, rounded down.
+// MaxNamedJobs is the maximum number of jobs in a named set: as many as fit into the checkpoint of
+// its name, rounded down to a multiple of 100.
 const MaxNamedJobs = (highlander.MaxCheckpointLen - len(cronline.Header+cronline.PauseMark)) / len(jobKey{}) / 100 * 100
 
 var errNotCrontab = errors.New("the id has a checkpoint that is not a crontab's, or is of a newer release; use another id, or upgrade this node")
@@ -49,7 +52,7 @@ func (j joinedJobs) encode(paused bool) []byte {
 	return data
 }
 
-// storedKeys returns the keys in the checkpoint of a name.
+// storedKeys returns the keys of the jobs in the checkpoint of a crontab's name.
 func storedKeys(data []byte) (iter.Seq[[]byte], error) {
 	keys, ok := bytes.CutPrefix(data, []byte(cronline.Header))
 	if len(data) > 0 && !ok || len(keys)%len(jobKey{}) != 0 {
@@ -70,13 +73,14 @@ func decodeJoinedJobs(data []byte) (joinedJobs, error) {
 	return j, nil
 }
 
-// IsCrontab reports whether a checkpoint is that of the name of a set.
+// IsCrontab reports whether a checkpoint belongs to the name of a set.
 func IsCrontab(checkpoint []byte) bool { return cronline.IsCrontab(checkpoint) }
 
-// IsRemoved reports whether the job with an id is not in the active version of a named set, given
-// the checkpoint of the name. That is also so for a moment while a job joins.
+// IsRemoved reports whether the job id is missing from the active version of a named set, given the
+// checkpoint of the name. It is also true for a moment while a new job joins.
 func IsRemoved(checkpoint []byte, id string) bool {
-	keys, err := storedKeys(checkpoint) // callers ask for every job, so this builds no roster
+	// Scan the keys without building a map, because callers call this once for every job.
+	keys, err := storedKeys(checkpoint)
 	if err != nil || !IsCrontab(checkpoint) {
 		return false
 	}

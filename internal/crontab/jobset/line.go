@@ -10,26 +10,30 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// line is one job of a group, and the gate through which the job takes its ticks. A closed line
-// stops its scheduler as soon as no run pins it.
+// line is the set's handle on one job, and implements [cronline.Line] for it. The job can take
+// ticks only while its line is open. A closed line stops the job's scheduler as soon as the job is
+// not handling a tick and has no run that pins the line.
 type line struct {
 	group     *group
 	scheduler *cron.Scheduler
-	stop      context.CancelCauseFunc // of the scheduler
+	stop      context.CancelCauseFunc // cancels the context of the scheduler
 	changed   chan struct{}
-	released  chan struct{} // closed when the scheduler has returned
-	index     atomic.Int64  // of the job in its set; the queue reads it
+	released  chan struct{} // closed when the scheduler has returned, and so has released its lease
+	index     atomic.Int64  // the job's position in the crontab; atomic because the queue reads it
 
 	mu      sync.Mutex
-	left    sync.Cond // entered has become false
+	left    sync.Cond // signaled when entered becomes false
 	spec    cronline.Spec[cron.Job]
 	closed  bool
-	entered bool
-	pinned  bool // by a run
-	busy    bool // the job had a run, or something to save, when it last left
+	entered bool // the job is handling its ticks, between Enter and Leave
+	pinned  bool // the job has a run that is expected to end
+	busy    bool // at its last Leave, the job had an open run or unsaved changes
 	stopped bool
 
-	readyToRename bool // the line has closed because its job is idle, and is to take a new id
+	// readyToRename is true if an edit has changed the job's id, and the job has finished its runs
+	// under the former id. The line is then closed, and the nameHolder opens the job under its new
+	// id.
+	readyToRename bool
 }
 
 var _ cronline.Line[cron.Job] = (*line)(nil)
@@ -40,9 +44,12 @@ func newLine(g *group, scheduler *cron.Scheduler, stop context.CancelCauseFunc) 
 	return l
 }
 
-// open replaces the job and lets it take ticks. It reports false if the job needs a new line, because
-// this one has stopped. A line that is handed over is never replaced under its former id, which would
-// repeat the run of @reboot: the group's holder has been notified, and gives the job its new id.
+// open updates the job's settings and lets it take ticks. It reports false if this line has
+// stopped, so that the caller has to create a new line.
+//
+// The exception is a stopped line that is ready to rename and is opened under its former id again.
+// A new line would repeat the run of an @reboot job, so open reports true and does nothing. The
+// nameHolder has already been notified, and will open the job under its new id.
 func (l *line) open(job Job, join *cronline.Join) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,7 +71,7 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 	return true
 }
 
-// close keeps the job from entering again, and reports whether that is the first call since open.
+// close keeps the job from taking further ticks, and reports whether the line was open.
 func (l *line) close() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +89,8 @@ func (l *line) stopIfIdle() {
 	}
 }
 
-// shutDown closes the line and stops its scheduler. Runs get their time to drain.
+// shutDown closes the line and stops its scheduler with a cause, even during a run. After a
+// shutdown or a move, runs get Job.Drain to finish.
 func (l *line) shutDown(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,8 +98,8 @@ func (l *line) shutDown(cause error) {
 	l.stop(cause)
 }
 
-// awaitLeave returns when the job has saved and started the tick that it was taking, if any. That
-// ends with the job's lease at the latest.
+// awaitLeave blocks until the job has saved and started the tick that it is handling, if any. The
+// wait ends at the latest when the job's lease does.
 func (l *line) awaitLeave() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,8 +108,9 @@ func (l *line) awaitLeave() {
 	}
 }
 
-// awaitReleaseIfIdle waits until the job of a closed line has released its lease, unless it has a run.
-// Only then does the cluster have the failure of its last run, which a successor inherits.
+// awaitReleaseIfIdle waits until the job of a closed line has released its lease, unless the job
+// still has a run. The cluster is certain to have the failure of the job's last run only after the
+// release, and the job that replaces it has to inherit that failure.
 func (l *line) awaitReleaseIfIdle(ctx context.Context) {
 	l.mu.Lock()
 	isIdle := l.stopped && !l.busy
@@ -120,11 +129,13 @@ func (l *line) isOpen() bool {
 	return l.isOpenLocked()
 }
 
-// isOpenLocked counts a line that is handed over as open, so that only the owner of the group changes
-// the result. The job may hand its line over at any time.
+// isOpenLocked is isOpen for callers that hold l.mu. A line that is ready to rename still counts as
+// open, because the job can become ready to rename at any time, and the result must change only
+// when the goroutine that owns the group opens or closes the line.
 func (l *line) isOpenLocked() bool { return !l.closed || l.readyToRename }
 
-// hasJoined reports whether the line is open, and its job has saved the last cronline.Join.
+// hasJoined reports whether the line is open, and its job has saved its starting point
+// (cronline.Join), if it was given one.
 func (l *line) hasJoined() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -192,7 +203,9 @@ func (l *line) Leave(idle bool) {
 func (l *line) Announce(runs []cronline.AnnouncedRun, waiting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.closed { // one that is handed over keeps its place until it is opened under its new id
+	// A closed line announces nothing new. If it is ready to rename, its last announcement stays
+	// until the job is opened under its new id, so that other jobs' late runs still wait for it.
+	if !l.closed {
 		l.group.queue.announce(l, runs)
 	}
 	if !waiting {
@@ -201,7 +214,8 @@ func (l *line) Announce(runs []cronline.AnnouncedRun, waiting bool) {
 }
 
 func (l *line) DelayForEarlierRuns(tick time.Time) time.Duration {
-	if l.group.set.Name == "" { // its jobs may be on any node
+	// The jobs of a set without a name may run on different nodes, so this node cannot order them.
+	if l.group.set.Name == "" {
 		return 0
 	}
 	return l.group.queue.delayFor(l, tick)
@@ -229,7 +243,9 @@ func (l *line) Unpin() {
 func (l *line) AttemptFailed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.group.set.Name != "" && !l.closed { // only then is a check certain to follow
+	// Only the holder of a name runs the eligibility check that frees the slot again, and a closed
+	// line may belong to a holder that has already ended.
+	if l.group.set.Name != "" && !l.closed {
 		l.group.queue.countFailure()
 	}
 	notify(l.group.failed)

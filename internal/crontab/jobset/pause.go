@@ -6,10 +6,11 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// The pause of a whole set is stored in the checkpoint of its name. The holder of the name passes it
-// on to every line, and each job then records its ticks as it would in a pause of its own.
+// The pause of a whole set is stored in the checkpoint of its name. The holder of the name passes
+// the pause on to every job, which then behaves as if it had been paused individually.
 
-// handleMessage applies an operator's request. The sender sees the effect in the checkpoints.
+// handleMessage applies an operator's request to pause or resume the whole crontab. It sends no
+// reply, because the client polls the checkpoints for the effect.
 func (h *nameHolder) handleMessage(ctx context.Context, message string) error {
 	if message != cronline.PauseMessage && message != cronline.ResumeMessage {
 		return nil
@@ -23,7 +24,9 @@ func (h *nameHolder) handleMessage(ctx context.Context, message string) error {
 		notify(l.changed)
 	}
 	for _, l := range h.lines {
-		l.awaitLeave() // no run starts once the pause is saved
+		// Wait for the jobs that are handling a tick, so that no run starts after the pause is
+		// saved.
+		l.awaitLeave()
 	}
 	h.log.Info("the crontab got a request", "paused", paused)
 	return h.save(ctx, h.saved)

@@ -12,64 +12,68 @@ import (
 
 // Two rules decide which run of a set starts next on this node:
 //
-//  1. A late run waits for each run with an earlier tick: until that has ended, or has run for as long
-//     as there is between the two ticks. This keeps the order of the schedule after an outage.
-//  2. Every run then needs a slot, and gets it in the order of ticks and lines: see queue_slots.go.
+//  1. A late run waits for each run of an earlier tick, until that run has ended or has run for as
+//     long as the two ticks are apart. This keeps the order of the schedule after an outage.
+//  2. Every run then needs a slot. Slots are given in the order of the ticks, and for the same tick
+//     in the order of the lines: see queue_slots.go.
 //
-// A job that waits has not taken its tick, so the next holder finds the tick still due.
+// A job that waits has not recorded its tick as taken, so after a crash the next holder finds the
+// tick still due.
 
-// announcementTimeout is how long others wait for a job that neither starts its run nor posts again, as when
-// it cannot get its lease. A job that is served posts at least every ten seconds.
+// announcementTimeout is how long late runs wait for a run that a job has announced and not
+// started. It expires only for a job that has stopped announcing, for example because it cannot get
+// its lease. A job that is being served repeats its announcement at least every ten seconds.
 const announcementTimeout = 15 * time.Second
 
-// queue has the turns and slots of a set. It outlasts a group, whose runs may still drain when the
-// next group begins.
+// queue orders the runs of a set on this node. It belongs to the Set and not to one lease of the
+// name, because runs from the previous lease may still be draining, and keep their slots.
 type queue struct {
 	maxRuns int // no limit if zero
 
 	mu            sync.Mutex
-	announcements map[*line]announcement // nil stands for the lines that an activation has yet to open
+	announcements map[*line]announcement // the key nil stands for the lines that activate has yet to open
 	waiters       map[*line]*waiter
 	taken         int // slots that have not been released
-	starting      int // taken slots whose attempts have not started
-	failed        int // attempts that count towards maxRuns until the node has been checked
+	starting      int // taken slots whose commands have not started yet
+	failed        int // failed attempts that count towards maxRuns until the eligibility check
 }
 
 func newQueue(maxRuns int) *queue {
 	return &queue{maxRuns: maxRuns, announcements: map[*line]announcement{}, waiters: map[*line]*waiter{}}
 }
 
-// waiter is a line that has asked to start a run, and has neither got a slot nor given up.
+// waiter is a line that has asked to start a run, and is waiting for earlier runs or for a slot.
 type waiter struct {
 	line      *line
 	tick      time.Time
-	late      bool  // the first rule applies to tick
-	delayedBy *line // whose next post may end the wait under that rule
-	delayed   bool  // by that rule
+	late      bool  // tick is late, so it has to wait for the runs of earlier ticks
+	delayedBy *line // if delayed, the line whose run this line waits for
+	delayed   bool  // the line is waiting for a run of an earlier tick
 
-	// position stays when the next tick replaces the tick that waits. Otherwise the last lines of an
-	// overloaded crontab would never run.
+	// position is kept when a newer tick replaces the waiting tick. Otherwise the line would move
+	// to the back at each tick, and the last lines of an overloaded crontab would never run.
 	position position
 }
 
-// announcement is what a line has last said about its runs.
+// announcement has the runs that a line has last announced, and the time at which it did.
 type announcement struct {
 	runs      []cronline.AnnouncedRun
 	at        time.Time
-	keptValid bool // the job has been taking its ticks since then, so announcementTimeout does not run out
+	keptValid bool // the job is handling its ticks, so announcementTimeout is suspended
 }
 
-// unknownRuns stands for a job that has not loaded its state, and so may have the earliest tick.
+// unknownRuns returns the announcement for a job that has not loaded its state yet. Such a job may
+// have the earliest tick, so the announcement has the zero tick, which delays all late runs.
 func unknownRuns() []cronline.AnnouncedRun { return []cronline.AnnouncedRun{{}} }
 
-// announce replaces the turns of a line.
+// announce replaces the announced runs of a line. nil removes the announcement.
 func (q *queue) announce(l *line, runs []cronline.AnnouncedRun) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.replace(l, runs)
 }
 
-// leave gives up the place of a line, if it has one.
+// leave removes a line from the waiters, if it is among them.
 func (q *queue) leave(l *line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -79,7 +83,8 @@ func (q *queue) leave(l *line) {
 	}
 }
 
-// announceIfUnknown is like post, but leaves alone what the job itself has posted.
+// announceIfUnknown is like announce, but does nothing if the line's job has already announced its
+// real runs.
 func (q *queue) announceIfUnknown(l *line, runs []cronline.AnnouncedRun) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -88,8 +93,9 @@ func (q *queue) announceIfUnknown(l *line, runs []cronline.AnnouncedRun) {
 	}
 }
 
-// keepValid keeps the turns of a line valid until its next post. In an outage that the leases survive, the
-// job waits for a save and cannot post.
+// keepValid keeps the announcement of a line from timing out until the line announces again. During
+// an outage that the leases survive, the job is blocked in a save and cannot repeat its
+// announcement.
 func (q *queue) keepValid(l *line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -99,6 +105,8 @@ func (q *queue) keepValid(l *line) {
 	}
 }
 
+// replace implements announce, and wakes the lines that were waiting for the previous runs of l.
+// The caller must hold q.mu.
 func (q *queue) replace(l *line, runs []cronline.AnnouncedRun) {
 	if !slices.Equal(q.announcements[l].runs, runs) {
 		for _, w := range q.waiters {
@@ -116,7 +124,8 @@ func (q *queue) replace(l *line, runs []cronline.AnnouncedRun) {
 	q.wakeFirst()
 }
 
-// waiterFor returns the waiter of a line that asks to run a tick.
+// waiterFor returns the waiter of a line that asks to run tick, and creates it if the line is not
+// waiting yet. The caller must hold q.mu.
 func (q *queue) waiterFor(l *line, tick time.Time) *waiter {
 	w := q.waiters[l]
 	if w == nil {
@@ -130,15 +139,17 @@ func (q *queue) waiterFor(l *line, tick time.Time) *waiter {
 	return w
 }
 
-// wait returns how long a late tick of a line has to wait before the line asks again; zero if it may
-// ask for a slot. It notifies the line if the wait may end earlier.
+// delayFor returns how long the late run of l for tick has to wait for runs of earlier ticks before
+// l asks again. It returns zero if l may ask for a slot. The queue notifies l if the wait may be
+// over sooner.
 func (q *queue) delayFor(l *line, tick time.Time) (wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	w, now := q.waiterFor(l, tick), time.Now()
 	w.late = true
 
-	// It follows only the closest turn before its own, so that a post does not wake all lines.
+	// Of the earlier runs, wait only for the run with the latest tick, and check the others
+	// afterwards. So an announcement wakes only the lines directly behind it, and not all lines.
 	var closest time.Time
 	for other, a := range q.announcements {
 		if a.keptValid {
@@ -161,8 +172,9 @@ func (q *queue) delayFor(l *line, tick time.Time) (wait time.Duration) {
 	return wait
 }
 
-// announceRunsElsewhere posts the runs that still drain for an earlier holder. Their jobs cannot do that
-// here before they have their leases.
+// announceRunsElsewhere announces the runs that are still draining under an earlier holder of the
+// name, so that late runs on this node wait for them. The jobs cannot announce those runs
+// themselves, because they do not get their leases until the runs have ended.
 func (g *group) announceRunsElsewhere(report highlander.Report) {
 	for _, id := range report.IDs {
 		l := g.lines[id.ID]
@@ -170,10 +182,11 @@ func (g *group) announceRunsElsewhere(report highlander.Report) {
 			continue
 		}
 
-		status, _ := cron.DecodeStatus(id.Checkpoint) // without a state it has no runs
+		status, _ := cron.DecodeStatus(id.Checkpoint) // after an error, status is zero and has no runs
 		var runs []cronline.AnnouncedRun
 		for _, run := range runsInProgress(id, status) {
-			if run.Node == id.Holder.Node { // otherwise its node has lost the job, which may rerun it
+			// A run on any other node has lost its lease and is not draining. Its job may rerun it.
+			if run.Node == id.Holder.Node {
 				runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick, Started: run.Started})
 			}
 		}

@@ -13,17 +13,18 @@ import (
 // commands that compute can already stall a node with a quarter of a core for over a second.
 const maxStarting = 8
 
-// position orders the runs that wait for a slot.
+// position orders the runs that wait for a slot: by tick, and then by line.
 type position struct {
 	tick  time.Time
-	index int64 // of the line in its set
+	index int64 // the line's position in the crontab
 }
 
 func (p position) isBefore(other position) bool {
 	return cmp.Or(p.tick.Compare(other.tick), cmp.Compare(p.index, other.index)) < 0
 }
 
-// takeSlot returns a slot for a line, or nil. It then notifies the line when its turn has come.
+// takeSlot returns a slot for the run of l for tick. If l has to wait, takeSlot returns nil, and
+// the queue notifies l when a slot is available for it.
 func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -46,7 +47,8 @@ func (q *queue) freeSlots() int {
 	return free
 }
 
-// hasSlotFor reports whether a slot is left for w when all that are ahead of it have taken theirs.
+// hasSlotFor reports whether a slot would be left for w after all lines ahead of w have taken
+// theirs.
 func (q *queue) hasSlotFor(w *waiter) bool {
 	free := q.freeSlots()
 	for _, other := range q.waiters {
@@ -57,21 +59,26 @@ func (q *queue) hasSlotFor(w *waiter) bool {
 			free--
 		}
 	}
-	if q.maxRuns > 0 { // otherwise nothing depends on the exact order
+	// Reserve slots for lines that are about to ask only if maxRuns is set. Without that limit, no
+	// run waits for another run to end, so the exact order does not matter.
+	if q.maxRuns > 0 {
 		free -= q.expectedBefore(w.position)
 	}
 	return free > 0
 }
 
-// isAheadOf reports whether w gets its slot before other, which is not held up.
+// isAheadOf reports whether w gets a slot before other, which is asking for a slot now. A waiter
+// that is delayed by earlier runs does not block the waiters behind it.
 func (w *waiter) isAheadOf(other *waiter) bool {
-	// Late runs of one tick are held up by the same runs, so w has only yet to learn that it may go.
+	// Late runs of the same tick wait for the same earlier runs. So if other is no longer delayed,
+	// neither is w, although w has not asked again yet.
 	isAboutToAsk := other.late && w.tick.Equal(other.tick)
 	return w.position.isBefore(other.position) && (!w.delayed || isAboutToAsk)
 }
 
-// expectedBefore counts the lines before a place whose tick has just come, and which are not waiting.
-// The timers of one tick fire in any order.
+// expectedBefore counts the lines before position p whose tick has just become due, and which have
+// not asked for a slot yet. Slots are reserved for them, because the timers of jobs with the same
+// tick fire in any order.
 func (q *queue) expectedBefore(p position) (lines int) {
 	now := time.Now()
 	for l, a := range q.announcements {
@@ -84,7 +91,8 @@ func (q *queue) expectedBefore(p position) (lines int) {
 	return lines
 }
 
-// wakeFirst notifies the first waiter if there is a slot for it. Taking that slot wakes the next.
+// wakeFirst notifies the first waiter that is not delayed, if a slot is free for it. When that
+// waiter takes its slot, takeSlot wakes the next waiter.
 func (q *queue) wakeFirst() {
 	if q.freeSlots() <= 0 {
 		return
@@ -100,15 +108,16 @@ func (q *queue) wakeFirst() {
 	}
 }
 
-// countFailure keeps the slot of a failed attempt from the next run until the node has been checked.
-// Otherwise the whole queue could fail on a node that has lost its mount.
+// countFailure keeps the slot of a failed attempt occupied until the node has passed its
+// eligibility check. Otherwise all queued runs could fail one after another on a broken node, such
+// as a node that has lost a mount.
 func (q *queue) countFailure() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.failed++
 }
 
-// clearFailures frees the slots of all failed attempts.
+// clearFailures frees the slots that countFailure has kept occupied.
 func (q *queue) clearFailures() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -116,7 +125,7 @@ func (q *queue) clearFailures() {
 	q.wakeFirst()
 }
 
-// slot implements [cronline.Slot]. The lock of its queue guards its fields.
+// slot implements [cronline.Slot]. queue.mu guards its fields.
 type slot struct {
 	queue             *queue
 	started, released bool
@@ -129,7 +138,8 @@ func (s *slot) Release() {
 	s.decrementOnce(&s.released, &s.queue.taken)
 }
 
-// decrementOnce takes the slot out of one count of its queue, unless that is done.
+// decrementOnce decrements one of the queue's counters, unless *done says that this slot has
+// already done so.
 func (s *slot) decrementOnce(done *bool, count *int) {
 	s.queue.mu.Lock()
 	defer s.queue.mu.Unlock()

@@ -7,20 +7,24 @@ import (
 )
 
 const (
-	// partLen is the length of the digest of one part, in base64. With 12 bits, the parts of a crontab
-	// rarely collide, while many passwords have each digest.
+	// partLen is the length of the hash of one part of a line (a word or a path element), in base64
+	// digits. With 12 bits, the parts of a crontab rarely collide, and yet a hash cannot reveal a
+	// password, because very many passwords have the same hash.
 	partLen = 2
 
-	// maxParts limits the room that the parts take in a job's state. Further parts are not compared.
+	// maxParts limits the space that the hashes take in a job's state. Further parts of a line are
+	// not compared.
 	maxParts = 64
 )
 
-// words returns the texts by which lines are compared.
+// words returns the texts by which lines are compared: the words of the command, the variables, and
+// the schedule with its zone.
 func (j Job) words() []string {
 	return slices.Concat(strings.Fields(j.Command), j.Env, []string{j.Schedule + " " + j.Zone.String()})
 }
 
-// encodeParts returns the Parts of an origin: the sorted digests of the words, split at slashes.
+// encodeParts returns the value of Origin.Parts. It splits the words at slashes, and concatenates
+// the sorted hashes of the parts.
 func encodeParts(words []string) string {
 	var digests []string
 	for _, word := range words {
@@ -34,7 +38,8 @@ func encodeParts(words []string) string {
 	return strings.Join(digests, "")
 }
 
-// encodeWords returns the Words of an origin.
+// encodeWords returns the value of Origin.Words: a set of 256 bits in base64, in which the hash of
+// each word sets one bit.
 func encodeWords(words []string) string {
 	var bits [32]byte
 	for _, word := range words {
@@ -44,7 +49,8 @@ func encodeWords(words []string) string {
 	return base64.RawStdEncoding.EncodeToString(bits[:])
 }
 
-// compare returns how many parts r and a job have in common, and how many only one of them has.
+// compare returns how many parts (words and path elements) the lines of r and job have in common,
+// and how many occur in only one of the two lines.
 func (r removedJob) compare(job Job) (shared, different int) {
 	before, after := r.origin.Parts, job.origin.Parts
 	if before == "" {
@@ -66,16 +72,19 @@ func (r removedJob) compare(job Job) (shared, different int) {
 	return shared, total - 2*shared
 }
 
-// sharedWords compares a job with what releases 0.3 and 0.4 have stored of r: the program in its id,
-// and one of 256 bits for each word. A path with a new folder can match such a bit only by accident,
-// which would overrule the order of the file. So paths count only if that order is unknown, as after 0.3.
+// sharedWords scores the similarity of job to a job r that was saved by release 0.3 or 0.4. Those
+// releases store no Origin.Parts, so it compares the program's name in the ids, and Origin.Words.
+//
+// Words that contain a slash count only if r has no line number, as after release 0.3. A path whose
+// folder was edited can match a bit of Words only by accident, and that accident would override the
+// order of the lines, which is better evidence.
 func (r removedJob) sharedWords(job Job) (shared int) {
 	program := func(id string) string { return strings.TrimRight(id, "0123456789abcdef") }
 	if program(r.ID) == program(job.ID) {
-		shared += 2 // more than an accidental match
+		shared += 2 // outweighs one accidental match of a bit
 	}
 
-	bits, _ := base64.RawStdEncoding.DecodeString(r.origin.Words) // damaged bits match less
+	bits, _ := base64.RawStdEncoding.DecodeString(r.origin.Words) // if Words is damaged, fewer words match
 	for _, word := range job.words() {
 		bit := int(keyOf(word)[0])
 		counts := r.origin.Source.Line == 0 || !strings.Contains(word, "/")

@@ -10,12 +10,14 @@ import (
 	"highlander/cron"
 )
 
-// reviewInterval is how often a holder looks for removed jobs although it knows of none. In an
-// embedded cluster, a holder that was frozen may bring some back.
+// reviewInterval is how often a holder searches for removed jobs while it knows of none. The search
+// is needed because, in an embedded cluster, a former holder that was frozen can bring back the
+// records of removed jobs when it wakes.
 const reviewInterval = 30 * time.Second
 
-// retire has the cluster forget the removed jobs whose last runs have ended, and opens the jobs that
-// have waited for those. It returns when to call it again.
+// retire deletes from the cluster the records of removed jobs whose last runs have ended, and opens
+// the successors that were waiting for those runs. It returns how long to wait before the next
+// call.
 func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -24,7 +26,8 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 		return retryInterval
 	}
 
-	// A job that was removed before its first save has no state that names its crontab.
+	// removedJobs does not find a job that was removed before its first save, because it has no
+	// state that names its crontab. So also include the ids that this holder has closed.
 	kept := idsOf(h.jobs)
 	remaining := map[string]removedJob{}
 	for _, id := range report.IDs {
@@ -62,13 +65,15 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	return reviewInterval
 }
 
-// forget retires one job, and reports whether it is gone.
+// forget deletes the records of one removed job from the cluster, and reports whether they are
+// gone.
 func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) bool {
 	if err := h.inspector.Forget(ctx, id); err != nil {
 		return errors.Is(err, highlander.ErrUnknownID)
 	}
 
-	// The job is no longer listed, so the log has to say this, unless its line goes on under a new id.
+	// The status no longer shows the job, so log an interrupted last run. That is not needed for a
+	// renamed line, whose history continues under its new id.
 	if run, ok := last.unfinishedRun(); ok && last.origin.NewID == "" {
 		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}
@@ -76,8 +81,9 @@ func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) boo
 	return true
 }
 
-// unfinishedRun returns the last run of a job that nobody holds, if that run has started, was
-// expected to finish, and has not.
+// unfinishedRun returns the last run of a removed job that has no holder, and true if that run was
+// interrupted or has no outcome. It returns false for @reboot, because such a run is not expected
+// to finish.
 func (r removedJob) unfinishedRun() (cron.Result, bool) {
 	run, ok := r.status.LastRun()
 	if open := r.status.Running; open != nil && open.Attempts > 0 {

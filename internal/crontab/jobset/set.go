@@ -1,10 +1,11 @@
-// Package jobset serves the jobs of a crontab, which may be replaced while they are served.
+// Package jobset serves the jobs of a crontab as one set, which can be replaced while it is served.
 //
-// Without a name, each job is a singleton of its own, as if it were served by itself.
+// In a set without a name, each job is an independent singleton. In a named set, the name is a
+// singleton too, and its holder serves all jobs, under the ids NAME/ID. A version is the list of
+// jobs in one copy of the crontab; the active version is the one that the name's holder serves.
 //
-// A named set is deployed as a whole. Its name is a singleton, whose child serves the jobs NAME/ID
-// of this node's version. That child returns as soon as none of them can take another tick, so one
-// version is active at a time. Runs that are still going keep the leases of their own jobs.
+// See docs/design/life-of-a-tick.md for the queue of runs, and for how one version replaces
+// another.
 package jobset
 
 import (
@@ -25,51 +26,56 @@ import (
 
 // Config describes a set.
 type Config struct {
-	Name   string // may be empty
+	Name   string // the id of the whole crontab in the cluster; may be empty
 	Logger *slog.Logger
 
-	// MaxRuns is how many runs may go on at once on this node, apart from those of @reboot. No limit if zero.
+	// MaxRuns is how many runs may be in progress at once on this node, not counting @reboot jobs.
+	// No limit if zero.
 	MaxRuns int
 
-	// Options are those of the name's singleton or, without a name, of each job's. The eligibility
-	// check of a name also runs after each failed attempt, and the set leaves a node that fails it.
+	// Options configure the singleton of the name or, if the set has no name, the singleton of each
+	// job. In a named set, the eligibility check also runs after each failed attempt, and the set
+	// leaves this node if the check fails.
 	Options []highlander.Option
 
-	// Hint is told which copy of the crontab this node has. If it is nil, the cluster is told.
+	// Hint receives a summary of this node's copy of the crontab: see [Copy]. If Hint is nil, the
+	// summary goes directly to the cluster.
 	Hint hooks.Hinter
 
-	// OnChange, if set, is called with what there is to monitor on this node, at first and whenever
-	// that changes. Calls do not overlap.
+	// OnChange, if set, is called with the singletons and schedulers that this node should monitor,
+	// at the start and whenever they change. Calls do not overlap.
 	OnChange func([]*highlander.Singleton, []*cron.Scheduler)
 }
 
-// Set is the jobs of a crontab on one node.
+// Set serves the jobs of one crontab on one node.
 type Set struct {
 	Config
 	cluster   highlander.Cluster
-	singleton *highlander.Singleton // of the name; nil without one
+	singleton *highlander.Singleton // the singleton of the name; nil if the set has no name
 	queue     *queue
 
-	// Set by Serve.
+	// Serve initializes these fields.
 	lifetime context.Context
 	fail     context.CancelCauseFunc // ends Serve with the error of a job
-	serving  sync.WaitGroup          // the schedulers of all groups
+	serving  sync.WaitGroup          // counts the running Serve calls of all jobs
 
-	handedOverAt time.Time // because of this node's disk; owned by the holder of the name
+	// handedOverAt is when the set last left this node because of a disk error. Only the goroutine
+	// of the nameHolder uses it.
+	handedOverAt time.Time
 
-	updated chan struct{} // has an element when jobs has changed
+	updated chan struct{} // signaled when jobs has changed
 	mu      sync.Mutex
-	jobs    []Job // with the name in their ids; replaced, never changed
+	jobs    []Job // the latest version, with full ids; replaced as a whole, never modified
 
 	reloadErr error         // guarded by mu
-	reloaded  chan struct{} // has an element when reloadErr was set
+	reloaded  chan struct{} // signaled when reloadErr was set
 
 	monitoring sync.Mutex
-	monitored  map[string]bool // the ids of the last call of OnChange
+	monitored  map[string]bool // the ids of the jobs in the last call of OnChange
 }
 
-// New returns a set without jobs. Call [Set.Update] before [Set.Serve]: a named set retires the
-// jobs that it lacks.
+// New returns a set without jobs. Call [Set.Update] before [Set.Serve], because a named set deletes
+// from the cluster the records of all jobs that it does not have.
 func New(c highlander.Cluster, cfg Config) *Set {
 	s := &Set{Config: cfg, cluster: c, queue: newQueue(cfg.MaxRuns), updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
 	s.Logger = async.Logger(cfg.Logger)
@@ -82,7 +88,7 @@ func New(c highlander.Cluster, cfg Config) *Set {
 	return s
 }
 
-// JobID returns the id in the cluster of a job of the set with a name, which may be empty.
+// JobID returns the id that a job has in the cluster: NAME/ID, or just id if the set has no name.
 func JobID(name, id string) string {
 	if name == "" {
 		return id
@@ -90,9 +96,9 @@ func JobID(name, id string) string {
 	return name + "/" + id
 }
 
-// Update replaces the jobs; a named set may have [MaxNamedJobs]. Those that keep their ids go on, with
-// their new fields. The others take no more ticks, and end with their last runs. Update does not
-// wait for that. Calls must not overlap.
+// Update replaces the jobs of the set. A named set may have up to [MaxNamedJobs]. Jobs that keep
+// their ids continue with their new settings. Removed jobs take no more ticks, and stop when their
+// last runs have ended; Update does not wait for that. Calls must not overlap.
 func (s *Set) Update(jobs []Job) {
 	jobs = slices.Clone(jobs)
 	for i := range jobs {
@@ -112,8 +118,8 @@ func (s *Set) Update(jobs []Job) {
 	notify(s.updated)
 }
 
-// SetReloadError says why the jobs of this node are out of date, or with nil that they are not. Status
-// shows the error while this node holds the name of the set, and otherwise a warning.
+// SetReloadError records why this node could not reload its crontab; nil clears the error. The
+// status shows the error while this node holds the name of the set, and otherwise shows a warning.
 func (s *Set) SetReloadError(err error) {
 	if err != nil {
 		err = fmt.Errorf("the crontab was not reloaded, and the old one is still running: %w", err)
@@ -132,8 +138,9 @@ func (s *Set) reloadError() error {
 	return s.reloadErr
 }
 
-// monitor calls OnChange for a named set, if its jobs have other ids than before. A standby reports on
-// the jobs, too.
+// monitor calls OnChange for a named set, if the ids of its jobs have changed. The schedulers that
+// it passes are never served. They exist so that a standby, which serves no jobs, can also report
+// on them.
 func (s *Set) monitor(jobs []Job) {
 	s.monitoring.Lock()
 	defer s.monitoring.Unlock()
@@ -157,8 +164,8 @@ func (s *Set) version() []Job {
 	return s.jobs
 }
 
-// Serve serves the jobs until ctx ends, and returns nil when their runs have drained. It returns
-// an error if the name or a job cannot be served. Call it once.
+// Serve serves the jobs until ctx ends, and returns nil when their runs have ended. It returns an
+// error if the name or a job cannot be served. Call it once.
 func (s *Set) Serve(ctx context.Context) error {
 	s.lifetime, s.fail = context.WithCancelCause(ctx)
 	defer s.serving.Wait()
@@ -181,7 +188,7 @@ func (s *Set) failUnlessShutDown(err error) {
 	}
 }
 
-// serveUnnamed serves the jobs of each version until ctx ends.
+// serveUnnamed serves the jobs of a set without a name, and applies each Update, until ctx ends.
 func (s *Set) serveUnnamed(ctx context.Context) {
 	g := newGroup(ctx, s, noLease{}, s.Options)
 	defer g.end(nil)
@@ -209,7 +216,8 @@ func (s *Set) serveUnnamed(ctx context.Context) {
 	}
 }
 
-// notify puts an element into a channel with room for one.
+// notify signals a channel that has a buffer of one. It does nothing if a signal is already
+// pending.
 func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -217,7 +225,7 @@ func notify(c chan<- struct{}) {
 	}
 }
 
-// clearNotification takes the element of such a channel, if there is one.
+// clearNotification discards the pending signal of notify, if there is one.
 func clearNotification(c <-chan struct{}) {
 	select {
 	case <-c:

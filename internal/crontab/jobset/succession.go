@@ -12,22 +12,25 @@ import (
 	"highlander/internal/hooks"
 )
 
-// An edited line is a job with a new id, which knows nothing of the old one's ticks. So a job that
-// joins a version goes on from the saved states of the jobs that have left it. That needs no
-// agreement between clocks, and no last word from a holder that has died.
+// Editing a line can change its id, and the job with the new id has no record of the ticks that ran
+// under the old id. So a job that joins the active version derives its starting point from the
+// saved states of the removed jobs. This works even if the nodes' clocks differ, or the previous
+// holder has died.
 
-// removedJob is a job of the crontab that the active version lacks.
+// removedJob is a job of the crontab that still has records in the cluster, but is not in the
+// active version.
 type removedJob struct {
 	highlander.IDStatus
 	status cron.Status
 	origin cronline.Origin
 	kind   cronline.Kind
 
-	inPreviousVersion bool // the version before the active one had it
-	readyToRename     bool // this holder has served its line under this id until now
+	inPreviousVersion bool // the job was in the version before the active version
+	readyToRename     bool // this holder has served the renamed line under this id, and it has no run left
 }
 
-// latestIn returns r as a later list has it, or nil. r may be nil.
+// latestIn returns the element of later that has the id of r, with r.readyToRename copied to it. It
+// returns nil if there is none, or if r is nil.
 func (r *removedJob) latestIn(later []removedJob) *removedJob {
 	for _, latest := range later {
 		if r != nil && latest.ID == r.ID {
@@ -38,8 +41,8 @@ func (r *removedJob) latestIn(later []removedJob) *removedJob {
 	return nil
 }
 
-// removedJobs returns the jobs of a crontab in a report, except those that are kept. Other ids may
-// begin with its name, too.
+// removedJobs returns the jobs in report that belong to the crontab with the given name and are not
+// in kept. It checks each job's saved state, because unrelated ids can also begin with "NAME/".
 func removedJobs(report highlander.Report, name string, kept []Job, before joinedJobs) []removedJob {
 	var removed []removedJob
 	isKept := idsOf(kept)
@@ -60,14 +63,15 @@ func removedJobs(report highlander.Report, name string, kept []Job, before joine
 	return removed
 }
 
-// predecessors returns the removed job that each joining job continues, by id. That is the same line
-// under another id, or else the line of the same schedule that it most resembles. On a tie, the order
-// of the file decides, in which joining must be. No removed job is continued twice.
+// predecessors returns, by the id of each joining job, the removed job that it replaces. That is
+// the same line under another id, or else the most similar line with the same schedule. Each
+// removed job is matched at most once. Ties are broken by the order of the lines, so joining must
+// be in the order of the file.
 func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	type pair struct {
 		id      string
 		removed *removedJob
-		rank    []int // the lower, the more likely
+		rank    []int // compared element by element; the lowest is the best match
 	}
 	var pairs []pair
 	for _, job := range joining {
@@ -97,15 +101,16 @@ func oneUnless(condition bool) int {
 	return 1
 }
 
-// wasToBecome reports whether r was served for a line that had the id of a job.
+// wasToBecome reports whether r is the former id of job: r's state names job.ID as its new id.
 func (r removedJob) wasToBecome(job Job) bool { return r.origin.Becomes(job.ID) }
 
-// isSameLine reports whether a job is certainly r under another id.
+// isSameLine reports whether job is certainly the same line as r, under another id.
 func (r removedJob) isSameLine(job Job) bool {
 	return r.origin.Command == job.origin.Command || r.wasToBecome(job)
 }
 
-// hasScheduleOf reports whether a job has the schedule of r, and would run when r was to run next.
+// hasScheduleOf reports whether job has the same schedule as r, and also the same next tick, which
+// can differ if the time zone has changed.
 func (r removedJob) hasScheduleOf(job Job) bool {
 	asStored := safeerr.Line(strings.Join(strings.Fields(job.Schedule), " "), len(r.status.Schedule))
 	switch {
@@ -113,26 +118,30 @@ func (r removedJob) hasScheduleOf(job Job) bool {
 		return r.kind.RunsAtTakeOver
 	case r.status.Schedule != asStored:
 		return false
-	case r.status.Paused: // it has no next tick
+	case r.status.Paused: // a paused job has no next tick to compare
 		return true
 	}
 	last, next := r.progress()
 	return r.inPreviousVersion && !next.IsZero() && job.schedule.Next(last).Equal(next)
 }
 
-// hasBlockingRun reports whether r has a run that its successor must not overlap. A daemon is stopped instead.
+// hasBlockingRun reports whether r has a run in progress that its successor must not overlap. It is
+// false for an @reboot successor, because the old command is then stopped instead of awaited.
 func (r removedJob) hasBlockingRun(successor Job) bool {
 	waitsForRuns := !successor.Overlap && !successor.schedule.OpenEnded
 	return r.inPreviousVersion && waitsForRuns && len(runsInProgress(r.IDStatus, r.status)) > 0
 }
 
-// hasLostRun reports whether r has lost its holder during a run, which only a holder of r can record.
+// hasLostRun reports whether the holder of r has died or lost its lease during a run. The line then
+// has to be served under r's id once more, because only a holder of that id can record the run's
+// outcome.
 func (r removedJob) hasLostRun(successor Job) bool {
 	isAbandoned := r.Holder.Node == "" && len(unendedRuns(r.status)) > 0
 	return r.inPreviousVersion && isAbandoned && !successor.schedule.OpenEnded
 }
 
-// runsInProgress returns the runs of a job that may still be going on the node that holds it.
+// runsInProgress returns the runs of a job that may still be running. A job without a holder has
+// none.
 func runsInProgress(id highlander.IDStatus, status cron.Status) []cron.Result {
 	if id.Holder.Node == "" {
 		return nil
@@ -149,7 +158,9 @@ func unendedRuns(status cron.Status) []cron.Result {
 	return slices.DeleteFunc(open, func(run cron.Result) bool { return run.Outcome != "" })
 }
 
-// joinOf returns where a job goes on that joins at now. Without a predecessor it does not catch up.
+// joinOf returns the starting point of a job that joins the active version at now. A job with a
+// predecessor continues after the predecessor's last tick. A job without a predecessor starts at
+// now, and does not catch up.
 func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Time) *cronline.Join {
 	if predecessor == nil {
 		return &cronline.Join{After: skipStartedTicks(job, now, removed, now)}
@@ -157,8 +168,9 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 
 	last, next := predecessor.progress()
 	if predecessor.isSameLine(job) {
-		// The crontab has been without the line. If that was only for a moment, a holder has stopped
-		// in the middle of a change of id, which must not cost a tick.
+		// The line was missing from the previous version, so it normally does not catch up. But if
+		// its next tick is at most reviewInterval overdue, assume that a holder stopped in the
+		// middle of a change of id, and keep that tick.
 		if !predecessor.inPreviousVersion {
 			if now.Sub(next) > reviewInterval {
 				last = now
@@ -180,11 +192,14 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 	return join
 }
 
-// joinAfter returns the join of a job that takes the ticks after last, and inherits from r.
+// joinAfter returns the starting point of a job that takes the ticks after last, and inherits the
+// history and the current series of failures from r.
 func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 	join := &cronline.Join{After: last, Former: r.Checkpoint, Key: cronline.KeyOf(r.ID, r.Checkpoint)}
 
-	run, _ := r.status.LastRun() // it is saved before the failure is updated
+	// Check the last run too, because r.Failure is updated after the job's state and may be
+	// outdated.
+	run, _ := r.status.LastRun()
 	f := r.Failure
 	hasFailedRuns := f != nil && f.InRow > 0 && !f.Tick.IsZero()
 	if hasFailedRuns && run.Outcome != cron.Succeeded && !run.Acknowledged {
@@ -195,11 +210,13 @@ func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 	return join
 }
 
-// skipStartedTicks raises floor past the ticks that a removed job has started. The predecessor of a job is only
-// a guess, so any removed job may have been the same line, and its tick would run twice.
+// skipStartedTicks returns floor, or the latest tick of job's schedule that a removed job has
+// already started, if that is later. It checks all removed jobs, because the match with a
+// predecessor is only a guess: any removed job may have been the same line, and its tick would then
+// run twice.
 func skipStartedTicks(job Job, floor time.Time, removed []removedJob, now time.Time) time.Time {
 	for _, r := range removed {
-		// This tick is later than now if the clock of this node is a little behind.
+		// The tick can be later than now, if this node's clock is slightly behind.
 		tick := r.lastStarted()
 		if tick.After(floor) && !r.status.IsAhead(now) && job.schedule.Next(tick.Add(-time.Nanosecond)).Equal(tick) {
 			floor = tick
@@ -208,7 +225,7 @@ func skipStartedTicks(job Job, floor time.Time, removed []removedJob, now time.T
 	return floor
 }
 
-// lastStarted returns the latest tick that the job may have started.
+// lastStarted returns the latest tick for which the removed job may have started a run.
 func (r removedJob) lastStarted() time.Time {
 	runs := slices.Concat(r.status.Earlier, r.status.Results)
 	if r.status.Running != nil {
@@ -221,14 +238,15 @@ func (r removedJob) lastStarted() time.Time {
 			latest = run.Tick
 		}
 	}
-	if latest.IsZero() { // triggers may have displaced it
+	if latest.IsZero() { // triggered runs may have displaced all ticks from the results
 		latest, _ = r.progress()
 	}
 	return latest
 }
 
-// progress returns the time up to which the job has dealt with its ticks, and its first tick after
-// that, which is zero if it was paused.
+// progress returns the time up to which the removed job has handled its ticks, and its next tick,
+// which is zero if the job was paused. A tick that was saved but never started counts as not
+// handled.
 func (r removedJob) progress() (last, next time.Time) {
 	s := r.status
 	run := s.Running
