@@ -103,7 +103,6 @@ func (m *members) setPresence(p *peer, to presence, now time.Duration) {
 // noteArrival handles a peer that is new, or has returned after being gone.
 func (m *members) noteArrival(p *peer, now time.Duration) {
 	p.arrivedAt = now
-	p.left = false
 	m.changedAt, m.byHost = now, nil
 
 	var deaths []time.Duration
@@ -195,6 +194,11 @@ func (m *members) isUnreadable(name string) bool {
 func (m *members) hasEnded(name string) bool {
 	p := m.find(name)
 	return p != nil && p.ended
+}
+
+func (m *members) hasLeft(name string) bool {
+	p := m.find(name)
+	return p != nil && p.left
 }
 
 // ended returns the names of the nodes that have ended within forgetAfter.

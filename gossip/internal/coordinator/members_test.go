@@ -36,3 +36,24 @@ func TestWhichEndsCountAsDeathsOfAHost(t *testing.T) {
 		}
 	}
 }
+
+func TestLateNewsOfANodeThatHasLeftDoesNotListItsFolder(t *testing.T) {
+	migration := Peer{Name: "b#1", Born: 2, Folder: "folder"}
+	for name, lateNews := range map[string]func(*Node){
+		"from memberlist": func(n *Node) {
+			if n.Listed(migration); len(n.Members()) > 1 {
+				t.Error("the node is a member again")
+			}
+		},
+		"a greeting": func(n *Node) { n.Heard(migration, 0) },
+	} {
+		n := New(Peer{Name: "a#1", Born: 1}, 0, PeerTimeout)
+		n.Heard(migration, 0)
+		n.Left(migration.Name)
+		lateNews(n)
+		n.Refused(migration.Name, false)
+		if folders := n.otherFolders(); len(folders) > 0 {
+			t.Errorf("%s: a restart would wait for %v", name, folders)
+		}
+	}
+}

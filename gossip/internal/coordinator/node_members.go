@@ -10,6 +10,11 @@ import (
 
 // Listed reports that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
+	// A migration can be over before the news of its start has arrived. If it were a member again,
+	// its second end would count as a death, and its folder would be awaited after a power failure.
+	if n.members.hasLeft(q.Name) {
+		return
+	}
 	p := n.members.markListed(q, n.clock.now)
 	n.notePresent(p)
 	n.setAddr(p, q.Addr)

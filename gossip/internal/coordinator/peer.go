@@ -17,7 +17,7 @@ type peer struct {
 	presence  presence
 	since     time.Duration // when presence last changed
 	ended     bool          // it is gone because its process has ended
-	left      bool          // it is gone because it has shut down cleanly
+	left      bool          // it has shut down cleanly; never reset, because each process has a new name
 	arrivedAt time.Duration // when it was first known, or last returned after being gone
 	flaps     int           // how often its host had died shortly before arrivedAt
 
