@@ -190,7 +190,7 @@ func TestRebootLineThatBecomesIdleDuringAReloadDoesNotRunAgain(t *testing.T) {
 	})
 }
 
-// The line becomes idle after the holder has seen that it is not handed over.
+// The line becomes idle after the holder has seen that it is not ready to rename.
 func TestRebootLineThatHasJustBecomeIdleKeepsItsFormerID(t *testing.T) {
 	g, l := openLine(t, noLease{})
 	job := daemons(t)("daemon").inSet("shop")
