@@ -23,6 +23,6 @@ type Run struct {
 	Work        string // the id
 	Pod         string
 	Token       uint64
-	Tick        string // of a scheduled job, or the number of a failed request
+	Tick        string // of a scheduled job, or the number and the error of a failed request
 	From, Until time.Time
 }

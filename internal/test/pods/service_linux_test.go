@@ -104,6 +104,9 @@ func (n namespace) countFailures(name string, step func()) {
 		}
 	}
 	n.t.Logf("%s: %d requests failed in %.0f s, at 50 a second; no answer for %.2f s", name, len(failures), time.Since(start).Seconds(), gaps.Seconds())
+	for _, f := range failures[:min(len(failures), 5)] {
+		n.t.Logf("after %.2f s, %s", f.From.Sub(start).Seconds(), f.Tick)
+	}
 }
 
 var handOvers = flag.Int("hand-overs", 0, "measure the gap in a Service's answers at so many hand-overs")

@@ -156,11 +156,10 @@ func client(ctx context.Context) error {
 	for i := 1; ctx.Err() == nil; i++ {
 		requests.Go(func() {
 			failure := newRun(pods.FailureOf + service)
-			failure.Tick = strconv.Itoa(i)
-
 			var answer pods.Run
 			if err := get(ctx, "http://"+service+"/", &answer); err != nil {
 				log.Print(err)
+				failure.Tick = fmt.Sprintf("request %d: %v", i, err)
 				send(failure)
 				return
 			}
