@@ -300,7 +300,7 @@ func (t *tracker) add(m Message, keys ...key) (isNew bool) {
 
 // reportRecoveries closes each alert whose ids have all recovered or been removed from the cluster, and returns
 // the recovery messages.
-func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment) (messages []Message) {
+func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment) []Message {
 	isFailing := map[key]bool{}
 	for _, id := range assessment.IDs {
 		if p, _ := assessment.ProblemOf(id.ID); p.Severity == problems.Error || t.program.reportedFailure(id) != "" {
@@ -310,7 +310,7 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 
 	before := t.passingSince
 	t.passingSince = map[key]time.Time{}
-	hasRecovered := func(k key) bool {
+	return t.closeAlerts(func(_ *alert, k key) bool {
 		if isFailing[k] {
 			return false
 		}
@@ -318,14 +318,24 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 		t.passingSince[k] = since
 		// A finished id recovers without the delay, because its process is about to exit.
 		return now.Sub(since) >= recoverAfter || t.statusByKey[k].State == highlander.IDFinished
-	}
+	})
+}
 
+// reportLastRecoveries is called when the process exits. It closes the unsaved alerts whose errors were absent
+// in the latest cluster report, without waiting for recoverAfter, because no other node knows of them.
+func (t *tracker) reportLastRecoveries() []Message {
+	return t.closeAlerts(func(a *alert, k key) bool { return !a.isStored && !t.passingSince[k].IsZero() })
+}
+
+// closeAlerts removes the recovered ids from all alerts. It closes each alert that has no id left, and returns
+// the recovery messages.
+func (t *tracker) closeAlerts(hasRecovered func(*alert, key) bool) (messages []Message) {
 	t.alerts = slices.DeleteFunc(t.alerts, func(a *alert) bool {
 		subject := a.subject()
-		if a.Keys = slices.DeleteFunc(a.Keys, hasRecovered); len(a.Keys) > 0 {
+		if a.Keys = slices.DeleteFunc(a.Keys, func(k key) bool { return hasRecovered(a, k) }); len(a.Keys) > 0 {
 			return false
 		}
-		messages = append(messages, ofRecovery(a, t.statusByKey[subject], assessment.IDs))
+		messages = append(messages, ofRecovery(a, t.statusByKey[subject], t.assessment.IDs))
 		return true
 	})
 	return messages

@@ -204,6 +204,11 @@ func (w *Watcher) endTimeout() time.Duration {
 // finish runs at shutdown. It checks the cluster a last time, sends the messages that are still due, and
 // releases the reporter lease.
 func (w *Watcher) finish(ctx context.Context) {
+	// This comes first because the last round may find that the shutdown itself has left an id without a holder.
+	for _, m := range w.tracker.reportLastRecoveries() {
+		w.to.Send(m)
+	}
+
 	if w.lease == nil && w.to.Notify != nil && !w.program.isCluster() {
 		w.acquireForLastRound(ctx)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/test/suite"
 )
 
 var onlyEmbedded = []Kind{Embedded}
@@ -30,6 +31,26 @@ func TestWithoutQuorumANetsplitRunsTwoChildren(t *testing.T) {
 	s := holderIsCutOff
 	s.Cluster = Cluster{Kind: Embedded, NoQuorum: true}
 	expectViolation(t, s, "while it runs on")
+}
+
+// Only the node that was cut off knows of its message, and it stops before a recovery is normally due.
+func TestNodeThatStopsSoonAfterANetsplitSendsItsRecovery(t *testing.T) {
+	suite.NeedCI(t)
+	s := Story{
+		Cluster:  Cluster{NoPorts: true},
+		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}, Messages: true},
+		Replicas: replicasOn("a", "b", "c"),
+		Events: []Event{
+			{After: 6 * second, Action: Netsplit{"c", 40 * second}},
+			{After: 2 * second, Action: Downtime{For: second}},
+		},
+		Quiet: 20 * second,
+	}
+	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
+		if len(j.Messages) != 2 || !j.Messages[1].IsRecovery {
+			t.Errorf("want a message and its recovery\n%v", j)
+		}
+	})
 }
 
 var frequentJob = Program{Jobs: []Job{{Child: Child{ID: "job", Checkpoint: true}, Every: 10 * second, Takes: second}}}
