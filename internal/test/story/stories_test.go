@@ -2,6 +2,7 @@ package story
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/test/suite"
 )
 
 // These stories are faults of release 0.2, each where two features meet.
@@ -17,6 +19,16 @@ var (
 	allKinds = []Kind{Notifying, Polling, InMemory}
 	servers  = []Kind{Notifying, Polling}
 )
+
+// withEmbedded returns allKinds, and with -tags ci also the embedded cluster. A story takes about a
+// second on that cluster, which is too slow for the quick check. The race detector makes it slower
+// still, so CI plays the embedded variants only in its run without the detector.
+func withEmbedded() []Kind {
+	if !suite.CI || suite.Race {
+		return allKinds
+	}
+	return slices.Concat(allKinds, onlyEmbedded)
+}
 
 // playOn plays a story on each kind of cluster, applies the rules, and then calls expect.
 func playOn(t *testing.T, kinds []Kind, s Story, expect func(*testing.T, *Journal)) {
@@ -92,12 +104,12 @@ func expectSixJobs(moved int) func(*testing.T, *Journal) {
 }
 
 func TestSpreadingInterruptsNoRun(t *testing.T) {
-	playOn(t, allKinds, sixJobs(Placement{Spread: true}), expectSixJobs(3))
+	playOn(t, withEmbedded(), sixJobs(Placement{Spread: true}), expectSixJobs(3))
 }
 
 func TestPreemptionInterruptsNoRun(t *testing.T) {
 	placement := Placement{Priority: map[Host]int{"b": 10}, Preempt: map[Host]time.Duration{"b": 5 * second}}
-	playOn(t, allKinds, sixJobs(placement), expectSixJobs(6))
+	playOn(t, withEmbedded(), sixJobs(placement), expectSixJobs(6))
 }
 
 func TestTickRunsLateAfterAHang(t *testing.T) {
@@ -199,36 +211,71 @@ func TestSpreadIDsStayWhereTheyWereAfterOutages(t *testing.T) {
 }
 
 func TestFailingTenantRestartsNoOther(t *testing.T) {
-	s := Story{Program: spreadTenants(21, Fault{}), Replicas: replicasOn("a", "b", "c"), Quiet: 6 * minute}
-	s.Program.Workers[0].Fault = Fault{Symptom: Fails, After: 100 * ms}
+	playOn(t, allKinds, oneFailingTenant(100*ms, 6*minute), expectOnlyOneTenantMoves)
+}
 
-	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
-		restarts := filter(j.Runs, func(r *Run) bool { return r.ID != "tenant0" && r.From > 30*second })
-		if len(restarts) > 0 {
-			t.Errorf("healthy workers have restarted %d times after they were spread", len(restarts))
+// The failing tenant keeps each lease long enough for placement to notice it.
+func TestSlowlyFailingTenantRestartsNoOther(t *testing.T) {
+	playOn(t, withEmbedded(), oneFailingTenant(2*second, 90*second), expectOnlyOneTenantMoves)
+}
+
+// oneFailingTenant has 20 healthy tenants, and tenant0, which fails on every host.
+func oneFailingTenant(failsAfter, quiet time.Duration) Story {
+	s := Story{Program: spreadTenants(21, Fault{}), Replicas: replicasOn("a", "b", "c"), Quiet: quiet}
+	s.Program.Workers[0].Fault = Fault{Symptom: Fails, After: failsAfter}
+	return s
+}
+
+func expectOnlyOneTenantMoves(t *testing.T, j *Journal) {
+	const spreadBy = 30 * second
+	loads, failingLeases := map[Host]int{}, map[uint64]bool{}
+	for _, r := range j.Runs {
+		switch {
+		case r.ID == "tenant0":
+			if r.From > spreadBy {
+				failingLeases[r.Token] = true
+			}
+		case r.From > spreadBy:
+			t.Errorf("%s has restarted at %s, after the healthy workers were spread", r.ID, clock(r.From))
+		case r.Ending == Running:
+			loads[r.Process.Host]++
 		}
-	})
+	}
+
+	if got := slices.Sorted(maps.Values(loads)); !slices.Equal(got, []int{6, 7, 7}) {
+		t.Errorf("the hosts have %v healthy workers, want 6, 7 and 7", got)
+	}
+	if len(failingLeases) <= 2*len(j.Story.Replicas) {
+		t.Errorf("the failing worker has had %d more leases, want two rounds of the hosts", len(failingLeases))
+	}
 }
 
 func TestJobKeepsItsOwnCheckpointAfterAKill(t *testing.T) {
-	playOn(t, allKinds, Story{
-		Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Checkpoint: true}, Every: 30 * second, Takes: 5 * second}}},
-		Replicas: replicasOn("a"),
-		Events:   []Event{{After: 32 * second, Action: Kill{RestartAfter: second}}},
-		Quiet:    70 * second,
-	}, func(t *testing.T, j *Journal) {
-		expectCounts(t, j, "job", cron.Counts{Succeeded: 2, Interrupted: 1})
-		for i, r := range j.Runs {
-			if !r.Saved || r.Loaded != i {
-				t.Errorf("run %d has loaded %d, and saved: %t", r.Number, r.Loaded, r.Saved)
-			}
-		}
-	})
+	for name, events := range map[string][]Event{
+		"restart":   {{After: 32 * second, Action: Kill{RestartAfter: second}}},
+		"take-over": {{After: 5 * second, Action: Join{"b", oldVersion}}, {After: 27 * second, Action: Kill{}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playOn(t, withEmbedded(), Story{
+				Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Checkpoint: true}, Every: 30 * second, Takes: 5 * second}}},
+				Replicas: replicasOn("a"),
+				Events:   events,
+				Quiet:    70 * second,
+			}, func(t *testing.T, j *Journal) {
+				expectCounts(t, j, "job", cron.Counts{Succeeded: 2, Interrupted: 1})
+				for i, r := range j.Runs {
+					if !r.Saved || r.Loaded != i {
+						t.Errorf("run %d has loaded %d, and saved: %t", r.Number, r.Loaded, r.Saved)
+					}
+				}
+			})
+		})
+	}
 }
 
 func TestJobLeavesTheHostOnWhichItFails(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}
-	playOn(t, allKinds, Story{
+	playOn(t, withEmbedded(), Story{
 		Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Fault: fault}, Every: 15 * second, Takes: second}}},
 		Replicas: replicasOn("a"),
 		Events:   []Event{{After: 5 * second, Action: Join{"b", oldVersion}}},
@@ -268,11 +315,28 @@ func TestOtherReplicaOfABadHostGetsOneTick(t *testing.T) {
 	})
 }
 
+// Four failures are never within the window of the restart intensity, so only their number in a row
+// moves the worker.
+func TestSlowCrashLoopMovesToAGoodHost(t *testing.T) {
+	fault := Fault{Symptom: Fails, After: 2 * second, Hosts: []Host{"a"}}
+	playOn(t, withEmbedded(), Story{
+		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Fault: fault}}}},
+		Replicas: replicasOn("a"),
+		Events:   []Event{{After: 5 * second, Action: Join{"b", oldVersion}}},
+		Quiet:    15 * second,
+	}, func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "worker", "aaaab")
+		if p := j.Processes[0]; p.Stopping != Never {
+			t.Errorf("%v has stopped, want it to stay as a standby", p)
+		}
+	})
+}
+
 func TestCleanExitsAreNoFailuresInARow(t *testing.T) {
-	playOn(t, allKinds, Story{
+	playOn(t, withEmbedded(), Story{
 		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Fault: Fault{Symptom: Exits, After: 2 * second}}, Backoff: 30 * second}}},
 		Replicas: replicasOn("a", "b"),
-		Quiet:    time.Minute,
+		Quiet:    65 * second, // an embedded cluster forms in 4 s
 	}, func(t *testing.T, j *Journal) {
 		if status := last(j.Snapshots).Status("worker"); len(j.Runs) < 30 || len(status.History) > 0 || status.Failures > 0 {
 			t.Errorf("after %d runs: %s; want 30 runs under one lease, and no failure", len(j.Runs), describeStatus(status))
@@ -281,32 +345,47 @@ func TestCleanExitsAreNoFailuresInARow(t *testing.T) {
 }
 
 func TestGoodOldReplicaOutlastsTwoFailingNewOnes(t *testing.T) {
-	fault := Fault{Symptom: Fails, After: second, Version: newVersion}
-	playOn(t, allKinds, Story{
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: Placement{Newest: true}, Fault: fault}}}},
-		Replicas: replicasOn("a"),
-		Events: []Event{
-			{After: 5 * second, Action: Join{"b", oldVersion}},
-			{After: 5 * second, Action: Join{"c", oldVersion}},
-			{After: 5 * second, Action: Deploy{Version: newVersion, Replicas: 2, Surge: true, MinReady: 2 * second}},
-		},
-		Quiet: 3 * minute,
-	}, func(t *testing.T, j *Journal) {
-		if r := last(j.Runs); r.Process.Host != "c" || r.From > j.Quiet.From+30*second {
-			t.Errorf("the last run starts on %v at %s, want the old replica within 30s of the deploy", r.Process, clock(r.From))
-		}
-	})
+	for _, symptom := range []Symptom{Fails, Exits} {
+		t.Run(string(symptom), func(t *testing.T) {
+			fault := Fault{Symptom: symptom, After: second, Version: newVersion}
+			playOn(t, withEmbedded(), Story{
+				Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: Placement{Newest: true}, Fault: fault}}}},
+				Replicas: replicasOn("a"),
+				Events: []Event{
+					{After: 5 * second, Action: Join{"b", oldVersion}},
+					{After: 5 * second, Action: Join{"c", oldVersion}},
+					{After: 5 * second, Action: Deploy{Version: newVersion, Replicas: 2, Surge: true, MinReady: 2 * second}},
+				},
+				Quiet: 3 * minute,
+			}, func(t *testing.T, j *Journal) {
+				if r := last(j.Runs); r.Process.Host != "c" || r.From > j.Quiet.From+30*second {
+					t.Errorf("the last run starts on %v at %s, want the old replica within 30s of the deploy", r.Process, clock(r.From))
+				}
+				broken := filter(j.Runs, func(r *Run) bool { return r.Process.Version == newVersion })
+				if turns := hostsOf(slices.CompactFunc(broken, (*Run).sharesLease)); turns != "ab" {
+					t.Errorf("the new replicas have had their turns on %q, want one each", turns)
+				}
+			})
+		})
+	}
 }
 
 func TestOnlyTheNextNodePreempts(t *testing.T) {
 	placement := Placement{Priority: map[Host]int{"b": 10, "c": 5}, Preempt: map[Host]time.Duration{"c": 5 * second}}
-	playOn(t, allKinds, Story{
+	playOn(t, withEmbedded(), Story{
 		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: placement}}}},
 		Replicas: replicasOn("a"),
-		Events:   []Event{{After: 5 * second, Action: Join{"b", oldVersion}}, {After: 5 * second, Action: Join{"c", oldVersion}}},
-		Quiet:    time.Minute,
+		Events: []Event{
+			{After: 5 * second, Action: Join{"b", oldVersion}},
+			{After: 5 * second, Action: Join{"c", oldVersion}},
+			{After: minute, Action: Leave{1}}, // now c is next
+		},
+		Quiet: 10 * second,
 	}, func(t *testing.T, j *Journal) {
-		expectHosts(t, j, "worker", "a")
+		expectHosts(t, j, "worker", "ac")
+		if stopped := j.Runs[0].Told; stopped < last(j.Events).From {
+			t.Errorf("the holder is stopped at %s, while b is next", clock(stopped))
+		}
 	})
 }
 
