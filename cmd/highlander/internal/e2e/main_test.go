@@ -71,15 +71,6 @@ func prepare(t *testing.T, args ...string) *process {
 	return newProcess(t, binary(t), args)
 }
 
-// prepareRole returns a process in one of roles that is not started yet.
-func prepareRole(t *testing.T, role string, args ...string) *process {
-	t.Helper()
-	suite.NeedCI(t)
-	p := newProcess(t, os.Args[0], args)
-	p.cmd.Env = append(p.cmd.Env, roleEnv+"="+role)
-	return p
-}
-
 func newProcess(t *testing.T, path string, args []string) *process {
 	p := &process{t: t, cmd: exec.Command(path, args...), ended: make(chan struct{})}
 	// The race detector makes a program that exits with 0 wait for a second.

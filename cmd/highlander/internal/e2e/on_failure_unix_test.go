@@ -37,6 +37,7 @@ func TestOnFailureRunsOnceInTheClusterForEachFailedRun(t *testing.T) {
 		b := d.startCron("b", args...)
 		messages.has("@report: last run failed on a: the command exited with code 3\n", "$(touch x)")
 		messages.has("on b: ") // the job has left a
+		a.stderr.has("ticks in a row have failed on this host")
 
 		start(t, "cron", "pause", "@report", "--cluster", d.url("a")).exits(0)
 		job := d.awaitJobs("a", 1, "the last run", func(job cron.Status) bool { return job.Paused && job.Running == nil })[0]
