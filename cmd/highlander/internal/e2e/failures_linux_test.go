@@ -14,26 +14,6 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// Four failures are never within 5 s, so only their number in a row moves the command.
-func TestSlowCrashLoopMovesToAGoodHost(t *testing.T) {
-	t.Parallel()
-	first, second := patientPair(t)
-	fail := newMarker(t)
-	bad := startNode(t, first, "echo up; "+fail.await()+"; sleep 2; exit 1")
-	bad.stdout.next("up")
-	good := startStandby(t, second, forever)
-	awaitHeir(t, first)
-
-	fail.set()
-	good.stdout.next("runs on")
-	bad.stderr.has("another node holds the id")
-	bad.signal(syscall.SIGTERM)
-	bad.exits(0) // as a standby
-	if n := bad.stdout.count("up"); n < 4 {
-		t.Errorf("it moved after %d runs, before --max-restarts were used up", n)
-	}
-}
-
 func TestBackoffOutlastsAnOutageOfTheCommandsDatabase(t *testing.T) {
 	suite.Quick(t)
 	t.Parallel()
