@@ -39,7 +39,6 @@ type Node struct {
 	ID      string   // of the lab's child; empty: "lab"
 	Args    []string // all its arguments; nil: it runs the lab's child
 	Lock    string   // the lock of the children: nodes that are to run one child have the same
-	Stderr  *os.File // nil: the log of the node
 
 	lab    *Lab
 	number int // of its host, and of that host's port in the switch
@@ -97,7 +96,7 @@ func (n *Node) id() string { return cmp.Or(n.ID, "lab") }
 
 // run starts a command on the node, and notes that in its log.
 func (n *Node) run(cmd *exec.Cmd, note string) error {
-	cmd.Stdout, cmd.Stderr = n.log, cmp.Or(n.Stderr, n.log)
+	cmd.Stdout, cmd.Stderr = n.log, n.log
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
+
+	"highlander/cmd/highlander/internal/node"
 )
 
 // newPipe returns the ends of a pipe, which are closed with the test.
@@ -37,28 +40,37 @@ func fill(t *testing.T, pipe *os.File) {
 	must(t, syscall.SetNonblock(fd, false)) // so does whoever gets it
 }
 
-// takesPart checks that a node runs the command, stops it at a SIGTERM, hands it
-// over, and exits as the command does.
-func takesPart(t *testing.T, node, next *process) {
+// takesPart checks that holder runs the command once, and keeps it while a standby dies and returns,
+// which gives holder something to log. After a wait, holder must stop the command at a SIGTERM, hand
+// it over, and exit as the command does.
+func takesPart(t *testing.T, holder *process, standbyURL string, wait time.Duration) {
 	t.Helper()
-	node.start()
-	node.stdout.next("hello runs on")
-	next.start()
-	next.stderr.next("another node holds the id")
-	node.signal(syscall.SIGTERM)
+	holder.start()
+	holder.stdout.next("hello runs on")
+	killed := startStandby(t, standbyURL, forever)
+	killed.signal(os.Kill)
+	killed.exits(-1)
+	next := startStandby(t, standbyURL, forever)
+	time.Sleep(wait)
+	next.mustHavePrinted("")
+
+	holder.signal(syscall.SIGTERM)
 	next.stdout.next("hello runs on")
-	node.exits(7)
+	holder.exits(7)
+	if n := holder.stdout.count("hello runs on"); n != 1 {
+		t.Errorf("the command has run %d times on the first node", n)
+	}
 }
 
 // A terminal that was stopped with Ctrl-S, or a collector that stands still.
 func TestHandOverWorksThoughNobodyReadsTheLog(t *testing.T) {
 	t.Parallel()
-	first, second := patientPair(t)
-	node := prepareNode(t, first, forever)
+	urls := clusterURLs(t, 2)
+	holder := prepareNode(t, urls[0]+"&expect=1", forever)
 	_, log := newPipe(t)
 	fill(t, log)
-	node.cmd.Stderr = log
-	takesPart(t, node, prepareNode(t, second, forever))
+	holder.cmd.Stderr = log
+	takesPart(t, holder, urls[1], node.DefaultPatience+2*time.Second) // longer than a silent node is waited for
 }
 
 func TestNodeTakesOverThoughNobodyReadsItsLog(t *testing.T) {
@@ -105,7 +117,7 @@ func TestHandOverWorksThoughNobodyReadsTheEvents(t *testing.T) {
 				fill(t, pipe)
 			}
 			first, second := patientPair(t)
-			takesPart(t, prepareNode(t, first, forever, "--events", events), prepareNode(t, second, forever))
+			takesPart(t, prepareNode(t, first, forever, "--events", events), second, 0)
 		})
 	}
 }
@@ -115,10 +127,10 @@ func TestHandOverWorksThoughNobodyReadsTheEvents(t *testing.T) {
 func TestHandOverWorksAfterTheLogReaderHasExited(t *testing.T) {
 	t.Parallel()
 	first, second := patientPair(t)
-	node := prepareNode(t, first, `exec 3>&1; (yes; echo "yes ended with $?" >&3) | head -n 1; `+forever)
+	holder := prepareNode(t, first, `exec 3>&1; (yes; echo "yes ended with $?" >&3) | head -n 1; `+forever)
 	collector, log := newPipe(t)
 	must(t, collector.Close())
-	node.cmd.Stderr = log
-	takesPart(t, node, prepareNode(t, second, forever))
-	node.stdout.has("yes ended with 141") // 128 and SIGPIPE
+	holder.cmd.Stderr = log
+	takesPart(t, holder, second, 0)
+	holder.stdout.has("yes ended with 141") // 128 and SIGPIPE
 }
