@@ -11,11 +11,11 @@ import (
 // time for which the machine is suspended. The zero value cannot be set and never fires.
 type bootTimer struct {
 	fd    uintptr
-	fired <-chan struct{} // may also receive a value when the timer is not due
+	fired <-chan struct{} // signaled when the timer expires, and sometimes spuriously
 }
 
-// newBootTimer returns a timer for the rest of the process's life, or the zero value if the kernel
-// or a sandbox refuses one.
+// newBootTimer returns a timer that stays open until the process exits. It returns the zero value if
+// the kernel or a sandbox refuses to create a timer.
 func newBootTimer() bootTimer {
 	fd, _, errno := syscall.RawSyscall(syscall.SYS_TIMERFD_CREATE, boottime.ClockID, syscall.O_CLOEXEC, 0)
 	if errno != 0 {
@@ -24,7 +24,8 @@ func newBootTimer() bootTimer {
 	return bootTimer{fd: fd, fired: watchReadable(int(fd))}
 }
 
-// set makes the timer fire at the given instant instead of the previous one, and reports whether it could.
+// set makes the timer fire at the given instant, replacing any earlier setting, and reports whether it
+// succeeded.
 func (t bootTimer) set(at Instant) bool {
 	if t.fired == nil {
 		return false

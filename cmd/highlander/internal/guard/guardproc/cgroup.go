@@ -7,16 +7,16 @@ import (
 	"syscall"
 )
 
-// Cgroup is the directory of a control group in which a command runs, and with it
-// everything it forks: a process leaves its session and its parents as it likes, but its
-// cgroup only if it has the right to. It is "" if highlander cannot make a cgroup, as
-// on other systems than Linux.
+// Cgroup is the directory of the control group in which a command and all its descendants run. Any
+// process can leave its Unix session or its parent, but it needs permission to leave its cgroup. Cgroup
+// is "" if highlander cannot create a cgroup, as on systems other than Linux.
 //
-// Each command gets one of its own: since Linux 6.15, what is started in a cgroup that was
-// killed once is killed as well.
+// A cgroup is never reused for another run, because since Linux 6.15, a process that is started in a
+// previously killed cgroup is killed as well.
 type Cgroup string
 
-// KillFile returns the file that kills the cgroup. Linux has it since 5.14.
+// KillFile returns the path of cgroup.kill. Writing to that file kills all processes in the cgroup. It
+// exists since Linux 5.14.
 func (c Cgroup) KillFile() string { return string(c) + "/cgroup.kill" }
 
 // Kill kills all processes in the cgroup, and reports whether it could.

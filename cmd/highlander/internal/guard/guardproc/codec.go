@@ -15,14 +15,14 @@ func Append(data []byte, m Message) []byte {
 	return c.data
 }
 
-// Receiver reads messages. Short ones allocate nothing: deadlines come up to ten times a second
-// for each run.
+// Receiver decodes messages from a byte stream. It does not allocate for a MsgDeadline, because that
+// message arrives up to ten times a second for each run.
 type Receiver struct {
 	buffer []byte // the start of a message that is not complete yet
 }
 
-// Receive calls read once, and take with each message that is complete then. It returns the error
-// of read, or [io.EOF] if that has read nothing.
+// Receive calls read once, and then calls take for each message that has arrived completely. If read
+// returns no data, Receive returns its error, or [io.EOF] if that error is nil.
 func (r *Receiver) Receive(read func([]byte) (int, error), take func(Message)) error {
 	r.buffer = slices.Grow(r.buffer, max(4096, len(r.buffer)))
 	n, err := read(r.buffer[len(r.buffer):cap(r.buffer)])
@@ -44,17 +44,19 @@ func (r *Receiver) Receive(read func([]byte) (int, error), take func(Message)) e
 	return nil
 }
 
-// codec encodes or decodes values: a number as eight bytes, a string or a list as its length and its
-// elements. The encodings of the standard library need reflect: see the package comment.
+// codec encodes or decodes values. A number is eight bytes in little-endian order. A string or a list
+// is its length, followed by its elements. The standard library's encodings are not used, because they
+// import reflect, which this package must avoid: see the package comment.
 type codec struct {
-	data    []byte // what was encoded, or what is left to decode
+	data    []byte // when encoding, the output so far; when decoding, the remaining input
 	decodes bool
-	short   bool // data has ended before the message
+	short   bool // the input ended in the middle of the message
 }
 
 const numberSize = 8
 
-// take removes n bytes from the data. It returns nil if there are fewer.
+// take removes the first n bytes from c.data and returns them. If there are fewer, it sets c.short and
+// returns nil.
 func (c *codec) take(n int) []byte {
 	if n < 0 || n > len(c.data) {
 		c.data, c.short = nil, true

@@ -4,17 +4,20 @@ package guardproc
 
 import "syscall"
 
-// streamCount is the number of descriptors that come with MsgStart.
+// streamCount is the number of file descriptors that are sent with MsgStart: standard input, output and
+// error.
 const streamCount = 3
 
 // orderSocket is the non-blocking socket from which a guard reads its orders.
 type orderSocket struct {
 	fd      int
-	control [64]byte // has room for streamCount descriptors
-	streams [][]int  // of each MsgStart that has begun to arrive, and was not handled yet
+	control [64]byte // a buffer for control messages, large enough for streamCount descriptors
+	streams [][]int  // the received descriptors of each MsgStart that is not handled yet
 }
 
-// read is for [Receiver.Receive]. The kernel returns the descriptors of at most one order at a time.
+// read is the read function for [Receiver.Receive]. It also queues the file descriptors that arrive
+// with the data. They belong to a single MsgStart, because the kernel never returns the descriptors of
+// two orders in one call.
 func (s *orderSocket) read(data []byte) (int, error) {
 	n, fds, truncated, err := receiveCloseOnExec(s.fd, data, s.control[:])
 	if len(fds) > 0 || truncated {
@@ -23,8 +26,8 @@ func (s *orderSocket) read(data []byte) (int, error) {
 	return n, err
 }
 
-// takeStreams returns the descriptors of the next MsgStart. Some are missing if the guard had too
-// many open files.
+// takeStreams returns the file descriptors of the next MsgStart. It returns fewer than streamCount if
+// the guard had reached its limit of open files when they arrived.
 func (s *orderSocket) takeStreams() (fds []int) {
 	if len(s.streams) > 0 {
 		fds, s.streams = s.streams[0], s.streams[1:]
@@ -39,22 +42,24 @@ func receive(socket int, data, control []byte, flags int) (n int, fds []int, tru
 		return 0, nil, false, err
 	}
 	if messages, _ := syscall.ParseSocketControlMessage(control[:controlSize]); len(messages) > 0 {
-		fds, _ = syscall.ParseUnixRights(&messages[0]) // highlander sends nothing else
+		fds, _ = syscall.ParseUnixRights(&messages[0]) // highlander sends no other control messages
 	}
 	return n, fds, flags&syscall.MSG_CTRUNC != 0, nil
 }
 
-// outbox keeps reports until their non-blocking pipe takes them. A frozen highlander reads none.
+// reportPipe buffers reports until they can be written to the non-blocking pipe to highlander. The
+// guard must not block on that pipe, because a frozen highlander does not read it.
 type reportPipe struct {
 	fd             int
 	pending        []byte
-	full           bool // the last flush has left some
-	highlanderDied bool // highlander has died
+	full           bool // the last flush could not write all pending reports
+	highlanderDied bool
 }
 
 func (o *reportPipe) add(m Message) { o.pending = Append(o.pending, m) }
 
-// flush writes what the pipe takes. It ignores errors: if highlander is gone, the orders end too.
+// flush writes as much of the pending data as fits into the pipe. It ignores errors, because the guard
+// detects highlander's death on the socket for orders.
 func (o *reportPipe) flush() {
 	if len(o.pending) > 0 {
 		n, _ := syscall.Write(o.fd, o.pending)

@@ -7,7 +7,8 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// excludeDaemons sets aside the children that have left the session of the command.
+// excludeDaemons moves each process in t.children that has left the command's Unix session to
+// t.daemons, so that stopping the command does not affect it.
 func (t *tree) excludeDaemons() {
 	if !t.tracker.hasChildren {
 		return
@@ -36,7 +37,7 @@ func (t *tree) roots() []Process {
 
 func describe(pids []int) (processes []Process) {
 	for _, pid := range pids {
-		p, _ := proc.Read(pid) // /proc may hide it
+		p, _ := proc.Read(pid) // the name stays empty if /proc hides the process
 		processes = append(processes, Process{PID: pid, Name: p.Name})
 	}
 	return processes
@@ -45,7 +46,8 @@ func describe(pids []int) (processes []Process) {
 func (t *tree) includeDaemons() { t.children, t.daemons = append(t.children, t.daemons...), nil }
 func (t *tree) detach()         { t.detached = true }
 
-// disownShared leaves the children that may belong to other trees to those.
+// disownShared removes from this tree each child that may also belong to another tree. The other trees
+// remain its owners.
 func (t *tree) disownShared() {
 	tr := t.tracker
 	tr.list()
@@ -59,7 +61,8 @@ func (t *tree) disownShared() {
 	})
 }
 
-// sessionOf returns the session of a process, even if /proc hides it, or -1.
+// sessionOf returns the Unix session ID of a process, or -1 on an error. It uses getsid(2), which also
+// works if /proc hides the process.
 func sessionOf(pid int) int {
 	session, _, _ := syscall.RawSyscall(syscall.SYS_GETSID, uintptr(pid), 0, 0)
 	return int(session)

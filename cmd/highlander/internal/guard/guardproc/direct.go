@@ -7,11 +7,13 @@ import (
 	"syscall"
 )
 
-// directTracker is the [tracker] of a guard that is no subreaper, as on macOS. Such a guard hears only
-// of the end of its direct children, the main processes, so it has to poll for the others.
+// directTracker is the [tracker] of a guard that is not a subreaper, as on macOS. Such a guard gets
+// SIGCHLD only for its direct children, the main processes, so it has to poll for the exit of all other
+// processes.
 type directTracker struct{ sets []*directSet }
 
-// directSet is a main process with its [Members]. It has no daemons, since those cannot be found.
+// directSet is the [processSet] of a directTracker: a main process and its [Members]. It never has
+// daemons, because a process that leaves the Unix session cannot be found.
 type directSet struct {
 	treeState
 	tracker *directTracker
@@ -58,7 +60,7 @@ func (s *directSet) processes() []Process {
 	return s.members.list()
 }
 
-// These methods are about orphans, which the guard does not inherit.
+// These methods do nothing, because they concern orphans, which a guard inherits only as a subreaper.
 func (s *directSet) excludeDaemons()                {}
 func (s *directSet) roots() []Process               { return nil }
 func (s *directSet) excludedDaemons() []Process     { return nil }

@@ -12,32 +12,33 @@ import (
 	"time"
 )
 
-// stepsPerCollection is how often a guard collects its garbage: see [Environ].
+// stepsPerCollection is how many calls of step pass between garbage collections. [Environ] explains why
+// a guard does not collect automatically.
 const stepsPerCollection = 200
 
-// hangInterval is how often a guard reports a start that has not finished.
+// hangInterval is how often a guard sends MsgHanging while the start of a command is blocked.
 const hangInterval = Instant(time.Second)
 
-// guard is the state of a guard process. The goroutine that calls serve owns it, and never waits
-// for a command or for highlander, so that one run cannot delay the deadline of another.
+// guard is the state of a guard process. The goroutine that calls serve owns it. That goroutine never
+// blocks on a command or on highlander, so that one run cannot delay the deadline of another run.
 type guard struct {
 	orders    orderSocket
 	receiver  Receiver
 	reports   reportPipe
 	session   Session
-	inherited []int       // the numbers that commands expect for the inherited descriptors
-	bootTimer bootTimer   // when to check again
-	pollTimer *time.Timer // takes the place of a bootTimer that cannot be set
-	steps     int         // since the last garbage collection
+	inherited []int       // the number that each inherited descriptor must have in a command
+	bootTimer bootTimer   // fires when the next step is due
+	pollTimer *time.Timer // used instead of bootTimer if that cannot be set
+	steps     int         // calls of step since the last garbage collection
 
-	runs         []*run // in the order of their arrival
+	runs         []*run // in the order in which their MsgStart arrived
 	tracker      tracker
 	starting     *run           // the run that the main thread is starting, or nil
-	reportHangAt Instant        // when to report that start
-	launches     chan<- *launch // to the main thread
+	reportHangAt Instant        // when to send MsgHanging if that start has not finished
+	launches     chan<- *launch // passes a command to the main thread, which starts it
 }
 
-// serve returns when highlander has died, and all commands are gone.
+// serve is the guard's event loop. It returns when highlander has died and all commands have ended.
 func (g *guard) serve(readable <-chan struct{}, children <-chan os.Signal, launched <-chan launchResult) {
 	for g.step(); !g.reports.highlanderDied || len(g.runs) > 0; g.step() {
 		select {
@@ -51,10 +52,12 @@ func (g *guard) serve(readable <-chan struct{}, children <-chan os.Signal, launc
 	}
 }
 
-// step does what is due after an event.
+// step is one iteration of the event loop. It reads orders, reaps children, checks every run, writes
+// reports, begins the next start, and sets the timer for the next step.
 func (g *guard) step() {
-	// The clock is read before the orders, so a guard that stalls in between does not kill a command
-	// whose next deadline has arrived.
+	// Read the clock before the orders. In the opposite order, a guard that stalls between the two
+	// would compare a late time with an old deadline, and kill a command whose renewed deadline is
+	// already waiting in the socket.
 	at := Now()
 	g.readOrders()
 	g.tracker.reap()
@@ -81,7 +84,9 @@ func (g *guard) step() {
 	}
 }
 
-// reportHangingStart tells the runs that have not started what the main thread waits for.
+// reportHangingStart sends MsgHanging, with the path on which the main thread is blocked, if the
+// current start is taking long. It does so for every run that has not started yet, because they all
+// wait for that thread.
 func (g *guard) reportHangingStart(at Instant) {
 	if g.starting == nil || at < g.reportHangAt {
 		return
@@ -96,6 +101,8 @@ func (g *guard) reportHangingStart(at Instant) {
 	}
 }
 
+// readOrders handles all orders that have arrived. An end of file or a read error means that highlander
+// has died, and the guard then kills all commands.
 func (g *guard) readOrders() {
 	for !g.reports.highlanderDied {
 		err := g.receiver.Receive(g.orders.read, g.handle)
@@ -128,7 +135,9 @@ func (g *guard) handle(m Message) {
 			r.moveDeadline(m.Deadline, m.Issued)
 		}
 	case MsgStop:
-		if r := g.find(m.Run); r != nil && !r.daemons.detached { // the order may have crossed MsgDetached
+		// Highlander may have sent MsgStop before it received MsgDetached. Ignore the order then,
+		// because only daemons are left, and MsgStop does not apply to daemons.
+		if r := g.find(m.Run); r != nil && !r.daemons.detached {
 			r.orderStop()
 		}
 	case MsgStopDaemons:
@@ -139,7 +148,7 @@ func (g *guard) handle(m Message) {
 	}
 }
 
-// find returns a run, or nil if it is gone.
+// find returns the run with the given id, or nil if that run has ended.
 func (g *guard) find(id RunID) *run {
 	if i := slices.IndexFunc(g.runs, func(r *run) bool { return r.id == id }); i >= 0 {
 		return g.runs[i]
@@ -147,7 +156,8 @@ func (g *guard) find(id RunID) *run {
 	return nil
 }
 
-// startNext hands the first run that waits to the main thread, which must be idle.
+// startNext passes the oldest waiting run to the main thread, which starts its command. The main thread
+// must be idle.
 func (g *guard) startNext() {
 	if i := slices.IndexFunc(g.runs, (*run).isWaiting); i >= 0 {
 		r := g.runs[i]
@@ -163,7 +173,9 @@ func (g *guard) onLaunched(result launchResult) {
 	switch result.err {
 	case nil:
 		r.onStarted(result.pid, result.cgroup)
-	case errTooLate: // it waits again, since a later deadline may have arrived
+	// Put the run back in the queue. A renewed deadline may have arrived during the attempt; if not,
+	// check cancels the run.
+	case errTooLate:
 		r.tree.remove()
 		r.tree = nil
 	default:
@@ -179,8 +191,9 @@ func (g *guard) collectGarbage() {
 	}
 }
 
-// wakeAt makes the guard take a step at the given instant at the latest. Without a boot timer the
-// guard has to poll its clock, since Go's timers stand still while the machine is suspended.
+// wakeAt sets a timer so that step is called no later than at. Without a boot timer, the guard wakes at
+// least every CheckInterval to read the clock, because Go's timers do not advance while the machine is
+// suspended.
 func (g *guard) wakeAt(at Instant) {
 	if !g.bootTimer.set(at) {
 		g.pollTimer.Reset(min(time.Duration(at-Now()), CheckInterval))

@@ -4,11 +4,13 @@ package guardproc
 
 import "syscall"
 
-// lifeLink is a command's link to the life file of its node: see package lifefile. While it exists,
-// the death of highlander is no proof. While the guard holds it open, other nodes keep waiting for one.
+// lifeLink is a hard link to the node's life file, a named pipe, that exists while a command runs.
+// Other nodes on this host wait for the pipe to lose its last writer, and take that as proof that the
+// node has died, unless such a link exists. The guard holds the link open for writing, so that if
+// highlander dies, those nodes keep waiting until the command has ended too. See package lifefile.
 type lifeLink struct {
-	path string // "" if there is none
-	fd   int    // negative if it could not be opened
+	path string // "" if the node has no life file
+	fd   int    // negative if the link could not be opened
 }
 
 func holdLifeLink(path string) lifeLink {
@@ -16,7 +18,8 @@ func holdLifeLink(path string) lifeLink {
 	return lifeLink{path: path, fd: fd}
 }
 
-// remove removes the link before it closes it, which wakes those nodes.
+// remove deletes the link, and then closes it. The order matters: closing can wake the nodes that wait
+// for this node's death, and they check for links only once.
 func (l lifeLink) remove() {
 	if l.path != "" {
 		_ = syscall.Unlink(l.path)

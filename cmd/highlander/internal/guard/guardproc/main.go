@@ -12,29 +12,36 @@ import (
 	"time"
 )
 
-// The arguments that make the highlander binary something else.
+// Hidden first arguments that make the highlander binary act as a helper process.
 const (
-	GuardMode = "__guard" // a guard
+	// GuardMode runs a guard.
+	GuardMode = "__guard"
 
-	// SessionMode follows GuardMode for a guard with a [Session]. It needs the stores, so it
-	// lets all packages initialize, and main calls [Serve].
+	// SessionMode is the second argument, after GuardMode, of a guard with a [Session]. Such a guard
+	// needs the packages that connect to servers. So it does not run in this package's init function,
+	// but lets all packages initialize, and main then calls [Serve].
 	SessionMode = "session"
 
-	// ExecMode is a process that replaces itself with the command. The path and the arguments
-	// of the command follow.
+	// ExecMode runs a helper for socket activation, which sets LISTEN_PID and then replaces itself with
+	// the command. The path and the arguments of the command follow.
 	ExecMode = "__exec"
 )
 
-// The descriptors that a guard is given, beyond the standard ones.
+// The file descriptors that a guard inherits from highlander, besides the standard streams.
 const (
-	fdOrders    = 3 // messages from highlander; ends when highlander is gone
-	fdReports   = 4 // messages to highlander; ends when the guard is gone
-	fdPort      = 5 // stays open until all commands are gone; may be a duplicate of fdOrders
-	fdInherited = 6 // the first descriptor that commands inherit; the others follow
+	fdOrders  = 3 // a socket with orders; end of file means that highlander has died
+	fdReports = 4 // a pipe for reports; end of file tells highlander that the guard has died
+
+	// fdPort is the node's listening socket, or the pipe of a group (see Session.AfterGroup). The guard
+	// keeps it open until all its commands have ended, which delays the take-over by other nodes. If
+	// the node has neither, it is a duplicate of fdOrders.
+	fdPort = 5
+
+	fdInherited = 6 // the first of the consecutive descriptors that are passed on to commands
 )
 
-// CheckInterval is how often highlander checks whether a deadline has moved, and how often the
-// guard checks what no event tells it, such as whether it has to repeat a kill.
+// CheckInterval is how often highlander checks whether a deadline has moved. It is also how often the
+// guard polls for conditions that cause no event, such as processes that remain after SIGKILL.
 const CheckInterval = 100 * time.Millisecond
 
 func init() {
@@ -43,9 +50,10 @@ func init() {
 		return
 	}
 
-	_ = os.WriteFile("/proc/self/comm", []byte("hl-guard"), 0) // for ps
-	// The kernel sends the parent-death signal when the thread that forked ends, not
-	// the process: keep main on the main thread. See golang/go#27505.
+	_ = os.WriteFile("/proc/self/comm", []byte("hl-guard"), 0) // the process name that ps and top show
+	// The kernel sends a child its parent-death signal when the thread that forked it exits, not when
+	// the process exits. So lock the goroutine that forks commands to the main thread. See
+	// golang/go#27505.
 	runtime.LockOSThread()
 	if isGuardWithoutSession {
 		Serve()
@@ -58,11 +66,14 @@ func HasSession() bool {
 	return len(os.Args) == 3 && os.Args[1] == GuardMode && os.Args[2] == SessionMode
 }
 
-// Environ returns the environment of a guard.
+// Environ returns the environment for a guard process: highlander's own, plus settings for the Go
+// runtime.
 //
-// A fork occupies one of Go's processors until the program is loaded, and a garbage collection that
-// began meanwhile would stop all goroutines for that long. So a guard has a second processor, and
-// collects its garbage itself, between starts. More processors would only cost memory.
+// Starting a command occupies one of the GOMAXPROCS processors until the program is loaded, which can
+// take arbitrarily long. A garbage collection that began meanwhile would stop all goroutines for that
+// long, including the goroutine that enforces deadlines. So a guard has a second processor, automatic
+// collection is off, and the guard calls runtime.GC itself while no command is starting. More than two
+// processors would only cost memory.
 func Environ() []string { return append(os.Environ(), "GOMAXPROCS=2", "GOGC=off", "GOMEMLIMIT=off") }
 
 // Self returns the path of this binary. On Linux it stays valid when the file is replaced.
@@ -70,12 +81,13 @@ func Self() string {
 	if runtime.GOOS == "linux" {
 		return "/proc/self/exe"
 	}
-	path, _ := os.Executable() // starting "" fails with a suitable error
+	path, _ := os.Executable() // on an error the path is "", and starting it fails with a suitable error
 	return path
 }
 
-// Serve runs commands until highlander has died and nothing of them is left. It returns the
-// session that is to be ended then. Call it on the main goroutine.
+// Serve is the main function of a guard. It runs commands until highlander has died and all their
+// processes have ended. It then returns the server session that the caller must end. Call it on the
+// main goroutine.
 func Serve() Session {
 	for fd := fdOrders; fd < fdInherited; fd++ {
 		syscall.CloseOnExec(fd)
@@ -107,11 +119,11 @@ func Serve() Session {
 
 	port := os.NewFile(fdPort, "port")
 	if g.session.AfterGroup {
-		_, _ = io.Copy(io.Discard, port) // until highlander and all other guards have closed the pipe
+		_, _ = io.Copy(io.Discard, port) // blocks until highlander and all other guards have closed the pipe
 	}
-	_ = port.Close() // an embedded cluster now sees that this node has ended
+	_ = port.Close() // the other nodes of an embedded cluster now see that this node has ended
 	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
-		_ = stream.Close() // a reader of the output may wait for its end
+		_ = stream.Close() // a reader of highlander's output may be waiting for the end of file
 	}
 	for i := range g.inherited {
 		_ = syscall.Close(fdInherited + i)
@@ -119,8 +131,8 @@ func Serve() Session {
 	return g.session
 }
 
-// watchReadable makes a descriptor non-blocking. For the rest of the process's life, the channel
-// receives a value when new data or the end has arrived.
+// watchReadable puts fd into non-blocking mode, and returns a channel that is signaled whenever new
+// data or the end of file arrives on fd. The watch lasts until the process exits.
 func watchReadable(fd int) <-chan struct{} {
 	_ = syscall.SetNonblock(fd, true)
 	file, _ := os.NewFile(uintptr(fd), "watched").SyscallConn() // it fails only for a nil file
@@ -133,18 +145,22 @@ func watchReadable(fd int) <-chan struct{} {
 		return false
 	}
 	go func() {
-		for file.Read(notify) != nil { // it returns only if the runtime cannot wait for the descriptor
+		// notify never reports that it is done, so Read returns only if the Go runtime cannot wait for
+		// the descriptor. This loop then falls back to polling.
+		for file.Read(notify) != nil {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
 	return readable
 }
 
-// ignoreSignals keeps the guard alive when a signal is sent to all processes of a service. The
-// Go runtime already drops the signals that are not listed here, apart from faults.
+// ignoreSignals keeps the guard alive when a signal is sent to all processes of a service. Other
+// signals need no handling here, because the Go runtime already discards them, except for faults such
+// as SIGSEGV.
 func ignoreSignals() {
-	// Caught and dropped, not ignored: the command would inherit that. Signals that nohup has
-	// set to ignored stay ignored, as the command expects.
+	// Catch and discard the signals instead of calling signal.Ignore, because commands would inherit an
+	// ignored signal. A signal that is already ignored, such as SIGHUP under nohup, stays ignored, so
+	// that commands do inherit that.
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGPIPE, syscall.SIGTSTP} {
 		if !signal.Ignored(sig) {
 			signal.Notify(make(chan os.Signal, 1), sig)

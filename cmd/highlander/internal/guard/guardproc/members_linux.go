@@ -6,14 +6,15 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// Members are the processes of a command that can be found without a subreaper. On Linux they are its
-// session, which includes the process groups that programs such as timeout create.
+// Members are the processes of a command that can be found without being a subreaper. On Linux, these
+// are all processes in the command's Unix session. That includes the additional process groups that
+// programs such as timeout(1) create.
 type Members struct {
-	Leader    int // the main process, which need not exist any more
-	lastAlive int // was alive at the last look, and spares reading all of /proc
+	Leader    int // the PID of the main process, which may have exited; also the session ID
+	lastAlive int // a member that Exist last saw alive; checked first, to avoid reading all of /proc
 }
 
-// Exist reports whether a member may still run. Zombies do not count, because the first process of a
+// Exist reports whether any member may still be running. Zombies do not count, because PID 1 of a
 // container may never reap them.
 func (m *Members) Exist() bool {
 	if p, ok := proc.Read(m.lastAlive); ok && p.Session == m.Leader && p.State != 'Z' {
@@ -28,14 +29,15 @@ func (m *Members) Exist() bool {
 		}
 		hasZombies = true
 	}
-	return !hasZombies && syscall.Kill(-m.Leader, 0) != syscall.ESRCH // /proc may hide them
+	// If /proc shows no member at all, it may be hiding them, so probe the process group with signal 0.
+	return !hasZombies && syscall.Kill(-m.Leader, 0) != syscall.ESRCH
 }
 
 // Signal sends sig to each process group of the session.
 func (m *Members) Signal(sig syscall.Signal) {
 	groups := map[int]bool{m.Leader: true}
 	for _, p := range m.read() {
-		if p.Group > 1 { // a process that is being reaped has the group 0 or -1
+		if p.Group > 1 { // skips a process that is being reaped, whose group is 0 or -1
 			groups[p.Group] = true
 		}
 	}

@@ -13,30 +13,35 @@ import (
 // RunID identifies a run among those of its guard.
 type RunID int64
 
-// Message is an order from highlander to the guard, or a report from the guard.
+// Message is an order from highlander to the guard, or a report from the guard to highlander. The
+// comment of each field begins with the kinds of message that use the field.
 type Message struct {
 	Kind Kind
-	Run  RunID // all but MsgSetup, MsgSignal and MsgReady
+	Run  RunID // all kinds except MsgSetup, MsgSignal and MsgReady
 
-	Session        Session        // MsgSetup
-	Inherited      []int          // MsgSetup: the numbers that commands expect for the descriptors from fdInherited on
-	Command        Command        // MsgStart
-	Paths          []string       // MsgStart: the directories in which to look for Command.Path; none if that is a path
-	KeepBackground bool           // MsgStart: what the main process leaves behind keeps running
-	AllowDaemons   bool           // MsgStart: with Keep, a command that succeeds may leave daemons
-	Cgroup         Cgroup         // MsgStart: of the command
-	LifeLink       string         // MsgStart: the command's link to the life file of the node, or ""
-	Deadline       Instant        // MsgStart, MsgDeadline
-	Issued         Instant        // MsgDeadline: when highlander had read Deadline
-	Signal         syscall.Signal // MsgSignal
-	PID            int            // MsgStarted: the command, and its process group
-	Exit           Exit           // MsgExited
-	OthersLeft     bool           // MsgExited: processes that the command forked are still there, besides daemons
-	SpareShared    bool           // MsgStopDaemons: spare the daemons that may belong to another run
-	BlockedPath    string         // MsgHanging: the directory or program for which the start waits
-	Processes      []Process      // MsgDetached, MsgEnding, MsgSurviving
-	Errno          syscall.Errno  // MsgGone: why it could not be started
-	Expired        bool           // MsgGone: killed at the deadline, or too late to start
+	Session Session // MsgSetup: the server session to end if highlander dies
+
+	// MsgSetup: for each of the guard's descriptors from fdInherited on, the number that the descriptor
+	// must have in a command.
+	Inherited []int
+
+	Command        Command        // MsgStart: the command to start
+	Paths          []string       // MsgStart: where to search for Command.Path; nil if it has a slash
+	KeepBackground bool           // MsgStart: do not stop other processes when the main process exits
+	AllowDaemons   bool           // MsgStart: with KeepBackground, a successful command may leave daemons
+	Cgroup         Cgroup         // MsgStart: the cgroup in which to run the command, or ""
+	LifeLink       string         // MsgStart: the command's hard link to the node's life file, or ""
+	Deadline       Instant        // MsgStart, MsgDeadline: when the guard must kill the command
+	Issued         Instant        // MsgDeadline: the time at which highlander computed Deadline
+	Signal         syscall.Signal // MsgSignal: the signal to send
+	PID            int            // MsgStarted: the main process; also the ID of its process group
+	Exit           Exit           // MsgExited: the exit status of the main process
+	OthersLeft     bool           // MsgExited: the command has other processes, not counting daemons
+	SpareShared    bool           // MsgStopDaemons: spare daemons that may also belong to another run
+	BlockedPath    string         // MsgHanging: the directory or program on which the start is blocked
+	Processes      []Process      // MsgDetached, MsgEnding: the daemons; MsgSurviving: the survivors
+	Errno          syscall.Errno  // MsgGone: why the command could not be started, or 0
+	Expired        bool           // MsgGone: the deadline passed before the command started or ended
 }
 
 // fields passes each field to c, which encodes or decodes it.
@@ -45,6 +50,8 @@ func (m *Message) fields(c *codec) {
 	number(c, &m.Run)
 	number(c, &m.Deadline)
 	number(c, &m.Issued)
+
+	// Deadlines are sent up to ten times a second for each run, so they omit the remaining fields.
 	if m.Kind == MsgDeadline {
 		return
 	}
@@ -98,33 +105,36 @@ type Kind uint8
 
 // The kinds of messages.
 const (
-	// From highlander.
-	MsgSetup       Kind = iota + 1 // the first message: what does not change
-	MsgStart                       // start a command; its three standard streams come with the message
-	MsgDeadline                    // until when the command may live
-	MsgSignal                      // signal each main process; SIGKILL ends all processes
-	MsgStop                        // send the stop signal, and SIGKILL when the time is up; daemons are spared
-	MsgStopDaemons                 // the same for the daemons, after MsgDetached
+	// Orders, from highlander to the guard.
+	MsgSetup       Kind = iota + 1 // the first order, with the settings for the guard's whole life
+	MsgStart                       // start a command; its three standard streams are sent as SCM_RIGHTS
+	MsgDeadline                    // move the deadline of a run
+	MsgSignal                      // signal the main process of every run; SIGKILL goes to all processes
+	MsgStop                        // send the stop signal, and SIGKILL after Command.Shutdown; spare daemons
+	MsgStopDaemons                 // like MsgStop, but for the daemons; sent only after MsgDetached
 
-	// From the guard.
-	MsgReady     // the guard takes messages
-	MsgHanging   // a start has not finished, and holds up this run; repeated
-	MsgStarted   // the command runs
-	MsgExited    // the main process of the command ended
-	MsgDetached  // only these daemons are left
-	MsgEnding    // these daemons are being stopped or killed
-	MsgKilling   // the command was sent SIGKILL; repeated until it is gone
-	MsgSurviving // these processes have outlived SIGKILL; repeated
-	MsgGone      // nothing of the command is left
+	// Reports, from the guard to highlander.
+	MsgReady     // the guard is ready for orders
+	MsgHanging   // the start of this or an earlier run is blocked; repeated every second
+	MsgStarted   // the main process has started
+	MsgExited    // the main process has exited
+	MsgDetached  // all processes have ended except the daemons in Processes
+	MsgEnding    // the guard is stopping or killing the daemons in Processes
+	MsgKilling   // the guard has sent SIGKILL; repeated until all processes have ended
+	MsgSurviving // the listed processes are still alive seconds after SIGKILL; repeated
+	MsgGone      // all processes have ended; the last report of a run
 )
 
-// Instant is a moment on the boot clock, in nanoseconds: the same for all processes of
-// this machine, also while it sleeps.
+// Instant is a time on the boot clock, in nanoseconds. That clock is the same for all processes of a
+// machine, and keeps running while the machine is suspended.
 type Instant int64
 
+// never is an Instant that is later than any real time. It marks an event that is not scheduled.
 const never Instant = math.MaxInt64
 
-// InstantOf converts t. A freeze between the readings of the two clocks makes the result earlier.
+// InstantOf converts t to an Instant. It reads the boot clock first. If the process freezes before it
+// reads the time left until t, the result is therefore too early, which is the safe error for a
+// deadline.
 func InstantOf(t time.Time) Instant {
 	boot := Now()
 	return boot + Instant(boottime.Until(t))

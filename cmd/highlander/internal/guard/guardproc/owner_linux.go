@@ -8,25 +8,28 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// markOf returns the mark of a run: a huge soft value of RLIMIT_LOCKS, which Linux has not enforced
-// since 2.4.25. All processes of the run inherit it, whatever they do to their session, environment
-// and descriptors, and every user may read it. Programs that use pam_limits, such as su and sudo,
-// reset it, and gVisor refuses to set it.
+// markOf returns a number that marks the processes of a run. The guard sets it as their soft
+// RLIMIT_LOCKS, a limit that Linux has not enforced since 2.4.25. All descendants inherit the limit,
+// whatever they do to their Unix session, environment and descriptors, and every user can read it in
+// /proc. The mark is not reliable, though: programs that use pam_limits, such as su and sudo, reset it,
+// and gVisor refuses to set it.
 func markOf(id RunID) uint64 { return 1<<62 | uint64(os.Getpid())<<32 | uint64(uint32(id)) }
 
-// markChildren gives the mark of a run to the processes that the guard forks from now on.
+// markChildren sets the guard's own RLIMIT_LOCKS to the mark of a run (see markOf), so that the
+// processes that it forks from now on inherit the mark.
 func markChildren(id RunID) {
 	const locks = 10 // RLIMIT_LOCKS
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(locks, &limit) == nil {
-		limit.Cur = min(markOf(id), limit.Max) // under a lower hard limit, no run has a mark
+		limit.Cur = min(markOf(id), limit.Max) // if the hard limit is lower, the processes get no usable mark
 		_ = syscall.Setrlimit(locks, &limit)
 	}
 }
 
-// ownersOf returns the trees to which a child of the guard may belong. Its mark, its cgroup or its
-// session names one tree. A process that has lost all three may belong to every run that began before
-// it did. Runs that have only daemons left are the last choice, since daemons seldom start others.
+// ownersOf returns the trees to which a child of the guard may belong. Normally the child's mark (see
+// markOf), its cgroup or its Unix session identifies one tree. If none of the three matches, the child
+// may belong to any run that began before the child was started. Among those, runs that have only
+// daemons left are chosen last, because daemons seldom start new daemons.
 func ownersOf(pid int, trees []*tree) []*tree {
 	matching := func(match func(*tree) bool) (found []*tree) {
 		for _, t := range trees {
@@ -61,7 +64,8 @@ func ownersOf(pid int, trees []*tree) []*tree {
 	return slices.Clone(trees)
 }
 
-// isNamed reports whether c is the cgroup that /proc calls name, which lacks the mount point.
+// isNamed reports whether c is the cgroup that /proc/PID/cgroup shows as name. It compares the end of
+// the path, because name lacks the mount point.
 func (c Cgroup) isNamed(name string) bool {
 	return name != "" && len(c) >= len(name) && string(c[len(c)-len(name):]) == name
 }

@@ -9,38 +9,39 @@ import (
 	"time"
 )
 
-// survivalTime is how long a process may outlive SIGKILL before that is reported. The kernel may need
-// seconds to tear down processes that are many or large.
+// survivalTime is how long a process may stay alive after SIGKILL before the guard reports it. The
+// kernel can need seconds to tear down many or large processes.
 const survivalTime = Instant(3 * time.Second)
 
-// run is one command of a guard, from the order to start it until nothing of it is left. Orders only
-// change its fields, and check acts on them.
+// run is the guard's state of one command, from the order to start it until all its processes have
+// ended. Handling an order only sets fields; the method check then acts on them.
 //
-// A run with daemons has two stages: first the command's other processes end or are stopped, and then
-// the daemons. Only the deadline and SIGKILL end both at once.
+// A run with daemons has two stages. In the first stage, the processes that are not daemons exit or are
+// stopped. In the second stage only the daemons are left, and a separate order stops them. Only the
+// deadline and an order to send SIGKILL end both kinds of process at once.
 type run struct {
 	id             RunID
 	reports        *reportPipe
 	cgroup         Cgroup
 	link           lifeLink
-	keepBackground bool // what the main process leaves behind keeps running
+	keepBackground bool // do not stop other processes when the main process exits
 	stopSignal     syscall.Signal
 	signalMain     bool
 	shutdown       time.Duration
 
 	launch  *launch    // nil once the command has started
-	tree    processSet // nil while the run waits for the main thread
+	tree    processSet // the command's processes; nil until the main thread begins the start
 	daemons daemonState
 	gone    bool
 
 	deadline          Instant
 	expired           bool             // the deadline has passed
-	signals           []syscall.Signal // still to be sent to the main process
-	stopDue           bool             // the stop signal is still to be sent
-	killAt            Instant          // never until the command is to stop
-	aborted           bool             // SIGKILL was ordered
-	killAgainAt       Instant          // when SIGKILL is repeated
-	reportSurvivorsAt Instant          // when processes that have outlived SIGKILL are reported; 0 before the first kill
+	signals           []syscall.Signal // signals that are not yet sent to the main process
+	stopDue           bool             // a stop was ordered, and the stop signal is not yet sent
+	killAt            Instant          // when to send SIGKILL; equals never until a stop or a kill begins
+	aborted           bool             // highlander has ordered SIGKILL, or has died
+	killAgainAt       Instant          // when to send SIGKILL again
+	reportSurvivorsAt Instant          // when to report processes that survive SIGKILL; 0 before the first kill
 }
 
 func newRun(l *launch, reports *reportPipe) *run {
@@ -70,15 +71,18 @@ func (r *run) report(m Message) {
 	r.reports.add(m)
 }
 
-// repeat sends a report that is sent again and again. Those must not pile up while highlander is frozen.
+// reportUnlessFull sends a periodic report, but skips it if the pipe to highlander is full. Otherwise
+// such reports would accumulate in memory while highlander is frozen.
 func (r *run) reportUnlessFull(m Message) {
 	if !r.reports.full {
 		r.report(m)
 	}
 }
 
-// moveDeadline takes a deadline that was issued before the current one had passed, however late the
-// guard reads it. After that moment, another node may have taken over.
+// moveDeadline sets the deadline to next, provided that highlander issued next before the current
+// deadline, and that the run has not expired yet. It does not matter how late the guard reads the
+// order. A renewal that was issued after the current deadline is ignored, because another node may have
+// taken over by then.
 func (r *run) moveDeadline(next, issued Instant) {
 	if issued < r.deadline && !r.expired {
 		r.deadline = next
@@ -106,7 +110,9 @@ func (r *run) onStarted(pid int, cgroup Cgroup) {
 	r.report(Message{Kind: MsgStarted, PID: pid})
 }
 
-// check does what is due at the given instant, and returns when to check again at the latest.
+// check sends the signals and reports that are due at the time at. It kills the command if the deadline
+// has passed, or if the command was told to stop and its shutdown time-out has expired. It returns the
+// latest time at which it must be called again.
 func (r *run) check(at Instant) (next Instant) {
 	if r.launch == nil {
 		r.follow(at)
@@ -115,7 +121,7 @@ func (r *run) check(at Instant) (next Instant) {
 		return never
 	}
 
-	r.expired = at >= r.deadline // highlander has neither renewed the lease nor ended the command
+	r.expired = at >= r.deadline
 	end := min(r.killAt, r.deadline)
 	if r.launch != nil {
 		r.launch.notAfter.Store(int64(end))
@@ -135,7 +141,8 @@ func (r *run) check(at Instant) (next Instant) {
 	return r.killAgainAt
 }
 
-// follow reports what has become of a command that has started, and sends it the signals that are due.
+// follow reports the exit of the main process, and the end of all processes, to highlander. It also
+// sends the pending signals and the stop signal. Call it only after the command has started.
 func (r *run) follow(at Instant) {
 	exit := r.tree.takeExit()
 	r.followDaemons(at, exit)
@@ -163,7 +170,9 @@ func (r *run) follow(at Instant) {
 	}
 }
 
-// stop sends the stop signal to the processes whose turn it is.
+// stop sends the stop signal to the processes that are due for it: first to the process group, or with
+// signalMain to the main process and to the group after its exit. Later calls signal processes outside
+// the group as they become orphans.
 func (r *run) stop(mainJustEnded bool) {
 	switch {
 	case r.stopDue:
@@ -182,14 +191,15 @@ func (r *run) stop(mainJustEnded bool) {
 	}
 }
 
-// sendStopSignal signals the process group, or the main process while that is to stop first.
+// sendStopSignal sends the stop signal to the command's process group. With signalMain, it signals only
+// the main process for as long as that is alive.
 func (r *run) sendStopSignal() {
 	if r.waitsForMain() {
 		r.tree.signalMain(r.stopSignal)
 	} else {
 		r.tree.signalGroup(r.stopSignal)
 	}
-	r.tree.signalGroup(syscall.SIGCONT) // a suspended process handles no signal
+	r.tree.signalGroup(syscall.SIGCONT) // a suspended process cannot handle the stop signal until it is resumed
 }
 
 func (r *run) kill(at Instant) {
@@ -203,8 +213,8 @@ func (r *run) kill(at Instant) {
 	}
 }
 
-// reportSurvivors names the processes that have outlived SIGKILL. If highlander has died, the guard's
-// standard error is the only log that is left.
+// reportSurvivors reports the processes that are still alive after SIGKILL. If highlander has died, it
+// writes them once to the guard's standard error instead, because no other log is left.
 func (r *run) reportSurvivors() {
 	survivors := r.tree.processes()
 	switch {
@@ -212,13 +222,15 @@ func (r *run) reportSurvivors() {
 	case r.reports.highlanderDied:
 		r.reportSurvivorsAt = never
 		line := "highlander has died, and its command may run twice: " + SurvivorsError(survivors).Error() + "\n"
-		go func() { _, _ = os.Stderr.WriteString(line) }() // it may block until the guard exits
+		// Write in a goroutine, because the write blocks if nobody reads the standard error.
+		go func() { _, _ = os.Stderr.WriteString(line) }()
 	default:
 		r.reportUnlessFull(Message{Kind: MsgSurviving, Processes: survivors})
 	}
 }
 
-// cancel ends a run whose time is up before its start. If it was stopped, it counts as killed.
+// cancel ends a run that has not started yet, because its deadline has passed or it is due to be
+// killed. Unless the deadline has passed, cancel reports the command as killed by SIGKILL.
 func (r *run) cancel() {
 	if !r.expired {
 		r.report(Message{Kind: MsgExited, Exit: Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL, BeforeDeadline: true}})
@@ -226,7 +238,8 @@ func (r *run) cancel() {
 	r.finish(0)
 }
 
-// finish tells highlander, and the other nodes of this host, that nothing of the command is left.
+// finish releases the resources of a run whose processes have all ended, and sends MsgGone. Removing
+// the life file link also shows the other nodes of this host that the command has ended.
 func (r *run) finish(startError syscall.Errno) {
 	if r.launch != nil {
 		r.launch.close()

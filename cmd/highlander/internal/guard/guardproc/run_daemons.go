@@ -4,27 +4,30 @@ package guardproc
 
 import "time"
 
-// Nothing tells the guard when a process leaves its session, and "setsid program &" may do that after
-// the shell has exited. So the guard looks again, after pauses that grow between these limits.
+// The guard gets no event when a process leaves the command's Unix session, and in "setsid program &"
+// that can happen after the shell has exited. So the guard scans for daemons repeatedly, at intervals
+// that grow from the minimum to the maximum.
 const (
 	minScanInterval = Instant(10 * time.Millisecond)
 	maxScanInterval = Instant(time.Second)
 )
 
-// daemonState is what a run knows of its daemons. A daemon is what a successful command leaves behind
-// in a session of its own, or an orphan that may belong to several runs.
+// daemonState is the part of a run's state that concerns daemons. A daemon is a process that a
+// successful command has left in another Unix session, or an orphan that the guard cannot attribute to
+// a single run.
 type daemonState struct {
-	allowed     bool    // see Message.Detaches
-	succeededAt Instant // 0 unless the command has succeeded by itself
-	scanAt      Instant // when to look for daemons next
+	allowed     bool    // a successful command may leave daemons; from Message.AllowDaemons
+	succeededAt Instant // when the main process exited with code 0; 0 if it may not leave daemons
+	scanAt      Instant // when to scan for daemons next
 
-	detached       bool // the second stage of the run has begun
-	spareShared    bool // see Message.SpareShared
-	endingReported bool // MsgEnding was sent
+	detached       bool // only daemons are left, and MsgDetached was sent
+	spareShared    bool // the stop must spare daemons that may also belong to another run
+	endingReported bool // highlander has been told, by MsgEnding, that the daemons are being ended
 }
 
-// followDaemons tells the daemons from the other processes. exit is not nil if the main process has
-// just ended.
+// followDaemons finds the run's daemons after the command has succeeded, and excludes them from the
+// processes that a stop affects. exit is the exit status of the main process if it has just exited, and
+// otherwise nil.
 func (r *run) followDaemons(at Instant, exit *Exit) {
 	d := &r.daemons
 	wasSignaled := r.isStopping() && !r.stopDue
@@ -35,7 +38,9 @@ func (r *run) followDaemons(at Instant, exit *Exit) {
 	switch {
 	case d.spareShared:
 		r.tree.disownShared()
-	case d.succeededAt == 0 || d.detached || wasSignaled: // a signal makes orphans, and those are no daemons
+	// Do not scan after the stop signal was sent. The signal ends parent processes, and the orphans
+	// that they leave must not be taken for daemons.
+	case d.succeededAt == 0 || d.detached || wasSignaled:
 		d.scanAt = never
 	case at >= d.scanAt || r.tree.hasChanged() || r.stopDue:
 		r.tree.excludeDaemons()
@@ -43,12 +48,14 @@ func (r *run) followDaemons(at Instant, exit *Exit) {
 	}
 }
 
-// detach begins the second stage of a run whose other processes are gone, and reports whether it has one.
+// detach is called when all processes of a run except daemons have ended, and reports whether there are
+// daemons. If so, it normally begins the run's second stage: the daemons become the run's processes,
+// any stop in progress is reset, and highlander gets MsgDetached.
 func (r *run) detach() bool {
 	if len(r.tree.excludedDaemons()) == 0 {
 		return false
 	}
-	if r.expired || r.aborted { // check is about to kill them
+	if r.expired || r.aborted { // check is about to kill the daemons, so there is no second stage
 		return true
 	}
 
@@ -60,7 +67,8 @@ func (r *run) detach() bool {
 	return true
 }
 
-// includeDaemons makes the next kill hit the daemons that were set aside, and reports whether there are any.
+// includeDaemons adds the excluded daemons back to the run's processes, so that the next kill reaches
+// them, and sends MsgEnding for them. It reports whether there were any.
 func (r *run) includeDaemons() bool {
 	excluded := r.tree.excludedDaemons()
 	if len(excluded) > 0 {
@@ -70,7 +78,8 @@ func (r *run) includeDaemons() bool {
 	return len(excluded) > 0
 }
 
-// reportEndingDaemons names the daemons of the second stage, before their first signal.
+// reportEndingDaemons sends MsgEnding, once, for a run that has only daemons left. Call it before the
+// daemons are signaled, while their names can still be read.
 func (r *run) reportEndingDaemons() {
 	if d := &r.daemons; d.detached && !d.endingReported {
 		d.endingReported = true

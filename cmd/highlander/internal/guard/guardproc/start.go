@@ -18,19 +18,20 @@ const (
 
 var errTooLate = errors.New("too late to start the command")
 
-// launch is the start of a command. The main thread carries it out, as a file system may block it
-// for any length of time. Only notAfter and place change meanwhile.
+// launch is a request to start a command. The main thread executes it instead of the event loop,
+// because a file system can block the start indefinitely. During the start, the two goroutines share
+// only notAfter and currentPath, and the other fields do not change.
 type launch struct {
 	order       Message
 	streams     []int                  // standard input, output and error
-	inherited   []int                  // as in [Message]
-	notAfter    atomic.Int64           // the Instant from which the command must not start
-	currentPath atomic.Pointer[string] // the directory or program that the main thread is using
+	inherited   []int                  // the number that each inherited descriptor must have in the command
+	notAfter    atomic.Int64           // the Instant from which it is too late to start the command
+	currentPath atomic.Pointer[string] // the directory or program that the main thread is accessing
 }
 
 type launchResult struct {
 	pid    int
-	cgroup Cgroup // "" unless it has taken the process
+	cgroup Cgroup // the cgroup in which the process was started, or ""
 	err    error
 }
 
@@ -38,7 +39,7 @@ func (l *launch) start() launchResult {
 	if len(l.streams) != streamCount {
 		return launchResult{err: syscall.EMFILE}
 	}
-	markChildren(l.order.Run) // resolve may fork too
+	markChildren(l.order.Run) // before resolve, because resolve may fork too
 	command, err := l.resolve()
 	if Instant(l.notAfter.Load()).Passed() {
 		err = errTooLate
@@ -50,7 +51,8 @@ func (l *launch) start() launchResult {
 	return fork(command, l.files(), l.order.Cgroup)
 }
 
-// use notes a path before the call that may block on it.
+// setCurrentPath records the path that the next system call accesses, so that the event loop can report
+// the path if the call blocks.
 func (l *launch) setCurrentPath(path string) { l.currentPath.Store(&path) }
 
 func (l *launch) close() {
@@ -59,15 +61,18 @@ func (l *launch) close() {
 	}
 }
 
-// resolve looks up the directory and the program of the command by name, so that a start uses what a
-// deployment has put there since highlander was started.
+// resolve returns the command with its user, its working directory and the path of its program
+// resolved. The paths are looked up again for each start, so that the command uses the files that a
+// deployment has installed since highlander was started.
 func (l *launch) resolve() (Command, error) {
 	c, paths := l.order.Command, l.order.Paths
 	if c.User.isOwn() && errors.Is(c.User.tryChdir(""), syscall.EPERM) {
 		c.User = nil
 	}
 	if l.setCurrentPath(c.Dir); c.User.tryChdir(c.Dir) != nil {
-		c.Dir = "" // renamed, or below a directory that the user may not enter
+		// Fall back to the guard's own directory. Dir may have been renamed, or lie below a directory
+		// that the user may not enter.
+		c.Dir = ""
 	}
 	if len(paths) > 0 {
 		i := slices.IndexFunc(paths, func(dir string) bool {
@@ -80,8 +85,9 @@ func (l *launch) resolve() (Command, error) {
 		c.Path = paths[i] + "/" + c.Path
 	}
 
-	// Socket activation names the process for which the descriptors are meant. Go runs no
-	// code between fork and exec, so a process in between has to fill in its own PID.
+	// With socket activation, LISTEN_PID must be the PID of the process that uses the inherited
+	// sockets. The command's PID is known only after the fork, and Go cannot run code between fork and
+	// exec. So start a helper that sets the variable and then executes the command.
 	if len(l.inherited) > 0 && slices.Contains(c.Env, "LISTEN_PID="+strconv.Itoa(os.Getppid())) {
 		c.Args = append([]string{os.Args[0], ExecMode, c.Path}, c.Args...)
 		c.Path = Self()
@@ -94,8 +100,8 @@ func isProgram(path string) bool {
 	return err == nil && !info.IsDir() && syscall.Access(path, executable) == nil
 }
 
-// files returns the syscall.ProcAttr.Files of the command. Each inherited descriptor gets the number
-// that it has in highlander.
+// files returns the command's file descriptors, for syscall.ProcAttr.Files. Each inherited descriptor
+// gets the same number that it has in highlander.
 func (l *launch) files() (files []uintptr) {
 	const closed = ^uintptr(0)
 	for _, fd := range l.streams {
@@ -110,7 +116,7 @@ func (l *launch) files() (files []uintptr) {
 	return files
 }
 
-// In the methods below, a nil User is the user of this process, with its groups.
+// In the methods below, a nil *User means that the command keeps the user and groups of this process.
 
 func (u *User) isOwn() bool { return u != nil && int(u.UID) == os.Geteuid() }
 
@@ -121,14 +127,15 @@ func (u *User) credential() *syscall.Credential {
 	return &syscall.Credential{Uid: u.UID, Gid: u.GID, Groups: u.Groups}
 }
 
-// enter returns an error unless u may change to dir.
+// tryChdir returns an error if the user u may not make dir its working directory.
 func (u *User) tryChdir(dir string) error {
 	if u == nil {
 		return syscall.Access(dir, executable)
 	}
 
-	// Only a process of that user can tell, given ACLs and NFS. The child changes its user and
-	// its directory, and then fails to execute a path that is too long.
+	// With ACLs and NFS, only a process of that user can test the permission reliably. So fork a child
+	// that switches to the user and the directory, and then tries to execute a path that is too long.
+	// ENAMETOOLONG shows that the earlier steps have succeeded.
 	attr := &syscall.ProcAttr{Dir: dir, Sys: &syscall.SysProcAttr{Credential: u.credential()}}
 	if _, err := syscall.ForkExec(string(slices.Repeat([]byte("x"), maxPath+1)), nil, attr); !errors.Is(err, syscall.ENAMETOOLONG) {
 		return err

@@ -8,20 +8,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Now returns the current instant. It does not use boottime.Now, which each process derives
-// from its own start on these systems: highlander and the guard must mean the same moment.
+// Now returns the current instant. It does not use boottime.Now, because on these systems that clock is
+// relative to the start of each process, and highlander and the guard need a common clock.
 func Now() Instant {
 	var ts unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) // it cannot fail, and on darwin it runs on in sleep
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) // cannot fail; on macOS this clock also runs during sleep
 	return Instant(ts.Nano())
 }
 
-// newTracker returns the only tracker of systems that have no subreapers.
+// newTracker returns a directTracker, because this system has no subreapers, and a timer that cannot be
+// set.
 func newTracker() (tracker, bootTimer) { return &directTracker{}, bootTimer{} }
 
-// Members are the processes of a command that can be found: its process group.
+// Members are the processes of a command that can be found on this system: the processes in its process
+// group.
 type Members struct {
-	Leader int // the main process, which need not exist any more
+	Leader int // the PID of the main process, which may have exited; also the process group ID
 }
 
 // Exist reports whether the group still has a process.
@@ -41,12 +43,14 @@ func fork(c Command, files []uintptr, _ Cgroup) launchResult {
 func markChildren(RunID) {}
 func unblockSignals()    {}
 
-// bootTimer cannot be set, and never fires: only Linux has timers on the boot clock.
+// bootTimer cannot be set and never fires on this system, because only Linux has timers on the boot
+// clock.
 type bootTimer struct{ fired <-chan struct{} }
 
 func (bootTimer) set(Instant) bool { return false }
 
-// receiveCloseOnExec is [receive] for descriptors that a concurrent fork must not pass on.
+// receiveCloseOnExec is like [receive], but sets close-on-exec on the descriptors. It holds ForkLock,
+// so that no command is forked before the flag is set and inherits them.
 func receiveCloseOnExec(socket int, data, control []byte) (n int, fds []int, truncated bool, err error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

@@ -7,26 +7,31 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// forest has the processes of all runs of a guard.
+// subreaperTracker is the [tracker] of a guard that is a subreaper. It has one tree of processes for
+// each run.
 //
-// The guard is a subreaper, so every process of a run is a child of the guard or descends from one.
-// A child that dies passes its own children to the guard, and stays a zombie until the guard reaps
-// it. So the guard first reaps, and then lists its children, zombies included: a run that owns none
-// of them has no process left, however fast it forks.
+// Because the guard is a subreaper, every process of a run is a child of the guard, or a descendant of
+// such a child. When a child dies, its own children become children of the guard, and it remains a
+// zombie until the guard reaps it. So the guard first reaps, and then lists its children, including
+// zombies. If none of the listed children belongs to a run, that run has no processes left, however
+// fast they fork.
 type subreaperTracker struct {
-	trees  []*tree         // in the order of their starts
-	owners map[int][]*tree // of each known child of the guard: see ownersOf
+	trees  []*tree         // one for each run, in the order in which the runs were started
+	owners map[int][]*tree // by the PID of a child of the guard, the trees to which it may belong
 
-	// early has the children that were reaped during a start. One may turn out to be the main process.
+	// reapedDuringStart has the exit status of each child that was reaped while a command was starting.
+	// The PID of that command is not known until the start returns, so any of these children may be its
+	// main process.
 	reapedDuringStart map[int]syscall.WaitStatus
 
-	// undecided says that the tree that is starting has children that may turn out to be another's.
+	// ownersUncertain is true if a child was provisionally assigned to the command that is starting,
+	// and may turn out to belong to another run.
 	ownersUncertain bool
 
 	hasChildren bool
-	listIsStale bool        // a child may have died since the last complete list
+	listIsStale bool        // a child may have died since the children were last listed successfully
 	listed      bool        // the children have been listed since the last reap
-	family      proc.Family // of that list
+	family      proc.Family // the reader of /proc that was used for that listing
 }
 
 func (tr *subreaperTracker) add(id RunID, cgroup Cgroup) processSet {
@@ -39,12 +44,14 @@ func (tr *subreaperTracker) add(id RunID, cgroup Cgroup) processSet {
 	return t
 }
 
-// endStart has the next list find the owners of the children that were given to t during its start.
+// endStart is called when the start of t's command has succeeded or failed. It undoes the provisional
+// assignment of children to t, so that the next call of list determines their owners again.
 func (tr *subreaperTracker) endStart(t *tree) {
 	for _, pid := range slices.Clone(t.children) {
 		tr.forget(pid)
 	}
-	tr.ownersUncertain, tr.listIsStale = false, true // the start may also have reaped children
+	// The list is stale too, because the main thread may have reaped children during the start.
+	tr.ownersUncertain, tr.listIsStale = false, true
 }
 
 func (tr *subreaperTracker) reap() {
@@ -82,16 +89,20 @@ func (tr *subreaperTracker) onReaped(pid int, status syscall.WaitStatus) {
 	tr.listIsStale = true
 }
 
-// list finds the owners of new children, and returns them. It does so at most once after each reap.
+// list reads the guard's current children, and assigns each new child to the trees to which it may
+// belong. It returns the trees that got a new child. Only the first call after each reap does anything.
 func (tr *subreaperTracker) list() (grown []*tree) {
 	if tr.listed {
 		return nil
 	}
 	tr.listed, tr.family = true, proc.Family{}
 	children := tr.family.Own()
-	tr.listIsStale = len(children) == 0 // if the guard has children, /proc cannot be read
+	// If the guard does have children, an empty list means that /proc cannot be read. So try again
+	// after the next reap.
+	tr.listIsStale = len(children) == 0
 
-	// The main thread reaps the child of a failed start by itself.
+	// A child can disappear without passing through onReaped, because syscall.ForkExec on the main
+	// thread reaps the child of a failed start itself.
 	wasReaped := func(pid int) bool { return syscall.Kill(pid, 0) == syscall.ESRCH }
 	for pid := range tr.owners {
 		if !slices.Contains(children, pid) && wasReaped(pid) {
@@ -106,7 +117,9 @@ func (tr *subreaperTracker) list() (grown []*tree) {
 		if wasReaped(pid) {
 			continue
 		}
-		// A command that is starting is unknown by its PID, and must not pass for a daemon of others.
+		// This child may be the main process of the command that is starting, whose PID is not known
+		// yet. Assign it to that command alone for now, because a child with several owners would be
+		// treated as a daemon.
 		if i := slices.IndexFunc(owners, func(t *tree) bool { return t.leader == 0 }); i >= 0 && len(owners) > 1 {
 			owners, tr.ownersUncertain = owners[i:i+1], true
 		}
@@ -116,8 +129,8 @@ func (tr *subreaperTracker) list() (grown []*tree) {
 	return grown
 }
 
-// assign gives a child to its owners. If there are several, it is a daemon of each, so that the end
-// of one run spares it.
+// assign records that the guard's child pid belongs to owners. A child with several owners becomes a
+// daemon of each, so that it is not stopped when just one of those runs ends.
 func (tr *subreaperTracker) assign(pid int, owners ...*tree) {
 	tr.owners[pid] = owners
 	session := sessionOf(pid)
@@ -128,7 +141,9 @@ func (tr *subreaperTracker) assign(pid int, owners ...*tree) {
 			continue
 		}
 		t.children = append(t.children, pid)
-		if t.leader != 0 { // otherwise the child may still be in the guard's session
+		// Record the child's Unix session only after the command has started. Before that, the child
+		// may not have called setsid yet, and would still be in the guard's session.
+		if t.leader != 0 {
 			t.sessions[session] = roleCommand
 		}
 	}

@@ -4,17 +4,19 @@ package guardproc
 
 import "syscall"
 
-// tracker follows the processes of all runs of a guard. It is a forest if the guard is a subreaper,
-// and a [directTracker] otherwise.
+// tracker keeps track of which processes belong to which run of a guard. It is a subreaperTracker if
+// the guard is a subreaper, and a [directTracker] otherwise.
 type tracker interface {
-	// add returns the set of a command that is about to start. Only one command starts at a time.
+	// add returns an empty processSet for a command that is about to start. Only one command may be
+	// starting at a time.
 	add(RunID, Cgroup) processSet
 
-	// reap reaps the children that have ended, and brings all sets up to date.
+	// reap reaps the guard's children that have exited, and updates every processSet.
 	reap()
 }
 
-// processSet is a command and what it forks, as far as its tracker can follow that.
+// processSet is the processes of one run: the main process, and those of its descendants that the
+// tracker can find.
 type processSet interface {
 	setLeader(pid int, cgroup Cgroup)
 	remove()
@@ -24,18 +26,23 @@ type processSet interface {
 	hasChanged() bool
 	hasProcesses() bool
 	processes() []Process
-	roots() []Process // the processes whose parent is the guard
+	roots() []Process // the set's processes that are direct children of the guard
 
-	// The other methods ignore the daemons that are set aside, until those are included again.
+	// excludeDaemons finds the daemons in the set, and excludedDaemons lists them. All other methods
+	// ignore those daemons until includeDaemons is called.
 	excludeDaemons()
 	excludedDaemons() []Process
 	includeDaemons()
 
-	// detach says that only daemons are left, so that none are set aside any more.
+	// detach records that only daemons are left. From then on, new processes are not excluded as
+	// daemons.
 	detach()
+
+	// disownShared removes the processes that may also belong to another run from the set.
 	disownShared()
 
-	// prepareStop is called before the first signal that may end a process.
+	// prepareStop must be called before the stop signal is sent. It records what the tracker needs to
+	// recognize the processes that the signal turns into orphans.
 	prepareStop()
 	signalMain(syscall.Signal)
 	signalGroup(syscall.Signal)
@@ -44,26 +51,27 @@ type processSet interface {
 	kill()
 }
 
-// treeState is the part that every [processSet] has.
+// treeState is the state that both implementations of [processSet] embed.
 type treeState struct {
-	leader  int   // the main process and its process group; 0 while the command is starting
-	ended   bool  // the main process was reaped: another process may have its PID
-	exit    *Exit // of the main process, until it is reported
-	changed bool  // the last reap found that a process has died or lost its parent
+	leader  int   // the PID of the main process, and its process group ID; 0 during the start
+	ended   bool  // the main process has been reaped, so its PID may have been reused
+	exit    *Exit // the exit status of the main process, until takeExit returns it
+	changed bool  // the last reap found that a process of the set has exited or become an orphan
 }
 
 func (t *treeState) hasLeader() bool    { return t.leader != 0 && !t.ended }
 func (t *treeState) mainHasEnded() bool { return t.ended }
 func (t *treeState) hasChanged() bool   { return t.changed }
 
-// takeExit returns the exit of the main process once, and otherwise nil.
+// takeExit returns the exit status of the main process on the first call after its exit. All other
+// calls return nil.
 func (t *treeState) takeExit() *Exit {
 	exit := t.exit
 	t.exit = nil
 	return exit
 }
 
-// signalMain sends sig to the main process, if there is one.
+// signalMain sends sig to the main process, if it has started and has not been reaped.
 func (t *treeState) signalMain(sig syscall.Signal) {
 	if t.hasLeader() {
 		_ = syscall.Kill(t.leader, sig)

@@ -7,28 +7,29 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// tree is a command and all it forks, as the guard sees them.
+// tree is the [processSet] of one run in a guard that is a subreaper.
 //
-// It consists of children of the guard, with their descendants: the main process, and the processes
-// that have lost their parent.
+// It records only direct children of the guard: the main process, and orphans that the guard has
+// inherited. Their descendants belong to the tree too, and are looked up in /proc when needed.
 type tree struct {
 	treeState
 	tracker  *subreaperTracker
-	children []int
-	daemons  []int // set aside
-	detached bool  // children has the daemons, and none are set aside any more
+	children []int // the guard's children that belong to this run, except those in daemons
+	daemons  []int // the guard's children that are daemons of this run; not signaled or waited for
+	detached bool  // only daemons are left; they are now in children, and daemons stays empty
 
-	// What tells its processes from those of other trees: see ownersOf.
+	// ownersOf uses these fields to decide whether a process belongs to this tree.
 	mark     uint64
 	cgroup   Cgroup
-	sessions map[int]role // in which its processes were seen
+	sessions map[int]role // the Unix sessions in which the tree's processes were seen
 	began    Instant
 
-	signaled map[int]bool // processes that got the stop signal
-	killed   bool         // the cgroup was killed once
+	signaled map[int]bool // the PIDs of processes that have been sent the stop signal
+	killed   bool         // the cgroup has been killed at least once
 }
 
-// role is what the processes of a session are to a tree. It is zero for an unknown session.
+// role says whether the processes of a Unix session are daemons of a tree, or its ordinary processes.
+// It is zero for a session in which the tree has had no process.
 type role uint8
 
 const (
@@ -36,8 +37,9 @@ const (
 	roleDaemon
 )
 
-// fork starts the main process. Call it on the main thread: the kernel kills the process when the
-// thread that forked it ends. As under cron and systemd, the process leads a session.
+// fork starts the main process of a command. As under cron and systemd, the process leads a new Unix
+// session. Call fork on the main thread, because the kernel kills the process when the thread that
+// forked it exits.
 func fork(c Command, files []uintptr, cgroup Cgroup) launchResult {
 	sys := &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: c.User.credential()}
 	attr := &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Files: files, Sys: sys}
@@ -47,13 +49,16 @@ func fork(c Command, files []uintptr, cgroup Cgroup) launchResult {
 		if pid, err := syscall.ForkExec(c.Path, c.Args, attr); err == nil {
 			return launchResult{pid: pid, cgroup: cgroup}
 		}
-		sys.UseCgroupFD = false // some cgroups can be made, but take no process
+		// Try again without the cgroup, because some cgroups can be created but do not accept
+		// processes.
+		sys.UseCgroupFD = false
 	}
 	pid, err := syscall.ForkExec(c.Path, c.Args, attr)
 	return launchResult{pid: pid, err: err}
 }
 
-// setLeader records the main process, and the cgroup that has taken it.
+// setLeader records the PID of the main process after its start, and the cgroup in which it runs, if
+// any.
 func (t *tree) setLeader(pid int, cgroup Cgroup) {
 	tr := t.tracker
 	tr.endStart(t)
@@ -66,7 +71,7 @@ func (t *tree) setLeader(pid int, cgroup Cgroup) {
 	tr.assign(pid, t)
 }
 
-// remove removes a tree that has no processes.
+// remove removes the tree from its tracker. The tree must have no processes left.
 func (t *tree) remove() {
 	tr := t.tracker
 	if t.leader == 0 {
@@ -75,8 +80,10 @@ func (t *tree) remove() {
 	tr.trees = slices.DeleteFunc(tr.trees, func(other *tree) bool { return other == t })
 }
 
-// hasProcesses reports whether anything of the command may be left. The only tree of a guard does
-// not depend on /proc for that.
+// hasProcesses reports whether the tree may still have processes, not counting excluded daemons. If the
+// guard has children whose owners are not known for certain, it reports true. If this is the guard's
+// only tree and has no excluded daemons, every child of the guard belongs to it, so the answer does not
+// depend on /proc.
 func (t *tree) hasProcesses() bool {
 	tr := t.tracker
 	ownsAll := len(tr.trees) == 1 && len(t.daemons) == 0
@@ -88,7 +95,7 @@ func (t *tree) processes() (all []Process) {
 	t.tracker.list()
 	for _, child := range t.children {
 		family := t.tracker.family.Tree(child)
-		if family == nil { // /proc hides it
+		if family == nil { // /proc hides this child, so only its PID is known
 			all = append(all, Process{PID: child})
 		}
 		for _, p := range family {
@@ -98,7 +105,7 @@ func (t *tree) processes() (all []Process) {
 	return all
 }
 
-// currentChildren returns the children of the guard that belong to the tree.
+// currentChildren refreshes t.children, and returns what /proc says about each of those processes.
 func (t *tree) currentChildren() (children []proc.Process) {
 	t.tracker.list()
 	for _, pid := range t.children {
@@ -109,15 +116,18 @@ func (t *tree) currentChildren() (children []proc.Process) {
 	return children
 }
 
-// scanGroups returns the processes of the tree by their process groups, and remembers their sessions.
-// Call it before a signal: when su dies, only the session tells whose orphan its child is.
+// scanGroups returns the PIDs of the tree's processes by process group, and records their Unix sessions
+// in t.sessions. Call it before sending a signal, because the signal can create orphans. For example,
+// when su dies, its child has lost the run's mark (see markOf), and only the recorded session may show
+// that the child belongs to this tree.
 func (t *tree) scanGroups() map[int][]int {
 	tr := t.tracker
 	tr.list()
 	groups := map[int][]int{}
 	for _, child := range t.children {
 		for _, p := range tr.family.Tree(child) {
-			// A process that is being reaped has the group 0 or -1, and one that is starting the guard's.
+			// Skip groups that must not be signaled. A process that is being reaped has the group 0 or
+			// -1, and a process that is still starting is in the guard's own group.
 			if p.Group <= 1 || p.Group == syscall.Getpgrp() {
 				continue
 			}
@@ -130,15 +140,17 @@ func (t *tree) scanGroups() map[int][]int {
 
 func (t *tree) prepareStop() { t.scanGroups() }
 
-// signalGroup sends sig to the group of the main process. Once that process was reaped, another group
-// may have its number, unless a child of the guard is still in the group.
+// signalGroup sends sig to the process group of the main process. After the main process has been
+// reaped, an unrelated group could reuse the ID. So the signal is then sent only if one of the tree's
+// children is still in the group.
 func (t *tree) signalGroup(sig syscall.Signal) {
 	if !t.ended || slices.ContainsFunc(t.currentChildren(), func(p proc.Process) bool { return p.Group == t.leader }) {
 		_ = syscall.Kill(-t.leader, sig)
 	}
 }
 
-// stopOrphans sends sig, once, to each child of the guard that has left the group.
+// stopOrphans sends sig to each process in t.children that is outside the main process's group, and so
+// is not reached by signalGroup. No process gets the signal twice.
 func (t *tree) stopOrphans(sig syscall.Signal) {
 	for _, p := range t.currentChildren() {
 		if p.Group != t.leader && !t.signaled[p.PID] {
@@ -149,7 +161,7 @@ func (t *tree) stopOrphans(sig syscall.Signal) {
 	}
 }
 
-// stopOtherGroups sends sig to each further process group that the command has made.
+// stopOtherGroups sends sig to every process group of the tree except the group of the main process.
 func (t *tree) stopOtherGroups(sig syscall.Signal) {
 	for group, pids := range t.scanGroups() {
 		for _, pid := range pids {
@@ -162,17 +174,19 @@ func (t *tree) stopOtherGroups(sig syscall.Signal) {
 	}
 }
 
-// kill kills the cgroup or, without one, all processes that it finds. Call kill again after each
-// change, as it may have missed some. A cgroup with daemons that are set aside is of no use here.
+// kill sends SIGKILL to the tree's processes. It kills the whole cgroup if there is one, unless the
+// cgroup also has excluded daemons, which must survive. Otherwise, and on repeated calls, it kills each
+// process that it can find. It can miss a process that is forked meanwhile, so call it again whenever
+// the tree has changed.
 func (t *tree) kill() {
 	if len(t.daemons) == 0 && t.cgroup.Kill() && !t.killed {
 		t.killed = true
-		return // what has left the cgroup is killed the next time
+		return // the next call also kills processes that have left the cgroup
 	}
 	for group := range t.scanGroups() {
 		_ = syscall.Kill(-group, syscall.SIGKILL)
 	}
-	if t.hasLeader() { // /proc may hide it
+	if t.hasLeader() { // scanGroups misses the main process if /proc hides it
 		_ = syscall.Kill(-t.leader, syscall.SIGKILL)
 	}
 	for _, pid := range t.children {
