@@ -10,27 +10,30 @@ import (
 	"highlander/internal/base/async"
 )
 
-// output has the pipes of one run. A command that fills one waits until the sink takes more.
+// output has the pipes to which the command of one run writes. If a sink is slow, its pipe fills up,
+// and the command blocks.
 type output struct {
 	run            runName
 	tail           *Tail
-	stdout, stderr *os.File // for the command; stderr is nil if one pipe takes both
+	stdout, stderr *os.File // the write ends; stderr is nil if both streams share one pipe
 
 	copying sync.WaitGroup
-	ctx     context.Context // ends when the rest of the output is dropped
+	ctx     context.Context // canceled by drop, to discard the output that is not copied yet
 	drop    context.CancelFunc
 }
 
 // runName identifies a run in the log.
 type runName struct{ id, tick string }
 
-// sink is where the output of runs goes.
+// sink is a destination for the output of runs.
 type sink interface {
-	// copy copies from the pipe of a run until that ends, or until ctx does.
+	// copy reads a run's pipe and writes the data to the destination, until the end of file or until
+	// ctx ends.
 	copy(ctx context.Context, run runName, pipe io.Reader)
 }
 
-// openOutput starts to copy the output of a run. If it succeeds, call finishOutput after the run.
+// openOutput opens the pipes that a run needs, if any, and starts to copy from them. If it succeeds,
+// call finishOutput after the run.
 func (p *Pool) openOutput(req Request) (out *output, err error) {
 	out = &output{run: runName{req.ID, req.Tick.Format(time.RFC3339)}, tail: req.Tail}
 	out.ctx, out.drop = context.WithCancel(context.Background())
@@ -51,7 +54,8 @@ func (p *Pool) openOutput(req Request) (out *output, err error) {
 	return out, nil
 }
 
-// pipeBoth opens the pipes. One takes both streams if their sinks are the same, which keeps their order.
+// pipeBoth opens pipes for standard output and standard error. If both go to the same sink, they share
+// one pipe, which preserves the order of the command's writes.
 func (o *output) pipeBoth(stdout, stderr sink) (err error) {
 	stdoutTail, stderrTail := o.tail.writers()
 	if o.stdout, err = o.pipeTo(stdout, stdoutTail); err == nil && stderr != stdout {
@@ -74,11 +78,14 @@ func (o *output) pipeTo(s sink, tail io.Writer) (*os.File, error) {
 	return w, nil
 }
 
-// closeWriters closes highlander's copies of the command's ends. They may be nil, or closed already.
+// closeWriters closes highlander's copies of the pipes' write ends. It is safe if they are nil or
+// already closed.
 func (o *output) closeWriters() { _, _ = o.stdout.Close(), o.stderr.Close() }
 
-// finishOutput waits until the output of a run that has ended is copied. If nobody reads it, or a
-// process elsewhere was handed the pipe, the job must not wait: the copy then continues in the backlog.
+// finishOutput waits up to FlushTime until the output of a finished run has been copied. Copying takes
+// longer if nobody reads highlander's output, or if the command has passed its pipe to an unrelated
+// process that keeps it open. The job must not wait for that, so the copying then continues in the
+// background. If maxBacklog runs are already in that state, the remaining output is dropped.
 func (p *Pool) finishOutput(out *output) {
 	out.closeWriters()
 	copied := make(chan struct{})

@@ -1,10 +1,16 @@
-// Package pool runs the commands of "highlander cron": any number at once, under the guards of a
-// [guard.Group], with their output logged or passed through.
+// Package pool runs the commands of "highlander cron", and handles the output of all guarded commands.
 //
-// As under cron, what a command starts in the background keeps running when its main process has
-// ended. It stays under the guard, and belongs to the run until it is gone, unless it is a daemon.
+// A [Pool] runs any number of commands at once, under the guards of a [guard.Group], and either logs
+// their output or copies it to highlander's streams. Each run has its own pipes (output.go), which are
+// copied to a sink (sink.go). As under cron, a process that a command starts in the background keeps
+// running after the main process has exited. It stays under the guard, and the run is not finished
+// until it has ended, unless it is a daemon: see [guard.Daemons].
 //
-// The one command of "highlander serve" needs no pool. A [Relay] passes its output through.
+// A command that runs repeatedly under one [guard.Client] needs no Pool, and keeps the same pipes for
+// all its runs (relay_source.go). A [Relay] copies the output of "highlander serve" to highlander's
+// streams, and a [Capture] collects the output of a check.
+//
+// A [Tail] keeps the last lines of a run's output, for the report of a failure.
 package pool
 
 import (
@@ -19,46 +25,50 @@ import (
 	"highlander/internal/base/async"
 )
 
-// maxBacklog is the number of ended runs whose output may wait for a reader that is stuck. Each
-// holds pipes. The output of further runs is dropped.
+// maxBacklog is how many finished runs may still have output waiting because nobody reads highlander's
+// output. The number is limited because each such run keeps its pipes open. The remaining output of
+// further runs is dropped.
 const maxBacklog = 100
 
-// Options go with [Start].
+// Options configure [Start].
 type Options struct {
-	// Guard has the Port or the Session of the node. The pool takes over Port.
+	// Guard has the node's Port or Session, for [guard.StartGroup]. Start closes Port.
 	Guard guard.Options
 
-	// Logger takes the pool's warnings, and must not block.
+	// Logger receives the pool's warnings, and must not block.
 	Logger *slog.Logger
 
-	// Output logs what commands print, and may block. If it is nil, commands have highlander's
-	// own standard streams.
+	// Output receives a log record for each line that a command prints, and may block. If it is nil,
+	// commands use highlander's standard streams.
 	Output *slog.Logger
 
-	// Stdout and Stderr take the output of requests with RawOutput. Stderr may have other
-	// writers, such as the log, if it keeps concurrent writes apart as an [os.File] does.
+	// Stdout and Stderr receive the output that is not logged: see Request.RawOutput and Request.Tail.
+	// Other code, such as the log, may write to Stderr too, provided that Stderr does not interleave
+	// concurrent writes. An [os.File] does not.
 	Stdout, Stderr io.Writer
 }
 
 // Request is one run of a command.
 type Request struct {
-	ID      string    // of the job, for the log
-	Tick    time.Time // of the run, for the log
+	ID      string    // the job's id, for the log
+	Tick    time.Time // the run's scheduled time, for the log
 	Command guard.Command
 
-	// RawOutput passes the output through instead of logging it. Lines of different runs are
-	// not interleaved.
+	// RawOutput copies the output to Options.Stdout and Options.Stderr instead of logging it. Whole
+	// lines are copied, so that concurrent runs do not mix their output within a line.
 	RawOutput bool
 
-	// Tail, if set, gets the end of the output. A command that would have highlander's own output
-	// streams then has pipes, which are copied to those.
+	// Tail, if set, receives the last lines of the output. The command then always writes to pipes. If
+	// Options.Output is nil, those pipes are copied unchanged to Options.Stdout and Options.Stderr.
 	Tail *Tail
 
-	// Deadline returns when all processes of the command are killed: see [guard.Client.Run].
-	// It is not called on the goroutine of Run, and must not block.
+	// Deadline returns the time at which the guard kills all processes of the command: see
+	// [guard.Client.Run]. It is called periodically on another goroutine than Run's, and must not
+	// block.
 	Deadline func() time.Time
 
-	// These are as in [guard.Task]. Their functions are called on the goroutine of Run.
+	// These fields have the same meaning as in [guard.Task]. The callbacks run on the goroutine that
+	// called Run.
 	Started    func(pid int)
 	Hanging    func()
 	Background func(guard.Exit)
@@ -69,9 +79,9 @@ type Request struct {
 type Pool struct {
 	group          *guard.Group
 	log            *slog.Logger
-	output         *logSink      // nil: commands have highlander's streams
-	stdout, stderr *rawSink      // the same if they lead to the same place
-	backlog        chan struct{} // a semaphore of maxBacklog
+	output         *logSink      // nil if commands use highlander's standard streams
+	stdout, stderr *rawSink      // one sink if both streams are the same file
+	backlog        chan struct{} // a semaphore with maxBacklog slots
 	copying        sync.WaitGroup
 }
 
@@ -98,15 +108,15 @@ func Start(opts Options) (*Pool, error) {
 func isSameFile(a, b io.Writer) bool {
 	stat := func(w io.Writer) os.FileInfo {
 		file, _ := w.(*os.File)
-		info, _ := file.Stat() // a nil file has no info, and that is the same as nothing
+		info, _ := file.Stat() // info is nil if w is not a file, and SameFile then returns false
 		return info
 	}
 	return os.SameFile(stat(a), stat(b))
 }
 
-// Run runs a command, and returns when nothing of it is left. When ctx ends, all its processes but the
-// daemons get the stop signal, and SIGKILL after Command.Shutdown. The results are those of
-// [guard.Client.Run].
+// Run runs a command, and returns when all its processes have ended. When ctx ends, all processes
+// except daemons get the stop signal, and SIGKILL after Command.Shutdown. Run returns the same results
+// as [guard.Client.Run].
 func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 	out, err := p.openOutput(req)
 	if err != nil {
@@ -121,7 +131,7 @@ func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 		KeepInput:   p.output == nil,
 		Deadline:    req.Deadline,
 		Started: func(pid int) {
-			out.closeWriters() // halves the open files of a run
+			out.closeWriters() // the command has its own copies now; this halves the open files per run
 			if req.Started != nil {
 				req.Started(pid)
 			}
@@ -133,7 +143,8 @@ func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 	})
 }
 
-// Close ends the pool. It waits only briefly for output that nobody reads.
+// Close kills the pool's guards, and waits up to [async.FlushTime] for the remaining output to be
+// copied.
 func (p *Pool) Close() {
 	p.group.Close()
 	async.Call(p.copying.Wait, async.FlushTime)

@@ -16,44 +16,48 @@ import (
 	"highlander/internal/base/async"
 )
 
-// Relay passes on the output of a command that runs again and again under one guard, and keeps the
-// end of it. The output is not changed, and a command that prints faster than highlander's output is
-// read has to wait. Nothing else waits for that reader, except for [Relay.Close].
+// Relay copies the output of a command that runs repeatedly under one guard to highlander's streams,
+// unchanged, and keeps the last lines. If the command prints faster than highlander's output is read,
+// the command blocks. Of the Relay's methods, only [Relay.Close] waits for that reader.
 //
-// If highlander is killed, what it has not passed on yet is lost. A nil Relay leaves highlander's
-// own streams to the command.
+// If highlander is killed, output that has not been copied yet is lost. The methods of a nil Relay do
+// nothing, so the command then writes directly to highlander's streams.
 type Relay struct {
-	stdout, stderr *os.File // for the command; they may be the same
+	stdout, stderr *os.File // the files to which the command writes; may be the same file
 	env            []string
 	tail           Tail
 	sources        []*source
-	progress       chan struct{} // gets an element after each write
+	progress       chan struct{} // signaled after each write to highlander's streams
 	copying        sync.WaitGroup
 }
 
-// StartRelay starts to pass output on to highlander's streams. If it succeeds, call [Relay.Close].
+// StartRelay returns a Relay that copies to stdout and stderr, which are highlander's streams. If it
+// succeeds, call [Relay.Close].
 func StartRelay(stdout, stderr *os.File) (_ *Relay, err error) {
 	r := &Relay{progress: make(chan struct{}, 1)}
 	r.stderr, err = r.open(stderr, &r.tail.stderr)
-	r.stdout = r.stderr // one stream takes both if they lead to the same place, which keeps their order
+	// If highlander's two streams are the same file, the command's streams share one pipe, which
+	// preserves the order of its writes.
+	r.stdout = r.stderr
 	if err == nil && !isSameFile(stdout, stderr) {
 		r.stdout, err = r.open(stdout, &r.tail.stdout)
 	}
 	if err != nil {
-		r.Close(context.Background()) // nothing has been printed
+		r.Close(context.Background()) // does not block, because there is no output yet
 		return nil, err
 	}
 	return r, nil
 }
 
-// open returns the file that stands in for one of highlander's streams. For a terminal that is a
-// terminal too, as programs would otherwise buffer their output and drop its colours.
+// open returns a file to which the command writes instead of stream, and starts to copy from that file
+// to stream. The file is a pipe or, if stream is a terminal, a pseudo-terminal, because many programs
+// buffer their output and turn off colours when they write to a pipe.
 func (r *Relay) open(stream *os.File, tail *streamTail) (*os.File, error) {
 	var read, write *os.File
 	var err error
 	if term.IsTerminal(int(stream.Fd())) {
 		if read, write, err = openTerminalLike(stream); err != nil {
-			return stream, nil //nolint:nilerr // seeing the output matters more than keeping its end
+			return stream, nil //nolint:nilerr // without a pseudo-terminal, write directly to stream and keep no tail
 		}
 	} else if read, write, err = os.Pipe(); err != nil {
 		return nil, err
@@ -62,11 +66,11 @@ func (r *Relay) open(stream *os.File, tail *streamTail) (*os.File, error) {
 	s := &source{read: read, write: write, stream: stream, tail: tail, progress: r.progress}
 	r.sources = append(r.sources, s)
 	r.env = append(r.env, journalEnviron(stream, write)...)
-	r.copying.Go(func() { _, _ = io.Copy(directSink{stream}, s) }) // it ends only at Close
+	r.copying.Go(func() { _, _ = io.Copy(directSink{stream}, s) }) // returns only after Close is called
 	return write, nil
 }
 
-// Attach returns opts for a guard whose commands write to the relay.
+// Attach returns opts, changed so that the guard's commands write to the relay.
 func (r *Relay) Attach(opts guard.Options) guard.Options {
 	if r != nil {
 		opts.Output, opts.ErrorOutput, opts.KeepInput = r.stdout, r.stderr, true
@@ -74,7 +78,8 @@ func (r *Relay) Attach(opts guard.Options) guard.Options {
 	return opts
 }
 
-// Environ returns the variables that the command needs in place of highlander's.
+// Environ returns environment variables that must override the values which the command would inherit
+// from highlander. Currently that is at most JOURNAL_STREAM.
 func (r *Relay) Environ() []string {
 	if r == nil {
 		return nil
@@ -82,7 +87,7 @@ func (r *Relay) Environ() []string {
 	return r.env
 }
 
-// BeginRun forgets the output of earlier runs.
+// BeginRun empties the tail, so that [Relay.Tail] returns no output of earlier runs.
 func (r *Relay) BeginRun() {
 	if r != nil {
 		r.readAhead()
@@ -90,11 +95,12 @@ func (r *Relay) BeginRun() {
 	}
 }
 
-// journalPriority matches the prefix with which a program gives a line its priority in the journal.
+// journalPriority matches a prefix such as "<3>", with which a program sets the priority of a line in
+// systemd's journal.
 var journalPriority = regexp.MustCompile(`(?m)^<[0-7]>`)
 
-// Tail returns the end of what the command has printed up to now in this run. It does not block, and
-// may be called concurrently.
+// Tail returns the last lines that the command has printed since BeginRun. It does not block, and may
+// be called concurrently.
 func (r *Relay) Tail() string {
 	if r == nil {
 		return ""
@@ -109,7 +115,8 @@ func (r *Relay) readAhead() {
 	}
 }
 
-// Resize gives the command's terminal, if it has one, the current size of highlander's.
+// Resize copies the window size of highlander's terminal to the command's pseudo-terminal, if there is
+// one.
 func (r *Relay) Resize() {
 	if r == nil {
 		return
@@ -119,9 +126,9 @@ func (r *Relay) Resize() {
 	}
 }
 
-// Close passes on what has been printed up to now, and reports whether that was all of it. Once ctx
-// has ended, it gives up on a reader that pauses. It does not wait for a process elsewhere that was
-// handed a pipe.
+// Close waits until all output printed so far has been copied, and reports whether that succeeded.
+// After ctx has ended, it gives up as soon as no write has completed for FlushTime. It does not wait
+// for an end of file, because the command may have passed its pipe to an unrelated process.
 func (r *Relay) Close(ctx context.Context) (complete bool) {
 	if r == nil {
 		return true

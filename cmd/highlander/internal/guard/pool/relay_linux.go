@@ -9,8 +9,8 @@ import (
 	"golang.org/x/term"
 )
 
-// openTerminalLike opens a pseudo-terminal that has the current size of a terminal. It passes all
-// bytes unchanged, since that terminal processes them.
+// openTerminalLike opens a pseudo-terminal with the same window size as terminal. The pseudo-terminal
+// is in raw mode and passes all bytes unchanged, because the real terminal processes them afterwards.
 func openTerminalLike(terminal *os.File) (read, write *os.File, err error) {
 	master, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -25,10 +25,11 @@ func openTerminalLike(terminal *os.File) (read, write *os.File, err error) {
 	return read, write, nil
 }
 
-// copyTerminalSize does nothing unless both files are terminals.
+// copyTerminalSize copies the window size from one terminal to another. It does nothing if either file
+// is not a terminal.
 func copyTerminalSize(to, from *os.File) {
 	if size, err := unix.IoctlGetWinsize(int(from.Fd()), unix.TIOCGWINSZ); err == nil {
-		_ = unix.IoctlSetWinsize(int(to.Fd()), unix.TIOCSWINSZ, size) // programs cope without a size
+		_ = unix.IoctlSetWinsize(int(to.Fd()), unix.TIOCSWINSZ, size) // programs also work without a window size
 	}
 }
 
@@ -51,8 +52,10 @@ func openSlave(master int) (*os.File, error) {
 	return slave, nil
 }
 
-// journalEnviron makes JOURNAL_STREAM name pipe, if it names the stream that pipe leads to. Programs
-// compare the variable with their output to decide whether to give their lines a priority.
+// journalEnviron returns a setting of JOURNAL_STREAM that identifies pipe, if the variable currently
+// identifies stream, to which pipe is copied. Otherwise it returns nil. systemd sets the variable to
+// the device and inode of its connection to the journal. Programs compare it with their own output to
+// decide whether to prefix their lines with a priority.
 func journalEnviron(stream, pipe *os.File) []string {
 	const name = "JOURNAL_STREAM"
 	if value := os.Getenv(name); value == "" || value != deviceAndInode(stream) {

@@ -13,28 +13,31 @@ import (
 )
 
 const (
-	pipeSize   = 64 << 10 // what a pipe holds by default
-	maxPending = 4 << 20  // how much output may wait in memory for a reader that is stuck
+	pipeSize   = 64 << 10 // the default capacity of a pipe on Linux
+	maxPending = 4 << 20  // how much output is buffered while nobody reads highlander's output
 
-	// maxAtomicWrite is the longest write that a pipe on Linux does not mix with those of other processes.
+	// maxAtomicWrite is PIPE_BUF on Linux: the longest write to a pipe that is never interleaved with
+	// the writes of other processes.
 	maxAtomicWrite = 4096
 )
 
-// source is a pipe or a pseudo-terminal of a [Relay]. It outlasts a run, so no end of file says that
-// all of a run's output has reached the tail. Instead, readAhead reads ahead of the goroutine that
-// calls Read, which may be stuck in a write.
+// source is the pipe or pseudo-terminal from which a [Relay] or a [Capture] reads a command's output.
+// It stays open between runs, so no end of file shows that all output of a run has reached the tail.
+// And the goroutine that calls Read may be blocked in a write to highlander's output. So before the
+// tail is used, readAhead moves all available output into the tail, and into a buffer for Read.
 type source struct {
-	read, write *os.File // read does not block
-	stream      *os.File // of highlander, to which the output goes
+	read, write *os.File // the two ends; read is in non-blocking mode
+	stream      *os.File // highlander's stream to which the output is copied; nil for a Capture
 	tail        *streamTail
 	progress    chan<- struct{}
 
 	mu      sync.Mutex
-	pending bytes.Buffer // has been read and added to the tail, and is not passed on yet
-	ended   bool         // nothing more is added to pending
+	pending bytes.Buffer // output that is already in the tail, but that Read has not returned yet
+	ended   bool         // no more is read from the pipe; Read returns io.EOF after pending
 }
 
-// Read waits for output, and returns whole lines if it can do so without waiting for more.
+// Read blocks until there is output. If more output is available than it can return at once, it ends
+// the returned data at a line boundary where possible.
 func (s *source) Read(p []byte) (n int, err error) {
 	select {
 	case s.progress <- struct{}{}:
@@ -47,7 +50,9 @@ func (s *source) Read(p []byte) (n int, err error) {
 	}
 	var ended bool
 	for n == 0 && !ended {
-		_ = s.read.SetReadDeadline(time.Time{}) // if the file is closed, conn.Read says so
+		// Clear the deadline that readAhead sets to wake this loop. The error is ignored, because
+		// conn.Read also reports a closed file.
+		_ = s.read.SetReadDeadline(time.Time{})
 		err := conn.Read(func(fd uintptr) bool {
 			n, ended = s.nextChunk(int(fd), p[:min(len(p), maxAtomicWrite)])
 			return n > 0 || ended
@@ -62,11 +67,13 @@ func (s *source) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// take moves the next piece of the output into p.
+// nextChunk moves the next part of the pending output into p, without blocking.
 func (s *source) nextChunk(fd int, p []byte) (n int, ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pending.Len() < len(p) { // otherwise the command has to wait for the reader
+	// Read from the pipe only when little output is pending. With a slow reader the pipe then fills up
+	// and the command blocks, instead of the buffer growing.
+	if s.pending.Len() < len(p) {
 		s.fill(fd, pipeSize)
 	}
 
@@ -78,32 +85,35 @@ func (s *source) nextChunk(fd int, p []byte) (n int, ended bool) {
 	return copy(p, s.pending.Next(len(p))), s.ended
 }
 
-// readAhead reads all that has been written up to now, without blocking. If last is set, Read ends
-// after that output.
+// readAhead reads the output that is in the pipe into the tail and into s.pending, without blocking. It
+// stops at maxPending bytes. If last is true, Read returns io.EOF after this output.
 func (s *source) readAhead(last bool) {
 	conn, err := s.read.SyscallConn()
 	if err != nil {
 		return
 	}
-	_ = conn.Control(func(fd uintptr) { // it fails only after close
+	_ = conn.Control(func(fd uintptr) { // fails only if the file is closed
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		limit := maxPending
-		if last { // there is no later chance
+		if last { // no later call will read the rest, so make room however much is pending
 			limit += s.pending.Len()
 		}
 		s.fill(int(fd), limit)
 		s.ended = s.ended || last
 	})
-	_ = s.read.SetReadDeadline(time.Now()) // wakes Read, as the file is not readable any more
+	// Wake a Read that waits for the pipe to become readable. It would not notice the pending output,
+	// because the pipe is empty now.
+	_ = s.read.SetReadDeadline(time.Now())
 }
 
-// fill reads until nothing is left, or limit bytes are pending. The caller holds mu.
+// fill reads from fd into the tail and into s.pending, until the pipe is empty or at least limit bytes
+// are pending. The caller must hold mu.
 func (s *source) fill(fd, limit int) {
 	for !s.ended && s.pending.Len() < limit {
 		s.pending.Grow(pipeSize)
 		chunk := s.pending.AvailableBuffer()[:pipeSize]
-		n, _ := syscall.Read(fd, chunk) // the error is EAGAIN, since s.write stays open
+		n, _ := syscall.Read(fd, chunk) // an empty pipe gives EAGAIN, never EOF, because s.write stays open
 		if n <= 0 {
 			return
 		}

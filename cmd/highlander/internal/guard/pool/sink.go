@@ -9,17 +9,18 @@ import (
 )
 
 const (
-	initialBufferSize = 512      // most runs print little, and hundreds may run at once
+	initialBufferSize = 512      // small, because most runs print little, and hundreds may run at once
 	maxLogLine        = 16 << 10 // a longer line is logged in pieces
 	maxRawLine        = 4 << 20  // a longer line is written in pieces, and other lines may come between them
 )
 
-// turn is a lock for which a run does not have to wait forever.
+// cancelableLock is a mutex for which a goroutine stops waiting when its context ends.
 type cancelableLock chan struct{}
 
 func newCancelableLock() cancelableLock { return make(cancelableLock, 1) }
 
-// do calls f with the lock held, and reports whether it did so before ctx ended.
+// do calls f with the lock held, and returns true. If ctx ends while it waits for the lock, it returns
+// false without calling f.
 func (l cancelableLock) do(ctx context.Context, f func()) bool {
 	select {
 	case l <- struct{}{}:
@@ -54,27 +55,28 @@ func (s *logSink) copy(ctx context.Context, run runName, pipe io.Reader) {
 	}
 }
 
-// directSink passes output on as it comes, as if the command wrote to w itself.
+// directSink copies output to w as it arrives, as if the command wrote to w itself.
 type directSink struct{ w io.Writer }
 
 func (s directSink) copy(_ context.Context, _ runName, pipe io.Reader) {
-	_, _ = io.Copy(s, pipe) // it fails only if the pipe was closed to drop the rest
+	_, _ = io.Copy(s, pipe) // fails only if the pipe was closed to drop the remaining output
 }
 
-// Write drops what cannot be written: a command must not fail because the reader of its output is
-// gone, or a disk is full for a while.
+// Write ignores errors and discards the data that cannot be written, because a command must not fail
+// when the reader of highlander's output has exited, or a disk is temporarily full.
 func (s directSink) Write(p []byte) (int, error) {
 	_, _ = s.w.Write(p)
 	return len(p), nil
 }
 
-// rawSink passes output through, in whole lines. All that it adds is a newline between a line
-// that lacks one and the output of somebody else.
+// rawSink copies the output of concurrent runs to w in whole lines. It does not change the output,
+// except that it adds a missing newline where another run or the log would otherwise continue the same
+// line.
 type rawSink struct {
 	lock         cancelableLock
 	w            io.Writer
-	shared       bool      // the log writes to w too, at any time
-	unterminated io.Reader // the pipe whose line is not terminated yet, if any; guarded by turn
+	shared       bool      // highlander's log also writes to w, without taking the lock
+	unterminated io.Reader // the pipe whose last line in w lacks a newline, or nil; guarded by lock
 }
 
 func (s *rawSink) copy(ctx context.Context, _ runName, pipe io.Reader) {
@@ -96,7 +98,8 @@ func (s *rawSink) copy(ctx context.Context, _ runName, pipe io.Reader) {
 	}
 }
 
-// write ignores errors: a job must not fail because the reader of its output is gone.
+// write writes a chunk that was read from the pipe from. It ignores errors, because a job must not fail
+// when the reader of highlander's output has exited.
 func (s *rawSink) write(from io.Reader, chunk []byte) {
 	if s.unterminated != nil && s.unterminated != from {
 		_, _ = io.WriteString(s.w, "\n")

@@ -12,10 +12,13 @@ import (
 )
 
 const (
-	// tailSize is more than a cluster keeps of a run's output, so the line that it cuts is rarely shown.
+	// tailSize is how many bytes of each stream are kept. The first line that is kept may be
+	// incomplete, but users rarely see that line, because the cluster stores less than tailSize.
 	tailSize = 4096
 
-	// minStdoutLines leaves standard error enough lines for a cause and a shortened stack trace.
+	// minStdoutLines is how many of the stored lines are reserved for standard output when both streams
+	// have output. It is small, so that standard error has enough lines for an error message and a
+	// shortened stack trace.
 	minStdoutLines = 3
 )
 
@@ -23,7 +26,8 @@ const (
 // Tail keeps nothing.
 type Tail struct{ stdout, stderr streamTail }
 
-// writers returns what takes each stream. Either one can take a pipe that has both streams.
+// writers returns the writers that record standard output and standard error. If both streams share one
+// pipe, either writer may be used for it.
 func (t *Tail) writers() (stdout, stderr io.Writer) {
 	if t == nil {
 		return io.Discard, io.Discard
@@ -36,9 +40,10 @@ func (t *Tail) reset() {
 	t.stderr.reset()
 }
 
-// String returns what has been kept so far. Two pipes do not tell in which order they were written,
-// and either may have the cause of a failure. So standard error comes last, and leaves standard
-// output at least minStdoutLines of the lines that a cluster keeps.
+// String returns the output that has been kept so far: first standard output, and then standard error.
+// The true order of the writes to two pipes is unknown, and either stream may explain a failure. The
+// cluster stores only the last MaxOutputLines lines, so standard error is shortened until those include
+// up to minStdoutLines lines of standard output.
 func (t *Tail) String() string {
 	if t == nil {
 		return ""
@@ -58,20 +63,22 @@ func nonBlankLines(text string) []string {
 	return slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
 }
 
-// streamTail keeps the last tailSize bytes of one pipe. Of a block of lines that are indented or begin
-// with "#", it keeps only the first and the last: many runtimes print the cause of a failure before its
-// stack trace. That happens while the lines arrive, because a trace may be longer than tailSize.
+// streamTail keeps the last tailSize bytes of one pipe, with stack traces shortened. A block is a
+// series of lines that are indented or begin with "#", as the lines of a stack trace do. Only the first
+// and the last line of a block are kept, because many runtimes print the cause of a failure before the
+// trace. Blocks are shortened as the lines arrive, because a trace may be longer than tailSize.
 type streamTail struct {
-	verbatim bool // keep the last bytes as they are, without shortening blocks
+	verbatim bool // keep the last bytes unchanged, without shortening stack traces
 
 	mu sync.Mutex
 
-	// The kept output consists of these three, in this order.
+	// The kept output is the concatenation of these three fields. committed has the complete lines that
+	// later lines cannot replace.
 	committed []byte
-	blockEnd  []byte // the last line with text so far, of a block whose first line is settled
-	line      []byte // has no newline yet
+	blockEnd  []byte // the current block's latest line with text; its first line is in committed
+	line      []byte // the current line, which has no newline yet
 
-	isInBlock bool // the last complete line belongs to a block
+	isInBlock bool // the last complete line is indented or begins with "#"
 }
 
 // Write implements [io.Writer]. It never fails.
@@ -103,8 +110,9 @@ func (t *streamTail) endLine() {
 	t.line = t.line[:0]
 }
 
-// isBlockLine reports whether a line is indented or begins with "#", apart from its colours. A blank
-// line ends a block, because some programs indent their whole report, and set the cause apart in that way.
+// isBlockLine reports whether a line is indented or begins with "#", ignoring colour codes at its
+// start. It returns false for a blank line, which therefore ends a block. Some programs indent their
+// whole error report, and separate the cause from the stack trace only by blank lines.
 func isBlockLine(line []byte) bool {
 	for bytes.HasPrefix(line, []byte("\x1b[")) {
 		_, line, _ = bytes.Cut(line, []byte("m"))
@@ -112,13 +120,15 @@ func isBlockLine(line []byte) bool {
 	return len(bytes.TrimSpace(line)) > 0 && (line[0] == ' ' || line[0] == '\t' || line[0] == '#')
 }
 
-// hasText reports whether a line is more than a ruler, an underline or a bracket. Such a line would displace
-// the line before it, which may be the cause.
+// hasText reports whether a line contains a letter or a digit. A line without any, such as "^^^" or
+// "}", must not be kept as the last line of a block, because it would replace the previous line, which
+// may state the cause of the failure.
 func hasText(line []byte) bool {
 	return bytes.ContainsFunc(line, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) })
 }
 
-// appendToTail appends to a buffer of which only the last tailSize bytes matter.
+// appendToTail appends p to tail, and keeps at least the last tailSize bytes. It discards older bytes
+// only when tail exceeds twice that size, to avoid copying on each call.
 func appendToTail(tail, p []byte) []byte {
 	if tail = append(tail, lastBytes(p)...); len(tail) > 2*tailSize {
 		tail = append(tail[:0], lastBytes(tail)...)
@@ -137,7 +147,7 @@ func (t *streamTail) reset() {
 func (t *streamTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if isBlockLine(t.line) && hasText(t.line) { // it takes the place of blockEnd
+	if isBlockLine(t.line) && hasText(t.line) { // the unterminated line replaces blockEnd as the end of the block
 		return string(lastBytes(slices.Concat(t.committed, t.line)))
 	}
 	return string(lastBytes(slices.Concat(t.committed, t.blockEnd, t.line)))
