@@ -12,22 +12,27 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// cgroupRoots are where cgroups of version 2 are mounted: alone, or beside those of
-// version 1.
+// cgroupRoots are the usual mount points of cgroup v2: the first on a system with only v2, and the
+// second on a system that also has v1.
 var cgroupRoots = []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"}
 
-// limitFiles have the limits by which runtimes size their heaps and threads. Each begins with "max"
-// if there is no limit.
+// limitFiles are the cgroup files with the limits from which language runtimes choose their heap size
+// and number of threads. A file begins with "max" if it sets no limit.
 var limitFiles = []string{"memory.max", "memory.high", "cpu.max"}
 
-// newCgroup makes a cgroup for a command inside the one that highlander runs in, if it can.
+// newCgroup creates a cgroup for a command, as a child of highlander's own cgroup. It returns "" if
+// that is not possible.
 //
-// It makes none below a limit. The limit would still apply, but Java, Node and Go look only at their
-// own cgroup, and would size themselves for the whole machine. A cgroup gets those files only from a
-// parent that has no processes, and highlander cannot move the other processes of its unit or container.
+// It also returns "" if highlander's cgroup has a memory or CPU limit. The limit would still apply in a
+// child cgroup, but Java, Node and Go read only the limits of their own cgroup, and would size
+// themselves for the whole machine. The limit cannot be copied to the child either: a cgroup has the
+// limit files only if its parent contains no processes, and highlander cannot move the other processes
+// of its systemd unit or container.
 func newCgroup(log *slog.Logger) guardproc.Cgroup {
 	own := proc.Cgroup(os.Getpid())
-	if own == "" || becomeSubreaper() != nil { // only a subreaper can tell when the cgroup is empty
+	// Use a cgroup only if the guard is a subreaper, because otherwise the guard cannot tell when all
+	// processes in the cgroup have ended.
+	if own == "" || becomeSubreaper() != nil {
 		return ""
 	}
 	for _, root := range cgroupRoots {

@@ -12,15 +12,17 @@ import (
 	"highlander/internal/sys/lifefile"
 )
 
-// Client is highlander's side of one guard: it runs commands, one at a time.
+// Client runs commands under one guard process, one command at a time.
 type Client struct{ *guardSet }
 
-// Start starts a guard. It takes a few milliseconds, and is meant to be called while there is nothing
-// to run yet. On Linux it makes this process a subreaper.
+// Start starts a guard process. That takes a few milliseconds, so call Start ahead of time, before
+// there is a command to run. On Linux, Start also makes this process a subreaper.
 //
-// With a Session it creates the life file of the node, so call it before the node competes for a lease.
-// The node closes that file. Such a guard takes as long to start as highlander does. Only the first Run
-// waits for that, since a restarted node may have to prove the death of its predecessor.
+// If opts has a Session, Start creates the node's life file (see package lifefile), so call it before
+// the node competes for a lease. The node closes that file, not the Client. A guard with a Session
+// initializes the whole binary, and so starts as slowly as highlander does. Start does not wait for
+// that; only the first Run does. The reason is that other nodes may be waiting for a restarted node to
+// prove that its previous process has died.
 func Start(opts Options) (*Client, error) {
 	adoptOrphans(opts.Logger)
 	return startClient(opts)
@@ -50,29 +52,31 @@ func startClient(opts Options) (*Client, error) {
 	return c, nil
 }
 
-// Signal sends sig to the main process of the command, if one runs. SIGKILL kills all of
-// the command. Signal may be called concurrently with Run.
+// Signal sends sig to the main process of the command, if a command is running. SIGKILL goes to all
+// processes of the command. Signal may be called concurrently with Run.
 func (c *Client) Signal(sig syscall.Signal) {
 	for _, p := range c.all() {
 		p.send(guardproc.Message{Kind: guardproc.MsgSignal, Signal: sig})
 	}
 }
 
-// Close kills the guard, so that highlander itself has to end Options.Session. Call it last, after Run.
+// Close kills the guard. The guard then does not end Options.Session, so the caller must end it. Call
+// Close after the last Run has returned.
 func (c *Client) Close() { c.close() }
 
-// Run runs cmd and returns when nothing of it is left: no process it forked, directly or
-// not. When ctx ends, or when the main process has ended and left others behind, the
-// command gets cmd.StopSignal, and SIGKILL after cmd.Shutdown.
+// Run runs cmd, and returns when the command and all its descendants have ended. When ctx ends, or when
+// the main process exits and leaves other processes behind, the command gets cmd.StopSignal, and
+// SIGKILL after cmd.Shutdown.
 //
-// deadline is called every 100 ms on another goroutine, and must not block. The guard kills the
-// command at that time, even if highlander is frozen, and does not start a command later.
+// deadline returns the time at which the guard kills the command, even if highlander is frozen. The
+// guard does not start a command after that time either. deadline is called every 100 ms on another
+// goroutine, and must not block.
 //
-// The error is nil if the command was started and ended, in whatever way: Exit says how,
-// and ctx whether it was told to. Otherwise it is ErrDeadline, ErrGuardDied, the cause of
-// ctx if that ended first, or an *exec.Error if the command cannot be started. With
-// ErrDeadline and ErrGuardDied, Exit says how the command ended. After ErrGuardDied the
-// next Run starts a new guard, or returns why it cannot.
+// The error is nil if the command was started and has ended, with any exit status. Exit has that
+// status, and ctx.Err tells whether the command was told to stop. Otherwise the error is ErrDeadline,
+// ErrGuardDied, the cause of ctx if ctx had ended before the call, or an *exec.Error if the command
+// cannot be started. Exit is also valid with ErrDeadline and ErrGuardDied. After ErrGuardDied, the next
+// Run starts a new guard, or returns the error of that attempt.
 func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (Exit, error) {
 	return c.run(ctx, Task{Command: cmd, Deadline: deadline, Output: c.opts.Output, ErrorOutput: c.opts.ErrorOutput, KeepInput: c.opts.KeepInput})
 }

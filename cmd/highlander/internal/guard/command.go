@@ -1,67 +1,114 @@
-// Package guard runs a command. No process of the command survives highlander, however
-// highlander ends.
+// Package guard runs a command so that none of its processes outlives highlander or its lease, even if
+// highlander is killed or frozen.
 //
-// Between highlander and the command stands one more process, the guard: this binary in
-// a hidden mode, which package guardproc implements. A [Client] starts its guard while highlander
-// still waits for its lease, and keeps it for one command after another. A [Group] starts up to
-// eight guards on demand and keeps them. Further commands share those.
+// # The two processes
 //
-//	highlander --> guard --> command --> whatever it forks
+// Highlander does not start a command itself. It starts a guard, which is the same binary in a hidden
+// mode, and the guard starts the command:
 //
-// Orders go through a socket and reports through a pipe, which also tell each side of the other's
-// death. On Linux both are subreapers: they become the parent of orphaned processes, daemons
-// included.
+//	highlander --> guard --> command --> whatever the command forks
 //
-//	highlander is killed       the guard ends the command
-//	highlander is frozen       the guard ends the command at the deadline
-//	the guard is killed        the kernel ends the main process of the command, by the
-//	                           parent-death signal, and highlander ends the rest
-//	the guard is frozen        highlander kills the guard at the deadline, or
-//	                           5 s after the command's time to stop; then as above.
+// This package is the part that runs in highlander, and package guardproc is the part that runs in the
+// guard. A [Client] starts one guard while highlander still waits for its lease, and uses it for one
+// command after another. A [Group] starts up to eight guards on demand and reuses them. Further
+// concurrent commands share those guards.
+//
+// Highlander sends orders through a socket: start a command, move its deadline, signal it, stop it. The
+// guard sends reports through a pipe: the command has started, its main process has exited, all its
+// processes are gone. Both are a [guardproc.Message]. Each process detects the death of the other by an
+// end of file.
+//
+// # Terms
+//
+//   - A run is one execution of a command. It lasts until all processes of the command have ended.
+//   - The main process is the process that the guard starts for a command.
+//   - The deadline of a run is the time at which the guard kills it. Highlander keeps moving the
+//     deadline forward while it holds the lease.
+//   - An orphan is a process whose parent has exited. On Linux, highlander and the guard are subreapers
+//     (see prctl(2)), so an orphan becomes a child of the guard, or of highlander if the guard has
+//     died.
+//   - A background process is a process that keeps running after the main process has exited. A Client
+//     stops background processes. A Group can let them run, under the same deadline.
+//   - A daemon is a background process that a successful command has left in another Unix session.
+//     Stopping a run spares its daemons: see [Daemons].
+//   - A server session is a node's session on the server that stores the leases: see [Session]. It has
+//     nothing to do with a Unix session (see setsid(2)).
+//
+// # Failures
+//
+//	highlander is killed       the guard kills the command
+//	highlander is frozen       the guard kills the command at the deadline
+//	the guard is killed        the kernel kills the main process of the command, with the
+//	                           parent-death signal, and highlander kills the rest
+//	the guard is frozen        highlander kills the guard at the deadline, or 5 s after
+//	                           the end of Command.Shutdown in a stop; then as above.
 //	                           Until then, highlander does not see the command exit
-//	both are killed at once    the kernel ends the main process, unless that has changed its
-//	                           user by itself, and nobody ends the rest
-//	both are frozen            the command goes on
+//	both are killed at once    the kernel kills the main process, unless that process has
+//	                           changed its user by itself, and nobody kills the rest
+//	both are frozen            the command keeps running
 //
-// Highlander sends the deadline whenever it has changed: on a server at each renewal, and in an
-// embedded cluster ten times a second. In between, a guard on Linux sleeps on a timer that also
-// counts the time for which the machine is suspended. Elsewhere it polls its clock.
+// Highlander sends the deadline whenever it has changed: on a server at each renewal of the lease, and
+// in an embedded cluster ten times a second. In between, a guard on Linux sleeps on a timer that keeps
+// counting while the machine is suspended. On other systems the guard polls its clock.
 //
-// When the main process of a command ends, a Client stops the others. In a Group they may keep
-// running, and all of the above still applies to them. Those that a successful command leaves in
-// other sessions are its daemons, which the stop of the run spares: see [Daemons].
+// When highlander is killed, other nodes must not take over until all processes of the command have
+// ended. So in an embedded cluster, the guard keeps the node's port open until then. On a server, the
+// guard ends the server session only then.
 //
-// Commands that share a guard have their own deadlines, and are stopped one by one. A guard that has
-// only daemons counts as idle. Sharing has three limits:
-//   - When the guard is killed, all its commands and daemons are.
-//   - A start that hangs delays the guard's later starts, but no deadline. After 10 s, the guard is
-//     killed as soon as it has no other processes.
-//   - The guard recognizes an orphan by an inherited mark, its cgroup or its session. An orphan that
-//     has lost all three, such as a daemon behind sudo where there are no cgroups, is attributed to
-//     the runs that were going when it started. If those are several, it is a daemon of each: it ends
-//     with the first of their leases, or when the daemons of all of them have been stopped.
+// A node on a server also has a life file, which proves its death to the other nodes of its host (see
+// package lifefile). The file has a hard link for each running command, and proves nothing while such a
+// link exists. A link is removed only by a process that has seen all processes of the command end. So
+// when highlander and the guard are killed at once, the other nodes wait for the TTL, unless no command
+// was running or the container has ended too. Commands do not inherit the life file instead, because a
+// command could close it and keep running.
 //
-// Where highlander may make a cgroup (cgroup v2, Linux 5.14, as root or in a subtree that was
-// delegated, and not below a limit), the command runs in one of its own. The kernel then kills all
-// of it at once, processes of other users included, however fast it forks. Without it, a process
-// that highlander has no permission to signal is reported and waited for.
+// The guard and each command have their own Unix session. So the signals for Ctrl-C and for a closed
+// terminal reach only highlander, which decides what to forward.
 //
-// When highlander was killed, other nodes take over only once nothing of the command is
-// left: until then the guard keeps the port of an embedded cluster open. Then it ends the
-// session on a server.
+// # Limits
 //
-// A node on a server also has a life file (package lifefile), with a link for each command. The
-// link is removed only by a process that has seen the last of the command end. So when both are
-// killed at once, the other nodes wait for the TTL, unless no command ran or the container has
-// ended too. Commands do not get the file: they could close it, and outlive it.
+// Commands that share a guard have their own deadlines, and are stopped independently. A guard that has
+// only daemons left counts as idle. Sharing has three limits:
+//   - When the guard is killed, all its commands and daemons are killed too.
+//   - A command that hangs while starting delays the guard's later starts, but no deadline. After 10 s,
+//     highlander kills the guard as soon as it has no other processes.
+//   - The guard finds the run of an orphan by an inherited resource limit, by its cgroup or by its Unix
+//     session. An orphan can lose all three, for example a daemon that sudo starts on a system without
+//     cgroups. It is then attributed to the runs that were in progress when it started. If there are
+//     several, it is a daemon of each: it is killed when the first of their leases ends, or stopped
+//     when the daemons of all those runs have been stopped.
 //
-// The guard and each command have a session of their own: Ctrl-C and the end of a terminal reach
-// highlander alone, which decides what to pass on.
+// Where highlander may create a cgroup (cgroup v2, Linux 5.14, as root or in a delegated subtree, and
+// without a memory or CPU limit on its own cgroup), each command runs in a new cgroup. The kernel can
+// then kill all processes of the command at once, including those of other users, however fast they
+// fork. Without a cgroup, highlander reports a process that it has no permission to signal, and waits
+// for it.
 //
-// Where Linux refuses subreapers, as under QEMU, what leaves the command's session is out of reach.
-// Other Unix systems have neither subreapers nor parent-death signals. There, what leaves the process
-// group is out of reach, and a guard that is killed while it starts a command leaves it behind. A guard
-// is started from the path of the binary, so highlander has to be restarted when that file is replaced.
+// Where Linux refuses subreapers, as under QEMU, a process that leaves the command's Unix session
+// cannot be found or killed. Other Unix systems have neither subreapers nor parent-death signals.
+// There, a process that leaves the process group cannot be found, and a guard that is killed while it
+// starts a command leaves that command running. Those systems also start a guard from the path of the
+// binary, so highlander must be restarted when that file is replaced.
+//
+// # Files
+//
+//	client.go, group.go   the entry points, Client and Group
+//	set.go                chooses or starts a guard for each run
+//	run.go                follows one run through the guard's reports, and times out a frozen guard
+//	deadline.go           the deadline of one run
+//	stuck.go              reports a run that can neither start nor end
+//	process.go            starts one guard process, and reads its reports
+//	orders.go             writes orders to one guard
+//	run_table.go          routes one guard's reports to its runs, and renews their deadlines
+//	orphans_linux.go      kills the processes that a dead guard has left behind
+//	cgroup_linux.go       creates the cgroup of a run
+//	files.go, input.go    the file descriptors that a command gets
+//	signals.go            which signals are forwarded to a command
+//	reap.go               reaps the other children of highlander
+//	main.go               runs in a guard: ends the server session after highlander's death
+//	exec.go               the search path, and the helper process for socket activation
+//
+// Package pool adds the handling of the commands' output.
 package guard
 
 import (
@@ -76,17 +123,17 @@ import (
 )
 
 var (
-	// ErrGuardDied is returned by Run when the guard ended before the command did. The
-	// command is gone too.
+	// ErrGuardDied is returned by Run when the guard ended before the command did. By then, all
+	// processes of the command have been killed.
 	ErrGuardDied = errors.New("the guard died, and the command with it")
 
-	// ErrDeadline is returned by Run when the deadline has passed: the command was killed
-	// then, or had ended by itself, or was not started. Another node may run it.
+	// ErrDeadline is returned by Run when the run's deadline has passed. The command was killed at the
+	// deadline, had already exited, or was never started. Another node may now be running it.
 	ErrDeadline = errors.New("the command was killed, as highlander was frozen or had lost its lease")
 )
 
-// hangError describes a start that has not finished. It matches [ErrGuardDied], because such a start is
-// ended by killing the guard.
+// hangError says that the start of a command is blocked on a file system path. It matches
+// [ErrGuardDied], because highlander aborts such a start by killing the guard.
 type hangError struct{ path string }
 
 func (e hangError) Error() string {
@@ -98,73 +145,88 @@ func (hangError) Is(target error) bool { return target == ErrGuardDied }
 // startGrace is how long the start of a guard, or of a command, may take.
 const startGrace = 10 * time.Second
 
-// Options go with Start.
+// Options configure [Start] and [StartGroup].
 type Options struct {
 	Logger *slog.Logger
 
-	// Port is a listening socket. The guard holds a copy: when highlander is killed, the
-	// port refuses connections only once the command is gone. Start closes Port.
+	// Port is the listening socket of a node in an embedded cluster. Other nodes treat a refused
+	// connection as the death of the node. The guard holds a duplicate of the socket, so if highlander
+	// is killed, connections are refused only after the command has ended too. Start closes Port.
 	Port *os.File
 
-	// Session is ended by the guard when highlander was killed and the command is gone.
+	// Session is the node's session on a server. If highlander is killed, the guard kills the command
+	// and then ends this session, so that other nodes need not wait for the TTL.
 	Session Session
 
-	// Inherited are descriptors that commands get under the same numbers: see ClaimInherited.
+	// Inherited are the file descriptors that commands inherit, by the number that each has in the
+	// command. See [ClaimInherited].
 	Inherited map[int]*os.File
 
-	// Output, if set, is a pipe or a terminal for the standard output and error of commands, and their
-	// standard input is empty. Otherwise they have highlander's.
+	// Output, if set, is a pipe or a terminal that receives the standard output and error of commands.
+	// Their standard input is then /dev/null. If Output is nil, commands use highlander's standard
+	// streams.
 	Output *os.File
 
-	// ErrorOutput, if set, takes the place of Output for the standard error.
+	// ErrorOutput, if set together with Output, receives the standard error instead of Output.
 	ErrorOutput *os.File
 
-	// KeepInput gives commands highlander's standard input in spite of Output.
+	// KeepInput gives commands highlander's standard input even if Output is set.
 	KeepInput bool
 }
 
-// Task is what [Group.Run] runs.
+// Task is a command for [Group.Run], with its streams, its deadline and the callbacks for its run.
 type Task struct {
-	Command             Command
-	Output, ErrorOutput *os.File         // as in [Options]
-	KeepInput           bool             // as in [Options]
-	Deadline            func() time.Time // as for [Client.Run]
+	Command Command
 
-	// Started, if set, is called when the main process runs. It must not block. From then on, the
-	// caller may close Output and ErrorOutput.
+	// These fields choose the command's standard streams, like the fields of the same names in [Options].
+	Output, ErrorOutput *os.File
+	KeepInput           bool
+
+	// Deadline returns the time at which the guard kills the command: see [Client.Run].
+	Deadline func() time.Time
+
+	// Started, if set, is called when the main process has started. It must not block. From then on,
+	// the caller may close Output and ErrorOutput.
 	Started func(pid int)
 
-	// Hanging, if set, is called once if the start hangs. It must not block.
+	// Hanging, if set, is called once if the command has not started after 10 s because a file system
+	// call is blocked. It must not block.
 	Hanging func()
 
-	// Background is called at most once, with the exit of the main process, if that has ended
-	// by itself and other processes keep running. It must not block. If Background is nil, those
-	// processes are stopped.
+	// Background is called if the main process has exited without being stopped, and other processes of
+	// the command keep running. It gets the exit status of the main process, is called at most once,
+	// and must not block. If Background is nil, the other processes are stopped instead.
 	Background func(Exit)
 
-	// Daemons, if set, lets daemons outlast the context of the run. Otherwise they are stopped after it.
+	// Daemons, if set, lets the command's daemons keep running after the context of the run has ended.
+	// If it is nil, they are stopped when that context ends.
 	Daemons *Daemons
 
-	// Logger takes the errors of the run, and the names of the daemons that are ended. It must not block.
+	// Logger receives the errors of the run, and a line for each daemon that is stopped or killed. It
+	// must not block.
 	Logger *slog.Logger
 }
 
-// Daemons says what becomes of the daemons of a [Task].
+// Daemons configures which processes of a [Task] count as daemons, and when they are stopped.
 type Daemons struct {
-	// Allowed makes daemons of what a successful command leaves behind in other sessions. Even without
-	// it, an orphan that may belong to several runs is a daemon.
+	// Allowed says that the processes which a successful command leaves in other Unix sessions count as
+	// daemons. Even if it is false, an orphaned process counts as a daemon if the guard cannot tell to
+	// which of several runs it belongs.
 	Allowed bool
 
-	// Detach is called at most once, when only daemons are left, with the exit of the main process.
-	// They are stopped when the context that it returns ends. It must not block.
+	// Detach is called when all processes of the run except its daemons have ended. It gets the exit
+	// status of the main process, and returns a context. The daemons are stopped when that context
+	// ends. Detach is called at most once, and must not block.
 	Detach func(Exit) context.Context
 
-	// KeepsLease reports whether the lease outlasts a stop with that cause. Such a stop spares the
-	// daemons that may belong to another run.
+	// KeepsLease is called with the cause of the context that Detach returned, and reports whether this
+	// node still keeps the lease after that stop. If so, the stop spares any daemon that may also
+	// belong to another run.
 	KeepsLease func(cause error) bool
 }
 
-// The types that highlander and the guard exchange.
+// These types are defined in package guardproc, because they are part of the messages between
+// highlander and the guard.
 type (
 	Command = guardproc.Command
 	User    = guardproc.User

@@ -11,15 +11,16 @@ import (
 )
 
 // deadlineTolerance is how far a deadline may move without counting as changed. Two readings of the
-// same deadline differ slightly, as each is converted between clocks.
+// same deadline differ slightly, because each is converted from a time.Time to the boot clock.
 const deadlineTolerance = time.Millisecond
 
-// deadline is the last deadline of a run that its guard was sent. Once it has passed it never changes:
-// highlander was frozen or the lease is lost, and another node may have taken over.
+// deadline is the time at which the guard kills a run, as last sent to the guard. A deadline that has
+// passed is never extended, because highlander was frozen or has lost the lease, and another node may
+// have taken over.
 type deadline struct {
 	read    func() time.Time
 	instant atomic.Int64
-	expired chan struct{} // gets a value when renew finds that the deadline has passed
+	expired chan struct{} // signaled when renew finds that the deadline has passed
 }
 
 func newDeadline(read func() time.Time) *deadline {
@@ -32,10 +33,12 @@ func (d *deadline) get() guardproc.Instant  { return guardproc.Instant(d.instant
 func (d *deadline) set(i guardproc.Instant) { d.instant.Store(int64(i)) }
 func (d *deadline) passed() bool            { return d.get().Passed() }
 
-// renew reads the deadline again. It returns the time of the reading, and whether the deadline has
-// moved. Only one goroutine may call it.
+// renew calls d.read and stores the new deadline, unless the old deadline has passed. It returns the
+// time of the reading, and whether the deadline has changed. Only one goroutine may call it.
 func (d *deadline) renew() (issued guardproc.Instant, moved bool) {
-	next := guardproc.InstantOf(d.read()) // before the clock, as highlander may be frozen between the two
+	// Read the new deadline before the clock. If highlander freezes between the two readings, the clock
+	// then shows that the old deadline has passed, and the new deadline is discarded.
+	next := guardproc.InstantOf(d.read())
 	issued = guardproc.Now()
 	if issued >= d.get() {
 		notify(d.expired)
@@ -44,7 +47,8 @@ func (d *deadline) renew() (issued guardproc.Instant, moved bool) {
 	return issued, d.move(next)
 }
 
-// move ignores a deadline that has not changed: each message wakes the guard.
+// move stores next as the deadline, and reports whether it did. It ignores a change within
+// deadlineTolerance, because each change is sent to the guard and wakes it.
 func (d *deadline) move(next guardproc.Instant) (moved bool) {
 	if moved = time.Duration(next-d.get()).Abs() > deadlineTolerance; moved {
 		d.set(next)
@@ -52,8 +56,8 @@ func (d *deadline) move(next guardproc.Instant) (moved bool) {
 	return moved
 }
 
-// untilNextCheck returns the time until the clock reaches a multiple of CheckInterval. The deadlines
-// of all guards are renewed at those moments, so that highlander wakes once for all of them.
+// untilNextCheck returns the time until the boot clock reaches the next multiple of CheckInterval. The
+// deadlines of all guards are renewed at those moments, so that highlander wakes once for all guards.
 func untilNextCheck() time.Duration {
 	return guardproc.CheckInterval - boottime.Now()%guardproc.CheckInterval
 }

@@ -16,14 +16,16 @@ import (
 )
 
 func init() {
-	// The parent-death signal survives an exec only on the main thread, which runs init.
+	// Call exec from init, because init runs on the main thread. An exec from any other thread would
+	// lose the parent-death signal, which kills the command if the guard dies.
 	if len(os.Args) > 3 && os.Args[1] == guardproc.ExecMode {
 		execMain()
 	}
 }
 
-// searchPaths returns where to look for a program that is given by its name, in order. For a path
-// it returns nil. Like [exec.LookPath], it never runs a program from a relative entry of PATH.
+// searchPaths returns the directories of PATH in which to look for program, in order. It returns nil if
+// program contains a slash, and so needs no search. It omits relative directories, from which
+// [exec.LookPath] refuses to run a program too.
 func searchPaths(program string) (paths []string, err error) {
 	if strings.Contains(program, "/") {
 		return nil, nil
@@ -39,16 +41,18 @@ func searchPaths(program string) (paths []string, err error) {
 	return paths, nil
 }
 
-// execMain replaces this process with the command, as the recipient of activated sockets.
+// execMain sets LISTEN_PID to the PID of this process, and then replaces the process with the command.
+// With systemd's socket activation, a program uses the inherited sockets only if LISTEN_PID is its own
+// PID.
 func execMain() {
 	path, args := os.Args[2], os.Args[3:]
 	err := errors.Join(
 		os.Setenv("LISTEN_PID", strconv.Itoa(os.Getpid())),
-		os.Unsetenv("LISTEN_PIDFDID"), // optional, and it identifies highlander
+		os.Unsetenv("LISTEN_PIDFDID"), // this optional variable would identify highlander, not the command
 	)
 	if err == nil {
 		err = syscall.Exec(path, args, os.Environ())
 	}
 	_, _ = fmt.Fprintln(os.Stderr, "highlander:", &exec.Error{Name: path, Err: err})
-	os.Exit(126) // as a shell does
+	os.Exit(126) // a shell's exit code for a command that cannot be executed
 }

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/term"
 )
 
-// ClaimInherited returns the descriptors above 2 that this process was started with, for
-// Options.Inherited. Other programs that it starts no longer get them. Call it once, before Start.
+// ClaimInherited returns the file descriptors above 2 that this process inherited, for use as
+// Options.Inherited. It sets close-on-exec on them, so other programs that highlander starts do not
+// inherit them. Call it once, before Start.
 func ClaimInherited() map[int]*os.File {
 	files := map[int]*os.File{}
 	for _, fd := range markInheritedCloseOnExec() {
@@ -21,8 +22,9 @@ func ClaimInherited() map[int]*os.File {
 	return files
 }
 
-// markInheritedCloseOnExec sets close-on-exec on the descriptors above 2 that lack it, and returns them.
-// Go sets the flag on all that it opens, so these were inherited.
+// markInheritedCloseOnExec sets close-on-exec on each file descriptor above 2 that lacks the flag, and
+// returns those descriptors. They must have been inherited, because Go sets the flag on every
+// descriptor that it opens.
 func markInheritedCloseOnExec() (inherited []int) {
 	claim := func(fd int) {
 		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
@@ -32,7 +34,8 @@ func markInheritedCloseOnExec() (inherited []int) {
 		}
 	}
 
-	// Not every system lists descriptors in /dev/fd, so the usual numbers are probed.
+	// Not every system lists its open descriptors in /dev/fd. So try each low number, and rely on
+	// /dev/fd only for higher numbers.
 	const probed = 1024
 	for fd := 3; fd < probed; fd++ {
 		claim(fd)
@@ -46,8 +49,9 @@ func markInheritedCloseOnExec() (inherited []int) {
 	return inherited
 }
 
-// streams returns the standard input, output and error of the task's command. As in package os/exec,
-// Fd makes a pipe of this process blocking, which commands expect.
+// streams returns the file descriptors for the standard input, output and error of the task's command.
+// As in package os/exec, calling Fd puts a pipe that Go has opened into blocking mode, which is what
+// commands expect.
 func (t Task) streams(emptyInput *os.File) []int {
 	stdin, stdout, stderr := os.Stdin, os.Stdout, os.Stderr
 	if t.Output != nil {
@@ -55,27 +59,30 @@ func (t Task) streams(emptyInput *os.File) []int {
 		allowReopening(t.Output)
 		allowReopening(t.ErrorOutput)
 	}
-	// Only the foreground process group may read from a terminal.
+	// A terminal is never passed on as standard input, because only the terminal's foreground process
+	// group may read from it, and the command runs in another Unix session.
 	if t.Output != nil && !t.KeepInput || term.IsTerminal(int(stdin.Fd())) {
 		stdin = emptyInput
 	}
 	return []int{int(stdin.Fd()), int(stdout.Fd()), int(stderr.Fd())}
 }
 
-// allowReopening lets a command of another user open a pipe as /dev/stdout. It leaves a terminal
-// alone, since that has a name by which anybody could open it. output may be nil.
+// allowReopening makes a pipe accessible to all users, so that a command that runs as another user can
+// open /dev/stdout. It does not change a terminal, because a terminal has a path in /dev through which
+// anybody could then open it. output may be nil.
 func allowReopening(output *os.File) {
 	if info, err := output.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
-		_ = output.Chmod(0o666) // the command still has the descriptor
+		_ = output.Chmod(0o666) // if this fails, the command can still write to its inherited descriptor
 	}
 }
 
-// duplicate returns a duplicate of a socket. The Fd of a file that comes from package net would
-// make the socket blocking, for highlander as well.
+// duplicate returns a duplicate of a socket, or nil if that fails or socket is nil. Pass the duplicate
+// to a guard instead of the original: os/exec calls Fd, and on a file from package net that would put
+// the socket into blocking mode, for highlander as well.
 func duplicate(socket *os.File) *os.File {
 	fd := -1
 	if raw, err := socket.SyscallConn(); err == nil {
 		_ = raw.Control(func(s uintptr) { fd, _ = unix.FcntlInt(s, unix.F_DUPFD_CLOEXEC, 0) })
 	}
-	return os.NewFile(uintptr(fd), "port") // nil if that has failed
+	return os.NewFile(uintptr(fd), "port") // NewFile returns nil if fd is still -1
 }

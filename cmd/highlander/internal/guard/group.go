@@ -8,21 +8,25 @@ import (
 	"os"
 )
 
-// maxGuards is the number of commands that a [Group] runs at once before they share guards. A guard
-// costs about 2 MB, and wakes ten times a second while it has runs in an embedded cluster.
+// maxGuards is the most guards that a [Group] starts for commands. Further concurrent commands share
+// those guards, because each guard uses about 2 MB of memory, and in an embedded cluster wakes ten
+// times a second while it runs a command.
 const maxGuards = 8
 
-// Group has the guards of a node that runs several commands at once. When highlander is killed,
-// other nodes take over only once the commands of all of them are gone.
+// Group runs several commands at once, under several guards. If highlander is killed, other nodes take
+// over only after the commands of all these guards have ended.
 //
-// In an embedded cluster, each guard keeps the port open. On a server, each keeps a pipe open in the
-// same way, and one more guard, which runs no command, ends the session when that pipe has closed.
+// In an embedded cluster, each guard ensures that by keeping the node's port open until its commands
+// have ended. On a server, each guard keeps the write end of a pipe open instead. An additional guard,
+// the sessionGuard, runs no commands. It waits for the end of file on that pipe, and then ends the
+// node's server session.
 type Group struct {
 	commandGuards *guardSet
-	sessionGuard  *Client // nil without a session
+	sessionGuard  *Client // nil if the node has no server session
 }
 
-// StartGroup returns a group for the Port or the Session of opts. It takes over Port.
+// StartGroup returns a new group. Of opts it uses only Logger, Port and Session. It closes opts.Port,
+// and keeps a duplicate.
 func StartGroup(opts Options) (*Group, error) {
 	adoptOrphans(opts.Logger)
 	port := opts.Port
@@ -34,10 +38,10 @@ func StartGroup(opts Options) (*Group, error) {
 		}
 	}
 
-	// The caller logs the start and the end of a run.
+	// These guards get no logger, because the caller of Run logs the start and the end of each run.
 	commandGuards, err := newGuardSet(Options{Logger: slog.New(slog.DiscardHandler), Port: port}, maxGuards)
 	if err != nil {
-		_ = sessionGuardsEnd.Close() // it may be nil
+		_ = sessionGuardsEnd.Close() // Close is safe on a nil file
 		return nil, err
 	}
 	if sessionGuardsEnd == nil {
@@ -54,14 +58,14 @@ func StartGroup(opts Options) (*Group, error) {
 	return &Group{commandGuards: commandGuards, sessionGuard: sessionGuard}, nil
 }
 
-// Run runs a task, and may be called concurrently. It is like [Client.Run], except that with
-// Task.Background, what the main process leaves behind is not stopped until ctx ends, and that daemons
-// may outlast ctx.
+// Run runs a task, and may be called concurrently. It differs from [Client.Run] in two ways. If
+// task.Background is set, processes that outlive the main process keep running until ctx ends. If
+// task.Daemons is set, daemons may keep running after ctx has ended.
 func (g *Group) Run(ctx context.Context, task Task) (Exit, error) {
 	return g.commandGuards.run(ctx, task)
 }
 
-// Close ends the group. Call it after the last Run has returned.
+// Close kills the group's guards. Call it after the last Run has returned.
 func (g *Group) Close() {
 	if g.sessionGuard != nil {
 		g.sessionGuard.Close()

@@ -25,7 +25,7 @@ func (*Client) Run(context.Context, Command, func() time.Time) (Exit, error) {
 	return Exit{}, errors.ErrUnsupported
 }
 
-// Group starts no guards.
+// Group does not work yet on Windows.
 type Group struct{}
 
 func StartGroup(Options) (*Group, error)               { return nil, errors.ErrUnsupported }
@@ -37,7 +37,7 @@ func Forwarded(bool) []os.Signal                    { return nil }
 func ParseStopSignal(string) (syscall.Signal, bool) { return 0, false }
 func ReapOrphans(context.Context)                   {}
 
-// Input tracks nothing.
+// Input does nothing on Windows.
 type Input struct{}
 
 func NewInput(map[int]*os.File) *Input { return nil }

@@ -12,9 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Input tracks what commands read from the descriptors that highlander was started with, so that
-// a command is not run again on what is left of its input. Files are rewound; pipes cannot be.
-// Only one goroutine may use an Input.
+// Input tracks what commands read from the file descriptors that highlander inherited, so that a
+// restarted command does not get only the remainder of its input. It rewinds regular files before each
+// run. A pipe cannot be rewound, so Input reports when a command has consumed it. Only one goroutine
+// may use an Input.
 type Input struct {
 	files   []*inputFile
 	pipes   []*inputPipe
@@ -23,12 +24,12 @@ type Input struct {
 
 type inputFile struct {
 	fd     int
-	offset int64 // before the first run
+	offset int64 // the file offset before the first run
 }
 
 type inputPipe struct {
 	fd      int
-	pending int // unread bytes before the last run
+	pending int // the number of unread bytes when the latest run began
 	reads   readWatch
 }
 
@@ -42,8 +43,9 @@ func NewInput(inherited map[int]*os.File) *Input {
 			continue
 		}
 
-		// What is open for writing, too, is a channel to somebody and no input with a start
-		// and an end. But some programs, such as Node.js, use a socket in place of a pipe.
+		// A descriptor that is also open for writing is usually a two-way channel, not input with a
+		// start and an end, so it is not tracked. Standard input is an exception if it is a regular
+		// file or a stream socket. Some parents, such as Node.js, pass a socket in place of a pipe.
 		readOnly := flags&unix.O_ACCMODE == unix.O_RDONLY
 		switch kind := stat.Mode & unix.S_IFMT; {
 		case kind == unix.S_IFREG && (readOnly || fd == 0):
@@ -55,7 +57,8 @@ func NewInput(inherited map[int]*os.File) *Input {
 	return in
 }
 
-// Prepare is called before each run. It rewinds files to where the first run found them.
+// Prepare must be called before each run. It rewinds files to the offsets that they had before the
+// first run, and records the state of each pipe for [Input.Consumed].
 func (in *Input) Prepare() {
 	for _, f := range in.files {
 		if in.started {
@@ -65,15 +68,16 @@ func (in *Input) Prepare() {
 		}
 	}
 	for _, p := range in.pipes {
-		p.reads.happened() // forgets reads that were not the command's
+		p.reads.happened() // discards the events of reads before this run
 		p.pending = pendingBytes(p.fd)
 	}
 	in.started = true
 }
 
-// Consumed is called once after a run. It names a pipe from which the command has read and whose
-// writer has closed it, such as "standard input", or returns "". A pipe that is still open is
-// taken for a stream, which the next run continues.
+// Consumed returns the name of a pipe, such as "standard input", that the command has read from and
+// that the writer has closed. It returns "" if there is no such pipe. A pipe whose writer is still open
+// counts as a continuous stream, from which the next run can go on reading. Call Consumed once after
+// each run.
 func (in *Input) Consumed() string {
 	for _, p := range in.pipes {
 		switch {
@@ -100,7 +104,7 @@ func isStream(socket int) bool {
 	return err == nil && kind == unix.SOCK_STREAM
 }
 
-// writerClosed reports whether nothing more can be written to a pipe or a socket.
+// writerClosed reports whether all writers of a pipe or a socket have closed their end.
 func writerClosed(fd int) bool {
 	polled := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN | pollWriterClosed}}
 	for {
@@ -110,7 +114,7 @@ func writerClosed(fd int) bool {
 	}
 }
 
-// pendingBytes returns how much can be read from a pipe at once, or 0 if that is not known.
+// pendingBytes returns the number of unread bytes in a pipe, or 0 if that is not known.
 func pendingBytes(fd int) int {
 	n, _ := unix.IoctlGetInt(fd, ioctlPendingBytes)
 	return n

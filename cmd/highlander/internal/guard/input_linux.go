@@ -7,12 +7,13 @@ import (
 )
 
 const (
-	ioctlPendingBytes = unix.TIOCINQ                  // FIONREAD
-	pollWriterClosed  = unix.POLLHUP | unix.POLLRDHUP // the latter for a socket that is half closed
+	ioctlPendingBytes = unix.TIOCINQ                  // the same request as FIONREAD
+	pollWriterClosed  = unix.POLLHUP | unix.POLLRDHUP // POLLRDHUP: a socket's peer has shut down writing
 )
 
-// readWatch is an inotify descriptor that reports reads from a pipe, or -1. Unlike the number of
-// unread bytes, it also shows data that arrived and was read while the command ran.
+// readWatch is an inotify descriptor that reports reads from a pipe, or -1 if inotify is not available.
+// Comparing the number of unread bytes before and after a run is not enough, because it misses data
+// that both arrived and was read during the run.
 type readWatch int
 
 func watchReads(pipe int) readWatch {
@@ -20,14 +21,14 @@ func watchReads(pipe int) readWatch {
 	if err != nil {
 		return -1
 	}
-	// Without the watch there are no events, and the number of unread bytes has to do.
+	// If this fails, there are no events, and Consumed relies on the number of unread bytes alone.
 	_, _ = unix.InotifyAddWatch(fd, "/proc/self/fd/"+strconv.Itoa(pipe), unix.IN_ACCESS)
 	return readWatch(fd)
 }
 
 // happened reports whether any process has read data from the pipe since the last call.
 func (w readWatch) happened() bool {
-	var events [256]byte // the kernel merges identical events into one
+	var events [256]byte // large enough, because the kernel merges identical events into one
 	n, _ := unix.Read(int(w), events[:])
 	return n > 0
 }

@@ -13,12 +13,14 @@ import (
 	"highlander/store"
 )
 
-// endSessionTimeout is how long to try to end the session. Its leases expire by themselves.
+// endSessionTimeout is how long a guard tries to end the server session of a dead highlander. Giving up
+// is safe, because the session's leases expire by themselves.
 const endSessionTimeout = 10 * time.Second
 
-// Main becomes a guard in a process that was started as one with a [Session], and does not return
-// then. Other guards never get as far as main. Call it first thing in main, and in TestMain of
-// tests that start guards. openStore opens the server of a Session.
+// Main runs the guard and exits, if this process was started as a guard with a [Session]. Otherwise it
+// returns at once. (A guard without a Session runs in an init function, and never reaches main.) Call
+// Main first in main, and in the TestMain of tests that start guards. openStore connects to the server
+// of a Session.
 func Main(openStore func(url string) (store.Store, error)) {
 	if !guardproc.HasSession() {
 		return
@@ -27,16 +29,20 @@ func Main(openStore func(url string) (store.Store, error)) {
 	os.Exit(0)
 }
 
+// endSession ends the server session of a highlander that has died, so that other nodes can take over
+// its leases at once.
 func endSession(session Session, openStore func(url string) (store.Store, error)) {
-	if session.Server == "" { // highlander died before it had named the session
+	if session.Server == "" { // highlander died before it had sent the session to this guard
 		return
 	}
-	if lifefile.HasCommands(session.Node) { // another guard of the group was killed too
+	// A command may still be running if another guard of the group was killed too. Its lease must then
+	// be left to expire.
+	if lifefile.HasCommands(session.Node) {
 		return
 	}
 
 	server, err := openStore(session.Server)
-	if err != nil { // unlikely: highlander has opened the same URL
+	if err != nil { // unlikely, because highlander has opened the same URL
 		return
 	}
 	defer func() { _ = server.Close() }()
@@ -46,7 +52,7 @@ func endSession(session Session, openStore func(url string) (store.Store, error)
 	pause := retry.Backoff{First: 10 * time.Millisecond, Max: time.Second}
 	for store.EndNode(ctx, server, session.Node) != nil {
 		if !pause.Sleep(ctx) {
-			return // the life file remains as a proof
+			return // keep the life file, which still proves the node's death to other nodes on this host
 		}
 	}
 	lifefile.Discard(session.Node)

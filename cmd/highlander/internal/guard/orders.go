@@ -12,27 +12,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readGrace is how long a guard may leave its socket full.
+// readGrace is how long the socket for orders may stay full before highlander assumes that the guard is
+// frozen.
 const readGrace = 10 * time.Second
 
-// order is one or more encoded messages, and the descriptors that go with them.
+// order is one or more encoded messages for the guard, and the file descriptors to send with them.
 type order struct {
 	data []byte
 	fds  []int
 }
 
-// orderQueue has the orders for a guard. A sender never waits for the guard, which may be slow or frozen.
+// orderQueue buffers the orders for a guard, and writes them to its socket. Adding an order never
+// blocks, because the guard may be slow or frozen.
 type orderQueue struct {
-	socket int // does not block
+	socket int // in non-blocking mode
 	added  chan struct{}
 
 	mu      sync.Mutex
 	pending []order
 }
 
-// newOrderQueue returns a queue, and the guard's end of its socket. Close both.
+// newOrderQueue returns a queue, and the guard's end of the queue's socket. The caller must close both.
 func newOrderQueue() (*orderQueue, *os.File, error) {
-	syscall.ForkLock.RLock() // not every system has SOCK_CLOEXEC
+	// Not every system has SOCK_CLOEXEC, so prevent forks until close-on-exec is set below.
+	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
@@ -53,7 +56,7 @@ func (q *orderQueue) add(o order) {
 	notify(q.added)
 }
 
-// deliver writes orders until ctx ends, or the guard takes no more.
+// deliver writes orders as they are added, until ctx ends or a write fails.
 func (q *orderQueue) deliver(ctx context.Context) {
 	for q.flush() == nil {
 		select {
@@ -79,8 +82,9 @@ func (q *orderQueue) flush() error {
 	return nil
 }
 
-// write times out only if the socket stays full for readGrace. A write deadline would also pass while
-// highlander itself is not scheduled, and the guard would be blamed for it.
+// write sends one order. It times out only if the socket stays full for readGrace. It does not use a
+// write deadline, because a deadline would also expire while highlander itself is not scheduled, and a
+// healthy guard would then be killed.
 func (q *orderQueue) write(o order) error {
 	var rights []byte
 	if len(o.fds) > 0 {
@@ -91,7 +95,7 @@ func (q *orderQueue) write(o order) error {
 		case nil:
 			rest, rights = rest[n:], nil
 		case unix.EINTR:
-		case unix.EAGAIN, unix.EMSGSIZE: // macOS returns the second if the descriptors do not fit
+		case unix.EAGAIN, unix.EMSGSIZE: // macOS returns EMSGSIZE if the descriptors do not fit
 			if !awaitRoom(q.socket) {
 				return os.ErrDeadlineExceeded
 			}
@@ -102,8 +106,9 @@ func (q *orderQueue) write(o order) error {
 	return nil
 }
 
-// awaitRoom reports whether a full socket has become writable, or was closed, within readGrace. It
-// looks at the socket at least once, however late it is.
+// awaitRoom waits up to readGrace for a full socket to become writable or be closed, and reports
+// whether that happened. It polls the socket at least once, even if highlander was not scheduled for
+// all of that time.
 func awaitRoom(socket int) bool {
 	polled := []unix.PollFd{{Fd: int32(socket), Events: unix.POLLOUT}}
 	for end := time.Now().Add(readGrace); ; {
@@ -114,7 +119,7 @@ func awaitRoom(socket int) bool {
 	}
 }
 
-// notify puts a value into a channel with room for one, unless it has one.
+// notify signals c, which must have a buffer of one. It does nothing if a signal is already pending.
 func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -14,25 +14,29 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// maySignalOthers reports whether this process may signal those of other users.
+// maySignalOthers reports whether this process may send signals to the processes of other users.
 func maySignalOthers() bool {
 	var sets [2]unix.CapUserData
 	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
 	return err == nil && sets[0].Effective&(1<<unix.CAP_KILL) != 0
 }
 
-// becomeSubreaper makes this process a subreaper at its first call. A guard gets the same result.
+// becomeSubreaper makes this process a subreaper on the first call, and returns the same result on
+// later calls. The result also tells whether guards are subreapers, because they make the same system
+// call.
 var becomeSubreaper = sync.OnceValue(guardproc.BecomeSubreaper)
 
-// adoptOrphans makes this process a subreaper, or warns that it cannot.
+// adoptOrphans makes this process a subreaper, so that it inherits the processes of a guard that dies.
+// It logs a warning if the system refuses.
 func adoptOrphans(log *slog.Logger) {
 	if err := becomeSubreaper(); err != nil {
 		log.Warn("this system lets a command's daemons escape; a process that leaves its session is never stopped", "error", err)
 	}
 }
 
-// killCommand kills the cgroup of a command whose guard has died, and its session unless killOrphans
-// will find that.
+// killCommand kills the cgroup of a command whose guard has died. If highlander is not a subreaper,
+// killOrphans cannot find the command's processes, so killCommand also kills the command's Unix
+// session.
 func killCommand(mainPID int, c guardproc.Cgroup) {
 	c.Kill()
 	if becomeSubreaper() != nil {
@@ -40,8 +44,10 @@ func killCommand(mainPID int, c guardproc.Cgroup) {
 	}
 }
 
-// killOrphans kills the processes that a dead guard has left behind, which become children of this
-// process. It waits for no single one, since that may outlive SIGKILL and would spare the others.
+// killOrphans kills the processes that a dead guard has left behind, and returns when they have all
+// ended. They become children of highlander, because it is a subreaper. killOrphans polls instead of
+// blocking in wait, because one process that survives SIGKILL would then keep it from killing the
+// others.
 func killOrphans() {
 	pauses := retry.Backoff{First: time.Millisecond, Max: guardproc.CheckInterval}
 	for left := orphans(); len(left) > 0; left = orphans() {
@@ -51,13 +57,13 @@ func killOrphans() {
 		time.Sleep(pauses.Next())
 		for _, p := range left {
 			if reaped, _ := unix.Wait4(p.PID, nil, unix.WNOHANG, nil); reaped > 0 {
-				pauses.Reset() // its children are next
+				pauses.Reset() // the children of the reaped process are now orphans, so look again soon
 			}
 		}
 	}
 }
 
-// survivors names the processes for which killOrphans waits.
+// survivors returns the PID and name of each orphan that killOrphans is still waiting for.
 func survivors() (left []guardproc.Process) {
 	for _, p := range orphans() {
 		left = append(left, guardproc.Process{PID: p.PID, Name: p.Name})
@@ -65,7 +71,8 @@ func survivors() (left []guardproc.Process) {
 	return left
 }
 
-// orphans returns the children of this process that are neither guards nor in its own session.
+// orphans returns the children of highlander that dead guards have left behind. It takes these to be
+// all children except the guards and the processes in highlander's own Unix session.
 func orphans() []proc.Process {
 	session, _ := unix.Getsid(0) // it cannot fail for this process itself
 	liveGuards.Lock()

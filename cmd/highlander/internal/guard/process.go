@@ -16,15 +16,16 @@ import (
 	"highlander/cmd/highlander/internal/guard/guardproc"
 )
 
-// guards has the PIDs of the guards of all Clients, which killOrphans must not mistake for orphans.
-// The lock is held while a guard is started.
+// liveGuards has the PIDs of all guards of this process, so that killOrphans does not mistake a guard
+// for an orphan. The lock is held while a guard is started, so that a new guard is never seen before
+// its PID is recorded.
 var liveGuards = struct {
 	sync.Mutex
 	pids map[int]bool
 }{pids: map[int]bool{}}
 
-// guardProcess is a guard of this process. It takes orders at once, while its process is still being
-// started, so the deadlines of its runs are renewed however long that takes.
+// guardProcess is highlander's handle on one guard process. It queues orders even while that process is
+// still starting, so the deadlines of its runs are renewed however long the start takes.
 type guardProcess struct {
 	orders  *orderQueue
 	runs    *runTable
@@ -35,7 +36,7 @@ type guardProcess struct {
 	spawned  chan struct{} // closed when pid or spawnErr is set
 	pid      int
 	spawnErr error
-	ready    chan struct{} // closed when the guard reads orders
+	ready    chan struct{} // closed when the guard has reported that it is ready for orders
 	gone     chan struct{} // closed when the guard and its goroutines have ended
 }
 
@@ -59,7 +60,8 @@ func newGuardProcess(opts Options) (*guardProcess, error) {
 
 func (o Options) inheritedNumbers() []int { return slices.Sorted(maps.Keys(o.Inherited)) }
 
-// serve starts the process, and passes orders and reports until it has ended.
+// serve starts the guard process, and then writes its orders and reads its reports until it has exited.
+// guardsEnd is the guard's end of the socket for orders.
 func (p *guardProcess) serve(opts Options, guardsEnd *os.File) {
 	defer close(p.gone)
 	defer p.runs.close()
@@ -78,8 +80,10 @@ func (p *guardProcess) serve(opts Options, guardsEnd *os.File) {
 	p.pid = cmd.Process.Pid
 	context.AfterFunc(p.ctx, func() { _ = cmd.Process.Kill() })
 	helpers.Go(func() {
-		defer p.kill()          // a guard that does not read is frozen
-		err := p.orders.flush() // the guard has its session before Start returns
+		defer p.kill() // writing fails only if the guard is frozen or dead
+		// Write MsgSetup before closing spawned. Once Start has returned, the guard can then end the
+		// server session whenever highlander dies.
+		err := p.orders.flush()
 		close(p.spawned)
 		if err == nil {
 			p.orders.deliver(p.ctx)
@@ -90,7 +94,7 @@ func (p *guardProcess) serve(opts Options, guardsEnd *os.File) {
 	for r.Receive(reports.Read, p.onReport) == nil {
 	}
 	_ = reports.Close()
-	_ = cmd.Wait() // ReapOrphans may have been first
+	_ = cmd.Wait() // fails if ReapOrphans has already reaped the guard
 	unregister(p.pid)
 }
 
@@ -102,7 +106,8 @@ func (p *guardProcess) onReport(m guardproc.Message) {
 	}
 }
 
-// spawn starts the process of a guard, and returns the pipe of its reports. It closes orders.
+// spawn starts a guard process, and returns the read end of the pipe for its reports. orders is the
+// guard's end of the socket for orders; spawn closes it.
 func spawn(opts Options, orders *os.File) (*exec.Cmd, *os.File, error) {
 	defer func() { _ = orders.Close() }()
 	reports, guardsEnd, err := os.Pipe()
@@ -121,7 +126,7 @@ func spawn(opts Options, orders *os.File) (*exec.Cmd, *os.File, error) {
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.ExtraFiles = []*os.File{orders, guardsEnd, opts.Port}
 	if opts.Port == nil {
-		cmd.ExtraFiles[2] = orders // a placeholder
+		cmd.ExtraFiles[2] = orders // a placeholder, because the guard expects an open descriptor at this number
 	}
 	for _, fd := range opts.inheritedNumbers() {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, opts.Inherited[fd])
@@ -150,7 +155,8 @@ func unregister(pid int) {
 	delete(liveGuards.pids, pid)
 }
 
-// awaitReady waits until the guard reads orders, or has died.
+// awaitReady waits until the guard is ready for orders, or has died. It kills a guard that is not ready
+// within startGrace.
 func (p *guardProcess) awaitReady() {
 	defer time.AfterFunc(startGrace, p.kill).Stop()
 	select {

@@ -15,12 +15,14 @@ import (
 	"highlander/internal/base/retry"
 )
 
-// reapDelay gives package os/exec time to collect a child that it started, such as the
-// credential plugin of a kubeconfig. It would fail if the exit status were gone.
+// reapDelay is how long ReapOrphans waits after SIGCHLD. It gives package os/exec time to wait for its
+// own children, such as the credential plugin of a kubeconfig. Cmd.Wait would fail if ReapOrphans
+// collected the exit status first.
 const reapDelay = 250 * time.Millisecond
 
-// killMembers kills the [guardproc.Members] of a main process, and returns when they are gone. The
-// process 0 is none.
+// killMembers kills the [guardproc.Members] of the command whose main process has the PID leader, and
+// waits until they have ended. It does nothing if leader is 0, which means that the command has not
+// started.
 func killMembers(leader int) {
 	members := guardproc.Members{Leader: leader}
 	for leader != 0 && members.Exist() {
@@ -29,9 +31,10 @@ func killMembers(leader int) {
 	}
 }
 
-// ReapOrphans reaps the children of this process that nobody waits for, until ctx ends. The
-// guard reaps what the command leaves. These are the others: what PID 1 inherits from "docker
-// exec" and from probes, and the background jobs of a script that ends with "exec highlander".
+// ReapOrphans reaps the children of this process that nobody else waits for, until ctx ends. These are
+// not processes of a command, which the guard reaps. They are orphans that highlander inherits as PID 1
+// of a container, from "docker exec" and from probes, and the background jobs of a script that ends
+// with "exec highlander".
 func ReapOrphans(ctx context.Context) {
 	exited := make(chan os.Signal, 1)
 	signal.Notify(exited, syscall.SIGCHLD)

@@ -14,70 +14,81 @@ import (
 )
 
 const (
-	stopGrace   = 5 * time.Second // how long after Command.Shutdown the command may take to be gone
-	stuckRepeat = 3 * time.Second // how often a run that is stuck is reported
+	// stopGrace is how long highlander waits for the guard's next report once the command is due for
+	// SIGKILL. After that time it assumes that the guard is frozen, and kills the guard.
+	stopGrace = 5 * time.Second
 
-	// backgroundDelay is how long processes may outlast the main process without counting as
-	// background processes. The reader of a process substitution is one that does.
+	// stuckRepeat is how often highlander reports a run that hangs in its start or cannot be killed.
+	stuckRepeat = 3 * time.Second
+
+	// backgroundDelay is how long other processes must outlive the main process before they are
+	// reported to Task.Background. Some exit a moment later by themselves, such as the tee in the
+	// shell's "command > >(tee log)".
 	backgroundDelay = 100 * time.Millisecond
 )
 
-// commandRun follows one command, from the order to start it until nothing of it is left. The
-// goroutine that calls wait owns it, and calls one method for each event.
+// commandRun is highlander's state of one run of a command, from the order to start it until all its
+// processes have ended. The goroutine that calls wait owns the state, and calls one method for each
+// event.
 //
 // Invariants:
-//   - The run ends only when the guard has reported that the command is gone, or when the guard has
-//     died and highlander has killed what it left behind.
-//   - Once the deadline has passed, the run ends with ErrDeadline, and reports no background processes.
-//   - phase only advances, until the run is detached and begins anew for its daemons.
-//   - In every phase but running the guard owes a report, and is killed if the report is late. So a
-//     frozen guard cannot keep a command alive.
+//   - The run ends only when the guard has reported that all processes have ended, or when the guard
+//     has died and highlander has killed the remaining processes.
+//   - Once the deadline has passed, the run ends with ErrDeadline, and Task.Background is not called.
+//   - phase only advances, with one exception: it returns to running when only daemons are left,
+//     because the daemons are stopped separately.
+//   - In every phase except running, the guard must send a report within a time limit, or highlander
+//     kills the guard. So a frozen guard cannot keep a command alive.
 type commandRun struct {
 	id       guardproc.RunID
 	task     Task
 	guard    supervisedGuard
 	cgroup   guardproc.Cgroup
-	log      *slog.Logger // of the start and the end; see also Task.Logger
+	log      *slog.Logger // logs the command's start and exit; errors go to Task.Logger
 	deadline *deadline
 
 	phase   phase
-	mainPID int  // the command's process group; 0 until it has started
-	exit    Exit // of the main process
+	mainPID int  // also the ID of the command's process group; 0 until it has started
+	exit    Exit // the exit status of the main process
 
-	detached    bool                // only daemons are left
-	daemons     []guardproc.Process // those that were left then, until the guard names the ones that it ends
-	blockedPath string              // for which the start waits, as last reported
-	hangErr     error               // set while the start is overdue
+	detached    bool                // all processes except daemons have ended
+	daemons     []guardproc.Process // the daemons from MsgDetached, to log if the guard dies; nil after MsgEnding
+	blockedPath string              // the path on which the start is blocked, from the last MsgHanging
+	hangErr     error               // set while the start has been blocked for longer than startGrace
 	stuck       stuckReport
 
-	startDue      <-chan time.Time // nil once the command has started
-	reportDue     <-chan time.Time // nil while the guard owes no report
-	backgroundDue <-chan time.Time // nil unless other processes have outlasted the main process
+	startDue      <-chan time.Time // fires when the start is overdue; nil once the command has started
+	reportDue     <-chan time.Time // fires when the guard's report is overdue; nil if none is expected
+	backgroundDue <-chan time.Time // fires backgroundDelay after the main process has left other processes
 }
 
-// supervisedGuard is what a run needs of its guard. Outside of tests it is a [guardProcess].
+// supervisedGuard has the methods that a commandRun calls on its guard. Except in tests, it is a
+// [guardProcess].
 type supervisedGuard interface {
 	send(guardproc.Message)
 	hasStartedCommands() bool
 	kill()
 	isDead() bool
 
-	// cleanUp kills what a dead guard has left behind, and returns the error for its runs.
+	// cleanUp kills the processes that a dead guard has left behind, and returns the error with which
+	// the guard's runs fail.
 	cleanUp() error
 }
 
-// phase says which report highlander expects from the guard.
+// phase says how far the termination of a command has got, and so which report highlander expects from
+// the guard.
 type phase int
 
 const (
-	running  phase = iota // none
-	stopping              // that the command is gone or being killed, as it was told to stop
-	expired               // the same, as its deadline has passed
-	killing               // that the command is gone, or still being killed
+	running  phase = iota // no report is expected
+	stopping              // the command was told to stop; MsgGone or MsgKilling is expected
+	expired               // the deadline has passed; MsgGone or MsgKilling is expected
+	killing               // the guard has sent SIGKILL; MsgGone or another MsgKilling is expected
 )
 
-// advance enters a later phase, and sets the time limit for its report. It ignores other phases, so
-// an event that arrives late cannot lift or extend the limit.
+// advance enters the phase next, and sets the time limit for the guard's report. It does nothing if the
+// run has already reached that phase or a later phase, so that a late event cannot extend the time
+// limit.
 func (r *commandRun) advance(next phase) {
 	if next <= r.phase {
 		return
@@ -91,7 +102,8 @@ func (r *commandRun) advance(next phase) {
 	}
 }
 
-// startMessage returns the order to start the command. For paths and lifeLink, see [guardproc.Message].
+// startMessage returns the order to start the command. paths and lifeLink are described at the fields
+// Paths and LifeLink of [guardproc.Message].
 func (r *commandRun) startMessage(paths []string, lifeLink string) guardproc.Message {
 	return guardproc.Message{
 		Kind:           guardproc.MsgStart,
@@ -106,10 +118,12 @@ func (r *commandRun) startMessage(paths []string, lifeLink string) guardproc.Mes
 	}
 }
 
-// keepsBackground reports whether the processes that outlast the main process keep running.
+// keepsBackground reports whether the command's other processes may keep running after its main process
+// has exited.
 func (r *commandRun) keepsBackground() bool { return r.task.Background != nil }
 
-// wait handles events until nothing of the command is left. Its results are those of [Client.Run].
+// wait handles the guard's reports and the run's timers until all processes of the command have ended.
+// It returns the same results as [Client.Run].
 func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message) (Exit, error) {
 	r.stuck = stuckReport{ctx: ctx, logger: r.task.Logger}
 	defer r.stuck.clear()
@@ -154,19 +168,21 @@ func (r *commandRun) wait(ctx context.Context, reports <-chan guardproc.Message)
 	}
 }
 
-// onStarted handles the report that the main process runs.
+// onStarted handles the guard's report that the main process has started.
 func (r *commandRun) onStarted(pid int) {
 	r.startDue, r.hangErr = nil, nil
 	r.stuck.clear()
 	r.mainPID = pid
-	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL} // in case the guard dies
+	// This exit status stands if the guard dies before it reports the real status.
+	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL}
 	r.log.Info("command started", "pid", pid, "command", r.task.Command.Args)
 	if r.task.Started != nil {
 		r.task.Started(pid)
 	}
 }
 
-// onExited handles the report that the main process has ended, and whether others are left.
+// onExited handles the guard's report that the main process has exited. others is true if the command
+// still has other processes, not counting daemons.
 func (r *commandRun) onExited(exit Exit, others bool) {
 	r.exit = exit
 	r.log.Info("command ended", "code", exit.Code, "signal", signalName(exit.Signal))
@@ -180,11 +196,12 @@ func (r *commandRun) onExited(exit Exit, others bool) {
 	}
 }
 
-// onDetached handles the report that only daemons are left, and returns the context that stops them.
+// onDetached handles the guard's report that all processes of the run except its daemons have ended. It
+// returns the context whose end stops the daemons.
 func (r *commandRun) onDetached(ctx context.Context, daemons []guardproc.Process) context.Context {
 	r.detached, r.daemons, r.backgroundDue = true, daemons, nil
 	r.stuck.clear()
-	if r.deadline.passed() { // the guard is about to kill them
+	if r.deadline.passed() { // the guard is about to kill the daemons
 		return ctx
 	}
 
@@ -195,7 +212,7 @@ func (r *commandRun) onDetached(ctx context.Context, daemons []guardproc.Process
 	return r.task.Daemons.Detach(r.exit)
 }
 
-// onEnding handles the report that daemons are being stopped or killed.
+// onEnding handles the guard's report that it is stopping or killing these daemons.
 func (r *commandRun) onEnding(daemons []guardproc.Process) {
 	r.daemons = nil
 	for _, p := range daemons {
@@ -203,32 +220,38 @@ func (r *commandRun) onEnding(daemons []guardproc.Process) {
 	}
 }
 
-// onKilling handles the report that the command was sent SIGKILL. Killing the guard would not end a
-// process that survives this, so the guard only has to keep reporting.
+// onKilling handles the guard's report that it has sent SIGKILL to the command. The guard repeats this
+// report while processes remain, and each report restarts its time limit, because killing the guard
+// would not end a process that survives SIGKILL.
 func (r *commandRun) onKilling() {
 	r.phase, r.reportDue = killing, time.After(stopGrace)
 }
 
-// onGone handles the report that nothing of the command is left, and returns the result of the run.
+// onGone handles the guard's report that all processes of the command have ended, and returns the
+// result of the run.
 func (r *commandRun) onGone(m guardproc.Message) (Exit, error) {
 	switch {
 	case m.Errno != 0:
 		return r.exit, &exec.Error{Name: r.task.Command.Path, Err: m.Errno}
 	case m.Expired, r.deadline.passed():
-		// The two differ if the guard got a deadline too late, or highlander this report.
+		// Both conditions are needed. Only m.Expired is true if a renewed deadline reached the guard
+		// too late. Only passed is true if this report reached highlander after the deadline.
 		return r.exit, ErrDeadline
 	}
 	return r.exit, nil
 }
 
-// onGuardDied kills what the guard has left behind, and returns the result of the run.
+// onGuardDied kills the processes that the dead guard has left behind, and returns the result of the
+// run.
 func (r *commandRun) onGuardDied() (Exit, error) {
 	err := r.cleanUp()
 	if len(r.daemons) > 0 {
 		r.task.Logger.Warn("the guard has died, and the daemons of a run were killed", "daemons", fmt.Sprint(r.daemons))
 	}
 	switch {
-	case r.hangErr != nil: // first, since a killed guard that takes long to die gets no deadlines
+	// A blocked start takes precedence over the deadline. The deadline is not renewed after the guard
+	// was killed, so it also passes if the file system delays the guard's exit.
+	case r.hangErr != nil:
 		return r.exit, r.hangErr
 	case r.deadline.passed():
 		return r.exit, ErrDeadline
@@ -236,8 +259,9 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 	return r.exit, err
 }
 
-// cleanUp kills what the dead guard has left behind, and reports meanwhile what does not die. It
-// returns the error for the guard's runs.
+// cleanUp kills the processes that the dead guard has left behind, and waits until they have ended.
+// While it waits, it periodically reports the run as stuck. It returns the error with which the guard's
+// runs fail.
 func (r *commandRun) cleanUp() error {
 	done := make(chan error)
 	go func() {
@@ -258,7 +282,7 @@ func (r *commandRun) cleanUp() error {
 	}
 }
 
-// onStop tells the guard to stop the command, or its daemons.
+// onStop tells the guard to stop the command or, if only daemons are left, to stop the daemons.
 func (r *commandRun) onStop(cause error) {
 	order := guardproc.Message{Kind: guardproc.MsgStop, Run: r.id}
 	if r.detached {
@@ -268,17 +292,18 @@ func (r *commandRun) onStop(cause error) {
 	r.advance(stopping)
 }
 
-// onBackgroundDue reports the processes that have outlasted the main process, unless they are
-// about to be stopped or killed.
+// onBackgroundDue tells the task that other processes have outlived the main process, unless those
+// processes are about to be stopped or killed.
 func (r *commandRun) onBackgroundDue(ctx context.Context) {
 	if ctx.Err() == nil && r.exit.BeforeDeadline && !r.deadline.passed() {
 		r.task.Background(r.exit)
 	}
 }
 
-// onStartOverdue reports a start that hangs, and gives it up unless that would kill the processes of
-// other runs. It is repeated while the run lasts, since some file systems keep even a killed guard
-// from ending.
+// onStartOverdue reports that the command has not started in time. It aborts the start by killing the
+// guard, unless the guard has processes of other runs, which would die too. It is called again every
+// stuckRepeat until the command starts or the run ends, because some file systems keep even a killed
+// guard from exiting.
 func (r *commandRun) onStartOverdue() {
 	r.startDue = time.After(stuckRepeat)
 	switch {
@@ -286,7 +311,9 @@ func (r *commandRun) onStartOverdue() {
 		r.stuck.show(r.hangErr)
 	case r.blockedPath != "":
 		r.hangErr = hangError{r.blockedPath}
-		r.stuck.log(r.hangErr) // the status gets the result of the run, unless that does not come
+		// Only log the error for now. Usually the run ends at once, and its result appears in the
+		// status. Otherwise the next call puts the error there.
+		r.stuck.log(r.hangErr)
 		if r.task.Hanging != nil {
 			r.task.Hanging()
 		}
@@ -296,9 +323,10 @@ func (r *commandRun) onStartOverdue() {
 	}
 }
 
-// onReportOverdue kills the guard, which may be frozen. onGuardDied follows.
+// onReportOverdue kills a guard that has not reported in time, and so may be frozen. The guard's death
+// then leads to a call of onGuardDied.
 func (r *commandRun) onReportOverdue() {
-	if r.hangErr == nil { // otherwise the log says what is wrong
+	if r.hangErr == nil { // a blocked start has been logged already, with its own error
 		r.task.Logger.Warn("killing guard and command: the guard has not reported in time")
 	}
 	r.guard.kill()

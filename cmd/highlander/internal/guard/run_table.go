@@ -10,8 +10,8 @@ import (
 	"highlander/internal/base/retry"
 )
 
-// runTable has the runs of one guard. It passes the guard's reports to them, and their deadlines to
-// the guard. Its methods may be called concurrently.
+// runTable has the current runs of one guard. It routes each report of the guard to its run, and sends
+// the runs' renewed deadlines to the guard. Its methods may be called concurrently.
 type runTable struct {
 	orders *orderQueue
 	added  chan struct{}
@@ -27,20 +27,21 @@ type runEntry struct {
 	detached bool
 }
 
-// load counts the runs of a guard by their stage.
+// load counts how many runs of a guard are starting, running, or have only daemons left.
 type load struct {
 	starting int
 	running  int
-	detached int // only their daemons are left
+	detached int // runs that have only daemons left
 }
 
 func newRunTable(orders *orderQueue) *runTable {
 	return &runTable{orders: orders, added: make(chan struct{}, 1), entries: map[guardproc.RunID]*runEntry{}}
 }
 
-// start sends the order that starts a run, and returns the run's reports. Receive them until MsgGone,
-// or until the channel is closed because the guard has died. Keep the order's descriptors open until
-// MsgStarted or that end.
+// start queues the order o, which starts a run, and returns a channel with the guard's reports for that
+// run. The caller must receive from the channel until MsgGone arrives, or until the channel is closed
+// because the guard has died. The caller must keep the file descriptors of o open until then, or until
+// MsgStarted arrives.
 func (t *runTable) start(id guardproc.RunID, o order, d *deadline) <-chan guardproc.Message {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,7 +72,7 @@ func (t *runTable) load() (l load) {
 	return l
 }
 
-// dispatch passes a report to its run.
+// dispatch passes a report of the guard to the run that it concerns.
 func (t *runTable) dispatch(m guardproc.Message) {
 	t.mu.Lock()
 	e := t.entries[m.Run]
@@ -97,7 +98,8 @@ func (t *runTable) close() {
 	t.entries = nil
 }
 
-// followDeadlines renews the deadlines until ctx ends. It sleeps while there are no runs.
+// followDeadlines renews the deadlines of all runs periodically, until ctx ends. It sleeps while there
+// are no runs.
 func (t *runTable) followDeadlines(ctx context.Context) {
 	for {
 		select {
@@ -110,7 +112,8 @@ func (t *runTable) followDeadlines(ctx context.Context) {
 	}
 }
 
-// renewDeadlines sends the deadlines that have moved in one write, and reports whether there are runs.
+// renewDeadlines reads the deadline of each run again, and sends all changed deadlines to the guard in
+// a single write. It reports whether the table has any runs.
 func (t *runTable) renewDeadlines() (hasRuns bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -17,14 +17,15 @@ import (
 	"highlander/internal/sys/lifefile"
 )
 
-// errCannotStopUser refuses a command that the guard could start, but not stop.
+// errCannotStopUser is returned for a command of another user if highlander may not signal that user's
+// processes. The guard might be able to start such a command, but could not stop it.
 var errCannotStopUser = errors.New("to run a command as another user, highlander must be root with CAP_KILL, CAP_SETUID and CAP_SETGID")
 
 // guardSet runs commands under a limited number of guards, which it starts on demand and reuses.
 type guardSet struct {
 	opts       Options
 	limit      int
-	life       *lifefile.File // of the node; nil if it has none
+	life       *lifefile.File // the node's life file, or nil if it has none
 	emptyInput *os.File
 	lastID     atomic.Int64
 
@@ -32,10 +33,11 @@ type guardSet struct {
 	guards []*guardProcess
 }
 
-// newGuardSet closes opts.Port, and keeps a duplicate.
+// newGuardSet returns an empty set that starts at most limit guards. It closes opts.Port, and keeps a
+// duplicate.
 func newGuardSet(opts Options, limit int) (*guardSet, error) {
 	port := opts.Port
-	defer func() { _ = port.Close() }() // it may be nil
+	defer func() { _ = port.Close() }() // Close is safe on a nil file
 	emptyInput, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err
@@ -44,9 +46,11 @@ func newGuardSet(opts Options, limit int) (*guardSet, error) {
 	return &guardSet{opts: opts, limit: limit, emptyInput: emptyInput}, nil
 }
 
-// run runs a task, and may be called concurrently. Its results are those of [Client.Run].
+// run runs a task, and may be called concurrently. It returns the same results as [Client.Run].
 func (s *guardSet) run(ctx context.Context, task Task) (Exit, error) {
-	deadline := newDeadline(task.Deadline) // first, so that a freeze after the check of ctx is noticed
+	// Read the deadline before checking ctx. If highlander freezes after that check and loses its
+	// lease, this deadline passes, and the guard does not start the command.
+	deadline := newDeadline(task.Deadline)
 	cmd := task.Command
 	task.Logger = cmp.Or(task.Logger, s.opts.Logger)
 	if ctx.Err() != nil {
@@ -60,7 +64,8 @@ func (s *guardSet) run(ctx context.Context, task Task) (Exit, error) {
 		return Exit{}, &exec.Error{Name: cmd.Path, Err: err}
 	}
 
-	// The guard removes the link and the cgroup, unless it is killed.
+	// The guard removes the life file link and the cgroup when the command has ended. The deferred
+	// calls below remove them if the guard was killed.
 	link, err := s.life.AddCommand()
 	if err != nil {
 		return Exit{}, err
@@ -77,7 +82,8 @@ func (s *guardSet) run(ctx context.Context, task Task) (Exit, error) {
 	return r.wait(ctx, reports)
 }
 
-// start gives a run to a guard: see [runTable.start].
+// start chooses a guard for r, and sends it the start order o. It returns the run's reports, as
+// [runTable.start] does.
 func (s *guardSet) start(r *commandRun, o order) (<-chan guardproc.Message, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,8 +95,8 @@ func (s *guardSet) start(r *commandRun, o order) (<-chan guardproc.Message, erro
 	return p.runs.start(r.id, o, r.deadline), nil
 }
 
-// choose returns an idle guard, or else a new one, or else the least busy one. The caller holds mu
-// once the set is shared.
+// choose returns an idle guard if there is one. Otherwise it starts a new guard or, if the limit is
+// reached, returns the least busy guard. The caller must hold mu if other goroutines can use the set.
 func (s *guardSet) choose() (*guardProcess, error) {
 	s.guards = slices.DeleteFunc(s.guards, (*guardProcess).isDead)
 	if len(s.guards) > 0 {
@@ -106,7 +112,8 @@ func (s *guardSet) choose() (*guardProcess, error) {
 	return p, err
 }
 
-// compareLoad compares pending starts first: a guard starts one command at a time, and a start may hang.
+// compareLoad orders guards from the least to the most busy. Pending starts count most, because a guard
+// starts one command at a time, and a start may hang.
 func compareLoad(a, b *guardProcess) int {
 	x, y := a.runs.load(), b.runs.load()
 	return cmp.Or(cmp.Compare(x.starting, y.starting), cmp.Compare(x.running, y.running), cmp.Compare(x.detached, y.detached))
@@ -124,5 +131,5 @@ func (s *guardSet) close() {
 		p.kill()
 		<-p.gone
 	}
-	_, _ = s.opts.Port.Close(), s.emptyInput.Close() // Port may be nil
+	_, _ = s.opts.Port.Close(), s.emptyInput.Close() // Close is safe on a nil Port
 }

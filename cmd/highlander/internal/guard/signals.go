@@ -13,14 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// forwarded are the signals that always belong to the command when highlander gets them.
+// forwarded are the signals that highlander passes on to the command, whether or not it has a terminal.
 var forwarded = append([]os.Signal{
 	syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH,
 	syscall.SIGALRM, syscall.SIGVTALRM,
 }, systemSignals()...)
 
-// Forwarded returns the signals that highlander should pass to Client.Signal. Those that it
-// was started to ignore, as by nohup, stay ignored.
+// Forwarded returns the signals that highlander should catch and pass to [Client.Signal]. It omits
+// signals that were already ignored when highlander started, such as SIGHUP under nohup, so that they
+// stay ignored.
 func Forwarded(hasTerminal bool) []os.Signal {
 	var signals []os.Signal
 	for _, sig := range forwarded {
@@ -29,22 +30,24 @@ func Forwarded(hasTerminal bool) []os.Signal {
 		}
 	}
 	if hasTerminal {
-		return signals // job control applies to highlander itself
+		return signals // on a terminal, the job control signals below are meant for highlander itself
 	}
 
-	// Gunicorn and Puma add and remove workers at these.
+	// The servers Gunicorn and Puma add a worker on SIGTTIN, and remove a worker on SIGTTOU.
 	signals = append(signals, syscall.SIGTTIN, syscall.SIGTTOU)
 
-	// Sidekiq stops taking jobs at SIGTSTP. That signal suspends highlander, except as PID 1
-	// or as the leader of a session, where the kernel would discard it.
+	// Sidekiq stops taking jobs on SIGTSTP. Normally that signal should suspend highlander itself. So
+	// it is forwarded only if highlander is PID 1 or a session leader, for which the kernel would
+	// discard it.
 	if session, _ := unix.Getsid(0); session == os.Getpid() || os.Getpid() == 1 {
 		signals = append(signals, syscall.SIGTSTP, syscall.SIGCONT)
 	}
 	return signals
 }
 
-// ParseStopSignal returns the signal with a name such as QUIT or SIGQUIT, or with a number. It
-// reports false unless that is SIGINT, SIGTERM or a signal that is always forwarded.
+// ParseStopSignal parses a signal's name, such as QUIT or SIGQUIT, or its number. It also reports
+// whether the signal may be used to stop a command: only SIGINT, SIGTERM and the signals that
+// highlander always forwards may.
 func ParseStopSignal(name string) (syscall.Signal, bool) {
 	sig := unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(name), "SIG"))
 	if number, err := strconv.Atoi(name); err == nil {

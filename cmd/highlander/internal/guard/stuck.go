@@ -9,14 +9,15 @@ import (
 	"highlander/internal/hooks"
 )
 
-// stuckReport shows why a run can neither go on nor end, in the log and in the status of its id.
+// stuckReport reports that a run hangs in its start or cannot be killed. It writes the reason to the
+// log, and to the status that the cluster shows for the command's id.
 type stuckReport struct {
-	ctx           context.Context // of the lease's child
+	ctx           context.Context // the run's context, by which hooks.SetStuck finds the id
 	logger        *slog.Logger
 	logged, shown bool
 }
 
-// log logs the first error.
+// log logs err, unless an error has been logged since the last call of clear.
 func (s *stuckReport) log(err error) {
 	if !s.logged {
 		s.logged = true
@@ -24,8 +25,8 @@ func (s *stuckReport) log(err error) {
 	}
 }
 
-// show also puts the error into the status. Call it repeatedly, because the result of another run of
-// the id may replace it there.
+// show logs err as log does, and also puts it into the id's status. Call it repeatedly while the run is
+// stuck, because the result of another run of the same id may overwrite the status.
 func (s *stuckReport) show(err error) {
 	s.log(err)
 	s.shown = true

@@ -18,7 +18,8 @@ const (
 	pollWriterClosed  = unix.POLLHUP
 )
 
-// readWatch reports reads from a pipe on Linux only.
+// readWatch never reports a read on this system, because detecting reads from a pipe needs Linux's
+// inotify.
 type readWatch struct{}
 
 func watchReads(int) readWatch   { return readWatch{} }
@@ -28,10 +29,10 @@ func (readWatch) close()         {}
 func newCgroup(*slog.Logger) guardproc.Cgroup { return "" }
 func maySignalOthers() bool                   { return os.Geteuid() == 0 }
 
-// Only Linux has subreapers, which inherit orphans.
+// These functions do nothing, because only Linux has subreapers, which inherit orphaned processes.
 func adoptOrphans(*slog.Logger)      {}
 func killOrphans()                   {}
 func survivors() []guardproc.Process { return nil }
 
-// killCommand ends the process group of a command whose guard has died.
+// killCommand kills the process group of a command whose guard has died.
 func killCommand(mainPID int, _ guardproc.Cgroup) { killMembers(mainPID) }
