@@ -17,10 +17,11 @@ import (
 
 // CheckConfig says which health and eligibility checks a node runs.
 type CheckConfig struct {
-	Health highlander.HealthCheck // without Check
-	OnlyIf highlander.Eligibility // without Check
+	// The settings of the checks. Their Check fields are nil, and StartChecks fills them in.
+	Health highlander.HealthCheck
+	OnlyIf highlander.Eligibility
 
-	// Each is nil if there is no such check.
+	// The commands and the URL to check. Each field is nil if there is no such check.
 	HealthArgs []string
 	HealthURL  *url.URL
 	OnlyIfArgs []string
@@ -29,8 +30,8 @@ type CheckConfig struct {
 // Checks are the health and eligibility checks of a node.
 type Checks struct {
 	options  []highlander.Option
-	health   highlander.HealthCheck // Check is nil without the flags
-	onlyIf   highlander.Eligibility // likewise
+	health   highlander.HealthCheck // its Check is nil without --health-cmd and --health-url
+	onlyIf   highlander.Eligibility // its Check is nil without --only-if
 	commands []*commandCheck
 }
 
@@ -93,12 +94,14 @@ func (c *Checks) RequireHealth() {
 	}
 
 	eligibility := highlander.Eligibility{Check: allOf(all), Interval: c.onlyIf.Interval, Timeout: healthTimeout + onlyIfTimeout}
-	c.options = append(c.options, highlander.WithEligibility(eligibility)) // it replaces the option of --only-if
+	// This option overrides the eligibility option that StartChecks added for --only-if.
+	c.options = append(c.options, highlander.WithEligibility(eligibility))
 }
 
-// ReportTo has the checks decide the trial of this node's revision, too.
+// ReportTo reports the results of the checks to trial, which decides whether this node's revision
+// works.
 func (c *Checks) ReportTo(trial *rollout.Trial) {
-	// These replace the earlier options.
+	// These options override the options that were added earlier for the same checks.
 	c.options = append(c.options, highlander.WithEligibility(trial.Eligibility(c.onlyIf)))
 	if c.health.Check != nil {
 		c.health = trial.Health(c.health)
@@ -116,7 +119,7 @@ func (c *Checks) Close() {
 	}
 }
 
-// allOf returns a check that fails with the first of checks that does.
+// allOf returns a check that runs checks in order, and stops at the first error.
 func allOf(checks []func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, check := range checks {
@@ -128,8 +131,8 @@ func allOf(checks []func(context.Context) error) func(context.Context) error {
 	}
 }
 
-// shared returns a check whose concurrent calls get the result of one run. Each job of a crontab without
-// a name calls the check, and they would time out if they took turns.
+// shared wraps check so that concurrent calls share the result of one run. In a crontab without a name,
+// every job calls the check, and the calls would time out if they ran one after another.
 func shared(check func(context.Context) error) func(context.Context) error {
 	running := make(chan struct{}, 1)
 	var last atomic.Pointer[error]
@@ -165,8 +168,9 @@ func withTimeout(check func(context.Context) error, timeout time.Duration) func(
 // maxCheckBody is how much of the response to a health check is read.
 const maxCheckBody = 64 << 10
 
-// checkClient asks the command itself: it uses no proxy and follows no redirect. Each check
-// opens a new connection, since a server may serve old ones while it accepts none.
+// checkClient is the client for --health-url. It uses no proxy and follows no redirect, because the
+// answer must come from the command itself. It opens a new connection for each check, because a server
+// may still serve old connections when it no longer accepts new connections.
 var checkClient = &http.Client{
 	Transport:     &http.Transport{DisableKeepAlives: true},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -174,14 +178,14 @@ var checkClient = &http.Client{
 
 // checkURL passes if a GET request gets a complete response with a status below 400.
 func checkURL(ctx context.Context, u *url.URL) error {
-	name := u.Scheme + "://" + u.Host + u.EscapedPath() // the user and the query may be secrets
+	name := u.Scheme + "://" + u.Host + u.EscapedPath() // omits the user and the query, which may be secrets
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return fmt.Errorf("GET %s: %w", name, errors.Unwrap(err))
 	}
 	response, err := checkClient.Do(request)
 	if err != nil {
-		return fmt.Errorf("GET %s: %w", name, errors.Unwrap(err)) // a *url.Error repeats the URL
+		return fmt.Errorf("GET %s: %w", name, errors.Unwrap(err)) // Unwrap drops the *url.Error, whose text has the query
 	}
 	defer func() { _ = response.Body.Close() }()
 

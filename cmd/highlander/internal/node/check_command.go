@@ -15,16 +15,22 @@ import (
 	"highlander/internal/base/safeerr"
 )
 
-// commandCheck runs a check command under a guard of its own. So nothing that a check forks
-// outlives the check, its time-out or highlander.
+// commandCheck runs a command under its own guard, so that no process of the command outlives the run,
+// its time-out or highlander. It is used for health and eligibility checks, and for the commands of
+// [Alarm].
 type commandCheck struct {
 	command guard.Command
 	standby highlander.LeaseInfo
 	guard   *guard.Client
 	output  *pool.Capture
-	busy    chan struct{} // has an element during a run; one that timed out may still be ending
+
+	// busy is a lock that is held during a run, because a run that has timed out may still be ending
+	// when the next run is due.
+	busy chan struct{}
 }
 
+// startCommandCheck starts the guard for a command, but does not run the command yet. standby provides
+// the command's environment variables when it runs without a lease.
 func startCommandCheck(args []string, dir string, standby highlander.LeaseInfo) (*commandCheck, error) {
 	output, err := pool.StartCapture()
 	if err != nil {
@@ -71,8 +77,8 @@ func (c *commandCheck) run(ctx context.Context) error {
 	return fmt.Errorf("the check exited with code %d: %s", exit.Code, lastLine)
 }
 
-// runWith runs the command in an environment, and returns its exit and the last line of its output.
-// Calls must not overlap.
+// runWith runs the command once with the environment env, and returns its exit status and the last line
+// of its output. Calls must not overlap.
 func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Exit, lastLine string, err error) {
 	command := c.command
 	command.Env = env
@@ -83,7 +89,9 @@ func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Ex
 	lastLine = lastLineOf(c.output.Tail())
 	wasStopped := err == nil && exit.Code != 0 && ctx.Err() != nil
 	if wasStopped || errors.Is(err, guard.ErrDeadline) {
-		<-ctx.Done() // which is due, too, and whose cause names the time-out
+		// The guard may notice the deadline just before ctx does. Wait for ctx, because its cause
+		// describes the time-out.
+		<-ctx.Done()
 		err = context.Cause(ctx)
 	}
 	return exit, lastLine, err
