@@ -5,6 +5,7 @@ package pool
 import (
 	"io"
 	"os"
+	"sync"
 
 	"highlander/cmd/highlander/internal/guard"
 )
@@ -12,7 +13,10 @@ import (
 // Capture keeps the last bytes of the output of a command that runs repeatedly under one guard, such
 // as a health check. It reads its pipe as a [Relay] does, but discards the output instead of copying
 // it to highlander's streams. Standard output and standard error share the pipe.
-type Capture struct{ source *source }
+type Capture struct {
+	source  *source
+	reading sync.WaitGroup
+}
 
 // StartCapture opens the pipe and starts to read it. If it succeeds, call [Capture.Close].
 func StartCapture() (*Capture, error) {
@@ -20,9 +24,9 @@ func StartCapture() (*Capture, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &source{read: read, write: write, tail: &streamTail{verbatim: true}}
-	go func() { _, _ = io.Copy(io.Discard, s) }() // returns when Close closes the pipe
-	return &Capture{source: s}, nil
+	c := &Capture{source: &source{read: read, write: write, tail: &streamTail{verbatim: true}}}
+	c.reading.Go(func() { _, _ = io.Copy(io.Discard, c.source) }) // returns when Close closes the pipe
+	return c, nil
 }
 
 // Attach returns opts, changed so that the guard's commands write to the capture's pipe.
@@ -44,4 +48,7 @@ func (c *Capture) Tail() string {
 }
 
 // Close closes the pipe.
-func (c *Capture) Close() { c.source.close() }
+func (c *Capture) Close() {
+	c.source.close()
+	c.reading.Wait()
+}
