@@ -71,27 +71,27 @@ func newFailure(at time.Time, node, text string, evidence hooks.Evidence) Failur
 	}
 }
 
-// incident is a [Failure] with what its text does not reliably say.
-type incident struct {
+// failureEvent is a [Failure], plus the facts about its error that the stored text does not reliably show.
+type failureEvent struct {
 	Failure
 	isCleanExit bool // the child has returned nil, which counts as a failure when it happens too fast
 }
 
-// newIncident describes a failure of the child with err.
-func newIncident(at time.Time, node string, err error) incident {
-	return incident{newFailure(at, node, fmt.Sprint(err), hooks.EvidenceOf(err)), errors.Is(err, errReturned)}
+// newFailureEvent describes a failure of the child with err.
+func newFailureEvent(at time.Time, node string, err error) failureEvent {
+	return failureEvent{newFailure(at, node, fmt.Sprint(err), hooks.EvidenceOf(err)), errors.Is(err, errReturned)}
 }
 
-// incidentOfRun describes a failed run of a job.
-func incidentOfRun(end hooks.RunEnd) incident {
-	run := incident{Failure: newFailure(end.Time, end.Node, end.Error, end.Evidence)}
+// failureEventOfRun describes a failed run of a job.
+func failureEventOfRun(end hooks.RunEnd) failureEvent {
+	run := failureEvent{Failure: newFailure(end.Time, end.Node, end.Error, end.Evidence)}
 	run.Tick = end.Tick.UTC()
 	return run
 }
 
-// decodeIncident describes a Failure that the cluster has stored. Only its text is left of the error.
-func decodeIncident(stored Failure) incident {
-	return incident{stored, strings.HasSuffix(stored.Error, errReturned.Error())}
+// decodeFailureEvent describes a Failure that the cluster has stored. Only its text is left of the error.
+func decodeFailureEvent(stored Failure) failureEvent {
+	return failureEvent{stored, strings.HasSuffix(stored.Error, errReturned.Error())}
 }
 
 // failureSeries has the failure counts that users see, during one lease. Each holder continues the
@@ -114,8 +114,8 @@ func decodeIncident(stored Failure) incident {
 //
 // Failures are consecutive until a run has clearly outlasted them: see [hooks.RecoveryTime].
 type failureSeries struct {
-	last      *incident // nil if the id has never failed
-	displaced *incident // the one before the last failed run, in case that run's result is corrected
+	last      *failureEvent // nil if the id has never failed
+	displaced *failureEvent // the one before the last failed run, in case that run's result is corrected
 	onNode    int
 	below     map[string]int // the consecutive failures of each supervised child in this run, by path
 	healthy   time.Duration  // as last noted, since the start of this run or its last failure
@@ -126,7 +126,7 @@ type failureSeries struct {
 func (s *failureSeries) nextLease(stored *Failure) failureSeries {
 	next := failureSeries{last: s.last, onNode: s.onNode}
 	if stored != nil {
-		next.last = new(decodeIncident(*stored))
+		next.last = new(decodeFailureEvent(*stored))
 	}
 	return next
 }
@@ -175,26 +175,26 @@ func (s *failureSeries) noteHealthy(d time.Duration) {
 }
 
 // noteFailure counts a run of the child that has failed.
-func (s *failureSeries) noteFailure(i incident) {
+func (s *failureSeries) noteFailure(e failureEvent) {
 	s.onNode++
-	s.count(i)
+	s.count(e)
 }
 
 // noteUnhealthy shows at once that the child is unhealthy, since it may never stop. The failure
 // counts on this node only with noteUnhealthyStopped.
-func (s *failureSeries) noteUnhealthy(i incident) { s.count(i) }
+func (s *failureSeries) noteUnhealthy(e failureEvent) { s.count(e) }
 
 // noteUnhealthyStopped completes noteUnhealthy, when the child has stopped while the lease lasts.
 func (s *failureSeries) noteUnhealthyStopped() { s.onNode++ }
 
 // noteUncounted shows a failure that is no part of a crash loop, and leaves the counts as they are.
-func (s *failureSeries) noteUncounted(i incident) {
-	i.LongestRun = valueOf(s.last).LongestRun
-	s.record(i, s.inRow())
+func (s *failureSeries) noteUncounted(e failureEvent) {
+	e.LongestRun = valueOf(s.last).LongestRun
+	s.record(e, s.inRow())
 }
 
 // noteFailureBelow counts a failure of the supervised child at path, which was healthy for lasted.
-func (s *failureSeries) noteFailureBelow(i incident, path string, lasted time.Duration) {
+func (s *failureSeries) noteFailureBelow(e failureEvent, path string, lasted time.Duration) {
 	// Failures of its siblings may have kept the whole tree from recovering.
 	if lasted >= s.recoveryTime() {
 		s.takeBack(func(p string) bool { return p == path })
@@ -207,9 +207,9 @@ func (s *failureSeries) noteFailureBelow(i incident, path string, lasted time.Du
 	s.below[path]++
 	if isWorst {
 		s.healthy = max(s.healthy, lasted)
-		s.noteFailure(i)
+		s.noteFailure(e)
 	} else {
-		s.noteUncounted(i)
+		s.noteUncounted(e)
 	}
 	s.healthy = 0
 }
@@ -259,7 +259,7 @@ func (s *failureSeries) noteStuck(f Failure) {
 		f.Time = last.Time
 	}
 	f.Stuck = true
-	s.noteUncounted(incident{Failure: f})
+	s.noteUncounted(failureEvent{Failure: f})
 }
 
 // noteUnstuck undoes [Failure.Stuck].
@@ -272,7 +272,7 @@ func (s *failureSeries) noteUnstuck() {
 // noteRunEnd takes in the result of a run of a job.
 func (s *failureSeries) noteRunEnd(end hooks.RunEnd) {
 	last, failed := valueOf(s.last), end.Error != ""
-	run := incidentOfRun(end)
+	run := failureEventOfRun(end)
 
 	switch {
 	case end.Acknowledges && last.Tick.IsZero(): // the failures are not those of runs
@@ -297,7 +297,7 @@ func (s *failureSeries) noteRunEnd(end hooks.RunEnd) {
 
 // inherit replaces the series by one that the job had under another id.
 func (s *failureSeries) inherit(runs hooks.FailedRuns) {
-	last := incidentOfRun(runs.Last)
+	last := failureEventOfRun(runs.Last)
 	last.InRow, last.Since = runs.InRow, runs.Since
 	s.replace(last)
 }
@@ -310,15 +310,15 @@ func (s *failureSeries) mostBelow() (most int) {
 }
 
 // count adds a failure of the child to the series.
-func (s *failureSeries) count(i incident) {
-	i.LongestRun = max(s.healthy.Truncate(time.Millisecond), time.Millisecond) // zero would mean release 0.3
+func (s *failureSeries) count(e failureEvent) {
+	e.LongestRun = max(s.healthy.Truncate(time.Millisecond), time.Millisecond) // zero would mean release 0.3
 
 	// The run before the first failure may have been sound for weeks. It only stands in until there
 	// is a run between two failures.
 	if s.inRow() > 1 {
-		i.LongestRun = max(i.LongestRun, s.last.LongestRun)
+		e.LongestRun = max(e.LongestRun, s.last.LongestRun)
 	}
-	s.record(i, s.inRow()+1)
+	s.record(e, s.inRow()+1)
 }
 
 // lowerTo records that the child has recovered from all but inRow of its failures.
@@ -328,33 +328,33 @@ func (s *failureSeries) lowerTo(inRow int) {
 	}
 }
 
-// record makes i the last failure, and number inRow of the series. Nothing else computes InRow or Since.
-func (s *failureSeries) record(i incident, inRow int) {
+// record makes e the last failure, and number inRow of the series. Nothing else computes InRow or Since.
+func (s *failureSeries) record(e failureEvent, inRow int) {
 	last := valueOf(s.last)
-	sameKind := last.Tick.IsZero() == i.Tick.IsZero()
+	sameKind := last.Tick.IsZero() == e.Tick.IsZero()
 
-	i.InRow = inRow
+	e.InRow = inRow
 	switch {
 	case inRow == 0:
-		i.Since, i.LongestRun = time.Time{}, 0
+		e.Since, e.LongestRun = time.Time{}, 0
 	case last.InRow > 0 && sameKind:
-		i.Since = last.Since
+		e.Since = last.Since
 	default:
-		i.Since = i.Time
+		e.Since = e.Time
 	}
-	s.replace(i)
+	s.replace(e)
 }
 
-func (s *failureSeries) replace(i incident) {
-	if i != valueOf(s.last) {
-		s.last = &i
+func (s *failureSeries) replace(e failureEvent) {
+	if e != valueOf(s.last) {
+		s.last = &e
 	}
 }
 
-// valueOf returns *i, or the zero value if i is nil.
-func valueOf(i *incident) incident {
-	if i == nil {
-		return incident{}
+// valueOf returns *e, or the zero value if e is nil.
+func valueOf(e *failureEvent) failureEvent {
+	if e == nil {
+		return failureEvent{}
 	}
-	return *i
+	return *e
 }

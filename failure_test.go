@@ -10,7 +10,7 @@ import (
 	"highlander/internal/hooks"
 )
 
-func paperAt(n int) incident { return newIncident(second(n), "a", errPaper) }
+func paperAt(n int) failureEvent { return newFailureEvent(second(n), "a", errPaper) }
 
 // mustCount checks both counts. since is the second of the first failure, and is ignored if inRow is zero.
 func mustCount(t *testing.T, s *failureSeries, onNode, inRow, since int) {
@@ -26,7 +26,7 @@ func mustCount(t *testing.T, s *failureSeries, onNode, inRow, since int) {
 
 func TestFailureHasNoPasswordOrQueryOfAURL(t *testing.T) {
 	address := "https://app:s3cret@shop/?key=" + strings.Repeat("s3cret", 200)
-	f := newIncident(second(1), "a", hooks.OutputError{Err: &url.Error{Op: "Get", URL: address, Err: errPaper}, Output: address})
+	f := newFailureEvent(second(1), "a", hooks.OutputError{Err: &url.Error{Op: "Get", URL: address, Err: errPaper}, Output: address})
 
 	const want = "https://app:xxxxx@shop/?xxxxx"
 	if f.Error != `Get "`+want+`": no paper` || f.Output != want {
@@ -80,7 +80,7 @@ func TestRecoveryKeepsTheLastFailureAndModifiesNoPublishedOne(t *testing.T) {
 func TestCleanExitEndsAnySeriesButOneOfCleanExits(t *testing.T) {
 	for err, want := range map[error]int{errPaper: 0, errReturned: 1, fmt.Errorf("w/reader: %w", errReturned): 1} {
 		var here, elsewhere failureSeries
-		here.noteFailure(newIncident(second(1), "a", err))
+		here.noteFailure(newFailureEvent(second(1), "a", err))
 		elsewhere = elsewhere.nextLease(here.failure())
 		for _, s := range []*failureSeries{&here, &elsewhere} {
 			s.noteCleanExit()

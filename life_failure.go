@@ -144,22 +144,22 @@ func (l *life) letOthersQueue(deadline time.Time) {
 
 // recordFailure passes a failure of the child to note, which is a method of the series. It returns
 // the failure as it is shown, and whether it begins a crash loop.
-func (l *life) recordFailure(err error, note func(*failureSeries, incident)) (_ Failure, beginsLoop bool) {
+func (l *life) recordFailure(err error, note func(*failureSeries, failureEvent)) (_ Failure, beginsLoop bool) {
 	if isTry := l.held.isTry.Load(); isTry != nil && (*isTry)() {
 		note = (*failureSeries).noteUncounted
 	}
 
-	i := newIncident(time.Now(), l.node, err)
+	e := newFailureEvent(time.Now(), l.node, err)
 	l.held.update(func(s *failureSeries) {
 		wasLoop := s.isCrashLoop()
-		note(s, i)
-		i, beginsLoop = valueOf(s.last), s.isCrashLoop() && !wasLoop
+		note(s, e)
+		e, beginsLoop = valueOf(s.last), s.isCrashLoop() && !wasLoop
 	})
-	return i.Failure, beginsLoop
+	return e.Failure, beginsLoop
 }
 
 // reportFailure is recordFailure, and raises the alarm when a crash loop begins.
-func (l *life) reportFailure(err error, note func(*failureSeries, incident)) {
+func (l *life) reportFailure(err error, note func(*failureSeries, failureEvent)) {
 	if failure, beginsLoop := l.recordFailure(err, note); beginsLoop {
 		hooks.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
 	}
@@ -168,7 +168,7 @@ func (l *life) reportFailure(err error, note func(*failureSeries, incident)) {
 // reportRunEnd records the result of a run of a job, and raises the alarm if it is a new failure.
 // The goroutine of the job calls it.
 func (l *life) reportRunEnd(h *held, end hooks.RunEnd) {
-	var last incident
+	var last failureEvent
 	h.update(func(s *failureSeries) {
 		s.noteRunEnd(end)
 		last = valueOf(s.last)

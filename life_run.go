@@ -262,7 +262,7 @@ func (l *life) handleTreeReport(r treeReport) {
 		if r.kind == childRestarts { // otherwise the healthy time has ended with childEscalates
 			l.showHealthy()
 		}
-		l.reportFailure(r.err, func(s *failureSeries, i incident) { s.noteFailureBelow(i, r.path, r.lasted) })
+		l.reportFailure(r.err, func(s *failureSeries, e failureEvent) { s.noteFailureBelow(e, r.path, r.lasted) })
 		l.held.setCondition("")
 	case childEscalates:
 		l.add(&l.failures.Exits)

@@ -20,7 +20,7 @@ var Rules = []Rule{
 	{"the records and the waits are right", func(c *checker) { recordsRule{c}.check(); waitsRule{c}.check() }},
 	{"a named crontab is deployed as a whole", func(c *checker) { (&crontabRule{checker: c}).check() }},
 	{"status says whether the work is being done, and why not", func(c *checker) { statusRule{c}.check() }},
-	{"a standstill is reported once, and so is its end", func(c *checker) { messagesRule{c}.check() }},
+	{"a problem is reported once, and so is its end", func(c *checker) { messagesRule{c}.check() }},
 	{"a release proves itself", func(c *checker) { revisionsRule{c}.check() }},
 	{"children come and go", func(c *checker) { accountRule{c}.check() }},
 }

@@ -155,7 +155,7 @@ var plantedFaults = []struct {
 	{"a failure that did not happen", 7, "did not happen", func(j *Journal, worker, _ []*Run) {
 		last(j.Snapshots).IDs[0].Failure = &highlander.Failure{Time: epoch.Add(worker[0].To), Node: worker[0].Process.Node}
 	}},
-	{"a standstill without a message", 8, "is not reported", func(j *Journal, worker, _ []*Run) {
+	{"a problem without a message", 8, "is not reported", func(j *Journal, worker, _ []*Run) {
 		j.Story.Program.Messages = true
 		last(worker).To, last(worker).Ending = j.Quiet.From, Stopped
 	}},

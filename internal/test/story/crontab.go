@@ -135,9 +135,9 @@ func (a PauseLine) do(w *world) {
 		if err != nil {
 			return err
 		}
-		roster := Snapshot{Report: report}.Status(crontabName).Checkpoint
+		joined := Snapshot{Report: report}.Status(crontabName).Checkpoint
 		for _, id := range report.IDs {
-			if strings.HasPrefix(id.ID, jobset.JobID(crontabName, a.ID)) && !jobset.IsRemoved(roster, id.ID) {
+			if strings.HasPrefix(id.ID, jobset.JobID(crontabName, a.ID)) && !jobset.IsRemoved(joined, id.ID) {
 				return cron.NewClient(n).Pause(ctx, id.ID)
 			}
 		}

@@ -23,7 +23,7 @@ const (
 // failure of any line that it replaces, and the recovery then has its id.
 var lineSuffix = regexp.MustCompile(`/.*$`)
 
-// messagesRule is the rule that a standstill is reported once, and so is its end.
+// messagesRule is the rule that a problem is reported once, and so is its end.
 type messagesRule struct{ *checker }
 
 func (c messagesRule) check() {
@@ -82,7 +82,7 @@ func (c messagesRule) checkRecoveriesHaveMessages() {
 		case open[s] > 0:
 			open[s]--
 		case sentAt[s] > 0 && c.outageOf(m.Process, Span{sentAt[s], sentAt[s] + noticeTime}) != nil:
-			// The process could not save the incident, so it and the next holder both end it: see docs/caveats.md.
+			// The process could not save the alert, so it and the next holder both send the recovery: see docs/caveats.md.
 		case c.isCalm(m.ID, Span{m.At - recoverAfter - messageDelay, m.At}): // else the first one may not have been saved
 			c.failf(m.ID, m.At, "a recovery from %q follows no message", m.Kind)
 		}

@@ -54,7 +54,7 @@ func (c messagesRule) mayBeUnsaved(m *Message) bool {
 	return m.Process.Killed && around.contains(m.Process.To) || c.outageOf(m.Process, around) != nil
 }
 
-// isWithoutRecord reports whether a node may have reported a standstill for itself.
+// isWithoutRecord reports whether a node may have reported a problem for itself.
 func (c messagesRule) isWithoutRecord(m *Message) bool {
 	return m.isOfOutage() || m.Kind == problems.NoHolder && c.outageOf(m.Process, Span{m.At - callDelay, m.At}) != nil
 }

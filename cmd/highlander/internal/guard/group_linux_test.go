@@ -25,7 +25,7 @@ func TestGroupEndsTheSessionAfterItsLastGuard(t *testing.T) {
 	}
 	member.awaitReady()
 
-	// To the keeper this is the death of highlander. The member lives on, as if its command did.
+	// To the session guard this is the death of highlander. The member lives on, as if its command did.
 	_ = syscall.Shutdown(group.sessionGuard.all()[0].orders.socket, syscall.SHUT_WR)
 	_ = group.sessionGuard.opts.Port.Close()
 	_ = group.commandGuards.opts.Port.Close()
