@@ -2,7 +2,7 @@
 // [problems.Assess] decides what the problems are.
 //
 // Each node runs a [Watcher], which does the I/O and passes the results to a tracker, which applies the rules.
-// The watchers of a program compete for an internal lease, the reporter lease. Its holder sends the messages,
+// The watchers of a [Program] compete for an internal lease, the reporter lease. Its holder sends the messages,
 // and records them in the checkpoint of that lease.
 //
 // docs/design/life-of-a-message.md explains the states, the saved record and the guarantees.
@@ -63,9 +63,9 @@ type Program struct {
 	// restarted child is reported only when it is in a crash loop.
 	NoRestart bool
 
-	// GivesUp is true if the process exits with an error when it cannot reach its cluster in time. No message
-	// is sent in that case, because sending would delay the exit, and no process would remain to send the
-	// recovery.
+	// GivesUp is true if the process exits with an error when it cannot reach its cluster in time after its
+	// start (--wait). That outage is not reported, because sending would delay the exit, and no process would
+	// remain to send the recovery.
 	GivesUp bool
 }
 

@@ -28,7 +28,7 @@ const (
 
 // Message is the input for one call of --notify, --on-failure or --on-recovery.
 type Message struct {
-	ID         string // the first id, if the message is about several
+	ID         string // the id, or the first of several; for a warning without an id, the hosts or "cluster"
 	Kind       problems.Kind
 	IsRecovery bool   // the problem is over; ID and Kind are those of the original message
 	IsWarning  bool   // the problem is a warning, which only --notify receives
@@ -80,8 +80,8 @@ func ofProblems(ids []idProblem) Message {
 		lines = append(lines, withNames(fmt.Sprintf("and %d more", len(ids)-maxListed), ids[maxListed:]))
 	}
 
-	// InRow is 1 for a problem that is not a failure, because users' --on-failure scripts may act only on the
-	// first failure in a row.
+	// Set InRow to 1 even for a problem that is not a failure. It becomes HIGHLANDER_FAILURES, and a user's
+	// --on-failure script may ignore any other value, in order to act once for consecutive failures.
 	p := first.problem
 	failure := *cmp.Or(first.failure, &highlander.Failure{Node: first.node, Error: p.Detail, InRow: 1, Since: first.since})
 	failure.Output = output

@@ -46,7 +46,8 @@ type notification struct {
 
 	// isLocal is true if only this node knows of the problem, because it could not be saved, as during an
 	// outage. This node sends a local notification even without the reporter lease. All other notifications are
-	// sent only by the holder of that lease.
+	// sent only by the holder of that lease. The notification of a failure (see isFailure) does not begin as
+	// local, because the cluster stores the failure with its id.
 	isLocal bool
 
 	// dueAt is when this node created the notification, if isLocal was true then. Otherwise it is zero.
@@ -138,12 +139,13 @@ func (t *tracker) stillFailing(n *notification) (failing keys) {
 	return failing
 }
 
-// isReportedElsewhere reports whether this standby can stop waiting for the id k in a notification about
-// missing holders, because k has a holder again and the reporter sends its remaining problem. Waiting could
-// take a month for a monthly job, and the notification would be lost if this process exited meanwhile.
+// isReportedElsewhere reports whether the id k no longer delays the recovery of n, a notification about missing
+// holders. That is so if this node is a standby, and k has a holder again but has another error, such as a
+// failed run, which the reporter sends. That error could last a month for a monthly job, and the recovery of n
+// would be lost if this process exited meanwhile.
 //
-// The exception is the id that the "no holder" message named. The standby waits for that id, because otherwise
-// the user's last message about a failing id would say "recovered".
+// The exception is n.ID, the id that the "no holder" message named. That id does delay the recovery, because
+// otherwise the user's last message about a failing id would say "recovered".
 func (t *tracker) isReportedElsewhere(n *notification, k key) bool {
 	isOfHolder := n.Kind == problems.NoHolder || n.Kind == NoAnswer && k != clusterKey
 	hasHolderAgain := isOfHolder && t.problemOf(k).Kind != problems.NoHolder
@@ -164,8 +166,9 @@ func (n *notification) isHiddenByPause(id highlander.IDStatus) bool {
 }
 
 // nextCall returns a notification for which --notify should run now, and the message to send: the first
-// message, the recovery or a reminder. It returns nil if nothing is due. isRecordSaved is true if this node
-// holds the reporter lease and has saved its checkpoint. Otherwise only local notifications are sent.
+// message, the recovery or a reminder for an error, or else the start or the end of a warning. It returns nil
+// if nothing is due. isRecordSaved is true if this node holds the reporter lease and has saved its checkpoint.
+// Otherwise only local notifications are sent.
 func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Message) {
 	for _, n := range t.notifications {
 		isOurs := n.isLocal || isRecordSaved && t.hasAnswer()
@@ -220,9 +223,9 @@ func (t *tracker) isRelapse(n *notification) bool {
 	return isOfRuns && !slices.ContainsFunc(n.Keys, func(k key) bool { return t.recoveredAt[k].IsZero() })
 }
 
-// prepareForExit cancels the delays of the notifications about errors, because this process is about to exit
-// and there may be no other replica. It also makes the unsent notification of a final failure local, so that it
-// is sent even if the cluster does not answer.
+// prepareForExit cancels the waits for gatherTime and for retries in the notifications about errors, because
+// this process is about to exit and there may be no other replica. It also makes the unsent notification of a
+// final failure local, so that it is sent even if the cluster does not answer.
 func (t *tracker) prepareForExit() {
 	for _, n := range t.notifications {
 		n.notBefore = time.Time{}

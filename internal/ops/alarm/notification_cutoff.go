@@ -44,7 +44,7 @@ func (t *tracker) adjustIfCutOff(a alert) alert {
 
 // isFalseAlarm reports whether an unsent notification about an outage or a missing holder can be dropped,
 // because the cluster now shows that its ids had a holder all along: their current leases began before the
-// notification was due.
+// notification was due, and they have no error now.
 func (t *tracker) isFalseAlarm(n *notification) bool {
 	isOfHolders := n.Kind == NoAnswer || n.Kind == problems.NoHolder
 	lackedHolder := func(k key) bool {

@@ -77,9 +77,9 @@ func (n *notification) messageAbout(ids []idProblem) Message {
 	return m
 }
 
-// describe returns the details of an id's problem from the latest cluster report. If kind is a failure, it
-// describes the id's last failure, which the cluster keeps even after a recovery. Otherwise it describes the
-// id's current error. found is false if there is nothing to describe.
+// describe returns the details of an id's problem from the latest cluster report. If kind is a failure (see
+// isFailure), it describes the id's last failure, which the cluster keeps even after a recovery. Otherwise it
+// describes the id's current error. found is false if there is nothing to describe.
 func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) {
 	id, p := t.statusByKey[k], t.problemOf(k)
 	s := idProblem{key: k, id: id.ID, node: lastNode(id), since: p.Since, problem: p}
@@ -102,8 +102,8 @@ func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) 
 			Detail: fmt.Sprintf("at %s on %s: %s", problems.Time(f.Time), problems.Host(f.Node), f.Error),
 		}
 	}
-	// Take the output from the failure, because the problem has no output in the moment when a job has saved
-	// another failed run but the id's failure still describes the previous run.
+	// Take the output from f, because p can briefly lack it: that happens when a job's checkpoint already has a
+	// new failed run, while id.Failure still describes the previous run.
 	s.problem.Output = f.Output
 	return s, true
 }

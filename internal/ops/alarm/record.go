@@ -12,11 +12,11 @@ import (
 
 // record is the saved state of a tracker. It is stored as the checkpoint of the reporter lease.
 //
-// The encoding keeps older releases from sending false recoveries. A record that has only alerts is a JSON
-// array, as in release 0.4. Any other record is a JSON object, compressed with gzip if it is too long. Release
-// 0.4 ignores that object because it cannot parse it, whereas it would send a recovery for any extra element in
-// the array. Warnings have their own field because release 0.5 would send a recovery for a warning in
-// "notices". That release ignores the field, and drops it when it saves.
+// The encoding keeps older versions of Highlander from sending false recoveries. A record that has only alerts
+// is a JSON array, as in release 0.4. Any other record is a JSON object, compressed with gzip if it is too
+// long. Release 0.4 cannot parse that object and ignores it, whereas it would take a notification in the array
+// for an alert, and send its recovery. Likewise, release 0.5 would take a warning in "notices" for an error. So
+// warnings have their own field, which release 0.5 ignores, and drops when it saves.
 type record struct {
 	Alerts        []*alert               `json:"incidents"`
 	Notifications []*notification        `json:"notices"`
@@ -24,8 +24,8 @@ type record struct {
 }
 
 // fit encodes as much of r as fits into a checkpoint, and also returns the part that was included. There is
-// room for about 50 open messages, and about 400 failing jobs. The next holder of the lease may repeat a
-// message that was left out.
+// room for about 50 notifications, or for the keys of about 400 failing jobs. Warnings are left out first, and
+// then the notifications of errors. The next holder of the lease may repeat a message that was left out.
 func (r record) fit() (checkpoint []byte, included record) {
 	var parts [][]byte
 	size := len("[")
@@ -88,8 +88,9 @@ func (t *tracker) markStored(stored record) {
 }
 
 // load merges a checkpoint into the tracker. The checkpoint replaces the alerts and notifications that this
-// node saved earlier, because another node may have closed them since. Unsaved ones are kept, except for ids
-// that the checkpoint also has. If the checkpoint is empty or unreadable, all are kept.
+// node saved earlier, because another node may have closed them since. Unsaved alerts and local notifications
+// (see notification.isLocal) are kept, except for ids that the checkpoint also has. If the checkpoint is empty
+// or unreadable, all are kept.
 func (t *tracker) load(checkpoint []byte) {
 	t.isFirstWatcher = len(checkpoint) == 0
 

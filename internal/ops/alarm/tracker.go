@@ -11,9 +11,10 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// maxAlertsPerKind limits the open alerts for one kind of problem. Further ids are added to the newest alert
-// without a message. The limit prevents a flood of messages when one cause, such as a hanging database, makes
-// the jobs of a crontab fail one after another.
+// maxAlertsPerKind limits the open alerts for one kind of problem. Further ids are added to the newest of those
+// alerts: the watcher does not run --on-failure for them, and they share that alert's call of --on-recovery.
+// The limit prevents a flood of messages when one cause, such as a hanging database, makes the jobs of a
+// crontab fail one after another.
 const maxAlertsPerKind = 3
 
 // clusterKey is the key in an alert about a cluster that does not answer. It is the key of the empty string,
@@ -25,9 +26,9 @@ var clusterKey = cronline.KeyOf("", nil)
 type role int
 
 const (
-	starting  role = iota // has not reached the cluster yet; reports only that
+	starting  role = iota // has not reached the cluster yet; reports only that the cluster does not answer
 	standby               // another node holds the reporter lease; reports nothing new
-	unclaimed             // nobody holds the reporter lease; reports lasting errors if the program's last holder is gone
+	unclaimed             // nobody holds the reporter lease; reports lasting errors if outlivesLastHolder is true
 	reporter              // holds the reporter lease, or was its last holder; reports all problems
 )
 
@@ -136,8 +137,8 @@ func (t *tracker) observeError(now time.Time, err error) []Message {
 }
 
 // observeSent records a failure that this node has passed directly to --on-failure. The tracker cannot rely on
-// finding the failure in a cluster report, because a worker that uses the same database as the cluster fails
-// exactly when its failure cannot be stored.
+// finding the failure in a cluster report, because a worker may use the same database as the cluster. An outage
+// of that database then makes the worker fail, and also keeps the failure from being stored.
 func (t *tracker) observeSent(m Message) {
 	t.lastSent = m
 	k := cronline.KeyOf(m.ID, nil)
@@ -172,8 +173,9 @@ func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
 }
 
 // outlivesLastHolder reports whether this node is a responsive member of the cluster, and no other responsive
-// member is the last holder of the program's first id. It is false if the server refuses writes, because all
-// members then appear silent.
+// member holds Program.IDs[0] or was the last to hold it. Such a member normally has the role of reporter, and
+// reports the errors itself. The result is false if the server refuses writes, because all members then appear
+// silent.
 func (t *tracker) outlivesLastHolder(report highlander.Report) bool {
 	isHeard := func(node string) bool {
 		return slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return m.Node == node && m.SilentSince.IsZero() })
@@ -186,7 +188,8 @@ func (t *tracker) outlivesLastHolder(report highlander.Report) bool {
 
 // alertOnFailures opens alerts for the failures in a cluster report, so that they get a recovery later. It
 // normally returns no messages, because the node on which a failure happened has already run --on-failure. The
-// exception is a failure that began before the program had any watcher.
+// exception is the first cluster report of the program's first watcher: a failure that is already ReportAfter
+// old then gets a message, because it presumably began before --on-failure was configured.
 func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (messages []Message) {
 	before := t.lastFailureAt
 	t.lastFailureAt = make(map[string]time.Time, len(ids))
@@ -198,9 +201,11 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 		}
 		t.lastFailureAt[id.ID] = f.Time
 
-		// Detect a failed run by its time, because the next run may already have succeeded since the previous
-		// cluster report. If this node has no previous report, look back by recoverAfter: the previous reporter
-		// would still have an open alert for any later failure that it had seen, so none is counted twice.
+		// A failed run is new if it is more recent than the id's failure in the previous cluster report.
+		// Compare the times, because the job's next run may already have succeeded. If the previous report did
+		// not have the id, or this node has just become the reporter, a run is new if it failed within the last
+		// recoverAfter. That opens no second alert: if the previous reporter saw so recent a failure, its alert
+		// was still open, and this node has loaded that alert from the checkpoint.
 		last, known := before[id.ID]
 		if !known {
 			last = now.Add(-recoverAfter)
@@ -239,8 +244,8 @@ func (t *tracker) reportDeaths(assessment problems.Assessment) (messages []Messa
 }
 
 // reportLastingErrors returns one message for each kind of error that some id has had for ReportAfter. The
-// message covers all unreported ids with that kind of error. Failed runs are skipped, because the node of the
-// run has already reported them, unless an operator stopped the run.
+// message covers all unreported ids with that kind of error. Failed runs are always skipped: either the node of
+// the run has already run --on-failure, or an operator stopped the run, which needs no message.
 func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessment) (messages []Message) {
 	var due []problems.Kind
 	byKind := map[problems.Kind][]idProblem{}

@@ -48,11 +48,12 @@ func (t *tracker) warningsOfIDs() (all []warning) {
 // isWarningToSend reports whether the problem of an id is a warning that --notify should get if it lasts.
 func (t *tracker) isWarningToSend(p problems.Problem) bool {
 	switch p.Kind {
-	case problems.Paused, problems.Unsteady: // a pause is intentional, and a recent failure is already over
+	case problems.Paused, problems.Unsteady: // a pause is intentional, and a recent failure is followed by a retry
 		return false
 	case problems.NoStandby:
 		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the
-		// same standbys, so only the first id counts. A command that runs once needs no standby.
+		// same standbys, so only the warning of Program.IDs[0] is sent. A command with --restart no or --wait
+		// is meant to run once, and needs no standby.
 		lacksHost := slices.ContainsFunc(t.assessment.Problems, func(p problems.Problem) bool {
 			return p.Kind == problems.Unreachable || p.Kind == problems.NoSpareHost
 		})

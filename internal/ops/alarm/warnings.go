@@ -14,7 +14,8 @@ const (
 	warnAfter = 10 * time.Minute
 
 	// warningEndsAfter is how long a warning must be absent before its end is sent. Without this delay, each
-	// deploy of a single replica would end "no standby", because the old and the new process overlap briefly.
+	// deploy of a single replica would end "no standby", because the new process is briefly a standby for the
+	// old one.
 	warningEndsAfter = time.Minute
 )
 
@@ -35,7 +36,7 @@ type warningID struct {
 const ofCluster = ""
 
 // delay returns how long a warning must last before it is sent. The delay is short for the warnings that two
-// nodes held an id at once, because they describe a past event and disappear after ten minutes.
+// nodes held an id at once, because they describe a past event, and would disappear just as warnAfter ends.
 func (w warning) delay() time.Duration {
 	if w.group == problems.RanTwice || w.group == problems.HeldTwice {
 		return ReportAfter
@@ -43,8 +44,9 @@ func (w warning) delay() time.Duration {
 	return warnAfter
 }
 
-// firstSeen records since when a warning has been in every cluster report. The time is reset when the subject
-// changes, so that consecutive reboots of different hosts do not count as one long outage.
+// firstSeen records since when a warning has been in every cluster report. The time is reset when the warning's
+// subject (an id, or a list of hosts) changes, so that consecutive reboots of different hosts do not count as
+// one long outage.
 type firstSeen struct {
 	subject string
 	since   time.Time

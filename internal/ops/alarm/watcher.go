@@ -15,8 +15,9 @@ import (
 
 const (
 	// interval is the pause between two rounds, the periodic checks of a watcher. In each round, the replica
-	// that sends the messages inspects the cluster, and every other replica looks up two ids. That is cheap,
-	// because a node on a server answers both requests from its memory.
+	// that sends the messages inspects the cluster, and the other replicas normally only look up who holds the
+	// reporter lease and Program.IDs[0]. That is cheap, because a node on a server answers these requests from
+	// its memory.
 	interval = 2 * time.Second
 
 	// clusterInterval replaces interval for [WatchCluster], whose messages are not urgent.
@@ -26,7 +27,7 @@ const (
 	inspectTimeout = 5 * time.Second
 
 	// requestTimeout limits the short requests to the cluster, such as Lookup, Save and Release. It also limits
-	// the whole final check at shutdown.
+	// the whole last round at shutdown.
 	requestTimeout = time.Second
 )
 
@@ -45,7 +46,7 @@ type Watcher struct {
 	leaseID   string
 	to        Receivers
 	woken     chan struct{} // signals that the next round should start now
-	failures  chan Message  // passes the message of NoteSent to the goroutine of Run
+	failures  chan Message  // from NoteSent to Run: a failure that has already gone to --on-failure
 	hasFailed atomic.Bool   // the child has failed on this node, and is not restarted
 
 	// Only the goroutine of Run accesses the following fields.
@@ -81,7 +82,8 @@ func (w *Watcher) Wake() { signal(w.woken) }
 // NoteSent does not block, and may be called concurrently.
 func (w *Watcher) NoteSent(m Message) {
 	if m.Kind == problems.RunFailed || m.ID != w.program.IDs[0] {
-		// The watcher finds a job's failures in the cluster, because a job stores them after an outage.
+		// Ignore the failures of jobs. The watcher will find them in the cluster, because a job that cannot
+		// store a failure during an outage stores it afterwards.
 		return
 	}
 	w.hasFailed.Store(m.Kind == problems.Failed)
@@ -105,8 +107,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	w.setHint(false)
 }
 
-// await waits for the reporter lease, and meanwhile sends the messages that this node is responsible for
-// without the lease. It returns false if ctx ends or the cluster is closed first.
+// await waits for the reporter lease, and meanwhile sends the messages that need no lease, such as the message
+// about an outage (see [role]). It returns false if ctx ends or the cluster is closed first.
 func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 	acquired := make(chan highlander.Lease)
 	go func() {
@@ -135,8 +137,8 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 	}
 }
 
-// followHolder tells the tracker which node holds the reporter lease. If this node holds the program's first
-// id, it also asks for the reporter lease, so that the node that does the work sends the messages.
+// followHolder tells the tracker which node holds the reporter lease. If this node holds Program.IDs[0], it
+// also asks for the reporter lease, so that the node that does the work sends the messages.
 func (w *Watcher) followHolder(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -153,8 +155,8 @@ func (w *Watcher) followHolder(ctx context.Context) {
 }
 
 // hold checks the cluster and sends messages until the reporter lease is lost, another node asks for it, or ctx
-// ends. After losing the lease, this node keeps the role of reporter, because it may be the only node that can
-// report the outage.
+// ends. A lease is usually lost in an outage, which some node must report. So this node then keeps the role of
+// reporter until it sees another node hold the lease.
 func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 	w.becomeReporter()
 	for {
@@ -182,8 +184,8 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 // becomeReporter prepares the watcher after it has acquired the reporter lease.
 func (w *Watcher) becomeReporter() {
 	if setter, ok := w.lease.(highlander.ConditionSetter); ok {
-		// Releases up to 0.3 list this internal id in their status. Mark it as finished, so that they do not
-		// mistake it for work that should be running.
+		// Highlander 0.3 and earlier list the id of the reporter lease in their status. Mark it as finished, so
+		// that they do not mistake it for work that should be running.
 		setter.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
 	}
 	w.tracker.role, w.isLoaded = reporter, false
@@ -204,7 +206,8 @@ func (w *Watcher) endTimeout() time.Duration {
 // finish runs at shutdown. It checks the cluster a last time, sends the messages that are still due, and
 // releases the reporter lease.
 func (w *Watcher) finish(ctx context.Context) {
-	// This comes first because the last round may find that the shutdown itself has left an id without a holder.
+	// Send the recoveries of unsaved alerts before the last round. That round may find that the shutdown itself
+	// has left an id without a holder, and that new error would keep the id's alert open.
 	for _, m := range w.tracker.reportLastRecoveries() {
 		w.to.Send(m)
 	}
@@ -265,8 +268,8 @@ func (w *Watcher) checkpointer() (highlander.Checkpointer, bool) {
 	return c, ok && hooks.IsHeld(w.lease)
 }
 
-// load passes the checkpoint to the tracker, once after each acquisition of the lease. After an error, the next
-// round tries again.
+// load passes the checkpoint to the tracker, once after each acquisition of the lease. After an error, the
+// current round goes on without the checkpoint, and the next round tries again.
 func (w *Watcher) load(ctx context.Context) {
 	c, ok := w.checkpointer()
 	if !ok || w.isLoaded {
@@ -281,7 +284,8 @@ func (w *Watcher) load(ctx context.Context) {
 	}
 }
 
-// save writes the checkpoint if it has changed. After an error, the next round tries again.
+// save writes the checkpoint if it has changed, provided that this node holds the reporter lease and has loaded
+// the previous checkpoint. After an error, the next round tries again.
 func (w *Watcher) save(ctx context.Context) {
 	c, ok := w.checkpointer()
 	data, included := w.tracker.encode()

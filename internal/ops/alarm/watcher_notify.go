@@ -18,7 +18,7 @@ const lastAttempts = 3
 
 func (w *Watcher) updateNotifications() {
 	if w.to.Notify == nil {
-		// Discard any notifications that were loaded from a replica that has --notify.
+		// This replica has no --notify, so discard any notifications that it has loaded from the checkpoint.
 		w.tracker.notifications, w.tracker.warnings.notifications = nil, nil
 		return
 	}
@@ -28,8 +28,8 @@ func (w *Watcher) updateNotifications() {
 // notifyNext runs --notify for at most one message that is due. A call can take seconds, so the watcher
 // inspects the cluster again before it makes the next call.
 func (w *Watcher) notifyNext(ctx context.Context) {
-	// The shutdown may have cut the last round short. Leave the remaining calls to finish, which first inspects
-	// the cluster again and limits the number of attempts.
+	// The shutdown may have cut the last round short. Leave the remaining calls of --notify to Watcher.finish,
+	// which first inspects the cluster again and limits the number of attempts.
 	if ctx.Err() != nil {
 		return
 	}
@@ -75,7 +75,7 @@ func (w *Watcher) notifyAll(ctx context.Context) {
 
 // pauseBeforeExit returns how long an exiting process waits before it retries --notify. The pause is normally
 // short, so as not to delay a deploy. It is longer for a command that runs only once, such as a migration,
-// because no other process may be there to send the message for weeks.
+// because weeks may pass before another replica starts and can send the message.
 func (w *Watcher) pauseBeforeExit(attempt int) time.Duration {
 	if w.program.NoRestart || w.hasFailed.Load() {
 		return time.Duration(attempt) * 5 * time.Second

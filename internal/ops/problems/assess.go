@@ -92,8 +92,9 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 
 // isInTransit reports whether a job of a named crontab is in a temporary state that is not a problem. Either
 // the job has been removed from the crontab and is finishing its last run, or it has just lost its holder, and
-// the crontab's holder is about to take it over or retire it. A job that was released after a failure does not
-// count, because it is backing off. name is the status of the crontab's own id.
+// the crontab's holder is about to acquire it, or to clean it up if it has left the crontab. A job whose lease
+// was released after a failure is not in transit, because it stays without a holder during its backoff. name is
+// the status of the crontab's own id.
 func isInTransit(job, name highlander.IDStatus, now time.Time) bool {
 	if job.Holder.Node != "" {
 		return jobset.IsRemoved(name.Checkpoint, job.ID)
@@ -168,8 +169,8 @@ func merge(group []Problem, detail, output string) Problem {
 	return merged
 }
 
-// nameMembers identifies the ids in a group of problems: by their line numbers if all are in the same crontab,
-// and otherwise by the first few ids.
+// nameMembers identifies the ids in a group of problems: by their line numbers if all are in the same named
+// crontab, and otherwise by the first few ids.
 func nameMembers(group []Problem) string {
 	var names []string
 	crontab := group[0].crontab

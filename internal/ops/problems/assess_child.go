@@ -41,7 +41,7 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	case job.Kind != "":
 		return job
 	case !isJob && deaths >= hooks.CrashLoopFailures && !hasOutlastedDeaths(id.Holder, id.History[:deaths], now):
-		// Jobs are excluded because a job records a run that a death interrupts as a failed run.
+		// Jobs need no such check: if a job's holder dies during a run, the job shows a failed run.
 		return deathLoop(id.History[:deaths])
 	case f != nil && !isStale(f, id.Holder, now):
 		return withError(Problem{Kind: Unsteady, Since: f.Time, isEvent: true, Detail: "on " + Host(f.Node)}, f)
@@ -176,8 +176,8 @@ func DeathsInRow(id highlander.IDStatus) int {
 
 // hasOutlastedDeaths reports whether the current holder has survived long enough to end a crash loop in which
 // the previous holders died. The required time depends on how long those holders ran, which the history does
-// not record. The shortest time between two deaths is the best estimate, because each such time also includes
-// the wait for a restart.
+// not record. The time between two deaths is too long as an estimate, because it also includes the wait for a
+// restart, so the shortest such time is used.
 func hasOutlastedDeaths(holder highlander.Holder, deaths []highlander.LeaseEnd, now time.Time) bool {
 	run := maxRestartPause
 	for i, earlier := range deaths[1:] {

@@ -11,8 +11,8 @@ import (
 	"highlander/internal/hooks"
 )
 
-// clusterState is the part of a report that concerns the whole cluster: whether new work is paused, and which
-// nodes have stopped responding. These conditions can be the cause of an id's problem.
+// clusterState is the part of a cluster report that concerns the whole cluster: whether new work is paused, and
+// which nodes have stopped responding. These conditions can be the cause of an id's problem.
 type clusterState struct {
 	pause    highlander.Pause
 	silent   []highlander.Member
@@ -28,8 +28,8 @@ func clusterStateOf(report highlander.Report) clusterState {
 	}
 }
 
-// cutOffHosts returns the hosts on the reporting side of a netsplit, if that side lacks a quorum and has lost
-// contact with other nodes. Otherwise it returns "".
+// cutOffHosts returns the hosts on the side of a netsplit from which the cluster report comes, if that side
+// lacks a quorum and has lost contact with other nodes. Otherwise it returns "".
 func cutOffHosts(report highlander.Report) string {
 	if len(report.Members) == 0 || len(report.Missing) == 0 {
 		return ""
@@ -44,7 +44,7 @@ func cutOffHosts(report highlander.Report) string {
 	return listHosts(nodes)
 }
 
-// explain corrects p, the problem found in the id's own record, if the real cause is that the cluster has
+// explain corrects p, the problem found in the id's own status, if the real cause is that the cluster has
 // paused new work or that the id's holder has stopped responding.
 func (c clusterState) explain(id highlander.IDStatus, p Problem) Problem {
 	holder := slices.IndexFunc(c.silent, func(m highlander.Member) bool { return m.Node == id.Holder.Node })
@@ -64,15 +64,15 @@ func (c clusterState) explain(id highlander.IDStatus, p Problem) Problem {
 // isPaused reports whether an id has its problem because the cluster has paused new work.
 func (c clusterState) isPaused(id highlander.IDStatus, problem Kind) bool {
 	if c.pause.CheckpointsOnly && problem == NoHolder {
-		// Only checkpoints are unavailable. That leaves only the jobs of a named crontab without a holder,
-		// because a crontab must load its checkpoint before it claims its jobs.
+		// Leases are granted, but checkpoints cannot be loaded. That explains a missing holder only for a job
+		// of a named crontab, because such a crontab must load its checkpoint before it acquires its jobs.
 		return cronline.OriginOf(id.Checkpoint).Crontab != ""
 	}
 	return c.pause.Cause != "" && (problem == NoHolder || problem == Overdue)
 }
 
-// problems returns the problems that concern no particular id. They are only warnings, because any work that
-// they prevent is shown as an error of the affected id.
+// problems returns the problems of paused work and of silent nodes, which concern no particular id. They are
+// only warnings, because any work that they prevent is shown as an error of the affected id.
 func (c clusterState) problems() []Problem {
 	var problems []Problem
 	if c.pause.Cause != "" {

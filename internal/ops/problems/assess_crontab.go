@@ -40,8 +40,8 @@ func copiesIn(report highlander.Report) crontabCopies {
 	return copies
 }
 
-// problemOf returns a warning if id is the name of a crontab whose copies are invalid, empty or different.
-// Otherwise it returns the zero value.
+// problemOf returns a warning if id is the name of a crontab with an invalid copy, an empty copy on its holder,
+// or copies that differ. Otherwise it returns the zero value.
 func (c crontabCopies) problemOf(id highlander.IDStatus) Problem {
 	copies := c[id.ID]
 	versions := describeVersions(copies, id.Holder.Node)

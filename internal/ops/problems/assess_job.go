@@ -38,9 +38,9 @@ func jobProblem(id highlander.IDStatus, now time.Time) (_ Problem, isJob bool) {
 	return Problem{}, true
 }
 
-// JobProblems returns every problem in the saved status of a job, the most urgent first. [Assess] reports only
-// the first. The metrics need all of them, because the gauge for one problem must not change when a more urgent
-// problem appears.
+// JobProblems returns every problem in the saved status of a job, the most urgent first. [Assess] uses only the
+// first, so the checks below must stay in order of urgency. The metrics need all of them, because the gauge for
+// one problem must not drop to zero when a more urgent problem appears.
 func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Problem {
 	var problems []Problem
 	add := func(p Problem) { problems = append(problems, p) }
@@ -123,7 +123,8 @@ func skippedTicks(job cron.Status) (skipped int64) {
 	return skipped
 }
 
-// missedTicks returns the latest ticks of a job, if they were missed and no run has begun since.
+// missedTicks returns the latest ticks of a job, if they were missed and no run has begun since. It ignores a
+// missed manual run, and ticks that an operator has acknowledged.
 func missedTicks(job cron.Status) (_ cron.Result, found bool) {
 	if job.Running != nil || len(job.Results) == 0 {
 		return cron.Result{}, false

@@ -9,7 +9,8 @@ import (
 	"highlander/internal/hooks"
 )
 
-// problemsOfMembers returns one problem for each kind of warning that any member has.
+// problemsOfMembers returns the warnings about the setup of the nodes, their number and their --notify: at most
+// one problem of each kind.
 func problemsOfMembers(members []highlander.Member) []Problem {
 	return slices.Concat(
 		problemOfWarnings(ClosedPort, members, func(w highlander.MemberWarnings) string { return w.Port }),

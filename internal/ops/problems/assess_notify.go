@@ -13,7 +13,7 @@ const notifyKey = "notify_fails"
 // the error, because the error could contain the secret URL of a webhook.
 const NotifyFailsHint hooks.Hint = notifyKey + "=true"
 
-// problemOfNotify returns one warning for the nodes that cannot send their messages, or none.
+// problemOfNotify returns one warning for all responding nodes on which --notify keeps failing, or nil.
 func problemOfNotify(members []highlander.Member) []Problem {
 	var nodes []string
 	for _, m := range members {

@@ -14,8 +14,8 @@ import (
 // maxQueueTime is how long a run may wait for other runs of its crontab before that is a warning.
 const maxQueueTime = time.Minute
 
-// longWait returns the problem of a job that has been queued for too long. [blockingRuns.explain] adds the
-// details later, because they are in the records of other jobs.
+// longWait returns the problem of a job that has been queued for too long. [blockingRuns.explain] later adds
+// the runs that the job waits for, because they are in the checkpoints of other jobs.
 func longWait(id highlander.IDStatus, job cron.Status, now time.Time) (_ Problem, found bool) {
 	since, isQueued := queuedSince(job)
 	if since.Before(id.Holder.Since) { // time without a holder does not count as time in the queue
@@ -32,7 +32,7 @@ func queuedSince(job cron.Status) (_ time.Time, isQueued bool) {
 		return job.Next, job.Queued
 	case run.Attempts == 0:
 		return run.Tick, job.Queued
-	case run.Outcome != "": // only jobs from a crontab have to queue for a retry
+	case run.Outcome != "": // the run waits for a retry, which has to queue only if the job is from a crontab
 		return job.RetryAt, job.Crontab != "" || job.Line > 0
 	}
 

@@ -8,9 +8,9 @@ import (
 	"highlander/internal/ops/rollout"
 )
 
-// revisionStates has the rollout state of each responding node that has a revision. Nodes that have left are
-// not included, so the warning about a failed revision ends after a rollback, as well as when the revision
-// passes its trial.
+// revisionStates has the rollout state of each responding node that has a revision (a version of its program:
+// see package rollout). Nodes that have left are not included, so the warning about a failed revision ends
+// after a rollback, as well as when the revision passes its trial.
 type revisionStates []rollout.RevisionState
 
 func revisionStatesIn(report highlander.Report) (all revisionStates) {

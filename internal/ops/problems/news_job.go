@@ -18,8 +18,8 @@ const (
 	jobFailed      jobEvent = iota + 1
 	jobFailedAgain          // the previous run had failed too
 	jobStopped              // an operator stopped a run
-	jobSkipped              // Details.Cause is "a tick" or "ticks"
-	jobMissed               // Details.Cause is "a tick" or "ticks"
+	jobSkipped              // an earlier run was still going; Details.Cause is "a tick" or "ticks"
+	jobMissed               // no run could start in time; Details.Cause is "a tick" or "ticks"
 	jobAcknowledged
 	jobPaused
 	jobResumed

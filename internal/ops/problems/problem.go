@@ -9,7 +9,7 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// Kind says what is wrong with an id, or with the cluster.
+// Kind says what is wrong with an id, a node or the cluster.
 type Kind string
 
 // The kinds of problems.
@@ -24,7 +24,7 @@ const (
 	NoStandby    Kind = "no standby"
 	BadRevision  Kind = "bad revision"
 
-	// Problems of a scheduled job.
+	// Problems of a scheduled job. Paused and HeldTwice can also apply to a whole crontab.
 	RunHangs   Kind = "run hangs"
 	RunSlow    Kind = "run is slow"
 	SkipsTicks Kind = "keeps skipping ticks"
@@ -90,8 +90,8 @@ func (k Kind) MayHide(other Kind) bool {
 	return k != "" && slices.Index(byUrgency, k) <= slices.Index(byUrgency, other)
 }
 
-// Problem describes what is wrong with one id, with a group of ids that have the same problem, or with the
-// cluster.
+// Problem describes what is wrong with one id, with a group of ids that have the same problem, with some hosts,
+// or with the cluster.
 type Problem struct {
 	Kind     Kind      `json:"kind"`
 	Severity Severity  `json:"severity"`

@@ -17,17 +17,17 @@ type RevisionState struct {
 	Node     string
 	Revision string
 
-	// Passed is true if the revision has passed its trial, on this node or another, which makes this node
-	// ready. passedAt is the time of that pass. Highlander 0.4 publishes no time and never revokes a pass, so
-	// its passes count as older than all others.
+	// Passed is true if the revision has passed its trial, on this node or another, which lets this node tell
+	// the deployment that it is ready (see [Trial.Err]). passedAt is the time of that pass. Highlander 0.4
+	// publishes no time and never revokes a pass, so its passes count as older than all others.
 	Passed   bool
 	passedAt time.Time
 
-	// Failures counts the failed tries of the revision on this node, and FailedAt is when the last try failed.
-	// All five fields in this group are reset when the revision passes.
+	// Failures counts the failed tries (runs of the child during the trial) on this node, and FailedAt is when
+	// the last try failed. All five fields in this group are reset when the revision passes.
 	Failures int
 	FailedAt time.Time
-	RetryAt  time.Time     // when the next try is due; zero if none is left, and always in Highlander 0.4
+	RetryAt  time.Time     // when the next try is due; zero if no try is left, or the node runs Highlander 0.4
 	Died     bool          // the failure was the death of this host's previous process, so there is no error text
 	lasted   time.Duration // how long the child had run, if it failed after the revision had passed
 
@@ -74,7 +74,8 @@ func (s RevisionState) hint() hooks.Hint {
 	return hooks.Hint(values.Encode())
 }
 
-// IsOf reports whether s is about the given id, which means that the node holds that id or waits for it.
+// IsOf reports whether s is about the given id, which means that the node was started to run the child of that
+// id.
 func (s RevisionState) IsOf(id string) bool { return s.idSum == sumOf(id) }
 
 // HasFailed reports whether the revision has failed on this node, and has not passed since.

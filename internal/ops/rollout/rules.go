@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// fallbackDelay is how long no other revision must be available before a node whose revision has not passed
-	// stops deferring to others and runs the child anyway. It is longer than the other nodes need to reconnect
-	// after an outage and to finish their first backoffs.
+	// fallbackDelay is how long a node whose revision has not passed keeps leaving the id to others, once no
+	// other revision is available. After that time it runs the child anyway. The delay is longer than the other
+	// nodes need to reconnect after an outage and to finish their first backoffs.
 	fallbackDelay = 30 * time.Second
 
 	// retryTime is for how long after its first failure a revision may be tried again. It is limited because
@@ -33,7 +33,7 @@ type candidate struct {
 
 	// These fields are derived from the latest cluster report.
 	holder, next string                   // the id's holder and next holder; empty if there is none
-	others       map[string]RevisionState // the other responding nodes; zero for a holder or next holder without a revision
+	others       map[string]RevisionState // the id's other responding nodes; zero for a holder or next holder without a revision
 	trialNode    string                   // the one node of this revision that makes the next try
 
 	fallbackAt time.Time // until then, this node assumes that another revision can run the child
@@ -66,7 +66,7 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	for _, m := range slices.SortedStableFunc(slices.Values(report.Members), byAge) {
 		s, _ := RevisionStateOf(m)
 		switch {
-		case m.Node == c.own.Node: // use the local state, because a coordinator of an earlier release omits hints
+		case m.Node == c.own.Node: // use the local state, because the report may lack this node's hint
 			peers = append(peers, c.own)
 		case !m.SilentSince.IsZero():
 		case s.IsOf(c.id):
@@ -146,8 +146,8 @@ func (c *candidate) notePass(at time.Time) {
 }
 
 // noteFailure records that the child failed on this node after running for lasted. It revokes a pass and
-// schedules the next try. A failure during the backoff is ignored, because the child then ran only as a
-// fallback, with no other revision available, and not as a try.
+// schedules the next try. A failure after the end of the trial is ignored. So is a failure during the backoff,
+// because the child then ran only as a fallback, with no other revision available, and not as a try.
 func (c *candidate) noteFailure(now time.Time, lasted time.Duration) {
 	if !c.isOnTrial(c.own) || c.own.isBackingOff(now) {
 		return
@@ -167,8 +167,8 @@ func (c *candidate) noteFailure(now time.Time, lasted time.Duration) {
 }
 
 // whyStandAside returns the reason why this node must neither hold the id nor wait for it, or nil. A node
-// leaves the id to others only while another revision can run the child, because running an unproven revision
-// is better than running nothing.
+// leaves the id to others only while another revision can run the child, and for fallbackDelay afterwards,
+// because running an unproven revision is better than running nothing.
 func (c *candidate) whyStandAside(now time.Time) error {
 	switch {
 	case c.own.Passed || (!c.isOtherRevisionAvailable() && !now.Before(c.fallbackAt)):

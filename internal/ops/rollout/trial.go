@@ -7,8 +7,8 @@
 // them and revokes the pass. Passes and failures are ordered by the nodes' clocks.
 //
 // A pass is not stored, so only running nodes know of it. An old node that starts after all other nodes of its
-// revision have left is therefore tried like a new version, and keeps the work. A trial can stall while the
-// eligibility check fails on the revision's oldest node.
+// revision have left is therefore tried like a new version, and keeps the id if it passes. A trial can stall
+// while the eligibility check fails on the revision's oldest node.
 //
 // The package only influences placement, through an eligibility check, move requests and the hints that nodes
 // publish. It never takes a lease away, so a missing or late hint costs at most an extra move.
@@ -33,8 +33,8 @@ const (
 	TrialTime = 10 * time.Second
 
 	// minBatchTime is how long a child that exits with status 0 must have run for that to count as a completed
-	// batch of work, and not as a failure to start. Much shorter runs would exceed the default limit on
-	// restarts anyway.
+	// batch of work, and not as a failure to start. A child with much shorter runs would be restarted more
+	// often than the default limit allows anyway.
 	minBatchTime = 2 * time.Second
 
 	// MaxLen is the maximum length of a revision in bytes. It is limited because the revision must fit into a
