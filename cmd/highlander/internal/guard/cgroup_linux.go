@@ -31,7 +31,7 @@ var limitFiles = []string{"memory.max", "memory.high", "cpu.max"}
 func newCgroup(log *slog.Logger) guardproc.Cgroup {
 	own := proc.Cgroup(os.Getpid())
 	// Use a cgroup only if the guard is a subreaper, because otherwise the guard cannot tell when all
-	// processes in the cgroup have ended.
+	// processes in the cgroup have ended. The guard can become a subreaper exactly if highlander can.
 	if own == "" || becomeSubreaper() != nil {
 		return ""
 	}

@@ -20,9 +20,11 @@ type Client struct{ *guardSet }
 //
 // If opts has a Session, Start creates the node's life file (see package lifefile), so call it before
 // the node competes for a lease. The node closes that file, not the Client. A guard with a Session
-// initializes the whole binary, and so starts as slowly as highlander does. Start does not wait for
-// that; only the first Run does. The reason is that other nodes may be waiting for a restarted node to
-// prove that its previous process has died.
+// needs the packages that connect to servers, so it runs the init functions of all packages, and takes
+// as long to start as highlander itself. Start does not wait until such a guard is ready; only the
+// first Run does. Waiting would delay the take-over after a crash: a restarted node may be the only
+// one that can prove, from the old life file, that its previous process has died, and it does so only
+// after Start has returned.
 func Start(opts Options) (*Client, error) {
 	adoptOrphans(opts.Logger)
 	return startClient(opts)
@@ -74,9 +76,10 @@ func (c *Client) Close() { c.close() }
 //
 // The error is nil if the command was started and has ended, with any exit status. Exit has that
 // status, and ctx.Err tells whether the command was told to stop. Otherwise the error is ErrDeadline,
-// ErrGuardDied, the cause of ctx if ctx had ended before the call, or an *exec.Error if the command
-// cannot be started. Exit is also valid with ErrDeadline and ErrGuardDied. After ErrGuardDied, the next
-// Run starts a new guard, or returns the error of that attempt.
+// ErrGuardDied, the cause of ctx if ctx had ended before the call, an *exec.Error if the command
+// cannot be started, or the error from linking the life file. Exit is also valid with ErrDeadline and
+// ErrGuardDied. After ErrGuardDied, the next Run starts a new guard, or returns the error of that
+// attempt.
 func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (Exit, error) {
 	return c.run(ctx, Task{Command: cmd, Deadline: deadline, Output: c.opts.Output, ErrorOutput: c.opts.ErrorOutput, KeepInput: c.opts.KeepInput})
 }

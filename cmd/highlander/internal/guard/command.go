@@ -10,13 +10,13 @@
 //
 // This package is the part that runs in highlander, and package guardproc is the part that runs in the
 // guard. A [Client] starts one guard while highlander still waits for its lease, and uses it for one
-// command after another. A [Group] starts up to eight guards on demand and reuses them. Further
-// concurrent commands share those guards.
+// command after another. A [Group] starts up to eight guards for commands on demand, and reuses them.
+// Further concurrent commands share those guards.
 //
-// Highlander sends orders through a socket: start a command, move its deadline, signal it, stop it. The
-// guard sends reports through a pipe: the command has started, its main process has exited, all its
-// processes are gone. Both are a [guardproc.Message]. Each process detects the death of the other by an
-// end of file.
+// Highlander sends orders through a socket, for example to start a command, move its deadline or stop
+// it. The guard sends reports through a pipe, for example that the command has started, or that all
+// its processes are gone. Both are a [guardproc.Message]. Each process detects the death of the other
+// by an end of file.
 //
 // # Terms
 //
@@ -30,7 +30,8 @@
 //   - A background process is a process that keeps running after the main process has exited. A Client
 //     stops background processes. A Group can let them run, under the same deadline.
 //   - A daemon is a background process that a successful command has left in another Unix session.
-//     Stopping a run spares its daemons: see [Daemons].
+//     An orphan that may belong to several runs also counts as a daemon. Stopping a run spares its
+//     daemons: see [Daemons].
 //   - A server session is a node's session on the server that stores the leases: see [Session]. It has
 //     nothing to do with a Unix session (see setsid(2)).
 //
@@ -56,11 +57,11 @@
 // guard ends the server session only then.
 //
 // A node on a server also has a life file, which proves its death to the other nodes of its host (see
-// package lifefile). The file has a hard link for each running command, and proves nothing while such a
-// link exists. A link is removed only by a process that has seen all processes of the command end. So
-// when highlander and the guard are killed at once, the other nodes wait for the TTL, unless no command
-// was running or the container has ended too. Commands do not inherit the life file instead, because a
-// command could close it and keep running.
+// package lifefile). The file has a hard link for each running command, and proves nothing while such
+// a link exists. A link is removed only by a process that has seen all processes of the command end.
+// So when highlander and the guard are killed at once, the other nodes wait for the TTL, unless no
+// command was running or the container has ended too. Letting commands inherit the open file would be
+// simpler than links, but a command could close it and keep running.
 //
 // The guard and each command have their own Unix session. So the signals for Ctrl-C and for a closed
 // terminal reach only highlander, which decides what to forward.
@@ -96,7 +97,7 @@
 //	set.go                chooses or starts a guard for each run
 //	run.go                follows one run through the guard's reports, and times out a frozen guard
 //	deadline.go           the deadline of one run
-//	stuck.go              reports a run that can neither start nor end
+//	stuck.go              logs a run that hangs in its start or cannot be killed
 //	process.go            starts one guard process, and reads its reports
 //	orders.go             writes orders to one guard
 //	run_table.go          routes one guard's reports to its runs, and renews their deadlines
@@ -108,7 +109,8 @@
 //	main.go               runs in a guard: ends the server session after highlander's death
 //	exec.go               the search path, and the helper process for socket activation
 //
-// Package pool adds the handling of the commands' output.
+// The remaining files are variants for particular systems. Package pool adds the handling of the
+// commands' output.
 package guard
 
 import (
@@ -164,13 +166,14 @@ type Options struct {
 
 	// Output, if set, is a pipe or a terminal that receives the standard output and error of commands.
 	// Their standard input is then /dev/null. If Output is nil, commands use highlander's standard
-	// streams.
+	// streams, except that they never get a terminal as standard input.
 	Output *os.File
 
 	// ErrorOutput, if set together with Output, receives the standard error instead of Output.
 	ErrorOutput *os.File
 
-	// KeepInput gives commands highlander's standard input even if Output is set.
+	// KeepInput gives commands highlander's standard input even if Output is set, unless it is a
+	// terminal.
 	KeepInput bool
 }
 
@@ -209,9 +212,9 @@ type Task struct {
 
 // Daemons configures which processes of a [Task] count as daemons, and when they are stopped.
 type Daemons struct {
-	// Allowed says that the processes which a successful command leaves in other Unix sessions count as
-	// daemons. Even if it is false, an orphaned process counts as a daemon if the guard cannot tell to
-	// which of several runs it belongs.
+	// Allowed says that the processes which a successful command leaves in other Unix sessions count
+	// as daemons. It requires Task.Background. Even if it is false, an orphaned process counts as a
+	// daemon if the guard cannot tell to which of several runs it belongs.
 	Allowed bool
 
 	// Detach is called when all processes of the run except its daemons have ended. It gets the exit
@@ -219,9 +222,9 @@ type Daemons struct {
 	// ends. Detach is called at most once, and must not block.
 	Detach func(Exit) context.Context
 
-	// KeepsLease is called with the cause of the context that Detach returned, and reports whether this
-	// node still keeps the lease after that stop. If so, the stop spares any daemon that may also
-	// belong to another run.
+	// KeepsLease is called with the cause of the context that Detach returned, when that context has
+	// ended. It reports whether this node keeps the lease nevertheless. If so, a daemon that may also
+	// belong to another run is not stopped.
 	KeepsLease func(cause error) bool
 }
 

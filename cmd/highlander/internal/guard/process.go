@@ -81,8 +81,8 @@ func (p *guardProcess) serve(opts Options, guardsEnd *os.File) {
 	context.AfterFunc(p.ctx, func() { _ = cmd.Process.Kill() })
 	helpers.Go(func() {
 		defer p.kill() // writing fails only if the guard is frozen or dead
-		// Write MsgSetup before closing spawned. Once Start has returned, the guard can then end the
-		// server session whenever highlander dies.
+		// Start waits for spawned, so write MsgSetup, which names the server session, before closing
+		// it. The guard can then end that session if highlander dies at any time after Start.
 		err := p.orders.flush()
 		close(p.spawned)
 		if err == nil {

@@ -18,12 +18,13 @@ const (
 	// SIGKILL. After that time it assumes that the guard is frozen, and kills the guard.
 	stopGrace = 5 * time.Second
 
-	// stuckRepeat is how often highlander reports a run that hangs in its start or cannot be killed.
+	// stuckRepeat is how often highlander writes to the id's status that a run hangs in its start or
+	// cannot be killed.
 	stuckRepeat = 3 * time.Second
 
-	// backgroundDelay is how long other processes must outlive the main process before they are
-	// reported to Task.Background. Some exit a moment later by themselves, such as the tee in the
-	// shell's "command > >(tee log)".
+	// backgroundDelay is how long other processes must outlive the main process before Task.Background
+	// is called. Some exit a moment later by themselves, such as the process that a shell starts for
+	// the tee in "command > >(tee log)".
 	backgroundDelay = 100 * time.Millisecond
 )
 
@@ -34,7 +35,8 @@ const (
 // Invariants:
 //   - The run ends only when the guard has reported that all processes have ended, or when the guard
 //     has died and highlander has killed the remaining processes.
-//   - Once the deadline has passed, the run ends with ErrDeadline, and Task.Background is not called.
+//   - Once the deadline has passed, Task.Background is not called, and the run ends with
+//     ErrDeadline, unless its start has failed or was blocked.
 //   - phase only advances, with one exception: it returns to running when only daemons are left,
 //     because the daemons are stopped separately.
 //   - In every phase except running, the guard must send a report within a time limit, or highlander
@@ -76,7 +78,7 @@ type supervisedGuard interface {
 }
 
 // phase says how far the termination of a command has got, and so which report highlander expects from
-// the guard.
+// the guard. If daemons remain after a stop, MsgDetached comes in place of MsgGone.
 type phase int
 
 const (
@@ -221,8 +223,8 @@ func (r *commandRun) onEnding(daemons []guardproc.Process) {
 }
 
 // onKilling handles the guard's report that it has sent SIGKILL to the command. The guard repeats this
-// report while processes remain, and each report restarts its time limit, because killing the guard
-// would not end a process that survives SIGKILL.
+// report while processes remain, and each repetition postpones the time at which highlander kills the
+// guard, because killing the guard would not end a process that survives SIGKILL.
 func (r *commandRun) onKilling() {
 	r.phase, r.reportDue = killing, time.After(stopGrace)
 }
@@ -249,8 +251,9 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 		r.task.Logger.Warn("the guard has died, and the daemons of a run were killed", "daemons", fmt.Sprint(r.daemons))
 	}
 	switch {
-	// A blocked start takes precedence over the deadline. The deadline is not renewed after the guard
-	// was killed, so it also passes if the file system delays the guard's exit.
+	// A blocked start takes precedence over the deadline. The blocked file system can also delay the
+	// exit of the killed guard. The deadline is not renewed meanwhile, so it passes, and ErrDeadline
+	// would hide the real cause.
 	case r.hangErr != nil:
 		return r.exit, r.hangErr
 	case r.deadline.passed():
@@ -260,8 +263,8 @@ func (r *commandRun) onGuardDied() (Exit, error) {
 }
 
 // cleanUp kills the processes that the dead guard has left behind, and waits until they have ended.
-// While it waits, it periodically reports the run as stuck. It returns the error with which the guard's
-// runs fail.
+// While it waits, it periodically shows in the id's status that the run is stuck. It returns the error
+// with which the guard's runs fail.
 func (r *commandRun) cleanUp() error {
 	done := make(chan error)
 	go func() {
@@ -300,10 +303,11 @@ func (r *commandRun) onBackgroundDue(ctx context.Context) {
 	}
 }
 
-// onStartOverdue reports that the command has not started in time. It aborts the start by killing the
-// guard, unless the guard has processes of other runs, which would die too. It is called again every
-// stuckRepeat until the command starts or the run ends, because some file systems keep even a killed
-// guard from exiting.
+// onStartOverdue handles a command that has not started within startGrace. It logs the path on which
+// the start is blocked, if the guard has sent one. It aborts the start by killing the guard, unless
+// the guard has processes of other runs, which would die too. It is called again every stuckRepeat
+// until the command starts or the run ends, because some file systems keep even a killed guard from
+// exiting.
 func (r *commandRun) onStartOverdue() {
 	r.startDue = time.After(stuckRepeat)
 	switch {
@@ -311,8 +315,8 @@ func (r *commandRun) onStartOverdue() {
 		r.stuck.show(r.hangErr)
 	case r.blockedPath != "":
 		r.hangErr = hangError{r.blockedPath}
-		// Only log the error for now. Usually the run ends at once, and its result appears in the
-		// status. Otherwise the next call puts the error there.
+		// Only log the error for now. Usually the guard is killed below, and the run then ends with
+		// this error, which puts it into the id's status. Otherwise the next call puts it there.
 		r.stuck.log(r.hangErr)
 		if r.task.Hanging != nil {
 			r.task.Hanging()

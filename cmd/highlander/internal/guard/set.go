@@ -25,7 +25,7 @@ var errCannotStopUser = errors.New("to run a command as another user, highlander
 type guardSet struct {
 	opts       Options
 	limit      int
-	life       *lifefile.File // the node's life file, or nil if it has none
+	life       *lifefile.File // the node's life file (see package lifefile), or nil if it has none
 	emptyInput *os.File
 	lastID     atomic.Int64
 

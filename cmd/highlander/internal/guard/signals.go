@@ -37,8 +37,8 @@ func Forwarded(hasTerminal bool) []os.Signal {
 	signals = append(signals, syscall.SIGTTIN, syscall.SIGTTOU)
 
 	// Sidekiq stops taking jobs on SIGTSTP. Normally that signal should suspend highlander itself. So
-	// it is forwarded only if highlander is PID 1 or a session leader, for which the kernel would
-	// discard it.
+	// it is forwarded only if highlander is PID 1 or a session leader, because the kernel does not
+	// suspend such a process on SIGTSTP anyway.
 	if session, _ := unix.Getsid(0); session == os.Getpid() || os.Getpid() == 1 {
 		signals = append(signals, syscall.SIGTSTP, syscall.SIGCONT)
 	}

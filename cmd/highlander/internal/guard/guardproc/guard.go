@@ -173,8 +173,8 @@ func (g *guard) onLaunched(result launchResult) {
 	switch result.err {
 	case nil:
 		r.onStarted(result.pid, result.cgroup)
-	// Put the run back in the queue. A renewed deadline may have arrived during the attempt; if not,
-	// check cancels the run.
+	// The deadline or the time for SIGKILL passed before the fork. Let the run wait for another start,
+	// because a renewed deadline may have arrived meanwhile. If not, run.check cancels the run.
 	case errTooLate:
 		r.tree.remove()
 		r.tree = nil

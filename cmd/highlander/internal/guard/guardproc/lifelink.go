@@ -19,7 +19,8 @@ func holdLifeLink(path string) lifeLink {
 }
 
 // remove deletes the link, and then closes it. The order matters: closing can wake the nodes that wait
-// for this node's death, and they check for links only once.
+// for this node's death, and they check for links only once, so a link that was still there would make
+// them wait for the TTL.
 func (l lifeLink) remove() {
 	if l.path != "" {
 		_ = syscall.Unlink(l.path)

@@ -29,7 +29,8 @@ func markChildren(id RunID) {
 // ownersOf returns the trees to which a child of the guard may belong. Normally the child's mark (see
 // markOf), its cgroup or its Unix session identifies one tree. If none of the three matches, the child
 // may belong to any run that began before the child was started. Among those, runs that have only
-// daemons left are chosen last, because daemons seldom start new daemons.
+// daemons left are chosen last, because daemons seldom start new daemons. If no run began early
+// enough, ownersOf returns all trees.
 func ownersOf(pid int, trees []*tree) []*tree {
 	matching := func(match func(*tree) bool) (found []*tree) {
 		for _, t := range trees {

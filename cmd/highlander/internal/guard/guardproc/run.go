@@ -9,16 +9,17 @@ import (
 	"time"
 )
 
-// survivalTime is how long a process may stay alive after SIGKILL before the guard reports it. The
-// kernel can need seconds to tear down many or large processes.
+// survivalTime is how long a process may stay alive after SIGKILL before the guard sends MsgSurviving.
+// The kernel can need seconds to tear down many or large processes.
 const survivalTime = Instant(3 * time.Second)
 
 // run is the guard's state of one command, from the order to start it until all its processes have
 // ended. Handling an order only sets fields; the method check then acts on them.
 //
-// A run with daemons has two stages. In the first stage, the processes that are not daemons exit or are
-// stopped. In the second stage only the daemons are left, and a separate order stops them. Only the
-// deadline and an order to send SIGKILL end both kinds of process at once.
+// A run with daemons has two stages. In the first stage, the processes that are not daemons exit or
+// are stopped. In the second stage only the daemons are left, and a separate order stops them. Only
+// the deadline, an order to send SIGKILL and the death of highlander end both kinds of process at
+// once.
 type run struct {
 	id             RunID
 	reports        *reportPipe
@@ -110,9 +111,10 @@ func (r *run) onStarted(pid int, cgroup Cgroup) {
 	r.report(Message{Kind: MsgStarted, PID: pid})
 }
 
-// check sends the signals and reports that are due at the time at. It kills the command if the deadline
-// has passed, or if the command was told to stop and its shutdown time-out has expired. It returns the
-// latest time at which it must be called again.
+// check sends the signals and reports that are due at the time at. It kills the command if the
+// deadline has passed, if highlander has ordered SIGKILL or has died, or if the command was told to
+// stop and its shutdown time-out has expired. It returns the latest time at which it must be called
+// again.
 func (r *run) check(at Instant) (next Instant) {
 	if r.launch == nil {
 		r.follow(at)
@@ -171,8 +173,8 @@ func (r *run) follow(at Instant) {
 }
 
 // stop sends the stop signal to the processes that are due for it: first to the process group, or with
-// signalMain to the main process and to the group after its exit. Later calls signal processes outside
-// the group as they become orphans.
+// signalMain to the main process and to the group after its exit. Processes outside that group get the
+// signal when they become orphans, or at once if the run has only background processes left.
 func (r *run) stop(mainJustEnded bool) {
 	switch {
 	case r.stopDue:
@@ -230,7 +232,7 @@ func (r *run) reportSurvivors() {
 }
 
 // cancel ends a run that has not started yet, because its deadline has passed or it is due to be
-// killed. Unless the deadline has passed, cancel reports the command as killed by SIGKILL.
+// killed. Unless the deadline has passed, cancel sends MsgExited as if SIGKILL had ended the command.
 func (r *run) cancel() {
 	if !r.expired {
 		r.report(Message{Kind: MsgExited, Exit: Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL, BeforeDeadline: true}})
@@ -238,8 +240,9 @@ func (r *run) cancel() {
 	r.finish(0)
 }
 
-// finish releases the resources of a run whose processes have all ended, and sends MsgGone. Removing
-// the life file link also shows the other nodes of this host that the command has ended.
+// finish releases the resources of a run whose processes have all ended, and sends MsgGone. startError
+// is why the command could not be started, or 0. Removing the [lifeLink] also shows the other nodes of
+// this host that the command has ended.
 func (r *run) finish(startError syscall.Errno) {
 	if r.launch != nil {
 		r.launch.close()

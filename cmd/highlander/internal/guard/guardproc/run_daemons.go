@@ -17,7 +17,7 @@ const (
 // a single run.
 type daemonState struct {
 	allowed     bool    // a successful command may leave daemons; from Message.AllowDaemons
-	succeededAt Instant // when the main process exited with code 0; 0 if it may not leave daemons
+	succeededAt Instant // when the main process exited with code 0; 0 until then, or if it may not leave daemons
 	scanAt      Instant // when to scan for daemons next
 
 	detached       bool // only daemons are left, and MsgDetached was sent
@@ -26,7 +26,8 @@ type daemonState struct {
 }
 
 // followDaemons finds the run's daemons after the command has succeeded, and excludes them from the
-// processes that a stop affects. exit is the exit status of the main process if it has just exited, and
+// processes that a stop affects. With spareShared, it instead gives up the daemons that may also
+// belong to another run. exit is the exit status of the main process if it has just exited, and
 // otherwise nil.
 func (r *run) followDaemons(at Instant, exit *Exit) {
 	d := &r.daemons

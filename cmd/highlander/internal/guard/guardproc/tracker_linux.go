@@ -50,7 +50,8 @@ func (tr *subreaperTracker) endStart(t *tree) {
 	for _, pid := range slices.Clone(t.children) {
 		tr.forget(pid)
 	}
-	// The list is stale too, because the main thread may have reaped children during the start.
+	// The list of the guard's children must be read again too, because the main thread may have reaped
+	// children during the start.
 	tr.ownersUncertain, tr.listIsStale = false, true
 }
 

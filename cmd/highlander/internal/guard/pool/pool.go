@@ -2,15 +2,15 @@
 //
 // A [Pool] runs any number of commands at once, under the guards of a [guard.Group], and either logs
 // their output or copies it to highlander's streams. Each run has its own pipes (output.go), which are
-// copied to a sink (sink.go). As under cron, a process that a command starts in the background keeps
-// running after the main process has exited. It stays under the guard, and the run is not finished
-// until it has ended, unless it is a daemon: see [guard.Daemons].
+// copied to the log or to a stream (sink.go). As under cron, a process that a command starts in the
+// background keeps running after the main process has exited. It stays under the guard, and the run is
+// not finished until it has ended, unless it is a daemon: see [guard.Daemons].
 //
 // A command that runs repeatedly under one [guard.Client] needs no Pool, and keeps the same pipes for
-// all its runs (relay_source.go). A [Relay] copies the output of "highlander serve" to highlander's
-// streams, and a [Capture] collects the output of a check.
+// all its runs (relay_source.go). A [Relay] copies the output of the command of "highlander serve" or
+// "highlander run" to highlander's streams, and a [Capture] collects the output of a check.
 //
-// A [Tail] keeps the last lines of a run's output, for the report of a failure.
+// A [Tail] keeps the last lines of a run's output, which are shown with the run's failure.
 package pool
 
 import (
@@ -39,7 +39,7 @@ type Options struct {
 	Logger *slog.Logger
 
 	// Output receives a log record for each line that a command prints, and may block. If it is nil,
-	// commands use highlander's standard streams.
+	// commands use highlander's standard streams, except as described at Request.Tail.
 	Output *slog.Logger
 
 	// Stdout and Stderr receive the output that is not logged: see Request.RawOutput and Request.Tail.
@@ -55,7 +55,8 @@ type Request struct {
 	Command guard.Command
 
 	// RawOutput copies the output to Options.Stdout and Options.Stderr instead of logging it. Whole
-	// lines are copied, so that concurrent runs do not mix their output within a line.
+	// lines are copied, so that concurrent runs do not mix their output within a line. It has no
+	// effect if Options.Output is nil.
 	RawOutput bool
 
 	// Tail, if set, receives the last lines of the output. The command then always writes to pipes. If

@@ -18,7 +18,8 @@ import (
 
 // Relay copies the output of a command that runs repeatedly under one guard to highlander's streams,
 // unchanged, and keeps the last lines. If the command prints faster than highlander's output is read,
-// the command blocks. Of the Relay's methods, only [Relay.Close] waits for that reader.
+// the command blocks. Of the Relay's methods, only [Relay.Close] waits for the reader of highlander's
+// output.
 //
 // If highlander is killed, output that has not been copied yet is lost. The methods of a nil Relay do
 // nothing, so the command then writes directly to highlander's streams.

@@ -14,7 +14,7 @@ import (
 
 const (
 	pipeSize   = 64 << 10 // the default capacity of a pipe on Linux
-	maxPending = 4 << 20  // how much output is buffered while nobody reads highlander's output
+	maxPending = 4 << 20  // how much output readAhead buffers while nobody reads highlander's output
 
 	// maxAtomicWrite is PIPE_BUF on Linux: the longest write to a pipe that is never interleaved with
 	// the writes of other processes.
@@ -22,9 +22,10 @@ const (
 )
 
 // source is the pipe or pseudo-terminal from which a [Relay] or a [Capture] reads a command's output.
-// It stays open between runs, so no end of file shows that all output of a run has reached the tail.
-// And the goroutine that calls Read may be blocked in a write to highlander's output. So before the
-// tail is used, readAhead moves all available output into the tail, and into a buffer for Read.
+// It stays open between runs, so no end of file shows that all output of a run has reached the tail,
+// which keeps its last lines. And the goroutine that calls Read may be blocked in a write to
+// highlander's output. So before the tail is used, readAhead moves all available output into the tail,
+// and into a buffer for Read.
 type source struct {
 	read, write *os.File // the two ends; read is in non-blocking mode
 	stream      *os.File // highlander's stream to which the output is copied; nil for a Capture
@@ -96,7 +97,7 @@ func (s *source) readAhead(last bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		limit := maxPending
-		if last { // no later call will read the rest, so make room however much is pending
+		if last { // the pipe is never read again, so allow maxPending bytes on top of those pending
 			limit += s.pending.Len()
 		}
 		s.fill(int(fd), limit)

@@ -16,9 +16,9 @@ const (
 	// incomplete, but users rarely see that line, because the cluster stores less than tailSize.
 	tailSize = 4096
 
-	// minStdoutLines is how many of the stored lines are reserved for standard output when both streams
-	// have output. It is small, so that standard error has enough lines for an error message and a
-	// shortened stack trace.
+	// minStdoutLines is how many of the lines that the cluster stores with a failure are reserved for
+	// standard output when both streams have output. It is small, so that standard error has enough
+	// lines for an error message and a shortened stack trace.
 	minStdoutLines = 3
 )
 
@@ -111,8 +111,9 @@ func (t *streamTail) endLine() {
 }
 
 // isBlockLine reports whether a line is indented or begins with "#", ignoring colour codes at its
-// start. It returns false for a blank line, which therefore ends a block. Some programs indent their
-// whole error report, and separate the cause from the stack trace only by blank lines.
+// start. It returns false for a blank line, which therefore ends a block. That keeps the cause of a
+// failure if a program indents its whole error output, and separates the cause from the stack trace
+// only by blank lines.
 func isBlockLine(line []byte) bool {
 	for bytes.HasPrefix(line, []byte("\x1b[")) {
 		_, line, _ = bytes.Cut(line, []byte("m"))
