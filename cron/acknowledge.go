@@ -10,13 +10,15 @@ import (
 // affected result. So it moves with the results to the next holder or to a new id, and never
 // applies to a later failure.
 
-// IsFailing reports whether a run has not succeeded, or a tick was missed, since the job's last
-// success or reset. [Client.Reset] acknowledges such failures. Pausing the job does not change the
-// answer.
+// IsFailing reports whether any of these has happened since the job's last success or reset: a run
+// has not succeeded, a tick was missed, or the background processes of a run were stopped, even if
+// its command succeeded. [Client.Reset] acknowledges such failures. Pausing the job does not change
+// the answer.
 func (s Status) IsFailing() bool { return len(openFailures(s.Results)) > 0 }
 
-// openFailures returns the indexes of the failed runs and missed ticks in results that are neither
-// acknowledged nor followed by a successful run of a later tick.
+// openFailures returns the indexes of the results that make a job failing: runs that did not
+// succeed, missed ticks, and runs whose background processes were stopped. It leaves out a result
+// that is acknowledged, or is followed by a successful run of a later tick.
 func openFailures(results []Result) (indexes []int) {
 	// succeeded is the latest tick that has succeeded. Ticks are compared, and not positions in
 	// results, because overlapping runs can end out of order.

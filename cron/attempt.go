@@ -45,8 +45,8 @@ type attempt struct {
 	inBackground bool // the command has ended, and its background processes are running
 
 	readOutput  atomic.Pointer[func() string] // returns the latest output: see [cronline.ShowOutput]
-	savedOutput runOutput                     // the output that saveOutput saved last
-	outputDue   time.Time                     // the earliest time for the next saveOutput
+	savedOutput runOutput                     // the output that holder.saveOutput saved last
+	outputDue   time.Time                     // the earliest time at which holder.saveOutput saves again
 }
 
 // startAttempt calls Job.Run in a new goroutine. That goroutine calls wake after each result that
@@ -82,9 +82,9 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 	return a
 }
 
-// runOnce calls Job.Run with the job's time-out, and passes the result to report, even after a
-// panic. It calls report twice if the command leaves background processes: when the command ends,
-// and when those processes end.
+// runOnce calls Job.Run with the job's time-out, and passes the result to the callback report, even
+// after a panic. It calls report twice if the command leaves background processes: when the command
+// ends, and when those processes end.
 func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(attemptEnd)) {
 	withoutTimeout := ctx
 	if p.Timeout > 0 {
@@ -148,8 +148,9 @@ func (p *plan) outcomeOf(stopped, err error) (outcome Outcome, cause string) {
 }
 
 // startAttempt starts the attempt that has just been saved. It does so even during a shutdown,
-// because other nodes take a saved attempt for started. If the lease is lost or about to move, or
-// the runs have been told to stop, it leaves the attempt to the next holder instead.
+// because the next holder would assume that a saved attempt has started, and would record it as
+// interrupted. But if the lease is lost or about to move, or the runs have been told to stop, it
+// undoes the attempt, so that the next holder finds it due.
 func (h *holder) startAttempt(ctx context.Context) error {
 	if !hooks.IsHeld(h.lease) || h.runCtx.Err() != nil {
 		return cmp.Or(h.leaveAttemptToNextHolder(ctx), context.Cause(ctx), highlander.ErrLeaseLost)
@@ -171,8 +172,8 @@ func (h *holder) startAttempt(ctx context.Context) error {
 }
 
 // pin keeps placement from moving the job or its crontab to another node during a run. It reports
-// false if a move has been requested already. A run that may never end (@reboot) pins nothing,
-// because the job and its crontab could then never move.
+// false if a move has been requested already. For @reboot it does nothing and reports true, because
+// such a run may never end, and the job and its crontab could then never move.
 func (h *holder) pin() bool {
 	if h.plan.kind.OpenEnded {
 		return true
@@ -187,8 +188,8 @@ func (h *holder) pin() bool {
 	return true
 }
 
-// collectAttempts records the results that the attempts have sent, and unpins the job when no
-// attempt is left. It does not block.
+// collectAttempts records the results that the attempts have sent, and allows the job and its
+// crontab to move again when no attempt is left. It does not block.
 func (h *holder) collectAttempts() {
 	if len(h.attempts) == 0 {
 		return
@@ -214,8 +215,8 @@ func (h *holder) collect(a *attempt) bool {
 		}
 
 		h.endOwnAttempt(wallClock(), a.run, end)
-		// Free the slot in the queue as soon as the command has ended, because its background
-		// processes may never end.
+		// Free the attempt's slot in the crontab's queue as soon as the command has ended, because
+		// its background processes may never end.
 		h.queueClient.returnSlot(a.slot)
 		if end.outcome.IsFailure() {
 			h.line.AttemptFailed()

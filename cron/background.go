@@ -29,9 +29,10 @@ func (m *stateMachine) endBackground(run entry, end attemptEnd) {
 	}
 }
 
-// noteStoppedBackground reports a run as the job's last failure because its background processes
-// were stopped. It does nothing if the run's command has already failed, or if the stop was
-// intended: an operator asked for it, or an @reboot run ended with its holder.
+// noteStoppedBackground is called when the background processes of a run were stopped. It adds a
+// failure to m.ended, which becomes the id's last failure after the next save. It does nothing if
+// the run's command has already failed, or if the stop was intended: an operator asked for it, or
+// an @reboot run ended with its holder.
 func (m *stateMachine) noteStoppedBackground(run entry, end attemptEnd) {
 	if run.Outcome.IsFailure() || end.byOperator || m.endsWithHolder() {
 		return

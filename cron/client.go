@@ -74,8 +74,8 @@ func (c *Client) Status(ctx context.Context, id string) (Status, error) {
 	return s.status(), nil
 }
 
-// Trigger starts a run now, even if the job is paused, and does not wait for the run to end. If
-// other runs of the job prevent that, as they would make a tick be skipped, the error matches
+// Trigger starts a run now, even if the job is paused, and does not wait for the run to end. If a
+// tick would now be skipped because earlier runs of the job are still going, the error matches
 // [ErrRunning], and the trigger is recorded as skipped. If a run of the job is waiting in its
 // crontab's queue, the error is the same, and nothing is recorded.
 func (c *Client) Trigger(ctx context.Context, id string) error {
@@ -90,9 +90,9 @@ func (c *Client) Stop(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionStop, ErrNotRunning)
 }
 
-// Pause keeps ticks and retries from starting, on every node and across restarts, until Resume. A
-// run that is going is not stopped. If id is the name of a crontab, all of its jobs are paused, also
-// those that are added later.
+// Pause keeps ticks, retries and reruns from starting, on every node and across restarts, until
+// Resume. A run that is going is not stopped. If id is the name of a crontab, all of its jobs are
+// paused, also those that are added later.
 func (c *Client) Pause(ctx context.Context, id string) error {
 	return c.request(ctx, id, actionPause, nil)
 }
@@ -105,8 +105,9 @@ func (c *Client) Resume(ctx context.Context, id string) error {
 }
 
 // Reset acknowledges the failures of a job (see [Status.IsFailing]), and starts no run. The
-// failures stay in the results, but are no longer reported as a problem. The next failure is
-// reported again. If id is the name of a crontab, each of its jobs that needs a reset is reset.
+// failures stay in the results, but the status and the alerts no longer show them as a problem. A
+// new failure is a problem again. If id is the name of a crontab, each of its jobs that needs a
+// reset is reset.
 //
 // If the job's last tick is in the future (see [Status.IsAhead]), Reset makes the job continue from
 // now. The ticks between now and that last tick may then start a second time. Reset also discards a
@@ -122,7 +123,8 @@ const (
 )
 
 // request sends an action to the holder of id until the holder has saved a reply. If the holder has
-// refused the action, the returned error wraps refusal; if refusal is nil, that is no error.
+// refused the action, the returned error wraps refusal. With a nil refusal, a refused action counts
+// as success.
 func (c *Client) request(ctx context.Context, id string, a action, refusal error) error {
 	if err := c.deliver(ctx, id, newRequest(a), refusal); err != nil {
 		return fmt.Errorf("%s %q: %w", a, id, err)
@@ -172,8 +174,8 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 }
 
 // sendUntil calls send once in each resendInterval until isDone returns true, or send fails
-// permanently. If ctx ends first, the returned error includes the error of the last send, or
-// unanswered if that send succeeded.
+// permanently. If ctx ends first, the returned error wraps the error of the last send or, if that
+// send succeeded, the error given as unanswered.
 func sendUntil(ctx context.Context, send func() error, unanswered error, isDone func() bool) error {
 	var sentAt time.Time
 	var obstacle error
@@ -201,9 +203,9 @@ var (
 	errCannotAcknowledge = errors.New("its holder is of release 0.4 or earlier, which cannot acknowledge a failure; upgrade that node")
 )
 
-// find returns the status of an id. When an edit changes the id of a crontab line, the line is
-// served under its former id until it has no run. During that time, find returns the status of the
-// former id.
+// find returns the status of an id. When an edit of a crontab changes a job's id, the job is served
+// under its former id until its runs have ended. If find is given the new id during that time, it
+// returns the status of the former id.
 func (c *Client) find(ctx context.Context, id string) (highlander.IDStatus, error) {
 	report, err := c.Inspect(ctx)
 	if err != nil {

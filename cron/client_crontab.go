@@ -35,7 +35,7 @@ func (c *Client) deliverToCrontab(ctx context.Context, name string, a action) er
 }
 
 // resetCrontab resets each job of a crontab that is failing, or whose last tick is in the future.
-// It stops after the first batch of jobs that has an error.
+// It resets maxConcurrentResets jobs at a time, and after an error it starts no further batch.
 func (c *Client) resetCrontab(ctx context.Context, name string) error {
 	report, err := c.Inspect(ctx)
 	if err != nil {
@@ -85,9 +85,10 @@ func (c *Client) pauseCrontab(ctx context.Context, name string, paused bool) err
 	})
 }
 
-// hasSavedPause reports whether the given value of paused is saved both in the checkpoint of the
-// crontab's name and in the states of its jobs. It ignores jobs whose leases belong to an earlier
-// holder of the crontab, because those only finish their runs and start no new run.
+// hasSavedPause reports whether the pause (or, if paused is false, its end) is saved both in the
+// crontab's own checkpoint and in the states of its jobs. It checks only the jobs whose leases the
+// crontab's current holder has acquired. Any other job starts no run: it has no holder, or is only
+// finishing its runs under an earlier holder of the crontab.
 func hasSavedPause(report highlander.Report, name string, paused bool) bool {
 	i := slices.IndexFunc(report.IDs, func(id highlander.IDStatus) bool { return id.ID == name })
 	if i < 0 || cronline.IsPaused(report.IDs[i].Checkpoint) != paused {

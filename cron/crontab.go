@@ -32,7 +32,7 @@ type Entry struct {
 	Zone     *time.Location // from CRON_TZ, or else the zone given to the parser
 
 	Command string   // the command line, to be run by a shell
-	Input   string   // the command's standard input: what follows a % in the line
+	Input   string   // the command's standard input: what follows the first unescaped % in the line
 	Env     []string // the variables that are set above the line, as NAME=value
 
 	NamedID bool     // ID comes from an "# id:" comment
@@ -103,7 +103,7 @@ func (f CrontabFile) Parse(data []byte) (Crontab, error) {
 	p := &crontabParser{defaultZone: zone, zone: zone, warned: map[string]bool{}, errors: map[int]error{}}
 	for i, line := range splitLines(data) {
 		p.line = i + 1
-		if strings.Contains(line, "\x00") { // the file is probably binary, so report only this error
+		if strings.Contains(line, "\x00") { // the file is probably binary, so return only this error
 			return Crontab{}, errors.Join(fmt.Errorf("line %d: it has a NUL byte; a text file in UTF-8 is required", p.line))
 		}
 		p.fail(p.line, p.parseLine(line))
@@ -133,7 +133,7 @@ type crontabParser struct {
 	line   int
 	zone   *time.Location
 	env    []string
-	next   annotations     // from the comments since the last entry
+	next   annotations     // the id and flags for the next entry, from the comments above it
 	warned map[string]bool // the variables for which a warning has been given
 }
 
@@ -217,8 +217,8 @@ func checkHiddenJob(name, value string) error {
 		return nil //nolint:nilerr // it is an ordinary value
 	case name == "TZ" || name == "CRON_TZ":
 		return fmt.Errorf("variable %s: a job follows its value; write CRON_TZ=ZONE on a line of its own, above the job", name)
-	// A wildcard or a path tells a job from an ordinary value that happens to begin with five
-	// numbers.
+	// An ordinary value can happen to contain five numbers and a word. So take the text for a job
+	// only if its schedule has a wildcard, or its command has a path.
 	case slices.ContainsFunc(words, isWildcard) || strings.Contains(command, "/"):
 		return fmt.Errorf("variable %.40s: a job follows its value; write the variable on a line of its own, or quote the whole value", name)
 	}
@@ -275,7 +275,8 @@ func (p *crontabParser) parseEntry(line string) error {
 }
 
 var (
-	// literalText matches what the shell does not interpret: escapes, quotes and a comment.
+	// literalText matches the parts of a shell command in which &> is not an operator: an escaped
+	// character, quoted text and a comment.
 	literalText = regexp.MustCompile(`\\.|'[^']*'|"(\\.|[^"\\])*"|\s#.*`)
 
 	bashRedirection    = regexp.MustCompile(`[^&]&>`)

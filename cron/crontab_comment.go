@@ -26,7 +26,7 @@ var (
 
 	// flagsComment matches a comment such as "# highlander: --overlap". It requires a dash, so that
 	// it does not match prose. It also accepts the long dashes into which word processors turn
-	// "--", so that such a flag is reported as invalid instead of being ignored.
+	// "--", so that such a flag causes an error instead of being ignored.
 	flagsComment = regexp.MustCompile(`^(?i:highlander)[\s\x{a0}]*:[\s\x{a0}]*((?:--?|[–—])[A-Za-z].*?)(?:\s#.*)?$`)
 
 	// almostFlags matches a comment that is probably meant to set flags, but lacks the colon or the
@@ -56,8 +56,9 @@ func (p *crontabParser) parseComment(text string) error {
 	return nil
 }
 
-// skipDisabledJob discards the pending id and flags if the comment is a job that has been commented
-// out, so that they do not apply to the next job.
+// skipDisabledJob handles a comment that is a job which has been commented out. The "# id:" and "#
+// highlander:" comments above it were meant for that job, so skipDisabledJob discards their
+// settings, which would otherwise apply to the next job.
 func (p *crontabParser) skipDisabledJob(comment string) {
 	if startsWithClassicSchedule(comment) {
 		p.next = annotations{}
@@ -67,7 +68,8 @@ func (p *crontabParser) skipDisabledJob(comment string) {
 		return
 	}
 
-	// Release 0.2 does not recognize this comment as a job, and so gives the pending id to the next
+	// The commented-out job has a schedule that release 0.2 does not accept. That release takes it
+	// for an ordinary comment, and so gives the id from the "# id:" comment above it to the next
 	// job. Keep the id and only warn, because all releases must derive the same ids.
 	p.next.flags = nil
 	if p.next.id != "" {

@@ -12,7 +12,8 @@ import (
 // assignIDs derives an id for each entry that has no id comment. The id does not depend on the
 // entry's position in the file: it is the name of the program and a hash of the command. If several
 // entries have the same command, the hash also covers the schedule, and if they have the same
-// schedule too, it also covers the variables.
+// schedule too, it also covers the variables. Entries that are identical in all of these are
+// numbered in the order of the file.
 //
 // All releases must derive the same ids, because a job that had two ids would run twice.
 func (p *crontabParser) assignIDs() {
@@ -51,9 +52,9 @@ func (p *crontabParser) assignIDs() {
 // candidateIDs returns the three ids that e can get, from the least to the most specific.
 //
 // The hashes include the user column as if it were part of the command, so that the ids are the
-// same whether or not a host or a release recognizes that column. For the same reason the id begins
-// with the user's name, unless that name is in certainUsers; it then begins with the program's
-// name.
+// same whether or not a host or a release recognizes that column. For the same reason, the id
+// begins with the user's name, as if that were the program. Only for a user in certainUsers does it
+// begin with the real program's name.
 func candidateIDs(e Entry) []string {
 	text := finalAmpersand.ReplaceAllString(e.Command, "$1")
 	prefix := programName(text) + "-"
@@ -82,8 +83,8 @@ func programName(command string) string {
 	for _, part := range commandSeparator.Split(command, -1) {
 		word, _ := cutWord(strings.TrimSpace(part))
 		switch {
-		// After an assignment, the next word may be part of a quoted secret, which must not get
-		// into an id.
+		// After an assignment such as PASSWORD="a b", the next word may be part of the quoted
+		// value, which must not get into an id.
 		case strings.Contains(word, "="):
 			return "job"
 		case slices.Contains([]string{"", "cd", "test", "[", ".", "source"}, word):

@@ -44,7 +44,8 @@ func unquote(value string) (string, error) {
 
 var errNoCommand = errors.New("command: it is missing; write it after the schedule")
 
-// fieldLike matches a word that is a field of a schedule, and cannot be the start of a command.
+// fieldLike matches a word that looks like a field of a schedule, and cannot be the start of a
+// command.
 var fieldLike = regexp.MustCompile(`^(?i:[*?0-9]|` + dayName + `|[,/-][*0-9]|[,-]` + dayName + `|([0-7]|` + dayName + `)(l\b|#[0-9]))+$`)
 
 const dayName = `(sun|mon|tue|wed|thu|fri|sat)`

@@ -17,7 +17,8 @@ var (
 	certainUsers = strings.Fields("root www-data nobody daemon apache ubuntu ec2-user")
 
 	// serviceUsers are accounts of services and distributions. A program with such a name does not
-	// take a command as its argument, so before a command the name is certainly a user.
+	// take a command as its argument, so if a known program or a path follows the name, the name is
+	// certainly a user.
 	serviceUsers = strings.Fields("centos debian jenkins munin nagios pi postgres tomcat vagrant www wwwrun zabbix")
 
 	// likelyUsers are common names of accounts, but could also be the names of someone's programs.
@@ -50,13 +51,13 @@ var (
 	// option or a redirection.
 	argument = regexp.MustCompile(`^([-+<>|&;#]|\d+[<>]|\d+(\s|$)|\w+://)`)
 
-	// shellSyntax matches text that can begin a shell command but is no program's arguments, such
-	// as "cd /srv &&". The word before such text must be a user.
+	// shellSyntax matches text that can begin a shell command, but makes no sense as the arguments
+	// of a program, such as "cd /srv &&". The word before such text must be a user.
 	shellSyntax = regexp.MustCompile(`^(cd\s+\S+\s*(&&|;)|\[\[?\s+(!\s+)?(-[a-zA-Z]\s|["$])|if\s.*;\s*then\s|test\s+-[a-z]\s+/\S*\s+(&&|\|\||-a)\s|command\s+-v\s|\([^)])`)
 )
 
-// firstWord says how likely it is that the word after a schedule is a user name. The comments at
-// its values give examples.
+// firstWord says how likely it is that the word after a schedule is a user name. The examples show
+// the text after the schedule.
 type firstWord int
 
 const (
@@ -141,8 +142,8 @@ func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
 		}
 		return true
 
-	// This comes before the test of the path, because containers often keep a crontab without a
-	// user column in /etc/cron.d.
+	// A job that clearly has no user decides even if the file has a system path, because containers
+	// often keep a crontab without a user column in /etc/cron.d.
 	case has(notUser):
 		return false
 

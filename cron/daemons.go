@@ -6,9 +6,9 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// daemons lists the attempts that have finished, but whose call of Job.Run continues in order to
-// supervise daemon processes that the command has started. The list is not saved. The daemons are
-// stopped when holder.runCtx is canceled, which is after the runs have drained.
+// daemons lists the attempts whose results are recorded, but whose call of Job.Run continues in
+// order to supervise daemon processes that the command has started. The list is not saved. The
+// daemons are stopped when holder.runCtx is canceled, which is after the runs have drained.
 type daemons []*attempt
 
 func (d *daemons) add(a *attempt) { *d = append(slices.DeleteFunc(*d, (*attempt).hasReturned), a) }

@@ -30,7 +30,8 @@ func hostDigest(node string) string { return digest(nodename.Host(safeerr.Line(n
 
 // countFailure updates state.Failing after an attempt. A tick is counted at its first failed
 // attempt and not at its last, because the retries may continue until the next tick, and that tick
-// should already run on another host.
+// should already run on another host. Interrupted attempts and triggered runs are not counted, and
+// any success resets the count.
 func (m *stateMachine) countFailure(run *entry) {
 	switch {
 	case run.Outcome == Succeeded:
@@ -64,9 +65,9 @@ func (h *holder) heir(ctx context.Context) string {
 // handOver saves the state, and returns the error that makes the singleton hand the job over to the
 // standby heir.
 //
-// The count of failed ticks is not reset, because a deploy may bring the job back to this host
-// before a tick has run elsewhere. If heir is on the same host, the count is lowered to allow it
-// one tick, because it may run a corrected build.
+// The count of failed ticks is not reset. So if a deploy brings the job back to this host before a
+// tick has run elsewhere, the job leaves again. If heir is on the same host, the count is lowered
+// so that heir gets to run one tick, because heir may have a corrected build.
 func (h *holder) handOver(ctx context.Context, heir string) error {
 	failed := h.Failing.Ticks
 	if hostDigest(heir) == h.Failing.Host {
@@ -79,8 +80,9 @@ func (h *holder) handOver(ctx context.Context, heir string) error {
 
 	now := wallClock()
 	until := now
-	// This node is chosen last until other hosts have had maxFailedTicks ticks. One more tick gives
-	// the last of those runs time to end.
+	// Ask placement to choose this node last for the next maxFailedTicks ticks, so that another
+	// host can show whether the job works there. One more tick gives the last of those runs time to
+	// end.
 	for range maxFailedTicks + 1 {
 		if next := nextTick(h.plan.schedule, until); !next.IsZero() {
 			until = next

@@ -39,17 +39,17 @@ type holder struct {
 	control hooks.Control
 	line    cronline.Line[Job]
 	planFor func(cronline.Spec[Job]) *plan
-	latest  *atomic.Pointer[plan] // the last result of planFor; the goroutine of drain reads it
+	latest  *atomic.Pointer[plan] // the last result of planFor; atomic because drain reads it concurrently
 
 	runCtx        context.Context // canceled when the runs have to stop
-	drained       atomic.Bool     // Job.Drain has run out; set by the goroutine of drain
+	drained       atomic.Bool     // Job.Drain has run out; atomic because drain sets it concurrently
 	attempts      []*attempt      // the calls of Job.Run that have not finished
 	daemons       daemons
 	attemptEnded  chan struct{}  // signaled whenever an attempt has sent a result
-	takesTicks    bool           // in the last step, this holder was allowed to take ticks
+	takesTicks    bool           // in the last call of step, this holder was allowed to start runs
 	attempted     bool           // an attempt has started during this lease
-	checkedAt     time.Time      // when the job, while queued, last checked the node's eligibility
-	joined        *cronline.Join // the crontab's last Join that was applied to the state
+	checkedAt     time.Time      // the last eligibility check during the current wait in the crontab's queue
+	joined        *cronline.Join // the last Spec.Join that followLine has applied to the state
 	savedEnds     endQueue       // saved results that wait to be passed to control.ReportRun
 	reportedAhead bool           // reportClock has logged that the last tick is in the future
 }
@@ -76,7 +76,8 @@ func (h *holder) hold(ctx context.Context) error {
 			h.collectAttempts()
 		}
 		h.queueClient.releaseSlots()
-		// Pass on the results that are still held back, because the next holder will not do so.
+		// Pass the singleton the saved results that savedEnds is still delaying. They exist only in
+		// this holder's queue, so the next holder cannot pass them on.
 		for _, end := range h.savedEnds {
 			h.control.ReportRun(end.RunEnd)
 		}
@@ -98,9 +99,10 @@ func (h *holder) hold(ctx context.Context) error {
 	return err
 }
 
-// drain blocks until the runs have to stop, and returns the cause. After a shutdown or a move, that
-// is Job.Drain after ctx has ended; after any other cause, it is at once. drain needs its own
-// goroutine, because the holder's goroutine may be blocked in a save.
+// drain blocks until the runs have to stop, and returns the cause. If ctx ends for a shutdown or a
+// move, drain then waits for Job.Drain, or until the lease is lost. If ctx ends for any other
+// cause, drain returns at once. drain needs its own goroutine, because the holder's goroutine may
+// be blocked in a save.
 func (h *holder) drain(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -123,7 +125,7 @@ func (h *holder) drain(ctx context.Context) error {
 	return cause
 }
 
-// load reads the job's state from the checkpoint and takes it over, or creates the state if there
+// load reads the job's state from the checkpoint and calls takeOver, or creates the state if there
 // is no checkpoint. If the checkpoint is damaged or not a job's, load waits for an operator's
 // reset.
 func (h *holder) load(ctx context.Context) error {
@@ -134,8 +136,8 @@ func (h *holder) load(ctx context.Context) error {
 	if len(data) == 0 {
 		h.state = newState(h.plan, wallClock())
 		h.changed = true
-		// An edited crontab line has a new id and so no state, but it continues after the last tick
-		// of its former id.
+		// A job that was added to a named crontab starts after the time that the crontab gives it.
+		// If an edit has only changed the job's id, that is the last tick under its former id.
 		if join := h.line.Spec().Join; join != nil {
 			h.setLast(h.plan, join.After)
 		}
@@ -157,13 +159,15 @@ func (h *holder) load(ctx context.Context) error {
 	h.repeatAcknowledgement()
 
 	// If the id was forgotten (highlander forget) and is now served again, do not catch up on the
-	// ticks in between. If the job's crontab has supplied a starting point, that applies instead.
+	// ticks in between. Skip this if the job's crontab has already said after which time the job
+	// starts (h.joined).
 	if returns := h.control.WasForgotten && h.Last.Before(h.lease.Since); returns && h.joined == nil {
 		h.join(&cronline.Join{After: h.lease.Since})
 	}
 
-	// Wait for the previous holder to report on its runs only in a cluster whose leases expire. In
-	// other clusters, the previous holder has died or is unreachable for an unknown time.
+	// Wait for the previous holder to send the results of its runs only if leases expire, as on a
+	// server, where a holder can lose its lease and reconnect soon. In other clusters, a holder
+	// that leaves a run unfinished has died, or is unreachable for an unknown time.
 	h.takeOver(wallClock(), !h.lease.Expires().IsZero())
 	return nil
 }
@@ -189,8 +193,8 @@ func (h *holder) awaitReset(ctx context.Context) error {
 // serve is the holder's main loop. Unless it fails, it returns when ctx has ended and the result of
 // the last attempt is saved.
 func (h *holder) serve(ctx context.Context) error {
-	// At the end, announce only the next tick to the crontab's queue, because the runs in progress
-	// end with this holder.
+	// On return, tell the crontab's queue only about the job's next run. The runs in progress end
+	// with this holder, so other jobs must not keep waiting for them.
 	defer func() { h.line.Announce(h.nextRunToAnnounce(wallClock()), false) }()
 	for message := ""; ; message = h.wait(ctx) {
 		err := h.step(ctx, message)
@@ -213,8 +217,9 @@ func (h *holder) serve(ctx context.Context) error {
 // to move to another node. The holder's context is about to be canceled.
 var errAskedToMove = errors.New("asked to move")
 
-// step is one pass of the main loop. It applies the message, if there is one, handles the ticks and
-// retries that are due, and saves the state. If that has prepared an attempt, step then starts it.
+// step is one pass of the main loop. It applies message, which is an operator's request, an earlier
+// holder's attemptReport, or empty. It handles the ticks and retries that are due, and saves the
+// state. If an attempt was prepared, step then starts it.
 func (h *holder) step(ctx context.Context, message string) error {
 	if h.takesTicks = ctx.Err() == nil && h.line.Enter(); h.takesTicks {
 		defer func() { h.line.Leave(len(h.openRuns())+len(h.attempts) == 0 && !h.changed) }()
@@ -250,7 +255,8 @@ func (h *holder) step(ctx context.Context, message string) error {
 
 // mayAdvance reports whether this holder may handle the ticks that are due. A holder that is
 // stopping leaves them to the next holder, unless they have to be recorded as skipped because its
-// own run is still in progress. A job that was removed from its crontab takes no ticks.
+// own run is still in progress. A job also handles no ticks while its crontab forbids it, for
+// example because the job was removed from the file.
 func (h *holder) mayAdvance(ctx context.Context) bool {
 	return h.takesTicks || ctx.Err() != nil && h.isRunning() && !h.awaitsReport() && !h.plan.Overlap
 }
@@ -266,14 +272,16 @@ func (h *holder) advanceNow(ctx context.Context) {
 	}
 }
 
-// answer applies an operator's request, or ignores it if this holder cannot serve it now. Ignoring
-// is safe, because the client repeats a request until some holder has saved a reply.
+// answer applies an operator's request, or ignores it if this holder cannot apply it now, for
+// example because it is stopping. Ignoring is safe, because the client repeats a request until some
+// holder has saved a reply.
 func (h *holder) answer(ctx context.Context, r request) {
 	if !h.mayAdvance(ctx) && (len(h.attempts) == 0 || r.action == actionTrigger) {
 		return
 	}
 	if r.action == actionStop && h.hasPreparedAttempt() {
-		// The request cannot mean the attempt that has not started yet. The client will repeat it.
+		// A prepared attempt has no context to cancel yet, so it would start in spite of the stop.
+		// Ignore the request for now; the client will resend it.
 		return
 	}
 
@@ -290,8 +298,9 @@ func (h *holder) answer(ctx context.Context, r request) {
 // queued, and returns how long the check took. The check comes before the attempt is saved, so that
 // a node that dies during the check loses no tick.
 //
-// A queued job checks while it waits, and the result is valid for clockCheckInterval. So all queued
-// jobs check concurrently, and a slow check does not delay each of their starts in turn.
+// A job that waits in its crontab's queue runs the check during that wait, and trusts the result
+// for clockCheckInterval. If each job ran the check only when its turn came, the durations of all
+// the checks would add up.
 func (h *holder) checkEligibility() (took time.Duration, err error) {
 	isCurrent := time.Since(h.checkedAt) < clockCheckInterval
 	if (h.hasPreparedAttempt() || h.isWaiting()) && !isCurrent {
@@ -313,7 +322,8 @@ func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 }
 
 // wait sleeps until the next step may have work: a tick or retry is due, an attempt has ended, the
-// crontab has changed, or a message has arrived. It returns that message, or "".
+// crontab or its queue has changed, ctx has ended, or a message for the job has arrived. It returns
+// that message, or "".
 func (h *holder) wait(ctx context.Context) (message string) {
 	now, sleep := wallClock(), clockCheckInterval
 	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) {
@@ -339,8 +349,8 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	case <-stop:
 	}
 	h.savedEnds.flush(wallClock(), h.control.ReportRun)
-	// Collect whatever ended the sleep, or a tick could be skipped for a run that has already
-	// ended.
+	// Collect the attempts' results no matter what ended the sleep. Otherwise a run that has ended
+	// would still look running, and a due tick would be skipped.
 	h.collectAttempts()
 	return message
 }
@@ -372,8 +382,8 @@ func (h *holder) save(ctx context.Context) error {
 	saving, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
-		// Wait for the attempts first, because a failed save would stop them before Job.Drain is
-		// over.
+		// Wait for the attempts before canceling the save. A canceled save fails and ends the
+		// holder, which would stop the attempts before Job.Drain is over.
 		for _, a := range attempts {
 			select {
 			case <-a.finished:
@@ -393,8 +403,8 @@ func (h *holder) save(ctx context.Context) error {
 	}
 	h.queueClient.noteSave(time.Since(begin))
 	h.markSaved()
-	// Pass results on only after the save. Otherwise, if the save failed, the next holder would
-	// record and pass on the same results again.
+	// Pass results to the singleton only after the save. Otherwise, if the save failed, the next
+	// holder would record and pass on the same results again.
 	for _, end := range h.ended {
 		h.savedEnds.add(end)
 	}

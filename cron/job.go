@@ -10,8 +10,8 @@
 // writes. A tick that did not run or finish is recorded.
 //
 // In an embedded cluster, each side of a netsplit runs the job by itself. Unless the nodes have
-// state folders, the record of the ticks is lost when all nodes stop, and the job then begins anew,
-// without catching up.
+// state folders, the record of the ticks is lost when all nodes stop, and the job then starts with
+// an empty state, and does not catch up on earlier ticks.
 //
 // The package reads the clock only through package time, so a month of ticks takes a moment with
 // testing/synctest and package highlandertest. See docs/go/jobs.md for the manual, and
@@ -53,7 +53,7 @@ type Job struct {
 	Schedule string
 
 	// Custom is a schedule of your own or of another library, in place of Schedule. If it has a
-	// String method, [Status.Schedule] shows the result.
+	// String method, [Status.Schedule] shows that string.
 	Custom Schedule
 
 	// Zone is the time zone of the schedule; UTC if nil.
@@ -62,8 +62,8 @@ type Job struct {
 	// Run does the work of one tick. Required. TickOf(ctx) returns the tick, and
 	// highlander.FromContext(ctx) returns the lease with its fencing token. Run must return soon
 	// after ctx ends; the attempt then counts as timed out or interrupted, whatever Run returns.
-	// The lease's Save and Load use a checkpoint that is reserved for Run, for example to keep a
-	// cursor between runs.
+	// The lease's Save and Load use a checkpoint that is separate from the job's own state, so Run
+	// can keep data there between runs, such as a cursor.
 	//
 	// After three ticks in a row have failed on one host, the job moves to a standby, if there is
 	// one.
@@ -89,8 +89,8 @@ type Job struct {
 
 	// Retries is how many times a run that failed or timed out is tried again. The first pause is
 	// RetryDelay (DefaultRetryDelay if zero), and each further pause is twice as long, up to an
-	// hour. Retries continue on the next holder after a take-over, and end when the next tick is
-	// due.
+	// hour. If the job moves to another node, the retries continue there. The remaining retries are
+	// given up when the next tick is due.
 	Retries    int
 	RetryDelay time.Duration
 
@@ -109,7 +109,8 @@ type Job struct {
 
 var (
 	// ErrTimeout is the context.Cause of a run's context after Job.Timeout. It matches
-	// [context.DeadlineExceeded], and every other cause of a stop matches [context.Canceled].
+	// [context.DeadlineExceeded], whereas every other cause with which a run's context is canceled
+	// matches [context.Canceled].
 	ErrTimeout error = timeoutError{}
 
 	// ErrInterrupted can be returned or wrapped by Job.Run, to have the attempt recorded as
@@ -126,8 +127,8 @@ func (timeoutError) Is(target error) bool { return target == context.DeadlineExc
 func (timeoutError) Timeout() bool        { return true }
 
 // TickOf returns the planned time of the run whose context is ctx, in the job's zone. For a run
-// that was triggered by hand, it returns the time of the trigger. For any other context, it returns
-// the zero time.
+// that [Client.Trigger] has started, it returns the time of the trigger, and for @reboot the time
+// at which the run began. For any other context, it returns the zero time.
 func TickOf(ctx context.Context) time.Time {
 	return cronline.AttemptOf(ctx).Tick
 }
@@ -170,9 +171,9 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	}
 	s.plan.logSchedule()
 
-	// The reportSender lives as long as the job's crontab, and not only as long as ctx. A crontab
-	// cancels ctx when it loses its lease, and that is exactly when its jobs have unsaved results
-	// to send to the next holder.
+	// In a crontab, the reportSender keeps running after ctx has ended, until this node stops
+	// serving the crontab. The crontab cancels ctx when it loses its lease, and that is exactly
+	// when its jobs have unsaved results to send to the next holder.
 	var delivering sync.WaitGroup
 	defer delivering.Wait()
 	senderCtx, stopSender := context.WithCancel(lineOf(ctx).Lifetime())
@@ -204,7 +205,7 @@ func (s *Scheduler) String() string { return fmt.Sprintf("job %q", s.id) }
 type plan struct {
 	Job
 	schedule Schedule
-	kind     cronline.Kind // how the form of the schedule, such as @reboot, affects the job
+	kind     cronline.Kind // the special rules for a schedule such as @reboot or @every
 	text     string        // the schedule as the status and the log show it
 	digest   string        // a hash of text and Zone, to detect a changed schedule
 }

@@ -36,8 +36,9 @@ func (standalone) TakeSlot(time.Time) cronline.Slot            { return freeSlot
 func (standalone) Changed() <-chan struct{}                    { return nil }
 func (s standalone) Lifetime() context.Context                 { return s.lifetime }
 
-// followLine brings the job up to date with its crontab: the job's settings, its position in the
-// file, its starting point if it has just been added, and the pause of the whole crontab.
+// followLine brings the job up to date with its crontab: the job's settings, its origin in the
+// file, the [cronline.Join] that it gets when it has just been added, and the pause of the whole
+// crontab.
 func (h *holder) followLine(now time.Time) {
 	spec := h.line.Spec()
 	before := h.plan
@@ -64,11 +65,12 @@ func (h *holder) followLine(now time.Time) {
 // followCrontabPause pauses and resumes the job together with its crontab. A job that an operator
 // has paused individually stays paused.
 //
-// Known limit: if the job's last run is draining on another node during the whole pause, the job
-// never sees the pause, and may catch up on a tick from that time.
+// Known limit: while a job's last run is draining on the crontab's previous node, the job has no
+// holder that sees the crontab's pause. If the whole pause falls into that time, the job may
+// afterwards catch up on a tick that was due during the pause.
 func (m *stateMachine) followCrontabPause(now time.Time, paused bool) {
-	// Record the time only for a change that this holder sees. A pause that it finds when it starts
-	// began at an earlier, unknown time.
+	// Record the time of a pause or resume only if it happens while this holder is serving the job.
+	// A pause that the holder finds at its start began at an unknown time.
 	if m.knowsCrontab && paused != m.crontabPaused {
 		m.noteCrontabPause(now, paused)
 	}
@@ -90,7 +92,7 @@ func (m *stateMachine) noteCrontabPause(now time.Time, paused bool) {
 }
 
 // followsCrontab reports whether the state already reflects the pause of the job's crontab: the job
-// is paused if the crontab is paused, and otherwise is not paused on the crontab's account.
+// is paused if the crontab is paused, and ByCrontab is clear if the crontab is not paused.
 func (s *state) followsCrontab(paused bool) bool {
 	if paused {
 		return s.Paused
@@ -98,9 +100,10 @@ func (s *state) followsCrontab(paused bool) bool {
 	return !s.ByCrontab
 }
 
-// join applies the starting point of a job that was added to its crontab: the job takes only the
-// ticks after j.After. If the job was in the crontab before, it does not catch up on the ticks of
-// its absence, and does not continue old retries.
+// join updates the state of a job that was added to its crontab, or whose id is served again after
+// it was forgotten. Only the ticks after j.After will run, and the job inherits the history in
+// j.Former. If the job was served before, it does not catch up on the ticks of its absence, and
+// does not continue old retries.
 func (m *stateMachine) join(j *cronline.Join) {
 	m.endRetries()
 	if former, err := decodeState(j.Former); err == nil {
@@ -108,8 +111,9 @@ func (m *stateMachine) join(j *cronline.Join) {
 		m.LineKey = j.Key[:]
 	}
 
-	// A line that has only changed its id on this node does not repeat its @reboot run. A paused
-	// job is the exception, because it may not have made that run yet.
+	// If this node has served the job under another id until now, an @reboot job has already made
+	// its run, and does not repeat it. A paused job is the exception, because it may not have made
+	// that run yet.
 	if j.Continues && !m.Paused {
 		m.takeOverRunPending = false
 	}
@@ -130,10 +134,12 @@ func (s *state) inherit(former *state) {
 	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
 	s.LastSuccess, s.AcknowledgedAt, s.Output = former.LastSuccess, former.AcknowledgedAt, former.Output
-	// A client resends its request to the new id, and the replies keep it from being applied twice.
+	// Keep the replies, so that a request that was answered under the former id is not applied
+	// again when the client resends it to the new id.
 	s.Replies = former.Replies
 	for i := range s.Results {
-		// The holder of the new id will never learn when these background processes end.
+		// These background processes belong to the holder of the former id, so the holder of the
+		// new id would never learn of their end, and would show them as running for ever.
 		if e := &s.Results[i]; e.Background == BackgroundRunning {
 			e.Background = ""
 		}

@@ -15,8 +15,9 @@ import (
 // one. For these cases, the job's state has the last lines of output of one run.
 
 const (
-	// A run's output is included in every save of the state. New output alone causes a save only
-	// firstOutputAfter after the start, and then at most once in each outputInterval.
+	// A run's output is included in every save of the state. If nothing but the output has changed,
+	// the state is saved no earlier than firstOutputAfter after the attempt's start, and then at
+	// most once in each outputInterval.
 	firstOutputAfter = 10 * time.Second
 	outputInterval   = time.Minute
 
@@ -28,9 +29,9 @@ const (
 	minOutputLen = 160
 )
 
-// runOutput has the last lines that an attempt has printed. Tick and Attempt identify the attempt,
-// because holders of releases up to 0.4 preserve the field without ever clearing it, so it may
-// belong to an old run.
+// runOutput has the last lines that an attempt has printed. Tick and Attempt identify that attempt.
+// They are needed because holders of releases up to 0.4 preserve state.Output without ever clearing
+// it, so the text may belong to an old run.
 type runOutput struct {
 	Tick    unixMilli `json:"t"`
 	Attempt int       `json:"a"`
@@ -64,9 +65,9 @@ func (o *runOutput) shorten() bool {
 }
 
 // finishOutput is called when an attempt has ended. If the attempt's result has no output, as when
-// it ran on another node, the result gets the output from the state. The output is then removed
-// from the state, unless an operator has stopped the attempt, or the output belongs to another run
-// that is still in progress.
+// it ran on another node, the result gets the output from the state. state.Output is then cleared,
+// with two exceptions: it keeps the output of an attempt that an operator has stopped, and the
+// output of another run while runs are still in progress.
 func (m *stateMachine) finishOutput(run *entry) {
 	run.evidence.Output = cmp.Or(run.evidence.Output, m.Output.of(*run))
 	switch {
@@ -78,8 +79,8 @@ func (m *stateMachine) finishOutput(run *entry) {
 }
 
 // noteOutput copies the output of the oldest running attempt into the state, and returns that
-// attempt, or nil. It ignores @reboot jobs, because it is normal for their runs to last long and to
-// be stopped with their holder.
+// attempt, or nil. It ignores @reboot jobs: the output is stored to explain a run that hangs or is
+// cut off, and for @reboot it is normal that a run lasts until its holder stops.
 func (h *holder) noteOutput() *attempt {
 	i := slices.IndexFunc(h.attempts, func(a *attempt) bool { return !a.inBackground })
 	if i < 0 || h.plan.kind.OpenEnded {
@@ -92,9 +93,9 @@ func (h *holder) noteOutput() *attempt {
 	return a
 }
 
-// saveOutput saves the state if a running attempt has new output and a save for that is due. Unlike
-// holder.save, it ignores errors, because a failure to store output, as on a full disk, must not
-// stop the run.
+// saveOutput saves the state if the oldest running attempt has new output, and its outputDue has
+// passed. Unlike holder.save, it ignores errors, because a failure to store output, as on a full
+// disk, must not stop the run.
 func (h *holder) saveOutput() {
 	a := h.noteOutput()
 	if a == nil || h.changed || h.Output == a.savedOutput || time.Now().Before(a.outputDue) {

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// With Job.Overlap, several runs can be open at once. state.Run is the run that was opened last,
-// and the only run whose failed attempt is retried, or whose unstarted attempt is undone. The other
-// open runs are in state.Earlier.
+// A run is open until its result is final. With Job.Overlap, several runs can be open at once.
+// state.Run is the run that was opened last, and the only run whose failed attempt is retried, or
+// whose unstarted attempt is undone. The other open runs are in state.Earlier.
 
-// maxOverlap is how many runs of a job may be in progress at once. The limit exists because all
-// open runs have to fit into the job's checkpoint.
+// maxOverlap is how many runs of a job may be in progress at once. The limit exists because the
+// records of all those runs have to fit into the job's checkpoint.
 const maxOverlap = 10
 
 // openRuns returns the runs that are in progress or wait for another attempt, the latest first.
@@ -22,14 +22,15 @@ func (s *state) openRuns() []*entry {
 	return runs
 }
 
-// runsInProgress returns the open runs whose current attempt has no known outcome yet.
+// runsInProgress returns the runs in state.Run and state.Earlier whose current attempt has no known
+// outcome yet.
 func (s *state) runsInProgress() []*entry {
 	return slices.DeleteFunc(s.openRuns(), func(run *entry) bool { return run.Outcome != "" })
 }
 
-// canOpenRun reports whether a new run may be opened now, given the runs that are open and
-// Job.Overlap. If state.Run only waits for a retry, it does not count, because the new run replaces
-// it.
+// canOpenRun reports whether a new run may begin now, given Job.Overlap and the runs that have no
+// final result yet. If state.Run only waits for a retry, it does not count, because the new run
+// replaces it.
 func (m *stateMachine) canOpenRun() bool {
 	others := len(m.Earlier)
 	if m.isRunning() {
@@ -38,14 +39,14 @@ func (m *stateMachine) canOpenRun() bool {
 	return others == 0 || m.plan.Overlap && others < maxOverlap && !m.hasPreparedAttempt() && !m.awaitsReport()
 }
 
-// prepareRun makes run the latest open run, and prepares its next attempt.
+// prepareRun stores run in state.Run, as openRun does, and prepares its next attempt.
 func (m *stateMachine) prepareRun(now time.Time, run *entry) {
 	m.openRun(run)
 	m.prepareAttempt(now)
 }
 
-// openRun makes run the latest open run, state.Run. The previous state.Run is closed if it waits
-// for a retry, and otherwise moves to state.Earlier.
+// openRun stores run in state.Run. The previous state.Run gets its final result if it waits for
+// another attempt, and otherwise moves to state.Earlier.
 func (m *stateMachine) openRun(run *entry) {
 	if m.awaitsRetry() {
 		m.closeRun(m.Run)
@@ -55,7 +56,8 @@ func (m *stateMachine) openRun(run *entry) {
 }
 
 // earlierRerun returns the oldest run in state.Earlier that was interrupted and waits for a rerun.
-// It returns nil if there is none, or if the job has to finish handling another attempt first.
+// It returns nil if there is none, or if something else comes first: a prepared attempt, the next
+// attempt of state.Run, or the wait for an earlier holder's results.
 func (m *stateMachine) earlierRerun() *entry {
 	if m.hasPreparedAttempt() || m.awaitsRetry() || m.awaitsReport() {
 		return nil
@@ -68,8 +70,8 @@ func (m *stateMachine) earlierRerun() *entry {
 	return nil
 }
 
-// rerunEarlier prepares the rerun of one interrupted run in state.Earlier. It closes that run
-// instead if the job is paused, or no longer has Job.Overlap.
+// rerunEarlier prepares the rerun of one interrupted run in state.Earlier. It makes the run's
+// result final instead if the job is paused, or no longer has Job.Overlap.
 func (m *stateMachine) rerunEarlier(now time.Time) {
 	switch run := m.earlierRerun(); {
 	case run == nil:

@@ -19,7 +19,7 @@ import (
 //   - "@every 90s", whose ticks are the multiples of that interval since the Unix epoch.
 //   - @reboot, which has no ticks: such a job runs whenever a node takes it over.
 //
-// The error is one line with the field, its value and what to write instead.
+// The error is one line of text that names the bad field, its value and what to write instead.
 func Parse(text string, zone *time.Location) (Schedule, error) {
 	s, err := parseWords(strings.Fields(text), cmp.Or(zone, time.UTC))
 	if err != nil {
@@ -148,7 +148,7 @@ func isOpenStep(word string) bool {
 	return strings.Contains(word, "/") && !strings.ContainsAny(word, "-,")
 }
 
-// hasDate reports whether the schedule has any tick at all, which "0 0 30 2 *" has not.
+// hasDate reports whether the schedule has any tick at all, unlike "0 0 30 2 *" (30 February).
 func (c *calendar) hasDate() bool {
 	first := time.Date(yearField.low, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 	return c.nextOnClock(first, endOfYears) < endOfYears
@@ -199,8 +199,8 @@ func (f field) parseItem(item string) (values []int, err error) {
 		}
 		if isOpenStep(item) {
 			high = f.high
-			// A step without a range stops at Saturday, so that Mon/2 does not include Sunday as
-			// day 7.
+			// For the day of the week, a step without a range stops at Saturday (6). Otherwise
+			// Mon/2 would include 7, which is Sunday.
 			if f.name == weekdayField.name {
 				low, high = low%7, 6
 			}

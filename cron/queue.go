@@ -7,30 +7,33 @@ import (
 )
 
 // The jobs of a crontab share one queue, which decides the order in which their runs start. Each
-// job announces its current and next runs to the queue, and prepares an attempt only when the queue
-// has given it a slot.
+// job tells the queue about its current and next runs (Line.Announce), and prepares an attempt only
+// when the queue has given it a slot, the permission to start one attempt.
 
-// takeSlotIfNeeded reports whether an attempt for a tick may be prepared now. If not, the job waits
-// in the queue. A run that may never end (@reboot) needs no slot.
+// takeSlotIfNeeded asks the crontab's queue for a slot, and reports whether an attempt for tick may
+// be prepared now. If not, the job waits in the queue. A run that may never end (@reboot) needs no
+// slot.
 func (m *stateMachine) takeSlotIfNeeded(now, tick time.Time) bool {
 	return m.plan.kind.OpenEnded || m.queueClient.takeSlot(now, tick)
 }
 
-// queueBehindOthers asks the queue whether tick, the latest of count due ticks, can run now. It
-// returns true if the run has to wait for other jobs. The tick then stays due.
+// queueBehindOthers asks the crontab's queue whether tick, the latest of count due ticks, can run
+// now. It returns true if the run has to wait for other jobs. The tick then stays due.
 func (m *stateMachine) queueBehindOthers(now, tick time.Time, count int64) bool {
 	replacesQueued := m.queueClient.tick.After(m.Last) && m.queueClient.tick.Before(tick)
 	if m.queueClient.mayAskForSlot(now, tick) && m.takeSlotIfNeeded(now, tick) {
 		return false
 	}
 
-	// A newer tick replaces the tick that was queued. Record the older ticks as missed now, because
-	// otherwise a job whose queue never advances would look healthy.
+	// A newer tick replaces the tick that was queued. Record the older ticks as missed now, and not
+	// only when the run starts. Otherwise a job that never gets its turn would show no missed tick,
+	// and would look healthy.
 	if replacesQueued {
 		m.recordNotRun(Missed, m.Next, count-1)
 		m.setLast(m.plan, tick.Add(-time.Nanosecond))
 	}
-	// Showing the tick as queued costs a save, so a short wait is not shown.
+	// Showing the tick as queued in the status costs a save, so a wait of less than LateAfter is
+	// not shown.
 	if replacesQueued || now.Sub(tick) >= cronline.LateAfter {
 		m.markQueued(tick)
 	}
@@ -40,10 +43,11 @@ func (m *stateMachine) queueBehindOthers(now, tick time.Time, count int64) bool 
 	return true
 }
 
-// requeueIfLate handles a prepared run whose tick has become late during its save, as in an outage.
-// If the run now has to wait for other jobs' runs of earlier ticks, requeueIfLate removes the run,
-// makes its tick due again, and returns true. Like dropIfLate, it never does so twice in a row,
-// because on a slow server no run would ever start.
+// requeueIfLate is called between the save of a prepared run and its start. A slow save, as in an
+// outage, makes the run late, and a late run must not overtake other jobs' runs of earlier ticks.
+// If there are such runs, requeueIfLate removes the run, makes its tick due again, and returns
+// true. Like dropIfLate, it never does so twice in a row, because on a slow server no run would
+// ever start.
 func (m *stateMachine) requeueIfLate(now time.Time) bool {
 	run, tick := m.Run, m.Last
 	isLastTick := !run.Manual && !m.plan.kind.RunsAtTakeOver && run.Tick == milliOf(tick)
@@ -55,8 +59,8 @@ func (m *stateMachine) requeueIfLate(now time.Time) bool {
 	}
 
 	m.droppedAfterSave = true
-	// The "not started" report stays in m.unsaved until this change is saved, in case the save
-	// fails.
+	// The run's attemptReport, which says "not started", stays in m.unsaved until this change is
+	// saved. If the save fails, the next holder needs it to learn that the run never started.
 	m.dropRun(run)
 	m.setLast(m.plan, tick.Add(-time.Nanosecond))
 	m.markQueued(tick)
@@ -90,11 +94,12 @@ func (m *stateMachine) missQueuedTicks(now time.Time) bool {
 // isQueued reports whether the state shows the due tick as waiting in the crontab's queue.
 func (s *state) isQueued() bool { return s.Queued != 0 && s.Queued == milliOf(s.Next) }
 
-// hasUnstartedRun reports whether the latest open run is still waiting for its first attempt.
+// hasUnstartedRun reports whether state.Run is still waiting for its first attempt.
 func (s *state) hasUnstartedRun() bool { return s.Run != nil && s.Run.Attempts == 0 }
 
 // runsToAnnounce returns the runs that late runs of other jobs may have to wait for: this job's
-// runs in progress, and its next run. An earlier holder's run counts only if it may be rerun.
+// runs in progress, and its next run. A run that an earlier holder has left in progress is included
+// only if this holder may rerun it.
 func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	var runs []cronline.AnnouncedRun
 	for _, run := range m.runsInProgress() {

@@ -16,18 +16,19 @@ type queueClient struct {
 	returned   []cronline.Slot // slots of ended attempts, which releaseSlots will give to the queue
 	askAgainAt time.Time       // zero unless the job is waiting in the queue
 
-	// tick is the last tick that the job has asked to run. late is true if that tick was already
-	// late when the job first asked, or if a save was slow. A wait for a slot does not set late,
-	// because a late run also waits for the runs of earlier ticks, even while slots are free.
+	// tick is the last tick that the job has asked to run. late is true if that tick was at least
+	// LateAfter overdue when the job first asked, or if a save has taken that long. A run that is
+	// marked late has to wait for other jobs' runs of earlier ticks, even while slots are free. To
+	// spare an on-time run that extra wait, waiting for a slot does not set late.
 	tick time.Time
 	late bool
 }
 
 func (c *queueClient) isWaiting() bool { return !c.askAgainAt.IsZero() }
 
-// mayAskForSlot reports whether the job may ask for a slot for a tick. A tick that is on time
-// always may. A late tick first waits for other jobs' runs of earlier ticks; in that case
-// mayAskForSlot sets askAgainAt.
+// mayAskForSlot reports whether the job may ask the crontab's queue for a slot for tick. A tick
+// that is on time always may. A late tick first waits for other jobs' runs of earlier ticks; in
+// that case mayAskForSlot sets askAgainAt.
 func (c *queueClient) mayAskForSlot(now, tick time.Time) bool {
 	if !tick.Equal(c.tick) {
 		c.tick, c.late = tick, now.Sub(tick) >= cronline.LateAfter
@@ -42,8 +43,8 @@ func (c *queueClient) mayAskForSlot(now, tick time.Time) bool {
 	return wait == 0
 }
 
-// noteSave marks the current tick as late if a save has taken long, for example during an outage of
-// the server that the lease has survived.
+// noteSave marks c.tick as late if a save has taken at least LateAfter. That happens, for example,
+// when the server was down for a time that was too short to end the lease.
 func (c *queueClient) noteSave(took time.Duration) { c.late = c.late || took >= cronline.LateAfter }
 
 // takeSlot asks the queue for a slot, unless the job already has one, and reports whether the job
@@ -57,8 +58,9 @@ func (c *queueClient) takeSlot(now, tick time.Time) bool {
 		return true
 	}
 	c.askAgainAt = now.Add(clockCheckInterval)
-	// Ask again when the tick becomes late, because the queue then stops reserving slots for
-	// earlier lines of the crontab that are due and have not asked yet.
+	// Ask again LateAfter after the tick. Until then, the queue may reserve free slots for jobs
+	// higher up in the crontab that are due and have not asked yet, and it sends no notification
+	// when that reservation ends.
 	c.askAgainBy(now, tick.Add(cronline.LateAfter))
 	return false
 }
@@ -82,7 +84,8 @@ func (c *queueClient) transferSlot() cronline.Slot {
 	return slot
 }
 
-// returnSlot takes back the slot of an attempt that has ended. The queue gets it in releaseSlots.
+// returnSlot takes back the slot of an attempt that has ended. The slot stays occupied until
+// releaseSlots is called.
 func (c *queueClient) returnSlot(slot cronline.Slot) { c.returned = append(c.returned, slot) }
 
 // releaseSlots gives the queue all slots that no running attempt uses. Call Line.Announce first.

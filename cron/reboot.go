@@ -31,8 +31,8 @@ func (m *stateMachine) runAtTakeOver(now time.Time) {
 func (m *stateMachine) endsWithHolder() bool { return m.plan.kind.OpenEnded && m.leaving }
 
 // isReplacedAtTakeOver reports whether run is an @reboot run that was interrupted by a change of
-// holder. Such a run is not recorded as a result, because that is how a long-running command
-// normally ends, and the next holder starts the command again.
+// holder. Such a run is not recorded as a result, because a change of holder is the normal end of a
+// long-running @reboot command, and the next holder starts the command again.
 func (m *stateMachine) isReplacedAtTakeOver(run *entry) bool {
 	return run.Outcome == Interrupted && !run.Final && (m.endsWithHolder() || m.takeOverRunPending)
 }

@@ -19,9 +19,9 @@ import (
 // attempt that it has saved, or how that attempt ended. It can no longer save this, so it sends an
 // attemptReport to the next holder, which applies the report to the state.
 
-// reportWait is how long a new holder waits for the previous holder to report on an attempt that
-// the state shows as in progress. After an outage, the previous holder needs this time to
-// reconnect.
+// reportWait is how long a new holder waits for the previous holder's attemptReport about an
+// attempt that the state shows as in progress. After an outage, the previous holder needs this time
+// to reconnect.
 const reportWait = 10 * time.Second
 
 // attemptReport says whether an attempt was started, and how it ended.
@@ -35,8 +35,8 @@ type attemptReport struct {
 	end attemptEnd
 
 	// nodeBefore is the node of the run's previous attempt, for undo. It is not sent to other
-	// nodes, because a message has no room for it. After an undo on another node, the run therefore
-	// still names the node of the attempt that was not started.
+	// nodes, because a message between nodes is limited to highlander.MaxMessageLen. After an undo
+	// on another node, the run therefore still names the node of the attempt that was not started.
 	nodeBefore string
 }
 
@@ -51,7 +51,7 @@ func (r attemptReport) undo(e *entry) {
 }
 
 // String encodes the report as a message to the job's holder. The command's output is left out,
-// because a message has no room for it. The format is:
+// because a message is limited to highlander.MaxMessageLen. The format is:
 //
 //	cron report KEY ATTEMPT STARTED OUTCOME MILLIS BACKGROUND EXITCODE CAUSE
 func (r attemptReport) String() string {
@@ -85,7 +85,8 @@ func (r attemptReport) isAbout(e entry) bool {
 	return e.Key != "" && e.Key == r.key && e.Attempts == r.attempt && (e.Outcome == "" || e.Outcome == Interrupted)
 }
 
-// openRunOf returns the open run whose current attempt r describes, or nil.
+// openRunOf returns the run in state.Run or state.Earlier whose current attempt r describes, or
+// nil.
 func (s *state) openRunOf(r attemptReport) *entry {
 	for _, run := range s.openRuns() {
 		if r.isAbout(*run) {
@@ -113,7 +114,8 @@ func (m *stateMachine) beginReportWait(now time.Time) {
 }
 
 // abandonRuns records the runs that an earlier holder has left in progress as interrupted. The runs
-// keep their keys, so that a report that arrives later can still correct the result.
+// keep their keys, so that an attemptReport that arrives afterwards can still be matched with its
+// run, and correct the result.
 func (m *stateMachine) abandonRuns(now time.Time) {
 	known := len(m.ended)
 	for _, run := range slices.Backward(m.runsInProgress()) {
@@ -126,8 +128,9 @@ func (m *stateMachine) abandonRuns(now time.Time) {
 	m.reportDue = time.Time{}
 }
 
-// applyReport applies a report to the open run that it describes, or corrects the result if that
-// run has been closed as interrupted. A repeated or outdated report has no effect.
+// applyReport applies r to the run that it describes: it ends or undoes the run's current attempt,
+// or corrects the result if the run is already in state.Results as interrupted. A repeated or
+// outdated attemptReport has no effect.
 func (m *stateMachine) applyReport(now time.Time, r attemptReport) {
 	run := m.openRunOf(r)
 	if run == nil {
@@ -158,8 +161,9 @@ func (m *stateMachine) undoAttempt(now time.Time, r attemptReport) {
 	m.changed = true
 }
 
-// correctResult corrects the result at index i, which was recorded as interrupted because the
-// report r had not arrived yet.
+// correctResult corrects m.Results[i], which was recorded as interrupted because r had not arrived
+// yet. If r says that the run never started, the run becomes due again, or is recorded as missed if
+// it was triggered or the job has moved on to another tick or run.
 func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 	e := m.Results[i]
 	e.Key = ""
@@ -172,7 +176,8 @@ func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 	case e.Attempts > 1:
 		r.undo(&e)
 	case !e.Manual && m.Run == nil && e.Tick == milliOf(m.Last):
-		// The run never started and its tick is still the latest, so reopen the run.
+		// The run never started and its tick is still the latest, so move it from the results back
+		// to state.Run, where it is due again.
 		m.Results = slices.Delete(m.Results, i, i+1)
 		m.Run, e.Acknowledged = &e, 0
 		m.undoAttempt(now, r)
@@ -189,17 +194,18 @@ func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 }
 
 const (
-	// deliveries is how many times each report is sent, because messages can be lost. A repeated
-	// report has no effect.
+	// deliveries is how many times each attemptReport is sent to the next holder, because messages
+	// can be lost. Receiving it again has no effect.
 	deliveries = 3
 
 	deliveryInterval = time.Second
-	holderInterval   = 100 * time.Millisecond // the first pause before looking for a new holder again
+	holderInterval   = 100 * time.Millisecond // the first pause between lookups while the job has no new holder
 )
 
-// unsavedReports has the reports that a holder could not save before its lease ended.
+// unsavedReports has what a holder knew about its attempts, but could not save before its lease
+// ended.
 type unsavedReports struct {
-	token   uint64 // the fencing token of that lease; a later holder has a higher token
+	token   uint64 // the fencing token of the ended lease; a later holder has a higher token
 	reports []attemptReport
 }
 
@@ -215,8 +221,9 @@ func newReportSender(s highlander.Cluster, id string) *reportSender {
 	return &reportSender{cluster: s, id: id, pending: make(chan unsavedReports, 1)}
 }
 
-// replace sets the reports to send, and discards any earlier reports. It never blocks, because only
-// the job's holder calls it, and a node has one holder of the job at a time.
+// replace sets the attemptReports to send, and discards any that were set before. It never blocks:
+// it empties the buffer first, and only one goroutine at a time calls it, the job's holder on this
+// node.
 func (s *reportSender) replace(unsaved unsavedReports) {
 	select {
 	case <-s.pending:
@@ -225,8 +232,9 @@ func (s *reportSender) replace(unsaved unsavedReports) {
 	s.pending <- unsaved
 }
 
-// run sends the reports that it gets from replace. It returns when ctx ends, or when served is
-// closed and no report is left to send.
+// run sends the attemptReports that it gets from replace to the job's next holder. It returns when
+// ctx ends, or when nothing is left to send after served is closed, which says that the job's
+// singleton has returned.
 func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 	sender, ok := s.cluster.(highlander.MessageSender)
 	if !ok {
@@ -264,8 +272,8 @@ func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 	}
 }
 
-// deliver sends the reports to the job's holder. It returns false if the job has no newer holder
-// yet, or if a send fails.
+// deliver sends unsaved.reports to the job's holder. It returns false if no lease has followed the
+// lease of unsaved.token yet, or if the lookup or a send fails.
 func (s *reportSender) deliver(ctx context.Context, sender highlander.MessageSender, unsaved unsavedReports) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportWait/2)
 	defer cancel()

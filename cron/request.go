@@ -20,7 +20,7 @@ const (
 
 // request is an operator's message to the holder of a job, encoded as "cron ACTION KEY". The key is
 // random, and stays the same when the client resends the message, so that holders can recognize a
-// repetition.
+// request that they have already applied.
 type request struct {
 	action action
 	key    string
@@ -48,8 +48,9 @@ type reply struct {
 	Refused bool   `json:"r,omitempty"`
 }
 
-// maxReplies is how many replies the state keeps. If that many later requests are answered before a
-// client has seen its reply, the client's request can be applied a second time.
+// maxReplies is how many replies the state keeps. If that many newer requests are answered before a
+// client has seen its reply, the reply is discarded. The client then resends its request, and the
+// holder applies it a second time.
 const maxReplies = 6
 
 func (s *state) replyTo(r request) (reply, bool) {
@@ -61,7 +62,8 @@ func (s *state) replyTo(r request) (reply, bool) {
 }
 
 // handleRequest applies an operator's request and records the reply, unless the state already has a
-// reply to it. It reports whether the request was applied now.
+// reply to it. It returns false if the request is a repetition, is refused, or has an unknown
+// action.
 func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 	if _, done := m.replyTo(r); done {
 		return false
@@ -85,7 +87,7 @@ func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 		}
 	case actionReset:
 		applied = m.reset(now)
-	case actionStop: // this only ends the retries; holder.answer stops the running attempts
+	case actionStop: // drop the retries and the queued tick; holder.answer stops the running attempts
 		applied = len(m.openRuns()) > 0 || m.inBackground > 0 || m.missQueuedTicks(now) || m.hasDaemons
 		m.endRetries()
 	default: // an action that a later release has added
@@ -97,12 +99,13 @@ func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 	return applied
 }
 
-// trigger opens a run outside of the schedule, and reports false if other runs prevent that. Until
-// its first attempt is prepared, the run is stored as interrupted with zero attempts. Holders of
-// all releases start such a run, so it survives a change of holder while it waits in the queue.
+// trigger adds a run outside of the schedule, and reports false if other runs of the job prevent
+// that. Until its first attempt is prepared, the run is stored as interrupted with zero attempts,
+// because holders of all releases start a run that is stored like that. So the run survives a
+// change of holder while it waits in the crontab's queue.
 func (m *stateMachine) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if m.queueClient.isWaiting() && !m.takeSlotIfNeeded(now, now) { // a run of this job is already queued, and will do the work
+	if m.queueClient.isWaiting() && !m.takeSlotIfNeeded(now, now) { // refuse, because a run of this job is already queued
 		return false
 	}
 	if !m.canOpenRun() {
@@ -123,7 +126,7 @@ func (m *stateMachine) setPaused(now time.Time, paused bool) {
 		m.missQueuedTicks(now) // queued ticks were due before the pause, so they count as missed
 	}
 	last := m.Last
-	if m.Paused && !paused { // on resuming, count the ticks of the pause and do not run them
+	if m.Paused && !paused { // on resuming, count the ticks that fell into the pause, and do not run them
 		if count, latest := ticksBetween(m.plan.schedule, m.Last, now); count > 0 {
 			m.count(countPaused, count)
 			last = latest
@@ -135,7 +138,7 @@ func (m *stateMachine) setPaused(now time.Time, paused bool) {
 
 // reset acknowledges the job's failures and, if the saved last tick is in the future, sets it back
 // to now. It reports whether there was anything to do. A last tick in the past is never changed,
-// because that could make a tick run twice.
+// because setting it back could make a tick run twice.
 func (m *stateMachine) reset(now time.Time) bool {
 	wasAhead := isAhead(m.Last, now)
 	if wasAhead {

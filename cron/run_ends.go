@@ -12,18 +12,20 @@ import (
 type runEnd struct {
 	hooks.RunEnd
 
-	// provisionalUntil is set if an earlier holder's run was recorded as interrupted only because
-	// the next tick could not wait. Until this time, that holder may still send the real result.
+	// provisionalUntil is set if an earlier holder's run was recorded as interrupted because its
+	// real result had not arrived, typically when the next tick became due. Until this time, that
+	// holder may still send the real result.
 	provisionalUntil time.Time
 }
 
 // endQueue has the results that are saved but not yet passed to the singleton, the oldest first. It
-// delays a provisional "interrupted" result, because passing it on could raise a false alarm and
-// overwrite the id's last real failure.
+// delays an "interrupted" result that an earlier holder may still correct (see provisionalUntil),
+// because passing it on could raise a false alarm and overwrite the id's last real failure.
 type endQueue []runEnd
 
-// add appends a result. If the result corrects a provisional result that is still queued, a failure
-// replaces the provisional result, and a success removes it.
+// add appends a result. If end corrects a provisional "interrupted" result that is still in q, end
+// is not appended. If end is a failure, it replaces the provisional result, and otherwise the
+// provisional result is removed.
 func (q *endQueue) add(end runEnd) {
 	provisional := slices.IndexFunc(*q, func(e runEnd) bool { return !e.provisionalUntil.IsZero() && e.Tick.Equal(end.Tick) })
 	switch {
@@ -37,9 +39,10 @@ func (q *endQueue) add(end runEnd) {
 	}
 }
 
-// dueAt returns when the oldest result is to be passed on; the zero time means at once. A
-// provisional result waits until its deadline, unless that would delay a definite failure behind
-// it. q must not be empty.
+// dueAt returns when the oldest result is to be passed to the singleton; the zero time means at
+// once. A provisional result waits until its provisionalUntil, unless q also has a definite
+// failure. Results are passed in order, and a definite failure must not be delayed. q must not be
+// empty.
 func (q endQueue) dueAt() time.Time {
 	if slices.ContainsFunc(q, func(e runEnd) bool { return e.Error != "" && e.provisionalUntil.IsZero() }) {
 		return time.Time{}

@@ -71,7 +71,7 @@ type calendar struct {
 	years    []int // nil matches every year
 
 	// bothDays is true if a day has to match both days and weekdays. As in cron, that is so if one
-	// of the two fields begins with *; otherwise a match of either field is enough.
+	// of the two fields begins with * or ?; otherwise a match of either field is enough.
 	bothDays bool
 	// fixedTime is true if neither the minute nor the hour is like *, */15 or 0/15. It selects the
 	// behavior at daylight saving changes: see Next.
@@ -79,8 +79,8 @@ type calendar struct {
 	zone      *time.Location
 }
 
-// searchYears is how far Next searches. It is longer than any gap between two ticks: 29 February
-// can take 40 years to fall on the same weekday again.
+// searchYears is how far Next searches. It is longer than any gap between two ticks of a schedule
+// that does not list its years: 29 February can take 40 years to fall on the same weekday again.
 const searchYears = 50
 
 // endOfYears is later than any tick of a schedule that lists its years, in any zone.
@@ -88,8 +88,9 @@ var endOfYears = time.Date(yearField.high+1, 1, 2, 0, 0, 0, 0, time.UTC).Unix()
 
 // Next implements [Schedule]. It searches the periods in which the zone's UTC offset is constant,
 // one after the other. At a daylight saving change it behaves like cron. A schedule with a wildcard
-// in its minute or hour follows the local clock. A fixed time that the clock skips runs right after
-// the change, and a fixed time that the clock repeats runs only the first time.
+// in its minute or hour runs whenever the local clock matches, so never in a skipped hour, and
+// twice in a repeated hour. A fixed time that the clock skips runs right after the change, and a
+// fixed time that the clock repeats runs only the first time.
 func (c *calendar) Next(after time.Time) time.Time {
 	limit := after.AddDate(searchYears, 0, 0).Unix()
 	if c.years != nil {
@@ -115,7 +116,7 @@ func (c *calendar) Next(after time.Time) time.Time {
 	return time.Time{}
 }
 
-// period returns the start and end of a span of time that contains at and in which the zone's UTC
+// period returns the start and end of a span of time around the instant at, in which the zone's UTC
 // offset is constant, and that offset. Times are Unix times, and the offset is in seconds.
 func (c *calendar) period(at, limit int64) (start, end, offset int64) {
 	first, next := time.Unix(at, 0).In(c.zone).ZoneBounds()
@@ -123,7 +124,8 @@ func (c *calendar) period(at, limit int64) (start, end, offset int64) {
 	case next.IsZero():
 		end = limit
 	// ZoneBounds can end a period one day early in a leap year, and then returns an end that is not
-	// after at. Advance by an hour instead.
+	// later than the instant at. The search in Next would never advance, so use a period that ends
+	// an hour later.
 	case next.Unix() <= at:
 		end = at + 3600
 	default:
@@ -138,8 +140,8 @@ func (c *calendar) offsetAt(at int64) int64 {
 }
 
 // nextOnClock returns the first local time from earliest on that matches the schedule. If there is
-// none before limit, the result is at least limit. All three are local times, written as Unix times
-// as if the zone were UTC.
+// none before limit, the result is at least limit. earliest, limit and the result are local times,
+// written as Unix times as if the zone were UTC.
 func (c *calendar) nextOnClock(earliest, limit int64) int64 {
 	t := time.Unix(earliest, 0).UTC()
 	for t.Unix() < limit {
@@ -173,8 +175,8 @@ func (c *calendar) matchesDay(t time.Time) bool {
 	return c.days.match(d) || c.weekdays.match(d)
 }
 
-// nextTick returns s.Next(after), or the zero time if that is not later than after. So a faulty
-// custom Schedule ends, instead of making a tick run twice.
+// nextTick returns s.Next(after), or the zero time if that is not later than after. So if a faulty
+// custom Schedule does not advance, the job has no further tick, instead of running a tick twice.
 func nextTick(s Schedule, after time.Time) time.Time {
 	if next := s.Next(after).Round(0); next.After(after) {
 		return next
@@ -208,7 +210,8 @@ func ticksBetween(s Schedule, after, until time.Time) (count int64, last time.Ti
 }
 
 // skipAhead returns a time shortly before the last tick in the interval (after, until], so that the
-// caller need not visit all earlier ticks. The result is never before after.
+// caller need not visit all earlier ticks. The result is never earlier than the start of the
+// interval.
 func skipAhead(s Schedule, after, until time.Time) time.Time {
 	for back := time.Second; back > 0 && until.Add(-back).After(after); back *= 2 {
 		if from := until.Add(-back); isDue(nextTick(s, from), until) {

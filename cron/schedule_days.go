@@ -18,8 +18,9 @@ func dateOf(t time.Time) date {
 	return date{day: day, lastDay: time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day(), weekday: t.Weekday()}
 }
 
-// nearestTo returns each day N of the month for which the item NW ("the weekday nearest to day N")
-// selects d. Only Monday to Friday are selected, and never a day of another month.
+// nearestTo returns each N for which the day-of-month item NW, such as 15W, matches d. NW means the
+// working day (Monday to Friday) that is nearest to day N, within the same month. For example,
+// Monday the 16th matches 15W and 16W.
 func (d date) nearestTo() (days set) {
 	switch d.weekday {
 	case time.Saturday, time.Sunday:
@@ -46,8 +47,8 @@ func (d date) nearestTo() (days set) {
 type monthDays struct {
 	days        set
 	beforeLast  set  // days before the month's last day: L is 0, and L-2 is 2
-	nearest     set  // days whose nearest weekday matches: 15W is 15
-	nearestLast bool // LW: the last weekday of the month
+	nearest     set  // the N of each item NW, the working day nearest to day N: 15W is 15
+	nearestLast bool // LW: the last working day (Monday to Friday) of the month
 }
 
 func (m *monthDays) match(d date) bool {
@@ -81,8 +82,8 @@ func (m *monthDays) parseItem(item string) error {
 // weekdays is the parsed field "day of week". In its sets, Sunday can be 0 or 7.
 type weekdays struct {
 	every set
-	last  set    // days that match only the last time in a month: 5L is 5
-	nth   [5]set // nth[i] has the days that match the (i+1)th time in a month: 1#2 is in nth[1]
+	last  set    // days that match only on their last occurrence in a month: 5L is 5
+	nth   [5]set // nth[i] has the days that match on their (i+1)th occurrence: 1#2 is 1 in nth[1]
 }
 
 func (w *weekdays) match(d date) bool {

@@ -21,7 +21,7 @@ type service struct {
 	// Only the goroutine of the current holder uses these fields.
 	latestJob   *Job            // the crontab's Job from which s.latest was built; nil without a crontab
 	unsaved     []attemptReport // what the previous holder on this node could not save
-	attemptedIn time.Time       // identifies, by its start, the last lease in which an attempt started
+	attemptedIn time.Time       // LeaseInfo.Since of the last lease in which an attempt started
 }
 
 var _ hooks.Job = (*service)(nil)
@@ -30,7 +30,8 @@ var _ hooks.Job = (*service)(nil)
 // same lease, and the new holder continues from the saved state.
 func (s *service) Serve(ctx context.Context, control hooks.Control) error {
 	h := s.newHolder(ctx, control)
-	// Stop sending the previous holder's reports, because the new holder applies them itself.
+	// Stop sending the attemptReports of this node's previous holder. The new holder has got them
+	// through s.unsaved, and applies them itself.
 	s.reportSender.replace(unsavedReports{})
 	err := h.hold(ctx)
 
@@ -67,7 +68,7 @@ func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder 
 }
 
 // planFor returns the plan for the job in spec, and stores it in s.latest. It keeps the previous
-// plan if that job is unchanged or invalid.
+// plan if spec.Job is unchanged or invalid.
 func (s *service) planFor(spec cronline.Spec[Job]) *plan {
 	if spec.Job == s.latestJob {
 		return s.latest.Load()

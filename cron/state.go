@@ -27,13 +27,13 @@ type state struct {
 	Format   int    `json:"cron"` // stateFormat; also marks the checkpoint as a job's
 	Schedule string `json:"schedule"`
 	Zone     string `json:"zone"`
-	Digest   string `json:"digest"` // a hash of the schedule and zone, before shortening
+	Digest   string `json:"digest"` // a hash of the full schedule and zone; the two fields above may be shortened
 	Paused   bool   `json:"paused,omitempty"`
 
 	Origin cronline.Origin `json:"origin,omitzero"`
 
-	// LineKey is a hash of the first id of the job's crontab line. It is set only if an edit has
-	// changed that id: see [cronline.KeyOf].
+	// LineKey is a hash of the first id of the job's crontab line. It is set only if an edit of the
+	// crontab has given the job another id: see [cronline.KeyOf].
 	LineKey []byte `json:"line_key,omitempty"`
 
 	// ByCrontab says that Paused is set only because the job's crontab is paused.
@@ -48,8 +48,12 @@ type state struct {
 	AcknowledgedAt unixMilli `json:"ack_at,omitempty"`
 
 	Since unixMilli `json:"since"`
-	Last  time.Time `json:"last"` // ticks up to here are handled; not rounded, or a tick could repeat
-	Next  time.Time `json:"next,omitzero"`
+
+	// Last is the time up to which all ticks are handled; only later ticks can start. It is not a
+	// unixMilli, because rounding it down could make the last tick due again.
+	Last time.Time `json:"last"`
+
+	Next time.Time `json:"next,omitzero"`
 
 	// Queued equals Next while that tick waits in the crontab's queue. It is a time and not a flag,
 	// because a holder of release 0.3 preserves the field without updating it. A stale time no
@@ -57,8 +61,9 @@ type state struct {
 	Queued unixMilli `json:"queued,omitempty"`
 
 	// A run is open until its result is final: while an attempt is in progress, and while the run
-	// waits for another attempt. Run is the latest open run. Earlier has the other open runs of a
-	// job with Job.Overlap, the latest first; release 0.2 preserves them and does not handle them.
+	// waits for another attempt. Run is the run that was opened last, or nil once that run has
+	// ended. Earlier has the other open runs of a job with Job.Overlap, the latest first. Release
+	// 0.2 preserves Earlier, but ignores its runs.
 	Run     *entry       `json:"run,omitempty"`
 	Earlier []*entry     `json:"earlier,omitempty"`
 	RetryAt unixMilli    `json:"retry,omitempty"`
@@ -72,7 +77,7 @@ type state struct {
 
 	Results []entry          `json:"results,omitempty"` // the newest first
 	Counts  map[string]int64 `json:"counts,omitempty"`  // the keys are each Outcome, countPaused and countTriggered
-	Replies []reply          `json:"replies,omitempty"` // to the operators' last requests, the newest first
+	Replies []reply          `json:"replies,omitempty"` // the replies to operators' last requests, the newest first
 
 	unknown unknownFields
 }
@@ -107,24 +112,25 @@ type entry struct {
 	Attempts int       `json:"a,omitempty"`
 	Failures int       `json:"f,omitempty"` // failed or timed-out attempts of an open run; not set by release 0.2
 	Error    string    `json:"e,omitempty"`
-	Key      string    `json:"k,omitempty"` // random; matches an attemptReport to an attempt whose outcome is unknown
-	WaitEnds unixMilli `json:"w,omitempty"` // when later holders stop waiting for that attemptReport
+	Key      string    `json:"k,omitempty"` // random id of the current attempt; cleared when its real outcome is known
+	WaitEnds unixMilli `json:"w,omitempty"` // when later holders stop waiting for the current attempt's attemptReport
 
-	// StartBefore is the start time of the previous attempt. It restores Late if the current
-	// attempt turns out never to have started, and is cleared once the current attempt is known to
+	// StartBefore is the start time of the previous attempt. If the current attempt turns out never
+	// to have started, Late is restored from it. It is cleared once the current attempt is known to
 	// have run. Releases up to 0.3 do not set it.
 	StartBefore unixMilli `json:"p,omitempty"`
 
 	// Acknowledged is how many ticks of this result an operator has acknowledged with
-	// [Client.Reset]. It is a count and not a flag, because releases up to 0.4 would preserve a
-	// flag when they add new missed ticks to the series, and so hide those ticks.
+	// [Client.Reset]. It is a count and not a flag, because releases up to 0.4 add new missed ticks
+	// to a series even if it is acknowledged. A flag would make the new ticks look acknowledged
+	// too.
 	Acknowledged int64 `json:"r,omitempty"`
 
 	Background Background `json:"b,omitempty"`
 	Final      bool       `json:"x,omitempty"` // the open run gets no further retry or rerun
 
 	evidence   hooks.Evidence // exit code and output of the last attempt; not stored
-	byOperator bool           // an operator stopped the last attempt; restored from the text of Error
+	byOperator bool           // an operator stopped the last attempt; not stored, but derived from Error
 	unknown    unknownFields
 }
 
@@ -263,7 +269,7 @@ func (s *state) encode() ([]byte, error) {
 
 // shrink removes the least useful detail from the state, and reports false if nothing is left to
 // remove. Texts are shortened first. Whole results are dropped only if that is not enough, which
-// takes many open runs, or large fields from a later release.
+// happens only with many open runs, or with large fields that a later release has added.
 func (s *state) shrink() bool {
 	if s.Output.shorten() {
 		return true
@@ -296,9 +302,9 @@ func (s *state) shrink() bool {
 		s.Output = runOutput{}
 	case len(s.Results) > 0:
 		s.Results = s.Results[:len(s.Results)-1]
-	case s.Origin.Source.Command != "": // the holder restores it from the crontab at its next step
+	case s.Origin.Source.Command != "": // holder.followLine copies it from the crontab again
 		s.Origin.Source.Command = ""
-	case s.Origin.Parts != "": // also restored; meanwhile, edited lines are matched by Origin.Words
+	case s.Origin.Parts != "": // also copied again; Origin.Words is a coarser substitute
 		s.Origin.Parts = ""
 	default:
 		return false

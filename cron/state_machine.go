@@ -20,8 +20,9 @@ const (
 )
 
 // stateMachine decides what happens to each tick, and records that in the job's state. Apart from
-// logging, it does no I/O and reads no clock. It only prepares an attempt, by recording it in the
-// state; the holder then saves the state, and starts the attempt after the save.
+// logging, it does no I/O and reads no clock. It does not start attempts either. It only prepares
+// an attempt, by recording it in the state. The holder then saves the state, and starts the
+// attempt.
 type stateMachine struct {
 	*state
 	plan *plan
@@ -30,20 +31,20 @@ type stateMachine struct {
 
 	queueClient queueClient
 
-	reportDue          time.Time // if set, the end of the wait for an earlier holder's results
-	droppedAfterSave   bool      // no attempt has started since a saved tick was dropped or requeued
+	reportDue          time.Time // if set, when to stop waiting for an earlier holder's attemptReport
+	droppedAfterSave   bool      // dropIfLate or requeueIfLate has acted, and no attempt has started since
 	takeOverRunPending bool      // the job is @reboot, and this holder has yet to prepare its run
 	crontabPaused      bool      // the job's crontab is paused as a whole
 	knowsCrontab       bool      // crontabPaused has been read from the crontab at least once
 	leaving            bool      // the runs were told to stop because this holder is stopping
-	inBackground       int       // the number of this holder's attempts with background processes
-	hasDaemons         bool      // runs have left daemons; updated before each operator's request
+	inBackground       int       // how many of this holder's attempts still have background processes
+	hasDaemons         bool      // daemons that runs have started are alive; set by holder.answer
 
 	// The remaining fields describe what has happened since the last save.
-	unsaved []attemptReport // what the saved state does not show about this node's attempts
+	unsaved []attemptReport // this node's attempts that are not started yet, or whose results are not saved
 	changed bool            // the state has to be saved
 	notRun  []entry         // series of missed or skipped ticks, to be logged after the save
-	ended   []runEnd        // final results, to be passed to the singleton after the save
+	ended   []runEnd        // final results, which update the id's last failure after the save
 }
 
 // newState returns the state of a job at its first deploy. Last is now, so the job does not catch
@@ -72,8 +73,8 @@ func (s *state) setLast(p *plan, last time.Time) {
 }
 
 // takeOver continues from the state that an earlier holder has saved. Runs that the state shows as
-// in progress are recorded as interrupted. If mayReport is true, that is postponed, because the
-// earlier holder may soon send their real results.
+// in progress are recorded as interrupted. If mayReport is true, the earlier holder may still send
+// the real results of those runs, so takeOver begins to wait for the results instead.
 func (m *stateMachine) takeOver(now time.Time, mayReport bool) {
 	m.applyUnsaved(now)
 	m.abandonBackground()
@@ -86,15 +87,15 @@ func (m *stateMachine) takeOver(now time.Time, mayReport bool) {
 }
 
 // adoptSchedule stores the job's configured schedule in the state, if the state has another
-// schedule. The new schedule applies from now, without catching up.
+// schedule. The new schedule applies from now on; its earlier ticks do not run.
 func (m *stateMachine) adoptSchedule(now time.Time) {
 	if !m.scheduleChanged() {
 		return
 	}
 
 	m.log.Info("job has a new schedule; not catching up", "old", m.Schedule, "old_zone", m.Zone)
-	// Record the old schedule's overdue tick as missed. Any later ticks of that schedule are not
-	// counted, because the state has only its next tick.
+	// Record the old schedule's overdue tick as missed. Further overdue ticks are not counted,
+	// because the old schedule is not evaluated here, and the state has only its next tick.
 	if isDue(m.Next, now) {
 		m.recordNotRun(Missed, m.Next, 1)
 	}
@@ -109,8 +110,8 @@ func (m *stateMachine) scheduleChanged() bool {
 	if m.Digest != m.plan.digest {
 		return true
 	}
-	// A custom schedule can change while its text, and so its digest, stays the same. Compare its
-	// next tick too.
+	// A custom schedule can change while its text, and so its digest, stays the same. So also
+	// compare the saved next tick with the tick that the schedule gives now.
 	return m.plan.Custom != nil && !m.Paused && !m.Next.Equal(nextTick(m.plan.schedule, m.Last))
 }
 
@@ -130,7 +131,8 @@ func (m *stateMachine) advance(now time.Time) {
 	if m.awaitsReport() {
 		// An earlier holder may still send the result of its run. With Job.Rerun, wait for it,
 		// because a run that has succeeded must not be rerun. Otherwise stop waiting when a new run
-		// is due: the old run is recorded as interrupted, and a late result corrects that.
+		// is due: the old run is recorded as interrupted, and that record is corrected if the real
+		// result arrives afterwards.
 		runIsDue := m.takeOverRunPending || isDue(m.Next, now)
 		if now.Before(m.reportDue) && (m.plan.Rerun || !runIsDue) {
 			return
@@ -146,14 +148,16 @@ func (m *stateMachine) advance(now time.Time) {
 	if isDue(m.Next, now) && !attemptGoesFirst {
 		m.takeTicks(now)
 	}
-	// Wake up at the next tick at the latest, because that tick may replace the queued run.
+	// While a run waits in the crontab's queue, wake up no later than at the job's next tick,
+	// because the run for that tick may replace the waiting run.
 	if m.queueClient.isWaiting() {
 		m.queueClient.askAgainBy(now, nextTick(m.plan.schedule, now))
 	}
 }
 
 // retry handles a run that waits for its next attempt. It prepares that attempt if it is due, or
-// closes the run if a pause or the next tick has made the attempt obsolete.
+// gives the run its final result if the attempt is no longer wanted, because the job is paused or
+// the next tick is due.
 func (m *stateMachine) retry(now time.Time) {
 	if !m.awaitsRetry() {
 		return
@@ -185,8 +189,8 @@ func (m *stateMachine) prepareUnlessQueued(now time.Time) {
 	}
 }
 
-// endRetries prevents any further attempt of the open runs. A run that waits for a retry is closed
-// now, and a run in progress is closed when its attempt ends.
+// endRetries prevents any further attempt of the open runs. A run that waits for another attempt
+// gets its final result now, and a run in progress gets it when its attempt ends.
 func (m *stateMachine) endRetries() {
 	for _, run := range m.openRuns() {
 		if run.Outcome != "" {
@@ -210,8 +214,8 @@ func (m *stateMachine) takeTicks(now time.Time) {
 	}
 
 	m.changed = true
-	// The saved Next is no tick on this node, because the holder that computed it had other time
-	// zone data. Compute Next again.
+	// The saved Next is due, but this node finds no due tick in the schedule. That happens if the
+	// holder that computed Next had different time zone data. Compute Next again.
 	if count == 0 {
 		m.setLast(m.plan, m.Last)
 		return
@@ -231,10 +235,10 @@ func (m *stateMachine) takeTicks(now time.Time) {
 
 func (p *plan) isTooLate(tick, now time.Time) bool { return p.MaxLate > 0 && now.Sub(tick) > p.MaxLate }
 
-// dropIfLate records the prepared run as missed if saving it has taken longer than Job.MaxLate
-// allows, and reports whether it has done so. A run is also dropped if the next tick is already
-// due, but never twice in a row, because on a slow server no run would ever start. Triggered runs,
-// retries and reruns are never dropped.
+// dropIfLate is called between the save of a prepared run and its start. It records the run as
+// missed if its tick is by now more than Job.MaxLate ago, and reports whether it has dropped the
+// run. A run is also dropped if the next tick is already due, but never twice in a row, because on
+// a slow server no run would ever start. Triggered runs, retries and reruns are never dropped.
 func (m *stateMachine) dropIfLate(now time.Time) bool {
 	run := m.Run
 	if run.Manual || run.Attempts > 1 {
@@ -277,9 +281,9 @@ func (m *stateMachine) wakeAt(now time.Time) time.Time {
 	return m.Next
 }
 
-// prepareAttempt records the next attempt of state.Run, without starting it. It also keeps an
-// attemptReport that says "not started", with which the attempt can be undone until markStarted is
-// called.
+// prepareAttempt records the next attempt of state.Run, without starting it. It also adds to
+// m.unsaved an attemptReport that says "not started". Until markStarted is called, applying that
+// attemptReport undoes the attempt.
 func (m *stateMachine) prepareAttempt(now time.Time) {
 	run := m.Run
 	unstarted := attemptReport{end: attemptEnd{outcome: Interrupted, cause: "it has not started yet"}}
@@ -299,10 +303,12 @@ func (m *stateMachine) prepareAttempt(now time.Time) {
 	m.unsaved = append(m.unsaved, unstarted)
 }
 
-// markStarted records that the saved attempt is starting now. The attempt can no longer be undone.
+// markStarted records that the attempt of state.Run, which has been saved, is starting now. The
+// attempt can no longer be undone.
 func (m *stateMachine) markStarted(now time.Time) {
 	m.droppedAfterSave = false
-	// After a slow save, the start time that was saved is too early. Save the real start time.
+	// The saved start time was taken before the save. If the save was slow, save again with the
+	// real start time.
 	if now.Sub(m.Run.started()) >= cronline.LateAfter {
 		m.changed = true
 	}
@@ -318,8 +324,8 @@ func (m *stateMachine) endOwnAttempt(now time.Time, run entry, end attemptEnd) {
 
 	if end.background == BackgroundRunning {
 		m.inBackground++
-		// Another holder uses the report only after this lease has ended, and the background
-		// processes are stopped with the lease.
+		// The next holder applies this attemptReport only after this holder's lease has ended, and
+		// by then the background processes have been stopped.
 		r.end.background = BackgroundStopped
 	}
 	m.unsaved = append(m.unsaved, r)
@@ -334,7 +340,7 @@ func (m *stateMachine) applyUnsaved(now time.Time) {
 }
 
 // endAttempt records the result of an attempt. It then schedules a retry or rerun if the job allows
-// one, and otherwise closes the run.
+// one, and otherwise makes the result final.
 func (m *stateMachine) endAttempt(now time.Time, run *entry, end attemptEnd) {
 	run.setEnd(end)
 	m.finishOutput(run)
@@ -391,8 +397,10 @@ func (p *plan) retryPause(run *entry) (pause time.Duration, again bool) {
 	return pause, failures <= p.Retries
 }
 
-// failures returns the number of failed attempts of a run whose last attempt has failed. Without
-// Job.Rerun, every attempt has failed, so it uses Attempts: release 0.2 does not maintain Failures.
+// failures returns the number of failed or timed-out attempts of a run whose last attempt has
+// failed or timed out. Without Job.Rerun, an interrupted attempt ends its run, so that number
+// equals Attempts. Attempts is preferred then, because holders of release 0.2 do not update
+// Failures.
 func (p *plan) failures(run *entry) int {
 	if p.Rerun {
 		return run.Failures
@@ -400,8 +408,8 @@ func (p *plan) failures(run *entry) int {
 	return run.Attempts
 }
 
-// closeRun moves an open run to the results, with the outcome of its last attempt. A run that has
-// never started is recorded as missed.
+// closeRun makes the result of a run final: it moves the run from the open runs to state.Results,
+// with the outcome of its last attempt. A run that has never started is recorded as missed.
 func (m *stateMachine) closeRun(run *entry) {
 	run.Failures, run.Final = 0, false
 	if run.Attempts == 0 {
@@ -414,9 +422,10 @@ func (m *stateMachine) closeRun(run *entry) {
 	m.dropRun(run)
 }
 
-// noteEnd keeps the final result of a run, which the holder passes to the singleton after the next
-// save, for the id's last failure. corrects is true if the result replaces an earlier result of the
-// run. A run that an operator has stopped is left out, because it has neither failed nor succeeded.
+// noteEnd adds the final result of a run to m.ended. After the next save, the holder passes the
+// result to the job's singleton, which updates the id's last failure. corrects is true if the
+// result replaces an earlier result of the run. A run that an operator has stopped is left out,
+// because it has neither failed nor succeeded.
 func (m *stateMachine) noteEnd(run entry, corrects bool) {
 	if run.byOperator {
 		return
@@ -439,7 +448,7 @@ func (e entry) describeFailure() string {
 	return string(e.Outcome) + ": " + e.Error
 }
 
-// dropRun removes a run from the open runs, without recording a result.
+// dropRun removes a run from state.Run or state.Earlier, without recording a result.
 func (m *stateMachine) dropRun(run *entry) {
 	m.Earlier = slices.DeleteFunc(m.Earlier, func(open *entry) bool { return open == run })
 	if run == m.Run {
@@ -460,8 +469,9 @@ func (m *stateMachine) recordNotRun(outcome Outcome, first time.Time, count int6
 }
 
 // markSaved is called when the state has been saved. It logs missed and skipped ticks only now,
-// because they are not certain before: a holder that was frozen sees the ticks that its successor
-// has run as missed, and learns otherwise only when its save fails.
+// because they are not certain before the save. A holder that wakes from a freeze considers ticks
+// missed even though another node has run them meanwhile, and learns that it has lost the lease
+// only when its save fails.
 func (m *stateMachine) markSaved() {
 	for _, series := range m.notRun {
 		attrs := []any{"tick", m.format(series.Tick.time()), "ticks", series.Ticks}

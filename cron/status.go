@@ -18,9 +18,9 @@ const (
 	Succeeded   Outcome = "succeeded"   // Run returned nil
 	Failed      Outcome = "failed"      // Run returned an error or panicked
 	TimedOut    Outcome = "timed-out"   // the run was stopped after Job.Timeout
-	Interrupted Outcome = "interrupted" // the node died, lost the lease, or stopped the run after Job.Drain or Client.Stop
-	Missed      Outcome = "missed"      // no node could start the tick in time
-	Skipped     Outcome = "skipped"     // the previous run was still going
+	Interrupted Outcome = "interrupted" // the node died, lost the lease or stopped the run, or Run returned ErrInterrupted
+	Missed      Outcome = "missed"      // the run could not start in time, or was given up before it started
+	Skipped     Outcome = "skipped"     // the previous run was still going; with Job.Overlap, ten runs were still going
 )
 
 // IsFailure reports whether o is Failed, TimedOut or Interrupted: a run started and did not
@@ -43,9 +43,9 @@ type Result struct {
 	Attempts int           `json:"attempts,omitempty"`
 	Error    string        `json:"error,omitempty"`
 
-	// Output has the last lines that a command of "highlander cron" has printed. It is set for at
-	// most one run: the oldest run in progress, or else the last run if an operator has stopped it.
-	// The output of a failed run is in highlander.Failure.
+	// Output has the last lines that the run's command has printed, for a job of "highlander cron".
+	// It is set for at most one run: the oldest run in progress, or else the last run if an
+	// operator has stopped it. The output of a failed run is in highlander.Failure.
 	Output string `json:"output,omitempty"`
 
 	// Background is the state of the processes that the run's command has left in the background,
@@ -64,7 +64,7 @@ type Background string
 const (
 	BackgroundRunning Background = "running"
 	BackgroundEnded   Background = "ended"   // they have exited by themselves
-	BackgroundStopped Background = "stopped" // they were stopped at the end of the lease, by the time-out, or by an operator
+	BackgroundStopped Background = "stopped" // they were stopped: by a shutdown, a move, a lost lease, the time-out or an operator
 )
 
 // Counts has the number of ticks of a job by outcome, since its first deploy. Each tick up to
@@ -84,8 +84,8 @@ type Counts struct {
 	Triggered int64 `json:"triggered"`
 }
 
-// Ticks returns how many ticks of the schedule are counted: the sum of all counts, without the
-// triggers.
+// Ticks returns how many ticks of the schedule are counted: the sum of the outcomes and Paused,
+// minus Triggered.
 func (c Counts) Ticks() int64 {
 	return c.Succeeded + c.Failed + c.TimedOut + c.Interrupted + c.Missed + c.Skipped + c.Paused - c.Triggered
 }
@@ -95,7 +95,7 @@ type Status struct {
 	Schedule string `json:"schedule"` // shortened if it is long
 	Zone     string `json:"zone"`
 	Paused   bool   `json:"paused"`
-	Crontab  string `json:"crontab,omitempty"` // the name of the job's crontab; empty unless that has a name
+	Crontab  string `json:"crontab,omitempty"` // the name of the job's crontab; empty without a named crontab
 
 	// Line and Command say which line of a crontab "highlander cron" runs as this job. Command is
 	// shortened and without passwords, and empty with --private-output.
@@ -117,13 +117,13 @@ type Status struct {
 	AcknowledgedAt time.Time `json:"acknowledged_at,omitzero"`
 
 	// Since is the time of the job's first deploy. Last is the time up to which all ticks have been
-	// started or recorded: the last tick, or else the time of the first deploy or of a change of
-	// schedule.
+	// started or recorded: normally the last tick, but it can also be another time, such as that of
+	// the first deploy or of a change of schedule.
 	Since time.Time `json:"since"`
 	Last  time.Time `json:"last"`
 
 	// Next is the first tick after Last. It is in the past while no node serves the job, and zero
-	// if the job is paused or its schedule has ended.
+	// if the job is paused or has no further tick, as with @reboot.
 	Next time.Time `json:"next,omitzero"`
 
 	// Queued says that a run has not started because it is waiting for other runs of the crontab.
@@ -131,9 +131,9 @@ type Status struct {
 	// Attempts is then zero.
 	Queued bool `json:"queued,omitempty"`
 
-	// Running is the latest run that has no final result yet, or nil. If the id has no holder, the
-	// node that was running it has died. If Running has an Outcome, that is the outcome of its last
-	// attempt, and the next attempt is due at RetryAt.
+	// Running is the latest run that has no final result yet, or nil. If it has no Outcome and the
+	// job has no holder, the run's node has died or lost the lease. If Running has an Outcome, that
+	// is the outcome of its last attempt, and the next attempt is due at RetryAt.
 	Running *Result   `json:"running,omitempty"`
 	RetryAt time.Time `json:"retry_at,omitzero"`
 
@@ -163,8 +163,8 @@ func DecodeStatus(checkpoint []byte) (Status, error) {
 	return s.status(), nil
 }
 
-// clockTolerance is how far the last tick may be in the future before IsAhead reports it. It allows
-// for small differences between the clocks of nodes.
+// clockTolerance is how far the last tick may be in the future before IsAhead returns true. It
+// allows for small differences between the clocks of nodes.
 const clockTolerance = 5 * time.Second
 
 // IsAhead reports whether Last is in the future, because a clock was set back or was far ahead.
@@ -193,7 +193,8 @@ func (s Status) Due() time.Time {
 
 // LastRun returns the newest result of a run that has started, and false if there is none; missed
 // and skipped ticks do not count. For the schedule @reboot, it also returns false while a run is
-// going, because that run may last as long as its holder, and makes earlier results obsolete.
+// going, because that run may never end, and an earlier failure would then be shown as the last run
+// for ever.
 func (s Status) LastRun() (Result, bool) {
 	if s.Running != nil && s.Running.Outcome == "" && s.kind().OpenEnded {
 		return Result{}, false

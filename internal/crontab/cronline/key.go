@@ -7,7 +7,8 @@ import (
 )
 
 // Key is a short hash of the first id that a crontab line has had. The line keeps its key when an
-// edit gives it a new id. Different lines can have the same key.
+// edit gives it a new id, so that alarms can recognize it as the same job. Different lines can have
+// the same key.
 type Key [3]byte
 
 // KeyOf returns the key of an id, which need not be a job's. If the id's checkpoint has a key that

@@ -10,9 +10,10 @@ type Kind struct {
 	// RunsAtTakeOver is true if the job has no ticks. Instead, each new holder starts one run.
 	RunsAtTakeOver bool
 
-	// OpenEnded is true if a run may continue until it is told to stop, as a daemon does. Nothing
-	// waits for such a run to end by itself. It does not count as failed if it is stopped because
-	// its holder stops or its line is removed.
+	// OpenEnded is true if a run may continue until it is told to stop, as a daemon does (@reboot).
+	// So such a run does not keep placement from moving the job, and needs no slot in the crontab's
+	// queue. The run does not count as failed if it is stopped because its holder stops, or because
+	// the job is removed from the crontab.
 	OpenEnded bool
 }
 

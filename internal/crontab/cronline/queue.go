@@ -9,8 +9,9 @@ const LateAfter = time.Second
 // that has to wait asks again when it receives from [Line.Changed], or when its own timer expires.
 type Queue interface {
 	// Announce tells the queue the job's runs in progress and its next run, and replaces the job's
-	// previous announcement. Unless waiting is true, the job also loses its position among the
-	// waiting jobs. A job that is not stopping calls Announce at least every ten seconds.
+	// previous announcement. waiting says that the job still wants to start a run; if it is false,
+	// the queue removes the job from the waiting jobs. A job that is not stopping calls Announce at
+	// least every ten seconds.
 	Announce(runs []AnnouncedRun, waiting bool)
 
 	// DelayForEarlierRuns returns how long the late run for tick has to wait for other jobs' runs
@@ -21,8 +22,8 @@ type Queue interface {
 	TakeSlot(tick time.Time) Slot
 }
 
-// AnnouncedRun is a run that is in progress, or the run that a job will start next. Other jobs'
-// late runs of later ticks wait for it.
+// AnnouncedRun is a run that is in progress, or the run that a job will start next. Another job's
+// run that is late (see [LateAfter]) waits for it, if that run's tick is after Tick.
 type AnnouncedRun struct {
 	Tick    time.Time
 	Started time.Time // zero until the run has started
@@ -31,8 +32,8 @@ type AnnouncedRun struct {
 // Slot is the queue's permission to make one attempt. Its methods may be called repeatedly and
 // concurrently.
 type Slot interface {
-	// Started tells the queue that the attempt's command has started, so that another attempt may
-	// begin to start.
+	// Started tells the queue that the attempt's command has started, so that it no longer counts
+	// towards the limit on attempts that are starting at once.
 	Started()
 
 	// Release tells the queue that the attempt has ended, or will not be made.

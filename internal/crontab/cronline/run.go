@@ -46,9 +46,10 @@ func AttemptOf(ctx context.Context) Attempt {
 	return a
 }
 
-// ReportStarted tells the set that the attempt whose context is ctx has started its command, or has
-// waited too long for the command to start. Every job of a set must call it, because the set lets
-// only a few attempts be starting at a time. It does not block, and may be called more than once.
+// ReportStarted tells the crontab's queue that the attempt whose context is ctx has started its
+// command, or has waited too long for the command to start. Every job of a crontab must call it,
+// because the queue lets only a few attempts at a time start their commands, and counts an attempt
+// as starting until this call. It does not block, and may be called more than once.
 func ReportStarted(ctx context.Context) {
 	if report := AttemptOf(ctx).OnStarted; report != nil {
 		report()
@@ -56,10 +57,10 @@ func ReportStarted(ctx context.Context) {
 }
 
 // GoOnInBackground records err as the result of the attempt whose context is ctx, although Job.Run
-// has not returned, because the command has left background processes. The job's next tick no
-// longer waits for Job.Run. The release of the lease still does: Job.Run gets Job.Drain and is then
-// told to stop, like any run. It should return nil if the background processes have ended by
-// themselves.
+// has not returned, because the command has left background processes. The job's next tick can then
+// start while Job.Run continues. But the lease is released only after Job.Run has returned: at a
+// shutdown or a move, Job.Run gets Job.Drain and is then told to stop, like any run. Job.Run should
+// return nil if the background processes have ended by themselves.
 //
 // GoOnInBackground does not block. Call it at most once, from the goroutine of the attempt.
 func GoOnInBackground(ctx context.Context, err error) {
@@ -71,8 +72,8 @@ func GoOnInBackground(ctx context.Context, err error) {
 // Detach ends the attempt whose context is ctx as if Job.Run had returned err. Job.Run continues,
 // to supervise the daemons that the command has left. It must return soon after the returned
 // context ends, which happens when the holder stops, or with the cause [ErrStopped]. Ticks, moves
-// and Job.Drain do not wait for the daemons, Job.Timeout does not apply to them, and the later
-// result of Job.Run is ignored.
+// and Job.Drain do not wait for the daemons, Job.Timeout does not apply to them, and what Job.Run
+// finally returns is ignored.
 //
 // Detach does not block. Call it at most once, from the goroutine of the attempt.
 func Detach(ctx context.Context, err error) context.Context {

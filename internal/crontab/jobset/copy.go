@@ -17,7 +17,7 @@ import (
 type Copy struct {
 	Name string // the crontab's name; empty if it has none
 	Jobs int
-	Bad  bool // the file cannot be loaded; the other fields describe the last good file
+	Bad  bool // the file could not be reloaded; the other fields describe the last good file
 
 	// Digest is a hash that is the same for copies with the same jobs, in any order. It is short so
 	// that it reveals little about the commands, because everyone who can read the cluster sees it.

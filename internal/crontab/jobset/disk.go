@@ -10,10 +10,11 @@ import (
 	"highlander/internal/hooks"
 )
 
-// A job of a named set has no standby of its own, because only the holder of the name serves it. So
-// it cannot leave a node with a bad disk by itself. When a job backs off because of this node's
-// disk, the whole set moves instead. Other failures of a job do not move the set while the node is
-// eligible, because they would recur on the next node, and each move stops the runs of all jobs.
+// A job of a named set has no standby of its own, because only the holder of the crontab's name
+// lease serves it. So it cannot leave a node with a bad disk by itself. When a job backs off
+// because of this node's disk, the whole set moves instead. Other failures of a job do not move the
+// set while the node is eligible, because they would recur on the next node, and each move stops
+// the runs of all jobs.
 
 // handOverInterval is the minimum time between two moves away from one node for disk errors. It
 // keeps the set from moving constantly when the disks of all nodes are full.
@@ -36,8 +37,8 @@ func (d diskErrors) observe(e highlander.Event) {
 }
 
 // leaveBadDisk returns the error that hands the set over to another node. It returns nil if no
-// standby waits, or if the set has left this node recently. No retry is needed then, because the
-// job reports its error again after each back-off.
+// standby waits, or if the set has left this node recently. The caller need not retry then, because
+// the job's singleton sends its disk error again at each back-off.
 func (h *nameHolder) leaveBadDisk(ctx context.Context, cause error) error {
 	if time.Since(h.set.handedOverAt) < handOverInterval || !h.anotherNodeWaits(ctx) {
 		return nil

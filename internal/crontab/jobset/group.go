@@ -12,26 +12,26 @@ import (
 	"highlander/internal/hooks"
 )
 
-// group has the lines that this node serves during one lease of the set's name or, if the set has
-// no name, during all of [Set.Serve]. Only the goroutine that has created the group uses the map
-// lines.
+// group has the jobs that this node serves while it holds the crontab's name lease or, if the
+// crontab has no name, during all of [Set.Serve]. Only the goroutine that has created the group
+// uses the map lines.
 type group struct {
 	set     *Set
 	lease   setLease
 	options []highlander.Option // for the singleton of each job
 	values  context.Context     // the parent of the jobs' contexts; it is never canceled
-	lines   map[string]*line    // by id; a line is removed after it has stopped
-	changed chan struct{}       // signaled when a job has joined, or has become ready to rename
+	lines   map[string]*line    // by job id; a removed job is deleted some time after its scheduler was stopped
+	changed chan struct{}       // signaled when a job has saved its cronline.Join, or can now change its id
 	failed  chan struct{}       // signaled when an attempt has not succeeded
 
 	queue  *queue      // the same as set.queue
 	paused atomic.Bool // the whole crontab is paused
 
 	mu     sync.Mutex
-	pinned int // the number of pinned lines
+	pinned int // how many jobs have a run that keeps the set from moving: see pin
 }
 
-// setLease is the lease of a whole set. The set's jobs take ticks only while this lease is held.
+// setLease is the lease of a whole set. The set's jobs start runs only while this lease is held.
 type setLease interface {
 	hooks.Pinner
 	isHeld() bool
@@ -58,14 +58,16 @@ func newGroup(ctx context.Context, s *Set, l setLease, options []highlander.Opti
 }
 
 // open starts serving a job, or updates the job if it is already served, and returns its scheduler.
-// join is the starting point of a new job; if it is nil, the job continues from its own last tick.
+// For a job that is new in the crontab, join says after which time its ticks are due. If join is
+// nil, the job continues from its own last tick.
 func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 	if l := g.lines[job.ID]; l != nil {
 		if l.open(job, join) {
 			return l.scheduler
 		}
-		// Remove the stopped line's announcement only after the new line has made its own, so that
-		// no late run starts in between.
+		// The job's scheduler has stopped, and gets replaced below. Remove the old scheduler's
+		// announced runs from the queue only after the new scheduler has an announcement. Otherwise
+		// another job's late run could start in between, ahead of an earlier tick of this job.
 		defer g.queue.announce(l, nil)
 	}
 
@@ -81,23 +83,24 @@ func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 	return l.scheduler
 }
 
-// isOpen reports whether the job with the given id may take ticks, or has only stopped taking them
-// in order to change its id.
+// isOpen reports whether the job with the given id may start runs for due ticks, or has stopped
+// doing so only in order to change its id.
 func (g *group) isOpen(id string) bool {
 	l := g.lines[id]
 	return l != nil && l.isOpen()
 }
 
-// isReadyToRename reports whether id is the former id of a renamed line that no longer has a run,
-// so that its job can now be served under its new id.
+// isReadyToRename reports whether id is the former id of a job whose id was changed by an edit, and
+// the job's runs under that id have ended, so that it can now be served under its new id.
 func (g *group) isReadyToRename(id string) bool {
 	l := g.lines[id]
 	return l != nil && l.isReadyToRename()
 }
 
-// closeAllBut closes every line that is not in jobs, waits until those lines can take no further
-// tick, and returns them by id. A run that has pinned its line continues. An @reboot run, which
-// pins nothing, is stopped.
+// closeAllBut keeps every job that is not in jobs from starting further runs, and waits until those
+// jobs have finished handling their current ticks. It returns them by id, except those that an
+// earlier call has returned. An @reboot run of such a job is stopped, and any other run continues
+// to its end.
 func (g *group) closeAllBut(jobs []Job) map[string]*line {
 	kept, closed := idsOf(jobs), map[string]*line{}
 	for id, l := range g.lines {
@@ -113,17 +116,18 @@ func (g *group) closeAllBut(jobs []Job) map[string]*line {
 	return closed
 }
 
-// end stops all lines with a cause, and waits until no job can take another tick. It does not wait
-// for the runs, which may still drain.
+// end stops the schedulers of all jobs with cause, and waits until no job can start another run. It
+// does not wait for the runs, which may still drain.
 //
-// If the set's lease is lost, end does not wait at all. No job can enter its line then, and a job
-// may be blocked in a save for longer than the set has to stop.
+// If the set's lease is lost, end does not wait at all. Waiting is not needed then, because
+// line.Enter refuses every job. It could also take too long, because a job may be blocked in a save
+// for longer than nameShutdownTime.
 func (g *group) end(cause error) {
 	for _, l := range g.lines {
 		l.shutDown(cause)
 	}
-	// Remove the announcements last. Otherwise a job that has not stopped yet could start a late
-	// run that should have waited for them.
+	// Remove the jobs' announced runs from the queue last. Otherwise a job that has not stopped yet
+	// could start a late run that should have waited for them.
 	defer func() {
 		for _, l := range g.lines {
 			g.queue.announce(l, nil)

@@ -17,13 +17,16 @@ import (
 )
 
 const (
-	// nameShutdownTime is the ChildSpec.Shutdown of the name's singleton. In an outage, a child is
-	// told to stop that long before its lease expires. The value is shorter than the Shutdown of
-	// any command's job, so that the name survives every outage that its jobs survive.
+	// nameShutdownTime is the ChildSpec.Shutdown of the singleton that holds the crontab's name
+	// lease. In an outage, a child is told to stop its Shutdown before its lease expires, so a
+	// child with a shorter Shutdown keeps running for longer. This value is shorter than the
+	// Shutdown of any job of "highlander cron", so that the crontab survives every outage that its
+	// jobs survive.
 	nameShutdownTime = 400 * time.Millisecond
 
-	// nameDrainTime is how much longer a planned stop of the name may take. In this time, the jobs
-	// save the ticks that they are handling, and then the nameHolder saves the list of joined jobs.
+	// nameDrainTime is how much time a shutdown or a move of the crontab gets in addition to
+	// nameShutdownTime. In this time, the jobs save the ticks that they are handling, and then the
+	// nameHolder saves the crontab's checkpoint.
 	nameDrainTime = 10 * time.Second
 
 	// requestTimeout limits the requests to the cluster that are not retried at once: one call of
@@ -40,13 +43,14 @@ func (s *Set) wrapName() *highlander.Singleton {
 	return highlander.Wrap(s.cluster, spec, append(options, s.Options...)...)
 }
 
-// nameService is the child that the singleton of a crontab's name runs.
+// nameService is the child that runs under a crontab's name lease: the lease whose id is the
+// crontab's name.
 type nameService struct{ set *Set }
 
 // DrainTime implements [hooks.Job].
 func (nameService) DrainTime() time.Duration { return nameDrainTime }
 
-// Serve serves all jobs of the crontab for as long as this node has the lease of its name.
+// Serve serves all jobs of the crontab for as long as this node has the crontab's name lease.
 func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	inspector, ok := n.set.cluster.(highlander.Inspector)
 	if !ok {
@@ -82,7 +86,8 @@ type nameLease struct {
 
 func (n nameLease) isHeld() bool { return hooks.IsHeld(n.lease) }
 
-// nameHolder serves the jobs of a named crontab during one lease of the name. Its fields belong to
+// nameHolder serves the jobs of a named crontab for as long as this node has the crontab's name
+// lease, whose id is the crontab's name. Each new lease gets a new nameHolder. Its fields belong to
 // the goroutine that calls hold.
 type nameHolder struct {
 	*group
@@ -94,25 +99,26 @@ type nameHolder struct {
 	badDisk   diskErrors
 	messages  <-chan string
 
-	saved      joinedJobs           // the jobs that the name's checkpoint lists
-	savedPause bool                 // whether the name's checkpoint says that the crontab is paused
+	saved      joinedJobs           // the jobs that the crontab's checkpoint lists
+	savedPause bool                 // whether the crontab's checkpoint says that the crontab is paused
 	version    []Job                // the active version
 	jobs       []Job                // like version, but a renamed job keeps its former id while it has a run
-	successors map[string]successor // by the id of the removed job that each replaces
-	closed     map[string]bool      // the ids of the jobs that this holder has closed, until they are retired
+	successors map[string]successor // the jobs that replace removed jobs, by the removed job's id
+	closed     map[string]bool      // the ids that this holder has stopped serving, until retire deletes their records
 	pauses     retry.Backoff        // the pauses between calls of retire
 }
 
-// successor is a job that replaces a removed job, because its line was edited. The removed job's
-// records are kept until the successor has saved its starting point, so that after a crash the next
-// holder can derive that starting point again.
+// successor is a job that replaces a removed job, because its crontab line was edited. The
+// successor's [cronline.Join], which says after which tick it continues, is derived from the
+// removed job's records. So those records are kept until the successor has saved the Join, and
+// after a crash the next holder can derive it again.
 type successor struct {
 	job  Job
-	join *cronline.Join // the starting point, while the job waits for the removed job to stop; else nil
+	join *cronline.Join // set only while job is not served yet, because the removed job has to stop first
 }
 
 // hold serves the jobs until ctx ends or the set cannot continue on this node. It returns only when
-// no job can take another tick, because the name's lease is released afterwards.
+// no job can start another run, because the crontab's name lease is released afterwards.
 func (h *nameHolder) hold(ctx context.Context) error {
 	data, err := h.state.Load(ctx)
 	if err != nil {
@@ -159,12 +165,13 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	return err
 }
 
-// end stops all lines, and adds to the name's checkpoint the jobs that have joined since its last
-// save. A failure of that save is harmless: those jobs join again under the next holder, and no
-// tick is repeated.
+// end stops all jobs, and adds to the crontab's checkpoint the new jobs that have saved their
+// [cronline.Join] since that checkpoint was last saved. If this save fails, the next holder treats
+// those jobs as new again. That repeats no tick, because a Join never sets a job's last tick back.
 func (h *nameHolder) end(cause error) {
 	joined := h.joinedJobs()
-	// Only add jobs here. Removing jobs is left to activate, which may have been interrupted.
+	// Keep every job that the checkpoint already lists, because activate may have been interrupted,
+	// and h.jobs may then be incomplete.
 	maps.Copy(joined, h.saved)
 	h.group.end(cause)
 	h.set.monitor(h.set.version())
@@ -175,7 +182,8 @@ func (h *nameHolder) end(cause error) {
 	}
 }
 
-// activateLatest makes the jobs of the last Set.Update the active version.
+// activateLatest makes the jobs of the last Set.Update the active version, the jobs that this
+// holder serves.
 func (h *nameHolder) activateLatest(ctx context.Context) error {
 	clearNotification(h.set.updated)
 	h.version = h.set.version()
@@ -186,13 +194,15 @@ func (h *nameHolder) activateLatest(ctx context.Context) error {
 	return nil
 }
 
-// activate opens the lines of the active version, and closes all other lines.
+// activate lets the jobs of h.version start runs, and keeps all other jobs of the crontab from
+// doing so.
 //
-// A line whose id has changed is served under its former id until it has no run. That keeps the
-// line from overlapping with its own run, and lets that run be recorded, stopped and reported as
-// usual.
+// A job whose id was changed by an edit is served under its former id until it has no run. That
+// keeps a run under the new id from overlapping with a run under the former id, and the old run is
+// still recorded, shown in the status, and can be stopped.
 func (h *nameHolder) activate(ctx context.Context) error {
-	// Delay all late runs until every line is open, because any line may have an earlier tick.
+	// Delay all late runs until every job is served. A late run has to wait for the runs of earlier
+	// ticks, and a job that is not served yet may have such a tick.
 	h.queue.announce(nil, unknownRuns())
 	defer h.queue.announce(nil, nil)
 
@@ -208,9 +218,10 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	for _, id := range report.IDs {
 		listed[id.ID] = true
 	}
-	// A job in the name's checkpoint that the cluster does not list was either forgotten by an
-	// operator or lost by the server. A forgotten job joins like a new job. A lost job is still a
-	// member, so that it catches up.
+	// If the crontab's checkpoint lists a job that the cluster does not know, either an operator
+	// has run "highlander forget" on it, or the server has lost its record. A forgotten job is
+	// treated as new, and does not catch up. A lost job is not treated as new, so that it catches
+	// up on its ticks.
 	isStillMember := func(id string) bool { return h.saved.has(id) && (listed[id] || h.isLost(id)) }
 
 	var jobs, joining []Job
@@ -247,13 +258,14 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	return h.openJoiningJobs(ctx, joining, formers, before, now)
 }
 
-// aliasOf decides whether a line whose id was changed by an edit keeps its former id for now. It
-// does if the removed job former is certainly the same line, and may still have a run. aliasOf then
-// returns job with the former id, and true. If former only resembles the line, openJoiningJobs
-// decides later.
+// aliasOf decides whether a job whose id was changed by an edit keeps its former id for now. It
+// does if the removed job former is certainly the same crontab line, and may still have a run.
+// aliasOf then returns job with the former id, and true. If former is only similar to job, aliasOf
+// returns false, and openJoiningJobs makes the decision.
 //
-// Known limit: if the same edit gives a line's former id to another line, no removed job has that
-// id. The renamed line can then start while its run under the former id is still going.
+// Known limit: if one edit changes the id of job A and gives A's former id to job B, that id does
+// not count as removed, so A is not matched with it. A can then start a run while its run under the
+// former id is still going.
 func (h *nameHolder) aliasOf(job Job, former *removedJob) (Job, bool) {
 	if !former.inPreviousVersion || !former.isSameLine(job) || former.readyToRename {
 		return Job{}, false
@@ -277,11 +289,12 @@ func (h *nameHolder) underFormerID(job Job, former *removedJob) Job {
 	return job
 }
 
-// openJoiningJobs gives each job that is new in the active version its starting point, and opens
-// its line. formers has the predecessors by the new jobs' ids. The caller must have closed the
-// predecessors' lines.
+// openJoiningJobs starts serving the jobs in joining, which are new in the active version. Each
+// gets a [cronline.Join], which says after which time its ticks are due. formers has the removed
+// jobs that the new jobs replace, by the new jobs' ids. The caller must have kept those removed
+// jobs from starting further runs.
 func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers map[string]*removedJob, before joinedJobs, now time.Time) error {
-	report, err := h.inspect(ctx) // read again, to get the last ticks of the lines that are now closed
+	report, err := h.inspect(ctx) // read again, because only now are the last ticks of the removed jobs final
 	if err != nil {
 		return err
 	}
@@ -295,9 +308,9 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 	}
 	h.set.monitor(h.jobs)
 
-	// Delete the removed jobs from the name's checkpoint before their successors take any tick.
-	// Otherwise, after a rollback, a removed job would continue from its own last tick, and repeat
-	// the ticks that its successor has run.
+	// Delete the removed jobs from the crontab's checkpoint before their successors start any run.
+	// Otherwise, if the edit of the crontab were reverted, a removed job would not count as new. It
+	// would continue from its own last tick, and repeat the ticks that its successor has run.
 	if err := h.save(ctx, h.joinedJobs()); err != nil {
 		return err
 	}
@@ -309,11 +322,11 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 		switch alias, isAlias := aliases[job.ID]; {
 		case former == nil:
 			h.open(job, join)
-		case isAlias: // the state under the former id already has the history and the pause
+		case isAlias: // nothing to inherit, because the job continues with the state of its former id
 			h.open(alias, &cronline.Join{After: join.After})
 		case job.schedule.OpenEnded && !former.readyToRename:
-			// Two versions of an @reboot command must not overlap, so retire opens this job after
-			// the old command has stopped.
+			// Two versions of an @reboot command must not overlap, so this job is not served yet.
+			// retire starts it after the old command has stopped.
 			h.successors[former.ID] = successor{job, join}
 		default:
 			h.successors[former.ID] = successor{job: job}
@@ -324,7 +337,7 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 	return nil
 }
 
-// inspect returns the cluster's report. It retries after errors until ctx ends.
+// inspect returns the status of all ids in the cluster. It retries after errors until ctx ends.
 func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	pause := retry.Backoff{First: firstRetry, Max: retryInterval}
 	for {
@@ -335,8 +348,9 @@ func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	}
 }
 
-// joinedJobs returns the jobs of the active version that have saved their starting points. A job
-// that is served under its former id is always included, because that id was never removed.
+// joinedJobs returns the jobs that the crontab's checkpoint should list: the jobs of the active
+// version, except new jobs that have not saved their [cronline.Join] yet. A job that is served
+// under its former id is always included, because that id was never removed.
 func (h *nameHolder) joinedJobs() joinedJobs {
 	joined := joinedJobs{}
 	for _, job := range h.jobs {
@@ -347,7 +361,7 @@ func (h *nameHolder) joinedJobs() joinedJobs {
 	return joined
 }
 
-// save writes the joined jobs and the crontab's pause to the name's checkpoint, if either has
+// save writes the list of jobs and the crontab's pause to the crontab's checkpoint, if either has
 // changed.
 func (h *nameHolder) save(ctx context.Context, joined joinedJobs) error {
 	paused := h.paused.Load()

@@ -12,13 +12,13 @@ import (
 type Job struct {
 	cron.Job
 
-	// A named set uses Command and Env to match an edited line with the job that it replaces. Only
-	// hashes of them are stored.
+	// A named set uses Command and Env to match an edited crontab line with the job that it
+	// replaces. Only hashes of them are stored.
 	Command string
 	Env     []string
 
 	// Source is stored in the job's state. It is shown in the status, and its line number breaks
-	// ties when edited lines are matched.
+	// ties when edited crontab lines are matched with removed jobs.
 	Source cronline.Source
 
 	// Definition is everything that the file says about the job, for comparing the copies of the
@@ -32,8 +32,8 @@ type Job struct {
 	schedule schedule
 }
 
-// inSet returns the job with its full id, origin and parsed schedule for the set that has the given
-// name, which may be empty.
+// inSet returns the job as it is served in the set that has the given name, which may be empty:
+// with the id from [JobID], its origin, and its parsed schedule.
 func (j Job) inSet(name string) Job {
 	j.ID = JobID(name, j.ID)
 	j.origin = j.originIn(name)

@@ -12,19 +12,20 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// joinedJobs is the set of jobs that belong to the active version and have saved their starting
-// points. Such a job continues from its own last tick. Any other job is new or has returned, and
-// needs a starting point: see [cronline.Join].
+// joinedJobs lists the jobs of a named crontab that continue from their own last ticks when a
+// holder starts to serve them. A job that is not listed is new, or was removed and added again. It
+// first gets a [cronline.Join], which says after which time its ticks are due, and is listed once
+// it has saved that Join.
 //
-// It is stored in the checkpoint of the crontab's name, as the sorted keys after [cronline.Header]
+// The list is stored in the crontab's own checkpoint, as the sorted keys after [cronline.Header]
 // and an optional [cronline.PauseMark].
 type joinedJobs map[jobKey]struct{}
 
 // jobKey is the first four bytes of the SHA-256 hash of a job's id.
 type jobKey [4]byte
 
-// MaxNamedJobs is the maximum number of jobs in a named set: as many as fit into the checkpoint of
-// its name, rounded down to a multiple of 100.
+// MaxNamedJobs is the maximum number of jobs in a named set: as many jobKeys as fit into the
+// crontab's checkpoint, rounded down to a multiple of 100.
 const MaxNamedJobs = (highlander.MaxCheckpointLen - len(cronline.Header+cronline.PauseMark)) / len(jobKey{}) / 100 * 100
 
 var errNotCrontab = errors.New("the id has a checkpoint that is not a crontab's, or is of a newer release; use another id, or upgrade this node")
@@ -52,7 +53,7 @@ func (j joinedJobs) encode(paused bool) []byte {
 	return data
 }
 
-// storedKeys returns the keys of the jobs in the checkpoint of a crontab's name.
+// storedKeys returns the keys of the jobs in data, which is a named crontab's own checkpoint.
 func storedKeys(data []byte) (iter.Seq[[]byte], error) {
 	keys, ok := bytes.CutPrefix(data, []byte(cronline.Header))
 	if len(data) > 0 && !ok || len(keys)%len(jobKey{}) != 0 {
@@ -73,11 +74,12 @@ func decodeJoinedJobs(data []byte) (joinedJobs, error) {
 	return j, nil
 }
 
-// IsCrontab reports whether a checkpoint belongs to the name of a set.
+// IsCrontab reports whether a checkpoint is a named crontab's own, and not, for example, a job's.
 func IsCrontab(checkpoint []byte) bool { return cronline.IsCrontab(checkpoint) }
 
-// IsRemoved reports whether the job id is missing from the active version of a named set, given the
-// checkpoint of the name. It is also true for a moment while a new job joins.
+// IsRemoved reports whether the job id is missing from the jobs that a named crontab's holder
+// serves, given the crontab's own checkpoint. It is also true for a moment after a job was added,
+// until the holder has listed it in that checkpoint.
 func IsRemoved(checkpoint []byte, id string) bool {
 	// Scan the keys without building a map, because callers call this once for every job.
 	keys, err := storedKeys(checkpoint)

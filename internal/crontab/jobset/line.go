@@ -10,9 +10,10 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// line is the set's handle on one job, and implements [cronline.Line] for it. The job can take
-// ticks only while its line is open. A closed line stops the job's scheduler as soon as the job is
-// not handling a tick and has no run that pins the line.
+// line is the set's handle on one job, and implements [cronline.Line] for it. A line is open while
+// its job may start runs for due ticks, and is closed to forbid that, for example when the job is
+// removed from the crontab. A closed line stops the job's scheduler as soon as the job is not
+// handling a tick, and has no run other than @reboot.
 type line struct {
 	group     *group
 	scheduler *cron.Scheduler
@@ -26,13 +27,13 @@ type line struct {
 	spec    cronline.Spec[cron.Job]
 	closed  bool
 	entered bool // the job is handling its ticks, between Enter and Leave
-	pinned  bool // the job has a run that is expected to end
-	busy    bool // at its last Leave, the job had an open run or unsaved changes
+	pinned  bool // the job has a run other than @reboot, between Pin and Unpin
+	busy    bool // at its last Leave, the job had an unfinished run or unsaved changes
 	stopped bool
 
 	// readyToRename is true if an edit has changed the job's id, and the job has finished its runs
-	// under the former id. The line is then closed, and the nameHolder opens the job under its new
-	// id.
+	// under the former id. The job then starts no more runs under the former id (closed is true
+	// too), and the nameHolder serves it under its new id.
 	readyToRename bool
 }
 
@@ -44,12 +45,13 @@ func newLine(g *group, scheduler *cron.Scheduler, stop context.CancelCauseFunc) 
 	return l
 }
 
-// open updates the job's settings and lets it take ticks. It reports false if this line has
-// stopped, so that the caller has to create a new line.
+// open updates the job's settings and lets it start runs. It reports false if the job's scheduler
+// has already been stopped, so that the caller has to create a new line.
 //
-// The exception is a stopped line that is ready to rename and is opened under its former id again.
-// A new line would repeat the run of an @reboot job, so open reports true and does nothing. The
-// nameHolder has already been notified, and will open the job under its new id.
+// The exception is a scheduler that was stopped because the job is about to change its id
+// (readyToRename), if job still has the former id. A new scheduler for that id would repeat the run
+// of an @reboot job, so open reports true and does nothing. The nameHolder has already been
+// notified, and will serve the job under its new id.
 func (l *line) open(job Job, join *cronline.Join) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,7 +73,7 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 	return true
 }
 
-// close keeps the job from taking further ticks, and reports whether the line was open.
+// close keeps the job from starting further runs, and returns what isOpen returned before the call.
 func (l *line) close() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,8 +91,8 @@ func (l *line) stopIfIdle() {
 	}
 }
 
-// shutDown closes the line and stops its scheduler with a cause, even during a run. After a
-// shutdown or a move, runs get Job.Drain to finish.
+// shutDown keeps the job from starting further runs, and cancels its scheduler's context with
+// cause, even during a run. After a shutdown or a move, runs get Job.Drain to finish.
 func (l *line) shutDown(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,9 +110,10 @@ func (l *line) awaitLeave() {
 	}
 }
 
-// awaitReleaseIfIdle waits until the job of a closed line has released its lease, unless the job
-// still has a run. The cluster is certain to have the failure of the job's last run only after the
-// release, and the job that replaces it has to inherit that failure.
+// awaitReleaseIfIdle waits until a job that was removed from the crontab has released its lease. It
+// returns at once if the job still has a run or unsaved changes. The job that replaces it has to
+// inherit the failure of its last run, and only after the release is that failure certain to be
+// stored in the cluster.
 func (l *line) awaitReleaseIfIdle(ctx context.Context) {
 	l.mu.Lock()
 	isIdle := l.stopped && !l.busy
@@ -129,13 +132,14 @@ func (l *line) isOpen() bool {
 	return l.isOpenLocked()
 }
 
-// isOpenLocked is isOpen for callers that hold l.mu. A line that is ready to rename still counts as
-// open, because the job can become ready to rename at any time, and the result must change only
-// when the goroutine that owns the group opens or closes the line.
+// isOpenLocked reports whether the job may start runs, or has stopped doing so only in order to
+// change its id (readyToRename). The second case is included because the job's goroutine can set
+// readyToRename at any time, and the goroutine that owns the group relies on the result changing
+// only through its own calls. The caller must hold l.mu.
 func (l *line) isOpenLocked() bool { return !l.closed || l.readyToRename }
 
-// hasJoined reports whether the line is open, and its job has saved its starting point
-// (cronline.Join), if it was given one.
+// hasJoined reports whether isOpen is true, and the job has applied and saved the [cronline.Join]
+// that it got when it was added to the crontab, if it got one.
 func (l *line) hasJoined() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -203,8 +207,9 @@ func (l *line) Leave(idle bool) {
 func (l *line) Announce(runs []cronline.AnnouncedRun, waiting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// A closed line announces nothing new. If it is ready to rename, its last announcement stays
-	// until the job is opened under its new id, so that other jobs' late runs still wait for it.
+	// Ignore the announcement of a job that may start no more runs. If the job is only changing its
+	// id, its previous announcement stays until it is served under the new id, so that other jobs'
+	// late runs still wait for it.
 	if !l.closed {
 		l.group.queue.announce(l, runs)
 	}
@@ -243,8 +248,9 @@ func (l *line) Unpin() {
 func (l *line) AttemptFailed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Only the holder of a name runs the eligibility check that frees the slot again, and a closed
-	// line may belong to a holder that has already ended.
+	// countFailure occupies a slot until the nameHolder has run the eligibility check. So skip it
+	// if that check may never come: a set without a name has no nameHolder, and the nameHolder of a
+	// closed line may have returned already.
 	if l.group.set.Name != "" && !l.closed {
 		l.group.queue.countFailure()
 	}

@@ -6,8 +6,8 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// The pause of a whole set is stored in the checkpoint of its name. The holder of the name passes
-// the pause on to every job, which then behaves as if it had been paused individually.
+// The pause of a whole crontab is stored in the crontab's own checkpoint. The nameHolder passes the
+// pause on to every job, which then behaves as if it had been paused individually.
 
 // handleMessage applies an operator's request to pause or resume the whole crontab. It sends no
 // reply, because the client polls the checkpoints for the effect.

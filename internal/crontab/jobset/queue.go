@@ -10,70 +10,76 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// Two rules decide which run of a set starts next on this node:
+// Two rules decide which run of a crontab starts next on this node. A run is late if it is overdue
+// by cronline.LateAfter, and the first rule applies only to a named crontab.
 //
 //  1. A late run waits for each run of an earlier tick, until that run has ended or has run for as
 //     long as the two ticks are apart. This keeps the order of the schedule after an outage.
 //  2. Every run then needs a slot. Slots are given in the order of the ticks, and for the same tick
 //     in the order of the lines: see queue_slots.go.
 //
-// A job that waits has not recorded its tick as taken, so after a crash the next holder finds the
+// A job that waits has not saved its tick as handled, so after a crash the next holder finds the
 // tick still due.
 
-// announcementTimeout is how long late runs wait for a run that a job has announced and not
-// started. It expires only for a job that has stopped announcing, for example because it cannot get
-// its lease. A job that is being served repeats its announcement at least every ten seconds.
+// announcementTimeout is how long late runs wait for another job's run of an earlier tick that has
+// not started, counted from that job's last call of Line.Announce. It expires only for a job that
+// has stopped announcing, for example because it cannot get its lease. A job that is being served
+// repeats its announcement at least every ten seconds.
 const announcementTimeout = 15 * time.Second
 
-// queue orders the runs of a set on this node. It belongs to the Set and not to one lease of the
-// name, because runs from the previous lease may still be draining, and keep their slots.
+// queue orders the runs of a set on this node. It belongs to the Set, and so outlasts each lease of
+// the crontab's name. When this node gets that lease again, runs from its previous lease may still
+// be draining, and must still count towards maxRuns.
 type queue struct {
 	maxRuns int // no limit if zero
 
 	mu            sync.Mutex
-	announcements map[*line]announcement // the key nil stands for the lines that activate has yet to open
+	announcements map[*line]announcement // the key nil stands for the jobs that nameHolder.activate is about to serve
 	waiters       map[*line]*waiter
 	taken         int // slots that have not been released
 	starting      int // taken slots whose commands have not started yet
-	failed        int // failed attempts that count towards maxRuns until the eligibility check
+	failed        int // failed attempts that count towards maxRuns until the node passes its eligibility check
 }
 
 func newQueue(maxRuns int) *queue {
 	return &queue{maxRuns: maxRuns, announcements: map[*line]announcement{}, waiters: map[*line]*waiter{}}
 }
 
-// waiter is a line that has asked to start a run, and is waiting for earlier runs or for a slot.
+// waiter is a job that has asked to start a run, and is waiting for other jobs' runs of earlier
+// ticks or for a slot.
 type waiter struct {
 	line      *line
 	tick      time.Time
-	late      bool  // tick is late, so it has to wait for the runs of earlier ticks
-	delayedBy *line // if delayed, the line whose run this line waits for
-	delayed   bool  // the line is waiting for a run of an earlier tick
+	late      bool  // the run is overdue, so it has to wait for the runs of earlier ticks
+	delayedBy *line // if delayed, the job whose run this job waits for
+	delayed   bool  // the job is waiting for a run of an earlier tick, and not yet for a slot
 
-	// position is kept when a newer tick replaces the waiting tick. Otherwise the line would move
-	// to the back at each tick, and the last lines of an overloaded crontab would never run.
+	// position is kept when a newer tick replaces the waiting tick. Otherwise the job would move to
+	// the back of the queue at each tick, and the jobs at the end of an overloaded crontab would
+	// never run.
 	position position
 }
 
-// announcement has the runs that a line has last announced, and the time at which it did.
+// announcement has what a job last passed to Line.Announce, which is its runs in progress and its
+// next run, and the time of that call.
 type announcement struct {
 	runs      []cronline.AnnouncedRun
 	at        time.Time
-	keptValid bool // the job is handling its ticks, so announcementTimeout is suspended
+	keptValid bool // announcementTimeout does not apply: see queue.keepValid
 }
 
 // unknownRuns returns the announcement for a job that has not loaded its state yet. Such a job may
 // have the earliest tick, so the announcement has the zero tick, which delays all late runs.
 func unknownRuns() []cronline.AnnouncedRun { return []cronline.AnnouncedRun{{}} }
 
-// announce replaces the announced runs of a line. nil removes the announcement.
+// announce replaces the announced runs of the job l. nil removes the announcement.
 func (q *queue) announce(l *line, runs []cronline.AnnouncedRun) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.replace(l, runs)
 }
 
-// leave removes a line from the waiters, if it is among them.
+// leave removes the job l from the waiters, if it is among them.
 func (q *queue) leave(l *line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -83,8 +89,8 @@ func (q *queue) leave(l *line) {
 	}
 }
 
-// announceIfUnknown is like announce, but does nothing if the line's job has already announced its
-// real runs.
+// announceIfUnknown is like announce, but does nothing unless the announcement of l is still the
+// placeholder from unknownRuns.
 func (q *queue) announceIfUnknown(l *line, runs []cronline.AnnouncedRun) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -93,9 +99,9 @@ func (q *queue) announceIfUnknown(l *line, runs []cronline.AnnouncedRun) {
 	}
 }
 
-// keepValid keeps the announcement of a line from timing out until the line announces again. During
-// an outage that the leases survive, the job is blocked in a save and cannot repeat its
-// announcement.
+// keepValid keeps the announcement of the job l from timing out until l announces again. It is
+// called before the job handles its ticks, because the job may then be blocked in a save throughout
+// an outage of the server, and cannot repeat its announcement meanwhile.
 func (q *queue) keepValid(l *line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -105,8 +111,8 @@ func (q *queue) keepValid(l *line) {
 	}
 }
 
-// replace implements announce, and wakes the lines that were waiting for the previous runs of l.
-// The caller must hold q.mu.
+// replace implements announce, and wakes the jobs that were waiting for the previous runs of l. The
+// caller must hold q.mu.
 func (q *queue) replace(l *line, runs []cronline.AnnouncedRun) {
 	if !slices.Equal(q.announcements[l].runs, runs) {
 		for _, w := range q.waiters {
@@ -124,7 +130,7 @@ func (q *queue) replace(l *line, runs []cronline.AnnouncedRun) {
 	q.wakeFirst()
 }
 
-// waiterFor returns the waiter of a line that asks to run tick, and creates it if the line is not
+// waiterFor returns the waiter of the job l, which asks to run tick, and creates it if l is not
 // waiting yet. The caller must hold q.mu.
 func (q *queue) waiterFor(l *line, tick time.Time) *waiter {
 	w := q.waiters[l]
@@ -148,8 +154,9 @@ func (q *queue) delayFor(l *line, tick time.Time) (wait time.Duration) {
 	w, now := q.waiterFor(l, tick), time.Now()
 	w.late = true
 
-	// Of the earlier runs, wait only for the run with the latest tick, and check the others
-	// afterwards. So an announcement wakes only the lines directly behind it, and not all lines.
+	// Of the runs with earlier ticks, wait only for the run with the latest tick, and check the
+	// others when l asks again. So a changed announcement wakes only the jobs directly behind it,
+	// and not all waiting jobs.
 	var closest time.Time
 	for other, a := range q.announcements {
 		if a.keptValid {
@@ -172,9 +179,9 @@ func (q *queue) delayFor(l *line, tick time.Time) (wait time.Duration) {
 	return wait
 }
 
-// announceRunsElsewhere announces the runs that are still draining under an earlier holder of the
-// name, so that late runs on this node wait for them. The jobs cannot announce those runs
-// themselves, because they do not get their leases until the runs have ended.
+// announceRunsElsewhere announces the runs that are still draining on the node that held the
+// crontab before, so that late runs on this node wait for them. The jobs on this node cannot
+// announce those runs themselves, because they do not get their leases until the runs have ended.
 func (g *group) announceRunsElsewhere(report highlander.Report) {
 	for _, id := range report.IDs {
 		l := g.lines[id.ID]
@@ -185,7 +192,9 @@ func (g *group) announceRunsElsewhere(report highlander.Report) {
 		status, _ := cron.DecodeStatus(id.Checkpoint) // after an error, status is zero and has no runs
 		var runs []cronline.AnnouncedRun
 		for _, run := range runsInProgress(id, status) {
-			// A run on any other node has lost its lease and is not draining. Its job may rerun it.
+			// Only a run on the node that still holds the job's lease is draining. Any other run
+			// was cut off with its lease. It may be rerun, so it must not be announced as already
+			// started.
 			if run.Node == id.Holder.Node {
 				runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick, Started: run.Started})
 			}

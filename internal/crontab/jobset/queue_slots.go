@@ -7,16 +7,18 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// maxStarting is how many runs may be between the save of their tick and the start of their command.
-// Hundreds at once would leave a small node no CPU time to renew its leases, and all of their ticks
-// would be lost with it. One at a time would cost each run a round trip to the server. Sixteen
-// commands that compute can already stall a node with a quarter of a core for over a second.
+// maxStarting is how many runs may be between the save of their tick and the start of their
+// command. Hundreds at once would leave a small node no CPU time to renew its leases, and all of
+// their ticks would be lost with those leases. One at a time would cost each run a round trip to
+// the server. Sixteen CPU-bound commands can already stall a node with a quarter of a core for over
+// a second.
 const maxStarting = 8
 
-// position orders the runs that wait for a slot: by tick, and then by line.
+// position orders the runs that wait for a slot: by tick, and then by the order of the jobs in the
+// crontab.
 type position struct {
 	tick  time.Time
-	index int64 // the line's position in the crontab
+	index int64 // the job's position in the crontab
 }
 
 func (p position) isBefore(other position) bool {
@@ -47,8 +49,8 @@ func (q *queue) freeSlots() int {
 	return free
 }
 
-// hasSlotFor reports whether a slot would be left for w after all lines ahead of w have taken
-// theirs.
+// hasSlotFor reports whether a slot would be left for w after all jobs that are ahead of w in the
+// queue have taken theirs.
 func (q *queue) hasSlotFor(w *waiter) bool {
 	free := q.freeSlots()
 	for _, other := range q.waiters {
@@ -59,8 +61,9 @@ func (q *queue) hasSlotFor(w *waiter) bool {
 			free--
 		}
 	}
-	// Reserve slots for lines that are about to ask only if maxRuns is set. Without that limit, no
-	// run waits for another run to end, so the exact order does not matter.
+	// Also reserve slots for jobs that are ahead of w and due, but have not asked yet. Do so only
+	// if maxRuns is set. Without that limit, no run waits for another run to end, so the exact
+	// order does not matter.
 	if q.maxRuns > 0 {
 		free -= q.expectedBefore(w.position)
 	}
@@ -68,7 +71,7 @@ func (q *queue) hasSlotFor(w *waiter) bool {
 }
 
 // isAheadOf reports whether w gets a slot before other, which is asking for a slot now. A waiter
-// that is delayed by earlier runs does not block the waiters behind it.
+// that is still waiting for runs of earlier ticks (delayed) does not block the waiters behind it.
 func (w *waiter) isAheadOf(other *waiter) bool {
 	// Late runs of the same tick wait for the same earlier runs. So if other is no longer delayed,
 	// neither is w, although w has not asked again yet.
@@ -76,9 +79,9 @@ func (w *waiter) isAheadOf(other *waiter) bool {
 	return w.position.isBefore(other.position) && (!w.delayed || isAboutToAsk)
 }
 
-// expectedBefore counts the lines before position p whose tick has just become due, and which have
-// not asked for a slot yet. Slots are reserved for them, because the timers of jobs with the same
-// tick fire in any order.
+// expectedBefore counts the jobs that would be ahead of position p in the queue, whose tick is less
+// than LateAfter overdue, and which have not asked for a slot yet. Slots are reserved for them,
+// because the timers of jobs with the same tick fire in any order.
 func (q *queue) expectedBefore(p position) (lines int) {
 	now := time.Now()
 	for l, a := range q.announcements {
@@ -91,8 +94,9 @@ func (q *queue) expectedBefore(p position) (lines int) {
 	return lines
 }
 
-// wakeFirst notifies the first waiter that is not delayed, if a slot is free for it. When that
-// waiter takes its slot, takeSlot wakes the next waiter.
+// wakeFirst notifies the first waiter that needs only a slot, and is not waiting for runs of
+// earlier ticks, if a slot is free for it. When that waiter takes its slot, takeSlot wakes the next
+// waiter.
 func (q *queue) wakeFirst() {
 	if q.freeSlots() <= 0 {
 		return
@@ -108,7 +112,7 @@ func (q *queue) wakeFirst() {
 	}
 }
 
-// countFailure keeps the slot of a failed attempt occupied until the node has passed its
+// countFailure keeps a failed attempt counting towards maxRuns until the node has passed its
 // eligibility check. Otherwise all queued runs could fail one after another on a broken node, such
 // as a node that has lost a mount.
 func (q *queue) countFailure() {
@@ -117,7 +121,7 @@ func (q *queue) countFailure() {
 	q.failed++
 }
 
-// clearFailures frees the slots that countFailure has kept occupied.
+// clearFailures stops counting the attempts of countFailure towards maxRuns.
 func (q *queue) clearFailures() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

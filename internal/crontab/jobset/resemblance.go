@@ -7,18 +7,18 @@ import (
 )
 
 const (
-	// partLen is the length of the hash of one part of a line (a word or a path element), in base64
-	// digits. With 12 bits, the parts of a crontab rarely collide, and yet a hash cannot reveal a
-	// password, because very many passwords have the same hash.
+	// partLen is the length of the hash of one part of a crontab line (a word or a path element),
+	// in base64 digits. With 12 bits, the parts of a crontab rarely collide, and yet a hash cannot
+	// reveal a password, because very many passwords have the same hash.
 	partLen = 2
 
-	// maxParts limits the space that the hashes take in a job's state. Further parts of a line are
-	// not compared.
+	// maxParts limits the space that the hashes take in a job's state. If a crontab line has more
+	// parts, the rest are not compared.
 	maxParts = 64
 )
 
-// words returns the texts by which lines are compared: the words of the command, the variables, and
-// the schedule with its zone.
+// words returns the texts by which an edited crontab line is matched with a removed job: the words
+// of the command, the variables, and the schedule with its zone.
 func (j Job) words() []string {
 	return slices.Concat(strings.Fields(j.Command), j.Env, []string{j.Schedule + " " + j.Zone.String()})
 }
@@ -49,8 +49,8 @@ func encodeWords(words []string) string {
 	return base64.RawStdEncoding.EncodeToString(bits[:])
 }
 
-// compare returns how many parts (words and path elements) the lines of r and job have in common,
-// and how many occur in only one of the two lines.
+// compare returns how many parts (words and path elements) the crontab lines of r and job have in
+// common, and how many occur in only one of the two lines.
 func (r removedJob) compare(job Job) (shared, different int) {
 	before, after := r.origin.Parts, job.origin.Parts
 	if before == "" {
@@ -75,9 +75,10 @@ func (r removedJob) compare(job Job) (shared, different int) {
 // sharedWords scores the similarity of job to a job r that was saved by release 0.3 or 0.4. Those
 // releases store no Origin.Parts, so it compares the program's name in the ids, and Origin.Words.
 //
-// Words that contain a slash count only if r has no line number, as after release 0.3. A path whose
-// folder was edited can match a bit of Words only by accident, and that accident would override the
-// order of the lines, which is better evidence.
+// Words that contain a slash count only if r has no line number, which release 0.3 does not store.
+// A path whose folder was edited has a new hash, so it can match a bit of Words only by accident.
+// Such a match would outrank the order of the lines in the file, which predecessors uses to break
+// ties, and which is better evidence.
 func (r removedJob) sharedWords(job Job) (shared int) {
 	program := func(id string) string { return strings.TrimRight(id, "0123456789abcdef") }
 	if program(r.ID) == program(job.ID) {

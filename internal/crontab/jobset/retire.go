@@ -10,14 +10,14 @@ import (
 	"highlander/cron"
 )
 
-// reviewInterval is how often a holder searches for removed jobs while it knows of none. The search
-// is needed because, in an embedded cluster, a former holder that was frozen can bring back the
-// records of removed jobs when it wakes.
+// reviewInterval is how often the nameHolder searches the cluster for records of removed jobs, when
+// no such records are known to be left. The search is needed because, in an embedded cluster, a
+// former holder that was frozen can bring back the records of removed jobs when it wakes.
 const reviewInterval = 30 * time.Second
 
-// retire deletes from the cluster the records of removed jobs whose last runs have ended, and opens
-// the successors that were waiting for those runs. It returns how long to wait before the next
-// call.
+// retire deletes from the cluster the records of removed jobs whose last runs have ended, and
+// starts serving the @reboot jobs that replace them, which had to wait for that. It returns how
+// long to wait before the next call.
 func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -27,7 +27,8 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	}
 
 	// removedJobs does not find a job that was removed before its first save, because it has no
-	// state that names its crontab. So also include the ids that this holder has closed.
+	// state that names its crontab. So also include the ids that this holder has itself stopped
+	// serving.
 	kept := idsOf(h.jobs)
 	remaining := map[string]removedJob{}
 	for _, id := range report.IDs {
@@ -72,8 +73,9 @@ func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) boo
 		return errors.Is(err, highlander.ErrUnknownID)
 	}
 
-	// The status no longer shows the job, so log an interrupted last run. That is not needed for a
-	// renamed line, whose history continues under its new id.
+	// With its records deleted, the status no longer shows the job, so only the log can tell that
+	// its last run was interrupted. That is not needed for a job that has only changed its id,
+	// because its history continues under its new id.
 	if run, ok := last.unfinishedRun(); ok && last.origin.NewID == "" {
 		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}

@@ -1,8 +1,9 @@
 // Package jobset serves the jobs of a crontab as one set, which can be replaced while it is served.
 //
-// In a set without a name, each job is an independent singleton. In a named set, the name is a
-// singleton too, and its holder serves all jobs, under the ids NAME/ID. A version is the list of
-// jobs in one copy of the crontab; the active version is the one that the name's holder serves.
+// In a set without a name, each job is an independent singleton. A named set also has a lease and a
+// checkpoint of its own, with the crontab's name as the id. The node that holds this name lease
+// serves all jobs, under the ids NAME/ID. A version is the list of jobs in one copy of the crontab;
+// the active version is the version that the holder of the name lease serves.
 //
 // See docs/design/life-of-a-tick.md for the queue of runs, and for how one version replaces
 // another.
@@ -33,9 +34,9 @@ type Config struct {
 	// No limit if zero.
 	MaxRuns int
 
-	// Options configure the singleton of the name or, if the set has no name, the singleton of each
-	// job. In a named set, the eligibility check also runs after each failed attempt, and the set
-	// leaves this node if the check fails.
+	// Options configure the singleton that holds the crontab's name lease or, if the set has no
+	// name, the singleton of each job. In a named set, the eligibility check also runs after each
+	// failed attempt, and the set leaves this node if the check fails.
 	Options []highlander.Option
 
 	// Hint receives a summary of this node's copy of the crontab: see [Copy]. If Hint is nil, the
@@ -51,7 +52,7 @@ type Config struct {
 type Set struct {
 	Config
 	cluster   highlander.Cluster
-	singleton *highlander.Singleton // the singleton of the name; nil if the set has no name
+	singleton *highlander.Singleton // holds the crontab's name lease; nil if the set has no name
 	queue     *queue
 
 	// Serve initializes these fields.
@@ -65,7 +66,7 @@ type Set struct {
 
 	updated chan struct{} // signaled when jobs has changed
 	mu      sync.Mutex
-	jobs    []Job // the latest version, with full ids; replaced as a whole, never modified
+	jobs    []Job // the jobs of the last Update, with ids from JobID; replaced as a whole, never modified
 
 	reloadErr error         // guarded by mu
 	reloaded  chan struct{} // signaled when reloadErr was set
@@ -97,8 +98,9 @@ func JobID(name, id string) string {
 }
 
 // Update replaces the jobs of the set. A named set may have up to [MaxNamedJobs]. Jobs that keep
-// their ids continue with their new settings. Removed jobs take no more ticks, and stop when their
-// last runs have ended; Update does not wait for that. Calls must not overlap.
+// their ids continue with their new settings. Removed jobs start no more runs. Their runs in
+// progress continue to the end, except for @reboot runs, which are stopped. Update does not wait
+// for that. Calls must not overlap.
 func (s *Set) Update(jobs []Job) {
 	jobs = slices.Clone(jobs)
 	for i := range jobs {
@@ -118,8 +120,9 @@ func (s *Set) Update(jobs []Job) {
 	notify(s.updated)
 }
 
-// SetReloadError records why this node could not reload its crontab; nil clears the error. The
-// status shows the error while this node holds the name of the set, and otherwise shows a warning.
+// SetReloadError records why this node could not reload its crontab; nil clears the error. While
+// this node holds the crontab's name lease, the status shows the error. Otherwise it shows only a
+// warning that this node's copy is bad.
 func (s *Set) SetReloadError(err error) {
 	if err != nil {
 		err = fmt.Errorf("the crontab was not reloaded, and the old one is still running: %w", err)
@@ -139,8 +142,8 @@ func (s *Set) reloadError() error {
 }
 
 // monitor calls OnChange for a named set, if the ids of its jobs have changed. The schedulers that
-// it passes are never served. They exist so that a standby, which serves no jobs, can also report
-// on them.
+// it passes are never served. They exist so that a standby, which serves no jobs, can also export
+// the jobs' metrics and status.
 func (s *Set) monitor(jobs []Job) {
 	s.monitoring.Lock()
 	defer s.monitoring.Unlock()
@@ -165,7 +168,8 @@ func (s *Set) version() []Job {
 }
 
 // Serve serves the jobs until ctx ends, and returns nil when their runs have ended. It returns an
-// error if the name or a job cannot be served. Call it once.
+// error if the singleton of the crontab's name lease, or of any job, fails permanently. Call it
+// once.
 func (s *Set) Serve(ctx context.Context) error {
 	s.lifetime, s.fail = context.WithCancelCause(ctx)
 	defer s.serving.Wait()

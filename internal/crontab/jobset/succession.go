@@ -12,25 +12,25 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Editing a line can change its id, and the job with the new id has no record of the ticks that ran
-// under the old id. So a job that joins the active version derives its starting point from the
-// saved states of the removed jobs. This works even if the nodes' clocks differ, or the previous
-// holder has died.
+// Editing a crontab line can change its job's id, and the job with the new id has no record of the
+// ticks that ran under the old id. So when a job is added to the crontab, the time after which its
+// ticks are due is derived from the saved states of the removed jobs. This works even if the nodes'
+// clocks differ, or the previous holder has died.
 
 // removedJob is a job of the crontab that still has records in the cluster, but is not in the
-// active version.
+// active version, the list of jobs that the crontab's holder serves.
 type removedJob struct {
 	highlander.IDStatus
 	status cron.Status
 	origin cronline.Origin
 	kind   cronline.Kind
 
-	inPreviousVersion bool // the job was in the version before the active version
-	readyToRename     bool // this holder has served the renamed line under this id, and it has no run left
+	inPreviousVersion bool // the job was served until the current change of the crontab, and not removed earlier
+	readyToRename     bool // ID is the former id of a renamed job, whose runs on this holder have ended
 }
 
-// latestIn returns the element of later that has the id of r, with r.readyToRename copied to it. It
-// returns nil if there is none, or if r is nil.
+// latestIn returns the up-to-date record of r from later, a list that was read after r, and copies
+// r.readyToRename to it. It returns nil if later does not have r's id, or if r is nil.
 func (r *removedJob) latestIn(later []removedJob) *removedJob {
 	for _, latest := range later {
 		if r != nil && latest.ID == r.ID {
@@ -41,8 +41,9 @@ func (r *removedJob) latestIn(later []removedJob) *removedJob {
 	return nil
 }
 
-// removedJobs returns the jobs in report that belong to the crontab with the given name and are not
-// in kept. It checks each job's saved state, because unrelated ids can also begin with "NAME/".
+// removedJobs returns the jobs in the cluster's report that belong to the crontab with the given
+// name and are not in kept. It checks each job's saved state, because unrelated ids can also begin
+// with "NAME/".
 func removedJobs(report highlander.Report, name string, kept []Job, before joinedJobs) []removedJob {
 	var removed []removedJob
 	isKept := idsOf(kept)
@@ -63,10 +64,10 @@ func removedJobs(report highlander.Report, name string, kept []Job, before joine
 	return removed
 }
 
-// predecessors returns, by the id of each joining job, the removed job that it replaces. That is
-// the same line under another id, or else the most similar line with the same schedule. Each
-// removed job is matched at most once. Ties are broken by the order of the lines, so joining must
-// be in the order of the file.
+// predecessors returns, by the id of each newly added job in joining, the removed job that it
+// replaces, if any. That is the same crontab line under another id, or else the most similar
+// removed job with the same schedule. Each removed job is matched at most once. Ties are broken by
+// the order of the crontab's lines, so joining must be in the order of the file.
 func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	type pair struct {
 		id      string
@@ -104,13 +105,15 @@ func oneUnless(condition bool) int {
 // wasToBecome reports whether r is the former id of job: r's state names job.ID as its new id.
 func (r removedJob) wasToBecome(job Job) bool { return r.origin.Becomes(job.ID) }
 
-// isSameLine reports whether job is certainly the same line as r, under another id.
+// isSameLine reports whether job is certainly the same crontab line as r, under another id: it has
+// the same command, or r's state names job.ID as its new id.
 func (r removedJob) isSameLine(job Job) bool {
 	return r.origin.Command == job.origin.Command || r.wasToBecome(job)
 }
 
 // hasScheduleOf reports whether job has the same schedule as r, and also the same next tick, which
-// can differ if the time zone has changed.
+// can differ if the time zone has changed. Unless r is paused or @reboot, it also requires that r
+// was served until the current change of the crontab.
 func (r removedJob) hasScheduleOf(job Job) bool {
 	asStored := safeerr.Line(strings.Join(strings.Fields(job.Schedule), " "), len(r.status.Schedule))
 	switch {
@@ -125,16 +128,18 @@ func (r removedJob) hasScheduleOf(job Job) bool {
 	return r.inPreviousVersion && !next.IsZero() && job.schedule.Next(last).Equal(next)
 }
 
-// hasBlockingRun reports whether r has a run in progress that its successor must not overlap. It is
-// false for an @reboot successor, because the old command is then stopped instead of awaited.
+// hasBlockingRun reports whether r, which the current change of the crontab has removed, has a run
+// in progress that its successor must wait for. It is false if the successor has Job.Overlap. It is
+// also false for an @reboot successor, because the old command is then stopped instead of awaited.
 func (r removedJob) hasBlockingRun(successor Job) bool {
 	waitsForRuns := !successor.Overlap && !successor.schedule.OpenEnded
 	return r.inPreviousVersion && waitsForRuns && len(runsInProgress(r.IDStatus, r.status)) > 0
 }
 
-// hasLostRun reports whether the holder of r has died or lost its lease during a run. The line then
-// has to be served under r's id once more, because only a holder of that id can record the run's
-// outcome.
+// hasLostRun reports whether the holder of r has died or lost its lease during a run. The successor
+// then has to be served under r's id at first, because only a holder of that id can record the
+// run's outcome. It is false for an @reboot successor, and if r was removed before the current
+// change of the crontab.
 func (r removedJob) hasLostRun(successor Job) bool {
 	isAbandoned := r.Holder.Node == "" && len(unendedRuns(r.status)) > 0
 	return r.inPreviousVersion && isAbandoned && !successor.schedule.OpenEnded
@@ -158,9 +163,9 @@ func unendedRuns(status cron.Status) []cron.Result {
 	return slices.DeleteFunc(open, func(run cron.Result) bool { return run.Outcome != "" })
 }
 
-// joinOf returns the starting point of a job that joins the active version at now. A job with a
-// predecessor continues after the predecessor's last tick. A job without a predecessor starts at
-// now, and does not catch up.
+// joinOf returns the [cronline.Join] for a job that is added to the crontab at now. A job that
+// replaces a removed job, its predecessor, normally continues after the predecessor's last tick. A
+// job without a predecessor starts at now, and does not catch up.
 func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Time) *cronline.Join {
 	if predecessor == nil {
 		return &cronline.Join{After: skipStartedTicks(job, now, removed, now)}
@@ -168,9 +173,10 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 
 	last, next := predecessor.progress()
 	if predecessor.isSameLine(job) {
-		// The line was missing from the previous version, so it normally does not catch up. But if
-		// its next tick is at most reviewInterval overdue, assume that a holder stopped in the
-		// middle of a change of id, and keep that tick.
+		// If the crontab line was removed earlier and is now back, it does not catch up on the
+		// ticks of its absence. But if its next tick is at most reviewInterval overdue, assume that
+		// the line was never really absent, and that a holder stopped in the middle of changing its
+		// id. That tick then still runs.
 		if !predecessor.inPreviousVersion {
 			if now.Sub(next) > reviewInterval {
 				last = now
@@ -192,13 +198,14 @@ func joinOf(job Job, predecessor *removedJob, removed []removedJob, now time.Tim
 	return join
 }
 
-// joinAfter returns the starting point of a job that takes the ticks after last, and inherits the
-// history and the current series of failures from r.
+// joinAfter returns the Join for a job that runs the ticks after last, and inherits the history and
+// the current series of failures from r.
 func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 	join := &cronline.Join{After: last, Former: r.Checkpoint, Key: cronline.KeyOf(r.ID, r.Checkpoint)}
 
-	// Check the last run too, because r.Failure is updated after the job's state and may be
-	// outdated.
+	// Inherit r.Failure only if the job's last run has neither succeeded nor been acknowledged.
+	// r.Failure is updated after the job's state is saved, so it may show a series of failures that
+	// has already ended.
 	run, _ := r.status.LastRun()
 	f := r.Failure
 	hasFailedRuns := f != nil && f.InRow > 0 && !f.Tick.IsZero()
@@ -212,11 +219,12 @@ func (r removedJob) joinAfter(last time.Time) *cronline.Join {
 
 // skipStartedTicks returns floor, or the latest tick of job's schedule that a removed job has
 // already started, if that is later. It checks all removed jobs, because the match with a
-// predecessor is only a guess: any removed job may have been the same line, and its tick would then
-// run twice.
+// predecessor is only a guess: any removed job may have been the same crontab line as job, and its
+// tick would then run twice.
 func skipStartedTicks(job Job, floor time.Time, removed []removedJob, now time.Time) time.Time {
 	for _, r := range removed {
-		// The tick can be later than now, if this node's clock is slightly behind.
+		// Accept a tick that is slightly later than now, because this node's clock may be behind
+		// the clock of the node that started it. IsAhead excludes ticks that are far in the future.
 		tick := r.lastStarted()
 		if tick.After(floor) && !r.status.IsAhead(now) && job.schedule.Next(tick.Add(-time.Nanosecond)).Equal(tick) {
 			floor = tick
@@ -238,15 +246,15 @@ func (r removedJob) lastStarted() time.Time {
 			latest = run.Tick
 		}
 	}
-	if latest.IsZero() { // triggered runs may have displaced all ticks from the results
+	if latest.IsZero() { // the results are limited, and may have lost all runs for scheduled ticks
 		latest, _ = r.progress()
 	}
 	return latest
 }
 
 // progress returns the time up to which the removed job has handled its ticks, and its next tick,
-// which is zero if the job was paused. A tick that was saved but never started counts as not
-// handled.
+// which is zero if the job was paused. Unless the job was paused, a tick that was saved but never
+// started counts as not handled.
 func (r removedJob) progress() (last, next time.Time) {
 	s := r.status
 	run := s.Running
