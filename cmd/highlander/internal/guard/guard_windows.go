@@ -13,10 +13,10 @@ import (
 // Client does not work yet on Windows. This file only lets its callers compile.
 type Client struct{}
 
-// Main does nothing.
+// Main does nothing, because no guard process is ever started on Windows.
 func Main(func(url string) (store.Store, error)) {}
 
-// Start returns an error.
+// Start returns [errors.ErrUnsupported], because there is no guard for Windows yet.
 func Start(Options) (*Client, error) { return nil, errors.ErrUnsupported }
 
 func (*Client) Signal(syscall.Signal) {}

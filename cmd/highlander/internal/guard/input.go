@@ -68,7 +68,7 @@ func (in *Input) Prepare() {
 		}
 	}
 	for _, p := range in.pipes {
-		p.reads.happened() // discards the events of reads before this run
+		p.reads.happened() // forget the reads from the pipe that happened before this run
 		p.pending = pendingBytes(p.fd)
 	}
 	in.started = true

@@ -32,7 +32,7 @@ func Main(openStore func(url string) (store.Store, error)) {
 // endSession ends the server session of a highlander that has died, so that other nodes can take over
 // its leases at once.
 func endSession(session Session, openStore func(url string) (store.Store, error)) {
-	if session.Server == "" { // highlander died before it had sent the session to this guard
+	if session.Server == "" { // highlander died before it told this guard which session to end
 		return
 	}
 	// A command may still be running if another guard of the group was killed too. Its lease must then

@@ -33,7 +33,7 @@ type guardProcess struct {
 	cancel  context.CancelFunc
 	cleaned sync.Once
 
-	spawned  chan struct{} // closed when pid or spawnErr is set
+	spawned  chan struct{} // closed when the process has started (pid) or failed to (spawnErr)
 	pid      int
 	spawnErr error
 	ready    chan struct{} // closed when the guard has reported that it is ready for orders
@@ -80,7 +80,7 @@ func (p *guardProcess) serve(opts Options, guardsEnd *os.File) {
 	p.pid = cmd.Process.Pid
 	context.AfterFunc(p.ctx, func() { _ = cmd.Process.Kill() })
 	helpers.Go(func() {
-		defer p.kill() // writing fails only if the guard is frozen or dead
+		defer p.kill() // deliver or flush fails only if the guard is frozen or dead
 		// Start waits for spawned, so write MsgSetup, which names the server session, before closing
 		// it. The guard can then end that session if highlander dies at any time after Start.
 		err := p.orders.flush()

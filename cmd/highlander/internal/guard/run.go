@@ -54,14 +54,14 @@ type commandRun struct {
 	exit    Exit // the exit status of the main process
 
 	detached    bool                // all processes except daemons have ended
-	daemons     []guardproc.Process // the daemons from MsgDetached, to log if the guard dies; nil after MsgEnding
+	daemons     []guardproc.Process // the daemons left running, to log if the guard dies; nil after MsgEnding
 	blockedPath string              // the path on which the start is blocked, from the last MsgHanging
 	hangErr     error               // set while the start has been blocked for longer than startGrace
 	stuck       stuckReport
 
 	startDue      <-chan time.Time // fires when the start is overdue; nil once the command has started
-	reportDue     <-chan time.Time // fires when the guard's report is overdue; nil if none is expected
-	backgroundDue <-chan time.Time // fires backgroundDelay after the main process has left other processes
+	reportDue     <-chan time.Time // fires when the guard is assumed frozen; nil if no report is expected
+	backgroundDue <-chan time.Time // fires backgroundDelay after the main process exits and leaves others running
 }
 
 // supervisedGuard has the methods that a commandRun calls on its guard. Except in tests, it is a
@@ -82,7 +82,7 @@ type supervisedGuard interface {
 type phase int
 
 const (
-	running  phase = iota // no report is expected
+	running  phase = iota // the command is not being stopped, so no report is expected
 	stopping              // the command was told to stop; MsgGone or MsgKilling is expected
 	expired               // the deadline has passed; MsgGone or MsgKilling is expected
 	killing               // the guard has sent SIGKILL; MsgGone or another MsgKilling is expected
@@ -175,7 +175,8 @@ func (r *commandRun) onStarted(pid int) {
 	r.startDue, r.hangErr = nil, nil
 	r.stuck.clear()
 	r.mainPID = pid
-	// This exit status stands if the guard dies before it reports the real status.
+	// Assume for now that SIGKILL has ended the command. This exit status is returned if the guard dies
+	// before it reports the real status.
 	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL}
 	r.log.Info("command started", "pid", pid, "command", r.task.Command.Args)
 	if r.task.Started != nil {
@@ -315,8 +316,9 @@ func (r *commandRun) onStartOverdue() {
 		r.stuck.show(r.hangErr)
 	case r.blockedPath != "":
 		r.hangErr = hangError{r.blockedPath}
-		// Only log the error for now. Usually the guard is killed below, and the run then ends with
-		// this error, which puts it into the id's status. Otherwise the next call puts it there.
+		// Only log the blocked start for now. Usually the guard is killed below, and the run then ends
+		// with this error, which puts it into the id's status. Otherwise the next call of
+		// onStartOverdue puts it there.
 		r.stuck.log(r.hangErr)
 		if r.task.Hanging != nil {
 			r.task.Hanging()

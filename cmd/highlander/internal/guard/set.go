@@ -25,7 +25,7 @@ var errCannotStopUser = errors.New("to run a command as another user, highlander
 type guardSet struct {
 	opts       Options
 	limit      int
-	life       *lifefile.File // the node's life file (see package lifefile), or nil if it has none
+	life       *lifefile.File // proves this node's death to other nodes on its host; nil if there is none
 	emptyInput *os.File
 	lastID     atomic.Int64
 
@@ -33,8 +33,8 @@ type guardSet struct {
 	guards []*guardProcess
 }
 
-// newGuardSet returns an empty set that starts at most limit guards. It closes opts.Port, and keeps a
-// duplicate.
+// newGuardSet returns a guardSet that has no guards yet, and starts at most limit. It closes opts.Port,
+// and keeps a duplicate.
 func newGuardSet(opts Options, limit int) (*guardSet, error) {
 	port := opts.Port
 	defer func() { _ = port.Close() }() // Close is safe on a nil file

@@ -22,5 +22,5 @@ func (c Cgroup) KillFile() string { return string(c) + "/cgroup.kill" }
 // Kill kills all processes in the cgroup, and reports whether it could.
 func (c Cgroup) Kill() bool { return c != "" && os.WriteFile(c.KillFile(), []byte("1"), 0) == nil }
 
-// Remove removes the cgroup, unless it still has processes.
+// Remove deletes the cgroup's directory. It has no effect while the cgroup has processes.
 func (c Cgroup) Remove() { _ = syscall.Rmdir(string(c)) }

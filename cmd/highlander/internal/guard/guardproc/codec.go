@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Append appends an encoded message to data.
+// Append encodes m as it is sent between highlander and the guard, and appends the result to data.
 func Append(data []byte, m Message) []byte {
 	c := codec{data: data}
 	m.fields(&c)

@@ -38,7 +38,7 @@ type Session struct {
 	AfterGroup bool
 }
 
-// Command is what a guard runs.
+// Command describes a program for a guard to run, and how to stop it.
 type Command struct {
 	Path string   // the executable: a name in highlander's PATH, or a path, which may be relative to Dir
 	Args []string // the arguments, the name of the command first
@@ -114,7 +114,7 @@ type Exit struct {
 	BeforeDeadline bool
 }
 
-// ExitCode returns Code.
+// ExitCode returns Code, so that the exit code is recorded with a failure, as for an exec.ExitError.
 func (e Exit) ExitCode() int { return e.Code }
 
 func (e Exit) Error() string {

@@ -46,8 +46,8 @@ func describe(pids []int) (processes []Process) {
 func (t *tree) includeDaemons() { t.children, t.daemons = append(t.children, t.daemons...), nil }
 func (t *tree) detach()         { t.detached = true }
 
-// disownShared removes from this tree each child that may also belong to another tree. The other trees
-// remain its owners.
+// disownShared removes from this run each child of the guard that may also belong to another run. The
+// other runs remain its owners.
 func (t *tree) disownShared() {
 	tr := t.tracker
 	tr.list()

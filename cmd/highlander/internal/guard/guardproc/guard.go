@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// stepsPerCollection is how many calls of step pass between garbage collections. [Environ] explains why
-// a guard does not collect automatically.
+// stepsPerCollection is how many iterations of the event loop pass between garbage collections.
+// [Environ] explains why a guard does not collect automatically.
 const stepsPerCollection = 200
 
 // hangInterval is how often a guard sends MsgHanging while the start of a command is blocked.
@@ -27,9 +27,9 @@ type guard struct {
 	reports   reportPipe
 	session   Session
 	inherited []int       // the number that each inherited descriptor must have in a command
-	bootTimer bootTimer   // fires when the next step is due
+	bootTimer bootTimer   // fires when the event loop must run again
 	pollTimer *time.Timer // used instead of bootTimer if that cannot be set
-	steps     int         // calls of step since the last garbage collection
+	steps     int         // iterations of the event loop since the last garbage collection
 
 	runs         []*run // in the order in which their MsgStart arrived
 	tracker      tracker

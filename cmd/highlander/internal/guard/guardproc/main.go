@@ -14,7 +14,7 @@ import (
 
 // Hidden first arguments that make the highlander binary act as a helper process.
 const (
-	// GuardMode runs a guard.
+	// GuardMode runs a guard, the process that starts commands and kills them if highlander dies.
 	GuardMode = "__guard"
 
 	// SessionMode is the second argument, after GuardMode, of a guard with a [Session]. Such a guard

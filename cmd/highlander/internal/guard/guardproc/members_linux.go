@@ -11,11 +11,11 @@ import (
 // programs such as timeout(1) create.
 type Members struct {
 	Leader    int // the PID of the main process, which may have exited; also the session ID
-	lastAlive int // a member that Exist last saw alive; checked first, to avoid reading all of /proc
+	lastAlive int // a process that Exist last saw alive; checked first, to avoid reading all of /proc
 }
 
-// Exist reports whether any member may still be running. Zombies do not count, because PID 1 of a
-// container may never reap them.
+// Exist reports whether any process of the command's Unix session may still be running. Zombies do not
+// count, because PID 1 of a container may never reap them.
 func (m *Members) Exist() bool {
 	if p, ok := proc.Read(m.lastAlive); ok && p.Session == m.Leader && p.State != 'Z' {
 		return true
@@ -29,7 +29,8 @@ func (m *Members) Exist() bool {
 		}
 		hasZombies = true
 	}
-	// If /proc shows no member at all, it may be hiding them, so probe the process group with signal 0.
+	// If /proc shows no process of the session at all, it may be hiding them, so probe the process
+	// group with signal 0.
 	return !hasZombies && syscall.Kill(-m.Leader, 0) != syscall.ESRCH
 }
 

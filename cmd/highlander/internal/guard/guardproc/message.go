@@ -39,7 +39,7 @@ type Message struct {
 	OthersLeft     bool           // MsgExited: the command has other processes, not counting daemons
 	SpareShared    bool           // MsgStopDaemons: spare daemons that may also belong to another run
 	BlockedPath    string         // MsgHanging: the directory or program on which the start is blocked
-	Processes      []Process      // MsgDetached, MsgEnding: the daemons; MsgSurviving: the survivors
+	Processes      []Process      // MsgDetached, MsgEnding: the daemons; MsgSurviving: those alive after SIGKILL
 	Errno          syscall.Errno  // MsgGone: why the command could not be started, or 0
 	Expired        bool           // MsgGone: the deadline passed before the command started or ended
 }

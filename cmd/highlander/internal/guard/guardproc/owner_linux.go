@@ -21,7 +21,7 @@ func markChildren(id RunID) {
 	const locks = 10 // RLIMIT_LOCKS
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(locks, &limit) == nil {
-		limit.Cur = min(markOf(id), limit.Max) // if the hard limit is lower, the processes get no usable mark
+		limit.Cur = min(markOf(id), limit.Max) // with a lower hard limit, the value cannot identify the run
 		_ = syscall.Setrlimit(locks, &limit)
 	}
 }

@@ -30,7 +30,7 @@ type run struct {
 	signalMain     bool
 	shutdown       time.Duration
 
-	launch  *launch    // nil once the command has started
+	launch  *launch    // the request to start the command; nil once it has started
 	tree    processSet // the command's processes; nil until the main thread begins the start
 	daemons daemonState
 	gone    bool

@@ -22,7 +22,7 @@ type daemonState struct {
 
 	detached       bool // only daemons are left, and MsgDetached was sent
 	spareShared    bool // the stop must spare daemons that may also belong to another run
-	endingReported bool // highlander has been told, by MsgEnding, that the daemons are being ended
+	endingReported bool // MsgEnding has told highlander that the daemons are being stopped or killed
 }
 
 // followDaemons finds the run's daemons after the command has succeeded, and excludes them from the
@@ -56,7 +56,7 @@ func (r *run) detach() bool {
 	if len(r.tree.excludedDaemons()) == 0 {
 		return false
 	}
-	if r.expired || r.aborted { // check is about to kill the daemons, so there is no second stage
+	if r.expired || r.aborted { // the daemons are about to be killed, so do not wait for an order to stop them
 		return true
 	}
 

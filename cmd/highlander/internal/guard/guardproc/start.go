@@ -39,7 +39,7 @@ func (l *launch) start() launchResult {
 	if len(l.streams) != streamCount {
 		return launchResult{err: syscall.EMFILE}
 	}
-	markChildren(l.order.Run) // before resolve, because resolve may fork too
+	markChildren(l.order.Run) // tag the run's processes before resolve, which may fork too
 	command, err := l.resolve()
 	if Instant(l.notAfter.Load()).Passed() {
 		err = errTooLate

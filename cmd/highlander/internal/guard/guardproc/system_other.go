@@ -26,10 +26,10 @@ type Members struct {
 	Leader int // the PID of the main process, which may have exited; also the process group ID
 }
 
-// Exist reports whether the group still has a process.
+// Exist reports whether the command's process group still has a process.
 func (m *Members) Exist() bool { return syscall.Kill(-m.Leader, 0) != syscall.ESRCH }
 
-// Signal sends sig to the group.
+// Signal sends sig to the command's process group.
 func (m *Members) Signal(sig syscall.Signal) { _ = syscall.Kill(-m.Leader, sig) }
 
 func (*Members) list() []Process { return nil }

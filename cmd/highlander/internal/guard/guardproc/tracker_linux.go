@@ -16,8 +16,8 @@ import (
 // zombies. If none of the listed children belongs to a run, that run has no processes left, however
 // fast they fork.
 type subreaperTracker struct {
-	trees  []*tree         // one for each run, in the order in which the runs were started
-	owners map[int][]*tree // by the PID of a child of the guard, the trees to which it may belong
+	trees  []*tree         // the processes of each run, in the order in which the runs were started
+	owners map[int][]*tree // by the PID of a child of the guard, the runs to which it may belong
 
 	// reapedDuringStart has the exit status of each child that was reaped while a command was starting.
 	// The PID of that command is not known until the start returns, so any of these children may be its
@@ -30,8 +30,8 @@ type subreaperTracker struct {
 
 	hasChildren bool
 	listIsStale bool        // a child may have died since the children were last listed successfully
-	listed      bool        // the children have been listed since the last reap
-	family      proc.Family // the reader of /proc that was used for that listing
+	listed      bool        // the guard's children have been listed since it last reaped
+	family      proc.Family // the reader of /proc that last listed the guard's children
 }
 
 func (tr *subreaperTracker) add(id RunID, cgroup Cgroup) processSet {

@@ -26,10 +26,10 @@ type processSet interface {
 	hasChanged() bool
 	hasProcesses() bool
 	processes() []Process
-	roots() []Process // the set's processes that are direct children of the guard
+	roots() []Process // the run's processes that are direct children of the guard
 
-	// excludeDaemons finds the daemons in the set, and excludedDaemons lists them. All other methods
-	// ignore those daemons until includeDaemons is called.
+	// excludeDaemons finds the daemons among the run's processes, and excludedDaemons lists them. All
+	// other methods ignore those daemons until includeDaemons is called.
 	excludeDaemons()
 	excludedDaemons() []Process
 	includeDaemons()
@@ -38,7 +38,7 @@ type processSet interface {
 	// daemons.
 	detach()
 
-	// disownShared removes the processes that may also belong to another run from the set.
+	// disownShared stops tracking, for this run, the processes that may also belong to another run.
 	disownShared()
 
 	// prepareStop must be called before the stop signal is sent. It records what the tracker needs to
@@ -51,12 +51,12 @@ type processSet interface {
 	kill()
 }
 
-// treeState is the state that both implementations of [processSet] embed.
+// treeState tracks the main process of a run. Both implementations of [processSet] embed it.
 type treeState struct {
 	leader  int   // the PID of the main process, and its process group ID; 0 during the start
 	ended   bool  // the main process has been reaped, so its PID may have been reused
 	exit    *Exit // the exit status of the main process, until takeExit returns it
-	changed bool  // the last reap found that a process of the set has exited or become an orphan
+	changed bool  // the last reap found that a process of the run has exited or become an orphan
 }
 
 func (t *treeState) hasLeader() bool    { return t.leader != 0 && !t.ended }

@@ -18,10 +18,10 @@ type tree struct {
 	daemons  []int // the guard's children that are daemons of this run; not signaled or waited for
 	detached bool  // only daemons are left; they are now in children, and daemons stays empty
 
-	// ownersOf uses these fields to decide whether a process belongs to this tree.
+	// ownersOf compares a process with these fields to decide whether it belongs to this run.
 	mark     uint64
 	cgroup   Cgroup
-	sessions map[int]role // the Unix sessions in which the tree's processes were seen
+	sessions map[int]role // the Unix sessions in which the run's processes were seen
 	began    Instant
 
 	signaled map[int]bool // the PIDs of processes that have been sent the stop signal
@@ -71,7 +71,7 @@ func (t *tree) setLeader(pid int, cgroup Cgroup) {
 	tr.assign(pid, t)
 }
 
-// remove removes the tree from its tracker. The tree must have no processes left.
+// remove tells the tracker to forget this run, which must have no processes left.
 func (t *tree) remove() {
 	tr := t.tracker
 	if t.leader == 0 {
@@ -90,7 +90,7 @@ func (t *tree) hasProcesses() bool {
 	return tr.hasChildren && (len(t.children) > 0 || ownsAll || tr.listIsStale || tr.ownersUncertain)
 }
 
-// processes returns all processes of the tree.
+// processes returns the PID and name of each process of the run, except its excluded daemons.
 func (t *tree) processes() (all []Process) {
 	t.tracker.list()
 	for _, child := range t.children {
@@ -105,7 +105,8 @@ func (t *tree) processes() (all []Process) {
 	return all
 }
 
-// currentChildren refreshes t.children, and returns what /proc says about each of those processes.
+// currentChildren refreshes t.children, the run's processes that are direct children of the guard, and
+// returns what /proc says about each of them.
 func (t *tree) currentChildren() (children []proc.Process) {
 	t.tracker.list()
 	for _, pid := range t.children {
@@ -161,7 +162,7 @@ func (t *tree) stopOrphans(sig syscall.Signal) {
 	}
 }
 
-// stopOtherGroups sends sig to every process group of the tree except the group of the main process.
+// stopOtherGroups sends sig to every process group of the run except the group of the main process.
 func (t *tree) stopOtherGroups(sig syscall.Signal) {
 	for group, pids := range t.scanGroups() {
 		for _, pid := range pids {

@@ -35,7 +35,7 @@ func (c *Capture) Attach(opts guard.Options) guard.Options {
 	return opts
 }
 
-// BeginRun discards the output of earlier runs.
+// BeginRun discards the output of earlier runs, so that [Capture.Tail] returns only new output.
 func (c *Capture) BeginRun() {
 	c.source.readAhead(false)
 	c.source.tail.reset()
@@ -47,7 +47,7 @@ func (c *Capture) Tail() string {
 	return c.source.tail.String()
 }
 
-// Close closes the pipe.
+// Close closes the pipe, and so stops capturing. Call it after the command's last run.
 func (c *Capture) Close() {
 	c.source.close()
 	c.reading.Wait()

@@ -10,8 +10,8 @@ import (
 	"highlander/internal/base/async"
 )
 
-// output has the pipes to which the command of one run writes. If a sink is slow, its pipe fills up,
-// and the command blocks.
+// output has the pipes to which the command of one run writes. If the log or stream to which a pipe is
+// copied is slow, the pipe fills up, and the command blocks.
 type output struct {
 	run            runName
 	tail           *Tail

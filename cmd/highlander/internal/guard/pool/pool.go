@@ -81,8 +81,8 @@ type Pool struct {
 	group          *guard.Group
 	log            *slog.Logger
 	output         *logSink      // nil if commands use highlander's standard streams
-	stdout, stderr *rawSink      // one sink if both streams are the same file
-	backlog        chan struct{} // a semaphore with maxBacklog slots
+	stdout, stderr *rawSink      // the same value twice if both streams are the same file
+	backlog        chan struct{} // limits the finished runs whose output is still being copied to maxBacklog
 	copying        sync.WaitGroup
 }
 

@@ -88,7 +88,8 @@ func (r *Relay) Environ() []string {
 	return r.env
 }
 
-// BeginRun empties the tail, so that [Relay.Tail] returns no output of earlier runs.
+// BeginRun discards the last lines that were kept from earlier runs, so that [Relay.Tail] returns only
+// new output.
 func (r *Relay) BeginRun() {
 	if r != nil {
 		r.readAhead()

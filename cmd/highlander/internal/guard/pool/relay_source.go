@@ -33,8 +33,8 @@ type source struct {
 	progress    chan<- struct{}
 
 	mu      sync.Mutex
-	pending bytes.Buffer // output that is already in the tail, but that Read has not returned yet
-	ended   bool         // no more is read from the pipe; Read returns io.EOF after pending
+	pending bytes.Buffer // output that was read from the pipe, but that Read has not returned yet
+	ended   bool         // nothing more is read from the pipe; Read returns io.EOF once pending is empty
 }
 
 // Read blocks until there is output. If more output is available than it can return at once, it ends

@@ -32,7 +32,7 @@ func (l cancelableLock) do(ctx context.Context, f func()) bool {
 	}
 }
 
-// logSink logs each line that is not blank.
+// logSink writes a log record for each line of a command's output that is not blank.
 type logSink struct {
 	lock cancelableLock
 	log  *slog.Logger

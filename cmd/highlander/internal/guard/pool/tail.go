@@ -75,7 +75,7 @@ type streamTail struct {
 	// The kept output is the concatenation of these three fields. committed has the complete lines that
 	// later lines cannot replace.
 	committed []byte
-	blockEnd  []byte // the current block's latest line with text; its first line is in committed
+	blockEnd  []byte // the latest line with text of the current stack trace, except its first line
 	line      []byte // the current line, which has no newline yet
 
 	isInBlock bool // the last complete line is indented or begins with "#"
@@ -148,7 +148,7 @@ func (t *streamTail) reset() {
 func (t *streamTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if isBlockLine(t.line) && hasText(t.line) { // the unterminated line replaces blockEnd as the end of the block
+	if isBlockLine(t.line) && hasText(t.line) { // the unfinished line continues a stack trace, so it replaces blockEnd
 		return string(lastBytes(slices.Concat(t.committed, t.line)))
 	}
 	return string(lastBytes(slices.Concat(t.committed, t.blockEnd, t.line)))
