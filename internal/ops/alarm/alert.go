@@ -19,11 +19,11 @@ type alert struct {
 	Keys  keys          `json:"keys"`  // the ids that have not recovered yet
 
 	isStored   bool    // the alert is in the saved checkpoint
-	isLeftOver bool    // it was still unsaved when another node became the reporter
+	isLeftOver bool    // the alert was still unsaved when another node took the reporter lease
 	message    Message // the first message; zero if the alert was loaded from a checkpoint
 }
 
-// subject returns the key of the id whose status is used for the text of the recovery message.
+// subject returns the key of the id whose status is used for the text of the alert's recovery message.
 func (a *alert) subject() key {
 	if len(a.Keys) == 0 || a.Kind == NoAnswer {
 		return cronline.KeyOf(a.ID, nil)
@@ -34,7 +34,7 @@ func (a *alert) subject() key {
 // removeReported removes the ids for which isReported is true, because another node has reported them too. It
 // returns whether the alert has any ids left.
 func (a *alert) removeReported(isReported func(key) bool) bool {
-	if a.Kind != NoAnswer { // every node that has reported an outage sends its own recovery
+	if a.Kind != NoAnswer { // keep an outage's alert, because each node sends its own recovery for an outage
 		a.Keys = slices.DeleteFunc(a.Keys, isReported)
 	}
 	return len(a.Keys) > 0

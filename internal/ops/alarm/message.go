@@ -30,11 +30,12 @@ const (
 type Message struct {
 	ID         string // the id, or the first of several; for a warning without an id, the hosts or "cluster"
 	Kind       problems.Kind
-	IsRecovery bool   // the problem is over; ID and Kind are those of the original message
+	IsRecovery bool   // the problem is over; ID and Kind repeat those of the message that reported it
 	IsWarning  bool   // the problem is a warning, which only --notify receives
 	Text       string // the human-readable message
 
-	// Failure has the details. The fields that do not apply are zero.
+	// Failure has the details of the problem, such as its node and its error. Fields that do not apply are
+	// zero.
 	Failure highlander.Failure
 }
 

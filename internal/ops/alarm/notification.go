@@ -41,8 +41,8 @@ func callPauses() *retry.Backoff {
 type notification struct {
 	alert
 
-	Sent              int64 `json:"sent,omitempty"` // when a call last succeeded, in Unix seconds; 0 if never
-	RecoveryNotBefore int64 `json:"hold,omitempty"` // in Unix seconds; see relapseTime
+	Sent              int64 `json:"sent,omitempty"` // when --notify last succeeded, in Unix seconds; 0 if never
+	RecoveryNotBefore int64 `json:"hold,omitempty"` // delays the recovery of a job that failed again; in Unix seconds
 
 	// isLocal is true if only this node knows of the problem, because it could not be saved, as during an
 	// outage. This node sends a local notification even without the reporter lease. All other notifications are
@@ -55,8 +55,8 @@ type notification struct {
 	dueAt time.Time
 
 	notBefore time.Time      // the earliest time for the next call of --notify
-	pauses    *retry.Backoff // nil unless the last call has failed
-	failures  int            // the number of consecutive failed calls
+	pauses    *retry.Backoff // the backoff for --notify; nil unless its latest call has failed
+	failures  int            // the number of consecutive failed calls of --notify
 }
 
 // updateNotifications brings the notifications up to date with the alerts and the latest cluster report. It
@@ -188,7 +188,8 @@ func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Me
 	return nil, Message{}
 }
 
-// observeCall records the result of running --notify for a message that nextCall returned.
+// observeCall records the result of running --notify for the message m of n. After an error it schedules a
+// retry, and after a delivered recovery it deletes n.
 func (t *tracker) observeCall(now time.Time, n *notification, m Message, err error) {
 	switch {
 	case err != nil:

@@ -29,7 +29,7 @@ func (t *tracker) ofFirstCall(n *notification) Message {
 	return m
 }
 
-// ofReminder returns a reminder that describes the errors that the ids of n have now.
+// ofReminder returns the daily reminder for a notification, which describes the errors that its ids have now.
 func (t *tracker) ofReminder(n *notification) Message {
 	var ids []idProblem
 	for _, k := range n.Keys {

@@ -17,8 +17,8 @@ import (
 // crontab fail one after another.
 const maxAlertsPerKind = 3
 
-// clusterKey is the key in an alert about a cluster that does not answer. It is the key of the empty string,
-// which is not a valid id.
+// clusterKey takes the place of an id's key in an alert about a cluster that does not answer. It is the hash of
+// the empty string, which is not a valid id.
 var clusterKey = cronline.KeyOf("", nil)
 
 // role determines which problems a node reports. In every role, a node still sends the recoveries for alerts
@@ -27,8 +27,8 @@ type role int
 
 const (
 	starting  role = iota // has not reached the cluster yet; reports only that the cluster does not answer
-	standby               // another node holds the reporter lease; reports nothing new
-	unclaimed             // nobody holds the reporter lease; reports lasting errors if outlivesLastHolder is true
+	standby               // another node holds the reporter lease; this node reports no new problems
+	unclaimed             // nobody holds the reporter lease; reports lasting errors, see outlivesLastHolder
 	reporter              // holds the reporter lease, or was its last holder; reports all problems
 )
 
@@ -44,16 +44,16 @@ type tracker struct {
 	self          string // the name of this node
 	role          role
 
-	// hasLease is true while this node holds the reporter lease. It differs from role, which remains reporter
-	// after the lease is lost.
+	// hasLease is true while this node holds the reporter lease. The field role differs: it keeps the value
+	// reporter after that lease is lost.
 	hasLease bool
 
 	// isFirstWatcher is true if the loaded checkpoint was empty, which means that no replica has watched the
 	// program before. It is reset after the first cluster report.
 	isFirstWatcher bool
 
-	failingSince  map[key]time.Time    // when an error was first seen, for ids without an alert
-	passingSince  map[key]time.Time    // when the error was first absent, for ids with an alert
+	failingSince  map[key]time.Time    // when an id's error was first seen, for ids not yet reported
+	passingSince  map[key]time.Time    // when an id's error was first absent, for ids already reported
 	lastFailureAt map[string]time.Time // the time of each id's last failure in the previous cluster report
 	recoveredAt   map[key]time.Time    // when --notify was told of an id's recovery; kept for relapseTime
 
@@ -130,7 +130,8 @@ func (t *tracker) observeError(now time.Time, err error) []Message {
 		return nil
 	}
 
-	// Reset the timers, so that after the outage an id's error must again last for ReportAfter.
+	// Forget since when each id has had its error, so that after the outage the error must again last for
+	// ReportAfter before it is reported.
 	clear(t.failingSince)
 	id := t.program.IDs[0]
 	return t.report([]idProblem{{key: clusterKey, id: id, since: since, problem: noAnswer(id, since, err)}})
@@ -272,8 +273,8 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 	return messages
 }
 
-// report adds ids with the same kind of problem to an alert. It returns their message if the alert is new, and
-// nil otherwise.
+// report records ids with the same kind of problem as reported, by adding them to an alert. It returns their
+// message for --on-failure if that alert is new, and nil otherwise.
 func (t *tracker) report(ids []idProblem) []Message {
 	var keys []key
 	for _, s := range ids {
@@ -321,7 +322,7 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 		}
 		since := cmp.Or(before[k], now)
 		t.passingSince[k] = since
-		// A finished id recovers without the delay, because its process is about to exit.
+		// An id whose child has finished does not wait for recoverAfter, because its process is about to exit.
 		return now.Sub(since) >= recoverAfter || t.statusByKey[k].State == highlander.IDFinished
 	})
 }

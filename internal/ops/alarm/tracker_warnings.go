@@ -48,7 +48,7 @@ func (t *tracker) warningsOfIDs() (all []warning) {
 // isWarningToSend reports whether the problem of an id is a warning that --notify should get if it lasts.
 func (t *tracker) isWarningToSend(p problems.Problem) bool {
 	switch p.Kind {
-	case problems.Paused, problems.Unsteady: // a pause is intentional, and a recent failure is followed by a retry
+	case problems.Paused, problems.Unsteady: // a pause is intentional, and a child that failed is restarted
 		return false
 	case problems.NoStandby:
 		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the

@@ -27,8 +27,8 @@ type warning struct {
 
 // warningID identifies a warning across cluster reports. Warnings with the same group can share a message.
 type warningID struct {
-	group problems.Kind // the kind of problem for a warning about an id; otherwise ofCluster
-	key   key           // the key of the id; in the group ofCluster, a key made from the kind of problem
+	group problems.Kind // the kind of problem if the warning is about an id; otherwise ofCluster
+	key   key           // the hash of the id; for a warning about hosts or the cluster, the hash of its kind
 }
 
 // ofCluster is the group of all warnings about hosts and the cluster. They form one group because the loss of a

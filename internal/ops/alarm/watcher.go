@@ -20,14 +20,15 @@ const (
 	// its memory.
 	interval = 2 * time.Second
 
-	// clusterInterval replaces interval for [WatchCluster], whose messages are not urgent.
+	// clusterInterval is the pause between two checks of [WatchCluster]. It is longer than interval, because
+	// warnings about hosts are not urgent.
 	clusterInterval = 10 * time.Second
 
 	// inspectTimeout limits Inspect and the loading of the checkpoint. "highlander status" waits equally long.
 	inspectTimeout = 5 * time.Second
 
 	// requestTimeout limits the short requests to the cluster, such as Lookup, Save and Release. It also limits
-	// the whole last round at shutdown.
+	// the whole of the watcher's final check of the cluster at shutdown.
 	requestTimeout = time.Second
 )
 
@@ -45,14 +46,14 @@ type Watcher struct {
 	program   Program
 	leaseID   string
 	to        Receivers
-	woken     chan struct{} // signals that the next round should start now
+	woken     chan struct{} // signals that the watcher should check the cluster now
 	failures  chan Message  // from NoteSent to Run: a failure that has already gone to --on-failure
 	hasFailed atomic.Bool   // the child has failed on this node, and is not restarted
 
 	// Only the goroutine of Run accesses the following fields.
 	tracker  *tracker
 	lease    highlander.Lease // the reporter lease; nil while this node waits for it
-	isLoaded bool             // the tracker has loaded the checkpoint since the lease was acquired
+	isLoaded bool             // the tracker has loaded the checkpoint since the reporter lease was acquired
 	saved    []byte           // the checkpoint as last loaded or saved; nil after a failed save
 	isHinted bool             // this node has published that --notify keeps failing
 }
@@ -138,7 +139,8 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 }
 
 // followHolder tells the tracker which node holds the reporter lease. If this node holds Program.IDs[0], it
-// also asks for the reporter lease, so that the node that does the work sends the messages.
+// also asks the cluster to move the reporter lease to this node, so that the node that does the work sends the
+// messages.
 func (w *Watcher) followHolder(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -150,7 +152,7 @@ func (w *Watcher) followHolder(ctx context.Context) {
 		return
 	}
 	if holder, err := w.cluster.Lookup(ctx, w.program.IDs[0]); err == nil && holder.Node == self {
-		_ = w.cluster.Move(ctx, w.leaseID, self) // after an error, the next round tries again
+		_ = w.cluster.Move(ctx, w.leaseID, self) // after an error, the watcher's next check tries again
 	}
 }
 
@@ -181,7 +183,8 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 	}
 }
 
-// becomeReporter prepares the watcher after it has acquired the reporter lease.
+// becomeReporter is called when this node has acquired the reporter lease. From now on it sends all of the
+// program's messages, and its next check of the cluster loads the record of what was sent before.
 func (w *Watcher) becomeReporter() {
 	if setter, ok := w.lease.(highlander.ConditionSetter); ok {
 		// Highlander 0.3 and earlier list the id of the reporter lease in their status. Mark it as finished, so
@@ -198,16 +201,17 @@ func (w *Watcher) release(ctx context.Context) {
 	w.lease = nil
 }
 
-// endTimeout returns the timeout for the final round and for releasing the lease.
+// endTimeout returns the timeout for releasing the reporter lease, and for the final check of the cluster at
+// shutdown.
 func (w *Watcher) endTimeout() time.Duration {
 	return min(requestTimeout, hooks.ReleaseTimeout(w.lease))
 }
 
-// finish runs at shutdown. It checks the cluster a last time, sends the messages that are still due, and
-// releases the reporter lease.
+// finish runs at shutdown. It sends the messages that are still due. If this node holds the reporter lease or
+// can acquire it, finish first inspects the cluster once more, and releases that lease at the end.
 func (w *Watcher) finish(ctx context.Context) {
-	// Send the recoveries of unsaved alerts before the last round. That round may find that the shutdown itself
-	// has left an id without a holder, and that new error would keep the id's alert open.
+	// Send the recoveries of unsaved alerts before inspecting the cluster again below. The shutdown itself may
+	// have left an id without a holder, and that new error would keep the id's alert open.
 	for _, m := range w.tracker.reportLastRecoveries() {
 		w.to.Send(m)
 	}
@@ -241,7 +245,7 @@ func (w *Watcher) round(ctx context.Context) {
 	case ctx.Err() != nil:
 		return
 	case err != nil:
-		if w.tracker.hasLease { // leases can outlast an outage, as with the option ride-out
+		if w.tracker.hasLease { // the reporter lease can outlast an outage, as with the option ride-out
 			err = fmt.Errorf("%w; the work may still be running", err)
 		}
 		messages = w.tracker.observeError(time.Now(), err)
@@ -268,8 +272,8 @@ func (w *Watcher) checkpointer() (highlander.Checkpointer, bool) {
 	return c, ok && hooks.IsHeld(w.lease)
 }
 
-// load passes the checkpoint to the tracker, once after each acquisition of the lease. After an error, the
-// current round goes on without the checkpoint, and the next round tries again.
+// load passes the checkpoint to the tracker, once after each acquisition of the reporter lease. After an error,
+// the current check of the cluster goes on without the checkpoint, and the next check tries again.
 func (w *Watcher) load(ctx context.Context) {
 	c, ok := w.checkpointer()
 	if !ok || w.isLoaded {
@@ -285,7 +289,7 @@ func (w *Watcher) load(ctx context.Context) {
 }
 
 // save writes the checkpoint if it has changed, provided that this node holds the reporter lease and has loaded
-// the previous checkpoint. After an error, the next round tries again.
+// the previous checkpoint. After an error, the next check of the cluster tries again.
 func (w *Watcher) save(ctx context.Context) {
 	c, ok := w.checkpointer()
 	data, included := w.tracker.encode()

@@ -28,8 +28,9 @@ func (w *Watcher) updateNotifications() {
 // notifyNext runs --notify for at most one message that is due. A call can take seconds, so the watcher
 // inspects the cluster again before it makes the next call.
 func (w *Watcher) notifyNext(ctx context.Context) {
-	// The shutdown may have cut the last round short. Leave the remaining calls of --notify to Watcher.finish,
-	// which first inspects the cluster again and limits the number of attempts.
+	// The process is shutting down, which may have aborted the preceding inspection of the cluster. Leave the
+	// remaining calls of --notify to Watcher.finish. It limits the number of attempts, and first inspects the
+	// cluster again if this node holds the reporter lease.
 	if ctx.Err() != nil {
 		return
 	}
@@ -102,8 +103,8 @@ func (w *Watcher) call(ctx context.Context, n *notification, m Message) (ok bool
 func (w *Watcher) acquireForLastRound(ctx context.Context) {
 	wait := requestTimeout
 	if w.hasFailed.Load() {
-		// Wait one round longer. If another replica still holds the lease after that, it has seen the failure
-		// and will report it.
+		// Wait long enough for another replica to check the cluster once. If that replica still holds the
+		// reporter lease afterwards, it has seen this node's failure and will report it.
 		wait += interval
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)

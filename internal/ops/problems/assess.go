@@ -39,7 +39,7 @@ type Assessment struct {
 	byID   map[string]Problem
 	pause  highlander.Pause
 	copies crontabCopies
-	cutOff string // the hosts on this side of a netsplit, if they lack a quorum
+	cutOff string // the hosts on the inspected side of a netsplit, if they lack a quorum
 }
 
 // Assess finds the problems in a cluster report. "highlander status", "highlander cron list", the web page, the
@@ -56,7 +56,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := revisionStatesIn(report)
-	// Computed only if needed, because it decodes the checkpoints of all jobs again.
+	// The runs that queued jobs wait for are listed only on demand, because that decodes the checkpoints of all
+	// jobs again.
 	blockers := sync.OnceValue(func() blockingRuns { return blockingRunsIn(report.IDs) })
 	all := slices.Concat(cluster.problems(), problemsOfMembers(report.Members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {

@@ -41,7 +41,8 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 	case job.Kind != "":
 		return job
 	case !isJob && deaths >= hooks.CrashLoopFailures && !hasOutlastedDeaths(id.Holder, id.History[:deaths], now):
-		// Jobs need no such check: if a job's holder dies during a run, the job shows a failed run.
+		// The id's holders keep dying. Jobs are excluded, because a job whose holder dies during a run already
+		// shows a failed run.
 		return deathLoop(id.History[:deaths])
 	case f != nil && !isStale(f, id.Holder, now):
 		return withError(Problem{Kind: Unsteady, Since: f.Time, isEvent: true, Detail: "on " + Host(f.Node)}, f)

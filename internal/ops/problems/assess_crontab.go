@@ -13,7 +13,7 @@ import (
 // while a new file is still being deployed, because an operator who checks right after an edit must see a host
 // that was forgotten.
 
-// maxVersions is how many different copies a warning lists.
+// maxVersions is how many different versions of a crontab file the warning "copies differ" lists.
 const maxVersions = 5
 
 // crontabCopies maps the name of a crontab to its copies on the nodes. Unnamed crontabs have the key "".
@@ -82,7 +82,7 @@ func (c crontabCopies) problemsOfUnnamed() []Problem {
 // describeVersions lists the different versions of a crontab and the hosts that have each, starting with the
 // holder's version. It returns "" if all copies are equal.
 func describeVersions(copies []nodeCopy, holder string) string {
-	var versions []nodeCopy // the first copy with each digest
+	var versions []nodeCopy // one copy for each distinct content of the file
 	if i := slices.IndexFunc(copies, func(c nodeCopy) bool { return c.node == holder }); i >= 0 {
 		versions = append(versions, copies[i])
 	}
@@ -110,7 +110,7 @@ func describeVersions(copies []nodeCopy, holder string) string {
 	return strings.Join(parts, "; ")
 }
 
-// hostsWith lists the hosts whose copy matches. It returns "" if there is none.
+// hostsWith lists the hosts whose copy of the crontab satisfies matches. It returns "" if there is none.
 func hostsWith(copies []nodeCopy, matches func(nodeCopy) bool) string {
 	var nodes []string
 	for _, c := range copies {

@@ -11,7 +11,7 @@ import (
 // paused only because of it. Problems with the crontab's file are still listed, because files are often edited
 // during a pause.
 func (a Assessment) addCrontabPauses(all []Problem, crontabs map[string]highlander.IDStatus) []Problem {
-	covered := map[string]Kind{} // for each id, the kind of problem to remove from all
+	covered := map[string]Kind{} // by id, the kind of warning that the crontab's warning replaces
 	for _, id := range a.IDs {
 		switch {
 		case cronline.IsPaused(id.Checkpoint):

@@ -40,7 +40,8 @@ func (all revisionStates) problemOf(id highlander.IDStatus, now time.Time) Probl
 
 	p := Problem{Kind: BadRevision, Detail: fmt.Sprintf("%s failed on %s at %s", last.Revision, Host(last.Node), Time(last.FailedAt))}
 	if holder.Revision != last.Revision && now.Before(last.RetryAt) {
-		// The time is omitted if the failed revision holds the id, because it then runs without waiting.
+		// The time of the next try is omitted if a node of the failed revision holds the id, because that node
+		// runs the child without waiting for that time.
 		p.Detail += fmt.Sprintf(" (next try at %s)", Time(last.RetryAt))
 	}
 	switch {

@@ -26,7 +26,7 @@ func repeatedSkips(job cron.Status) (_ Problem, found bool) {
 		length = fmt.Sprint("took ", last.Duration.Round(time.Second/10))
 	}
 	remedy := "use --overlap, a --timeout or a longer interval"
-	if len(job.Earlier) > 0 { // its runs overlap already
+	if len(job.Earlier) > 0 { // the job already has --overlap, so do not suggest it
 		remedy = "use a --timeout or a longer interval"
 	}
 	detail := fmt.Sprintf("last for the run of %s on %s, which %s; %s", Time(last.Tick), Host(last.Node), length, remedy)

@@ -143,7 +143,8 @@ type event struct {
 	ids   map[string]timing
 }
 
-// timing has the times of one id's change, which differ among the changes of an event.
+// timing has the times of one id's change of holder. They are kept for each id, because they differ among the
+// changes that are merged into one event.
 type timing struct {
 	time         time.Time
 	gap, overlap time.Duration
@@ -168,10 +169,12 @@ func (n *News) Remove(id string, end highlander.LeaseEnd) {
 	})
 }
 
-// eventFor returns the event that a change belongs to, which may be a new one.
+// eventFor returns the event (a group of similar changes) into which c is to be merged. It creates the event if
+// none fits.
 func (n *News) eventFor(c Change) *event {
 	for _, e := range slices.Backward(n.events) {
-		// Stop at the id's previous change, so that the changes of one id stay in order.
+		// Do not merge c into an event that is older than the id's previous change, so that the changes of one
+		// id stay in order.
 		if _, found := e.ids[c.ID]; found {
 			break
 		}

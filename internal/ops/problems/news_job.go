@@ -18,7 +18,7 @@ const (
 	jobFailed      jobEvent = iota + 1
 	jobFailedAgain          // the previous run had failed too
 	jobStopped              // an operator stopped a run
-	jobSkipped              // an earlier run was still going; Details.Cause is "a tick" or "ticks"
+	jobSkipped              // ticks were skipped, as a run was still going; Details.Cause is "a tick" or "ticks"
 	jobMissed               // no run could start in time; Details.Cause is "a tick" or "ticks"
 	jobAcknowledged
 	jobPaused
@@ -44,7 +44,7 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 	for _, run := range job.Results { // the newest first
 		switch {
 		case run.Attempts == 0:
-		case cronline.MeansStopped(run.Error): // neither a failure nor a success
+		case cronline.MeansStopped(run.Error): // a run that an operator stopped is neither a failure nor a success
 			stopped = cmp.Or(stopped, endOf(run))
 		case !run.Outcome.IsFailure():
 			inSeries = false

@@ -99,11 +99,11 @@ type Problem struct {
 	Count    int       `json:"count"`   // how many ids have the problem
 	Since    time.Time `json:"since,omitzero"`
 	Detail   string    `json:"detail,omitempty"`
-	Output   string    `json:"output,omitempty"` // the last lines of the run that has failed, hangs or is slow
+	Output   string    `json:"output,omitempty"` // the last lines of output of the run that has failed, hangs or is slow
 
 	cronline.Source // set if the subject is one line of a crontab
 
-	crontab string // the name of the crontab that has that line, if any
+	crontab string // the name of the crontab that contains the subject's line, if any
 	isEvent bool   // Since is the time of a single event, not the start of a lasting state
 	cause   string // replaces Detail when similar problems are grouped; if empty, Detail is used
 

@@ -27,7 +27,7 @@ type RevisionState struct {
 	// the last try failed. All five fields in this group are reset when the revision passes.
 	Failures int
 	FailedAt time.Time
-	RetryAt  time.Time     // when the next try is due; zero if no try is left, or the node runs Highlander 0.4
+	RetryAt  time.Time     // when the revision is due to be tried again; zero if never, or if the node runs Highlander 0.4
 	Died     bool          // the failure was the death of this host's previous process, so there is no error text
 	lasted   time.Duration // how long the child had run, if it failed after the revision had passed
 
@@ -81,8 +81,8 @@ func (s RevisionState) IsOf(id string) bool { return s.idSum == sumOf(id) }
 // HasFailed reports whether the revision has failed on this node, and has not passed since.
 func (s RevisionState) HasFailed() bool { return s.Failures > 0 }
 
-// isBackingOff reports whether the revision has failed on this node, and its next try is not due yet or it has
-// no tries left.
+// isBackingOff reports whether the revision has failed on this node, and may not run the child again yet, or
+// has used up its retries.
 func (s RevisionState) isBackingOff(now time.Time) bool {
 	return s.HasFailed() && (s.RetryAt.IsZero() || now.Before(s.RetryAt))
 }

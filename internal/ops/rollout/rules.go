@@ -22,7 +22,8 @@ const (
 	retryTime = time.Minute
 )
 
-// retryPauses are the pauses before the second, third and fourth try of a failed revision.
+// retryPauses are the pauses before a revision that has failed gets to run the child for the second, third and
+// fourth time.
 var retryPauses = [...]time.Duration{5 * time.Second, 15 * time.Second, 30 * time.Second}
 
 // candidate holds the state from which one node decides whether to try its revision: its own state, and what it
@@ -34,7 +35,7 @@ type candidate struct {
 	// These fields are derived from the latest cluster report.
 	holder, next string                   // the id's holder and next holder; empty if there is none
 	others       map[string]RevisionState // the id's other responding nodes; zero for a holder or next holder without a revision
-	trialNode    string                   // the one node of this revision that makes the next try
+	trialNode    string                   // the one node of this revision that is to test it next
 
 	fallbackAt time.Time // until then, this node assumes that another revision can run the child
 	retryUntil time.Time

@@ -63,7 +63,7 @@ type Mark interface {
 	Set()
 	Clear()
 
-	// TakeOver clears the mark of a process that has died, and reports whether there was one.
+	// TakeOver clears the flag if a process that has died left it set, and reports whether that was so.
 	TakeOver() bool
 }
 
@@ -82,7 +82,7 @@ type Trial struct {
 	candidate    candidate
 	isWaiting    bool          // the last eligibility check passed, so this node waits for the id or holds it
 	isIneligible bool          // the user's eligibility check (--only-if) failed the last time
-	isAsking     bool          // this node is asking for the id, and has logged that
+	isAsking     bool          // this node has asked for the id to be moved to it, and has logged that
 	runningSince time.Time     // zero unless the child runs
 	batchTime    time.Duration // the total duration of the latest consecutive runs that exited cleanly
 	isMarked     bool
@@ -96,8 +96,8 @@ func New(cluster Cluster, id, revision string, mark Mark, log *slog.Logger) *Tri
 	t.candidate = candidate{id: id, own: RevisionState{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
 	cluster.SetHint(t.candidate.own.hint())
 	if mark.TakeOver() {
-		// The previous process died during a try. Schedule no retry, because each new process would count its
-		// tries from zero, and the retries would never end.
+		// The previous process died while it ran the child on trial. Schedule no retry, because each new
+		// process would count its failures from zero, and the retries would never end.
 		t.update(func(c *candidate, now time.Time) {
 			c.own.Failures, c.own.FailedAt, c.own.Died = 1, now.Truncate(time.Second), true
 		})
@@ -145,7 +145,8 @@ func (t *Trial) poll(ctx context.Context) (isOver bool) {
 			c.notePass(now)
 		}
 		if now.After(c.retryUntil) && t.runningSince.IsZero() {
-			// Cancel a retry that could not start in time, for example because of an outage or --only-if.
+			// Cancel the retry of the failed revision, because it could not start in time, for example during
+			// an outage or while --only-if fails.
 			c.own.RetryAt = time.Time{}
 		}
 		if err != nil { // not logged here, because the cluster logs its own outages
@@ -182,7 +183,7 @@ func (t *Trial) runTime(now time.Time) time.Duration {
 // revision if the child is stopped as unhealthy, exits with an error, or exits cleanly in less than
 // minBatchTime.
 func (t *Trial) Run(ctx context.Context, run func() (isClean bool)) {
-	var isFallback bool // the child runs during the backoff, because no other revision is available
+	var isFallback bool // the failed revision runs before its retry is due, because no other revision is available
 	t.update(func(c *candidate, now time.Time) { t.runningSince, isFallback = now, c.own.isBackingOff(now) })
 	if holder := hooks.HolderOf(ctx); holder != nil {
 		holder.SetTrial(func() bool { return !isFallback && t.hasOldRelease() })
@@ -247,8 +248,8 @@ func (t *Trial) Eligibility(own highlander.Eligibility) highlander.Eligibility {
 	return own
 }
 
-// update calls change with t.mu held. It then updates the mark, publishes the new state as the node's hint, and
-// logs a pass or a failure.
+// update calls change with t.mu held. It then records in the [Mark] whether the child is running on trial,
+// publishes the new state to the cluster as the node's hint, and logs if the revision has passed or failed.
 func (t *Trial) update(change func(c *candidate, now time.Time)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -270,7 +271,8 @@ func (t *Trial) update(change func(c *candidate, now time.Time)) {
 	}
 }
 
-// setMarked sets or clears the mark. The caller holds t.mu.
+// setMarked sets or clears t.mark, the flag from which the next process on this host learns that this process
+// died while its child ran on trial. The caller must hold t.mu.
 func (t *Trial) setMarked(marked bool) {
 	switch {
 	case marked && !t.isMarked:
