@@ -45,8 +45,8 @@ type attempt struct {
 	inBackground bool // the command has ended, and its background processes are running
 
 	readOutput  atomic.Pointer[func() string] // returns the latest output: see [cronline.ShowOutput]
-	savedOutput runOutput                     // the output that holder.saveOutput saved last
-	outputDue   time.Time                     // the earliest time at which holder.saveOutput saves again
+	savedOutput runOutput                     // the output as holder.saveOutput last saved it
+	outputDue   time.Time                     // the earliest time at which the output is saved again
 }
 
 // startAttempt calls Job.Run in a new goroutine. That goroutine calls wake after each result that

@@ -142,8 +142,8 @@ func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
 		}
 		return true
 
-	// A job that clearly has no user decides even if the file has a system path, because containers
-	// often keep a crontab without a user column in /etc/cron.d.
+	// If a line clearly has no user, the file has no user column even if its path is that of a
+	// system crontab, because containers often keep such a crontab in /etc/cron.d.
 	case has(notUser):
 		return false
 

@@ -48,10 +48,10 @@ type holder struct {
 	attemptEnded  chan struct{}  // signaled whenever an attempt has sent a result
 	takesTicks    bool           // in the last call of step, this holder was allowed to start runs
 	attempted     bool           // an attempt has started during this lease
-	checkedAt     time.Time      // the last eligibility check during the current wait in the crontab's queue
-	joined        *cronline.Join // the last Spec.Join that followLine has applied to the state
-	savedEnds     endQueue       // saved results that wait to be passed to control.ReportRun
-	reportedAhead bool           // reportClock has logged that the last tick is in the future
+	checkedAt     time.Time      // when the eligibility check last ran while the job was queued; otherwise zero
+	joined        *cronline.Join // the start time and history from the crontab that followLine applied last
+	savedEnds     endQueue       // saved results of runs that wait to be passed to the singleton
+	reportedAhead bool           // reportClock has logged that the job's last tick is in the future
 }
 
 // hold serves the job until ctx ends or the job cannot continue on this node. It returns only when
@@ -70,7 +70,8 @@ func (h *holder) hold(ctx context.Context) error {
 		} else { // a save can notice the lost lease before ctx is canceled
 			stopRun(highlander.ErrLeaseLost)
 		}
-		// Collect the remaining results, so that they can be sent to the next holder.
+		// Wait for the results of the remaining attempts, so that they can be sent to the next
+		// holder.
 		for len(h.attempts) > 0 {
 			<-h.attemptEnded
 			h.collectAttempts()
@@ -332,7 +333,7 @@ func (h *holder) wait(ctx context.Context) (message string) {
 	if len(h.savedEnds) > 0 {
 		sleep = min(sleep, h.savedEnds.dueAt().Sub(now))
 	}
-	if h.changed { // markStarted has corrected a start time, which has to be saved
+	if h.changed { // save the state at once, because markStarted has corrected a start time in it
 		sleep = 0
 	}
 	stop := ctx.Done()

@@ -39,7 +39,8 @@ func (m *stateMachine) canOpenRun() bool {
 	return others == 0 || m.plan.Overlap && others < maxOverlap && !m.hasPreparedAttempt() && !m.awaitsReport()
 }
 
-// prepareRun stores run in state.Run, as openRun does, and prepares its next attempt.
+// prepareRun makes run the job's latest unfinished run (state.Run), and records its next attempt in
+// the state, to be started after the save.
 func (m *stateMachine) prepareRun(now time.Time, run *entry) {
 	m.openRun(run)
 	m.prepareAttempt(now)

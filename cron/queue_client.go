@@ -12,7 +12,7 @@ import (
 type queueClient struct {
 	queue cronline.Queue
 
-	slot       cronline.Slot   // the slot of the prepared attempt, until that attempt starts
+	slot       cronline.Slot   // the queue's permission for the prepared attempt, until that attempt starts
 	returned   []cronline.Slot // slots of ended attempts, which releaseSlots will give to the queue
 	askAgainAt time.Time       // zero unless the job is waiting in the queue
 
@@ -73,8 +73,8 @@ func (c *queueClient) askAgainBy(now, at time.Time) {
 	}
 }
 
-// transferSlot gives the job's slot to the caller, which starts an attempt with it. If the job has
-// no slot, it returns a slot that does nothing.
+// transferSlot gives the job's slot, the queue's permission for one attempt, to the caller, which
+// starts that attempt. If the job has no slot, it returns a slot that does nothing.
 func (c *queueClient) transferSlot() cronline.Slot {
 	slot := c.slot
 	if slot == nil {
@@ -84,8 +84,8 @@ func (c *queueClient) transferSlot() cronline.Slot {
 	return slot
 }
 
-// returnSlot takes back the slot of an attempt that has ended. The slot stays occupied until
-// releaseSlots is called.
+// returnSlot takes back the queue's slot from an attempt that has ended. The queue can give that
+// slot to another job only after releaseSlots is called.
 func (c *queueClient) returnSlot(slot cronline.Slot) { c.returned = append(c.returned, slot) }
 
 // releaseSlots gives the queue all slots that no running attempt uses. Call Line.Announce first.
@@ -98,7 +98,8 @@ func (c *queueClient) releaseSlots() {
 	c.returned = nil
 }
 
-// freeSlot is a slot that does nothing, for an attempt that no queue limits.
+// freeSlot stands in for the queue's permission to start an attempt, if no queue limits that
+// attempt. Its methods do nothing.
 type freeSlot struct{}
 
 func (freeSlot) Started() {}

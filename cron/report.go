@@ -85,8 +85,8 @@ func (r attemptReport) isAbout(e entry) bool {
 	return e.Key != "" && e.Key == r.key && e.Attempts == r.attempt && (e.Outcome == "" || e.Outcome == Interrupted)
 }
 
-// openRunOf returns the run in state.Run or state.Earlier whose current attempt r describes, or
-// nil.
+// openRunOf returns the unfinished run, in state.Run or state.Earlier, whose current attempt r
+// describes. It returns nil if there is none.
 func (s *state) openRunOf(r attemptReport) *entry {
 	for _, run := range s.openRuns() {
 		if r.isAbout(*run) {

@@ -20,8 +20,8 @@ type service struct {
 
 	// Only the goroutine of the current holder uses these fields.
 	latestJob   *Job            // the crontab's Job from which s.latest was built; nil without a crontab
-	unsaved     []attemptReport // what the previous holder on this node could not save
-	attemptedIn time.Time       // LeaseInfo.Since of the last lease in which an attempt started
+	unsaved     []attemptReport // attempts whose results the previous holder on this node could not save
+	attemptedIn time.Time       // the start of the latest lease during which an attempt started
 }
 
 var _ hooks.Job = (*service)(nil)

@@ -27,7 +27,7 @@ type state struct {
 	Format   int    `json:"cron"` // stateFormat; also marks the checkpoint as a job's
 	Schedule string `json:"schedule"`
 	Zone     string `json:"zone"`
-	Digest   string `json:"digest"` // a hash of the full schedule and zone; the two fields above may be shortened
+	Digest   string `json:"digest"` // a hash of the full schedule and zone, whose stored texts may be shortened
 	Paused   bool   `json:"paused,omitempty"`
 
 	Origin cronline.Origin `json:"origin,omitzero"`
@@ -110,10 +110,10 @@ type entry struct {
 	Late     int64     `json:"l,omitempty"` // from the tick to the start, in milliseconds
 	Millis   int64     `json:"d,omitempty"`
 	Attempts int       `json:"a,omitempty"`
-	Failures int       `json:"f,omitempty"` // failed or timed-out attempts of an open run; not set by release 0.2
+	Failures int       `json:"f,omitempty"` // failed or timed-out attempts of an unfinished run; not set by release 0.2
 	Error    string    `json:"e,omitempty"`
 	Key      string    `json:"k,omitempty"` // random id of the current attempt; cleared when its real outcome is known
-	WaitEnds unixMilli `json:"w,omitempty"` // when later holders stop waiting for the current attempt's attemptReport
+	WaitEnds unixMilli `json:"w,omitempty"` // when later holders stop waiting for this attempt's node to send its result
 
 	// StartBefore is the start time of the previous attempt. If the current attempt turns out never
 	// to have started, Late is restored from it. It is cleared once the current attempt is known to
@@ -127,7 +127,7 @@ type entry struct {
 	Acknowledged int64 `json:"r,omitempty"`
 
 	Background Background `json:"b,omitempty"`
-	Final      bool       `json:"x,omitempty"` // the open run gets no further retry or rerun
+	Final      bool       `json:"x,omitempty"` // the run is unfinished, but gets no further retry or rerun
 
 	evidence   hooks.Evidence // exit code and output of the last attempt; not stored
 	byOperator bool           // an operator stopped the last attempt; not stored, but derived from Error
@@ -302,9 +302,9 @@ func (s *state) shrink() bool {
 		s.Output = runOutput{}
 	case len(s.Results) > 0:
 		s.Results = s.Results[:len(s.Results)-1]
-	case s.Origin.Source.Command != "": // holder.followLine copies it from the crontab again
+	case s.Origin.Source.Command != "": // safe to drop: holder.followLine copies it from the crontab again
 		s.Origin.Source.Command = ""
-	case s.Origin.Parts != "": // also copied again; Origin.Words is a coarser substitute
+	case s.Origin.Parts != "": // until it is copied again, the coarser Origin.Words matches edited lines
 		s.Origin.Parts = ""
 	default:
 		return false

@@ -31,9 +31,9 @@ type stateMachine struct {
 
 	queueClient queueClient
 
-	reportDue          time.Time // if set, when to stop waiting for an earlier holder's attemptReport
-	droppedAfterSave   bool      // dropIfLate or requeueIfLate has acted, and no attempt has started since
-	takeOverRunPending bool      // the job is @reboot, and this holder has yet to prepare its run
+	reportDue          time.Time // if set, when to stop waiting for an earlier holder to send its runs' results
+	droppedAfterSave   bool      // a run was dropped or requeued after a slow save, and none has started since
+	takeOverRunPending bool      // the job is @reboot, and this holder has yet to prepare its one run
 	crontabPaused      bool      // the job's crontab is paused as a whole
 	knowsCrontab       bool      // crontabPaused has been read from the crontab at least once
 	leaving            bool      // the runs were told to stop because this holder is stopping
@@ -189,8 +189,8 @@ func (m *stateMachine) prepareUnlessQueued(now time.Time) {
 	}
 }
 
-// endRetries prevents any further attempt of the open runs. A run that waits for another attempt
-// gets its final result now, and a run in progress gets it when its attempt ends.
+// endRetries prevents any further attempt of the job's unfinished runs. A run that waits for
+// another attempt gets its final result now, and a run in progress gets it when its attempt ends.
 func (m *stateMachine) endRetries() {
 	for _, run := range m.openRuns() {
 		if run.Outcome != "" {

@@ -13,7 +13,7 @@ const MaxResults = 10
 // Outcome says how a run ended, or why a tick did not run. Later releases may add values.
 type Outcome string
 
-// The outcomes of a tick.
+// The ways in which a run can end, and the reasons why a tick can have no run.
 const (
 	Succeeded   Outcome = "succeeded"   // Run returned nil
 	Failed      Outcome = "failed"      // Run returned an error or panicked
@@ -29,8 +29,8 @@ func (o Outcome) IsFailure() bool { return o == Failed || o == TimedOut || o == 
 
 // Result describes one run, or a series of consecutive ticks that did not run.
 type Result struct {
-	Tick    time.Time `json:"tick"`              // the planned time; for a series, its first tick
-	Ticks   int64     `json:"ticks"`             // the number of ticks in a series; 1 for a run
+	Tick    time.Time `json:"tick"`              // the planned time; for several missed or skipped ticks, the first
+	Ticks   int64     `json:"ticks"`             // how many consecutive ticks were missed or skipped; 1 for a run
 	Outcome Outcome   `json:"outcome,omitempty"` // empty while the run is going
 	Manual  bool      `json:"manual,omitempty"`  // the run was started by Client.Trigger
 

@@ -62,7 +62,7 @@ type Line[J any] interface {
 type Spec[J any] struct {
 	Job    *J // if not nil, replaces the job given to cron.Wrap; *Job is immutable
 	Origin Origin
-	Join   *Join // set from when the job is added to a named crontab until it calls Line.Joined
+	Join   *Join // where a newly added job of a named crontab starts; nil after Line.Joined
 	Paused bool  // the whole crontab is paused
 }
 
@@ -105,13 +105,14 @@ func OriginOf(checkpoint []byte) Origin {
 // the job with the former id; otherwise there is none.
 type Join struct {
 	After  time.Time // the job runs only the ticks after this time
-	Missed time.Time // if set, a tick that the predecessor did not run; the job records it as missed
+	Missed time.Time // if set, a tick that did not run under the former id, to be recorded as missed
 
-	// Former is the predecessor's checkpoint, or nil. Key is the predecessor's [Key].
+	// Former is the checkpoint that the job had under its former id, or nil if it had no former id.
+	// Key is the [Key] of that id.
 	Former []byte
 	Key    Key
 
-	// Failing is the predecessor's current series of failed runs, or nil.
+	// Failing is the series of failed runs that was ongoing under the job's former id, or nil.
 	Failing *hooks.FailedRuns
 
 	// Continues is true if this node has served the job under its former id until now. The change

@@ -36,6 +36,6 @@ type Slot interface {
 	// towards the limit on attempts that are starting at once.
 	Started()
 
-	// Release tells the queue that the attempt has ended, or will not be made.
+	// Release gives the slot back to the queue, because the attempt has ended or will not be made.
 	Release()
 }

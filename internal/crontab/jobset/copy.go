@@ -28,7 +28,7 @@ type Copy struct {
 // digestLen is the length of the hash in Copy.Digest, in bytes.
 const digestLen = 3
 
-// copyOf returns the Copy for the jobs of the set that has the given name, which may be empty.
+// copyOf returns the Copy for the jobs of the crontab that has the given name, which may be empty.
 func copyOf(name string, jobs []Job) Copy {
 	lines := make([]string, len(jobs))
 	for i, job := range jobs {
@@ -69,7 +69,8 @@ func CopyOn(m highlander.Member) (_ Copy, found bool) {
 // publishCopy publishes the summary of this node's crontab as its hint. The caller must hold s.mu.
 func (s *Set) publishCopy() {
 	c := copyOf(s.Name, s.jobs)
-	// Publish only a flag, because the error's text may quote secrets from the file.
+	// Publish only that the reload has failed, because the error's text may quote secrets from the
+	// file.
 	c.Bad = s.reloadErr != nil
 	s.Hint.SetHint(c.Hint())
 }

@@ -10,14 +10,14 @@ import (
 	"highlander/internal/hooks"
 )
 
-// A job of a named set has no standby of its own, because only the holder of the crontab's name
+// A job of a named crontab has no standby of its own, because only the holder of the crontab's name
 // lease serves it. So it cannot leave a node with a bad disk by itself. When a job backs off
-// because of this node's disk, the whole set moves instead. Other failures of a job do not move the
-// set while the node is eligible, because they would recur on the next node, and each move stops
-// the runs of all jobs.
+// because of this node's disk, the whole crontab moves instead. Other failures of a job do not move
+// the crontab while the node is eligible, because they would recur on the next node, and each move
+// stops the runs of all jobs.
 
 // handOverInterval is the minimum time between two moves away from one node for disk errors. It
-// keeps the set from moving constantly when the disks of all nodes are full.
+// keeps the crontab from moving constantly when the disks of all nodes are full.
 const handOverInterval = time.Minute
 
 // diskErrors passes disk errors from the jobs' singletons to the nameHolder. It has a buffer of
@@ -36,9 +36,9 @@ func (d diskErrors) observe(e highlander.Event) {
 	}
 }
 
-// leaveBadDisk returns the error that hands the set over to another node. It returns nil if no
-// standby waits, or if the set has left this node recently. The caller need not retry then, because
-// the job's singleton sends its disk error again at each back-off.
+// leaveBadDisk returns the error that hands the crontab over to another node. It returns nil if no
+// standby waits, or if the crontab has left this node recently. The caller need not retry then,
+// because the job's singleton sends its disk error again at each back-off.
 func (h *nameHolder) leaveBadDisk(ctx context.Context, cause error) error {
 	if time.Since(h.set.handedOverAt) < handOverInterval || !h.anotherNodeWaits(ctx) {
 		return nil

@@ -20,24 +20,25 @@ type group struct {
 	lease   setLease
 	options []highlander.Option // for the singleton of each job
 	values  context.Context     // the parent of the jobs' contexts; it is never canceled
-	lines   map[string]*line    // by job id; a removed job is deleted some time after its scheduler was stopped
-	changed chan struct{}       // signaled when a job has saved its cronline.Join, or can now change its id
-	failed  chan struct{}       // signaled when an attempt has not succeeded
+	lines   map[string]*line    // by job id; a removed job's entry stays until some time after its scheduler was stopped
+	changed chan struct{}       // signaled when an added job has saved its cronline.Join, or a job can change its id
+	failed  chan struct{}       // signaled when an attempt of any job has not succeeded
 
 	queue  *queue      // the same as set.queue
 	paused atomic.Bool // the whole crontab is paused
 
 	mu     sync.Mutex
-	pinned int // how many jobs have a run that keeps the set from moving: see pin
+	pinned int // how many jobs have a run that keeps the crontab from moving: see pin
 }
 
-// setLease is the lease of a whole set. The set's jobs start runs only while this lease is held.
+// setLease is the lease of a whole crontab. The crontab's jobs start runs only while this lease is
+// held.
 type setLease interface {
 	hooks.Pinner
 	isHeld() bool
 }
 
-// noLease is the setLease of a set without a name, whose jobs need only their own leases.
+// noLease is the setLease of a crontab without a name, whose jobs need only their own leases.
 type noLease struct{}
 
 func (noLease) Pin() bool    { return true }
@@ -119,7 +120,7 @@ func (g *group) closeAllBut(jobs []Job) map[string]*line {
 // end stops the schedulers of all jobs with cause, and waits until no job can start another run. It
 // does not wait for the runs, which may still drain.
 //
-// If the set's lease is lost, end does not wait at all. Waiting is not needed then, because
+// If the crontab's lease is lost, end does not wait at all. Waiting is not needed then, because
 // line.Enter refuses every job. It could also take too long, because a job may be blocked in a save
 // for longer than nameShutdownTime.
 func (g *group) end(cause error) {
@@ -142,8 +143,8 @@ func (g *group) end(cause error) {
 	}
 }
 
-// pin keeps placement from moving the set to another node, and reports false if a move has been
-// requested already. The set stays pinned until each successful call has been matched by unpin.
+// pin keeps placement from moving the crontab to another node, and reports false if a move has been
+// requested already. The crontab stays pinned until each successful call has been matched by unpin.
 func (g *group) pin() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -101,11 +101,11 @@ type nameHolder struct {
 
 	saved      joinedJobs           // the jobs that the crontab's checkpoint lists
 	savedPause bool                 // whether the crontab's checkpoint says that the crontab is paused
-	version    []Job                // the active version
+	version    []Job                // the jobs of the crontab file that this holder has activated
 	jobs       []Job                // like version, but a renamed job keeps its former id while it has a run
 	successors map[string]successor // the jobs that replace removed jobs, by the removed job's id
 	closed     map[string]bool      // the ids that this holder has stopped serving, until retire deletes their records
-	pauses     retry.Backoff        // the pauses between calls of retire
+	pauses     retry.Backoff        // the backoff between attempts to delete the records of removed jobs
 }
 
 // successor is a job that replaces a removed job, because its crontab line was edited. The
@@ -114,11 +114,11 @@ type nameHolder struct {
 // after a crash the next holder can derive it again.
 type successor struct {
 	job  Job
-	join *cronline.Join // set only while job is not served yet, because the removed job has to stop first
+	join *cronline.Join // set only until job is served, which has to wait for the removed job to stop
 }
 
-// hold serves the jobs until ctx ends or the set cannot continue on this node. It returns only when
-// no job can start another run, because the crontab's name lease is released afterwards.
+// hold serves the jobs until ctx ends or the crontab cannot continue on this node. It returns only
+// when no job can start another run, because the crontab's name lease is released afterwards.
 func (h *nameHolder) hold(ctx context.Context) error {
 	data, err := h.state.Load(ctx)
 	if err != nil {
@@ -182,8 +182,8 @@ func (h *nameHolder) end(cause error) {
 	}
 }
 
-// activateLatest makes the jobs of the last Set.Update the active version, the jobs that this
-// holder serves.
+// activateLatest starts serving the jobs of the latest Set.Update, in place of the jobs that this
+// holder has served so far.
 func (h *nameHolder) activateLatest(ctx context.Context) error {
 	clearNotification(h.set.updated)
 	h.version = h.set.version()

@@ -12,7 +12,7 @@ import (
 type Job struct {
 	cron.Job
 
-	// A named set uses Command and Env to match an edited crontab line with the job that it
+	// A named crontab uses Command and Env to match an edited crontab line with the job that it
 	// replaces. Only hashes of them are stored.
 	Command string
 	Env     []string
@@ -27,12 +27,12 @@ type Job struct {
 
 	index int // the job's position in the argument of [Set.Update]
 
-	// inSet computes these fields.
+	// inSet derives these fields from the exported fields and the crontab's name.
 	origin   cronline.Origin
 	schedule schedule
 }
 
-// inSet returns the job as it is served in the set that has the given name, which may be empty:
+// inSet returns the job as it is served in the crontab that has the given name, which may be empty:
 // with the id from [JobID], its origin, and its parsed schedule.
 func (j Job) inSet(name string) Job {
 	j.ID = JobID(name, j.ID)
@@ -42,8 +42,8 @@ func (j Job) inSet(name string) Job {
 	return j
 }
 
-// originIn returns the Origin that the job saves in its state in the set that has the given name.
-// It is zero if the name is empty.
+// originIn returns the Origin that the job saves in its state in the crontab that has the given
+// name. It is zero if the name is empty.
 func (j Job) originIn(name string) cronline.Origin {
 	if name == "" {
 		return cronline.Origin{}

@@ -21,10 +21,11 @@ import (
 // and an optional [cronline.PauseMark].
 type joinedJobs map[jobKey]struct{}
 
-// jobKey is the first four bytes of the SHA-256 hash of a job's id.
+// jobKey stands for a job in the crontab's checkpoint. It is the first four bytes of the SHA-256
+// hash of the job's id.
 type jobKey [4]byte
 
-// MaxNamedJobs is the maximum number of jobs in a named set: as many jobKeys as fit into the
+// MaxNamedJobs is the maximum number of jobs in a named crontab: as many jobKeys as fit into the
 // crontab's checkpoint, rounded down to a multiple of 100.
 const MaxNamedJobs = (highlander.MaxCheckpointLen - len(cronline.Header+cronline.PauseMark)) / len(jobKey{}) / 100 * 100
 

@@ -10,10 +10,10 @@ import (
 	"highlander/internal/crontab/cronline"
 )
 
-// line is the set's handle on one job, and implements [cronline.Line] for it. A line is open while
-// its job may start runs for due ticks, and is closed to forbid that, for example when the job is
-// removed from the crontab. A closed line stops the job's scheduler as soon as the job is not
-// handling a tick, and has no run other than @reboot.
+// line is the crontab's handle on one job, and implements [cronline.Line] for it. A line is open
+// while its job may start runs for due ticks, and is closed to forbid that, for example when the
+// job is removed from the crontab. A closed line stops the job's scheduler as soon as the job is
+// not handling a tick, and has no run other than @reboot.
 type line struct {
 	group     *group
 	scheduler *cron.Scheduler
@@ -219,7 +219,8 @@ func (l *line) Announce(runs []cronline.AnnouncedRun, waiting bool) {
 }
 
 func (l *line) DelayForEarlierRuns(tick time.Time) time.Duration {
-	// The jobs of a set without a name may run on different nodes, so this node cannot order them.
+	// The jobs of a crontab without a name may run on different nodes, so this node cannot order
+	// them.
 	if l.group.set.Name == "" {
 		return 0
 	}
@@ -248,9 +249,9 @@ func (l *line) Unpin() {
 func (l *line) AttemptFailed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// countFailure occupies a slot until the nameHolder has run the eligibility check. So skip it
-	// if that check may never come: a set without a name has no nameHolder, and the nameHolder of a
-	// closed line may have returned already.
+	// countFailure reduces the number of runs that may start until the nameHolder has run the
+	// eligibility check. So skip it if that check may never come: a crontab without a name has no
+	// nameHolder, and if this job may start no more runs, its nameHolder may have returned already.
 	if l.group.set.Name != "" && !l.closed {
 		l.group.queue.countFailure()
 	}

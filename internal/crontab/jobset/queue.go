@@ -27,17 +27,17 @@ import (
 // repeats its announcement at least every ten seconds.
 const announcementTimeout = 15 * time.Second
 
-// queue orders the runs of a set on this node. It belongs to the Set, and so outlasts each lease of
-// the crontab's name. When this node gets that lease again, runs from its previous lease may still
-// be draining, and must still count towards maxRuns.
+// queue orders the runs of a crontab on this node. It belongs to the Set, and so outlasts each
+// lease of the crontab's name. When this node gets that lease again, runs from its previous lease
+// may still be draining, and must still count towards maxRuns.
 type queue struct {
 	maxRuns int // no limit if zero
 
 	mu            sync.Mutex
 	announcements map[*line]announcement // the key nil stands for the jobs that nameHolder.activate is about to serve
 	waiters       map[*line]*waiter
-	taken         int // slots that have not been released
-	starting      int // taken slots whose commands have not started yet
+	taken         int // how many slots (permissions to make an attempt) are in use
+	starting      int // how many of those attempts have not started their commands yet
 	failed        int // failed attempts that count towards maxRuns until the node passes its eligibility check
 }
 
@@ -51,7 +51,7 @@ type waiter struct {
 	line      *line
 	tick      time.Time
 	late      bool  // the run is overdue, so it has to wait for the runs of earlier ticks
-	delayedBy *line // if delayed, the job whose run this job waits for
+	delayedBy *line // while delayed is true, the job whose run this job waits for
 	delayed   bool  // the job is waiting for a run of an earlier tick, and not yet for a slot
 
 	// position is kept when a newer tick replaces the waiting tick. Otherwise the job would move to
@@ -65,21 +65,22 @@ type waiter struct {
 type announcement struct {
 	runs      []cronline.AnnouncedRun
 	at        time.Time
-	keptValid bool // announcementTimeout does not apply: see queue.keepValid
+	keptValid bool // the announcement does not expire: see queue.keepValid
 }
 
 // unknownRuns returns the announcement for a job that has not loaded its state yet. Such a job may
 // have the earliest tick, so the announcement has the zero tick, which delays all late runs.
 func unknownRuns() []cronline.AnnouncedRun { return []cronline.AnnouncedRun{{}} }
 
-// announce replaces the announced runs of the job l. nil removes the announcement.
+// announce records the current and next runs of the job l, for which late runs of other jobs may
+// have to wait. It replaces the previous record of l; nil removes it.
 func (q *queue) announce(l *line, runs []cronline.AnnouncedRun) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.replace(l, runs)
 }
 
-// leave removes the job l from the waiters, if it is among them.
+// leave removes the job l from the jobs that wait to start a run, if it is among them.
 func (q *queue) leave(l *line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -89,8 +90,8 @@ func (q *queue) leave(l *line) {
 	}
 }
 
-// announceIfUnknown is like announce, but does nothing unless the announcement of l is still the
-// placeholder from unknownRuns.
+// announceIfUnknown records the current and next runs of the job l, as announce does, but only if
+// the queue still has the placeholder from unknownRuns for l.
 func (q *queue) announceIfUnknown(l *line, runs []cronline.AnnouncedRun) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -121,7 +121,8 @@ func (q *queue) countFailure() {
 	q.failed++
 }
 
-// clearFailures stops counting the attempts of countFailure towards maxRuns.
+// clearFailures is called when the node has passed its eligibility check. Failed attempts then stop
+// counting towards maxRuns (see countFailure), so waiting runs can start.
 func (q *queue) clearFailures() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -82,7 +82,7 @@ func (r removedJob) compare(job Job) (shared, different int) {
 func (r removedJob) sharedWords(job Job) (shared int) {
 	program := func(id string) string { return strings.TrimRight(id, "0123456789abcdef") }
 	if program(r.ID) == program(job.ID) {
-		shared += 2 // outweighs one accidental match of a bit
+		shared += 2 // the same program counts double, to outweigh one word that matches by a hash collision
 	}
 
 	bits, _ := base64.RawStdEncoding.DecodeString(r.origin.Words) // if Words is damaged, fewer words match

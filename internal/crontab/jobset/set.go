@@ -25,7 +25,7 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Config describes a set.
+// Config has the settings with which a [Set] serves the jobs of one crontab.
 type Config struct {
 	Name   string // the id of the whole crontab in the cluster; may be empty
 	Logger *slog.Logger
@@ -34,9 +34,9 @@ type Config struct {
 	// No limit if zero.
 	MaxRuns int
 
-	// Options configure the singleton that holds the crontab's name lease or, if the set has no
-	// name, the singleton of each job. In a named set, the eligibility check also runs after each
-	// failed attempt, and the set leaves this node if the check fails.
+	// Options configure the singleton that holds the crontab's name lease or, if the crontab has no
+	// name, the singleton of each job. In a named crontab, the eligibility check also runs after
+	// each failed attempt, and the crontab leaves this node if the check fails.
 	Options []highlander.Option
 
 	// Hint receives a summary of this node's copy of the crontab: see [Copy]. If Hint is nil, the
@@ -52,7 +52,7 @@ type Config struct {
 type Set struct {
 	Config
 	cluster   highlander.Cluster
-	singleton *highlander.Singleton // holds the crontab's name lease; nil if the set has no name
+	singleton *highlander.Singleton // holds the crontab's name lease; nil if the crontab has no name
 	queue     *queue
 
 	// Serve initializes these fields.
@@ -60,8 +60,8 @@ type Set struct {
 	fail     context.CancelCauseFunc // ends Serve with the error of a job
 	serving  sync.WaitGroup          // counts the running Serve calls of all jobs
 
-	// handedOverAt is when the set last left this node because of a disk error. Only the goroutine
-	// of the nameHolder uses it.
+	// handedOverAt is when the crontab last left this node because of a disk error. Only the
+	// goroutine of the nameHolder uses it.
 	handedOverAt time.Time
 
 	updated chan struct{} // signaled when jobs has changed
@@ -75,8 +75,8 @@ type Set struct {
 	monitored  map[string]bool // the ids of the jobs in the last call of OnChange
 }
 
-// New returns a set without jobs. Call [Set.Update] before [Set.Serve], because a named set deletes
-// from the cluster the records of all jobs that it does not have.
+// New returns a Set without jobs. Call [Set.Update] before [Set.Serve], because a named crontab
+// deletes from the cluster the records of all jobs that it does not have.
 func New(c highlander.Cluster, cfg Config) *Set {
 	s := &Set{Config: cfg, cluster: c, queue: newQueue(cfg.MaxRuns), updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
 	s.Logger = async.Logger(cfg.Logger)
@@ -89,7 +89,8 @@ func New(c highlander.Cluster, cfg Config) *Set {
 	return s
 }
 
-// JobID returns the id that a job has in the cluster: NAME/ID, or just id if the set has no name.
+// JobID returns the id that a job has in the cluster: NAME/ID, or just id if the crontab has no
+// name.
 func JobID(name, id string) string {
 	if name == "" {
 		return id
@@ -97,8 +98,8 @@ func JobID(name, id string) string {
 	return name + "/" + id
 }
 
-// Update replaces the jobs of the set. A named set may have up to [MaxNamedJobs]. Jobs that keep
-// their ids continue with their new settings. Removed jobs start no more runs. Their runs in
+// Update replaces the jobs of the crontab. A named crontab may have up to [MaxNamedJobs]. Jobs that
+// keep their ids continue with their new settings. Removed jobs start no more runs. Their runs in
 // progress continue to the end, except for @reboot runs, which are stopped. Update does not wait
 // for that. Calls must not overlap.
 func (s *Set) Update(jobs []Job) {
@@ -141,9 +142,9 @@ func (s *Set) reloadError() error {
 	return s.reloadErr
 }
 
-// monitor calls OnChange for a named set, if the ids of its jobs have changed. The schedulers that
-// it passes are never served. They exist so that a standby, which serves no jobs, can also export
-// the jobs' metrics and status.
+// monitor calls OnChange for a named crontab, if the ids of its jobs have changed. The schedulers
+// that it passes are never served. They exist so that a standby, which serves no jobs, can also
+// export the jobs' metrics and status.
 func (s *Set) monitor(jobs []Job) {
 	s.monitoring.Lock()
 	defer s.monitoring.Unlock()
@@ -192,7 +193,8 @@ func (s *Set) failUnlessShutDown(err error) {
 	}
 }
 
-// serveUnnamed serves the jobs of a set without a name, and applies each Update, until ctx ends.
+// serveUnnamed serves the jobs of a crontab without a name, and applies each Update, until ctx
+// ends.
 func (s *Set) serveUnnamed(ctx context.Context) {
 	g := newGroup(ctx, s, noLease{}, s.Options)
 	defer g.end(nil)

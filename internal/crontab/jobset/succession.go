@@ -246,7 +246,7 @@ func (r removedJob) lastStarted() time.Time {
 			latest = run.Tick
 		}
 	}
-	if latest.IsZero() { // the results are limited, and may have lost all runs for scheduled ticks
+	if latest.IsZero() { // the job keeps few results, and all scheduled runs may have dropped out of them
 		latest, _ = r.progress()
 	}
 	return latest
