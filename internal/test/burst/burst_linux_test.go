@@ -37,7 +37,9 @@ func TestBurstCostsNoRunAndNoLease(t *testing.T) {
 // These commands would starve the node if it started them as fast as it can.
 func TestComputingLinesDoNotPileUp(t *testing.T) {
 	suite.NeedSoak(t)
-	testBurst(t, startCluster(t, "embedded"), 150, "i=0; while [ $i -lt 50000 ]; do i=$((i+1)); done")
+	// Each command computes for 0.1 s of CPU time, so all fit between two ticks on any processor.
+	const compute = "while read -r _ _ _ _ _ _ _ _ _ _ _ _ _ user system _ </proc/$$/stat && [ $((user+system)) -lt 10 ]; do :; done"
+	testBurst(t, startCluster(t, "embedded"), 150, compute)
 }
 
 func testBurst(t *testing.T, urls []string, lines int, command string) {
