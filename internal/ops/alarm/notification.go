@@ -17,7 +17,8 @@ const (
 	// at about the same time can share it.
 	gatherTime = 10 * time.Second
 
-	// remindAfter is the time between two --notify messages about an error that persists.
+	// remindAfter is the time between two --notify messages about an error that persists. See also
+	// Program.reminderInterval.
 	remindAfter = 24 * time.Hour
 
 	// maxQuietFailures is how many consecutive calls of --notify for one message may fail without a warning in

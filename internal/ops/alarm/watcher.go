@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// interval is the pause between two rounds, the periodic checks of a watcher. In each round, the replica
-	// that sends the messages inspects the cluster, and the other replicas normally only look up who holds the
-	// reporter lease and Program.IDs[0]. That is cheap, because a node on a server answers these requests from
-	// its memory.
+	// interval is the pause between two rounds, the periodic checks of a watcher. In each round, the node
+	// that sends the messages inspects the cluster, and the other nodes normally only look up who holds the
+	// reporter lease and Program.IDs[0]. Those lookups cost a database server nothing, because each node
+	// answers them from its own copy of the records.
 	interval = 2 * time.Second
 
 	// clusterInterval is the pause between two checks of [WatchCluster]. It is longer than interval, because
