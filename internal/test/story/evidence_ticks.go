@@ -100,7 +100,12 @@ func (e *evidence) mayBeLostToEdit(line Line, tick time.Duration) bool {
 		next = e.runs[line.ID][i].CrontabVersion
 	}
 	startedByOld := func(r *Run) bool {
-		return r.Tick == tick && r.CrontabVersion != 0 && (r.CrontabVersion != next || r.Process.Stopping <= tick+noticeTime)
+		// The next run does not show an edit that was rolled back before it.
+		isEdit := func(c Copy) bool {
+			return c.Version != r.CrontabVersion && Span{tick, tick + line.Every}.contains(c.From)
+		}
+		isOld := r.CrontabVersion != next || slices.ContainsFunc(r.Process.Copies, isEdit)
+		return r.Tick == tick && r.CrontabVersion != 0 && (isOld || r.Process.Stopping <= tick+noticeTime)
 	}
 	saving := func(o *Outage) bool { return o.overlaps(Span{tick, tick + noticeTime}) }
 	return slices.ContainsFunc(e.Runs, startedByOld) || slices.ContainsFunc(e.Outages, saving)

@@ -20,6 +20,7 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 	saved, _ := cron.DecodeStatus(s.Checkpoint)
 	mayBeCleared := wasPaused && saved.Paused || c.wasAsked(Reset, job.ID, Span{r.To, s.at})
 	nextTick := job.tickAfter(min(r.To, s.at))
+	unacknowledged := max(nextTick, job.tickAfter(c.lastResetBefore(job.ID, s.at))) // a reset acknowledges missed ticks too
 	switch {
 	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || s.Failure == nil || s.Failure.Tick.Sub(epoch) != r.Tick):
 		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
@@ -29,8 +30,8 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 		c.failf(job.ID, s.at, "it was reset, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case r.To > s.at && r.From < s.at-(hangsAfterTicks+1)*job.Every && !wasPaused && s.problem.Kind != problems.RunHangs:
 		c.failf(job.ID, s.at, "its run has hung since %s, but status shows %q", clock(r.From), s.problem.Text())
-	case hasEnded && nextTick < s.at-overdueAfter-noticeTime && !wasPaused && !s.isError():
-		c.failf(job.ID, s.at, "tick %s has not run, but status shows %q", clock(nextTick), s.problem.Text())
+	case hasEnded && unacknowledged < s.at-overdueAfter-noticeTime && !wasPaused && !s.isError():
+		c.failf(job.ID, s.at, "tick %s has not run, but status shows %q", clock(unacknowledged), s.problem.Text())
 	case hasEnded && r.Ending == Returned && nextTick > s.at && s.Holder.Node != "" && s.isError() && !c.mayBeDeathLoop(job.ID, s.at):
 		c.failf(job.ID, s.at, "its last run has succeeded, but status shows %q", s.problem.Text())
 	case s.problem.Kind == problems.RunHangs && (hasEnded || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
@@ -42,6 +43,16 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 	case s.problem.Kind == problems.RunSlow && (hasEnded || s.at-r.From < max(minSlowRun, slowFactor*job.Takes)-noticeTime):
 		c.failf(job.ID, s.at, "no run is slow, but status shows %q", s.problem.Text())
 	}
+}
+
+// lastResetBefore returns when the last successful reset of a job before t began, or zero.
+func (c statusRule) lastResetBefore(id string, t time.Duration) (at time.Duration) {
+	for _, command := range c.Commands {
+		if command.Verb == Reset && command.ID == id && command.Err == nil && command.From < t {
+			at = max(at, command.From)
+		}
+	}
+	return at
 }
 
 // wasReset reports whether a reset of a job has begun and succeeded during a span.

@@ -70,7 +70,11 @@ func (job scheduled) isSettled(from time.Duration) bool {
 func (c statusRule) checkLostTickShown(job scheduled) {
 	const recentTicks = 3
 	saved, _ := cron.DecodeStatus(job.Checkpoint)
-	if !job.isSettled(job.at-handOverTime) || saved.Queued { // a late run records the ticks before it when it starts
+	recordTime := handOverTime
+	if job.Rerun && saved.Running != nil { // a new holder first waits for a report on that run
+		recordTime += reportWait
+	}
+	if !job.isSettled(job.at-recordTime) || saved.Queued { // a late run records the ticks before it when it starts
 		return
 	}
 	isShown := job.isError() || slices.ContainsFunc(problems.NewsOf([]highlander.IDStatus{job.IDStatus}), func(item problems.Item) bool {
