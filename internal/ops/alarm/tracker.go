@@ -327,10 +327,14 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 	})
 }
 
-// reportLastRecoveries is called when the process exits. It closes the unsaved alerts whose errors were absent
-// in the latest cluster report, without waiting for recoverAfter, because no other node knows of them.
+// reportLastRecoveries is called when the process exits. It closes the unsaved alerts about an outage or a missing
+// holder that the latest cluster report did not show, without waiting for recoverAfter, because no other node
+// knows of them. Alerts about failures stay open, because that report may be older than the failure's record.
 func (t *tracker) reportLastRecoveries() []Message {
-	return t.closeAlerts(func(a *alert, k key) bool { return !a.isStored && !t.passingSince[k].IsZero() })
+	return t.closeAlerts(func(a *alert, k key) bool {
+		isOfOutage := a.Kind == NoAnswer || a.Kind == problems.NoHolder
+		return isOfOutage && !a.isStored && !t.passingSince[k].IsZero()
+	})
 }
 
 // closeAlerts removes the recovered ids from all alerts. It closes each alert that has no id left, and returns

@@ -317,6 +317,18 @@ func TestCrashLoopThatTheClusterNeverSeesGetsARecovery(t *testing.T) {
 	b.expect(time.Minute)
 }
 
+func TestExitSendsTheRecoveryOfAnOutageButNotOfAFailure(t *testing.T) {
+	b := newBench(t, "mailer")
+	b.err = errors.New("refused")
+	b.expect(time.Minute, "mailer: cluster does not answer")
+	expectTexts(t, b.reportLastRecoveries())
+
+	b.err = nil
+	b.observeSent(ofFailure("mailer", cronline.Source{}, highlander.Failure{InRow: 1, Since: b.now}, true))
+	b.expect(interval) // the cluster has not stored the failure yet
+	expectTexts(t, b.reportLastRecoveries(), "mailer: cluster answers again")
+}
+
 func TestRunThatAnOperatorHasStoppedIsNotReported(t *testing.T) {
 	b := newBench(t, "job")
 	job := b.ids["job"]
