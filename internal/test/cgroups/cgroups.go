@@ -31,13 +31,14 @@ func isV2() bool {
 	return err == nil
 }
 
-// LimitCPU creates a group whose processes share so many CPUs, at least 0.01.
+// LimitCPU creates a group whose processes share so many CPUs, at least 0.01. The group has a
+// hundred times the usual weight, because on a busy machine it would otherwise get less than its limit.
 func LimitCPU(cpus float64) (*Group, error) {
 	quota := time.Duration(cpus * float64(period)).Microseconds()
 	if isV2() {
-		return newGroupWith("cpu", map[string]string{"cpu.max": fmt.Sprint(quota, period.Microseconds())})
+		return newGroupWith("cpu", map[string]string{"cpu.max": fmt.Sprint(quota, period.Microseconds()), "cpu.weight": "10000"})
 	}
-	return newGroupWith("cpu", map[string]string{"cpu.cfs_quota_us": fmt.Sprint(quota)})
+	return newGroupWith("cpu", map[string]string{"cpu.cfs_quota_us": fmt.Sprint(quota), "cpu.shares": "102400"})
 }
 
 // LimitMemory creates a group whose processes share so many bytes, without swap.
