@@ -53,9 +53,9 @@ PROTOCOLS := gossip/internal/coordinator store/internal/leasing
 # These tests import all of client-go, which takes minutes to compile for the race detector. CI runs
 # the Kubernetes store under it through the tests of the command, and the soak check runs the rest.
 CLIENT_GO := kubernetes kubernetes/clientgo
-# This test has three NATS servers in its process. Under the race detector they are too slow to answer
-# pings on a busy machine, and TestStore runs the same store under it.
-NATS_REPLICAS := '^TestStoreWithReplicas$$'
+# These tests have three NATS servers in their process, or a node with a hundredth of a core for itself.
+# Under the race detector those are too slow to answer pings in time. Other tests run the same code under it.
+UNRACED_TESTS := '^(TestStoreWithReplicas|TestStarvedHolderKeepsItsQuorum)$$'
 # This package runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
 # So do these, and only in the soak check.
@@ -81,7 +81,7 @@ test-ci: test-race test-plain simulate test-pods
 
 # Tests with servers mostly wait, so more packages run at once than there are cores.
 test-race: compile-race
-	$(RACE) $(TEST) -race -p 5 -skip $(NATS_REPLICAS) $(RACED)
+	$(RACE) $(TEST) -race -p 5 -skip $(UNRACED_TESTS) $(RACED)
 
 # Five compilers at once would starve the first tests.
 compile-race:
@@ -89,7 +89,7 @@ compile-race:
 
 test-plain:
 	$(TEST) -p 3 $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
-	$(TEST) -run $(NATS_REPLICAS) ./nats
+	$(TEST) -run $(UNRACED_TESTS) ./nats ./internal/test/slow
 
 simulate:
 	$(TEST) $(addprefix ./,$(PROTOCOLS) internal/test/story)
