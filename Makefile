@@ -53,7 +53,7 @@ PROTOCOLS := gossip/internal/coordinator store/internal/leasing
 # These tests import all of client-go, which takes minutes to compile for the race detector. CI runs
 # the Kubernetes store under it through the tests of the command, and the soak check runs the rest.
 CLIENT_GO := kubernetes kubernetes/clientgo
-# These tests have three NATS servers in their process, or a node with a hundredth of a core for itself.
+# These tests have three NATS servers in their process, or a node that is starved of CPU time.
 # Under the race detector those are too slow to answer pings in time. Other tests run the same code under it.
 UNRACED_TESTS := '^(TestStoreWithReplicas|TestStarvedHolderKeepsItsQuorum)$$'
 # This package runs by itself: its cluster would starve the nodes of other tests.
