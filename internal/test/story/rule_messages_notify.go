@@ -65,9 +65,11 @@ func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 		return
 	}
 
+	endsOpen := func(calls []*Message) bool { return len(calls) > 0 && !last(calls).IsRecovery }
+	isOfID := func(m *Message) bool { return !m.isOfOutage() } // the end of an outage ends no other problem
 	for _, m := range messages {
 		// A later call is the message itself or its recovery; an earlier one may still stand.
-		isHeard := len(calls) > 0 && (last(calls).At >= m.At || !last(calls).IsRecovery)
+		isHeard := len(calls) > 0 && last(calls).At >= m.At || endsOpen(calls) || endsOpen(filter(calls, isOfID))
 		if !m.IsRecovery && !isHeard && m.At < settled.From && !c.mayDieWithItsNode(m) && !c.mayBeFalseAlarm(m) {
 			c.failf(m.ID, m.At, "--notify never hears of %q", m.Kind)
 		}
