@@ -121,7 +121,7 @@ func (n *Node) stoppedBy(next *claim) time.Duration {
 		return longAgo
 	}
 	n.updateRecord(next.ID)
-	return n.outsiders.stoppedBy(n.history.vacancyFor(next, &n.members, n.clock))
+	return n.outsiders.stoppedBy(n.history.vacancyFor(next, &n.members, n.clock), n.clock.now)
 }
 
 // grant gives a claim a token above all others, and tells its node.

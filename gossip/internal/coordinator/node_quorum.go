@@ -46,7 +46,10 @@ func (n *Node) checkQuorum() {
 	n.probeHosts()
 	n.quorum.count(&n.members, now)
 	if n.quorum.isReached() {
-		n.outsiders.noteComplete(now)
+		// A coordinator does this in confirmContacts.
+		if n.upstream.isOpen() && !n.members.hasArrivalAfter(n.upstream.mergedAt) {
+			n.outsiders.noteComplete(now)
+		}
 		for _, c := range n.claims.stopWithholding() {
 			n.submitClaim(c)
 		}
@@ -86,6 +89,7 @@ func (n *Node) refreshContacts() {
 // confirmContacts draws the conclusions from a complete list.
 func (n *Node) confirmContacts() {
 	if n.quorum.isReached() {
+		n.outsiders.noteComplete(n.clock.now)
 		n.outsiders.confirmLapses(n.clock.now)
 	}
 	if n.quorum.hasAllHosts(&n.members) {

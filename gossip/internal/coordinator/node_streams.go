@@ -161,6 +161,7 @@ func (n *Node) receiveUpstream(m Message) {
 func (n *Node) receiveFromCoordinator(m Message) {
 	if m.Group != "" {
 		n.groups.join(m.Group)
+		n.upstream.noteMerged(n.clock.now)
 	}
 	for _, name := range m.Ended {
 		n.Ended(name)

@@ -119,7 +119,8 @@ func (out *outsiders) noteEnded(name string) (wasKnown bool) {
 // noteCutOff notes that other nodes may form a quorum without this node's knowledge.
 func (out *outsiders) noteCutOff() { out.completeSince = never }
 
-// noteComplete notes a time since which no unknown node has had a quorum.
+// noteComplete notes a time since which no unknown node has had a quorum. Answers to pings do not
+// show that: until a node has sent a Hello, it may be answering a node that it alone knows.
 func (out *outsiders) noteComplete(since time.Duration) {
 	out.completeSince = min(out.completeSince, since)
 }
@@ -161,15 +162,16 @@ type vacancy struct {
 
 // stoppedBy returns the time by which all outsiders must have stopped the child of a free id. Call it
 // only while this node has its quorum.
-func (out *outsiders) stoppedBy(v vacancy) time.Duration {
+func (out *outsiders) stoppedBy(v vacancy, now time.Duration) time.Duration {
 	// Another coordinator may have granted the id, and the record of that grant may not have arrived.
 	// A lease on this side that ended later rules that out.
 	mayBeUnrecorded := func(until time.Duration) bool { return until != longAgo && v.since <= until+out.margin() }
 	wait := out.timeout + out.margin()
 
+	// completeSince is still never if Node.Wait asks before the list is complete.
 	stopped := longAgo
-	if mayBeUnrecorded(out.completeSince) {
-		stopped = out.completeSince + wait + min(v.stopWithin, maxUnknownStop)
+	if complete := min(out.completeSince, now); mayBeUnrecorded(complete) {
+		stopped = complete + wait + min(v.stopWithin, maxUnknownStop)
 	}
 	for _, o := range out.known {
 		if v.record.isUnreleasedBy(o.name) || mayBeUnrecorded(o.unlistedUntil) {

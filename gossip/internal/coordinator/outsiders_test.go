@@ -192,6 +192,25 @@ func TestNodeThatWasAwayWaitsForAHolderThatNoNodeRemembers(t *testing.T) {
 }
 
 // The first holder wakes and releases its old lease, while the second is cut off and still runs its child.
+// The new node's clock is behind, so it takes itself for the coordinator, and gets no Hello from the
+// only node that answers the holder.
+func TestNodeThatHasSentNoHelloMayHaveAnsweredAnUnknownHolder(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	holder := s.wantAll(0)
+	s.nodes[2].kill()
+	s.hosts[0].rejects = true
+	s.pass(2 * PeerTimeout)
+
+	s.hosts[2].skew = time.Duration(holder.node.members.self.Born+1) - s.now
+	s.nodes[2] = s.node(s.nodes[1])
+	s.want(s.nodes[2])
+	s.pass(silence + stopWithin)
+	s.cutOff([]int{0})
+	s.restart(1, 0)
+	s.untilItRunsBeside(holder)
+	s.neverTwo()
+}
+
 func TestLeaseOfAFrozenNodeDoesNotHideThatOfAMissingOne(t *testing.T) {
 	s := newNetsplit(t, 5, 3, 1)
 	s.stopWithin = 20 * sec
