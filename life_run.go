@@ -262,7 +262,12 @@ func (l *life) handleTreeReport(r treeReport) {
 		if r.kind == childRestarts { // otherwise the healthy time has ended with childEscalates
 			l.showHealthy()
 		}
-		l.reportFailure(r.err, func(s *failureSeries, e failureEvent) { s.noteFailureBelow(e, r.path, r.lasted) })
+		l.reportFailure(r.err, func(s *failureSeries, e failureEvent) {
+			s.noteFailureBelow(e, r.path, r.lasted)
+			if r.pause > 0 {
+				s.notePauseBelow(r.path, r.inRow)
+			}
+		})
 		l.held.setCondition("")
 	case childEscalates:
 		l.add(&l.failures.Exits)

@@ -187,3 +187,34 @@ func TestPauseInATreeIsNoRecovery(t *testing.T) {
 		})
 	}
 }
+
+func TestPauseInATreeIsACrashLoopAfterALongerRunToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const quickRuns = 8
+		runs, longRunFails := 0, make(chan struct{})
+		child := highlander.ServiceFunc(func(context.Context) error {
+			if runs++; runs == quickRuns+1 {
+				time.Sleep(30 * time.Second) // counts as a recovery, but does not reset the pauses
+				close(longRunFails)
+			}
+			return errors.New("connection refused")
+		})
+
+		node := highlandertest.New().Node("a")
+		spec := highlander.ChildSpec{ID: "tree", Service: oneForOne(backsOff(child, 10*time.Minute))}
+		ctx, stop := context.WithCancel(t.Context())
+		served := make(chan error)
+		go func() { served <- highlander.Wrap(node, spec, highlander.WithLogger(suite.Logger())).Serve(ctx) }()
+
+		<-longRunFails
+		time.Sleep(5 * time.Second)
+		report, err := node.(highlander.Inspector).Inspect(ctx)
+		suite.Must(t, err)
+		if inRow := report.IDs[0].Failure.InRow; inRow != quickRuns+1 {
+			t.Errorf("during the pause, status shows %d failures in a row, want %d", inRow, quickRuns+1)
+		}
+
+		stop()
+		<-served
+	})
+}
