@@ -22,7 +22,7 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 	nextTick := job.tickAfter(min(r.To, s.at))
 	unacknowledged := max(nextTick, job.tickAfter(c.lastResetBefore(job.ID, s.at))) // a reset acknowledges missed ticks too
 	switch {
-	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || s.Failure == nil || s.Failure.Tick.Sub(epoch) != r.Tick):
+	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || !s.showsFailureOf(r)):
 		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case s.problem.Kind == problems.RunFailed && saved.Paused:
 		c.failf(job.ID, s.at, "it is paused, but status shows %q", s.problem.Text())
@@ -60,6 +60,12 @@ func (c statusRule) wasReset(id string, during Span) bool {
 	return slices.ContainsFunc(c.Commands, func(command *Command) bool {
 		return command.Verb == Reset && command.ID == id && command.Err == nil && during.covers(command.Span)
 	})
+}
+
+// showsFailureOf reports whether the last failure is that of a run, or a later one of an eligibility check.
+func (s status) showsFailureOf(r *Run) bool {
+	f := s.Failure
+	return f != nil && (f.Tick.Sub(epoch) == r.Tick || f.Error == errNoMount.Error() && f.Time.Sub(epoch) > r.To)
 }
 
 func (s status) showsFailedRuns() bool {
