@@ -73,13 +73,16 @@ func newEmbedded(t *testing.T, c Cluster) *embedded {
 	return e
 }
 
+// idleStart returns how long after its boot a machine starts its idle process.
+func idleStart(machine int) time.Duration { return idleDelay + time.Duration(machine)*startInterval }
+
 // boot connects a machine, and starts its idle process if the ports are shared.
 func (e *embedded) boot(machine int) {
 	e.setIsolated(machine, false)
 	ctx, stop := context.WithCancel(context.Background())
 	e.stopIdle[machine] = stop
 	e.idling.Go(func() {
-		if e.config.NoPorts || !retry.Sleep(ctx, idleDelay+time.Duration(machine)*startInterval) {
+		if e.config.NoPorts || !retry.Sleep(ctx, idleStart(machine)) {
 			return
 		}
 		if n, crash := e.joinOn(ctx, machine, idleName); n != nil {

@@ -65,7 +65,7 @@ func (a PowerFailure) do(w *world) {
 	case 1:
 		w.recordSilence(from)
 	case 2: // for all that the survivor knows, the machine that stays away had a quorum until now
-		w.recordLackOfQuorum(Span{from, firstBack})
+		w.recordLackOfQuorum(Span{from, firstBack + w.untilFirstProcess(byReturn[0])})
 		// It also waits from when it learns that the old processes of the first machine have ended.
 		w.recordSilence(max(firstBack+idleDelay, from+lapseTime))
 	default: // and so it had for all that two new machines know
@@ -91,6 +91,14 @@ func (a PowerFailure) do(w *world) {
 		}
 	}
 	time.Sleep(mergeTime)
+}
+
+// untilFirstProcess returns how long after its boot the machine of a host starts its first node.
+func (w *world) untilFirstProcess(host Host) time.Duration {
+	if len(w.replicasOn(host)) > 0 {
+		return startInterval
+	}
+	return idleStart(host.machine())
 }
 
 // waitForLostFolder returns how long a cluster that stops now may wait, after its restart, for the
