@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ var traces struct {
 }
 
 func TestMain(m *testing.M) {
+	debug.SetGCPercent(1000) // the heap is small, so collecting it would take much of the time
 	m.Run()
 	if *traceFile == "" {
 		return

@@ -9,6 +9,7 @@ import (
 	"hash"
 	"log"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,7 @@ var traceLines struct {
 }
 
 func TestMain(m *testing.M) {
+	debug.SetGCPercent(1000) // the heap is small, so collecting it would take much of the time
 	m.Run()
 	if *traceFile == "" {
 		return
