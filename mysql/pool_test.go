@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"maps"
 	"testing"
+	"time"
 
 	"highlander/internal/test/servers"
 	"highlander/mysql"
@@ -144,12 +145,13 @@ func TestAnExhaustedPoolIsNamed(t *testing.T) {
 	must(t, err)
 	defer func() { must(t, busy.Close()) }()
 
-	// The call times out once it waits for the pool.
-	ctx, cancel := context.WithCancelCause(t.Context())
-	defer cancel(nil)
-	waits, swapped := db.Stats().WaitCount, make(chan error, 1)
-	go func() { swapped <- s.Swap(ctx, store.Record{Key: "id/a", Value: "x"}) }()
-	eventually(t, "the write waits for the pool", func() bool { return db.Stats().WaitCount > waits })
-	cancel(context.DeadlineExceeded)
-	wantError(t, <-swapped, "all 1 connections of the pool are in use", "SetMaxOpenConns")
+	// On a busy machine, a write may time out before it has asked the pool. The pool's WaitCount does
+	// not show when it has, because a login of the stopped watch may wait there too.
+	eventually(t, "a write names the pool", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		err = s.Swap(ctx, store.Record{Key: "id/a", Value: "x"})
+		return err != context.DeadlineExceeded //nolint:errorlint // the explanation wraps it
+	})
+	wantError(t, err, "all 1 connections of the pool are in use", "SetMaxOpenConns")
 }
