@@ -90,7 +90,7 @@ func (s *sideLog) update(a *agent) {
 
 	switch {
 	case wait.Cause == coordinator.BelowQuorum && s.hadQuorum:
-		log.Warn("this node has lost its quorum; its children stop, and none starts until it reaches more nodes",
+		log.Warn("this node has lost its quorum; until it reaches more nodes, no child starts, and those that run stop within seconds",
 			a.c.cfg.counted(), wait.Reached, "quorum", a.c.cfg.Quorum)
 	case wait.Cause == coordinator.BelowQuorum:
 		log.Info("no child starts until this node reaches its quorum", a.c.cfg.counted(), wait.Reached, "quorum", a.c.cfg.Quorum)
