@@ -278,11 +278,6 @@ func (m *members) awaitsClaims(p *peer) bool {
 	return m.isCoordinator() && p.presence != gone && !p.follower.claimsKnown
 }
 
-// hasArrivalAfter reports whether a peer that is not gone has arrived after t.
-func (m *members) hasArrivalAfter(t time.Duration) bool {
-	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.presence != gone && p.arrivedAt > t })
-}
-
 func (m *members) hasFollowers() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.follower.isConnected() })
 }

@@ -100,7 +100,7 @@ type Message struct {
 	Synced *SyncMark // with Uploaded: peer.follower.synced of the sender
 
 	// A node of release 0.5 ignores these. They are only sent with a quorum.
-	Contacts *Contacts // with a Hello, and with Group
+	Contacts *Contacts // with a Hello, with Group, and alone from the coordinator
 	Ended    []string  // from the coordinator: nodes whose end is proved
 }
 

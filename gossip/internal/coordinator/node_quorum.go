@@ -46,10 +46,6 @@ func (n *Node) checkQuorum() {
 	n.probeHosts()
 	n.quorum.count(&n.members, now)
 	if n.quorum.isReached() {
-		// A coordinator does this in confirmContacts.
-		if n.upstream.isOpen() && !n.members.hasArrivalAfter(n.upstream.mergedAt) {
-			n.outsiders.noteComplete(now)
-		}
 		for _, c := range n.claims.stopWithholding() {
 			n.submitClaim(c)
 		}
@@ -86,14 +82,23 @@ func (n *Node) refreshContacts() {
 	}
 }
 
-// confirmContacts draws the conclusions from a complete list.
+// confirmContacts draws the conclusions from a complete list, and tells the followers. They cannot draw
+// them from their pings, because a peer that answers may be extending the leases of a holder that only
+// this peer knows.
 func (n *Node) confirmContacts() {
+	if !n.quorum.isRequired() {
+		return
+	}
+	now := n.clock.now
 	if n.quorum.isReached() {
-		n.outsiders.noteComplete(n.clock.now)
-		n.outsiders.confirmLapses(n.clock.now)
+		n.outsiders.noteComplete(now)
+		n.outsiders.confirmLapses(now)
 	}
 	if n.quorum.hasAllHosts(&n.members) {
 		n.outsiders.noteComplete(longAgo)
+	}
+	if n.outsiders.tryShare(now) {
+		n.sendToFollowers(Message{Contacts: n.contacts(nil)})
 	}
 }
 
@@ -109,6 +114,18 @@ func (n *Node) contacts(peers []*peer) *Contacts {
 		}
 	}
 	return r
+}
+
+// adoptContacts takes over the conclusions of the coordinator.
+func (n *Node) adoptContacts(m Message) {
+	switch {
+	case m.Contacts != nil:
+		n.receiveContacts(m.Contacts, false)
+		n.outsiders.adoptLapses(m.Contacts)
+	case m.Group != "" && n.quorum.isPossibleAmong(&n.members):
+		// Release 0.5 sends no contacts, but it too announces its group only when its list is complete.
+		n.outsiders.noteComplete(n.clock.now)
+	}
 }
 
 // receiveContacts merges what another node knows of the outsiders. isOwnGroup says that this node has

@@ -161,15 +161,11 @@ func (n *Node) receiveUpstream(m Message) {
 func (n *Node) receiveFromCoordinator(m Message) {
 	if m.Group != "" {
 		n.groups.join(m.Group)
-		n.upstream.noteMerged(n.clock.now)
 	}
 	for _, name := range m.Ended {
 		n.Ended(name)
 	}
-	if m.Contacts != nil {
-		n.receiveContacts(m.Contacts, false)
-		n.outsiders.adoptLapses(m.Contacts)
-	}
+	n.adoptContacts(m)
 	for _, c := range m.Claims {
 		n.applyDecision(c)
 	}

@@ -28,6 +28,7 @@ type outsiders struct {
 	// No node that is neither a peer nor in known has had a quorum since then. It is never while
 	// such a node may still have one.
 	completeSince time.Duration
+	sharedAt      time.Duration // see tryShare
 }
 
 // outsider is a node that has timed out on some node of this side, and is not known to have ended.
@@ -119,10 +120,21 @@ func (out *outsiders) noteEnded(name string) (wasKnown bool) {
 // noteCutOff notes that other nodes may form a quorum without this node's knowledge.
 func (out *outsiders) noteCutOff() { out.completeSince = never }
 
-// noteComplete notes a time since which no unknown node has had a quorum. Answers to pings do not
-// show that: until a node has sent a Hello, it may be answering a node that it alone knows.
+// noteComplete notes a time since which no unknown node has had a quorum.
 func (out *outsiders) noteComplete(since time.Duration) {
-	out.completeSince = min(out.completeSince, since)
+	if since < out.completeSince {
+		out.completeSince, out.sharedAt = since, longAgo
+	}
+}
+
+// tryShare reports whether the coordinator should send its contacts now, and notes that. It does so when
+// completeSince has fallen, and once per time-out for followers that have been cut off meanwhile.
+func (out *outsiders) tryShare(now time.Duration) bool {
+	if now-out.sharedAt < out.timeout {
+		return false
+	}
+	out.sharedAt = now
+	return true
 }
 
 func (out *outsiders) expire(now time.Duration) {

@@ -191,26 +191,75 @@ func TestNodeThatWasAwayWaitsForAHolderThatNoNodeRemembers(t *testing.T) {
 	}
 }
 
-// The first holder wakes and releases its old lease, while the second is cut off and still runs its child.
-// The new node's clock is behind, so it takes itself for the coordinator, and gets no Hello from the
-// only node that answers the holder.
-func TestNodeThatHasSentNoHelloMayHaveAnsweredAnUnknownHolder(t *testing.T) {
-	s := newNetsplit(t, 3, 2, 1)
-	holder := s.wantAll(0)
-	s.nodes[2].kill()
-	s.hosts[0].rejects = true
-	s.pass(2 * PeerTimeout)
+// The clock of the new nodes is behind, so one of them takes itself for the coordinator, and gets no Hello
+// from the only peer that answers the holder.
+func TestPeerThatHasSentNoHelloMayHaveAnsweredAnUnknownHolder(t *testing.T) {
+	for _, lasts := range []time.Duration{silence + stopWithin, 35 * sec} { // the peer times out after 20 s
+		for _, endsCoordinator := range []bool{false, true} {
+			s := &netsplit{scenario: newScenario(t, 6), stopsIn: stopWithin}
+			s.quorum, s.onLapse, s.ports, s.patience = 2, s.stopChild, 2, patience
+			boot := func(port int, skew time.Duration, others ...*process) *process {
+				s.hosts[port].skew = skew
+				p := s.start(s.hosts[port], s.scenario)
+				p.joined = true
+				for _, q := range others {
+					p.join(q)
+				}
+				s.pass(moment)
+				return p
+			}
+			holder := boot(0, time.Hour)
+			s.nodes = []*process{holder, boot(2, time.Hour, holder)}
+			s.pass(5 * sec)
+			s.wantAll(0)
+			s.hosts[0].rejects = true
+			s.pass(2 * PeerTimeout)
 
-	s.hosts[2].skew = time.Duration(holder.node.members.self.Born+1) - s.now
-	s.nodes[2] = s.node(s.nodes[1])
-	s.want(s.nodes[2])
-	s.pass(silence + stopWithin)
-	s.cutOff([]int{0})
-	s.restart(1, 0)
-	s.untilItRunsBeside(holder)
-	s.neverTwo()
+			behind := time.Duration(holder.node.members.self.Born+1) - s.now
+			coordinator := boot(4, behind, s.nodes[1])
+			s.nodes = append(s.nodes, coordinator, boot(5, behind, coordinator, s.nodes[1]))
+			s.want(s.nodes[2:]...)
+			s.pass(lasts)
+			s.cutOff([]int{0})
+			s.restart(1, 0)
+			if s.pass(sec); endsCoordinator {
+				coordinator.kill()
+			}
+			s.untilItRunsBeside(holder)
+			if s.neverTwo(); t.Failed() {
+				t.Fatalf("after %v, with the end of the coordinator: %t", lasts, endsCoordinator)
+			}
+			s.trace.Reset()
+		}
+	}
 }
 
+func TestFollowersThatHaveBeenFrozenReplaceAKilledCoordinatorAtOnce(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	holder := s.wantAll(0)
+	for _, p := range s.nodes[1:] {
+		p.frozen = true
+		s.pass(PeerTimeout + sec)
+		p.wake()
+		s.pass(2 * PeerTimeout)
+	}
+	holder.kill()
+	if took := s.untilItRunsBeside(holder); took > sec {
+		t.Errorf("the child has started after %v", took)
+	}
+}
+
+func TestFollowerOfAnOlderCoordinatorWaitsFromItsAnnouncement(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	follower := s.nodes[1].node
+	follower.outsiders.noteCutOff()
+	follower.Receive(follower.Upstream(), Message{Group: s.nodes[0].name})
+	if follower.outsiders.completeSince == never {
+		t.Error("as the next coordinator, the follower would wait as after a cold start")
+	}
+}
+
+// The first holder wakes and releases its old lease, while the second is cut off and still runs its child.
 func TestLeaseOfAFrozenNodeDoesNotHideThatOfAMissingOne(t *testing.T) {
 	s := newNetsplit(t, 5, 3, 1)
 	s.stopWithin = 20 * sec
@@ -383,7 +432,7 @@ func TestEndOfThePingedNodeDoesNotCostTheQuorumItsHost(t *testing.T) {
 }
 
 func TestLateAnswerCountsFromItsPingUnlessTheNodeIsStarved(t *testing.T) {
-	const late = 2 * sec
+	const late = sec // too short for the holder to time the other node out
 	for isStarved, want := range map[bool]time.Duration{false: PeerTimeout, true: late + PeerTimeout} {
 		s := newNetsplit(t, 3, 2, 1)
 		holder := s.wantAll(2)

@@ -17,7 +17,6 @@ type upstream struct {
 	generation generation    // known from the answer to the first Hello
 	servesJobs bool          // Message.ServesJobs; valid once generation is known
 	uploaded   bool          // the coordinator has sent the checkpoints that a new node needs
-	mergedAt   time.Duration // the last Message.Group: the coordinator then had a Hello from all its members
 	feed       feed
 }
 
@@ -42,15 +41,11 @@ func (u *upstream) shouldDial(now time.Duration) bool {
 
 func (u *upstream) resetDialTimer() { u.dialedAt = 0 }
 
-func (u *upstream) open(s Stream, now time.Duration) {
-	*u = upstream{stream: s, dialedAt: now, mergedAt: longAgo}
-}
+func (u *upstream) open(s Stream, now time.Duration) { *u = upstream{stream: s, dialedAt: now} }
 
 func (u *upstream) noteClosed() { u.stream, u.backlog = 0, nil }
 
 func (u *upstream) noteAnswer() { u.answered = true }
-
-func (u *upstream) noteMerged(now time.Duration) { u.mergedAt = now }
 
 func (u *upstream) noteUploaded() { u.uploaded = true }
 
