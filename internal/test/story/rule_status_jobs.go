@@ -22,7 +22,7 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 	nextTick := job.tickAfter(min(r.To, s.at))
 	unacknowledged := max(nextTick, job.tickAfter(c.lastResetBefore(job.ID, s.at))) // a reset acknowledges missed ticks too
 	switch {
-	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || !s.showsFailureOf(r)):
+	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || !c.showsFailureOf(job, r, s)):
 		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case s.problem.Kind == problems.RunFailed && saved.Paused:
 		c.failf(job.ID, s.at, "it is paused, but status shows %q", s.problem.Text())
@@ -62,10 +62,14 @@ func (c statusRule) wasReset(id string, during Span) bool {
 	})
 }
 
-// showsFailureOf reports whether the last failure is that of a run, or a later one of an eligibility check.
-func (s status) showsFailureOf(r *Run) bool {
+// showsFailureOf reports whether the last failure is that of a run. A failed eligibility check may have
+// replaced it, but only after a reset.
+func (c statusRule) showsFailureOf(job Job, r *Run, s status) bool {
 	f := s.Failure
-	return f != nil && (f.Tick.Sub(epoch) == r.Tick || f.Error == errNoMount.Error() && f.Time.Sub(epoch) > r.To)
+	if f != nil && f.Error == errNoMount.Error() && f.Tick.IsZero() {
+		return job.checksEligibility() && c.wasAsked(Reset, job.ID, Span{r.To, f.Time.Sub(epoch)})
+	}
+	return f != nil && f.Tick.Sub(epoch) == r.Tick
 }
 
 func (s status) showsFailedRuns() bool {
