@@ -30,8 +30,8 @@ type Failure struct {
 
 	// InRow is the number of consecutive failures, counted across all nodes, and Since is the time
 	// of the first of them. Both are zero once the child has recovered (see LongestRun), a run of
-	// the job has succeeded, or an operator has reset the job. While a supervisor pauses a child,
-	// InRow is at least the supervisor's count, which can include failures before Since.
+	// the job has succeeded, or an operator has reset the job. If a supervisor goes on pausing a
+	// child after such a recovery, InRow counts those pauses, including the ones before Since.
 	InRow int       `json:"in_row,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 
@@ -215,15 +215,16 @@ func (s *failureSeries) noteFailureBelow(e failureEvent, path string, lasted tim
 	s.healthy = 0
 }
 
-// notePauseBelow follows noteFailureBelow if the supervisor pauses the child after inRow failures. A run
-// can end the series and still be too short to reset the pauses. The supervisor's count then prevails,
-// because nothing else would show that the child does not run.
-func (s *failureSeries) notePauseBelow(path string, inRow int) {
-	if forgotten := inRow - s.mostBelow(); forgotten > 0 {
-		s.below[path] = inRow
-		s.onNode += forgotten
-		s.record(*s.last, s.inRow()+forgotten)
-	}
+// notePausesBelow counts at least one failure for each pause that the child at path has had in a row.
+// Call it after noteFailureBelow. A run can end the series and still be too short to reset the pauses,
+// and the child would then stand still for long without being in a crash loop.
+func (s *failureSeries) notePausesBelow(path string, pauses int) {
+	before := s.mostBelow()
+	s.below[path] = max(s.below[path], pauses)
+	added := s.mostBelow() - before
+
+	s.onNode += added
+	s.record(*s.last, s.inRow()+added)
 }
 
 // noteCleanExitBelow is noteCleanExit for the supervised child at path.

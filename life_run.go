@@ -264,9 +264,7 @@ func (l *life) handleTreeReport(r treeReport) {
 		}
 		l.reportFailure(r.err, func(s *failureSeries, e failureEvent) {
 			s.noteFailureBelow(e, r.path, r.lasted)
-			if r.pause > 0 {
-				s.notePauseBelow(r.path, r.inRow)
-			}
+			s.notePausesBelow(r.path, r.pauses)
 		})
 		l.held.setCondition("")
 	case childEscalates:

@@ -80,6 +80,7 @@ type restartPolicy struct {
 	inRow    int           // consecutive failures
 	cleanFor time.Duration // the sum of the last runs, if they have ended without an error
 	pauses   retry.Backoff // Max is zero without back-off
+	paused   int           // how many pauses there have been since they were reset
 }
 
 // newRestartPolicy returns a policy that backs off for up to maxPause, unless that is zero.
@@ -136,7 +137,7 @@ func (p *restartPolicy) noteRun(healthyFor time.Duration, clean bool) (total tim
 	}
 
 	if total >= stableAfter {
-		p.inRow = 0
+		p.inRow, p.paused = 0, 0
 		p.pauses.Reset()
 	}
 	return total
@@ -179,7 +180,7 @@ func (p *restartPolicy) noteEscalation(inRow int) { p.inRow += max(0, inRow-1) }
 
 // noteDone forgets the failures of a child that is done. A strategy may start it again.
 func (p *restartPolicy) noteDone() {
-	p.inRow, p.cleanFor = 0, 0
+	p.inRow, p.cleanFor, p.paused = 0, 0, 0
 	p.pauses.Reset()
 }
 
@@ -187,7 +188,10 @@ func (p *restartPolicy) noteDone() {
 func (p *restartPolicy) backsOff() bool { return p.pauses.Max > 0 }
 
 // nextPause returns the pause that follows such a verdict.
-func (p *restartPolicy) nextPause() time.Duration { return p.pauses.Next() }
+func (p *restartPolicy) nextPause() time.Duration {
+	p.paused++
+	return p.pauses.Next()
+}
 
 // refusal returns the error for a verdict that allows no restart. last is the child's last failure.
 func (p *restartPolicy) refusal(v verdict, name string, last error) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -189,32 +190,38 @@ func TestPauseInATreeIsNoRecovery(t *testing.T) {
 }
 
 func TestPauseInATreeIsACrashLoopAfterALongerRunToo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const quickRuns = 8
-		runs, longRunFails := 0, make(chan struct{})
-		child := highlander.ServiceFunc(func(context.Context) error {
-			if runs++; runs == quickRuns+1 {
-				time.Sleep(30 * time.Second) // counts as a recovery, but does not reset the pauses
-				close(longRunFails)
-			}
-			return errors.New("connection refused")
+	for name, result := range map[string]error{"failures": errors.New("connection refused"), "clean exits": nil} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began, longRunEnded := time.Now(), make(chan struct{})
+				runLong := sync.OnceFunc(func() {
+					time.Sleep(30 * time.Second) // counts as a recovery, but does not reset the pauses
+					close(longRunEnded)
+				})
+				child := highlander.ServiceFunc(func(context.Context) error {
+					if time.Since(began) > 20*time.Minute {
+						runLong()
+					}
+					return result
+				})
+
+				node := highlandertest.New().Node("a")
+				spec := highlander.ChildSpec{ID: "tree", Service: oneForOne(backsOff(child, 10*time.Minute))}
+				ctx, stop := context.WithCancel(t.Context())
+				served := make(chan error)
+				go func() { served <- highlander.Wrap(node, spec, highlander.WithLogger(suite.Logger())).Serve(ctx) }()
+
+				<-longRunEnded
+				time.Sleep(time.Minute)
+				report, err := node.(highlander.Inspector).Inspect(ctx)
+				suite.Must(t, err)
+				if inRow := report.IDs[0].Failure.InRow; inRow < 3 {
+					t.Errorf("during the pause, status shows %d failures in a row", inRow)
+				}
+
+				stop()
+				<-served
+			})
 		})
-
-		node := highlandertest.New().Node("a")
-		spec := highlander.ChildSpec{ID: "tree", Service: oneForOne(backsOff(child, 10*time.Minute))}
-		ctx, stop := context.WithCancel(t.Context())
-		served := make(chan error)
-		go func() { served <- highlander.Wrap(node, spec, highlander.WithLogger(suite.Logger())).Serve(ctx) }()
-
-		<-longRunFails
-		time.Sleep(5 * time.Second)
-		report, err := node.(highlander.Inspector).Inspect(ctx)
-		suite.Must(t, err)
-		if inRow := report.IDs[0].Failure.InRow; inRow != quickRuns+1 {
-			t.Errorf("during the pause, status shows %d failures in a row, want %d", inRow, quickRuns+1)
-		}
-
-		stop()
-		<-served
-	})
+	}
 }

@@ -311,6 +311,7 @@ func (s *supervision) countFailure(c *slot, err error) (pause time.Duration, _ e
 // backOff logs and reports that c has failed too often with err, and returns its next pause.
 func (s *supervision) backOff(c *slot, err error, report treeReport) time.Duration {
 	report.pause = c.policy.nextPause()
+	report.pauses = c.policy.paused
 	s.logFailure(slog.LevelWarn, "supervised child failed too often, restarting it after a pause", c, err,
 		slog.Duration("pause", report.pause.Round(time.Millisecond)))
 	s.scope.report(report)

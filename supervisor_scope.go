@@ -94,11 +94,12 @@ var topScope = scope{
 
 // treeReport tells a singleton about a child of a supervisor below it.
 type treeReport struct {
-	kind  treeReportKind
-	path  string
-	err   error         // names the child
-	inRow int           // failures of that child; zero after a clean exit
-	pause time.Duration // before its restart
+	kind   treeReportKind
+	path   string
+	err    error         // names the child
+	inRow  int           // failures of that child; zero after a clean exit
+	pause  time.Duration // before its restart
+	pauses int           // in a row, including this one; zero without a pause
 
 	lasted time.Duration // for how long that child was healthy; zero for a supervisor
 }
