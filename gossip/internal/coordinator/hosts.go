@@ -34,10 +34,14 @@ func CountHosts(nodes []Peer) int {
 
 // numberHosts returns the host of each node. The hosts are numbered from zero, in the order of their
 // first nodes. SameHost is not transitive, so a host has all nodes that a chain of such pairs connects.
+//
+// A node and its successor at the same address are one host too. Until the end of the first is known,
+// a restart would otherwise count twice for a quorum.
 func numberHosts(nodes []Peer) (hostOf []int, count int) {
 	sets := newDisjointSets(len(nodes))
-	byName, byID, byIP := map[string]int{}, map[string]int{}, map[string]int{}
+	byName, byID, byIP, byAddr := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
 	for i, p := range nodes {
+		byAddr[p.Addr] = i
 		if p.HostID == "" {
 			byName[p.Name] = i
 		} else {
@@ -50,6 +54,7 @@ func numberHosts(nodes []Peer) (hostOf []int, count int) {
 		} else {
 			sets.join(i, byID[p.HostID])
 		}
+		sets.join(i, byAddr[p.Addr])
 		if j, isShared := byIP[p.IP()]; isShared {
 			sets.join(i, j)
 		}

@@ -9,7 +9,7 @@ import (
 func TestQuorumLastsFromTheOldestAnswerThatItNeeds(t *testing.T) {
 	m := newMembers(Peer{Name: "self"}, 0)
 	for i, at := range []time.Duration{2 * sec, 3 * sec, sec} {
-		m.markListed(Peer{Name: fmt.Sprint(i)}, 0).contact.noteAnswer(at, 3*sec)
+		m.markListed(Peer{Name: fmt.Sprint(i), Addr: fmt.Sprint(i)}, 0).contact.noteAnswer(at, 3*sec)
 	}
 
 	for size, answeredAt := range map[int]time.Duration{2: 3 * sec, 3: 2 * sec, 4: sec} {

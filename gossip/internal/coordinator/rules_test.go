@@ -394,7 +394,7 @@ func TestMoveIsToAnotherNode(t *testing.T) {
 // Two nodes were cut off too briefly for the coordinator to notice. They have chosen a holder
 // of their own, and come back one after the other.
 func TestHolderOfTheLargerSideStaysThoughItWasNeverMissed(t *testing.T) {
-	a, b, c := Peer{Name: "a", Born: 1}, Peer{Name: "b", Born: 2}, Peer{Name: "c", Born: 3}
+	a, b, c := Peer{Name: "a", Born: 1, Addr: "1"}, Peer{Name: "b", Born: 2, Addr: "2"}, Peer{Name: "c", Born: 3, Addr: "3"}
 	n := New(a, 0, PeerTimeout)
 	comes := func(p Peer, group string, claims ...Claim) {
 		n.Receive(n.Accept(), Message{Hello: &Hello{p, group}, Claims: claims, Peers: []Peer{b, c}})
