@@ -82,6 +82,7 @@ func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
 
 	holder, losers := e.rankHolders(groupSizes)
 	for _, c := range losers {
+		holder.renew = holder.renew || c.Token > holder.Token // a resource may have seen the loser's token
 		n.history.noteConflict(c, holder, n.clock)
 		n.list.remove(c)
 		n.sendClaim(c.peer, Claim{Number: c.Number, Over: true})

@@ -323,3 +323,26 @@ func TestGroupsDoNotMergeWithoutASlowNode(t *testing.T) {
 		t.Errorf("the lease is %+v, want a token above that of the other group", holders)
 	}
 }
+
+// The nodes freeze in turn, and the first grants another id before the second wakes. So the first is in
+// a group and wins the conflict, although no groups meet.
+func TestWinnerOfAConflictGetsATokenAboveTheLosers(t *testing.T) {
+	s, nodes := patientCluster(t, 2)
+	first, second := nodes[0], nodes[1]
+	s.wantInTurn(first, second)
+	first.frozen = true
+	s.pass(patience + 2*PeerTimeout)
+	losing := second.wants["id"].token
+
+	second.frozen = true
+	first.wake()
+	s.pass(2*patience + 2*PeerTimeout)
+	first.node.groups.lead()
+	second.wake()
+	s.pass(PeerTimeout)
+
+	s.runsOn(first)
+	if token := first.wants["id"].token; losing == 0 || token <= losing {
+		t.Errorf("the winner has the token %d, and the loser had %d", token, losing)
+	}
+}
