@@ -243,6 +243,16 @@ func (m *members) lastContact(p *peer) time.Duration {
 	return at
 }
 
+// mayHaveLivedUntil returns until when this node must assume that a peer, whose end it learns of now, has
+// answered others. A follower checks a rumored peer only after a time-out, and leaves any later time to
+// the coordinator, which waits for that peer's claims.
+func (m *members) mayHaveLivedUntil(name string, now time.Duration) time.Duration {
+	if p := m.find(name); p != nil && p.presence == rumored && !m.isCoordinator() {
+		return p.arrivedAt
+	}
+	return now
+}
+
 // rankOnHost returns how many older siblings this node has.
 func (m *members) rankOnHost() int {
 	for _, host := range m.hosts() {

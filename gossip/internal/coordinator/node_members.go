@@ -54,9 +54,10 @@ func (n *Node) Failed(name string) { n.members.markFailed(name, n.clock.now) }
 func (n *Node) Ended(name string) {
 	n.absences.noteEnded(name)
 	wasOutsider := n.outsiders.noteEnded(name)
+	aliveAt := n.members.mayHaveLivedUntil(name, n.clock.now)
 	p := n.members.markEnded(name, n.clock.now)
 	if p != nil {
-		n.dropPeer(p, n.clock.now)
+		n.dropPeer(p, aliveAt)
 	}
 
 	// The followers have had no stream with that node, so a refusal would not convince them.

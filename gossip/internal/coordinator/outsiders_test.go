@@ -259,6 +259,31 @@ func TestFollowerOfAnOlderCoordinatorWaitsFromItsAnnouncement(t *testing.T) {
 	}
 }
 
+// Behind a proxy, no refusal shows the end of the old node before the new one answers.
+func TestHostThatRestartsCountsOnceForTheQuorum(t *testing.T) {
+	s := newNetsplit(t, 5, 3, 1)
+	s.proxy = true
+	holder := s.wantAll(4)
+	s.cutOff([]int{3, 4})
+	cutAt := s.now
+	s.pass(3 * PeerTimeout / 4)
+	s.restart(3, 0)
+	if lasts := holder.node.LeasesLapseAt() - cutAt; lasts > PeerTimeout {
+		t.Errorf("the leases lapse %v after the cut, want at most %v", lasts, PeerTimeout)
+	}
+}
+
+func TestEndOfARumoredPeerDoesNotExtendTheWaitOfAFollower(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	follower := s.nodes[1].node
+	namedAt := follower.clock.now
+	follower.members.learn(Peer{Name: "old", Born: follower.Clock(), Addr: "3"}, namedAt)
+	s.pass(PeerTimeout / 2)
+	if follower.Ended("old"); follower.outsiders.lostAt != namedAt {
+		t.Errorf("the peer counts as alive until %v, want %v", follower.outsiders.lostAt, namedAt)
+	}
+}
+
 // The first holder wakes and releases its old lease, while the second is cut off and still runs its child.
 func TestLeaseOfAFrozenNodeDoesNotHideThatOfAMissingOne(t *testing.T) {
 	s := newNetsplit(t, 5, 3, 1)
