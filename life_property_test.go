@@ -320,7 +320,7 @@ func (w *world) onExit(int) {
 // mayBeHung reports whether the child is unhealthy and has overrun its time to stop.
 func (w *world) mayBeHung() bool {
 	overrun := w.last(highlander.EventOverrun)
-	return !w.unhealthy.IsZero() && overrun != nil && !overrun.Time.Before(w.startedAt)
+	return !w.unhealthy.IsZero() && overrun != nil && !overrun.Time.Before(w.unhealthy)
 }
 
 // deadline is when a child must have stopped after a loss: early enough that
