@@ -77,7 +77,8 @@ func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 
 	if m := last(messages); m.IsRecovery && m.At < settled.From && len(calls) > 0 {
 		call := last(calls)
-		mayWait := isRelapse(calls, settled.To) || call.Kind == problems.RunHangs && c.wasAsked(Pause, m.ID, Span{0, m.At})
+		isHiddenByPause := call.Kind == problems.RunHangs || call.Kind == problems.TickMissed
+		mayWait := isRelapse(calls, settled.To) || isHiddenByPause && c.wasAsked(Pause, m.ID, Span{0, m.At})
 		if !call.IsRecovery && !mayWait && !c.mayDieWithItsNode(call) {
 			c.failf(m.ID, m.At, "--notify never hears of the recovery from %q", call.Kind)
 		}
