@@ -63,6 +63,9 @@ const (
 	// releaseTimeout is how long a node tries to release a lease before it begins its back-off.
 	releaseTimeout = 5 * time.Second
 
+	// probeTime is how long Inspect on a new node may watch a session that looks silent.
+	probeTime = 3500 * time.Millisecond
+
 	// noticeTime is how long a node may take to notice a write of another one.
 	noticeTime = 2 * store.DefaultPollInterval
 )

@@ -101,6 +101,9 @@ func (c *crontabRule) checkLineLeavesLostMount(line Line) {
 // checkLineTicks requires that a line which is in all versions loses no tick, edited or not.
 func (c *crontabRule) checkLineTicks(line Line) {
 	available := c.availabilityOf(line.Child, 0, nil)
+	for _, p := range filter(c.Processes, c.mayFindOldSession) {
+		available = available.without(Span{p.From, p.From + probeTime})
+	}
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
 		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
@@ -110,6 +113,14 @@ func (c *crontabRule) checkLineTicks(line Line) {
 			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
 		}
 	}
+}
+
+// mayFindOldSession reports whether an earlier process has ended too soon after an outage to delete the
+// session that it lost in it. A crontab starts only when p can tell that nobody renews that session.
+func (c *crontabRule) mayFindOldSession(p *Process) bool {
+	return c.cluster.isServer() && slices.ContainsFunc(c.Processes, func(old *Process) bool {
+		return old.To <= p.From && c.outageOf(old, Span{old.To - c.cluster.ttl(), old.To}) != nil
+	})
 }
 
 // lineWasBusy reports whether a run stood in the way of a tick. With Overlap, only one that is
