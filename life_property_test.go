@@ -319,8 +319,12 @@ func (w *world) onExit(int) {
 
 // mayBeHung reports whether the child is unhealthy and has overrun its time to stop.
 func (w *world) mayBeHung() bool {
-	overrun := w.last(highlander.EventOverrun)
-	return !w.unhealthy.IsZero() && overrun != nil && !overrun.Time.Before(w.unhealthy)
+	for _, e := range slices.Backward(w.events) { // several runs can have the same time
+		if e.Kind == highlander.EventOverrun || e.Kind == highlander.EventStarted {
+			return e.Kind == highlander.EventOverrun && !w.unhealthy.IsZero()
+		}
+	}
+	return false
 }
 
 // deadline is when a child must have stopped after a loss: early enough that
