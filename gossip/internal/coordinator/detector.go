@@ -242,6 +242,12 @@ const (
 func (d *detector) notePause(pause time.Duration, peers []*peer, now time.Duration) stall {
 	tolerated := d.timeout / 4
 	if pause <= tolerated {
+		// Such a pause can use up the shortest time-out, while the answer waits to be read.
+		if pause > tolerated/2 {
+			for _, p := range peers {
+				p.contact.heardAt = min(p.contact.heardAt+pause/2, now)
+			}
+		}
 		return noStall
 	}
 	d.noteStarved(now)

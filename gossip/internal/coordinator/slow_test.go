@@ -346,3 +346,19 @@ func TestWinnerOfAConflictGetsATokenAboveTheLosers(t *testing.T) {
 		t.Errorf("the winner has the token %d, and the loser had %d", token, losing)
 	}
 }
+
+func TestPauseJustShortOfAStallTimesOutNoPeer(t *testing.T) {
+	m, d := newMembers(Peer{Name: "self"}, 0), newDetector(PeerTimeout, patience)
+	p := m.markListed(Peer{Name: "slow"}, 0)
+	m.markFailed(p.Name, 0)
+	p.contact.noteHeard(sec)
+
+	const pause = PeerTimeout/4 - ms
+	wokeAt := sec + TickEvery + pause
+	if d.notePause(pause, m.peers, wokeAt) != noStall || d.hasTimedOut(p, &m, wokeAt) {
+		t.Error("the peer has timed out before this node could read its answer")
+	}
+	if !d.hasTimedOut(p, &m, wokeAt+sec) {
+		t.Error("the peer does not time out a second later")
+	}
+}
