@@ -124,6 +124,20 @@ func (s *restarts) check(p *process, c call, loaded int) {
 	}
 }
 
+// outlastForgottenIDs runs on until FolderWait is over, if the cluster waits in vain for an ID that its
+// folder has forgotten: see maxFolderIDs.
+func (s *restarts) outlastForgottenIDs() {
+	isForgotten := func(ref FolderRef) bool {
+		return !slices.ContainsFunc(s.disks, func(d *disk) bool { return d.ids.Has(ref.ID) })
+	}
+	waitsInVain := func(p *process) bool { return slices.ContainsFunc(p.node.resumption.pending(s.now), isForgotten) }
+	if slices.ContainsFunc(s.processes(), waitsInVain) {
+		for s.next(endAt + FolderWait) {
+			continue
+		}
+	}
+}
+
 func TestSimulationWithStateFolders(t *testing.T) {
 	t.Parallel()
 	afterAll := 0
@@ -135,6 +149,7 @@ func TestSimulationWithStateFolders(t *testing.T) {
 			t.Cleanup(func() { t.Log("\n" + s.trace.String()) })
 		}
 		s.run.run()
+		s.outlastForgottenIDs()
 		s.checkEnd()
 		for _, p := range s.processes() {
 			for id, r := range p.node.table.rows {

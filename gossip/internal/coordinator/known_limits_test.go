@@ -13,7 +13,10 @@ func (r *run) isKnownLimit(p, holder *process) bool {
 // noteJoin notes whether p, which has just joined, takes itself for the coordinator only because
 // memberlist has not reported the real coordinator yet.
 func (r *run) noteJoin(p *process) {
-	if !p.node.members.isCoordinator() {
+	// It may still follow a node that has ended.
+	if slices.ContainsFunc(r.processes(), func(q *process) bool {
+		return p.sees[q] && byAge(q.node.members.self.Peer, p.node.members.self.Peer) < 0
+	}) {
 		return
 	}
 	for _, q := range r.processes() {

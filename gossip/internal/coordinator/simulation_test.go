@@ -99,6 +99,8 @@ type run struct {
 	healed  time.Duration
 	divided bool
 
+	startedApart bool // a process has found none of the running ones
+
 	features *features // nil: the processes only acquire and release
 
 	violations                  []string
@@ -231,6 +233,7 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 	case len(found) > 0:
 		p.join(found[r.IntN(len(found))])
 	}
+	r.startedApart = r.startedApart || !running && slices.ContainsFunc(r.processes(), func(q *process) bool { return q.joined })
 	for _, q := range found {
 		if r.machineOf(q.host) == r.machineOf(p.host) {
 			p.join(q)
@@ -585,8 +588,9 @@ func (r *run) run() {
 	}
 	for _, id := range r.ids {
 		for _, p := range r.holders(id) {
-			// With kills, the holder of a higher token may have died on the other side of a split.
-			if l := p.wants[id]; l.token < r.top[id] && r.profile.kill == 0 {
+			// All nodes that knew a higher token may have ended on the other side of a split.
+			mayBeLost := r.profile.kill > 0 || r.stop > 0 && r.startedApart
+			if l := p.wants[id]; l.token < r.top[id] && !mayBeLost {
 				r.violation("%s has %s with token %d in the end, though there was %d", p.name, id, l.token, r.top[id])
 			}
 		}
