@@ -120,7 +120,7 @@ func (c messagesRule) checkOutageMessages(id string) {
 
 	for _, o := range c.Outages {
 		during := filter(sent, func(m *Message) bool { return c.untilReconnected(o).contains(m.At) })
-		c.checkNewcomersReport(id, o, during)
+		c.checkNewcomersReport(id, o)
 		before := Span{o.From - messageDelay, o.From - 1}
 		isHolder := func(r *Run) bool { return r.covers(before) && r.Process.serving().covers(o.Span) }
 		holder := slices.IndexFunc(c.runs[id], isHolder)
@@ -140,7 +140,12 @@ func (c messagesRule) checkOutageMessages(id string) {
 }
 
 // checkNewcomersReport requires one message from each process that has started early in an outage.
-func (c messagesRule) checkNewcomersReport(id string, o *Outage, sent []*Message) {
+// Without its quorum, an embedded node tells --on-failure that the id has no holder.
+func (c messagesRule) checkNewcomersReport(id string, o *Outage) {
+	sent := filter(c.Messages, func(m *Message) bool {
+		isOfOutage := m.isOfOutage() || c.cluster.Kind == Embedded && m.Kind == problems.NoHolder
+		return m.ID == id && isOfOutage && !m.IsRecovery && c.untilReconnected(o).contains(m.At)
+	})
 	for _, p := range c.Processes {
 		unreached := Span{p.From, p.From + reportAfter + messageDelay}
 		own := filter(sent, func(m *Message) bool { return m.Process == p })
