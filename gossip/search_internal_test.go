@@ -81,9 +81,16 @@ func TestAbsenceEndsWhenAnotherMemberAnswersAtItsAddress(t *testing.T) {
 		return slices.ContainsFunc(<-silent, func(p coordinator.SilentPeer) bool { return p.Name == old.Name })
 	}
 	dialsFail.Store(true)
+	// A host is missing too. Otherwise the old process would count as replaced, and not be listed.
+	absent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	suite.Must(t, err)
+	suite.Must(t, absent.Close())
+	c.agent.heard(greeting{From: coordinator.Peer{Name: "absent#1", Born: old.Born, Addr: absent.Addr().String()}})
 	c.agent.heard(greeting{From: old})
-	for !isMissing() {
-		time.Sleep(10 * time.Millisecond)
+	for deadline := time.Now().Add(suite.Timeout); !isMissing(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the old process has not timed out")
+		}
 	}
 
 	c.Search()
