@@ -118,6 +118,21 @@ func TestNextTickReplacesARunThatWaits(t *testing.T) {
 	})
 }
 
+func TestTicksOfADowntimeAreNotBlamedOnTheQueue(t *testing.T) {
+	inNight(t, func(t *testing.T, n *night) {
+		frequent := n.line("often", "00:00", 0)
+		frequent.Schedule = "30 * * * * * *"
+		lines := []Job{frequent, n.line("backup", "02:00", 10*time.Second)}
+		n.downUntilFour(lines...)
+		n.serve("a", lines...)
+		n.expect("4m20s", "04:00 backup, 04:10 often")
+		s := n.status("shop/often")
+		if s.Counts != (cron.Counts{Missed: 3, Succeeded: 1}) || s.Results[1].Error != "" {
+			t.Errorf("the line has %+v", s)
+		}
+	})
+}
+
 func TestWaitingRunOutlastsAHandOverAndAnEdit(t *testing.T) {
 	inNight(t, func(t *testing.T, n *night) {
 		backup, purge := n.line("backup", "02:00", 40*time.Second), n.line("purge", "03:00", 0)
