@@ -319,5 +319,10 @@ func (a *agent) update(change func(s *state)) {
 
 // heard reports a received greeting to a.node.
 func (a *agent) heard(g greeting) {
-	a.do(func() { a.node.Heard(g.From, g.Clock) })
+	a.do(func() {
+		a.node.Heard(g.From, g.Clock)
+		if g.Coordinator.Name != "" {
+			a.node.Referred(g.Coordinator)
+		}
+	})
 }

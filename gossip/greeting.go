@@ -53,6 +53,10 @@ type greeting struct {
 	Ended    bool   // the node has left, or another one is here
 	Refused  string // why the other end must not have this stream
 	Referral string `json:",omitempty"` // for a node that is Apart: the address of a node on another host
+
+	// In the answer to forJoining: the node that the sender follows, which may be the sender. Release 0.5
+	// and earlier neither send nor read it.
+	Coordinator coordinator.Peer `json:",omitzero"`
 }
 
 // refusedError says why a node refused this one, or must not be joined.
@@ -135,6 +139,10 @@ func (c *Cluster) serve(s *stream) {
 	}
 	if err == nil && s.peer.Apart {
 		answer.Referral = c.referral()
+	}
+	if err == nil && s.peer.For == forJoining {
+		answer.Coordinator = c.agent.state().coordinator
+		answer.Coordinator.Folder, answer.Coordinator.FolderPath = "", "" // they may not fit into the greeting
 	}
 	_ = s.greet(c.describe(answer)) // if this fails, the other side tries again
 	if then == nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"testing"
+	"time"
 
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/test/suite"
@@ -32,6 +33,36 @@ func TestLeavingNodeSaysThatItHasEnded(t *testing.T) {
 	c.stop()
 	if _, err := c.take(link); err != errEnded {
 		t.Errorf("when it leaves, its answer is %v", err)
+	}
+}
+
+func TestJoiningNodeLearnsTheCoordinatorFromTheGreeting(t *testing.T) {
+	t.Parallel()
+	join := func(cfg Config) *Cluster {
+		cfg.Bind, cfg.Logger = "127.0.0.1:0", suite.Logger()
+		c, err := Join(t.Context(), cfg)
+		suite.Must(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	oldest := join(Config{}.StartingAlone())
+	follower := join(Config{Join: []string{oldest.Addr()}}.Meeting())
+	awaitCoordinator(t, follower, oldest)
+
+	newcomer := join(Config{}.StartingAlone())
+	answer, err := newcomer.greet(suite.Timeout, follower.Addr(), greeting{For: forJoining})
+	suite.Must(t, err)
+	answer.From = newcomer.agent.state().self // so that it cannot ask the follower
+	newcomer.agent.heard(answer)
+	awaitCoordinator(t, newcomer, oldest)
+}
+
+func awaitCoordinator(t *testing.T, c, want *Cluster) {
+	t.Helper()
+	for deadline := time.Now().Add(suite.Timeout); c.agent.state().coordinator.Name != want.name; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s follows %s, want %s", c.name, c.agent.state().coordinator.Name, want.name)
+		}
 	}
 }
 

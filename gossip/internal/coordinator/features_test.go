@@ -25,8 +25,6 @@ type features struct {
 	confirmed map[string]call      // by record, the last save that was confirmed
 	loadedBy  map[string]*simLease // by record, the last lease that has loaded
 	loads     int
-
-	wasStranded bool // a node has loaded while a known limit kept it apart from another, as in a netsplit
 }
 
 type callKey struct {
@@ -74,7 +72,7 @@ func (f *features) placement(p *process) highlander.Placement {
 // keepsSaves reports whether each holder must see the confirmed saves of all earlier ones. There are no
 // state folders, so if processes end, the only node that still has a save may be frozen or cut off.
 func (f *features) keepsSaves() bool {
-	return (f.never && !f.wasStranded) || (f.profile.quorum && f.profile.kill == 0 && f.stop == 0)
+	return f.never || (f.profile.quorum && f.profile.kill == 0 && f.stop == 0)
 }
 
 func (f *features) deaths() int { return f.starts - len(f.processes()) }
@@ -158,7 +156,6 @@ func number(data []byte) int {
 // were two if there were two.
 func (f *features) checkLoad(p *process, c call, loaded int) {
 	f.loadedBy[c.record()] = c.lease
-	f.wasStranded = f.wasStranded || slices.ContainsFunc(f.processes(), func(q *process) bool { return q != p && f.isKnownLimit(p, q) })
 	last := f.confirmed[c.record()]
 	if !f.keepsSaves() || loaded >= last.value {
 		return

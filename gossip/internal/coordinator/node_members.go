@@ -106,6 +106,10 @@ func (n *Node) Heard(q Peer, clock int64) {
 	n.heardFrom(p)
 }
 
+// Referred reports the coordinator of a node that this node joins. If that coordinator is new, memberlist
+// may not report it yet, and this node could become a second coordinator when the joined node ends.
+func (n *Node) Referred(coordinator Peer) { n.members.learn(coordinator, n.clock.now) }
+
 func (n *Node) heardFrom(p *peer) {
 	if p.presence == gone || p.presence == rumored {
 		n.members.setPresence(p, met, n.clock.now)

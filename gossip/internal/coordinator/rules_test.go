@@ -164,6 +164,31 @@ func TestNewNodeKnowsTheNodeThatJoinedBeforeIt(t *testing.T) {
 	}
 }
 
+// Each new node is the oldest that it knows, because its clock is behind.
+func TestNewNodeKnowsACoordinatorThatMemberlistHasNotReported(t *testing.T) {
+	s := newScenario(t, 4)
+	for i, skew := range []time.Duration{time.Hour, time.Hour, time.Minute, 2 * time.Minute} {
+		s.hosts[i].skew = skew
+	}
+	a := s.node()
+	b := s.node(a)
+	s.pass(5 * sec)
+	c := s.node(a) // which b follows, but does not see yet
+	s.want(c)
+	s.pass(moment)
+	s.runsOn(c)
+
+	d := s.node(b)
+	s.want(d)
+	a.kill()
+	b.kill()
+	s.pass(10 * sec)
+	s.runsOn(c)
+	if s.most > 1 {
+		t.Error("two had the id")
+	}
+}
+
 // The node had the id first, but the others have given the node up.
 func TestNodeThatWasFrozenLosesWhatItHad(t *testing.T) {
 	s := newScenario(t, 2)

@@ -48,7 +48,7 @@ type profile struct {
 	proxy                                            bool    // see world.proxy
 	together                                         bool    // all start at once and join the first
 	lasting                                          bool    // one link is broken for good
-	never                                            bool    // there must never be a second holder, except by isKnownLimit
+	never                                            bool    // there must never be a second holder
 	quorum                                           bool    // all nodes have one above half of the hosts, so no second holder may run beside one that is awake
 	avoidable                                        float64 // limit: second holders per 100 runs that could have been avoided
 	smaller                                          float64 // limit: share of splits after which the smaller side's holder stays
@@ -105,7 +105,6 @@ type run struct {
 
 	violations                  []string
 	grants, overlaps, avoidable int
-	excused                     int // overlaps that are known limits
 	heals, smallerStays         int
 	gaps                        []time.Duration
 	settled                     time.Duration
@@ -240,7 +239,6 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 		}
 	}
 	p.joined = true
-	r.noteJoin(p)
 	for _, id := range r.ids {
 		if r.IntN(4) > 0 {
 			r.want(p, id)
@@ -309,15 +307,9 @@ func (r *run) granted(p *process, c Claim) {
 }
 
 // overlap counts a second holder. It was avoidable if all other holders were awake and
-// reachable, and no known limit explains it.
+// reachable.
 func (r *run) overlap(p *process, id string, others []*process) {
 	r.overlaps++
-	others = slices.DeleteFunc(others, func(q *process) bool { return r.isKnownLimit(p, q) })
-	if len(others) == 0 {
-		r.excused++
-		r.logf("THIS IS A KNOWN LIMIT")
-		return
-	}
 	if !slices.ContainsFunc(others, func(q *process) bool { return q.frozen || r.now-q.woke < 3*sec || !r.reach(p.host, q.host) }) {
 		r.avoidable++
 		r.logf("THIS COULD BE AVOIDED")
@@ -628,9 +620,6 @@ func simulate(t *testing.T, p profile, seeds uint64) {
 			if bad++; bad <= 3 {
 				t.Errorf("seed %d: %s", seed, r.violations[0])
 			}
-		}
-		if r.excused > 0 {
-			t.Logf("seed %d has met a known limit", seed)
 		}
 		sum.grants += r.grants
 		sum.overlaps += r.overlaps

@@ -72,8 +72,6 @@ type process struct {
 	moves  int // how often it was asked to release a lease to another node
 	leases leaseEvents
 
-	onlyLinks []*process // the nodes that it saw when it joined, whose coordinator it did not see: see noteJoin
-
 	basic  bool // it runs the first release, as far as other nodes can tell
 	noJobs bool // likewise release 0.2
 
@@ -617,7 +615,10 @@ func (p *process) miss(q *process) {
 // join introduces p to q and to all processes that q sees.
 func (p *process) join(q *process) {
 	p.w.logf("%s joins %s", p.name, q.name)
-	p.input(func() { p.node.Heard(q.node.members.self.Peer, q.node.Clock()) })
+	p.input(func() {
+		p.node.Heard(q.node.members.self.Peer, q.node.Clock())
+		p.node.Referred(q.node.Coordinator())
+	})
 	p.joined = true
 	p.see(q)
 	for _, o := range p.w.known(q) {
