@@ -20,20 +20,26 @@ func (m *stateMachine) takeSlotIfNeeded(now, tick time.Time) bool {
 // queueBehindOthers asks the crontab's queue whether tick, the latest of count due ticks, can run
 // now. It returns true if the run has to wait for other jobs. The tick then stays due.
 func (m *stateMachine) queueBehindOthers(now, tick time.Time, count int64) bool {
+	replacesQueued := m.queueClient.tick.After(m.Last) && m.queueClient.tick.Before(tick)
 	if m.queueClient.mayAskForSlot(now, tick) && m.takeSlotIfNeeded(now, tick) {
+		// If only this tick has waited, the older ticks were missed for another reason, such as a
+		// downtime, and recordNotRun must not blame the queue.
+		if !replacesQueued {
+			m.Queued = 0
+		}
 		return false
 	}
 
-	// Only the latest tick waits. Record the older ticks as missed now, and not only when the run
-	// starts. Otherwise a job that never gets its turn would look healthy, and the ticks of a downtime
-	// would be blamed on the queue.
-	if count > 1 {
+	// A newer tick replaces the tick that was queued. Record the older ticks as missed now, and not
+	// only when the run starts. Otherwise a job that never gets its turn would show no missed tick,
+	// and would look healthy.
+	if replacesQueued {
 		m.recordNotRun(Missed, m.Next, count-1)
 		m.setLast(m.plan, tick.Add(-time.Nanosecond))
 	}
 	// Showing the tick as queued in the status costs a save, so a wait of less than LateAfter is
 	// not shown.
-	if count > 1 || now.Sub(tick) >= cronline.LateAfter {
+	if replacesQueued || now.Sub(tick) >= cronline.LateAfter {
 		m.markQueued(tick)
 	}
 	if m.plan.MaxLate > 0 {

@@ -125,9 +125,13 @@ func TestTicksOfADowntimeAreNotBlamedOnTheQueue(t *testing.T) {
 		lines := []Job{frequent, n.line("backup", "02:00", 10*time.Second)}
 		n.downUntilFour(lines...)
 		n.serve("a", lines...)
+		n.until("4m5s")
+		if s := n.status("shop/often"); !s.Queued || len(s.Results) > 0 { // a missed tick as its last result would be an error
+			t.Errorf("while it waits to catch up, the line has %+v", s)
+		}
+
 		n.expect("4m20s", "04:00 backup, 04:10 often")
-		s := n.status("shop/often")
-		if s.Counts != (cron.Counts{Missed: 3, Succeeded: 1}) || s.Results[1].Error != "" {
+		if s := n.status("shop/often"); s.Counts != (cron.Counts{Missed: 3, Succeeded: 1}) || s.Results[1].Error != "" {
 			t.Errorf("the line has %+v", s)
 		}
 	})

@@ -74,7 +74,7 @@ func (c statusRule) checkLostTickShown(job scheduled) {
 	if job.Rerun && saved.Running != nil { // a new holder first waits for a report on that run
 		recordTime += reportWait
 	}
-	if !job.isSettled(job.at-recordTime) {
+	if !job.isSettled(job.at-recordTime) || saved.Queued { // a late run records the ticks before it when it starts
 		return
 	}
 	isShown := job.isError() || slices.ContainsFunc(problems.NewsOf([]highlander.IDStatus{job.IDStatus}), func(item problems.Item) bool {
