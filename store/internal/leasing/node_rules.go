@@ -24,11 +24,12 @@ func (n *Node) decideIDs() Instant {
 // decide applies all rules to an id.
 func (n *Node) decide(id *idState) Instant {
 	n.confirmReleases(id)
-	n.reportWait(id)
 	if len(id.waiting) > 0 {
 		id.waiting[0].inheritDemotion(n.config.Name, n.startedAt, n.clock)
 	}
-	return min(n.updateLease(id), n.updateRecord(id), n.amendHistory(id), n.updateCheckpoints(id))
+	next := n.updateLease(id)
+	n.reportWait(id) // a claim only begins to wait when this node's last lease has ended
+	return min(next, n.updateRecord(id), n.amendHistory(id), n.updateCheckpoints(id))
 }
 
 // updateRecord makes the record of an id agree with the claims of this node.
