@@ -82,15 +82,17 @@ type checkpoint struct {
 
 // observe updates newest with a value that the watch has reported.
 func (c *checkpoint) observe(v checkpointValue, mayRestore bool) {
-	switch {
-	case v.isOlderThan(c.newest):
-	case mayRestore && c.newest.Data != "" && c.newest.Origin < v.Origin:
+	older, newer := c.newest, v
+	if v.isOlderThan(c.newest) {
+		older, newer = v, c.newest
+	}
+	if mayRestore && older.Data != "" && older.Origin < newer.Origin {
 		// Keep the data, but take the writer and the number. Earlier holders stay shut out, and
 		// release 0.2, which compares only these, accepts the restored record.
-		c.newest.Writer, c.newest.Number = v.Writer, v.Number
-	default:
-		c.newest = v
+		older.Writer, older.Number = newer.Writer, newer.Number
+		newer = older
 	}
+	c.newest = newer
 }
 
 func (v checkpointValue) bytes() []byte {

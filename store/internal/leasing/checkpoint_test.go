@@ -217,6 +217,24 @@ func TestSavedDataOutranksWhatDescendsFromNothing(t *testing.T) {
 	})
 }
 
+// A backup has an earlier writer than what was saved after the loss.
+func TestDataFromABackupOutranksWhatDescendsFromNothing(t *testing.T) {
+	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
+		s, a, _ := begin(t)
+		a.result(a.save(slot, "paused"))
+		backup := s.value(key)
+		early, _ := s.restartEmpty()
+		early.load(slot)
+		early.result(early.save(slot, "fresh"))
+
+		s.edit(key, backup)
+		s.advance(soon)
+		if got := early.load(slot); got != "paused" {
+			t.Errorf("the new holder loads %q", got)
+		}
+	})
+}
+
 func TestCheckpointWithoutAnOriginOutranksNothing(t *testing.T) {
 	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s, _, _ := begin(t)
