@@ -59,9 +59,9 @@ type world struct {
 	nodes    []*process
 	ids      []string
 
-	newest map[string]Record // of each id, the last record that a node has written
-	top    map[string]uint64 // of each id, the highest token of a lease
-	blind  map[string]uint64 // of each id, a token: leases up to it do not count (see excuse)
+	newest map[string]written // of each id, the last record that a node has written
+	top    map[string]uint64  // of each id, the highest token of a lease
+	blind  map[string]uint64  // of each id, a token: leases up to it do not count (see excuse)
 
 	checkpoints checkpointChecker
 
@@ -119,7 +119,7 @@ func (p *process) has(id string, t time.Duration) bool {
 // newWorld returns a world whose faults end at calm.
 func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration) *world {
 	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm, trace: newTrace(),
-		records: map[string]Record{}, newest: map[string]Record{}, top: map[string]uint64{}, blind: map[string]uint64{}}
+		records: map[string]Record{}, newest: map[string]written{}, top: map[string]uint64{}, blind: map[string]uint64{}}
 	for i := range ids {
 		w.ids = append(w.ids, strconv.Itoa(i+1))
 	}
@@ -405,6 +405,12 @@ func (w *world) checkAlone(p *process) {
 	}
 }
 
+// written is a record, with the primary that stored it.
+type written struct {
+	Record
+	primary int
+}
+
 // excuse lets older leases of an id not count if p takes it and could not know of them:
 // somebody took the record away before p was told of it, or a fail-over before p was
 // there. There is no excuse where nothing else goes wrong.
@@ -412,11 +418,12 @@ func (w *world) excuse(p *process, r Record) {
 	last := w.newest[r.key]
 	told := p.seen[r.key+last.id.Holder] >= last.id.Token
 	forgets := w.forget+w.restore+w.wipe > 0
-	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && (w.lost > 0 || forgets) && (w.hand > 0 || forgets && p.first == w.primary) {
+	startedAfterLoss := p.first == w.primary || p.first > last.primary
+	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && (w.lost > 0 || forgets) && (w.hand > 0 || forgets && startedAfterLoss) {
 		w.blind[strings.TrimPrefix(r.key, idPrefix)] = max(r.id.Token, last.id.Token)
 	}
 	if r.id.Token >= last.id.Token {
-		w.newest[r.key] = r
+		w.newest[r.key] = written{r, w.primary}
 	}
 }
 
@@ -494,7 +501,9 @@ func (w *world) put(r Record) {
 		r.revision = strconv.Itoa(w.revision)
 		w.records[r.key] = r
 	}
-	w.say(nil, "has", r)
+	if w.tell != nil {
+		w.say(nil, "has", r.Encode())
+	}
 	for _, p := range w.nodes {
 		if p.poll == 0 {
 			w.news(p, false, false, []Record{r})
