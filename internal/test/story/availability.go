@@ -230,10 +230,14 @@ func (e *evidence) isCalm(id string, during Span) bool {
 	return !slices.ContainsFunc(e.Outages, inOutage) && !slices.ContainsFunc(e.takeOvers(id), inTakeOver)
 }
 
-// wasCutOffTooLong reports whether an outage that lasted until about t may have cost a lease.
-func (e *evidence) wasCutOffTooLong(child Child, p *Process, t time.Duration) bool {
+// wasCutOffTooLong reports whether an outage that lasted until about t may have cost a run its lease.
+func (e *evidence) wasCutOffTooLong(child Child, r *Run, t time.Duration) bool {
 	return slices.ContainsFunc(e.Outages, func(o *Outage) bool {
+		survivable := e.cluster.survivableOutage(child)
+		if (o.From - r.LeaseSince).Abs() <= noticeTime { // the holder's first renewal may still be on its way
+			survivable = e.cluster.survivableOutageOfNewHolder(child)
+		}
 		suffered := min(o.To, t) - o.From
-		return o.affects(p) && e.untilReconnected(o).contains(t) && suffered > e.cluster.survivableOutage(child)
+		return o.affects(r.Process) && e.untilReconnected(o).contains(t) && suffered > survivable
 	})
 }

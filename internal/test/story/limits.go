@@ -84,8 +84,20 @@ func (c Cluster) survivableOutage(child Child) time.Duration {
 		const pingInterval = 500 * time.Millisecond
 		return lapseTime - 2*pingInterval
 	}
+	return c.survivableServerOutage(child, max(time.Second, c.ttl()/16))
+}
+
+// survivableOutageOfNewHolder is survivableOutage for a node that has not yet renewed its session as a
+// holder. Its last renewal may be as old as a standby's.
+func (c Cluster) survivableOutageOfNewHolder(child Child) time.Duration {
+	if !c.isServer() {
+		return c.survivableOutage(child)
+	}
+	return c.survivableServerOutage(child, c.ttl()/4)
+}
+
+func (c Cluster) survivableServerOutage(child Child, renewInterval time.Duration) time.Duration {
 	const retryTime = 400 * time.Millisecond
-	renewInterval := max(time.Second, c.ttl()/16)
 	return max(c.ttl()*98/100-c.timeToStop(child), c.RideOut) - renewInterval - retryTime
 }
 

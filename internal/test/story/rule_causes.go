@@ -55,5 +55,5 @@ func (c causesRule) hadToLoseLease(child Child, r *Run) bool {
 	if r.Cause != highlander.ErrLeaseLost {
 		return false
 	}
-	return c.wasAsked(Expire, r.ID, Span{r.Told, r.Told}) || c.wasCutOffTooLong(child, r.Process, r.Told)
+	return c.wasAsked(Expire, r.ID, Span{r.Told, r.Told}) || c.wasCutOffTooLong(child, r, r.Told)
 }

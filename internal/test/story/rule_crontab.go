@@ -69,11 +69,11 @@ func (c *crontabRule) checkLineCauses(line Line) {
 			return r.Process.Stopping <= stopped ||
 				c.mayBeIneligible(line.Child, r.Process, Span{stopped, stopped}) ||
 				c.wasAsked(Move, crontabName, c.whenAsked(line.Child, r, stopped)) ||
-				c.wasCutOffTooLong(line.Child, r.Process, stopped)
+				c.wasCutOffTooLong(line.Child, r, stopped)
 		}
 		switch {
 		case r.Cause == nil:
-		case r.Cause == highlander.ErrLeaseLost && c.wasCutOffTooLong(line.Child, r.Process, r.Told):
+		case r.Cause == highlander.ErrLeaseLost && c.wasCutOffTooLong(line.Child, r, r.Told):
 		case r.Cause == highlander.ErrShutdown && slices.ContainsFunc(versions, hasDrained):
 		default:
 			c.failf(line.ID, r.Told, "nothing explains that its run is stopped on %v with %q", r.Process, r.Cause)

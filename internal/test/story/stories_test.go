@@ -424,3 +424,23 @@ func TestFailingNewReplicasPreemptOnlyEveryTenMinutes(t *testing.T) {
 		}
 	})
 }
+
+// A standby renews its session every quarter of the TTL. Here b gets the lease late in that interval,
+// and the outage begins before its first renewal as a holder is stored.
+func TestOutageBeginsRightAfterAHandOver(t *testing.T) {
+	playOn(t, []Kind{Notifying}, Story{
+		Cluster:  Cluster{TTL: 12 * second, Latency: 5 * ms},
+		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", StopTime: second}}}},
+		Replicas: replicasOn("a"),
+		Events: []Event{
+			{After: 5 * second, Action: Join{"b", oldVersion}},
+			{After: 10500 * ms, Action: Request{Verb: Move, ID: "worker"}},
+			{Aim: Aim{Every: minute, Offset: 16675 * ms}, Action: Refuse{5 * second}},
+		},
+		Quiet: minute,
+	}, func(t *testing.T, j *Journal) {
+		if r := j.RunsOf("worker")[1]; r.Cause != highlander.ErrLeaseLost {
+			t.Errorf("the story misses its moment: the run on %v ends with %v", r.Process, r.Cause)
+		}
+	})
+}
