@@ -136,12 +136,26 @@ func (c *crontabRule) lineWasBusy(line Line, due Span) bool {
 // checkNoCatchUp requires that a line takes no tick from a time at which the crontab lacked it.
 func (c *crontabRule) checkNoCatchUp(line Line) {
 	for _, r := range c.runs[line.ID] {
+		if c.mayInheritTick(line, r) {
+			continue
+		}
 		for _, other := range c.Runs {
 			if other.CrontabVersion != 0 && other.CrontabVersion != line.Only && r.Tick+noticeTime < other.From && other.From < r.From {
 				c.failf(line.ID, r.From, "it catches up on tick %s, although version %d was active at %s", clock(r.Tick), other.CrontabVersion, clock(other.From))
 			}
 		}
 	}
+}
+
+// mayInheritTick reports whether a line may be the edit of a line of the other version that has left
+// the tick of r unstarted. An added line continues a removed line of the same schedule: see
+// docs/reference/ticks.md.
+func (c *crontabRule) mayInheritTick(line Line, r *Run) bool {
+	hasReachedTick := func(earlier *Run) bool { return earlier.From <= r.From && earlier.Tick >= r.Tick }
+	return slices.ContainsFunc(c.program.Crontab.Lines, func(other Line) bool {
+		isReplaced := other.Only != 0 && other.Only != line.Only && other.Every == line.Every
+		return isReplaced && !slices.ContainsFunc(c.runs[other.ID], hasReachedTick)
+	})
 }
 
 // checkRetired requires that, at the end, the cluster lists the lines of the holder's version.

@@ -123,3 +123,26 @@ func TestResetOutlastsADeployAndAKill(t *testing.T) {
 		}
 	})
 }
+
+// The line "after" continues "before", and waits for its run. The rollback comes first, so "before"
+// gets the tick that was due meanwhile.
+func TestRevertedEditKeepsATickThatHasNotStarted(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program: Program{Crontab: &Crontab{Lines: []Line{
+			{Job: Job{Child: Child{ID: "before"}, Every: 30 * second, Takes: 45 * second, Drain: minute}, Overlap: true, Only: oldVersion},
+			{Job: Job{Child: Child{ID: "after"}, Every: 30 * second, Takes: second}, Only: newVersion},
+			{Job: Job{Child: Child{ID: "often"}, Every: 4 * second, Takes: 50 * ms}},
+		}}},
+		Replicas: replicasOn("a"),
+		Events: []Event{
+			{After: 40 * second, Action: Join{"b", newVersion}},
+			{After: 10 * second, Action: Request{Verb: Move, ID: crontabName}},
+			{After: 17 * second, Action: Leave{Replica: 1}},
+		},
+		Quiet: 2 * minute,
+	}, func(t *testing.T, j *Journal) {
+		if runs := j.RunsOf("before"); runs[1].Tick != minute || len(j.RunsOf("after")) > 0 {
+			t.Error("the tick has not started after the rollback")
+		}
+	})
+}
