@@ -20,6 +20,11 @@ const requestCheckInterval = 20 * time.Millisecond
 // matches highlander.ErrNotHeld if nobody has the id. Move fails while new leases are paused, and a
 // request that was stored before a pause waits for its end.
 func (c *Cluster) Move(ctx context.Context, id, to string) error {
+	if to != "" { // a node whose clock is behind must not be taken for dead
+		if err := c.probeSessions(ctx); err != nil {
+			return err
+		}
+	}
 	return c.request(ctx, func(leasing.Request) (leasing.Request, error) { return c.node.RequestMove(id, to) })
 }
 

@@ -50,7 +50,7 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: no other node waits for it", name)
 	}
 	if to != "" {
-		heir := n.sessions.latestOf(to, id.holder)
+		heir := n.sessions.latestOf(to, id.holder, n.liveness().looksDead)
 		if heir == nil {
 			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q", name, to)
 		}
