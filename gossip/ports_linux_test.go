@@ -215,6 +215,33 @@ func TestSiblingTellsAFirewallFromAnEndedProcess(t *testing.T) {
 	}
 }
 
+// The host is back before any of its nodes, so the first refusals prove nothing.
+func TestSiblingProvesThatAMissingNodeHasEnded(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	w := newDetectingWorld(t)
+	hosts := w.hosts(2, "a", "b", "c")
+	a := hosts[0].start()
+	b, first, holder := hosts[1].join(), hosts[2].join(), hosts[2].join()
+	w.see(4, a, b, first, holder)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	opts := highlander.AcquireOptions{StopWithin: time.Hour} // a wait would outlast the test
+	_, err := holder.Acquire(ctx, "id", opts)
+	suite.Must(t, err)
+
+	w.cut([]*gossip.Cluster{a, b}, []*gossip.Cluster{first, holder})
+	w.see(2, a, b)
+	first.Crash()
+	holder.Crash()
+	w.heal()
+	a.Search()
+
+	hosts[2].join() // on the port of first
+	_, err = a.Acquire(ctx, "id", opts)
+	suite.Must(t, err)
+}
+
 func TestFolderIsKeptWhenItsURLGetsPorts(t *testing.T) {
 	t.Parallel()
 	w := newFolderWorld(t)

@@ -159,13 +159,12 @@ func (s *search) visitLost(n lostNode) bool {
 	case n.ended:
 	case s.isReplaced(n.Peer):
 		s.c.agent.post(func() { s.c.agent.node.Ended(n.Name) })
-	case isConnRefused(r.err) && s.c.seemsEnded(n.Peer):
-		s.c.agent.post(func() { s.c.agent.node.Refused(n.Name, false) })
 	case s.c.isMemberAt(n.Addr):
 		return s.c.isMember(n.Name) // another member has not answered, so the next round asks again
 	case r.kind != found:
 		// Unlike a visit, a check tries relays. A third node may still reach the lost node, which would
-		// otherwise keep its quorum and stay missing here until the direct link is repaired.
+		// otherwise keep its quorum and stay missing here until the direct link is repaired. And
+		// with a quorum, a refusal proves an end only when a sibling of the lost node confirms it.
 		s.c.agent.post(func() { s.c.agent.startCheck(n.Peer) })
 	}
 	return r.kind == found
