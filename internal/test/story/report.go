@@ -49,7 +49,7 @@ func (j *Journal) format(lines []line) string {
 		fmt.Fprintf(&b, "  %s\n", describe(job))
 	}
 	if crontab := s.Program.Crontab; crontab != nil {
-		fmt.Fprintf(&b, "  %s with %s\n", crontabName, describe(crontab.Placement))
+		fmt.Fprintf(&b, "  %s with %s, MaxRuns %d\n", crontabName, describe(crontab.Placement), crontab.MaxRuns)
 		for _, line := range crontab.Lines {
 			fmt.Fprintf(&b, "    %s\n", describe(line))
 		}

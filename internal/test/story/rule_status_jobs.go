@@ -91,7 +91,8 @@ func (c statusRule) isFinal(job Job, runs []*Run) bool {
 
 // checkCrontabStatus checks the name of the crontab or one of its jobs. Their commands are sound, so
 // once all has come to rest, only a run that a stop or a lost mount has cut short or that outlasts its
-// ticks is a problem, or a queue that is too long, or a series of holders that have died.
+// ticks is a problem, or a queue that is too long, or a queued tick that a pause has dropped, or a series
+// of holders that have died.
 func (c statusRule) checkCrontabStatus(s status) {
 	atRest := Span{s.at - stableAfter - 2*c.cluster.ttl(), s.at}
 	serves := func(p *Process) bool { return p.serving().covers(atRest) }
@@ -105,7 +106,20 @@ func (c statusRule) checkCrontabStatus(s status) {
 	isSlow := s.problem.Kind == problems.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)
 	isDeathLoop := s.problem.Kind == problems.CrashLoop && c.mayBeDeathLoop(s.ID, s.at)
 	isOverloaded := s.problem.Kind == problems.TickMissed && c.program.Crontab.MaxRuns > 0 && job.Queued
-	if !isCutShort && !isSlow && !isOverloaded && !isDeathLoop && !c.isStuckOnBadCopy(s) {
+	isDropped := s.problem.Kind == problems.TickMissed && c.mayBeDroppedByPause(job.Results[0], s.at)
+	if !isCutShort && !isSlow && !isOverloaded && !isDropped && !isDeathLoop && !c.isStuckOnBadCopy(s) {
 		c.failf(s.ID, s.at, "the crontab is served, but status shows %q", s.problem.Text())
 	}
+}
+
+// mayBeDroppedByPause reports whether the crontab was paused before t, while a missed tick was in its
+// queue: see docs/reference/ticks.md. The result names the queue only after a wait of lateAfter. A line
+// that is paused on its own stays paused, and shows no missed tick.
+func (c statusRule) mayBeDroppedByPause(missed cron.Result, t time.Duration) bool {
+	tick := missed.Tick.Sub(epoch)
+	queued := Span{tick, t}
+	if missed.Error == "" {
+		queued.To = tick + lateAfter
+	}
+	return c.wasAsked(Pause, crontabName, queued)
 }

@@ -86,3 +86,23 @@ func TestJobBehindLongRunsIsQueuedTooLong(t *testing.T) {
 	}
 	playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) { mustShow(t, j, "shop/backup", problems.LongQueued) })
 }
+
+func TestQueuedTickThatAPauseDropsIsShownAsMissed(t *testing.T) {
+	line := func(id string, takes time.Duration) Line {
+		return Line{Job: Job{Child: Child{ID: id}, Every: 10 * minute, Takes: takes}}
+	}
+	for _, wait := range []time.Duration{lateAfter / 2, 20 * second} {
+		s := Story{
+			Program:  Program{Crontab: &Crontab{MaxRuns: 1, Lines: []Line{line("export", minute), line("backup", second)}}},
+			Replicas: replicasOn("a", "b"),
+			Events: []Event{
+				{Aim: Aim{Every: 10 * minute, Offset: wait}, After: minute, Action: Request{Verb: Pause, ID: crontabName}},
+				{After: 10 * second, Action: Request{Verb: Resume, ID: crontabName}},
+			},
+			Quiet: 2 * minute,
+		}
+		t.Run(wait.String(), func(t *testing.T) {
+			playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) { mustShow(t, j, "shop/backup", problems.TickMissed) })
+		})
+	}
+}
