@@ -186,6 +186,28 @@ func TestSpreadTakesIdleIDsAndWaitsForPinnedOnes(t *testing.T) {
 	s.expectRest()
 }
 
+func TestRequestThatWaitsForAPinnedLeaseEndsWhenTheCountsAreEven(t *testing.T) {
+	s, spread := newScript(t), highlander.Placement{Spread: true}
+	a := s.startPlaced("a", spread, 2)
+	for number := range a.claims.byNumber {
+		a.Pin(number)
+	}
+	b := s.startPlaced("b", spread, 2)
+	s.advance(2 * placement.QuietTime)
+
+	b.Acquire(Want{ID: "only-on-b", Placement: spread})
+	s.advance(ttl)
+	s.expectRest()
+
+	for number := range a.claims.byNumber {
+		a.Unpin(number)
+	}
+	s.advance(ttl)
+	if a.moves > 0 {
+		t.Error("an id has moved from a node with two ids to a node with one")
+	}
+}
+
 func TestRequestThatWaitsForAPinnedLeaseEndsWithItsHeir(t *testing.T) {
 	s := newScript(t)
 	a := s.startPlaced("a", highlander.Placement{}, 1)

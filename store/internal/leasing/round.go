@@ -131,6 +131,27 @@ func (r *round) count(id *idState, from, to *session) {
 	}
 }
 
+// withdrawNeedlessMoves withdraws the stalled requests that this node would no longer make. Such a
+// request can wait for as long as a run takes, and the counts may change in that time. failed is the
+// count of placement.FailedMoves.Load.
+func (r *round) withdrawNeedlessMoves(failed int) {
+	self := r.own.self
+	r.shuffle(r.stalled)
+	r.stalled = slices.DeleteFunc(r.stalled, func(id *idState) bool {
+		r.count(id, self, id.holder)
+		surplus := placement.Surplus(id.HolderRank, r.load[id.holder], r.load[self], failed)
+		if placement.IsUneven(surplus) || r.own.candidate(id).MayPreempt(id.HolderRank) {
+			r.count(id, id.holder, self)
+			return false
+		}
+
+		r.heirs[succession{id.holder, self}]++
+		r.incoming--
+		r.bids = append(r.bids, bid{id: id})
+		return true
+	})
+}
+
 // replaceStalledMoves asks for other ids in place of those whose holder is busy with a run. If the
 // holder was busy with all its ids, the request stands, and the id moves when the run has ended.
 func (r *round) replaceStalledMoves() {

@@ -92,8 +92,10 @@ func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
 	for _, id := range ids {
 		r.add(id)
 	}
+	failed, fallsAt := s.failedMoves.Load(own.now)
+	r.withdrawNeedlessMoves(failed)
 	r.replaceStalledMoves()
-	r.requestMoves(s.failedMoves.Load(own.now))
+	r.requestMoves(failed, fallsAt)
 	r.balanceHeirs()
 	if len(r.bids) > 0 { // the writes may be lost
 		r.retryBy(own.now.Add(writeTimeout(s.ttl)))
