@@ -8,7 +8,7 @@ import (
 )
 
 // A job gets the warning "keeps skipping ticks" if at least skippingRuns of its runs each lasted so long that a
-// tick was skipped. Only the executing run and the last recentRuns completed runs are considered.
+// tick was skipped. Only the current run and the last recentRuns completed runs are considered.
 const (
 	skippingRuns = 2
 	recentRuns   = 4
@@ -38,6 +38,9 @@ func repeatedSkips(job cron.Status) (_ Problem, found bool) {
 // skipped while it ran.
 func runsThatSkippedTicks(job cron.Status) (runs []cron.Result) {
 	run, isCandidate := oldestActiveRun(job)
+	if !isCandidate && job.Running != nil { // a run that waits for a retry is not among the results yet
+		run, isCandidate = *job.Running, job.Running.Attempts > 0
+	}
 	ended := 0
 	for _, r := range job.Results {
 		switch {

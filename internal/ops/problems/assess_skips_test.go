@@ -23,11 +23,14 @@ func resultsOf(letters string) string {
 
 func TestJobThatKeepsSkippingTicksIsAWarning(t *testing.T) {
 	const going = `"run":{"t":@-2,"n":"b#1","a":1},`
+	const awaitsRetry = `"run":{"t":@-2,"n":"b#1","a":1,"o":"failed","e":"boom","d":61000},`
 	const warning, remedy = "keeps skipping ticks, last for the run of 2027-03-01 ", "; use --overlap, a --timeout or a longer interval"
 
 	for name, c := range map[string]struct{ state, want string }{
 		"every other tick":     {resultsOf("rsrs"), warning + "03:11:00 UTC on a, which took 1m0.4s" + remedy},
 		"during a run":         {going + resultsOf("srs"), warning + "03:10:00 UTC on b, which is still going" + remedy},
+		"before a retry":       {awaitsRetry + resultsOf("srs"), warning + "03:10:00 UTC on b, which took 1m1s" + remedy},
+		"a retry, and no skip": {awaitsRetry + resultsOf("rs"), "failed recently at 2027-03-01 03:11:01 UTC, on b, and will be tried again: boom"},
 		"now and then":         {resultsOf("rrsrrs"), warning + "03:10:00 UTC on a, which took 1m0.4s" + remedy},
 		"it has stopped":       {resultsOf("rrrrsrs"), ""},
 		"one slow run":         {resultsOf("rsrr"), ""},
