@@ -171,6 +171,10 @@ func (w *Watcher) hold(ctx context.Context, moved chan struct{}) {
 		case <-w.woken:
 		case <-time.After(w.program.roundInterval()):
 		case <-moved:
+			// Check the cluster once more, because only this node can tell which failures are new since its last
+			// round. The next reporter has to go by their times, and the time of an interrupted run can be long
+			// before the run was recorded: see tracker.alertOnFailures.
+			w.round(ctx)
 			w.tracker.resign()
 			w.release(context.WithoutCancel(ctx))
 			return

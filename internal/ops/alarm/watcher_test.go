@@ -282,3 +282,41 @@ func TestStatusWarnsWhileNotifyKeepsFailing(t *testing.T) {
 		suite.Must(t, c.Close())
 	})
 }
+
+func TestRunThatIsRecordedJustBeforeAHandOverIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		a, b := cluster.Node("a").(Cluster), cluster.Node("b").(Cluster)
+		lease, err := a.Acquire(t.Context(), "job", highlander.AcquireOptions{})
+		suite.Must(t, err)
+
+		var calls []Message
+		to := Receivers{Send: func(Message) {}, Notify: func(m Message) error {
+			calls = append(calls, m)
+			return nil
+		}}
+		var running sync.WaitGroup
+		ctx, stop := context.WithCancel(t.Context())
+		running.Go(func() { NewWatcher(a, Program{IDs: []string{"job"}}, to).Run(ctx) })
+		time.Sleep(interval / 4)
+		next := NewWatcher(b, Program{IDs: []string{"job"}}, to)
+		running.Go(func() { next.Run(ctx) })
+		time.Sleep(time.Minute)
+
+		// Between two rounds, a records a run that was interrupted a while ago, and the job moves to b.
+		// InRow is zero, because a later run has already succeeded.
+		started := time.Now().Add(-2 * recoverAfter)
+		failure := highlander.Failure{Tick: started, Time: started, Node: "c", Error: "interrupted"}
+		lease.(highlander.ConditionSetter).SetCondition(highlander.Condition{Failure: &failure})
+		suite.Must(t, lease.Release(ctx))
+		_, err = b.Acquire(ctx, "job", highlander.AcquireOptions{})
+		suite.Must(t, err)
+		next.Wake()
+
+		time.Sleep(time.Minute)
+		stop()
+		running.Wait()
+		suite.Must(t, errors.Join(a.Close(), b.Close()))
+		expectTexts(t, calls, "job: last run failed", "job: recovered")
+	})
+}
