@@ -209,7 +209,7 @@ func (c messagesRule) checkEndIsReported(id string) {
 }
 
 // endedUnwatched reports whether a failed run was followed by a success within moments, while the
-// watch was changing hands. The docs state that limit.
+// watch was changing hands. See docs/design/life-of-a-message.md.
 func (c messagesRule) endedUnwatched(m *Message) bool {
 	succeededSoon := func(r *Run) bool { return r.Ending == Returned && Span{m.At, m.At + messageDelay}.contains(r.To) }
 	return m.Kind == problems.RunFailed && !c.isWatched(m.ID, Span{m.At - messageDelay, m.At}) && slices.ContainsFunc(c.runs[m.ID], succeededSoon)
