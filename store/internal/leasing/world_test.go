@@ -59,9 +59,9 @@ type world struct {
 	nodes    []*process
 	ids      []string
 
-	newest map[string]written // of each id, the last record that a node has written
-	top    map[string]uint64  // of each id, the highest token of a lease
-	blind  map[string]uint64  // of each id, a token: leases up to it do not count (see excuse)
+	newest map[string]Record // of each id, the last record that a node has written
+	top    map[string]uint64 // of each id, the highest token of a lease
+	blind  map[string]uint64 // of each id, a token: leases up to it do not count (see excuse)
 
 	checkpoints checkpointChecker
 
@@ -97,6 +97,7 @@ type process struct {
 	poll           time.Duration     // its interval; 0 if its watch is notified
 	polled         map[string]Record // what its last poll has read
 	seen           map[string]uint64 // the highest token that it was told of, by id and holder
+	sawKey         map[string]bool   // the records that its watch has reported
 }
 
 type worldLease struct {
@@ -119,7 +120,7 @@ func (p *process) has(id string, t time.Duration) bool {
 // newWorld returns a world whose faults end at calm.
 func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration) *world {
 	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm, trace: newTrace(),
-		records: map[string]Record{}, newest: map[string]written{}, top: map[string]uint64{}, blind: map[string]uint64{}}
+		records: map[string]Record{}, newest: map[string]Record{}, top: map[string]uint64{}, blind: map[string]uint64{}}
 	for i := range ids {
 		w.ids = append(w.ids, strconv.Itoa(i+1))
 	}
@@ -147,7 +148,7 @@ func (w *world) run(t time.Duration) {
 // boot starts a process, with its users and its faults.
 func (w *world) boot(host string, start int) *process {
 	p := &process{start: time.Second + w.upTo(1000*time.Second), ppm: []time.Duration{-10000, w.upTo(20000) - 10000, 10000}[w.IntN(3)],
-		primary: -1, first: -1, leases: map[string]*worldLease{}, seen: map[string]uint64{}}
+		primary: -1, first: -1, leases: map[string]*worldLease{}, seen: map[string]uint64{}, sawKey: map[string]bool{}}
 	ttl := worldTTL
 	if w.hand == 0 && w.rideOut == 0 && w.IntN(2) == 0 {
 		ttl /= 2
@@ -405,25 +406,19 @@ func (w *world) checkAlone(p *process) {
 	}
 }
 
-// written is a record, with the primary that stored it.
-type written struct {
-	Record
-	primary int
-}
-
 // excuse lets older leases of an id not count if p takes it and could not know of them:
-// somebody took the record away before p was told of it, or a fail-over before p was
-// there. There is no excuse where nothing else goes wrong.
+// somebody took the record away before p was told of it, or the server lost it and p has just started
+// or has never seen the holder's session. There is no excuse where nothing else goes wrong.
 func (w *world) excuse(p *process, r Record) {
 	last := w.newest[r.key]
 	told := p.seen[r.key+last.id.Holder] >= last.id.Token
 	forgets := w.forget+w.restore+w.wipe > 0
-	startedAfterLoss := p.first == w.primary || p.first > last.primary
-	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && (w.lost > 0 || forgets) && (w.hand > 0 || forgets && startedAfterLoss) {
+	isStranger := p.first == w.primary || last.id.Holder != "" && !p.sawKey[last.id.Holder]
+	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && (w.lost > 0 || forgets) && (w.hand > 0 || forgets && isStranger) {
 		w.blind[strings.TrimPrefix(r.key, idPrefix)] = max(r.id.Token, last.id.Token)
 	}
 	if r.id.Token >= last.id.Token {
-		w.newest[r.key] = written{r, w.primary}
+		w.newest[r.key] = r
 	}
 }
 
@@ -622,6 +617,7 @@ func (w *world) news(p *process, all, forgot bool, records []Record) {
 			p.first = primary
 		}
 		for _, r := range records {
+			p.sawKey[r.key] = true
 			p.seen[r.key+r.id.Holder] = max(p.seen[r.key+r.id.Holder], r.id.Token)
 			w.noteCheckpoint(p, r)
 		}
