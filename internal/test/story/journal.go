@@ -59,6 +59,7 @@ type Process struct {
 	Replica
 	Span
 	Node     string
+	Launched time.Duration // when it began to join the cluster; From is when it had joined
 	Stopping time.Duration // when it was told to shut down, gave up or was killed; or Never
 	Killed   bool
 	Unready  []Span // the times in which its revision had no pass

@@ -49,7 +49,7 @@ func (c restRule) checkFaulty(child Child, turn, idle time.Duration) {
 	}
 
 	faulty := len(filter(c.Processes, func(p *Process) bool {
-		life := p.Span
+		life := Span{p.Launched, p.To}
 		if p.GaveUpOn != "" {
 			life.To += restartDelay
 		}

@@ -69,10 +69,11 @@ func (w *world) nodeName(host Host) string {
 func (s *supervisor) runProcess(ctx context.Context) {
 	p := &process{recorder: &s.world.recorder}
 	p.tryMark = tryMark{s.world.markOf(s.Replica), &p.killed}
+	launched := now()
 	if p.node, p.crash = s.world.backend.join(ctx, s.name); p.node == nil {
 		return
 	}
-	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Stopping: Never}
+	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Launched: launched, Stopping: Never}
 	p.record(func(j *Journal) { j.Processes = append(j.Processes, p.Process) })
 	services := p.services(s.world.program)
 	if account := s.world.program.Account; account != nil {
