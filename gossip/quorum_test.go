@@ -1,7 +1,9 @@
 package gossip_test
 
 import (
+	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -38,8 +40,19 @@ func TestLeaseEndsWithTheQuorumBeforeTheNextBegins(t *testing.T) {
 		t.Errorf("a save with the first lease returns %v", err)
 	}
 	w.awaitLog("this node has lost its quorum", 1)
-	w.awaitLog("free ids wait until", 1)
 	awaitMissing(t, nodes[0], 2, "waits for its quorum")
+
+	// On a busy machine, the wait for "id" can be over before the new coordinator has all claims.
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	waiting.Go(func() {
+		if _, err := nodes[1].Acquire(ctx, "slow", highlander.AcquireOptions{StopWithin: time.Hour}); err == nil {
+			t.Error("an id is granted while the missing node may still be stopping its child")
+		}
+	})
+	w.awaitLog("free ids wait until", 1)
 }
 
 func TestLookPrefersTheSideWithTheQuorum(t *testing.T) {
