@@ -96,6 +96,7 @@ type run struct {
 	ended   map[string]time.Duration // when an id lost its last holder
 	whole   time.Duration            // since when all processes see and reach each other; -1: they do not
 	sides   []int                    // of the last split, if nothing has happened since
+	splitAt time.Duration            // when the last split began
 	healed  time.Duration
 	divided bool
 
@@ -368,6 +369,9 @@ func (r *run) checkHeal(loser *process, lost *simLease, id string, left []*proce
 	if len(left) != 1 || r.sides == nil || r.now-r.healed > 8*sec || lost.granted > r.healed || left[0].wants[id].granted > r.healed {
 		return
 	}
+	if max(lost.granted, left[0].wants[id].granted) < r.splitAt {
+		return // the conflict is from an earlier split, which had other sides
+	}
 	size := func(p *process) (n int) {
 		for _, q := range r.processes() {
 			if r.sides[q.host.number] == r.sides[p.host.number] {
@@ -448,7 +452,7 @@ func (r *run) divide(*host) {
 		sides[i] = r.faults.IntN(2)
 	}
 	r.logf("split %v", sides)
-	r.divided = true
+	r.divided, r.splitAt = true, r.now
 	for i := range sides {
 		for j := range sides {
 			r.cut[i][j] = sides[i] != sides[j]
