@@ -19,8 +19,11 @@ const requestCheckInterval = 20 * time.Millisecond
 // for the id, another one gets it. Move returns when the request is stored. The error
 // matches highlander.ErrNotHeld if nobody has the id. Move fails while new leases are paused, and a
 // request that was stored before a pause waits for its end.
+//
+// A node that has just connected cannot tell a dead node from one whose clock is behind. So if to is
+// not empty, Move may first wait until this node has watched the others for 3.5 s.
 func (c *Cluster) Move(ctx context.Context, id, to string) error {
-	if to != "" { // a node whose clock is behind must not be taken for dead
+	if to != "" {
 		if err := c.probeSessions(ctx); err != nil {
 			return err
 		}
