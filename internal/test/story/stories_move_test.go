@@ -2,24 +2,34 @@ package story
 
 import "testing"
 
-// After the downtime, no node has watched the session of c for a TTL, so it has not been expired yet.
-func TestMoveToANodeThatIsLongGone(t *testing.T) {
-	playOn(t, servers, Story{
-		Cluster:  Cluster{TTL: 12 * second},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
-		Replicas: replicasOn("a", "b", "c"),
-		Events: []Event{
+func TestMoveToADeadNodeIsRefused(t *testing.T) {
+	for name, events := range map[string][]Event{
+		// No node has watched the session of c for a TTL, so it has not been expired yet.
+		"after a downtime": {
 			{After: 5 * second, Action: Kill{Replica: 2}},
-			{After: second, Action: Downtime{For: minute}},
+			{After: second, Action: Downtime{For: 2 * minute}},
 			{After: 3 * second, Action: Request{Verb: Move, ID: "worker", To: "c"}},
 		},
-		Quiet: minute,
-	}, func(t *testing.T, j *Journal) {
-		if last(j.Commands).Err == nil {
-			t.Error("the move is accepted")
-		}
-		if r := last(j.RunsOf("worker")); r.From > last(j.Commands).From {
-			t.Error("the child has been stopped")
-		}
-	})
+		"silent for less than its TTL": {
+			{After: 5 * second, Action: Kill{Replica: 2}},
+			{After: 32 * second, Action: Request{Verb: Move, ID: "worker", To: "c"}},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playOn(t, servers, Story{
+				Cluster:  Cluster{TTL: minute},
+				Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+				Replicas: replicasOn("a", "b", "c"),
+				Events:   events,
+				Quiet:    3 * minute,
+			}, func(t *testing.T, j *Journal) {
+				if last(j.Commands).Err == nil {
+					t.Error("the move is accepted")
+				}
+				if r := last(j.RunsOf("worker")); r.From > last(j.Commands).From {
+					t.Error("the child has been stopped")
+				}
+			})
+		})
+	}
 }

@@ -54,6 +54,9 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 		if heir == nil {
 			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q", name, to)
 		}
+		if n.liveness().isSilent(heir) {
+			return Request{Token: id.Token}, fmt.Errorf("move %q: the node %q has stopped answering", name, to)
+		}
 		if heir != id.heir {
 			value.setHeir(heir.key, "", placement.Rank{})
 		}
