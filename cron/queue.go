@@ -96,6 +96,15 @@ func (m *stateMachine) missQueuedTicks(now time.Time) bool {
 	return count > 0
 }
 
+// queuedCause returns the Error of a series of missed ticks whose newest tick waited in the queue.
+// It says nothing about the older ticks, because they may have been missed in a downtime.
+func queuedCause(ticks int64) string {
+	if ticks > 1 {
+		return "the newest was queued behind other runs"
+	}
+	return "it was queued behind other runs"
+}
+
 // isQueued reports whether the state shows the due tick as waiting in the crontab's queue.
 func (s *state) isQueued() bool { return s.Queued != 0 && s.Queued == milliOf(s.Next) }
 

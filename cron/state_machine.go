@@ -461,7 +461,7 @@ func (m *stateMachine) recordNotRun(outcome Outcome, first time.Time, count int6
 	if count > 0 {
 		series := entry{Tick: milliOf(first), Ticks: count, Outcome: outcome}
 		if outcome == Missed && milliOf(first) == m.Queued {
-			series.Error = "it was queued behind other runs"
+			series.Error = queuedCause(count)
 		}
 		m.record(series)
 		m.notRun = append(m.notRun, series)
@@ -503,7 +503,10 @@ func (m *stateMachine) record(e entry) {
 	if e.Ticks > 0 && len(m.Results) > 0 {
 		if newest := &m.Results[0]; newest.Ticks > 0 && newest.Outcome == e.Outcome && !newest.isAcknowledged() {
 			newest.Ticks += e.Ticks
-			newest.Error = e.Error
+			newest.Error = ""
+			if e.Error != "" {
+				newest.Error = queuedCause(newest.Ticks)
+			}
 			return
 		}
 	}

@@ -35,8 +35,8 @@ type Result struct {
 	Manual  bool      `json:"manual,omitempty"`  // the run was started by Client.Trigger
 
 	// These fields describe the last attempt of a run, and Attempts counts all of its attempts. A
-	// long Node or Error is shortened. Duration is zero if the node died during the attempt. A
-	// missed tick has an Error only if it was waiting in its crontab's queue.
+	// long Node or Error is shortened. Duration is zero if the node died during the attempt. Missed
+	// ticks have an Error only if the newest of them was waiting in its crontab's queue.
 	Node     string        `json:"node,omitempty"`
 	Started  time.Time     `json:"started,omitzero"`
 	Duration time.Duration `json:"duration_ns,omitempty"`

@@ -113,7 +113,11 @@ func TestNextTickReplacesARunThatWaits(t *testing.T) {
 		n.serve("a", lines...)
 		n.expect("4m5s", "04:00 backup, 04:05 often")
 		if s := n.status("shop/often"); s.Queued || s.Counts != (cron.Counts{Missed: 8, Succeeded: 1}) {
-			t.Errorf("the line has %+v", s)
+			t.Fatalf("the line has %+v", s)
+		}
+		// The other seven ticks were missed in the downtime.
+		if got := n.status("shop/often").Results[1].Error; got != "the newest was queued behind other runs" {
+			t.Errorf("the cause of the missed ticks is %q", got)
 		}
 	})
 }
