@@ -168,3 +168,31 @@ func TestDeathIsDatedByItsHostAndNotByTheWrite(t *testing.T) {
 		t.Errorf("a died at %v, and the last end is %+v", died, end)
 	}
 }
+
+func TestIDThatWasNeverHeldHasNoHistory(t *testing.T) {
+	s := newScript(t)
+	a := s.start("a")
+	a.loses = func(r Record) bool { return r.id.Holder != "" } // it creates the record, but cannot take the id
+	a.wants()
+	s.advance(2 * firstLeaseTime)
+	s.expect("")
+
+	if ids := s.inspect().IDs; len(ids) != 1 || ids[0].State != highlander.IDVacant || len(ids[0].History) > 0 {
+		t.Errorf("the ids are %+v", ids)
+	}
+}
+
+func TestReleaseByTheFirstReleaseIsInTheHistory(t *testing.T) {
+	s := newScript(t)
+	old := s.start("old")
+	old.dropsHints = true
+	old.wants()
+	s.advance(time.Second)
+	s.expect("old")
+
+	old.childReturns()
+	s.advance(soon)
+	if end := s.lastEnd(); end.Reason != highlander.ReasonStopped {
+		t.Errorf("the last end is %+v", end)
+	}
+}

@@ -24,6 +24,7 @@ type Inspection struct {
 type inspectedID struct {
 	status     highlander.IDStatus // its History has only an end that is not stored
 	since      time.Time
+	neverHeld  bool
 	history    history
 	failure    failure
 	checkpoint checkpointValue
@@ -60,7 +61,7 @@ func (id *idState) isListed(l liveness) bool {
 		return false
 	case id.Forgotten:
 		return l.isAlive(id.holder)
-	case id.holder != nil || id.Token != firstToken || id.History != "":
+	case !id.wasNeverHeld():
 		return true
 	}
 
@@ -69,12 +70,18 @@ func (id *idState) isListed(l liveness) bool {
 	return l.timeOfDay().Sub(id.Since) > firstLeaseTime
 }
 
+// wasNeverHeld reports whether the record is still as the rule Missing has created it.
+func (id *idState) wasNeverHeld() bool {
+	return id.holder == nil && id.Token == firstToken && id.History == ""
+}
+
 func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
 	inspected := inspectedID{
-		status:  highlander.IDStatus{ID: id.name, State: highlander.IDVacant, Failures: id.Failures},
-		since:   id.Since,
-		history: id.History,
-		failure: id.Failure,
+		status:    highlander.IDStatus{ID: id.name, State: highlander.IDVacant, Failures: id.Failures},
+		since:     id.Since,
+		neverHeld: id.wasNeverHeld(),
+		history:   id.History,
+		failure:   id.Failure,
 	}
 	if c := id.checkpoints[hooks.MainSlot]; c != nil {
 		inspected.checkpoint = c.newest
@@ -113,7 +120,7 @@ func (id inspectedID) parse() highlander.IDStatus {
 	status.Failure = id.failure.parse()
 	status.History = append(status.History, id.history.ends()...)
 	status.History = status.History[:min(len(status.History), highlander.MaxHistory)]
-	if status.State != highlander.IDVacant {
+	if status.State != highlander.IDVacant || id.neverHeld {
 		return status
 	}
 
