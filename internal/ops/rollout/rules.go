@@ -35,6 +35,7 @@ type candidate struct {
 	// These fields are derived from the latest cluster report.
 	holder, next string                   // the id's holder and next holder; empty if there is none
 	others       map[string]RevisionState // the id's other responding nodes; zero for a holder or next holder without a revision
+	revisions    map[string]string        // the revision of each node of the id, also of a silent one, which may still hold it
 	trialNode    string                   // the one node of this revision that is to test it next
 
 	fallbackAt time.Time // until then, this node assumes that another revision can run the child
@@ -61,11 +62,14 @@ func (c *candidate) noteReport(report highlander.Report, now time.Time) {
 	}
 	c.holder, c.next = id.Holder.Node, id.Holder.Next
 
-	c.others = map[string]RevisionState{}
+	c.others, c.revisions = map[string]RevisionState{}, map[string]string{}
 	var peers []RevisionState // the nodes with this revision, including this node; the oldest first
 	byAge := func(a, b highlander.Member) int { return a.Since.Compare(b.Since) }
 	for _, m := range slices.SortedStableFunc(slices.Values(report.Members), byAge) {
 		s, _ := RevisionStateOf(m)
+		if s.IsOf(c.id) {
+			c.revisions[m.Node] = s.Revision
+		}
 		switch {
 		case m.Node == c.own.Node: // use the local state, because the report may lack this node's hint
 			peers = append(peers, c.own)
@@ -197,7 +201,7 @@ func (c *candidate) isOtherRevisionAvailable() bool {
 }
 
 func (c *candidate) hasOtherRevision(node string) bool {
-	return node != "" && node != c.own.Node && c.others[node].Revision != c.own.Revision
+	return node != "" && node != c.own.Node && c.revisions[node] != c.own.Revision
 }
 
 // wantsID reports whether this node should ask the holder for the id in order to try its revision. It never

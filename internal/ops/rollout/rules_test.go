@@ -52,6 +52,8 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 	foreign.Hint = strings.Replace(foreign.Hint, sumOf("api"), sumOf("mailer"), 1)
 	silent := member("twin#1", 5, RevisionState{Revision: "v2"})
 	silent.SilentSince = now
+	silentOld := old
+	silentOld.SilentSince = now
 
 	for _, test := range []struct {
 		name      string
@@ -79,6 +81,9 @@ func TestWhatANewRevisionDoes(t *testing.T) {
 		{"a failure returns the id to a proven node", heldBy("me#1", ""), []highlander.Member{old}, true, "has failed here"},
 		{"a failure returns the id to a node without a revision", heldBy("me#1", "old#1"), nil, true, "has failed here"},
 		{"after a failure it restarts if it is alone", heldBy("me#1", ""), nil, true, "waits"},
+		{"a silent holder of its own revision is no other revision", heldBy("twin#1", ""), []highlander.Member{silent}, true, "waits"},
+		{"nor is a silent next holder", heldBy("me#1", "twin#1"), []highlander.Member{silent}, true, "waits"},
+		{"a silent holder of the old revision is one", heldBy("old#1", ""), []highlander.Member{silentOld}, true, "has failed here"},
 		{"after a failure it takes an id that it has never seen held", heldBy("", ""), []highlander.Member{old}, true, "waits"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

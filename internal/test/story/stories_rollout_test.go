@@ -203,6 +203,18 @@ func TestATryThatKillsItsProcessIsNotRepeated(t *testing.T) {
 	})
 }
 
+// The dead process is still listed as the holder, but it has the same revision.
+func TestALoneNodeThatDiesInItsTrialWaitsOnlyForTheLease(t *testing.T) {
+	s := rolloutOf(Fault{}, nil)
+	s.Cluster.TTL, s.Replicas, s.Quiet = 30*second, replicasOn("a"), 2*minute
+	s.Events = []Event{{After: 5 * second, Action: Kill{RestartAfter: second}}}
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		if waited := last(j.Runs).From - last(j.Processes).From; len(j.Runs) != 2 || waited > s.Cluster.TTL+handOverTime {
+			t.Errorf("run %d starts %v after the restart", len(j.Runs), waited)
+		}
+	})
+}
+
 func TestAFixReplacesAFirstDeployThatHasNeverWorked(t *testing.T) {
 	playOn(t, allKinds, rolloutOf(Fault{Symptom: Fails, After: 3 * second, Version: oldVersion}, nil, newVersion), func(t *testing.T, j *Journal) {
 		expectSurvivors(t, j, newVersion, 3)
