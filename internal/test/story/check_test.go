@@ -60,6 +60,10 @@ var plantedFaults = []struct {
 	{"a daemon that outlasts its lease", 1, "has outlasted its lease", func(_ *Journal, _, job []*Run) {
 		job[0].Daemon = Daemon{To: job[0].To, Cause: highlander.ErrShutdown, LeaseLost: true}
 	}},
+	{"a daemon that outlasts an expiry", 1, "has outlasted its lease", func(j *Journal, _, job []*Run) {
+		plantDaemonInExpiry(j, job[0])
+		job[0].Daemon.To = last(j.Commands).To + ms
+	}},
 	{"a lease lost without an outage", 2, "lease lost", func(_ *Journal, worker, _ []*Run) {
 		worker[0].Cause = highlander.ErrLeaseLost
 	}},
@@ -204,6 +208,12 @@ var plantedFaults = []struct {
 	}},
 }
 
+// plantDaemonInExpiry adds a daemon that is stopping for a shutdown when its lease is lost.
+func plantDaemonInExpiry(j *Journal, r *Run) {
+	j.Commands = append(j.Commands, &Command{Span: Span{r.To, r.To + 100*ms}, Verb: Expire, ID: r.ID})
+	r.Daemon = Daemon{To: r.To + ms, Cause: highlander.ErrShutdown, LeaseLost: true}
+}
+
 // plantMessages adds messages about the id of a run, at its end.
 func plantMessages(j *Journal, r *Run, isRecovery ...bool) {
 	j.Story.Program.Messages = true
@@ -255,6 +265,14 @@ func TestRulesFindPlantedFaults(t *testing.T) {
 				t.Errorf("the report lacks the program or the journal:\n%s", report)
 			}
 		})
+	}
+}
+
+func TestLeaseMayBeLostWhileADaemonStops(t *testing.T) {
+	j := Play(t, sound)
+	plantDaemonInExpiry(j, j.RunsOf("job")[0])
+	if violations := Check(j); len(violations) > 0 {
+		t.Fatal(Report(j, violations))
 	}
 }
 

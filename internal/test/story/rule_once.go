@@ -1,6 +1,9 @@
 package story
 
 import (
+	"slices"
+	"time"
+
 	"highlander"
 	"highlander/cron"
 )
@@ -37,9 +40,17 @@ func (c onceRule) checkDaemon(run *Run) {
 	switch d := run.Daemon; {
 	case d.Cause == cron.ErrTimeout:
 		c.failf(run.ID, d.To, "the daemon of run %d has timed out", run.Number)
-	case d.LeaseLost && (d.Cause == highlander.ErrShutdown || d.Cause == highlander.ErrMoved) && c.outageOf(run.Process, Span{d.To, d.To}) == nil:
+	case d.LeaseLost && (d.Cause == highlander.ErrShutdown || d.Cause == highlander.ErrMoved) && !c.isCutOff(run, d.To):
 		c.failf(run.ID, d.To, "the daemon of run %d has outlasted its lease", run.Number)
 	}
+}
+
+// isCutOff reports whether an outage may have taken the lease of a run at t. An [Expire] is the
+// outage of highlandertest, and lasts until the lease has ended.
+func (c onceRule) isCutOff(run *Run, t time.Duration) bool {
+	return c.outageOf(run.Process, Span{t, t}) != nil || slices.ContainsFunc(c.Commands, func(command *Command) bool {
+		return command.Verb == Expire && command.ID == run.ID && command.contains(t)
+	})
 }
 
 // mayRepeat reports whether a tick may start again after some attempts.
