@@ -89,6 +89,12 @@ func (n *Node) confirmContacts() {
 	if !n.quorum.isRequired() {
 		return
 	}
+	for _, p := range n.members.peers {
+		if n.members.awaitsClaims(p) { // the list is complete without a slow peer, but the contacts are not
+			n.outsiders.noteSlow(n.members.lastContact(p))
+		}
+	}
+
 	now := n.clock.now
 	if n.quorum.isReached() {
 		n.outsiders.noteComplete(now)

@@ -90,8 +90,20 @@ func (out *outsiders) noteLost(p *peer, contactAt time.Duration, wasLastOfHost b
 	}
 }
 
+// noteSlow notes the last contact with a slow peer that has not reported its own contacts.
+//
+// Behind a proxy, a peer that is cut off looks slow, and may still answer the outsiders. The wait thus
+// lasts until this node has a quorum without that peer.
+func (out *outsiders) noteSlow(contactAt time.Duration) {
+	for i := range out.known {
+		if o := &out.known[i]; !o.hasLapsed {
+			o.noteContact(contactAt, o.unlistedUntil == longAgo)
+		}
+	}
+}
+
 // confirmLapses marks the outsiders whose leases have lapsed. Call it only on a coordinator that has
-// its quorum, and a Hello from each follower that is newer than lastLapse.
+// its quorum. Each follower must have sent a Hello after lastLapse, or have been passed to noteSlow.
 func (out *outsiders) confirmLapses(now time.Duration) {
 	for i, o := range out.known {
 		out.known[i].hasLapsed = o.contactAt+out.timeout <= now

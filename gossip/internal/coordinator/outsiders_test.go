@@ -141,6 +141,37 @@ func TestHolderThatOnlyAThirdNodeReachesIsKept(t *testing.T) {
 	}
 }
 
+// The coordinator times the holder out when the third node has just been cut off, too. That node looks
+// slow, and its last answer still counts for the coordinator's quorum.
+func TestSlowPeerMayHaveAnsweredTheHolder(t *testing.T) {
+	for after := patience - 2*sec; after < patience+6*sec; after += sec / 2 {
+		s := newNetsplit(t, 3, 2, 1)
+		s.proxy = true
+		holder := s.wantAll(2)
+		s.setLink(0, 2, true)
+		s.loseStream(holder)
+		s.pass(after)
+		s.cutOffAtOnce(0)
+		s.nodes[0].miss(s.nodes[1])
+		s.pass(10 * sec)
+		if s.neverTwo(); t.Failed() {
+			t.Fatalf("with the second cut after %v", after)
+		}
+		s.trace.Reset()
+	}
+}
+
+func TestFrozenStandbyDoesNotDelayATakeOverWithAQuorum(t *testing.T) {
+	s := newNetsplit(t, 5, 3, 1)
+	holder := s.wantAll(4)
+	s.nodes[3].frozen = true
+	s.cutOff([]int{4})
+	if took := s.untilItRunsBeside(holder); took > silence+stopWithin+sec {
+		t.Errorf("the take-over has taken %v", took)
+	}
+	s.neverTwo()
+}
+
 func TestOtherIDsMoveBesideANodeThatOnlyAThirdNodeReaches(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	s.proxy = true
