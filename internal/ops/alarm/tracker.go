@@ -228,6 +228,21 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 	return messages
 }
 
+// alertOnSentRuns opens alerts for the failed runs that this node has passed directly to --on-failure, given by
+// id. alertOnFailures can miss such a run: if the run was recorded as interrupted, its real result may arrive
+// before the next cluster report, and remove the failure from the cluster. The keys of the ids are taken from
+// the latest cluster report.
+func (t *tracker) alertOnSentRuns(runs map[string]Message) {
+	if t.role != reporter {
+		return
+	}
+	for _, id := range t.assessment.IDs {
+		if m, isSent := runs[id.ID]; isSent && !t.hasAlert(keyOf(id)) {
+			t.add(m, keyOf(id))
+		}
+	}
+}
+
 // reportDeaths returns a message for each id whose holders keep dying. No singleton can report that crash loop,
 // because it dies with its process. The message does not wait for [ReportAfter], because this node may be the
 // next to die.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,6 +51,9 @@ type Watcher struct {
 	failures  chan Message  // from NoteSent to Run: a failure that has already gone to --on-failure
 	hasFailed atomic.Bool   // the child has failed on this node, and is not restarted
 
+	mu         sync.Mutex
+	failedRuns map[string]Message // from NoteSent to the next round: the last failed run of each job; guarded by mu
+
 	// Only the goroutine of Run accesses the following fields.
 	tracker  *tracker
 	lease    highlander.Lease // the reporter lease; nil while this node waits for it
@@ -62,7 +66,8 @@ type Watcher struct {
 func NewWatcher(c Cluster, p Program, to Receivers) *Watcher {
 	return &Watcher{
 		cluster: c, program: p, leaseID: p.leaseID(), to: to,
-		woken: make(chan struct{}, 1), failures: make(chan Message, 1), tracker: newTracker(p, c.Node()),
+		woken: make(chan struct{}, 1), failures: make(chan Message, 1), failedRuns: map[string]Message{},
+		tracker: newTracker(p, c.Node()),
 	}
 }
 
@@ -79,12 +84,17 @@ func WatchCluster(ctx context.Context, c Cluster, to Receivers) {
 func (w *Watcher) Wake() { signal(w.woken) }
 
 // NoteSent tells the watcher that this node has passed m, a result of [OfFailure], to --on-failure. The watcher
-// can then follow up with --notify and a recovery even if the failure could not be stored in the cluster.
+// can then follow up with --notify and a recovery even if it never finds the failure in the cluster.
 // NoteSent does not block, and may be called concurrently.
 func (w *Watcher) NoteSent(m Message) {
-	if m.Kind == problems.RunFailed || m.ID != w.program.IDs[0] {
-		// Ignore the failures of jobs. The watcher will find them in the cluster, because a job that cannot
-		// store a failure during an outage stores it afterwards.
+	if m.Kind == problems.RunFailed {
+		// Do not wake the watcher, because the jobs of a crontab may fail many times a second.
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.failedRuns[m.ID] = m
+		return
+	}
+	if m.ID != w.program.IDs[0] {
 		return
 	}
 	w.hasFailed.Store(m.Kind == problems.Failed)
@@ -92,6 +102,15 @@ func (w *Watcher) NoteSent(m Message) {
 	case w.failures <- m:
 	default:
 	}
+}
+
+// takeFailedRuns returns the failed runs that NoteSent has received since the previous call, by id.
+func (w *Watcher) takeFailedRuns() map[string]Message {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	runs := w.failedRuns
+	w.failedRuns = map[string]Message{}
+	return runs
 }
 
 // Run watches until ctx ends or the cluster is closed. End ctx only after the program's child has stopped,
@@ -130,7 +149,9 @@ func (w *Watcher) await(ctx context.Context, moved chan struct{}) bool {
 		case <-time.After(w.program.roundInterval()):
 		}
 		w.followHolder(ctx)
-		if !w.tracker.isIdle() {
+		if w.tracker.isIdle() {
+			w.takeFailedRuns() // discard them, or this node would report them again when it becomes the reporter
+		} else {
 			w.round(ctx)
 			w.notifyNext(ctx)
 		}
@@ -257,6 +278,7 @@ func (w *Watcher) round(ctx context.Context) {
 		messages = w.tracker.observe(time.Now(), report)
 	}
 
+	w.tracker.alertOnSentRuns(w.takeFailedRuns())
 	w.updateNotifications()
 	w.save(ctx)
 	for _, m := range messages {

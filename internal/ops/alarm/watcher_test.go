@@ -320,3 +320,36 @@ func TestRunThatIsRecordedJustBeforeAHandOverIsReported(t *testing.T) {
 		expectTexts(t, calls, "job: last run failed", "job: recovered")
 	})
 }
+
+// A late result has corrected an interrupted run between two rounds, so no cluster report shows the failure.
+func TestRunThatIsCorrectedBeforeTheNextRoundIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := highlandertest.New().Node("a").(Cluster)
+		_, err := c.Acquire(t.Context(), "job", highlander.AcquireOptions{})
+		suite.Must(t, err)
+
+		var sent, calls []Message
+		w := NewWatcher(c, Program{IDs: []string{"job"}}, Receivers{
+			Send: func(m Message) { sent = append(sent, m) },
+			Notify: func(m Message) error {
+				calls = append(calls, m)
+				return nil
+			},
+		})
+		var running sync.WaitGroup
+		ctx, stop := context.WithCancel(t.Context())
+		running.Go(func() { w.Run(ctx) })
+		time.Sleep(time.Minute + interval/2)
+
+		started := time.Now().Add(-2 * recoverAfter)
+		failure := highlander.Failure{Tick: started, Time: started, Since: started, InRow: 1, Node: "b", Error: "interrupted"}
+		w.NoteSent(OfFailure(ctx, "job", failure, false))
+
+		time.Sleep(time.Minute)
+		stop()
+		running.Wait()
+		suite.Must(t, c.Close())
+		expectTexts(t, sent, "job: recovered")
+		expectTexts(t, calls, "job: last run failed", "job: recovered")
+	})
+}
