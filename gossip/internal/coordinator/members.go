@@ -221,6 +221,16 @@ func (m *members) present() (all []Peer) {
 	return all
 }
 
+// notGone returns the nodes that are present or rumored.
+func (m *members) notGone() (all []Peer) {
+	for _, p := range m.peers {
+		if p.presence != gone {
+			all = append(all, p.Peer)
+		}
+	}
+	return all
+}
+
 // accountsFor reports whether a node is present, or is known to have ended. Another node at its
 // address proves its end.
 func (m *members) accountsFor(name, addr string) bool {

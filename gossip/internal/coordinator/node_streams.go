@@ -124,13 +124,16 @@ func (n *Node) sayHello() {
 	})
 }
 
-// possibleHolders returns the members and, with a quorum, the nodes that have just timed out. Those are
-// for a coordinator of release 0.5 or earlier, which ignores Message.Contacts.
+// possibleHolders returns the nodes that are not gone. That includes rumored nodes, because a coordinator
+// that has just joined has missed their announcement.
+//
+// With a quorum, it adds the nodes that have just timed out. Those are for a coordinator of release 0.5
+// or earlier, which ignores Message.Contacts.
 func (n *Node) possibleHolders() []Peer {
 	if !n.quorum.isRequired() {
-		return n.members.present()
+		return n.members.notGone()
 	}
-	return append(n.members.present(), n.absences.recent(n.clock.now)...)
+	return append(n.members.notGone(), n.absences.recent(n.clock.now)...)
 }
 
 // SetHint replaces the hint of this node.

@@ -189,6 +189,34 @@ func TestNewNodeKnowsACoordinatorThatMemberlistHasNotReported(t *testing.T) {
 	}
 }
 
+// The next coordinator is new, and is the oldest node because its clock is behind.
+func TestNewCoordinatorKnowsAHolderThatMemberlistHasNotReported(t *testing.T) {
+	s := newScenario(t, 4)
+	for i, skew := range []time.Duration{time.Hour, time.Hour, time.Hour, time.Minute} {
+		s.hosts[i].skew = skew
+	}
+	a := s.node()
+	s.pass(moment)
+	b := s.node(a)
+	s.pass(5 * sec)
+	c := s.node(a) // which a announces to b
+	s.want(c)
+	s.pass(moment)
+	s.runsOn(c)
+
+	d := s.node(b)
+	s.want(d)
+	a.host.on = false // so that only d learns of the end of a
+	a.kill()
+	s.pass(moment)
+	d.input(func() { d.node.Ended(a.name) })
+	s.pass(10 * sec)
+	s.runsOn(c)
+	if s.most > 1 {
+		t.Error("two had the id")
+	}
+}
+
 // The node had the id first, but the others have given the node up.
 func TestNodeThatWasFrozenLosesWhatItHad(t *testing.T) {
 	s := newScenario(t, 2)
