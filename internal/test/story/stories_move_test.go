@@ -33,3 +33,20 @@ func TestMoveToADeadNodeIsRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestMoveToAHostIgnoresItsDeadNode(t *testing.T) {
+	playOn(t, servers, Story{
+		Cluster:  Cluster{TTL: minute},
+		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Replicas: replicasOn("a", "b", "b"),
+		Events: []Event{
+			{After: 5 * second, Action: Kill{Replica: 2}},
+			{After: 32 * second, Action: Request{Verb: Move, ID: "worker", To: "b"}},
+		},
+		Quiet: 3 * minute,
+	}, func(t *testing.T, j *Journal) {
+		if err, on := last(j.Commands).Err, last(j.Runs).Process.Host; err != nil || on != "b" {
+			t.Errorf("the move returns %v, and the child runs on %s", err, on)
+		}
+	})
+}

@@ -50,12 +50,9 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: no other node waits for it", name)
 	}
 	if to != "" {
-		heir := n.sessions.latestOf(to, id.holder, n.liveness().looksDead)
+		heir := n.sessions.latestOf(to, id.holder, n.liveness().isRenewing)
 		if heir == nil {
-			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q", name, to)
-		}
-		if n.liveness().isSilent(heir) {
-			return Request{Token: id.Token}, fmt.Errorf("move %q: the node %q has stopped answering", name, to)
+			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q, or it has stopped answering", name, to)
 		}
 		if heir != id.heir {
 			value.setHeir(heir.key, "", placement.Rank{})

@@ -173,11 +173,11 @@ func (t *sessionTable) hasEnded(node string) bool {
 	return false
 }
 
-// latestOf returns the newest live session of the named node that does not look dead, or nil. It skips
+// latestOf returns the newest live session of the named node that is being renewed, or nil. It skips
 // the holder's node, which may have a second session after an outage.
-func (t *sessionTable) latestOf(name string, holder *session, looksDead func(*session) bool) (latest *session) {
+func (t *sessionTable) latestOf(name string, holder *session, isRenewing func(*session) bool) (latest *session) {
 	for _, s := range t.byKey {
-		if s.Node == holder.Node || !s.isLive() || looksDead(s) || !nodename.Is(s.Node, name) {
+		if s.Node == holder.Node || !s.isLive() || !isRenewing(s) || !nodename.Is(s.Node, name) {
 			continue
 		}
 		if latest == nil || s.Since.After(latest.Since) {
