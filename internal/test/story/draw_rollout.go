@@ -1,6 +1,10 @@
 package story
 
-import "highlander"
+import (
+	"cmp"
+
+	"highlander"
+)
 
 // useRevisions reduces a story to one worker with revisions, and turns its deploys into rollouts.
 func (d dice) useRevisions(s *Story) {
@@ -18,7 +22,13 @@ func (d dice) useRevisions(s *Story) {
 		return Rollout{Version: version, Replicas: len(s.Replicas), Surge: oneOf(d, 1, 1, 2), MinReady: oneOf(d, 0, 8*second), Deadline: 90 * second}
 	}
 	p := &plot{dice: d, Story: *s, replicas: len(s.Replicas)}
-	s.Events = []Event{{After: d.between(2*second, 50*second), Action: rollout(newVersion)}}
+	begin, first := d.between(2*second, 50*second), rollout(newVersion)
+	oldTrial := trialTime
+	if w.Health != nil {
+		oldTrial = max(oldTrial, cmp.Or(w.Health.Interval, highlander.DefaultHealthInterval))
+	}
+	first.Deadline += max(oldTrial-begin, 0) // the new version waits for the rest of the old version's trial
+	s.Events = []Event{{After: begin, Action: first}}
 	for range d.IntN(3) {
 		restart := Kill{Replica: d.IntN(p.replicas), RestartAfter: d.between(100*ms, 20*second)}
 		action := oneOf[Action](d, restart, p.outage(), p.command(), rollout(oldVersion))
