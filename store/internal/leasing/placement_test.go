@@ -140,6 +140,44 @@ func TestHostThatKeepsDyingStopsPreemptingASingleID(t *testing.T) {
 	}
 }
 
+func TestNewNodeWaitsForABetterHolderOnlyAfterAnOutage(t *testing.T) {
+	// endHolder has the holder fall silent, and ends its session before the next node starts.
+	endHolder := func(s *script, silence time.Duration) *actor {
+		a := s.startPlaced("a", highlander.Placement{Priority: 1}, 1)
+		a.loses = func(Record) bool { return true }
+		s.advance(silence)
+		if a.x().lease != nil {
+			a.childReturns()
+		}
+		a.Acquire(Want{ID: "x", Placement: highlander.Placement{Priority: 1}})
+		a.frozen = true
+		ended := s.records[SessionPrefix+"a-1"]
+		ended.session.Ended = true
+		s.put(ended)
+		s.startPlaced("b", highlander.Placement{}, 1)
+		return a
+	}
+
+	t.Run("the holder returns", func(t *testing.T) {
+		s := newScript(t)
+		a := endHolder(s, ttl)
+		a.frozen, a.loses = false, nil
+		s.advance(resumeWithin)
+		s.expect("a")
+	})
+	t.Run("the holder stays away", func(t *testing.T) {
+		s := newScript(t)
+		endHolder(s, ttl)
+		s.advance(watchPause + MaxWatchRetry(ttl) + soon)
+		s.expect("b")
+	})
+	t.Run("the holder has just died", func(t *testing.T) {
+		s := newScript(t)
+		endHolder(s, 0)
+		s.expect("b")
+	})
+}
+
 func TestProcessesThatDieTogetherAreOneDeathOfTheirHost(t *testing.T) {
 	s := newScript(t)
 	spread := highlander.Placement{Spread: true}

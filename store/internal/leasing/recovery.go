@@ -55,11 +55,16 @@ func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
 // reconnectedAt returns by when all nodes should be back after an outage, or zero if that has passed.
 // pausedUntil is the earliest time at which this node may take the id. The wait is under 2 s, or 11 s
 // after an outage of more than three minutes, when nodes that were refused retry less often.
-func (r *recovery) reconnectedAt(id *idState, pausedUntil, now Instant) Instant {
-	followsOutage := r.at != 0 || id.Token < id.topToken // a short outage shows only by a lost record
+func (r *recovery) reconnectedAt(id *idState, pausedUntil Instant, clock clock) Instant {
+	// A short outage shows only by a lost record. A node that has just started has no earlier renewal,
+	// so it sees an outage only by the holder's silence. A proved death is no silence: see noteDeathAt.
+	isRecordLost := id.Token < id.topToken
+	wasHolderSilent := id.holder != nil && !id.holder.over && clock.timeOfDay().Sub(id.holder.lastRenewal()) > r.ttl/2
+	followsOutage := r.at != 0 || isRecordLost || wasHolderSilent
+
 	lag := max(r.lag, MaxWatchRetry(r.ttl))
 	until := max(pausedUntil, r.at).Add(lag + heirHeadStart)
-	if !followsOutage || now >= until {
+	if !followsOutage || clock.now >= until {
 		return 0
 	}
 	return until
