@@ -58,6 +58,11 @@ func (n *Node) Ended(name string) {
 	p := n.members.markEnded(name, n.clock.now)
 	if p != nil {
 		n.dropPeer(p, aliveAt)
+
+		// The next process of that host may give an outsider a quorum, which this node would not learn of.
+		if !n.quorum.isPossibleAmong(&n.members) && !n.outsiders.haveAllLapsed(n.clock.now) {
+			n.outsiders.noteCutOff()
+		}
 	}
 
 	// The followers have had no stream with that node, so a refusal would not convince them.

@@ -118,6 +118,11 @@ func (out *outsiders) adoptLapses(r *Contacts) {
 	}
 }
 
+// haveAllLapsed reports whether the leases of all outsiders have lapsed, including those of unknown nodes.
+func (out *outsiders) haveAllLapsed(now time.Duration) bool {
+	return out.completeSince <= now-out.timeout && !slices.ContainsFunc(out.known, func(o outsider) bool { return !o.hasLapsed })
+}
+
 // notePresent removes q, and any node that had its address and has therefore ended.
 func (out *outsiders) notePresent(q Peer) {
 	out.known = slices.DeleteFunc(out.known, func(o outsider) bool { return o.name == q.Name || o.addr == q.Addr })

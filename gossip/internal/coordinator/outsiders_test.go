@@ -222,6 +222,49 @@ func TestNodeThatWasAwayWaitsForAHolderThatNoNodeRemembers(t *testing.T) {
 	}
 }
 
+// The only peer of a node ends. The next process of that host forms a quorum with the third host, and the
+// process after it returns to the first node, which has never heard of the new holder.
+func TestNodeThatIsLeftAloneWaitsForAHolderThatItHasNotMet(t *testing.T) {
+	for name, loseThirdHost := range map[string]func(s *netsplit){
+		"just after a time-out": func(s *netsplit) {
+			s.cutOffAtOnce(2)
+			for s.nodes[0].node.members.find(s.nodes[2].name).presence != gone {
+				s.pass(TickEvery)
+			}
+		},
+		"just after a cold start": func(s *netsplit) {
+			s.cutOffAtOnce(2)
+			s.nodes[0].kill()
+			s.nodes[1].kill()
+			s.restart(0, 0)
+			s.restart(1, 0)
+			s.pass(sec)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newNetsplit(t, 3, 2, 1)
+			s.wantAll(2)
+			loseThirdHost(s)
+			s.nodes[1].kill()
+			s.pass(sec)
+
+			s.setLink(0, 1, true)
+			s.setLink(1, 2, false)
+			s.restart(2, 0)
+			s.restart(1, 0)
+			s.pass(time.Minute)
+			holder := s.nodes[2]
+			s.runsOn(holder)
+
+			s.cutOffAtOnce(2)
+			s.setLink(0, 1, false)
+			s.restart(1, 0)
+			s.untilItRunsBeside(holder)
+			s.neverTwo()
+		})
+	}
+}
+
 // The clock of the new nodes is behind, so one of them takes itself for the coordinator, and gets no Hello
 // from the only peer that answers the holder.
 func TestPeerThatHasSentNoHelloMayHaveAnsweredAnUnknownHolder(t *testing.T) {
