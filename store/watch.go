@@ -63,6 +63,7 @@ func (c *Cluster) watch(ctx context.Context) {
 			c.current = false
 			if err != nil {
 				c.watchFailed = true
+				c.node.HandleWatchError()
 				c.handleError(err)
 			}
 		})

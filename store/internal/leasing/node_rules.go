@@ -79,7 +79,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 // take is the rule Take: the id has no holder, or its session has ended.
 func (n *Node) take(id *idState, notBefore Instant) Instant {
 	c := n.contender()
-	at := c.takesAt(id, notBefore, n.recovery.reconnectedAt(id, notBefore, n.clock))
+	at := c.takesAt(id, notBefore, n.recovery.reconnectedAt(id, notBefore, n.now))
 	if n.now < at {
 		return min(at, c.rankChangesAt(id))
 	}

@@ -91,6 +91,7 @@ func (n *Node) answer() uint64 {
 // HandleWriteError reports that a write has failed. While leases are running out, the node
 // retries its renewal soon.
 func (n *Node) HandleWriteError() {
+	n.recovery.noteFailure(n.now)
 	if n.IsHolding() {
 		n.own.retryBy(n.now.Add(QuickRetry(n.config.TTL)))
 	}

@@ -42,6 +42,9 @@ func (n *Node) HandleChanges(changes Changes) {
 	}
 }
 
+// HandleWatchError reports that the watch has failed.
+func (n *Node) HandleWatchError() { n.recovery.noteFailure(n.now) }
+
 func (n *Node) handleSessionChange(s *session, r Record) {
 	if r.revision == s.revision {
 		return
@@ -158,5 +161,8 @@ func (n *Node) checkWatch() (next Instant) {
 		since = Never
 	}
 	next, n.ready.WatchTimedOut = n.watch.check(since, n.now)
+	if n.ready.WatchTimedOut > 0 && !n.watch.synced { // a watch that has reported all records may only be idle
+		n.recovery.noteFailure(n.now)
+	}
 	return next
 }

@@ -141,39 +141,51 @@ func TestHostThatKeepsDyingStopsPreemptingASingleID(t *testing.T) {
 }
 
 func TestNewNodeWaitsForABetterHolderOnlyAfterAnOutage(t *testing.T) {
-	// endHolder has the holder fall silent, and ends its session before the next node starts.
-	endHolder := func(s *script, silence time.Duration) *actor {
+	// replaceHolder has the holder fall silent, and ends its session. Then the next node starts, and
+	// meets a fault before its first renewal.
+	replaceHolder := func(s *script, fault func(b *actor)) *actor {
 		a := s.startPlaced("a", highlander.Placement{Priority: 1}, 1)
 		a.loses = func(Record) bool { return true }
-		s.advance(silence)
-		if a.x().lease != nil {
-			a.childReturns()
-		}
+		s.advance(ttl)
 		a.Acquire(Want{ID: "x", Placement: highlander.Placement{Priority: 1}})
 		a.frozen = true
 		ended := s.records[SessionPrefix+"a-1"]
 		ended.session.Ended = true
 		s.put(ended)
-		s.startPlaced("b", highlander.Placement{}, 1)
+
+		b := s.start("b")
+		b.wants()
+		fault(b)
+		s.advance(watchPause + soon)
 		return a
 	}
 
-	t.Run("the holder returns", func(t *testing.T) {
+	for name, fault := range map[string]func(*actor){
+		"a failed watch": (*actor).HandleWatchError,
+		"a failed write": (*actor).HandleWriteError,
+		"a silent watch": func(b *actor) {
+			b.watchHangs = true
+			b.script.advance(idleWatchTimeout(ttl) + soon)
+			b.watchHangs = false
+		},
+	} {
+		t.Run("the holder returns after "+name, func(t *testing.T) {
+			s := newScript(t)
+			a := replaceHolder(s, fault)
+			a.frozen, a.loses = false, nil
+			s.advance(resumeWithin)
+			s.expect("a")
+		})
+		t.Run("the holder stays away after "+name, func(t *testing.T) {
+			s := newScript(t)
+			replaceHolder(s, fault)
+			s.advance(MaxWatchRetry(ttl) + heirHeadStart)
+			s.expect("b")
+		})
+	}
+	t.Run("only the holder has failed", func(t *testing.T) {
 		s := newScript(t)
-		a := endHolder(s, ttl)
-		a.frozen, a.loses = false, nil
-		s.advance(resumeWithin)
-		s.expect("a")
-	})
-	t.Run("the holder stays away", func(t *testing.T) {
-		s := newScript(t)
-		endHolder(s, ttl)
-		s.advance(watchPause + MaxWatchRetry(ttl) + soon)
-		s.expect("b")
-	})
-	t.Run("the holder has just died", func(t *testing.T) {
-		s := newScript(t)
-		endHolder(s, 0)
+		replaceHolder(s, func(*actor) {})
 		s.expect("b")
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"highlander/internal/placement"
 )
 
-// recovery is the end of the last outage, as the renewals of this node show it. It outlasts sessions.
+// recovery is the end of the last outage, as the requests of this node show it. It outlasts sessions.
 //
 // After an outage of the server, all nodes have lost their leases, and they reconnect in any order.
 // The waits that recovery decides keep the order of placement from turning into a race.
@@ -14,7 +14,7 @@ type recovery struct {
 	ttl time.Duration
 
 	confirmedAt Instant       // the last renewal; zero before the first
-	at          Instant       // the first renewal after the outage; zero if there was none
+	at          Instant       // the first renewal after the outage, or see noteFailure; zero if there was none
 	steadyAt    Instant       // the first renewal since the start or the outage
 	lag         time.Duration // how much later another node may recover
 }
@@ -28,6 +28,14 @@ func (r *recovery) noteRenewal(now Instant) {
 		}
 	}
 	r.confirmedAt = now
+}
+
+// noteFailure notes that a request has failed or timed out. A node that starts during an outage sees no
+// gap between renewals, so the last failure before its first renewal counts as the end of the outage.
+func (r *recovery) noteFailure(now Instant) {
+	if r.confirmedAt == 0 {
+		r.at = now
+	}
 }
 
 // steadySince reports whether the renewals of this node are being confirmed, and since when.
@@ -55,16 +63,11 @@ func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
 // reconnectedAt returns by when all nodes should be back after an outage, or zero if that has passed.
 // pausedUntil is the earliest time at which this node may take the id. The wait is under 2 s, or 11 s
 // after an outage of more than three minutes, when nodes that were refused retry less often.
-func (r *recovery) reconnectedAt(id *idState, pausedUntil Instant, clock clock) Instant {
-	// A short outage shows only by a lost record. A node that has just started has no earlier renewal,
-	// so it sees an outage only by the holder's silence. A proved death is no silence: see noteDeathAt.
-	isRecordLost := id.Token < id.topToken
-	wasHolderSilent := id.holder != nil && !id.holder.over && clock.timeOfDay().Sub(id.holder.lastRenewal()) > r.ttl/2
-	followsOutage := r.at != 0 || isRecordLost || wasHolderSilent
-
+func (r *recovery) reconnectedAt(id *idState, pausedUntil, now Instant) Instant {
+	followsOutage := r.at != 0 || id.Token < id.topToken // a short outage shows only by a lost record
 	lag := max(r.lag, MaxWatchRetry(r.ttl))
 	until := max(pausedUntil, r.at).Add(lag + heirHeadStart)
-	if !followsOutage || clock.now >= until {
+	if !followsOutage || now >= until {
 		return 0
 	}
 	return until
