@@ -146,3 +146,26 @@ func TestRevertedEditKeepsATickThatHasNotStarted(t *testing.T) {
 		}
 	})
 }
+
+// The first tick of "queued" waits for the slot of "first", and both commands change at a take-over.
+// The edit is reverted before the next tick, so all runs have the old version.
+func TestRevertedEditMissesAQueuedTick(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program: Program{Crontab: &Crontab{MaxRuns: 1, Lines: []Line{
+			{Job: Job{Child: Child{ID: "first"}, Every: minute, Takes: 15 * second}, Overlap: true, Edited: true},
+			{Job: Job{Child: Child{ID: "queued"}, Every: minute, Takes: second}, Edited: true},
+		}}},
+		Replicas: replicasOn("a"),
+		Events: []Event{
+			{After: 62 * second, Action: Join{"b", newVersion}},
+			{After: 3 * second, Action: Leave{}},
+			{After: 5 * second, Action: Join{"c", oldVersion}},
+			{After: 5 * second, Action: Leave{}},
+		},
+		Quiet: 2 * minute,
+	}, func(t *testing.T, j *Journal) {
+		if r := j.RunsOf("queued")[0]; r.Tick != 2*minute || r.CrontabVersion != oldVersion {
+			t.Errorf("the first run has tick %s and version %d", clock(r.Tick), r.CrontabVersion)
+		}
+	})
+}
