@@ -15,6 +15,9 @@ const (
 	reportAfter  = 30 * time.Second
 	recoverAfter = 10 * time.Second
 
+	// roundInterval is the pause between two checks of a watcher: see docs/design/life-of-a-message.md.
+	roundInterval = 2 * time.Second
+
 	// messageDelay is how late a message may be: the watch changes hands, and looks every few seconds.
 	messageDelay = 15 * time.Second
 )
@@ -199,13 +202,27 @@ func (c messagesRule) checkEndIsReported(id string) {
 		return
 	}
 
-	if c.isReported(id, end.At) && !c.endedUnwatched(last(c.messagesOf(id))) {
+	messages := filter(c.messagesOf(id), func(m *Message) bool { return m.At <= end.At && !c.isKilledBeforeRecovery(m) })
+	if len(messages) > 0 && !last(messages).IsRecovery && !c.endedUnwatched(last(messages)) {
 		c.failf(id, end.At, "it works again, and that is not reported")
 	}
 	outages := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() })
 	if len(outages) > 0 && !last(outages).IsRecovery && last(outages).Process.Stopping == Never {
 		c.failf(id, end.At, "the end of the outage is not reported")
 	}
+}
+
+// isKilledBeforeRecovery reports whether a node has sent "no holder" without its quorum, and was killed before
+// the recovery was due. The node could not save the alert, so no other node can send that recovery: see
+// docs/caveats.md.
+func (c messagesRule) isKilledBeforeRecovery(m *Message) bool {
+	if m.IsRecovery || m.Kind != problems.NoHolder || !m.Process.Killed || !c.lacksQuorum(m) {
+		return false
+	}
+
+	// One round notices the end of the error, and another sends the recovery.
+	reconnected := c.untilReconnected(c.outageOf(m.Process, Span{m.At, m.At})).To
+	return m.Process.To-recoverAfter-2*roundInterval < reconnected
 }
 
 // endedUnwatched reports whether a failed run was followed by a success within moments, while the

@@ -53,6 +53,32 @@ func TestNodeThatStopsSoonAfterANetsplitSendsItsRecovery(t *testing.T) {
 	})
 }
 
+// Only the node that was cut off knows of its message, so the recovery is lost if that node is killed first.
+func TestNodeThatIsKilledSoonAfterANetsplitLosesItsRecovery(t *testing.T) {
+	suite.NeedCI(t)
+	s := Story{
+		Cluster:  Cluster{NoPorts: true},
+		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}, Messages: true},
+		Replicas: replicasOn("a", "b", "c"),
+		Events: []Event{
+			{After: 6 * second, Action: Netsplit{"c", 40 * second}},
+			{After: 2 * second, Action: Kill{Replica: 2}},
+		},
+		Quiet: minute,
+	}
+	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
+		if compareMessages(t, "messages", j.Messages, "worker: no holder"); t.Failed() {
+			return
+		}
+
+		sender := j.Messages[0].Process
+		sender.Stopping, sender.To = sender.Stopping+15*second, sender.To+15*second
+		if report := Report(j, Check(j)); !strings.Contains(report, "it works again") {
+			t.Errorf("a node that is killed after its recovery was due is excused\n%s", report)
+		}
+	})
+}
+
 var frequentJob = Program{Jobs: []Job{{Child: Child{ID: "job", Checkpoint: true}, Every: 10 * second, Takes: second}}}
 
 // powerFailsAfterPause cuts the power in the instant in which the pause is confirmed.
