@@ -47,7 +47,7 @@ func (h *history) noteRelease(c *claim, clk clock) {
 
 // releaseRecord returns the record of a lease that a node has just released.
 func releaseRecord(node string, c Claim, clk clock) Record {
-	end := End{Node: node, Won: c.Won, Time: clk.cluster(), Reason: cmp.Or(c.Condition.Reason, highlander.ReasonStopped)}
+	end := End{Node: node, Won: c.Won, Time: clk.cluster(), Reason: cmp.Or(c.Condition.Reason, highlander.ReasonStopped), Token: c.Token}
 	return Record{ID: c.ID, Ends: []End{end}}
 }
 

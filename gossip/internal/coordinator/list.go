@@ -96,13 +96,13 @@ func (l *list) setCondition(p *peer, update Claim) {
 func (l *list) setFinalCondition(c *claim, condition highlander.Condition) { c.Condition = condition }
 
 // grant begins the lease of a claim, or renews its token. The token is above all earlier tokens of
-// the list and above savedToken, and is at least the cluster time.
-func (l *list) grant(c *claim, savedToken uint64, clk clock) {
+// the list and above recordedToken, and is at least the cluster time.
+func (l *list) grant(c *claim, recordedToken uint64, clk clock) {
 	if !c.isLease() {
 		c.Won = clk.cluster()
 		l.entries[c.ID].movesTo = ""
 	}
-	l.topToken = max(l.topToken+1, savedToken+1, uint64(clk.cluster()))
+	l.topToken = max(l.topToken+1, recordedToken+1, uint64(clk.cluster()))
 	c.update(func() { c.Token, c.renew = l.topToken, false })
 }
 
@@ -122,9 +122,9 @@ func (l *list) markForRenewal(peers []*peer, groupsMeet bool) {
 	}
 }
 
-// noteSavedToken handles a checkpoint of an id that has arrived from another node. If its token is
-// higher than the holder's, the holder needs a new token, or its saves would lose.
-func (l *list) noteSavedToken(id string, token uint64) {
+// noteRecordedToken handles a record of an id that has arrived from another node. If it has a higher
+// token than the holder, the holder needs a new token, or its saves and fenced writes would lose.
+func (l *list) noteRecordedToken(id string, token uint64) {
 	if holder := l.holderOf(id); holder != nil && holder.Token < token {
 		l.markChanged(l.entries[id])
 	}

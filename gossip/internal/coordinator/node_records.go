@@ -71,7 +71,7 @@ func (n *Node) receiveRecords(s Stream, records []Record) {
 	for _, r := range records {
 		n.table.merge(r, s)
 		id, _ := parseRecordID(r.ID)
-		n.list.noteSavedToken(id, r.Checkpoint.Token)
+		n.list.noteRecordedToken(id, n.table.topToken(id))
 	}
 }
 

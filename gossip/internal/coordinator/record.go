@@ -40,6 +40,8 @@ type End struct {
 	Guessed bool // the holder has not reported it
 
 	OverlapSince int64 // from then to Time, another node ran the id, too; zero if none did
+
+	Token uint64 `json:",omitempty"` // of a released lease; zero if a node of release 0.5 or earlier has passed it on
 }
 
 // Checkpoint is saved data. The one with the higher Token wins, then the one with the higher Seq.

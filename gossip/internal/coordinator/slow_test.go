@@ -362,3 +362,29 @@ func TestPauseJustShortOfAStallTimesOutNoPeer(t *testing.T) {
 		t.Error("the peer does not time out a second later")
 	}
 }
+
+// The nodes meet only after the first has frozen and released its lease, so there is neither a conflict
+// nor a second group. The clock of the second node is behind.
+func TestHolderGetsATokenAboveThatOfAReleasedLease(t *testing.T) {
+	s := newScenario(t, 2)
+	s.hosts[0].skew, s.hosts[1].skew = time.Hour, time.Minute
+	first := s.node()
+	s.want(first)
+	s.pass(sec)
+	released := first.wants["id"]
+	first.frozen = true
+
+	second := s.node()
+	s.want(second)
+	s.pass(10 * sec)
+	first.wake()
+	first.input(func() { first.node.Release(released.number) })
+	delete(first.wants, "id")
+	second.join(first)
+	s.pass(PeerTimeout)
+
+	s.runsOn(second)
+	if token := second.wants["id"].token; released.token == 0 || token <= released.token {
+		t.Errorf("the holder has the token %d, and the released lease had %d", token, released.token)
+	}
+}

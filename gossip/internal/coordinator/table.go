@@ -54,8 +54,11 @@ func (t *table) get(id string) Record {
 	return Record{ID: id}
 }
 
-// topToken returns the highest token that has saved a checkpoint of an id, or zero.
+// topToken returns the highest token that has saved a checkpoint of an id or has been released, or zero.
 func (t *table) topToken(id string) (token uint64) {
+	for _, end := range t.get(id).Ends {
+		token = max(token, end.Token)
+	}
 	for slot := range hooks.NumSlots {
 		if r := t.checkpoints[recordID(id, slot)]; r != nil {
 			token = max(token, r.Checkpoint.Token)
