@@ -66,7 +66,10 @@ func (e End) supersedes(other End) bool {
 	if e.Guessed != other.Guessed {
 		return other.Guessed
 	}
-	return cmp.Or(cmp.Compare(e.Time, other.Time), cmp.Compare(e.Reason, other.Reason), cmp.Compare(e.OverlapSince, other.OverlapSince)) > 0
+	return cmp.Or(
+		cmp.Compare(e.Time, other.Time), cmp.Compare(e.Reason, other.Reason),
+		cmp.Compare(e.OverlapSince, other.OverlapSince), cmp.Compare(e.Token, other.Token),
+	) > 0
 }
 
 // merge returns the record that has the newer parts of both.
