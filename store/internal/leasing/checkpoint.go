@@ -113,6 +113,10 @@ type operation struct {
 	isSave bool
 	data   string // base64
 	save   uint64 // checkpointValue.Number, once it was written
+
+	// mayBeStale says that the lease was extended by the rule Ride out, so a successor may have saved
+	// unseen. A Load then saves the data unchanged, which succeeds only if the record is still the same.
+	mayBeStale bool
 }
 
 // apply updates a checkpoint from its record. mayRestore is false on a node that writes nothing.
@@ -171,7 +175,7 @@ func (c *checkpoint) confirms(op *operation) bool {
 }
 
 func (c *checkpoint) lacksSave(op *operation) bool {
-	return op.isSave && (op.save == 0 || c.newest.Number < op.save)
+	return (op.isSave || op.mayBeStale) && (op.save == 0 || c.newest.Number < op.save)
 }
 
 // nextValue returns what the first operation has to write next: the holder's token, then the data of
@@ -190,7 +194,9 @@ func (c *checkpoint) nextValue() checkpointValue {
 			op.save = holder.nextSave()
 		}
 		value.Number = op.save
-		value.Data = op.data
+		if op.isSave {
+			value.Data = op.data
+		}
 	}
 	return value
 }

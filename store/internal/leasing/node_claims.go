@@ -84,6 +84,7 @@ func (n *Node) startOperation(number ClaimID, slot hooks.Slot, op *operation) Op
 		return op.number
 	}
 
+	op.mayBeStale = n.validity.isExtended() || op.claim.extended
 	id := op.claim.id
 	id.checkpoint(slot, n.now).start(op)
 	n.agenda.mark(id)

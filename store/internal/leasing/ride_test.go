@@ -1,10 +1,12 @@
 package leasing
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 const rideOut = time.Minute
@@ -121,6 +123,48 @@ func TestRiderThatWasExpiredGetsItsTimeToStop(t *testing.T) {
 		s.advance(time.Second)
 		if end := s.lastEnd(); isTaken != (end.Time.Sub(end.OverlapSince).Round(ttl/2) == ttl) {
 			t.Errorf("the history has %+v", end)
+		}
+	}
+}
+
+func TestLoadDuringARideWaitsForTheServer(t *testing.T) {
+	s, a, b, lease := beginRiding(t)
+	a.result(a.save(hooks.MainSlot, "first"))
+	a.cutOff()
+	b.cutOff()
+	s.advance(2 * ttl)
+	load := a.Load(lease.number, hooks.MainSlot)
+	s.advance(time.Second)
+	if done, ok := a.completed[load]; ok {
+		t.Fatalf("the load ends without the server: %+v", done)
+	}
+
+	a.reconnect()
+	s.advance(resumeWithin)
+	if done := a.result(load); done.Err != nil || string(done.Data) != "first" {
+		t.Errorf("after the outage, a loads %q, %v", done.Data, done.Err)
+	}
+}
+
+func TestReplacedRiderLoadsNoStaleCheckpoint(t *testing.T) {
+	for _, isStopping := range []bool{false, true} {
+		s, a, b, lease := beginRiding(t)
+		s.allowsTwo = true
+		a.result(a.save(hooks.MainSlot, "first"))
+		a.cutOff()
+		s.advance(2 * ttl)
+		if isStopping { // a learns of its successor, but not of the save
+			a.reconnect()
+			s.advance(soon)
+			a.cutOff()
+		}
+		b.result(b.save(hooks.MainSlot, "second"))
+
+		load := a.Load(lease.number, hooks.MainSlot)
+		s.advance(soon)
+		a.reconnect()
+		if done := a.result(load); !errors.Is(done.Err, highlander.ErrConflict) {
+			t.Errorf("stopping %v: a loads %q, %v", isStopping, done.Data, done.Err)
 		}
 	}
 }
