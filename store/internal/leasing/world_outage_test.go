@@ -5,6 +5,9 @@ import "time"
 // resumeWithin is how soon after the server's return new leases may begin again, if no node is dead.
 const resumeWithin = 2 * time.Second
 
+// answerWithin is how long connected nodes take to answer a roll call: two quick renewals, and their latency.
+const answerWithin = 2*firstAnswerInterval + fastLatency
+
 // restartServer takes the server away from all nodes. It comes back with all its records, but tells
 // the nodes that it may have lost some, as after a switch-over.
 func (w *world) restartServer() {
@@ -38,10 +41,23 @@ func (w *world) checkResumed(primary int) {
 		return
 	}
 	for _, p := range w.nodes {
-		if p.HasSession() && p.pause.rollCall != nil {
-			w.breaks("the pause ends with the roll call", p.name, " still awaits ", p.pause.rollCall.awaited)
+		if p.HasSession() {
+			w.checkAnswered(p, primary)
 		}
 	}
+}
+
+// checkAnswered checks that the roll call of p has ended. A node calls through its session, and has none
+// until it first wants an id. If it has only just begun to call, the check waits for the answers.
+func (w *world) checkAnswered(p *process, primary int) {
+	if w.down || w.primary != primary || p.pause.rollCall == nil {
+		return
+	}
+	if left := p.own.beganAt.Add(answerWithin).Sub(p.clock(w.now)); p.own.count == 1 && left > 0 {
+		w.after(left, func() { w.checkAnswered(p, primary) })
+		return
+	}
+	w.breaks("the pause ends with the roll call", p.name, " still awaits ", p.pause.rollCall.awaited)
 }
 
 // checkRide notes the leases that last only because p rides out an outage. A restart of the server
