@@ -238,6 +238,12 @@ func (e *evidence) wasCutOffTooLong(child Child, r *Run, t time.Duration) bool {
 			survivable = e.cluster.survivableOutageOfNewHolder(child)
 		}
 		suffered := min(o.To, t) - o.From
-		return o.affects(r.Process) && e.untilReconnected(o).contains(t) && suffered > survivable
+		return o.affects(r.Process) && e.untilReconnected(o).contains(t) && (suffered > survivable || e.mayLapseWhileRedialing(o, t))
 	})
+}
+
+// mayLapseWhileRedialing reports whether a node that a netsplit has cut off may have had no answer for
+// lapseTime at t. Nodes that have given each other up answer again only after a new connection.
+func (e *evidence) mayLapseWhileRedialing(o *Outage, t time.Duration) bool {
+	return e.cluster.Kind == Embedded && o.Only != nil && o.From-maxPingAge+lapseTime <= t && t <= o.To+redialTime
 }

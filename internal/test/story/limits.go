@@ -68,6 +68,14 @@ const (
 
 	// noticeTime is how long a node may take to notice a write of another one.
 	noticeTime = 2 * store.DefaultPollInterval
+
+	// maxPingAge is how old the last answered ping of a healthy embedded node may be: the interval
+	// of the pings, and one tick.
+	maxPingAge = 600 * time.Millisecond
+
+	// redialTime is how long embedded nodes may take to greet each other after a short netsplit. TCP
+	// repeats a lost attempt to connect after a second.
+	redialTime = 1100 * time.Millisecond
 )
 
 // timeToStop returns how much of its lease a child must have left when it learns of the loss.

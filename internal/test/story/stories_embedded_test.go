@@ -27,6 +27,26 @@ func TestHolderThatIsCutOffStopsBeforeAnotherHostStarts(t *testing.T) {
 	playOn(t, onlyEmbedded, holderIsCutOff, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "ab") })
 }
 
+func TestShortNetsplitExplainsALostLeaseOnlyUntilTheNodesReconnect(t *testing.T) {
+	const from = 10 * second
+	run := &Run{Process: &Process{}}
+	for _, c := range []struct {
+		split, lostAfter time.Duration
+		want             bool
+	}{
+		{2900 * ms, 3700 * ms, true},
+		{2900 * ms, 3300 * ms, false}, // the last answer still counts
+		{2900 * ms, 4100 * ms, false}, // the nodes have reconnected
+		{2200 * ms, 3400 * ms, false},
+	} {
+		split := &Outage{Span: Span{from, from + c.split}, Only: run.Process}
+		e := &evidence{Journal: &Journal{Outages: []*Outage{split}}, cluster: Cluster{Kind: Embedded}}
+		if got := e.wasCutOffTooLong(Child{}, run, from+c.lostAfter); got != c.want {
+			t.Errorf("a netsplit of %v explains a loss after %v: %v, want %v", c.split, c.lostAfter, got, c.want)
+		}
+	}
+}
+
 func TestWithoutQuorumANetsplitRunsTwoChildren(t *testing.T) {
 	s := holderIsCutOff
 	s.Cluster = Cluster{Kind: Embedded, NoQuorum: true}
