@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"highlander/gossip/internal/coordinator"
@@ -85,7 +86,8 @@ func (l *link) serve(conn *stream) {
 		return
 	}
 	var writing sync.WaitGroup
-	writing.Go(func() { l.write(conn) })
+	var writeErr error
+	writing.Go(func() { writeErr = l.write(conn) })
 	packets := newDecoder(quietConn{conn, l.grace})
 	mayRunOn := conn.isRelayed // the end of such a stream may be the end of the relay
 	for {
@@ -105,6 +107,12 @@ func (l *link) serve(conn *stream) {
 	}
 	l.close()
 	writing.Wait()
+
+	// Linux reports a reset only once. If a write gets that error, the read sees an ordinary end,
+	// although a firewall may have sent the reset. A write after a true end fails with EPIPE.
+	if errors.Is(writeErr, syscall.ECONNRESET) {
+		l.hungUp = false
+	}
 }
 
 // grace returns for how much longer than readTimeout the link may be silent.
@@ -171,7 +179,7 @@ func (l *link) receive(p packet) bool {
 }
 
 // write sends packets until the link is closed and all are sent, or sending fails.
-func (l *link) write(conn net.Conn) {
+func (l *link) write(conn net.Conn) error {
 	defer conn.Close()
 	buffer := bufio.NewWriter(conn)
 	packets := gob.NewEncoder(buffer)
@@ -193,12 +201,12 @@ func (l *link) write(conn net.Conn) {
 			queue = append(queue, packet{Last: true})
 		}
 		for _, p := range queue {
-			if packets.Encode(p) != nil {
-				return
+			if err := packets.Encode(p); err != nil {
+				return err
 			}
 		}
-		if buffer.Flush() != nil || closed {
-			return
+		if err := buffer.Flush(); err != nil || closed {
+			return err
 		}
 	}
 }
