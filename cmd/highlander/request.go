@@ -25,9 +25,9 @@ still happens.
 
 The node that --to names must be a standby for the id. If it is not, for example
 because its --only-if check fails, an embedded cluster refuses the move. A cluster
-on a server refuses only if the node is not in the cluster, or if the node's
-revision has to wait. Otherwise the child stops, one of the standbys starts it,
-and move exits with 1.`,
+on a server refuses only if "highlander status" does not list the node, if the node
+has been silent for about half its TTL, or if its revision has to wait. Otherwise
+the child stops, one of the standbys starts it, and move exits with 1.`,
 		Example: `  highlander move mailer
   highlander move mailer --to work-2`,
 		Args: cobra.ExactArgs(1),
