@@ -53,19 +53,25 @@ func TestWithoutQuorumANetsplitRunsTwoChildren(t *testing.T) {
 	expectViolation(t, s, "while it runs on")
 }
 
-// Only the node that was cut off knows of its message, and it stops before a recovery is normally due.
-func TestNodeThatStopsSoonAfterANetsplitSendsItsRecovery(t *testing.T) {
-	suite.NeedCI(t)
-	s := Story{
+// afterMessageFromCutOffNode returns a story in which host c is cut off for long enough to send
+// "no holder", and an action follows before the recovery is due.
+func afterMessageFromCutOffNode(action Action, quiet time.Duration) Story {
+	return Story{
 		Cluster:  Cluster{NoPorts: true},
 		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}, Messages: true},
 		Replicas: replicasOn("a", "b", "c"),
 		Events: []Event{
 			{After: 6 * second, Action: Netsplit{"c", 40 * second}},
-			{After: 2 * second, Action: Downtime{For: second}},
+			{After: 2 * second, Action: action},
 		},
-		Quiet: 20 * second,
+		Quiet: quiet,
 	}
+}
+
+// Only the node that was cut off knows of its message, and it stops before a recovery is normally due.
+func TestNodeThatStopsSoonAfterANetsplitSendsItsRecovery(t *testing.T) {
+	suite.NeedCI(t)
+	s := afterMessageFromCutOffNode(Downtime{For: second}, 20*second)
 	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
 		if len(j.Messages) != 2 || !j.Messages[1].IsRecovery {
 			t.Errorf("want a message and its recovery\n%v", j)
@@ -76,16 +82,7 @@ func TestNodeThatStopsSoonAfterANetsplitSendsItsRecovery(t *testing.T) {
 // Only the node that was cut off knows of its message, so the recovery is lost if that node is killed first.
 func TestNodeThatIsKilledSoonAfterANetsplitLosesItsRecovery(t *testing.T) {
 	suite.NeedCI(t)
-	s := Story{
-		Cluster:  Cluster{NoPorts: true},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}, Messages: true},
-		Replicas: replicasOn("a", "b", "c"),
-		Events: []Event{
-			{After: 6 * second, Action: Netsplit{"c", 40 * second}},
-			{After: 2 * second, Action: Kill{Replica: 2}},
-		},
-		Quiet: minute,
-	}
+	s := afterMessageFromCutOffNode(Kill{Replica: 2}, minute)
 	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
 		if compareMessages(t, "messages", j.Messages, "worker: no holder"); t.Failed() {
 			return
