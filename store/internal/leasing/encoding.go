@@ -52,7 +52,7 @@ func (v idValue) fitted() idValue {
 }
 
 // encodeJSON is json.Marshal without the escapes for HTML, which take six bytes each. It returns ""
-// for a time beyond the year 9999.
+// for an impossible time, which no node writes: beyond the year 9999, or 24 hours or more from UTC.
 func encodeJSON[T recordValue | *highlander.Failure](value T) string {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
@@ -73,9 +73,9 @@ func encodeObject[T recordValue](value T, unknown unknownFields) string {
 
 // Decode parses a stored record.
 func Decode(stored Encoded) Record {
-	r := Record{key: stored.Key, revision: stored.Revision}
+	r := Record{key: stored.Key, revision: stored.Revision, isDecoded: stored.Revision != ""}
 	switch {
-	case stored.Revision == "":
+	case !r.isDecoded:
 	case r.isSession():
 		r.session.unknown, r.unreadable = decodeObject(stored.Value, &r.session, sessionFields)
 	case r.isID():

@@ -142,19 +142,24 @@ func TestNewerFormatIsNeverOverwritten(t *testing.T) {
 	}
 }
 
+// A record that was read is written back as a record, not as a deletion, and a second rewrite changes nothing.
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{storedID, storedSession, withField(storedID, `"a":[1]`), `{"token":"1"}`, `{"format":2}`, `{"TOKEN":1,"\n":"\u0000"}`, `null`, ``} {
 		f.Add(seed)
 	}
+	f.Add(`{"writer":17,"number":2,"origin":9,"data":"YQ=="}`)
+	f.Add(`{"` + strings.Repeat("x", maxValueLen-10) + `":0}`) // its only field is too long to be written back
+	f.Add(`{"token":1,"since":"2026-01-02T03:04:05+24:00"}`)
 	f.Fuzz(func(t *testing.T, value string) {
-		for _, key := range []string{"id/x", "node/a-1"} {
+		for _, key := range []string{"id/x", "node/a-1", "checkpoint/x"} {
 			r := Decode(Encoded{Key: key, Revision: "1", Value: value})
-			encoded := r.Encode()
-			if r.unreadable != nil || encoded.Value == "" {
+			hasImpossibleTime := encodeJSON(r.id) == "" || encodeJSON(r.session) == ""
+			if r.unreadable != nil || hasImpossibleTime {
 				continue
 			}
+			encoded := r.Encode()
 			if again := Decode(encoded); again.unreadable != nil || again.Encode() != encoded {
-				t.Errorf("%s is written as %s, which is read as %+v", value, encoded.Value, again)
+				t.Errorf("%s: %s is written as %q, which is read as %+v", key, value, encoded.Value, again)
 			}
 		}
 	})

@@ -23,13 +23,13 @@ const (
 	maxValueLen = 4000
 )
 
-// Record is a decoded store.Record: a session, an id or a checkpoint, as its key says. A record
-// with no value is not stored, or is to be deleted.
+// Record is a decoded store.Record: a session, an id or a checkpoint, as its key says.
 type Record struct {
 	key, revision string
 	session       sessionValue
 	id            idValue
 	checkpoint    checkpointValue
+	isDecoded     bool // the value was read from the store, so it exists even if all its fields are zero
 
 	// unreadable says why the value could not be parsed. The value then has only the fields
 	// that decode could salvage.
@@ -135,8 +135,9 @@ func (r Record) isID() bool { return strings.HasPrefix(r.key, idPrefix) }
 
 func (r Record) isCheckpoint() bool { return strings.HasPrefix(r.key, checkpointPrefix) }
 
+// isEmpty reports whether the record has no value: it is not stored, or is to be deleted.
 func (r Record) isEmpty() bool {
-	return r.session == sessionValue{} && r.id == idValue{} && r.checkpoint == checkpointValue{}
+	return !r.isDecoded && r.session == sessionValue{} && r.id == idValue{} && r.checkpoint == checkpointValue{}
 }
 
 // Encoded is a record as it is stored. It converts to and from store.Record.
