@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -139,24 +140,27 @@ func (e *evidence) embeddedTakeOvers(id string) []Span {
 			spans = append(spans, Span{p.To, p.To})
 		}
 	}
-	for _, at := range e.Silences {
-		spans = append(spans, Span{at, e.assumedContact(at) + silenceTime + child.shutdown()})
+	for _, s := range e.Silences {
+		spans = append(spans, Span{s.From, e.lastContact(s) + silenceTime + child.shutdown()})
 	}
 	return spans
 }
 
-// assumedContact returns from when the wait for a silent machine counts. A process that starts or ends
-// before that machine's leases have lapsed may have answered it: see docs/reference/embedded.md.
-func (e *evidence) assumedContact(silentAt time.Duration) time.Duration {
-	unconfirmed, latest := Span{silentAt, silentAt + lapseTime}, silentAt
-	for _, p := range e.Processes {
-		for _, at := range []time.Duration{p.From, p.To} {
-			if unconfirmed.contains(at) {
-				latest = max(latest, at)
-			}
+// lastContact returns the time from which the quorum counts its wait for a silent machine: see rules 6
+// and 7 under "Netsplits" in docs/design/embedded-protocol.md.
+//
+// A node that joins or ends on another machine cannot report its contacts, so it counts as a contact,
+// unless the silent machine's leases are already known to have lapsed. Each contact postpones that lapse.
+func (e *evidence) lastContact(s Silence) time.Duration {
+	contact := s.From
+	byStart := func(a, b NodeChange) int { return cmp.Compare(a.From, b.From) }
+	for _, change := range slices.SortedFunc(slices.Values(e.NodeChanges), byStart) {
+		mayHaveLeases := change.From <= min(contact+lapseTime+lapseCheckTime, s.To)
+		if change.Machine != s.Machine && mayHaveLeases {
+			contact = max(contact, change.To)
 		}
 	}
-	return latest
+	return contact
 }
 
 // expiryOf returns by when another process has watched the session of a silent one for a whole TTL.

@@ -30,9 +30,9 @@ type node interface {
 	highlander.Mover
 }
 
-func newBackend(t *testing.T, c Cluster) backend {
+func newBackend(t *testing.T, c Cluster, r *recorder) backend {
 	if c.Kind == Embedded {
-		return newEmbedded(t, c)
+		return newEmbedded(t, c, r)
 	}
 	if c.isServer() {
 		return newServer(c)

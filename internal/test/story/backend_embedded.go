@@ -39,6 +39,7 @@ func firstPort(machine int) netip.AddrPort {
 // embedded is the backend of package gossip: real nodes with real folders, on a network in memory.
 type embedded struct {
 	config   Cluster
+	recorder *recorder
 	network  *memnet.Network
 	folders  *folders
 	stopIdle [machineCount]context.CancelFunc
@@ -54,19 +55,19 @@ type embeddedNode struct {
 	start   time.Time
 	machine int
 	isIdle  bool
-	end     func() // frees its port and its folder; may be called again
+	end     func(since time.Duration) // frees its port and its folder; only the first call counts
 }
 
 // ProcessStart returns the time that highlander.WithPriorityNewest uses.
 func (n *embeddedNode) ProcessStart() time.Time { return n.start }
 
 func (n *embeddedNode) Close() error {
-	defer n.end()
+	defer n.end(now())
 	return n.Cluster.Close()
 }
 
-func newEmbedded(t *testing.T, c Cluster) *embedded {
-	e := &embedded{config: c, network: memnet.New(max(c.Latency, 100*time.Microsecond)), folders: newFolders(t)}
+func newEmbedded(t *testing.T, c Cluster, r *recorder) *embedded {
+	e := &embedded{config: c, recorder: r, network: memnet.New(max(c.Latency, 100*time.Microsecond)), folders: newFolders(t)}
 	for machine := range machineCount {
 		e.boot(machine)
 	}
@@ -105,14 +106,19 @@ func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node
 	port := e.network.Listen(firstPort(machine))
 	folder, leaveFolder := e.folders.take(owner{machine, name})
 	n := &embeddedNode{machine: machine, isIdle: name == idleName}
-	n.end = sync.OnceFunc(func() {
-		leaveFolder()
-		_ = port.Close() // it returns no error
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		e.nodes = slices.DeleteFunc(e.nodes, func(other *embeddedNode) bool { return other == n })
-	})
+	var ended sync.Once
+	n.end = func(since time.Duration) {
+		ended.Do(func() {
+			leaveFolder()
+			_ = port.Close() // it returns no error
+			e.recordChange(machine, since)
+			e.mu.Lock()
+			defer e.mu.Unlock()
+			e.nodes = slices.DeleteFunc(e.nodes, func(other *embeddedNode) bool { return other == n })
+		})
+	}
 
+	launched := now()
 	cfg := e.configOf(machine, folder)
 	cfg.Name, cfg.Port = name, hooks.NewPort(port, port, port.Dial).(*gossip.Port)
 	cluster, err := gossip.Join(ctx, cfg)
@@ -120,15 +126,21 @@ func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node
 		if ctx.Err() == nil {
 			panic(err) // the story has an invalid name, or the disk has failed
 		}
-		n.end()
+		n.end(launched)
 		return nil, nil
 	}
 
+	e.recordChange(machine, launched)
 	n.Cluster, n.start = cluster, time.Now()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.nodes = append(e.nodes, n)
-	return n, n.end
+	return n, func() { n.end(now()) }
+}
+
+// recordChange records that a node has just finished joining or ending.
+func (e *embedded) recordChange(machine int, since time.Duration) {
+	e.recorder.record(func(j *Journal) { j.NodeChanges = append(j.NodeChanges, NodeChange{Span{since, now()}, machine}) })
 }
 
 // configOf returns the settings of the manual, without the key: handshakes would take most of the time.

@@ -19,7 +19,7 @@ type Netsplit struct {
 func (a Netsplit) do(w *world) {
 	e, machine := w.backend.(*embedded), a.Host.machine()
 	split := Span{now(), now() + a.For}
-	w.recordSilence(split.From)
+	w.recordSilence(a.Host, split)
 	e.setIsolated(machine, true)
 	for _, i := range w.replicasOn(a.Host) {
 		if p := w.replicas[i].current.Load(); p != nil {
@@ -61,18 +61,17 @@ type PowerFailure struct{ For map[Host]time.Duration }
 func (a PowerFailure) do(w *world) {
 	e, from := w.backend.(*embedded), now()
 	byReturn := slices.SortedFunc(maps.Keys(a.For), func(x, y Host) int { return cmp.Compare(a.For[x], a.For[y]) })
-	switch firstBack := from + a.For[byReturn[0]]; len(byReturn) {
-	case 1:
-		w.recordSilence(from)
-	case 2: // for all that the survivor knows, the machine that stays away had a quorum until now
-		w.recordLackOfQuorum(Span{from, firstBack + w.untilFirstProcess(byReturn[0])})
-		// It also waits from when it learns that the old processes of the first machine have ended.
-		w.recordSilence(max(firstBack+idleDelay, from+lapseTime))
-	default: // and so it had for all that two new machines know
-		secondBack := from + a.For[byReturn[1]]
-		w.recordLackOfQuorum(Span{from, secondBack + w.waitForLostFolder()})
-		w.recordSilence(secondBack + idleDelay)
+	upAt := func(host Host) time.Duration { return from + a.For[host] + w.untilFirstProcess(host) }
+	silence := Span{from, upAt(last(byReturn))}
+	switch len(byReturn) { // the wait for the last machine begins when the others have their quorum
+	case 2: // and when the survivor has found the old nodes of the first machine lost
+		w.recordLackOfQuorum(Span{from, upAt(byReturn[0])})
+		silence.From = max(upAt(byReturn[0]), from+lapseTime)
+	case 3:
+		w.recordLackOfQuorum(Span{from, upAt(byReturn[1]) + w.waitForLostFolder()})
+		silence.From = upAt(byReturn[1])
 	}
+	w.recordSilence(last(byReturn), silence)
 
 	for _, host := range byReturn {
 		e.setIsolated(host.machine(), true)
@@ -126,10 +125,10 @@ func (w *world) replicasOn(host Host) (positions []int) {
 
 // recordSilence records that one machine does not answer. It may have the coordinator, so all
 // requests may wait as after an outage, but no other machine may lose a lease.
-func (w *world) recordSilence(at time.Duration) {
+func (w *world) recordSilence(host Host, during Span) {
 	w.record(func(j *Journal) {
-		j.Silences = append(j.Silences, at)
-		j.Outages = append(j.Outages, &Outage{Span: Span{at, at}})
+		j.Silences = append(j.Silences, Silence{during.extended(mergeTime), host.machine()})
+		j.Outages = append(j.Outages, &Outage{Span: Span{during.From, during.From}})
 	})
 }
 

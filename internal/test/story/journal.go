@@ -38,8 +38,9 @@ type Journal struct {
 	Processes   []*Process
 	Runs        []*Run
 	Outages     []*Outage
-	SwitchOvers []Span          // each is an outage too
-	Silences    []time.Duration // when an embedded cluster began to wait for a silent machine
+	SwitchOvers []Span // each is an outage too
+	Silences    []Silence
+	NodeChanges []NodeChange // in the order of the ends
 	Unmounts    []Unmounted
 	Messages    []*Message // of --on-failure and --on-recovery
 	Calls       []*Message // of --notify, if they have succeeded
@@ -157,6 +158,19 @@ type Outage struct {
 }
 
 func (o *Outage) affects(p *Process) bool { return o.Only == nil || o.Only == p }
+
+// Silence is a time in which the quorum of an embedded cluster lacks one machine. It ends when that
+// machine has had the time to find the others again.
+type Silence struct {
+	Span
+	Machine int
+}
+
+// NodeChange is the time in which a node of an embedded cluster joins or ends. Idle nodes count too.
+type NodeChange struct {
+	Span
+	Machine int
+}
 
 // Unmounted is a time in which all eligibility checks failed on a host.
 type Unmounted struct {

@@ -73,6 +73,10 @@ const (
 	// of the pings, and one tick.
 	maxPingAge = 600 * time.Millisecond
 
+	// lapseCheckTime is how long an embedded coordinator takes to confirm that the leases of a silent
+	// node have lapsed: it asks its followers at its next tick, and waits for their answers.
+	lapseCheckTime = 200 * time.Millisecond
+
 	// redialTime is how long embedded nodes may take to greet each other after a short netsplit. TCP
 	// repeats a lost attempt to connect after a second.
 	redialTime = 1100 * time.Millisecond

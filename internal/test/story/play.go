@@ -24,8 +24,9 @@ const (
 func Play(t *testing.T, s Story) (journal *Journal) {
 	boottime.Simulate()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{program: s.Program, backend: newBackend(t, s.Cluster)}
+		w := &world{program: s.Program}
 		w.journal.Story = s
+		w.backend = newBackend(t, s.Cluster, &w.recorder)
 		defer w.shutDown()
 		journal = w.play(s)
 	})

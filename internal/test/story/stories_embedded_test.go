@@ -47,6 +47,61 @@ func TestShortNetsplitExplainsALostLeaseOnlyUntilTheNodesReconnect(t *testing.T)
 	}
 }
 
+func TestEachChangeOfANodeRestartsTheWaitUntilTheLeasesHaveLapsed(t *testing.T) {
+	silence := Silence{Span{10 * second, 30 * second}, 0}
+	change := func(from, to time.Duration) NodeChange { return NodeChange{Span{from, to}, 1} }
+	at := func(times ...time.Duration) (changes []NodeChange) {
+		for _, t := range times {
+			changes = append(changes, change(t, t))
+		}
+		return changes
+	}
+	for name, c := range map[string]struct {
+		changes []NodeChange
+		want    time.Duration
+	}{
+		"before the silence":           {at(9 * second), 10 * second},
+		"before the lapse":             {at(13 * second), 13 * second},
+		"while the lapse is confirmed": {at(14100 * ms), 14100 * ms},
+		"after the lapse":              {at(14300*ms, 15*second), 10 * second},
+		"a chain":                      {at(13*second, 16*second, 19*second, 24*second), 19 * second},
+		"after the machine is back":    {at(14*second, 18*second, 22*second, 26*second, 29*second, 31*second), 29 * second},
+		"across the lapse":             {append(at(15*second), change(13*second, 16*second)), 16 * second},
+		"a link that ends last":        {append(at(14500*ms), change(13*second, 14600*ms), change(18500*ms, 19*second)), 19 * second},
+		"on the silent machine":        {[]NodeChange{{Span{12 * second, 13 * second}, silence.Machine}}, 10 * second},
+	} {
+		e := &evidence{Journal: &Journal{NodeChanges: c.changes}}
+		if got := e.lastContact(silence); got != c.want {
+			t.Errorf("%s: the wait counts from %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// Host c loses power with the worker. The process on a gives up 2 s later, and the one on b after
+// another 3 s, when the leases of c would have lapsed but for the first end.
+func TestTwoEndsAfterAPowerFailureEachRestartTheWait(t *testing.T) {
+	suite.NeedCI(t)
+	givesUp := func(id string, after time.Duration, notOn ...Host) Worker {
+		return Worker{Child: Child{ID: id, Ineligible: notOn, Fault: Fault{Symptom: Fails, After: after}}, MaxRestarts: -1}
+	}
+	s := Story{
+		Program: Program{Workers: []Worker{
+			{Child: Child{ID: "worker", Shutdown: 4 * second, Placement: preferring("c")}},
+			givesUp("first", 12*second, "b", "c"),
+			givesUp("second", 15*second, "a", "c"),
+		}},
+		Replicas: replicasOn("a", "b", "c"),
+		Events:   []Event{{After: 14 * second, Action: PowerFailure{map[Host]time.Duration{"c": 20 * second}}}},
+	}
+	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
+		failedAt, secondEnd := j.Events[0].From, j.RunsOf("second")[0].To
+		takeOver := filter(j.RunsOf("worker"), func(r *Run) bool { return r.From > failedAt })[0]
+		if secondEnd < failedAt+lapseTime+lapseCheckTime || takeOver.From < secondEnd+silenceTime+4*second {
+			t.Errorf("the power fails at %s, b ends at %s, and the worker starts at %s", clock(failedAt), clock(secondEnd), clock(takeOver.From))
+		}
+	})
+}
+
 func TestWithoutQuorumANetsplitRunsTwoChildren(t *testing.T) {
 	s := holderIsCutOff
 	s.Cluster = Cluster{Kind: Embedded, NoQuorum: true}
