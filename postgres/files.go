@@ -40,12 +40,13 @@ type preparedFiles struct {
 
 // prepareFiles refuses a file that would block pgx or exhaust the memory, and converts one that pgx
 // would misread, such as one with a byte order mark. pgx accepts only paths, so it gets a temporary
-// copy, except of the private key and the password file: see [secrets]. The caller calls
-// removeCopies, also after an error.
+// copy, except of the client certificate, its key and the password file: see [secrets]. The caller
+// calls removeCopies, also after an error.
 func (d *dsn) prepareFiles() (*preparedFiles, error) {
 	p, given := &preparedFiles{text: d.text}, d.settings()
 	paths := map[string]string{}
 	var service map[string]string
+	var hidesCertificate bool
 	for _, param := range fileParams {
 		path, isGiven := given[param.name]
 		if !isGiven {
@@ -64,11 +65,8 @@ func (d *dsn) prepareFiles() (*preparedFiles, error) {
 		case repaired == nil && param.name == "passfile":
 			p.secrets.passfile, _ = smallfile.ReadRaw(path, smallfile.MaxPEM) // pgx, too, ignores one that it cannot read
 		case repaired == nil:
-		case param.name == "sslkey":
-			p.secrets.key = repaired
-			p.secrets.keyPassword = cmp.Or(given["sslpassword"], service["sslpassword"], os.Getenv("PGSSLPASSWORD"))
-			p.secrets.certPath = paths["sslcert"]
-			p.text = withSetting(withSetting(p.text, "sslkey", ""), "sslcert", "")
+		case param.name == "sslcert", param.name == "sslkey":
+			hidesCertificate = true
 		case param.name == "passfile":
 			p.secrets.passfile = repaired
 			p.text = withSetting(p.text, "passfile", os.DevNull)
@@ -77,6 +75,12 @@ func (d *dsn) prepareFiles() (*preparedFiles, error) {
 				return p, fmt.Errorf("%s: save %s as plain UTF-8 without a byte order mark; converting it failed: %w", param.name, path, err)
 			}
 		}
+	}
+
+	if hidesCertificate {
+		password := cmp.Or(given["sslpassword"], service["sslpassword"], os.Getenv("PGSSLPASSWORD"))
+		p.secrets.client = &clientCertificate{certPath: paths["sslcert"], keyPath: paths["sslkey"], password: password}
+		p.text = withSetting(withSetting(p.text, "sslkey", ""), "sslcert", "")
 	}
 	return p, nil
 }

@@ -23,15 +23,20 @@ func hostsOf(c *pgx.ConnConfig) []*pgconn.FallbackConfig {
 func splitHosts(c *pgx.ConnConfig) (hosts []*pgx.ConnConfig) {
 	for _, entry := range hostsOf(c) {
 		isSame := func(h *pgx.ConnConfig) bool { return h.Host == entry.Host && h.Port == entry.Port }
-		if i := slices.IndexFunc(hosts, isSame); i >= 0 {
-			hosts[i].Fallbacks = append(hosts[i].Fallbacks, entry)
-			continue
+		if !slices.ContainsFunc(hosts, isSame) {
+			hosts = append(hosts, copyForHost(c, entry.Host, entry.Port))
 		}
-		host := c.Copy()
-		host.Host, host.Port, host.TLSConfig, host.Fallbacks = entry.Host, entry.Port, entry.TLSConfig, nil
-		hosts = append(hosts, host)
 	}
 	return hosts
+}
+
+// copyForHost returns a copy of c without the other hosts. It keeps the copy's own tls.Config
+// values: pgx sends the certificate of sslcert only with those that its Copy has made.
+func copyForHost(c *pgx.ConnConfig, host string, port uint16) *pgx.ConnConfig {
+	c = c.Copy()
+	entries := slices.DeleteFunc(hostsOf(c), func(e *pgconn.FallbackConfig) bool { return e.Host != host || e.Port != port })
+	c.Host, c.Port, c.TLSConfig, c.Fallbacks = host, port, entries[0].TLSConfig, entries[1:]
+	return c
 }
 
 // connectToAny returns the first connection that one of the hosts accepts, or an error once each

@@ -65,12 +65,18 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 // AfterConnect included, but opens connections of its own, so that renewals do not wait for the
 // program's queries. It does not close the pool, nor need it to stay open.
 //
-// A pool reads its password and certificates only once, so renew them in BeforeConnect.
+// A pool reads its password and sslrootcert only once, so renew them in BeforeConnect.
+//
+// New returns an error for a pool of pgxpool.New2, which does not reveal its settings. Use [Open]
+// with the same connection string, or [NewDB] with stdlib.OpenDBFromPool.
 func New(pool *pgxpool.Pool, schema string, opts ...store.Option) (*store.Cluster, error) {
 	if pool == nil {
 		return nil, errors.New("the pool is nil")
 	}
 	settings := pool.Config()
+	if settings.ConnConfig.DialFunc == nil { // ParseConfig always sets it
+		return nil, errors.New("a pool of pgxpool.New2 is not supported; pass its connection string to Open, or stdlib.OpenDBFromPool(pool) to NewDB")
+	}
 	config := func(ctx context.Context) ([]*pgx.ConnConfig, error) {
 		c := settings.ConnConfig.Copy()
 		if settings.BeforeConnect != nil {

@@ -16,14 +16,12 @@ import (
 	"highlander/internal/connect/smallfile"
 )
 
-// secrets are the files that must not be copied to the disk. One that had to be converted is hidden
-// from pgx, and applied to its configuration afterwards.
+// secrets are the files of which pgx cannot be given a temporary copy. A password or a key must not
+// be copied to the disk, and pgx reads the certificate again for each handshake. Such a file is
+// hidden from pgx if it has to be converted, and applied to the parsed configuration.
 type secrets struct {
-	passfile []byte // nil if there is none
-
-	key         []byte // nil if pgx reads the key and the certificate
-	keyPassword string
-	certPath    string
+	passfile []byte             // nil if there is none
+	client   *clientCertificate // nil if pgx reads the certificate and its key
 }
 
 // apply does what pgx would have done with the files.
@@ -31,7 +29,7 @@ func (s *secrets) apply(c *pgx.ConnConfig) error {
 	if s.passfile != nil && c.Password == "" {
 		c.Password = s.findPassword(c)
 	}
-	if s.key == nil || c.SSLCertMode == "disable" {
+	if s.client == nil || c.SSLCertMode == "disable" {
 		return nil
 	}
 
@@ -39,7 +37,7 @@ func (s *secrets) apply(c *pgx.ConnConfig) error {
 		if host.TLSConfig == nil {
 			continue
 		}
-		cert, err := s.certificate()
+		cert, err := s.client.load()
 		if err != nil {
 			return fmt.Errorf("sslcert and sslkey: %w", err)
 		}
@@ -60,28 +58,40 @@ func (s *secrets) findPassword(c *pgx.ConnConfig) string {
 	return passfile.FindPassword(host, strconv.Itoa(int(c.Port)), c.Database, c.User)
 }
 
-func (s *secrets) certificate() (tls.Certificate, error) {
-	cert, err := smallfile.ReadRaw(s.certPath, smallfile.MaxPEM)
+// clientCertificate is the settings sslcert, sslkey and sslpassword.
+type clientCertificate struct {
+	certPath, keyPath, password string
+}
+
+func (c *clientCertificate) load() (tls.Certificate, error) {
+	cert, err := readPEM(c.certPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	if repaired := repairFile(s.certPath, true); repaired != nil {
-		cert = repaired
-	}
-	key, err := s.decryptedKey()
+	key, err := readPEM(c.keyPath)
 	if err != nil {
+		return tls.Certificate{}, err
+	}
+	if key, err = decryptKey(key, c.password); err != nil {
 		return tls.Certificate{}, err
 	}
 	return tls.X509KeyPair(cert, key)
 }
 
-//nolint:staticcheck // this deprecated encryption is the one that pgx supports
-func (s *secrets) decryptedKey() ([]byte, error) {
-	block, _ := pem.Decode(s.key)
-	if block == nil || !x509.IsEncryptedPEMBlock(block) {
-		return s.key, nil
+func readPEM(path string) ([]byte, error) {
+	if repaired := repairFile(path, true); repaired != nil {
+		return repaired, nil
 	}
-	der, err := x509.DecryptPEMBlock(block, []byte(s.keyPassword))
+	return smallfile.ReadRaw(path, smallfile.MaxPEM)
+}
+
+//nolint:staticcheck // this deprecated encryption is the one that pgx supports
+func decryptKey(key []byte, password string) ([]byte, error) {
+	block, _ := pem.Decode(key)
+	if block == nil || !x509.IsEncryptedPEMBlock(block) {
+		return key, nil
+	}
+	der, err := x509.DecryptPEMBlock(block, []byte(password))
 	if err != nil {
 		return nil, errors.New("the key is encrypted, and sslpassword is missing or wrong")
 	}

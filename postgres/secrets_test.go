@@ -6,7 +6,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -16,49 +15,29 @@ import (
 
 // The server asks for both a certificate and a password. There is no temporary directory.
 func TestSecretsAreConvertedInMemory(t *testing.T) {
-	server, dir := startServer(t), t.TempDir()
+	server := startTLSServer(t, "hostssl all all all scram-sha-256 clientcert=verify-ca")
 	host, port, _ := net.SplitHostPort(server.Addr)
-	cert, key, err := servers.WriteSelfSigned(dir, host)
-	must(t, err)
-	certText, err := os.ReadFile(cert)
-	must(t, err)
-	keyText, err := os.ReadFile(key)
-	must(t, err)
+	certText, keyText := readFile(t, server.cert), readFile(t, server.key)
 
-	// The server needs a key file of its own user, so it writes the files itself.
-	for name, text := range map[string][]byte{
-		"server.crt":  certText,
-		"server.key":  keyText,
-		"pg_hba.conf": []byte("local all postgres trust\nhostssl all all all scram-sha-256 clientcert=verify-ca\n"),
-	} {
-		path := filepath.Join(server.File("data"), name)
-		object := admin[uint32](t, server, "select lo_from_bytea(0, $1)", text)
-		admin[int](t, server, "select lo_export($1, $2)", object, path)
-		must(t, os.Chmod(path, 0o600))
-	}
-	adminExec(t, server, "alter system set ssl = on")
-	adminExec(t, server, "alter system set ssl_ca_file = 'server.crt'")
-	must(t, server.Restart())
-
-	write := func(name, text string) string {
-		path := filepath.Join(dir, name)
-		must(t, os.WriteFile(path, []byte(text), 0o600))
-		return filepath.ToSlash(path)
-	}
-	block, _ := pem.Decode(keyText)
-	block, err = x509.EncryptPEMBlock(rand.Reader, block.Type, block.Bytes, []byte("phrase"), x509.PEMCipherAES256) //nolint:staticcheck // as pgx
+	block, _ := pem.Decode([]byte(keyText))
+	block, err := x509.EncryptPEMBlock(rand.Reader, block.Type, block.Bytes, []byte("phrase"), x509.PEMCipherAES256) //nolint:staticcheck // as pgx
 	must(t, err)
 	const mark = "\ufeff"
-	plain, encrypted := write("plain", mark+string(keyText)), write("encrypted", mark+string(pem.EncodeToMemory(block)))
-	passfile := write("passfile", mark+"*:*:*:app:"+servers.PostgresPassword)
-	services := write("services", "[jobs]\nsslcert="+cert+"\n")
-	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
+	cert, key, both := writeFile(t, mark+certText), writeFile(t, mark+keyText), writeFile(t, mark+certText+keyText)
+	encrypted, markedEncrypted := writeFile(t, string(pem.EncodeToMemory(block))), writeFile(t, mark+string(pem.EncodeToMemory(block)))
+	passfile := writeFile(t, mark+"*:*:*:app:"+servers.PostgresPassword)
+	services := writeFile(t, "[jobs]\nsslcert="+server.cert+"\n")
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
 
+	url := fmt.Sprintf("postgres://app@%s/app?passfile=%s&", server.Addr, passfile)
 	keywords := fmt.Sprintf("host=%s port=%s user=app sslmode=require passfile='%s' ", host, port, passfile)
 	for _, text := range []string{
-		fmt.Sprintf("postgres://app@%s/app?passfile=%s&sslcert=%s&sslkey=%s", server.Addr, passfile, cert, plain),
+		url + fmt.Sprintf("sslcert=%s&sslkey=%s", server.cert, key),
+		url + fmt.Sprintf("sslcert=%s&sslkey=%s", cert, server.key),
+		url + fmt.Sprintf("sslcert=%s&sslkey=%[1]s", both),
+		keywords + fmt.Sprintf("sslcert='%s' sslkey='%s' sslpassword=phrase", server.cert, markedEncrypted),
 		keywords + fmt.Sprintf("sslcert='%s' sslkey='%s' sslpassword=phrase", cert, encrypted),
-		keywords + fmt.Sprintf("service=jobs servicefile='%s' sslkey='%s'", services, plain),
+		keywords + fmt.Sprintf("service=jobs servicefile='%s' sslkey='%s'", services, key),
 	} {
 		storetest.First(t, openStore(t, text))
 	}
