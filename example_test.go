@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"math"
 	"strconv"
 	"sync/atomic"
 	"time"
-
-	"github.com/thejerf/suture/v4"
 
 	"highlander"
 	"highlander/cron"
@@ -176,11 +173,11 @@ func ExampleWrap() {
 			fmt.Println(name, "cleans up")
 			return nil
 		})
-		sup := suture.NewSimple(name)
-		sup.Add(highlander.Wrap(cluster.Node(name), highlander.ChildSpec{ID: "worker", Service: worker}, highlander.WithBackoff(30*time.Second)))
+		singleton := highlander.Wrap(cluster.Node(name), highlander.ChildSpec{ID: "worker", Service: worker}, highlander.WithBackoff(30*time.Second))
 
 		ctx, cancel := context.WithCancel(context.Background())
-		served := sup.ServeBackground(ctx)
+		served := make(chan error)
+		go func() { served <- singleton.Serve(ctx) }()
 		return func() {
 			cancel()
 			<-served
@@ -198,39 +195,6 @@ func ExampleWrap() {
 	// a cleans up
 	// b runs
 	// b cleans up
-}
-
-// A tree of thejerf/suture runs on one node. It is built where it is served, because a
-// suture.Supervisor can be served only once. It does not escalate: suture restarts a failing
-// service for ever, and the tree stays on its node. A tree of Supervise would move.
-func ExampleWrap_suture() {
-	ctx, cancel := context.WithCancel(context.Background())
-	running := make(chan struct{})
-	service := highlander.ServiceFunc(func(ctx context.Context) error {
-		running <- struct{}{}
-		<-ctx.Done()
-		return nil
-	})
-	reader, writer := service, service
-	pair := highlander.ServiceFunc(func(ctx context.Context) error {
-		sup := suture.New("pair", suture.Spec{Timeout: math.MaxInt64}) // wait for them, however long it takes
-		sup.Add(reader)
-		sup.Add(writer)
-		return sup.Serve(ctx)
-	})
-	go func() {
-		<-running
-		<-running
-		fmt.Println("both run")
-		cancel()
-	}()
-
-	cluster := highlandertest.New()
-	err := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "pair", Service: pair}, highlander.WithBackoff(30*time.Second)).Serve(ctx)
-	fmt.Println(errors.Is(err, highlander.ErrShutdown))
-	// Output:
-	// both run
-	// true
 }
 
 // A job that must not run on two nodes at once.

@@ -4,11 +4,10 @@ go 1.26
 
 require (
 	github.com/hashicorp/memberlist v0.7.0 // older ones panic or exhaust memory on malformed messages
-	github.com/thejerf/suture/v4 v4.0.6
 	go.uber.org/goleak v1.3.0
 	golang.org/x/net v0.57.0 // as memberlist requires
 	golang.org/x/sys v0.47.0 // as memberlist requires
-	pgregory.net/rapid v1.3.0
+	pgregory.net/rapid v1.0.0
 )
 
 require (

@@ -223,3 +223,32 @@ func TestCleanupRunsWhenTheProgramEnds(t *testing.T) {
 		tr.mustHaveCleanedUp(t, "a", highlander.ErrShutdown)
 	})
 }
+
+// As golang.org/x/sync/errgroup does: the first error ends the others.
+func TestSingletonsInAGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tr tracker
+		node := highlandertest.New().Node("a")
+		ctx, cancel := context.WithCancelCause(t.Context())
+		var wg sync.WaitGroup
+		group := func(s *highlander.Singleton) {
+			wg.Go(func() { cancel(s.Serve(ctx)) })
+		}
+		failing := highlander.ServiceFunc(func(ctx context.Context) error {
+			time.Sleep(time.Minute)
+			return errBoom
+		})
+		group(highlander.Wrap(node, highlander.ChildSpec{ID: "one", Service: tr.child("one")}))
+		group(highlander.Wrap(node, highlander.ChildSpec{ID: "two", Service: tr.child("two")}))
+		group(highlander.Wrap(node, highlander.ChildSpec{ID: "bad", Service: failing, MaxRestarts: -1}))
+		tr.mustRun(t, "one", "two")
+		wg.Wait()
+		mustMatch(t, context.Cause(ctx), highlander.ErrTooManyRestarts, errBoom)
+		if !slices.Equal(tr.running, nil) || len(tr.cleaned) != 2 {
+			t.Errorf("%v still run, %v cleaned up", tr.running, tr.cleaned)
+		}
+		if holders, _ := node.Holders(t.Context()); len(holders) != 0 {
+			t.Errorf("leases that were not released: %v", holders)
+		}
+	})
+}

@@ -9,8 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thejerf/suture/v4"
-
 	"highlander"
 	"highlander/highlandertest"
 )
@@ -180,9 +178,6 @@ func TestBadInput(t *testing.T) {
 			`highlander: ChildSpec.ID: invalid id "a\xff": it is not UTF-8`},
 		{"no service", highlander.ChildSpec{ID: "worker"},
 			`highlander: child "worker": ChildSpec.Service is nil; a child needs one`},
-		{"a supervisor", highlander.ChildSpec{ID: "worker", Service: suture.NewSimple("pair")},
-			`highlander: child "worker": ChildSpec.Service is a *suture.Supervisor; that can be served only once, and a child may be run again; ` +
-				`build it in a ServiceFunc: func(ctx context.Context) error { sup := suture.New(...); sup.Add(...); return sup.Serve(ctx) }`},
 		{"unknown restart", highlander.ChildSpec{ID: "worker", Service: fine, Restart: 3},
 			`highlander: child "worker": ChildSpec.Restart is Restart(3); Permanent, Transient and Temporary are allowed`},
 		{"negative shutdown", highlander.ChildSpec{ID: "worker", Service: fine, Shutdown: -time.Second},

@@ -13,8 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thejerf/suture/v4"
-
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
@@ -232,7 +230,6 @@ func TestInvalidTreeStartsNothing(t *testing.T) {
 		{`child "nil": Child.Service is nil`, (*highlander.Singleton)(nil)},
 		{`child "nil": Child.Service is nil`, (*highlander.Child)(nil)},
 		{`child "supervisor/x": Child.Service is nil`, oneForOne(named("x", nil))},
-		{`Child.Service is a *suture.Supervisor`, suture.NewSimple("x")},
 		{`Child.Restart is Restart(7)`, highlander.Child{Service: sound, Restart: 7}},
 		{`Child.Shutdown is -1ns`, highlander.Child{Service: sound, Shutdown: -1}},
 		{`Child.Backoff is -1ns`, highlander.Child{Service: sound.Service, Backoff: -1}},

@@ -2,7 +2,6 @@ package postgres_test
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"net"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/lib/pq"
 
 	"highlander/internal/base/retry"
 	"highlander/internal/test/endpoint"
@@ -34,14 +32,7 @@ func TestStoreFollowsANameThatMoves(t *testing.T) {
 		}
 	}
 	fromPgx := func(t *testing.T, url string) store.Store {
-		return newDBCluster(t, openDB(t, "pgx", url), newSchema()).Store()
-	}
-	fromPq := func(t *testing.T, url string) store.Store {
-		connector, err := pq.NewConnector(url)
-		must(t, err)
-		db := sql.OpenDB(connector)
-		t.Cleanup(func() { _ = db.Close() })
-		return newDBCluster(t, db, newSchema()).Store()
+		return newDBCluster(t, openDB(t, url), newSchema()).Store()
 	}
 
 	for _, test := range []struct {
@@ -53,7 +44,6 @@ func TestStoreFollowsANameThatMoves(t *testing.T) {
 		{"pooled", "vanishes", pooler.Addr, fromURL("")},
 		{"polling", "hangs", server.Addr, fromURL("&poll=10ms")},
 		{"pgx", "vanishes", server.Addr, fromPgx},
-		{"pq", "hangs", server.Addr, fromPq},
 	} {
 		t.Run(test.client+"/the old address "+test.silence, func(t *testing.T) {
 			t.Parallel()

@@ -19,51 +19,6 @@ func TestStoreBehindAPooler(t *testing.T) {
 	storetest.TestStore(t, func(t *testing.T) store.Store { return openStore(t, url) })
 }
 
-// sessionState returns all that a client can leave in a session.
-func sessionState(t *testing.T, url string) string {
-	t.Helper()
-	conn, err := pgx.Connect(t.Context(), url)
-	must(t, err)
-	defer func() { _ = conn.Close(context.Background()) }()
-	var state string
-	must(t, conn.QueryRow(t.Context(), `select concat_ws(e'\n',
-		'backend ' || pg_backend_pid(),
-		(select string_agg(name || '=' || setting, e'\n' order by name) from pg_settings where name not like 'plpgsql.%'),
-		(select string_agg('listen ' || c, ',') from pg_listening_channels() c),
-		(select string_agg('prepared ' || statement, ',') from pg_prepared_statements),
-		(select string_agg('lock ' || objid, ',') from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()))`,
-		pgx.QueryExecModeSimpleProtocol).Scan(&state))
-	return state
-}
-
-// With a pool of one session, the application gets the very session that the node has used.
-func TestNodeLeavesNoStateInPooledSessions(t *testing.T) {
-	t.Parallel()
-	server := startServer(t, "default_transaction_isolation=serializable", "synchronous_commit=off")
-	for _, mode := range []string{"transaction", "statement"} {
-		url := startPooler(t, server, "pool_mode = "+mode, "default_pool_size = 1").URL()
-		nodes := map[string]func(t *testing.T) *store.Cluster{
-			"URL": func(t *testing.T) *store.Cluster { return openCluster(t, inSchema(url, newSchema())+"&ttl=10m") },
-		}
-		for _, driver := range drivers {
-			nodes[driver] = func(t *testing.T) *store.Cluster { return newDBCluster(t, openDB(t, driver, url), newSchema()) }
-		}
-
-		for name, open := range nodes {
-			t.Run(mode+"/"+name, func(t *testing.T) {
-				before := sessionState(t, url)
-				node := open(t)
-				acquire(t, node, "id")
-				for line := range strings.Lines(sessionState(t, url)) {
-					if !strings.Contains(before, line) {
-						t.Errorf("the application's session now has %s", line)
-					}
-				}
-			})
-		}
-	}
-}
-
 func TestPooledAndDirectNodesFormOneCluster(t *testing.T) {
 	t.Parallel()
 	server, schema := sharedServer(t), newSchema()
@@ -72,7 +27,7 @@ func TestPooledAndDirectNodesFormOneCluster(t *testing.T) {
 	nodes := []*store.Cluster{
 		openCluster(t, inSchema(pooler.URL(), schema)+"&ttl=10m", log.option()),
 		openCluster(t, inSchema(server.URL(), schema)+"&ttl=10m"),
-		newDBCluster(t, openDB(t, "postgres", pooler.URL()), schema),
+		newDBCluster(t, openDB(t, pooler.URL()), schema),
 	}
 
 	held := acquire(t, nodes[0], "id")
@@ -142,21 +97,6 @@ func TestFailOverBehindAPoolerIsNoticed(t *testing.T) {
 	must(t, writer.Swap(t.Context(), store.Record{Key: "id/b", Value: "new"}))
 	if told := w.Next(); len(told.Records) != 1 || told.Records[0].Value != "new" {
 		t.Errorf("after a write to the new server, the Watch reports %+v", told)
-	}
-}
-
-func TestStandbyBehindAPoolerIsRefused(t *testing.T) {
-	t.Parallel()
-	server := startServer(t)
-	url := startPooler(t, server).URL()
-	s := newDBCluster(t, openDB(t, "postgres", url), "").Store()
-	must(t, s.Swap(t.Context(), store.Record{Key: "id/a", Value: "1"}))
-
-	becomeStandby(t, server)
-	for _, s := range []store.Store{s, openStore(t, url), openStore(t, server.URL())} {
-		eventually(t, "the error names the standby", func() bool {
-			return strings.Contains(watchError(t, s).Error(), "connect to the primary")
-		})
 	}
 }
 

@@ -1,8 +1,6 @@
 package postgres_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -106,56 +104,6 @@ func TestRestartCountsAsFailOverWhereTheServerHidesItsTimeline(t *testing.T) {
 	}
 }
 
-// The drivers would cancel a statement that nobody waits for any more, and with it the wait for
-// the standby.
-func TestWriteThatIsNotOnTheStandbyIsNotTold(t *testing.T) {
-	t.Parallel()
-	server := startServer(t, "synchronous_commit=off") // the writes of a node wait nevertheless
-	stores := map[string]store.Store{
-		"alone":     openStore(t, inSchema(server.URL(), newSchema())),
-		"listening": openStore(t, inSchema(server.URL(), newSchema())),
-	}
-	for _, driver := range drivers {
-		stores[driver] = newDBCluster(t, openDB(t, driver, server.URL()), newSchema()).Store()
-	}
-	for _, s := range stores {
-		must(t, s.Swap(t.Context(), store.Record{Key: "id/a", Value: "on the standby"}))
-	}
-	adminExec(t, server, "alter system set synchronous_standby_names = 'standby'")
-	must(t, errors.Join(server.End(syscall.SIGINT), server.Start())) // so that every session has the setting
-	for name, s := range stores {
-		if w := storetest.Watch(t, s); name == "alone" {
-			w.Stop()
-		}
-	}
-
-	waits := func() int {
-		return admin[int](t, server, "select count(*) from pg_stat_activity where wait_event = 'SyncRep'")
-	}
-	for name, s := range stores {
-		ctx, cancel := context.WithCancel(t.Context())
-		written := make(chan error, 1)
-		go func() { written <- s.Swap(ctx, store.Record{Key: "id/b", Value: "not on the standby"}) }()
-		eventually(t, "the write waits for the standby", func() bool { return waits() == 1 || len(written) > 0 })
-		if len(written) > 0 {
-			t.Fatalf("%s: the write has not waited for the standby: %v", name, <-written)
-		}
-		cancel()
-		if err := <-written; err == nil {
-			t.Errorf("%s: a write succeeds that is not on the standby", name)
-		}
-		for range 20 { // a cancel request would come now
-			if waits() != 1 {
-				t.Fatalf("%s: the write does not wait for the standby any more", name)
-			}
-		}
-
-		// Transactions that notify commit one after the other, so make way for the next.
-		adminExec(t, server, "select pg_terminate_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'")
-		eventually(t, "the write has ended", func() bool { return waits() == 0 })
-	}
-}
-
 // A primary that hangs is the first of two hosts, and takes connections still.
 func TestSilentHostDoesNotKeepFromTheOther(t *testing.T) {
 	t.Parallel()
@@ -206,7 +154,7 @@ func TestOldServerIsNamed(t *testing.T) {
 	url := server.URL() + "&search_path=" + old + ",pg_catalog"
 
 	wantLine(t, watchError(t, openStore(t, url)), "the server is PostgreSQL", "14 or later")
-	wantLine(t, watchError(t, newDBCluster(t, openDB(t, "pgx", url), old).Store()), "PostgreSQL 12.22", "14 or later")
+	wantLine(t, watchError(t, newDBCluster(t, openDB(t, url), old).Store()), "PostgreSQL 12.22", "14 or later")
 }
 
 func TestWhoOnlyWatchesMakesNothing(t *testing.T) {

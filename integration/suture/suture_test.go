@@ -1,4 +1,4 @@
-package highlander_test
+package suture_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,9 +18,7 @@ import (
 	"highlander/highlandertest"
 )
 
-// A supervisor as the child: it is built anew for each run, for a
-// suture.Supervisor can be served only once, and it waits for its services as
-// long as they take.
+// The supervisor is built anew for each run, because it can be served only once.
 func TestSupervisorAsTheChild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tr tracker
@@ -34,17 +33,7 @@ func TestSupervisorAsTheChild(t *testing.T) {
 				causes = append(causes, context.Cause(ctx))
 				return err
 			})
-			ctx, cancel := context.WithCancel(t.Context())
-			served := make(chan struct{})
-			go func() {
-				defer close(served)
-				_ = highlander.Wrap(cluster.Node(node), highlander.ChildSpec{ID: "pair", Service: pair}).Serve(ctx)
-			}()
-			t.Cleanup(func() {
-				cancel()
-				<-served
-			})
-			synctest.Wait()
+			serve(t, cluster.Node(node), "pair", pair)
 		}
 		start("a")
 		start("b")
@@ -67,7 +56,7 @@ func TestSupervisorAsTheChild(t *testing.T) {
 		// The contexts of suture are derived from the child's: the cause is there, if
 		// the supervisor was not first to cancel the service itself.
 		for name, cause := range tr.cleaned {
-			if cause != highlander.ErrLeaseLost && cause != context.Canceled {
+			if !errors.Is(cause, highlander.ErrLeaseLost) && !errors.Is(cause, context.Canceled) {
 				t.Errorf("%s was told to stop with %v, want %v", name, cause, highlander.ErrLeaseLost)
 			}
 		}
@@ -77,30 +66,40 @@ func TestSupervisorAsTheChild(t *testing.T) {
 // The lease is released only when the last service below has returned.
 func TestSupervisorAsTheChildIsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tl := newTimeline()
+		var tr tracker
+		cluster := highlandertest.New()
 		pair := highlander.ServiceFunc(func(ctx context.Context) error {
 			sup := suture.New("pair", suture.Spec{Timeout: math.MaxInt64})
-			sup.Add(untilTold(tl, time.Second))
-			sup.Add(untilTold(tl, time.Minute))
+			sup.Add(tr.child("quick"))
+			sup.Add(highlander.ServiceFunc(func(ctx context.Context) error {
+				<-ctx.Done()
+				time.Sleep(time.Minute)
+				return nil
+			}))
 			return sup.Serve(ctx)
 		})
-		r := serve(t, tl, highlander.ChildSpec{Service: pair})
-		r.cluster.grant(t)
-		r.end()
-		time.Sleep(time.Minute)
-		mustMatch(t, r.returned(t), context.Canceled)
-		tl.mustBe(t, `
-			0s waiting
-			0s acquired #1
-			0s started #1
-			0s stopping #1: shutdown
-			1s child returns
-			5s overrun #1: shutdown
-			1m0s child returns
-			1m0s stopped #1: context canceled
-			1m0s release called
-			1m0s released #1`)
+		stop := serve(t, cluster.Node("a"), "pair", pair)
+		serve(t, cluster.Node("b"), "pair", tr.child("successor"))
+
+		go stop()
+		time.Sleep(time.Minute - time.Millisecond)
+		tr.mustRun(t)
+		time.Sleep(time.Millisecond)
+		tr.mustRun(t, "successor")
 	})
+}
+
+func TestSupervisorItselfIsRefusedAsAChild(t *testing.T) {
+	const want = `Service is a *suture.Supervisor; that can be served only once, and a child may be run again; ` +
+		`build it in a ServiceFunc: func(ctx context.Context) error { sup := suture.New(...); sup.Add(...); return sup.Serve(ctx) }`
+	for field, parent := range map[string]highlander.Service{
+		"ChildSpec.": highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "worker", Service: suture.NewSimple("pair")}),
+		"Child.":     highlander.Supervise(highlander.OneForOne, suture.NewSimple("pair")),
+	} {
+		if err := parent.Serve(t.Context()); err == nil || !strings.HasSuffix(err.Error(), field+want) {
+			t.Errorf("the error is %v, want %q", err, field+want)
+		}
+	}
 }
 
 // Run, too, calls its function again when the lease is back after a loss.
@@ -123,7 +122,7 @@ func TestSupervisorAsTheChildOfRun(t *testing.T) {
 		time.Sleep(time.Second) // the cleanup
 		tr.mustRun(t, "one", "two")
 		cancel()
-		mustMatch(t, <-served, highlander.ErrShutdown)
+		wantError(t, <-served, highlander.ErrShutdown)
 		tr.mustRun(t)
 	})
 }
@@ -144,7 +143,7 @@ func TestSingletonsInASupervisor(t *testing.T) {
 			synctest.Wait()
 			stop = sync.OnceFunc(func() {
 				cancel()
-				mustMatch(t, <-served, context.Canceled)
+				wantError(t, <-served, context.Canceled)
 			})
 			t.Cleanup(stop)
 			return stop
@@ -169,7 +168,7 @@ func TestSupervisorServesAgainAfterTooManyRestarts(t *testing.T) {
 				gaveUp = append(gaveUp, e.Err.(error))
 			}
 		}})
-		failing := highlander.ServiceFunc(func(context.Context) error { return errBoom })
+		failing := highlander.ServiceFunc(func(context.Context) error { return errors.New("boom") })
 		s := highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "worker", Service: failing})
 		sup.Add(s)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -179,7 +178,7 @@ func TestSupervisorServesAgainAfterTooManyRestarts(t *testing.T) {
 		}
 		served := sup.ServeBackground(ctx)
 		synctest.Wait()
-		tr.start(t, cluster.Node("b"), "worker", "b")
+		serve(t, cluster.Node("b"), "worker", tr.child("b"))
 		_ = blocker.Release(ctx)
 		tr.mustRun(t, "b")
 		if status := s.Status(); status.State != highlander.Waiting || status.Holder.Node != "b#1" {
@@ -189,35 +188,6 @@ func TestSupervisorServesAgainAfterTooManyRestarts(t *testing.T) {
 		<-served
 		if len(gaveUp) != 1 || !errors.Is(gaveUp[0], highlander.ErrTooManyRestarts) {
 			t.Errorf("the supervisor saw %v, want ErrTooManyRestarts once", gaveUp)
-		}
-	})
-}
-
-// As golang.org/x/sync/errgroup does: the first error ends the others.
-func TestSingletonsInAGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var tr tracker
-		node := highlandertest.New().Node("a")
-		ctx, cancel := context.WithCancelCause(t.Context())
-		var wg sync.WaitGroup
-		group := func(s *highlander.Singleton) {
-			wg.Go(func() { cancel(s.Serve(ctx)) })
-		}
-		failing := highlander.ServiceFunc(func(ctx context.Context) error {
-			time.Sleep(time.Minute)
-			return errBoom
-		})
-		group(highlander.Wrap(node, highlander.ChildSpec{ID: "one", Service: tr.child("one")}))
-		group(highlander.Wrap(node, highlander.ChildSpec{ID: "two", Service: tr.child("two")}))
-		group(highlander.Wrap(node, highlander.ChildSpec{ID: "bad", Service: failing, MaxRestarts: -1}))
-		tr.mustRun(t, "one", "two")
-		wg.Wait()
-		mustMatch(t, context.Cause(ctx), highlander.ErrTooManyRestarts, errBoom)
-		if !slices.Equal(tr.running, nil) || len(tr.cleaned) != 2 {
-			t.Errorf("%v still run, %v cleaned up", tr.running, tr.cleaned)
-		}
-		if holders, _ := node.Holders(t.Context()); len(holders) != 0 {
-			t.Errorf("leases that were not released: %v", holders)
 		}
 	})
 }

@@ -1,0 +1,38 @@
+module highlander/integration
+
+go 1.26.0
+
+require (
+	github.com/jackc/pgx/v5 v5.14.1
+	github.com/lib/pq v1.11.2 // PgBouncer refuses 1.10 by default, and earlier patches have regressions
+	github.com/nats-io/jwt/v2 v2.7.4
+	github.com/nats-io/nats-server/v2 v2.11.8 // 2.11 is the oldest supported server
+	github.com/nats-io/nats.go v1.54.0
+	github.com/nats-io/nkeys v0.4.16
+	github.com/thejerf/suture/v4 v4.0.6
+	highlander v0.0.0
+	highlander/nats v0.0.0
+	highlander/postgres v0.0.0
+)
+
+require (
+	github.com/google/go-tpm v0.9.5 // indirect
+	github.com/jackc/pgpassfile v1.0.0 // indirect
+	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
+	github.com/jackc/puddle/v2 v2.2.4 // indirect
+	github.com/klauspost/compress v1.20.0 // indirect
+	github.com/minio/highwayhash v1.0.3 // indirect
+	github.com/nats-io/nuid v1.0.1 // indirect
+	go.uber.org/goleak v1.3.0 // indirect
+	golang.org/x/crypto v0.57.0 // indirect
+	golang.org/x/sync v0.23.0 // indirect
+	golang.org/x/sys v0.48.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
+	golang.org/x/time v0.12.0 // indirect
+)
+
+replace (
+	highlander => ../
+	highlander/nats => ../nats
+	highlander/postgres => ../postgres
+)
