@@ -4,9 +4,10 @@
 # make test-plain  without it, where it would see nothing or cost too much
 # make simulate    the simulations, with more seeds than in the quick check
 # make test-pods   the manifests in real pods
-# make test-oldest the library modules without the workspace; make test-oldest LIBRARIES=redis tests less
+# make test-oldest the library modules with the oldest clients that they allow; LIBRARIES=redis tests less
+# make test-newest the same with the newest clients
 # make test-old-servers  each store on an old server; make test-old-redis tests one
-# make soak        the long check: older releases, dependencies and servers, the .deb under systemd, real programs, many seeds, and labs of 1,000 faults
+# make soak        the long check: older releases, old servers, old and new clients, the .deb under systemd, real programs, many seeds, and labs of 1,000 faults
 # make soak-parts  list its parts, such as soak-stories, which take at most half an hour each
 # make fuzz        each fuzz target, for FUZZTIME
 # make vulncheck   govulncheck on the command and the library modules
@@ -72,7 +73,7 @@ TIMEOUT := 20m
 TEST = go test -tags $(CHECK) -count=1 -timeout $(TIMEOUT) -vet=off
 RACE := CGO_ENABLED=1
 
-.PHONY: test test-ci test-race compile-race test-plain simulate test-pods test-oldest test-old-servers soak fuzz vulncheck lint lint-workflows vet tidy check-sums bench bench-pods dist
+.PHONY: test test-ci test-race compile-race test-plain simulate test-pods test-oldest test-newest test-old-servers soak fuzz vulncheck lint lint-workflows vet tidy check-sums bench bench-pods dist
 
 test:
 	go test work
@@ -89,7 +90,7 @@ compile-race:
 
 test-plain:
 	$(TEST) -p 3 $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
-	$(TEST) -run $(UNRACED_TESTS) ./nats ./internal/test/slow
+	$(TEST) -run $(UNRACED_TESTS) ./integration/nats ./internal/test/slow
 
 simulate:
 	$(TEST) $(addprefix ./,$(PROTOCOLS) internal/test/story)
@@ -97,19 +98,25 @@ simulate:
 test-pods:
 	$(TEST) ./$(PODS)
 
-# Without the workspace, a module gets the versions of its own go.mod. A copy of that file points
-# at this checkout, since a published module requires the last release of the root module. The
-# tests in internal/test need the workspace, and more seeds would say nothing about a dependency.
-test-oldest: CHECK := ci
-test-oldest:
-	export GOWORK=off; root=$$(go list -m); copy=$$(mktemp -d); trap 'rm -r "$$copy"' EXIT; \
-	for module in $(LIBRARIES); do \
+# Without the workspace, a module gets the versions of its go.mod. Both targets use a scratch copy of
+# that file, which points at this checkout, since a published module requires the last release of the
+# others. The tests in internal/test need the workspace, and more seeds would say nothing about a
+# dependency. A module that fails does not stop the others.
+test-oldest test-newest: CHECK := ci
+test-oldest: UPGRADE := :
+test-newest: UPGRADE := $(CURDIR)/internal/test/newest.sh
+test-oldest test-newest:
+	@export GOWORK=off; root=$$(go list -m); copy=$$(mktemp -d); trap 'rm -r "$$copy"' EXIT; status=0; \
+	for module in $(LIBRARIES) $(if $(filter nats postgres,$(LIBRARIES)),integration); do \
+		echo "== $$module"; \
 		cd "$(CURDIR)/$$module"; \
 		cp go.mod go.sum "$$copy"; \
-		go mod edit -replace "$$root=$(CURDIR)" "$$copy/go.mod"; \
-		packages=$$(go list -modfile "$$copy/go.mod" ./... | grep -v /internal/test/); \
-		$(TEST) -modfile "$$copy/go.mod" $$packages; \
-	done
+		go mod edit $(foreach dir,$(MODULES:.%=%/),-replace "$$root$(dir:/=)=$(CURDIR)$(dir)") "$$copy/go.mod"; \
+		$(UPGRADE) "$$copy/go.mod" && \
+		packages=$$(go list -modfile "$$copy/go.mod" ./... | grep -v /internal/test/) && \
+		$(TEST) -modfile "$$copy/go.mod" $$packages || status=1; \
+	done; \
+	exit $$status
 
 # The oldest supported release of each server that conda-forge has. NATS is compiled into its tests,
 # so test-oldest covers it, and the only MariaDB is Debian's, which CI uses.
@@ -139,8 +146,9 @@ test-old-mysql: export HIGHLANDER_TEST_MYSQLD := mysqld
 test-old-mysql:
 	$(call test-on,mysql,mysql,5.7.20,mysqld) -skip '^Test(Galera|GroupReplication|TLS|ReplacedCredentialsAreUsed)$$'
 
+# pgx no longer supports PostgreSQL 14, so only this shows that it still works.
 test-old-postgres:
-	$(call test-on,postgres,postgresql,14.1,postgres)
+	$(call test-on,postgres,postgresql,14.1,postgres) ./integration/postgres
 
 test-old-redis:
 	$(call test-on,redis,redis-server,6.2.5,redis-server)
@@ -149,7 +157,7 @@ test-old-valkey:
 	$(call test-on,redis,valkey-server,9.0.3,redis-server)
 
 # The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
-SOAK_TESTS := vet race plain pods systemd programs oldest-root oldest-others old-servers
+SOAK_TESTS := vet race plain pods systemd programs oldest-root oldest-others newest-root newest-others old-servers
 SOAK_SEEDS := properties leasing coordinator stories
 SOAK_LABS := $(addprefix faults-,embedded postgres mysql etcd) $(addprefix cron-,embedded postgres etcd) \
 	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports
@@ -176,10 +184,10 @@ soak-systemd:
 	$(TEST) ./$(SYSTEMD)
 soak-programs:
 	. .ci/install; install_programs; $(TEST) ./$(PROGRAMS)
-soak-oldest-root:
-	$(MAKE) test-oldest LIBRARIES=.
-soak-oldest-others:
-	$(MAKE) test-oldest LIBRARIES='$(filter-out .,$(LIBRARIES))'
+soak-oldest-root soak-newest-root: soak-%-root:
+	$(MAKE) test-$* LIBRARIES=.
+soak-oldest-others soak-newest-others: soak-%-others:
+	$(MAKE) test-$* LIBRARIES='$(filter-out .,$(LIBRARIES))'
 soak-old-servers: test-old-servers
 
 soak-properties:

@@ -36,6 +36,20 @@ jobs:
           cache: false
       - run: go test work
 
+  quick-newest-go:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: stable
+          check-latest: true
+          cache: false
+      - run: go test work
+
   quick-windows:
     runs-on: windows-latest
     timeout-minutes: 40
@@ -50,7 +64,7 @@ jobs:
           cache: false
       # These are the packages of "make test-oldest", whose recipe needs Unix.
       - name: Test the library modules
-        run: go list ./... ./{etcd,kubernetes,metrics,mysql,nats,postgres,redis}/... | grep -v /internal/test/ | xargs go test
+        run: go list ./... ./{etcd,integration,kubernetes,metrics,mysql,nats,postgres,redis}/... | grep -v /internal/test/ | xargs go test
 
   ci:
     runs-on: ubuntu-24.04
