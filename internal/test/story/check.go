@@ -3,26 +3,32 @@ package story
 import (
 	"fmt"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 // Rule is something that must hold in every story.
 type Rule struct {
+	Kind  suite.Kind
 	Name  string
 	check func(*checker)
 }
 
-// Rules are all the rules.
+// Rules are all the rules. Those of safety come first, and so do their violations.
 var Rules = []Rule{
-	{"never two children, and no tick twice", func(c *checker) { onceRule{c}.check() }},
-	{"healthy work stops only for a cause", func(c *checker) { causesRule{c}.check() }},
-	{"a tick that could run does run", func(c *checker) { ticksRule{c}.check() }},
-	{"it comes to rest", func(c *checker) { restRule{c}.check() }},
-	{"the records and the waits are right", func(c *checker) { recordsRule{c}.check(); waitsRule{c}.check() }},
-	{"a named crontab is deployed as a whole", func(c *checker) { (&crontabRule{checker: c}).check() }},
-	{"status says whether the work is being done, and why not", func(c *checker) { statusRule{c}.check() }},
-	{"a problem is reported once, and so is its end", func(c *checker) { messagesRule{c}.check() }},
-	{"a release proves itself", func(c *checker) { revisionsRule{c}.check() }},
-	{"children come and go", func(c *checker) { accountRule{c}.check() }},
+	{suite.Safety, "never two children, and no tick twice", func(c *checker) { onceRule{c}.check() }},
+	{suite.Safety, "no confirmed save or pause is lost", func(c *checker) { savesRule{c}.check() }},
+	{suite.Safety, "Serve gives up only after too many restarts", func(c *checker) { serveRule{c}.check() }},
+
+	{suite.Waits, "healthy work stops only for a cause", func(c *checker) { causesRule{c}.check() }},
+	{suite.Waits, "a tick that could run does run", func(c *checker) { ticksRule{c}.check() }},
+	{suite.Waits, "it comes to rest", func(c *checker) { restRule{c}.check() }},
+	{suite.Waits, "the records and the waits are right", func(c *checker) { recordsRule{c}.check(); waitsRule{c}.check() }},
+	{suite.Waits, "a named crontab is deployed as a whole", func(c *checker) { (&crontabRule{checker: c}).check() }},
+	{suite.Waits, "status says whether the work is being done, and why not", func(c *checker) { statusRule{c}.check() }},
+	{suite.Waits, "a problem is reported once, and so is its end", func(c *checker) { messagesRule{c}.check() }},
+	{suite.Waits, "a release proves itself", func(c *checker) { revisionsRule{c}.check() }},
+	{suite.Waits, "children come and go", func(c *checker) { accountRule{c}.check() }},
 }
 
 // Violation is a breach of a rule.
@@ -33,8 +39,12 @@ type Violation struct {
 	Text string
 }
 
-func (v Violation) String() string {
-	return fmt.Sprintf("rule %d (%s): %s at %s: %s", v.Rule, Rules[v.Rule-1].Name, v.ID, clock(v.At), v.Text)
+func (v Violation) String() string { return v.classified().String() }
+
+// classified returns the violation for [suite.Report].
+func (v Violation) classified() suite.Violation {
+	rule := Rules[v.Rule-1]
+	return suite.Rule{Kind: rule.Kind, Name: rule.Name}.Violationf("%s at %s: %s", v.ID, clock(v.At), v.Text)
 }
 
 // Check applies all rules to a journal.
@@ -57,17 +67,6 @@ type checker struct {
 
 func (c *checker) failf(id string, at time.Duration, format string, args ...any) {
 	c.violations = append(c.violations, Violation{Rule: c.rule, ID: id, At: at, Text: fmt.Sprintf(format, args...)})
-}
-
-// checkSuccession requires that two consecutive runs of an id do not overlap, and that each new lease
-// has a higher token.
-func (c *checker) checkSuccession(previous, next *Run) {
-	switch {
-	case next.From < previous.To:
-		c.failf(next.ID, next.From, "it starts on %v while it runs on %v", next.Process, previous.Process)
-	case next.Token < previous.Token, next.Token == previous.Token && !next.sharesLease(previous):
-		c.failf(next.ID, next.From, "token %d follows token %d", next.Token, previous.Token)
-	}
 }
 
 func last[T any](values []T) T { return values[len(values)-1] }

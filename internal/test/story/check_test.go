@@ -9,6 +9,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/test/suite"
 )
 
 // sound has a worker that moves from a to b in a deploy, a job that runs every minute, and a
@@ -30,6 +31,9 @@ var sound = Story{
 	Quiet: 10 * minute,
 }
 
+// lastSafetyRule is the position in Rules of the last rule that the safety part must check.
+const lastSafetyRule = 3
+
 // plantedFaults each change the journal of a sound story into one that a faulty product would leave.
 var plantedFaults = []struct {
 	name  string
@@ -43,15 +47,15 @@ var plantedFaults = []struct {
 	{"a token that does not grow", 1, "follows token", func(_ *Journal, worker, _ []*Run) {
 		worker[1].Token = worker[0].Token
 	}},
-	{"an added child that runs twice", 10, "while it runs on", func(j *Journal, worker, _ []*Run) {
+	{"an added child that runs twice", 1, "while it runs on", func(j *Journal, worker, _ []*Run) {
 		added := *worker[0]
 		added.ID = accountWorker.ID
 		j.Runs = append(j.Runs, &added, &added)
 	}},
-	{"a netsplit that status does not show", 7, "a side of the netsplit", func(j *Journal, _, _ []*Run) {
+	{"a netsplit that status does not show", 9, "a side of the netsplit", func(j *Journal, _, _ []*Run) {
 		j.Sides = []Side{{Snapshot: last(j.Snapshots)}}
 	}},
-	{"a pause of a sound cluster", 7, "all machines work", func(j *Journal, _, _ []*Run) {
+	{"a pause of a sound cluster", 9, "all machines work", func(j *Journal, _, _ []*Run) {
 		j.Snapshots[len(j.Snapshots)-1].Pause.Cause = "a waits for its quorum"
 	}},
 	{"a tick twice", 1, "starts again", func(_ *Journal, _, job []*Run) {
@@ -64,41 +68,41 @@ var plantedFaults = []struct {
 		plantDaemonInExpiry(j, job[0])
 		job[0].Daemon.To = last(j.Commands).To + ms
 	}},
-	{"a lease lost without an outage", 2, "lease lost", func(_ *Journal, worker, _ []*Run) {
+	{"a lease lost without an outage", 4, "lease lost", func(_ *Journal, worker, _ []*Run) {
 		worker[0].Cause = highlander.ErrLeaseLost
 	}},
-	{"a move before the quiet time of spreading", 2, "moved", func(_ *Journal, worker, _ []*Run) {
+	{"a move before the quiet time of spreading", 4, "moved", func(_ *Journal, worker, _ []*Run) {
 		worker[0].Cause = highlander.ErrMoved
 	}},
-	{"a run that placement interrupts", 2, "its run is stopped", func(_ *Journal, _, job []*Run) {
+	{"a run that placement interrupts", 4, "its run is stopped", func(_ *Journal, _, job []*Run) {
 		job[1].Ending, job[1].Told, job[1].Cause = Stopped, job[1].To, highlander.ErrMoved
 	}},
-	{"a lost tick", 3, "has not started", func(j *Journal, _, job []*Run) {
+	{"a lost tick", 5, "has not started", func(j *Journal, _, job []*Run) {
 		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return r == last(job) })
 	}},
-	{"a late tick", 3, "has not started", func(_ *Journal, _, job []*Run) {
+	{"a late tick", 5, "has not started", func(_ *Journal, _, job []*Run) {
 		job[2].From += 3 * second
 	}},
-	{"a move long after the last event", 4, "spreading moves sound ids", func(_ *Journal, _, job []*Run) {
+	{"a move long after the last event", 6, "spreading moves sound ids", func(_ *Journal, _, job []*Run) {
 		last(job).Token++
 		last(job).LeaseSince = last(job).From
 	}},
-	{"counts that stay uneven", 4, "uneven", func(j *Journal, _, _ []*Run) {
+	{"counts that stay uneven", 6, "uneven", func(j *Journal, _, _ []*Run) {
 		ids := last(j.Snapshots).IDs
 		ids[0].Holder = last(ids).Holder
 	}},
-	{"a preferred node that never preempts", 4, "has not preempted", func(j *Journal, _, _ []*Run) {
+	{"a preferred node that never preempts", 6, "has not preempted", func(j *Journal, _, _ []*Run) {
 		j.Story.Program.Jobs = slices.Clone(j.Story.Program.Jobs)
 		j.Story.Program.Jobs[0].Placement = preferring(otherHost(j, "job"))
 	}},
-	{"a worker that stays where it fails", 4, "only where it is faulty", func(j *Journal, worker, _ []*Run) {
+	{"a worker that stays where it fails", 6, "only where it is faulty", func(j *Journal, worker, _ []*Run) {
 		stuck := *last(worker)
 		stuck.From = j.Quiet.To
 		j.Runs = append(j.Runs, &stuck)
 		j.Story.Program.Workers = slices.Clone(j.Story.Program.Workers)
 		j.Story.Program.Workers[0].Fault = Fault{Symptom: Fails, After: second, Hosts: []Host{stuck.Process.Host}}
 	}},
-	{"a job that keeps returning to where it fails", 4, "for a faulty one", func(j *Journal, _, job []*Run) {
+	{"a job that keeps returning to where it fails", 6, "for a faulty one", func(j *Journal, _, job []*Run) {
 		faulty := last(j.Processes)
 		for i, r := range job[2:] {
 			r.Process, r.LeaseSince = j.Processes[1+i%2], r.From
@@ -107,102 +111,118 @@ var plantedFaults = []struct {
 		j.Story.Program.Jobs = slices.Clone(j.Story.Program.Jobs)
 		j.Story.Program.Jobs[0].Fault = Fault{Symptom: Fails, Hosts: []Host{faulty.Host}}
 	}},
-	{"a failure recorded as a success", 5, "is recorded as " + string(cron.Succeeded), func(_ *Journal, _, job []*Run) {
+	{"a failure recorded as a success", 7, "is recorded as " + string(cron.Succeeded), func(_ *Journal, _, job []*Run) {
 		last(job).Ending = Failed
 	}},
-	{"a death that did not happen", 5, `has ended as "died"`, func(j *Journal, _, _ []*Run) {
+	{"a death that did not happen", 7, `has ended as "died"`, func(j *Journal, _, _ []*Run) {
 		last(j.Snapshots).Status("worker").History[0].Reason = highlander.ReasonDied
 	}},
-	{"a lost checkpoint", 5, "loads the checkpoint", func(_ *Journal, worker, _ []*Run) {
+	{"a lost checkpoint", 2, "loads the checkpoint", func(_ *Journal, worker, _ []*Run) {
 		worker[1].Loaded = 0
 	}},
-	{"a slow hand-over", 5, "runs nowhere", func(_ *Journal, worker, _ []*Run) {
+	{"a tick during a pause", 2, "during a pause", func(j *Journal, _, job []*Run) {
+		j.Commands = append(j.Commands, &Command{Span: job[1].Span, Verb: Pause, ID: "job"})
+	}},
+	{"a line that starts during a pause", 2, "during a pause", func(j *Journal, _, job []*Run) {
+		j.Commands = append(j.Commands, &Command{Span: job[1].Span, Verb: Pause, ID: crontabName})
+	}},
+	{"an unexpected error of Serve", 3, "Serve returns", func(j *Journal, _, _ []*Run) {
+		j.Processes[0].GaveUpOn, j.Processes[0].Err = "worker", highlander.ErrLeaseLost
+	}},
+	{"a slow hand-over", 7, "runs nowhere", func(_ *Journal, worker, _ []*Run) {
 		worker[1].From += 3 * second
 	}},
-	{"a tick of an edited line twice", 6, "starts again", func(j *Journal, _, _ []*Run) {
+	{"a tick of an edited line twice", 1, "starts again", func(j *Journal, _, _ []*Run) {
 		last(j.RunsOf("edited")).Tick = j.RunsOf("edited")[0].Tick
 	}},
-	{"more runs than the limit", 6, "more than 1 runs", func(j *Journal, _, _ []*Run) {
+	{"more runs than the limit", 8, "more than 1 runs", func(j *Journal, _, _ []*Run) {
 		j.Story.Program.Crontab = &Crontab{MaxRuns: 1, Lines: j.Story.Program.Crontab.Lines}
 	}},
-	{"a lost tick of an edited line", 6, "has not started", func(j *Journal, _, _ []*Run) {
+	{"a lost tick of an edited line", 8, "has not started", func(j *Journal, _, _ []*Run) {
 		lost := j.RunsOf("edited")[4] // the first tick after the reload
 		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return r == lost })
 	}},
-	{"a new line that catches up", 6, "catches up", func(j *Journal, _, _ []*Run) {
+	{"a new line that catches up", 8, "catches up", func(j *Journal, _, _ []*Run) {
 		j.RunsOf("added")[0].Tick = minute
 	}},
-	{"a run that a reload stops", 6, "its run is stopped", func(j *Journal, _, _ []*Run) {
+	{"a run that a reload stops", 8, "its run is stopped", func(j *Journal, _, _ []*Run) {
 		r := j.RunsOf("edited")[3]
 		r.Told, r.Cause = r.To, highlander.ErrShutdown
 	}},
-	{"a removed line that is not retired", 6, "lists the jobs", func(j *Journal, _, _ []*Run) {
+	{"a removed line that is not retired", 8, "lists the jobs", func(j *Journal, _, _ []*Run) {
 		s := &j.Snapshots[len(j.Snapshots)-1]
 		s.IDs = append(s.IDs, highlander.IDStatus{ID: "shop/edited-v1"})
 	}},
-	{"a worker that is gone, and looks well", 7, "has not run since", func(j *Journal, worker, _ []*Run) {
+	{"a worker that is gone, and looks well", 9, "has not run since", func(j *Journal, worker, _ []*Run) {
 		last(worker).To = j.Quiet.From
 	}},
-	{"a worker that works, and looks ill", 7, "has worked since", func(j *Journal, _, _ []*Run) {
+	{"a worker that works, and looks ill", 9, "has worked since", func(j *Journal, _, _ []*Run) {
 		last(j.Snapshots).IDs[len(last(j.Snapshots).IDs)-1].Failures = 3
 	}},
-	{"a failed run that is no problem", 7, "its last run has failed", func(_ *Journal, _, job []*Run) {
+	{"a failed run that is no problem", 9, "its last run has failed", func(_ *Journal, _, job []*Run) {
 		last(job).Ending = Failed
 	}},
-	{"a hung run that is no problem", 7, "its run has hung", func(j *Journal, _, job []*Run) {
+	{"a hung run that is no problem", 9, "its run has hung", func(j *Journal, _, job []*Run) {
 		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return slices.Contains(job[4:], r) })
 		job[3].To = Never
 	}},
-	{"a stale copy of the crontab that is no problem", 7, "copies differ", func(j *Journal, _, _ []*Run) {
+	{"a stale copy of the crontab that is no problem", 9, "copies differ", func(j *Journal, _, _ []*Run) {
 		last(j.Processes).Copies = last(j.Processes).Copies[:1]
 	}},
-	{"a failure that did not happen", 7, "did not happen", func(j *Journal, worker, _ []*Run) {
+	{"a failure that did not happen", 9, "did not happen", func(j *Journal, worker, _ []*Run) {
 		last(j.Snapshots).IDs[0].Failure = &highlander.Failure{Time: epoch.Add(worker[0].To), Node: worker[0].Process.Node}
 	}},
-	{"a problem without a message", 8, "is not reported", func(j *Journal, worker, _ []*Run) {
+	{"a problem without a message", 10, "is not reported", func(j *Journal, worker, _ []*Run) {
 		j.Story.Program.Messages = true
 		last(worker).To, last(worker).Ending = j.Quiet.From, Stopped
 	}},
-	{"a message twice", 8, "reported again", func(j *Journal, worker, _ []*Run) {
+	{"a message twice", 10, "reported again", func(j *Journal, worker, _ []*Run) {
 		plantMessages(j, worker[0], false, false)
 	}},
-	{"a message without a recovery", 8, "works again", func(j *Journal, worker, _ []*Run) {
+	{"a message without a recovery", 10, "works again", func(j *Journal, worker, _ []*Run) {
 		plantMessages(j, worker[0], false)
 	}},
-	{"a recovery twice", 8, "follows no message", func(j *Journal, worker, _ []*Run) {
+	{"a recovery twice", 10, "follows no message", func(j *Journal, worker, _ []*Run) {
 		plantMessages(j, worker[0], false, true, true)
 	}},
-	{"a problem without a call", 8, `never hears of ""`, func(j *Journal, worker, _ []*Run) {
+	{"a problem without a call", 10, `never hears of ""`, func(j *Journal, worker, _ []*Run) {
 		plantCalls(j, worker[0])
 	}},
-	{"a recovery without a call", 8, "never hears of the recovery", func(j *Journal, worker, _ []*Run) {
+	{"a recovery without a call", 10, "never hears of the recovery", func(j *Journal, worker, _ []*Run) {
 		plantCalls(j, worker[0], false)
 	}},
-	{"a call twice", 8, `hears of "" again`, func(j *Journal, worker, _ []*Run) {
+	{"a call twice", 10, `hears of "" again`, func(j *Journal, worker, _ []*Run) {
 		plantCalls(j, worker[0], false, false, true)
 	}},
-	{"a call for the recovery only", 8, "alone", func(j *Journal, worker, _ []*Run) {
+	{"a call for the recovery only", 10, "alone", func(j *Journal, worker, _ []*Run) {
 		plantCalls(j, worker[0], true)
 	}},
-	{"a call without a problem", 8, "does not know", func(j *Journal, worker, _ []*Run) {
+	{"a call without a problem", 10, "does not know", func(j *Journal, worker, _ []*Run) {
 		plantCalls(j, worker[0], false, true)
 		j.Messages = nil
 	}},
-	{"a false alarm", 8, "the work went on", func(j *Journal, worker, _ []*Run) {
+	{"a false alarm", 10, "the work went on", func(j *Journal, worker, _ []*Run) {
 		r := last(worker)
 		m := alarm.Message{ID: r.ID, Kind: alarm.NoAnswer, Failure: highlander.Failure{Since: epoch.Add(r.From)}}
 		j.Story.Program.Messages, j.Calls = true, []*Message{{Message: m, At: r.From + reportAfter, Process: r.Process}}
 	}},
-	{"a warning too early", 8, "has not lasted", func(j *Journal, worker, _ []*Run) {
+	{"a warning too early", 10, "has not lasted", func(j *Journal, worker, _ []*Run) {
 		plantWarnings(j, worker[0], false)
 	}},
-	{"a warning twice", 8, `the warning "" again`, func(j *Journal, worker, _ []*Run) {
+	{"a warning twice", 10, `the warning "" again`, func(j *Journal, worker, _ []*Run) {
 		plantWarnings(j, worker[0], false, false)
 	}},
-	{"the end of a warning alone", 8, "end of the warning", func(j *Journal, worker, _ []*Run) {
+	{"the end of a warning alone", 10, "end of the warning", func(j *Journal, worker, _ []*Run) {
 		plantWarnings(j, worker[0], true)
 	}},
-	{"a revision that is ready without a trial", 9, "has never worked", func(j *Journal, _, _ []*Run) {
+	{"a removed child that still runs", 12, "after its removal", func(j *Journal, worker, _ []*Run) {
+		j.Story.Events = slices.Clone(j.Story.Events)
+		j.Story.Events[len(j.Story.Events)-1].Action = SetAccount{}
+		removed := *last(worker)
+		removed.ID = accountWorker.ID
+		j.Runs = append(j.Runs, &removed)
+	}},
+	{"a revision that is ready without a trial", 11, "has never worked", func(j *Journal, _, _ []*Run) {
 		j.Story.Program.Workers = slices.Clone(j.Story.Program.Workers)
 		j.Story.Program.Workers[0].Revisions = true
 	}},
@@ -264,6 +284,12 @@ func TestRulesFindPlantedFaults(t *testing.T) {
 			if report := Report(j, violations[i:]); !strings.Contains(report, "Job{Child{ID:job") || !strings.Contains(report, " starts on ") {
 				t.Errorf("the report lacks the program or the journal:\n%s", report)
 			}
+
+			kind := suite.Waits
+			if fault.rule <= lastSafetyRule {
+				kind = suite.Safety
+			}
+			suite.ExpectParts(t, kind, func(t testing.TB) { reportSeed(t, 1, violations[i:i+1]) })
 		})
 	}
 }

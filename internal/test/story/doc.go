@@ -18,6 +18,6 @@
 // HIGHLANDER_TEST_LOG=1 adds the log of the nodes.
 //
 // To add an event, implement [Action] and draw it in draw_events.go. To add a rule, write a type
-// that embeds checker, and list it in [Rules]. The queries that several rules need are methods of
-// evidence. The limits that rules take from the docs are in limits.go.
+// that embeds checker, and list it in [Rules] with its kind. The queries that several rules need are
+// methods of evidence. The limits that rules take from the docs are in limits.go.
 package story

@@ -3,8 +3,10 @@ package story
 import (
 	"flag"
 	"fmt"
+	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,7 +22,7 @@ var (
 	oneSeed       = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
 	onlyKind      = flag.String("cluster", "", "skip the seeds whose cluster is not of this kind")
 	onlyCrontabs  = flag.Bool("crontabs", false, "skip the seeds that have no crontab")
-	maxFailed     = flag.Int64("max-failed", 5, "stop after so many stories have failed")
+	maxFailed     = flag.Int64("max-failed", 5, "stop after so many stories have broken a rule of safety")
 )
 
 // embeddedSeedCount is low before the soak check, because a story takes about a second of CPU time.
@@ -37,21 +39,26 @@ func TestDrawnEmbeddedStories(t *testing.T) { playSeeds(t, DrawEmbedded, *embedd
 
 func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
 	if *oneSeed != 0 {
-		t.Log(playSeed(t, draw, *oneSeed))
+		journal := Play(t, draw(*oneSeed))
+		reportSeed(t, *oneSeed, Check(journal))
+		t.Log(journal)
 		return
 	}
 
 	t.Logf("%d seeds from %d", count, *firstSeed)
 
+	// A panic in any goroutine of a story ends the test binary. Its traceback then has the seed as a label.
+	t.Setenv("GODEBUG", os.Getenv("GODEBUG")+",tracebacklabels=1")
+
 	// The live heap is small, so by default the collector would run all the time.
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))
 
 	var drawn atomic.Uint64
-	var failed atomic.Int64
+	var unsafe atomic.Int64
 	var players sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		players.Go(func() {
-			for n := drawn.Add(1); n <= count && failed.Load() < *maxFailed; n = drawn.Add(1) {
+			for n := drawn.Add(1); n <= count && unsafe.Load() < *maxFailed; n = drawn.Add(1) {
 				seed := *firstSeed + n - 1
 				if *onlyKind != "" && draw(seed).Cluster.Kind != Kind(*onlyKind) {
 					continue
@@ -59,20 +66,36 @@ func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
 				if *onlyCrontabs && draw(seed).Program.Crontab == nil {
 					continue
 				}
-				if !t.Run(fmt.Sprint(seed), func(t *testing.T) { playSeed(t, draw, seed) }) {
-					failed.Add(1)
-				}
+				t.Run(fmt.Sprint(seed), func(t *testing.T) {
+					pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("story", t.Name())))
+					if !playSeed(t, draw, seed) {
+						unsafe.Add(1)
+					}
+				})
 			}
 		})
 	}
 	players.Wait()
 }
 
-func playSeed(t *testing.T, draw func(seed uint64) Story, seed uint64) *Journal {
+// playSeed plays and checks the story of a seed, and returns whether it has kept the rules of safety.
+func playSeed(t *testing.T, draw func(seed uint64) Story, seed uint64) (isSafe bool) {
 	journal := Play(t, draw(seed))
-	if violations := Check(journal); len(violations) > 0 {
-		test, _, _ := strings.Cut(t.Name(), "/")
-		t.Errorf("seed %d: %sreplay: go test ./internal/test/story -run %s -seed %[1]d -count 20 -failfast", seed, Report(journal, violations), test)
+	violations := Check(journal)
+	if !reportSeed(t, seed, violations) {
+		return true
 	}
-	return journal
+	t.Log(journal.excerpt(violations[0]))
+	return violations[0].classified().Rule.Kind != suite.Safety
+}
+
+func reportSeed(t testing.TB, seed uint64, violations []Violation) (failed bool) {
+	t.Helper()
+	var classified []suite.Violation
+	for _, v := range violations {
+		classified = append(classified, v.classified())
+	}
+	test, _, _ := strings.Cut(t.Name(), "/")
+	replay := fmt.Sprintf("go test ./internal/test/story -run %s -seed %d -count 20 -failfast", test, seed)
+	return suite.Report(t, replay, classified...)
 }

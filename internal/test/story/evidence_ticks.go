@@ -110,3 +110,20 @@ func (e *evidence) mayBeLostToEdit(line Line, tick time.Duration) bool {
 	saving := func(o *Outage) bool { return o.overlaps(Span{tick, tick + noticeTime}) }
 	return slices.ContainsFunc(e.Runs, startedByOld) || slices.ContainsFunc(e.Outages, saving)
 }
+
+// pausesOf returns the spans from the return of each pause of an id to the start of the next resume.
+func (e *evidence) pausesOf(id string) []Span {
+	var pauses []Span
+	for _, command := range e.Commands {
+		switch {
+		case command.ID != id:
+		case command.Verb == Pause && command.Err == nil:
+			pauses = append(pauses, Span{command.To, Never})
+		case command.Verb == Resume:
+			for i := range pauses {
+				pauses[i].To = min(pauses[i].To, command.From)
+			}
+		}
+	}
+	return pauses
+}

@@ -26,13 +26,16 @@ func Report(j *Journal, violations []Violation) string {
 	for _, v := range violations[:min(len(violations), maxReportedViolations)] {
 		fmt.Fprintln(&b, v)
 	}
+	return b.String() + j.excerpt(violations[0])
+}
 
-	first := violations[0]
+// excerpt returns the story and the part of the journal that led to a violation.
+func (j *Journal) excerpt(v Violation) string {
 	lines := filter(j.lines(), func(l line) bool {
-		return first.ID == "" || l.id == "" || l.id == first.ID || j.spreads(l.id) && j.spreads(first.ID) || j.isOfCrontab(l.id) && j.isOfCrontab(first.ID)
+		return v.ID == "" || l.id == "" || l.id == v.ID || j.spreads(l.id) && j.spreads(v.ID) || j.isOfCrontab(l.id) && j.isOfCrontab(v.ID)
 	})
-	i, _ := slices.BinarySearchFunc(lines, first.At, func(l line, t time.Duration) int { return cmp.Compare(l.at, t) })
-	return b.String() + j.format(lines[max(0, i-linesBefore):min(len(lines), i+linesAfter)])
+	i, _ := slices.BinarySearchFunc(lines, v.At, func(l line, t time.Duration) int { return cmp.Compare(l.at, t) })
+	return j.format(lines[max(0, i-linesBefore):min(len(lines), i+linesAfter)])
 }
 
 // String returns the story and the whole journal.

@@ -5,19 +5,10 @@ import "slices"
 // forgetTime is how long a removed id may stay listed: see Supervisor.Remove.
 const forgetTime = 5*second + handOverTime
 
-// accountRule is the rule that added children run once, and removed children leave nothing behind.
+// accountRule is the rule that added children run, and removed children leave nothing behind.
 type accountRule struct{ *checker }
 
 func (c accountRule) check() {
-	for _, id := range []string{accountWorker.ID, accountJob.ID} {
-		for i, runs := 1, c.runs[id]; i < len(runs); i++ {
-			c.checkSuccession(runs[i-1], runs[i])
-			if r := runs[i]; r.isJob() && r.Tick <= runs[i-1].Tick {
-				c.failf(id, r.From, "tick %s follows tick %s", clock(r.Tick), clock(runs[i-1].Tick))
-			}
-		}
-	}
-
 	until := c.Quiet.To
 	for i, event := range slices.Backward(c.Story.Events) {
 		set, ok := event.Action.(SetAccount)

@@ -23,6 +23,11 @@ func (c causesRule) check() {
 			}
 		}
 	}
+	for _, r := range c.Runs {
+		if r.Daemon.Cause == cron.ErrTimeout {
+			c.failf(r.ID, r.Daemon.To, "the daemon of run %d has timed out", r.Number)
+		}
+	}
 }
 
 func (c causesRule) workerHadToStop(w Worker, r *Run) bool {

@@ -21,9 +21,8 @@ func (c *crontabRule) check() {
 	}
 	c.fullSpans = c.findFullSpans()
 	for _, line := range c.program.Crontab.Lines {
-		c.checkLineOnce(line)
 		c.checkLineCauses(line)
-		c.checkLinePauses(line)
+		c.checkNoCatchUpOnPauses(line)
 		c.checkLineOrder(line)
 		c.checkLineLeavesLostMount(line)
 		if line.Only == 0 {
@@ -38,23 +37,6 @@ func (c *crontabRule) check() {
 	}
 	c.checkMaxRuns()
 	c.checkRetired()
-}
-
-// checkLineOnce requires that no tick starts twice, and that a line does not run beside itself. With
-// Overlap it may, but on one node only, unless its command has changed.
-func (c *crontabRule) checkLineOnce(line Line) {
-	runs := c.runs[line.ID]
-	for i, r := range runs {
-		for _, earlier := range runs[:i] {
-			sameJob := line.commandIn(earlier.CrontabVersion) == line.commandIn(r.CrontabVersion)
-			switch {
-			case earlier.Tick == r.Tick:
-				c.failf(line.ID, r.From, "tick %s starts again", clock(r.Tick))
-			case r.From < earlier.To && (!line.Overlap || (sameJob && r.Process != earlier.Process)):
-				c.failf(line.ID, r.From, "it starts on %v while it runs on %v", r.Process, earlier.Process)
-			}
-		}
-	}
 }
 
 // checkLineCauses requires that neither placement nor a reload stops a run.

@@ -7,34 +7,14 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// pausesOf returns the spans from the return of each pause of an id to the start of the next resume.
-func (c *crontabRule) pausesOf(id string) []Span {
-	var pauses []Span
-	for _, command := range c.Commands {
-		switch {
-		case command.ID != id:
-		case command.Verb == Pause && command.Err == nil:
-			pauses = append(pauses, Span{command.To, Never})
-		case command.Verb == Resume:
-			for i := range pauses {
-				pauses[i].To = min(pauses[i].To, command.From)
-			}
-		}
-	}
-	return pauses
-}
-
-// checkLinePauses requires that a line, edited or not, neither starts during its own pause or that of
-// the crontab, nor catches up afterwards.
-func (c *crontabRule) checkLinePauses(line Line) {
+// checkNoCatchUpOnPauses requires that a line, edited or not, does not catch up on a tick of its own
+// pause or of the crontab's.
+func (c *crontabRule) checkNoCatchUpOnPauses(line Line) {
 	for _, pause := range slices.Concat(c.pausesOf(line.ID), c.pausesOf(crontabName)) {
 		// A job that drains elsewhere for the whole pause does not learn of it.
 		hasMissedPause := c.lineWasBusy(line, Span{pause.From, pause.From}) && c.lineWasBusy(line, Span{pause.To, pause.To})
 		for _, r := range c.runs[line.ID] {
-			switch {
-			case pause.From < r.From && r.From < pause.To:
-				c.failf(line.ID, r.From, "tick %s starts during a pause", clock(r.Tick))
-			case pause.From < r.Tick && r.Tick < pause.To && !hasMissedPause:
+			if pause.From < r.Tick && r.Tick < pause.To && !hasMissedPause {
 				c.failf(line.ID, r.From, "it catches up on tick %s of a pause", clock(r.Tick))
 			}
 		}

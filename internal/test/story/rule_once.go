@@ -18,6 +18,14 @@ func (c onceRule) check() {
 		for i := 1; i < len(runs); i++ {
 			c.checkSuccession(runs[i-1], runs[i])
 		}
+		c.checkTimeToStop(child)
+	}
+
+	c.checkAccountOnce()
+	if crontab := c.program.Crontab; crontab != nil {
+		for _, line := range crontab.Lines {
+			c.checkLineOnce(line)
+		}
 	}
 
 	for _, run := range c.Runs {
@@ -35,12 +43,59 @@ func (c onceRule) check() {
 	}
 }
 
-// checkDaemon checks that a daemon has no time-out, and is gone before its lease is released.
+// checkSuccession requires that two consecutive runs of an id do not overlap, and that each new lease
+// has a higher token.
+func (c onceRule) checkSuccession(previous, next *Run) {
+	switch {
+	case next.From < previous.To:
+		c.failf(next.ID, next.From, "it starts on %v while it runs on %v", next.Process, previous.Process)
+	case next.Token < previous.Token, next.Token == previous.Token && !next.sharesLease(previous):
+		c.failf(next.ID, next.From, "token %d follows token %d", next.Token, previous.Token)
+	}
+}
+
+// checkAccountOnce checks the children that are added at run time.
+func (c onceRule) checkAccountOnce() {
+	for _, id := range []string{accountWorker.ID, accountJob.ID} {
+		for i, runs := 1, c.runs[id]; i < len(runs); i++ {
+			c.checkSuccession(runs[i-1], runs[i])
+			if r := runs[i]; r.isJob() && r.Tick <= runs[i-1].Tick {
+				c.failf(id, r.From, "tick %s follows tick %s", clock(r.Tick), clock(runs[i-1].Tick))
+			}
+		}
+	}
+}
+
+// checkLineOnce requires that no tick starts twice, and that a line does not run beside itself. With
+// Overlap it may, but on one node only, unless its command has changed.
+func (c onceRule) checkLineOnce(line Line) {
+	runs := c.runs[line.ID]
+	for i, r := range runs {
+		for _, earlier := range runs[:i] {
+			sameJob := line.commandIn(earlier.CrontabVersion) == line.commandIn(r.CrontabVersion)
+			switch {
+			case earlier.Tick == r.Tick:
+				c.failf(line.ID, r.From, "tick %s starts again", clock(r.Tick))
+			case r.From < earlier.To && (!line.Overlap || (sameJob && r.Process != earlier.Process)):
+				c.failf(line.ID, r.From, "it starts on %v while it runs on %v", r.Process, earlier.Process)
+			}
+		}
+	}
+}
+
+// checkTimeToStop requires that a child learns of a lost lease early enough to stop before its successor starts.
+func (c onceRule) checkTimeToStop(child Child) {
+	for _, r := range c.runs[child.ID] {
+		if need := c.cluster.timeToStop(child); r.Cause == highlander.ErrLeaseLost && r.TimeLeft < need {
+			c.failf(r.ID, r.Told, "it has %v to stop, not %v", r.TimeLeft, need)
+		}
+	}
+}
+
+// checkDaemon checks that a daemon is gone before its lease is released.
 func (c onceRule) checkDaemon(run *Run) {
-	switch d := run.Daemon; {
-	case d.Cause == cron.ErrTimeout:
-		c.failf(run.ID, d.To, "the daemon of run %d has timed out", run.Number)
-	case d.LeaseLost && (d.Cause == highlander.ErrShutdown || d.Cause == highlander.ErrMoved) && !c.isCutOff(run, d.To):
+	d := run.Daemon
+	if d.LeaseLost && (d.Cause == highlander.ErrShutdown || d.Cause == highlander.ErrMoved) && !c.isCutOff(run, d.To) {
 		c.failf(run.ID, d.To, "the daemon of run %d has outlasted its lease", run.Number)
 	}
 }

@@ -1,14 +1,13 @@
 package story
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"highlander"
 )
 
-// recordsRule is the rule that Inspect, the checkpoints and the errors of Serve say what happened.
+// recordsRule is the rule that Inspect says what happened.
 type recordsRule struct{ *checker }
 
 func (c recordsRule) check() {
@@ -23,15 +22,6 @@ func (c recordsRule) check() {
 		}
 		for _, job := range c.program.Jobs {
 			c.checkResults(job, s)
-		}
-	}
-
-	for _, child := range c.children {
-		c.checkCheckpoints(child)
-	}
-	for _, p := range c.Processes {
-		if p.GaveUpOn != "" && !errors.Is(p.Err, highlander.ErrTooManyRestarts) {
-			c.failf(p.GaveUpOn, p.Stopping, "Serve returns on %v: %v", p, p.Err)
 		}
 	}
 }
@@ -98,22 +88,6 @@ func (c recordsRule) mayHaveEnded(child Child, p *Process, reason highlander.Rea
 		return ran(func(r *Run) bool { return r.Ending == Returned || r.Ending == Failed })
 	}
 	return false
-}
-
-// checkCheckpoints requires that each run loads the last confirmed save, or a later one.
-func (c recordsRule) checkCheckpoints(child Child) {
-	confirmed := 0
-	for _, r := range c.runs[child.ID] {
-		switch {
-		case r.CheckpointErr != nil:
-			c.failf(r.ID, r.From, "its checkpoint fails: %.200v", r.CheckpointErr)
-		case !r.Saved:
-		case r.Loaded < confirmed, r.Loaded >= r.Number, r.Loaded > 0 && c.Runs[r.Loaded-1].ID != r.ID:
-			c.failf(r.ID, r.From, "run %d loads the checkpoint of run %d; run %d has saved last", r.Number, r.Loaded, confirmed)
-		default:
-			confirmed = r.Number
-		}
-	}
 }
 
 // folderReturns reports whether the successor of a killed embedded node joins at t. Its folder may have

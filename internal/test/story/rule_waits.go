@@ -20,14 +20,12 @@ func (c waitsRule) check() {
 		}
 		c.checkEscalation(w)
 		c.checkEligibility(w.Child, w.isInTree())
-		c.checkTimeToStop(w.Child)
 	}
 	for _, job := range c.program.Jobs {
 		c.checkRetryPauses(job)
 		c.checkLateness(job)
 		c.checkFailedTicks(job)
 		c.checkEligibility(job.Child, false)
-		c.checkTimeToStop(job.Child)
 	}
 }
 
@@ -169,15 +167,6 @@ func (c waitsRule) checkEligibility(child Child, inTree bool) {
 		unmounted := slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool { return u.Host == r.Process.Host && u.covers(checked) })
 		if !child.isEligible(r.Process.Replica) || child.checksEligibility() && unmounted {
 			c.failf(child.ID, r.From, "it starts on %v, which is not eligible", r.Process)
-		}
-	}
-}
-
-// checkTimeToStop requires that a child learns of a lost lease early enough.
-func (c waitsRule) checkTimeToStop(child Child) {
-	for _, r := range c.runs[child.ID] {
-		if need := c.cluster.timeToStop(child); r.Cause == highlander.ErrLeaseLost && r.TimeLeft < need {
-			c.failf(r.ID, r.Told, "it has %v to stop, not %v", r.TimeLeft, need)
 		}
 	}
 }

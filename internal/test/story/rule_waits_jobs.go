@@ -22,8 +22,7 @@ func (c waitsRule) checkRetryPauses(job Job) {
 	}
 }
 
-// checkLateness requires that a tick starts neither early nor later than MaxLate, and not during
-// a pause.
+// checkLateness requires that a tick starts neither early nor later than MaxLate.
 func (c waitsRule) checkLateness(job Job) {
 	for _, attempts := range c.attemptsByTick(job) {
 		r := attempts[0]
@@ -34,9 +33,6 @@ func (c waitsRule) checkLateness(job Job) {
 		if late < 0 || job.MaxLate > 0 && late > job.MaxLate && !c.mayBeRerun(job, r) {
 			c.failf(job.ID, r.From, "tick %s starts %v late", clock(r.Tick), late)
 		}
-		if c.isPaused(job, r.From) {
-			c.failf(job.ID, r.From, "tick %s starts during a pause", clock(r.Tick))
-		}
 	}
 }
 
@@ -44,21 +40,6 @@ func (c waitsRule) checkLateness(job Job) {
 // and never started.
 func (c waitsRule) mayBeRerun(job Job, first *Run) bool {
 	return job.Rerun && c.mayBeLost(job, first.Tick)
-}
-
-// isPaused reports whether a job was certainly paused at t.
-func (c waitsRule) isPaused(job Job, t time.Duration) bool {
-	paused := false
-	for _, command := range c.Commands {
-		switch {
-		case command.ID != job.ID:
-		case command.Verb == Pause && command.To+noticeTime < t && command.Err == nil:
-			paused = true
-		case command.Verb == Resume && command.From <= t:
-			paused = false
-		}
-	}
-	return paused
 }
 
 // checkFailedTicks requires that a job leaves a node after three failed ticks in a row, if
