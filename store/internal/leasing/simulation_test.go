@@ -3,9 +3,10 @@ package leasing
 import (
 	"flag"
 	"fmt"
+	"math"
 	"runtime"
+	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,6 +19,25 @@ var (
 	simSeed      = flag.Uint64("seed", 0, "simulate this seed only, and tell what happens")
 	simFirstSeed = flag.Uint64("first-seed", suite.FirstSeed(), "the first seed of each profile")
 	simProfile   = flag.String("profile", "", "simulate this profile only")
+)
+
+// The rules of a world.
+var (
+	ruleOneChild        = suite.Rule{Kind: suite.Safety, Name: "one child"}
+	ruleTokens          = suite.Rule{Kind: suite.Safety, Name: "tokens grow"}
+	ruleSlots           = suite.Rule{Kind: suite.Safety, Name: "slots are separate"}
+	ruleLastSave        = suite.Rule{Kind: suite.Safety, Name: "loads the last save"}
+	ruleNoLateSave      = suite.Rule{Kind: suite.Safety, Name: "no late save"}
+	ruleDataPrevails    = suite.Rule{Kind: suite.Safety, Name: "nothing never outranks data"}
+	ruleNoStartInOutage = suite.Rule{Kind: suite.Safety, Name: "nothing starts in an outage"}
+	ruleNoPanic         = suite.Rule{Kind: suite.Safety, Name: "no panic"}
+
+	// The scan changes the node if it finds anything, so the other rules then say nothing.
+	ruleFullScan = suite.Rule{Kind: suite.Safety, Name: "same as a full scan"}
+
+	ruleRecovery  = suite.Rule{Kind: suite.Waits, Name: "somebody runs it"}
+	ruleRollCall  = suite.Rule{Kind: suite.Waits, Name: "the pause ends with the roll call"}
+	ruleRiddenOut = suite.Rule{Kind: suite.Waits, Name: "a restart is ridden out"}
 )
 
 // profiles are what goes wrong in the simulated worlds.
@@ -53,15 +73,25 @@ var profiles = map[string]faults{
 func simulate(profile string, seed uint64, tell func(string)) *world {
 	w := newWorld(seed, profiles[profile], 2+int(seed%6), 1+int(seed/6%5), 8*worldTTL)
 	w.tell = tell
+	w.runToEnd()
+	w.trace.finish(fmt.Sprint(profile, "/", seed))
+	return w
+}
+
+// runToEnd runs the faults and the recovery. It records a panic as a violation, which names the seed.
+func (w *world) runToEnd() {
+	defer func() {
+		if cause := recover(); cause != nil {
+			w.breaks(ruleNoPanic, cause, "\n", string(debug.Stack()))
+		}
+	}()
 	w.run(w.calm)
 	w.heal()
 	w.run(w.calm + 3*worldTTL)
 	if w.recovery > worldTTL*3/2 && !w.placed { // moves leave gaps
-		w.breaks("somebody runs it", "an id was not held for ", w.recovery)
+		w.breaks(ruleRecovery, "an id was not held for ", w.recovery)
 	}
 	w.checkStoredCheckpoints()
-	w.trace.finish(fmt.Sprint(profile, "/", seed))
-	return w
 }
 
 // TestOneHolderWhateverHappens simulates clusters in which messages are lost, nodes
@@ -121,8 +151,22 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 	}
 }
 
-func report(t *testing.T, w *world, profile string, seed uint64) {
-	if len(w.broken) > 0 {
-		t.Errorf("-profile %s -seed %d breaks: %s", profile, seed, strings.Join(w.broken, ", "))
-	}
+func report(t testing.TB, w *world, profile string, seed uint64) {
+	t.Helper()
+	replay := fmt.Sprintf("go test ./store/internal/leasing -v -run WhateverHappens -profile %s -seed %d", profile, seed)
+	suite.Report(t, replay, w.broken...)
+}
+
+func TestPartsOfTheSoakCheckFailForTheirRules(t *testing.T) {
+	t.Run("a token that falls", func(t *testing.T) {
+		w := newWorld(1, faults{}, 3, 1, 8*worldTTL)
+		w.top["1"] = math.MaxUint64
+		w.runToEnd()
+		suite.ExpectParts(t, suite.Safety, func(t testing.TB) { report(t, w, "calm", 1) })
+	})
+	t.Run("an id that nobody runs", func(t *testing.T) {
+		w := newWorld(1, faults{}, 0, 1, worldTTL)
+		w.runToEnd()
+		suite.ExpectParts(t, suite.Waits, func(t testing.TB) { report(t, w, "calm", 1) })
+	})
 }

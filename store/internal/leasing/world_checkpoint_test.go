@@ -115,10 +115,10 @@ func (w *world) completed(p *process, done Completion) {
 		number, _ := strconv.Atoi(string(done.Data))
 		w.say(p, "loads", number, "of", id)
 		if number != 0 && k.savedIn[number] != id {
-			w.breaks("slots are separate", id, " has ", number, " of ", k.savedIn[number])
+			w.breaks(ruleSlots, id, " has ", number, " of ", k.savedIn[number])
 		}
 		if k.saves[number].isBefore(started.atLeast) {
-			w.breaks("loads the last save", id, " has ", number, " after ", started.atLeast.number)
+			w.breaks(ruleLastSave, id, " has ", number, " after ", started.atLeast.number)
 		}
 		if token > loaded.token {
 			k.loaded[id] = save{token, number}
@@ -129,7 +129,7 @@ func (w *world) completed(p *process, done Completion) {
 	w.say(p, "has saved", started.save.number, "of", id)
 	k.confirmedSaves++
 	if token < loaded.token && k.saves[loaded.number].isBefore(started.save) {
-		w.breaks("no late save", id, " has save ", started.save.number, ", which the next holder has not loaded")
+		w.breaks(ruleNoLateSave, id, " has save ", started.save.number, ", which the next holder has not loaded")
 	}
 	if k.confirmed[id].isBefore(started.save) {
 		k.confirmed[id] = started.save
@@ -182,7 +182,7 @@ func (w *world) checkRoot(p *process, started checkpointCall, done Completion) {
 	}
 
 	if oldest := k.oldestRoot[keyOnNode{p, checkpointKey(c.id.key, started.slot)}]; oldest != 0 && oldest < root {
-		w.breaks("nothing never outranks data", p.name, " goes on from ", root, " and has seen ", oldest)
+		w.breaks(ruleDataPrevails, p.name, " goes on from ", root, " and has seen ", oldest)
 	}
 }
 
@@ -190,7 +190,7 @@ func (w *world) checkRoot(p *process, started checkpointCall, done Completion) {
 func (w *world) checkStoredCheckpoints() {
 	for at, oldest := range w.checkpoints.oldestRoot {
 		if root := w.checkpoints.rootOf(w.records[at.key].checkpoint.bytes()); !at.dead && (root == 0 || root > oldest) {
-			w.breaks("nothing never outranks data", at.key, " descends from ", root, " and ", at.name, " has seen ", oldest)
+			w.breaks(ruleDataPrevails, at.key, " descends from ", root, " and ", at.name, " has seen ", oldest)
 		}
 	}
 }

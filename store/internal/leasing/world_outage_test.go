@@ -57,7 +57,7 @@ func (w *world) checkAnswered(p *process, primary int) {
 		w.after(left, func() { w.checkAnswered(p, primary) })
 		return
 	}
-	w.breaks("the pause ends with the roll call", p.name, " still awaits ", p.pause.rollCall.awaited)
+	w.breaks(ruleRollCall, p.name, " still awaits ", p.pause.rollCall.awaited)
 }
 
 // checkRide notes the leases that last only because p rides out an outage. A restart of the server
@@ -72,9 +72,9 @@ func (w *world) checkRide(p *process, do Ready) {
 		w.rides++
 	}
 	if len(do.Granted) > 0 && p.validity.isExtended() {
-		w.breaks("nothing starts in an outage", p.name, " begins a lease")
+		w.breaks(ruleNoStartInOutage, p.name, " begins a lease")
 	}
 	if len(do.Lost) > 0 && w.rideOut > 0 && w.isOnlyRoutine() && p.clock(w.now) < p.RidesOutUntil() {
-		w.breaks("a restart is ridden out", p.name, " loses a lease")
+		w.breaks(ruleRiddenOut, p.name, " loses a lease")
 	}
 }

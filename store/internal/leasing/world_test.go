@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/test/suite"
 )
 
 // worldTTL is the TTL of most nodes of a world.
@@ -65,7 +66,7 @@ type world struct {
 
 	checkpoints checkpointChecker
 
-	broken   []string      // promises that were not kept
+	broken   []suite.Violation
 	hidden   int           // two had a lease, and the second could not know of the first
 	rides    int           // steps of nodes that ride out an outage
 	moves    int           // that placement has asked for
@@ -274,12 +275,12 @@ func (w *world) checkFullScan(p *process, do Ready) {
 	afterRenewal := p.agenda.afterRenewal
 	for _, id := range p.ids {
 		if next := p.decide(id); next < do.Next {
-			w.breaks("same as a full scan", id.name, " is due ", do.Next.Sub(next), " before Ready.Next")
+			w.breaks(ruleFullScan, id.name, " is due ", do.Next.Sub(next), " before Ready.Next")
 		}
 	}
 	p.agenda.afterRenewal = afterRenewal
 	if missed := p.ready; !reflect.ValueOf(missed).IsZero() {
-		w.breaks("same as a full scan", fmt.Sprintf("Ready has missed %+v", missed))
+		w.breaks(ruleFullScan, fmt.Sprintf("Ready has missed %+v", missed))
 		p.ready = Ready{}
 	}
 }
@@ -364,7 +365,7 @@ func (w *world) granted(p *process, c *claim) {
 	w.leases++
 	w.say(p, "has", id.name, "with token", c.token)
 	if c.token <= w.top[id.name] && c.token > w.blind[id.name] {
-		w.breaks("tokens grow", id.name, " has had token ", w.top[id.name])
+		w.breaks(ruleTokens, id.name, " has had token ", w.top[id.name])
 	}
 	w.top[id.name] = max(w.top[id.name], c.token)
 	p.leases[id.name] = &worldLease{claim: c, token: c.token}
@@ -380,7 +381,7 @@ func (w *world) returns(p *process, c *claim, after time.Duration) {
 	w.input(p, after, func() {
 		if c.id.lease == c {
 			if !p.shaken && p.clock(w.now) > cmp.Or(p.leases[c.ID].end, p.end) {
-				w.breaks("one child", "the child outlives the lease of ", c.ID)
+				w.breaks(ruleOneChild, "the child outlives the lease of ", c.ID)
 			}
 			w.say(p, "has stopped", c.ID)
 		}
@@ -400,7 +401,7 @@ func (w *world) checkAlone(p *process) {
 			} else if l.double = true; min(l.token, other.token) <= w.blind[id] {
 				w.hidden++
 			} else if mayBeAlone := w.cut > 0 && (l.extended || other.extended); !mayBeAlone { // the price of riding out
-				w.breaks("one child", p.name, " and ", q.name, " have ", id)
+				w.breaks(ruleOneChild, p.name, " and ", q.name, " have ", id)
 			}
 		}
 	}
@@ -653,11 +654,10 @@ func (w *world) every(mean time.Duration, p *process, f func()) {
 	}
 }
 
-func (w *world) breaks(promise string, how ...any) {
-	w.say(nil, "PROMISE", promise, "IS BROKEN:", fmt.Sprint(how...))
-	if !slices.Contains(w.broken, promise) {
-		w.broken = append(w.broken, promise)
-	}
+func (w *world) breaks(rule suite.Rule, how ...any) {
+	v := rule.Violationf("at %v: %s", w.now, fmt.Sprint(how...))
+	w.say(nil, "BROKEN:", v)
+	w.broken = append(w.broken, v)
 }
 
 func (w *world) say(p *process, words ...any) {
