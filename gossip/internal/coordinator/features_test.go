@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -127,7 +126,7 @@ func (f *features) finish(p *process, c call, result Result) {
 	f.logf("%s has the result of %d for %q: %q, %v", p.name, c.value, c.record(), result.Data, result.Err)
 	if result.Err != nil {
 		if p.wants[c.id] == c.lease && !p.node.claims.hasExpired(c.lease.number, f.now) && (!f.mixed || !errors.Is(result.Err, errors.ErrUnsupported)) {
-			f.violation("a call of %s has failed while it holds %s: %v", p.name, c.id, result.Err)
+			f.violation(ruleSaves, "a call of %s has failed while it holds %s: %v", p.name, c.id, result.Err)
 		}
 		return
 	}
@@ -137,7 +136,7 @@ func (f *features) finish(p *process, c call, result Result) {
 		f.checkLoad(p, c, number(result.Data))
 	} else {
 		if by := f.loadedBy[c.record()]; f.keepsSaves() && by != c.lease {
-			f.violation("%s has saved %s after a later holder has loaded", p.name, c.id)
+			f.violation(ruleSaves, "%s has saved %s after a later holder has loaded", p.name, c.id)
 		}
 		c.alone = len(p.node.Members()) == 1
 		if c.value > f.confirmed[c.record()].value {
@@ -167,7 +166,7 @@ func (f *features) checkLoad(p *process, c call, loaded int) {
 	}
 	survives := slices.ContainsFunc(f.processes(), func(q *process) bool { return number(q.node.table.get(c.record()).Checkpoint.Data) >= last.value })
 	if survives || f.deaths()-last.deaths < copies {
-		f.violation("%s has loaded %d for %q, though %d was confirmed", p.name, loaded, c.record(), last.value)
+		f.violation(ruleSaves, "%s has loaded %d for %q, though %d was confirmed", p.name, loaded, c.record(), last.value)
 	}
 	delete(f.confirmed, c.record())
 }
@@ -176,7 +175,7 @@ func (f *features) checkLoad(p *process, c call, loaded int) {
 func (f *features) checkEnd() {
 	for key, c := range f.calls {
 		if key.process.alive {
-			f.violation("the call of %s for %s at %v has not returned", key.process.name, c.id, c.at)
+			f.violation(ruleProgress, "the call of %s for %s at %v has not returned", key.process.name, c.id, c.at)
 		}
 	}
 	if f.mixed {
@@ -188,12 +187,12 @@ func (f *features) checkEnd() {
 			for slot := range hooks.NumSlots {
 				first, key := f.processes()[0], recordID(id, slot)
 				if r, other := p.node.table.get(key), first.node.table.get(key); !r.equal(other) {
-					f.violation("%s has the record %+v, and %s has %+v", p.name, r, first.name, other)
+					f.violation(ruleRecords, "%s has the record %+v, and %s has %+v", p.name, r, first.name, other)
 				}
 			}
 			r := p.node.table.get(id)
 			if holders := f.holders(id); r.isOpen() != (len(holders) > 0) || r.isOpen() && r.Last.Node != holders[0].name {
-				f.violation("%s has the record %+v, and the holders are %s", p.name, r, names(holders))
+				f.violation(ruleRecords, "%s has the record %+v, and the holders are %s", p.name, r, names(holders))
 			}
 		}
 	}
@@ -206,16 +205,7 @@ func TestSimulationWithPlacementAndCheckpoints(t *testing.T) {
 			loads := 0
 			for _, seed := range seedRange(max(*seeds/100, 4)) {
 				f := withFeatures(newRun(p, seed), seed)
-				f.startRecording(t)
-				if *oneSeed > 0 {
-					f.trace = &strings.Builder{}
-					t.Cleanup(func() { t.Log("\n" + f.trace.String()) })
-				}
-				f.run.run()
-				f.checkEnd()
-				if len(f.violations) > 0 {
-					t.Fatalf("seed %d: %s", seed, f.violations[0])
-				}
+				f.play(t, f.run.run, f.checkEnd)
 				loads += f.loads
 			}
 			if loads == 0 {

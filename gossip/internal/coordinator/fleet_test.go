@@ -59,7 +59,7 @@ func (f *fleet) granted(p *process, c Claim) {
 		return
 	}
 	if other := f.holderOf(c.ID); other != nil && other != p && !f.split {
-		f.t.Errorf("%s was given %s, which %s has", p.name, c.ID, other.name)
+		f.reportSeed(f.t, ruleOneHolder.Violationf("%s was given %s, which %s has", p.name, c.ID, other.name))
 	}
 	l.has = true
 }

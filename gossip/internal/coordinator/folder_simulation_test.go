@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -87,7 +86,7 @@ func (s *restarts) startedAt(p *process) time.Duration { return p.node.members.s
 func (s *restarts) handleReady(p *process, r Ready) {
 	for _, c := range r.Granted {
 		if c.Token <= s.floors[p.host] {
-			s.violation("%s has the token %d, though its host had known %d", p.name, c.Token, s.floors[p.host])
+			s.violation(ruleTokens, "%s has the token %d, though its host had known %d", p.name, c.Token, s.floors[p.host])
 		}
 		if l := p.wants[c.ID]; l != nil && l.granted == s.now {
 			s.granted = append(s.granted, timedToken{s.now, c.Token})
@@ -109,7 +108,7 @@ func (s *restarts) check(p *process, c call, loaded int) {
 		copies := len(slices.DeleteFunc(slices.Clone(s.disks), func(d *disk) bool { return !isOn(d) }))
 		hadSecond := slices.ContainsFunc(s.processes(), func(q *process) bool { return q != p && s.startedAt(q) < c.at-settledAfter })
 		if !isOn(s.disks[p.host.number]) || hadSecond && copies < 2 {
-			s.violation("%s has saved %d, which is on %d disks", p.name, c.value, copies)
+			s.violation(ruleSaves, "%s has saved %d, which is on %d disks", p.name, c.value, copies)
 		}
 		return
 	}
@@ -117,7 +116,7 @@ func (s *restarts) check(p *process, c call, loaded int) {
 	last := s.confirmed[c.record()]
 	wasAllDown := last.at < s.allDownAt
 	if loaded < last.value && (wasAllDown || s.lastKillAt[0] < last.at) {
-		s.violation("%s has loaded %d for %q, though %d was confirmed", p.name, loaded, c.record(), last.value)
+		s.violation(ruleSaves, "%s has loaded %d for %q, though %d was confirmed", p.name, loaded, c.record(), last.value)
 	}
 	if wasAllDown && last.value != 0 {
 		s.afterAll++
@@ -138,29 +137,23 @@ func (s *restarts) outlastForgottenIDs() {
 	}
 }
 
+// checkFolders checks that each folder has the records of its node.
+func (s *restarts) checkFolders() {
+	for _, p := range s.processes() {
+		for id, r := range p.node.table.rows {
+			if stored := s.disks[p.host.number].records[id]; !stored.equal(r.Record) {
+				s.violation(ruleRecords, "%s has the record %+v, and its folder %+v", p.name, r.Record, stored)
+			}
+		}
+	}
+}
+
 func TestSimulationWithStateFolders(t *testing.T) {
 	t.Parallel()
 	afterAll := 0
 	for _, seed := range seedRange(max(*seeds/40, 20)) {
 		s := newRestarts(seed)
-		s.startRecording(t)
-		if *oneSeed > 0 {
-			s.trace = &strings.Builder{}
-			t.Cleanup(func() { t.Log("\n" + s.trace.String()) })
-		}
-		s.run.run()
-		s.outlastForgottenIDs()
-		s.checkEnd()
-		for _, p := range s.processes() {
-			for id, r := range p.node.table.rows {
-				if stored := s.disks[p.host.number].records[id]; !stored.equal(r.Record) {
-					s.violation("%s has the record %+v, and its folder %+v", p.name, r.Record, stored)
-				}
-			}
-		}
-		if len(s.violations) > 0 {
-			t.Errorf("seed %d: %s", seed, s.violations[0])
-		}
+		s.play(t, s.run.run, s.outlastForgottenIDs, s.checkEnd, s.checkFolders)
 		afterAll += s.afterAll
 	}
 	t.Logf("%d loads have followed a restart of all", afterAll)

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -190,7 +189,7 @@ func (s *sharedPorts) handleReady(p *process, r Ready) {
 func (s *sharedPorts) checkLoaded(p *process, c call, loaded int) {
 	last := s.confirmed[c.record()]
 	if loaded < last.value {
-		s.violation("%s has loaded %d for %q, though %d was confirmed at %v", p.name, loaded, c.record(), last.value, last.at)
+		s.violation(ruleSaves, "%s has loaded %d for %q, though %d was confirmed at %v", p.name, loaded, c.record(), last.value, last.at)
 	}
 	if last.value != 0 && last.at < s.allDownAt {
 		s.afterAll++
@@ -218,21 +217,11 @@ func TestSimulationWithSharedPorts(t *testing.T) {
 	var afterAll, shortened int
 	for _, seed := range seedRange(max(*seeds/50, 10)) {
 		s := newSharedPorts(seed)
-		s.startRecording(t)
-		if *oneSeed > 0 {
-			s.trace = &strings.Builder{}
-			t.Cleanup(func() { t.Log("\n" + s.trace.String()) })
-		}
-		s.run.run()
-		s.outwaitFolders()
-		s.checkEnd()
-		if len(s.violations) > 0 {
-			t.Errorf("seed %d: %s", seed, s.violations[0])
-		}
+		s.play(t, s.run.run, s.outwaitFolders, s.checkEnd)
 		afterAll, shortened = afterAll+s.afterAll, shortened+s.shortened
 	}
 	t.Logf("%d loads have followed a power failure of all machines, %d before all were back", afterAll, shortened)
 	if shortened == 0 && *oneSeed == 0 {
-		t.Error("no quorum of folders has ended a wait")
+		reportTotal(t, ruleProgress.Violationf("no quorum of folders has ended a wait"))
 	}
 }

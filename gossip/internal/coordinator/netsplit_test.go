@@ -91,7 +91,7 @@ func (s *netsplit) untilItRunsBeside(p *process) time.Duration {
 func (s *netsplit) neverTwo() {
 	s.t.Helper()
 	if s.most > 1 {
-		s.t.Errorf("%d had the id at once", s.most)
+		reportTotal(s.t, ruleOneHolder.Violationf("%d had the id at once", s.most))
 	}
 }
 
@@ -453,7 +453,7 @@ func TestNextHolderLoadsEverySaveThatWasConfirmedWithAQuorum(t *testing.T) {
 		next.input(func() { next.node.Load(next.wants["id"].number, hooks.MainSlot) })
 		s.pass(sec)
 		if loaded != confirmed {
-			s.t.Errorf("the next holder has loaded %q, and %q was confirmed", loaded, confirmed)
+			reportTotal(s.t, ruleSaves.Violationf("the next holder has loaded %q, and %q was confirmed", loaded, confirmed))
 		}
 	})
 }

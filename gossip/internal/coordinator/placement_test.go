@@ -255,7 +255,7 @@ func TestPlacementComesToRest(t *testing.T) {
 		moves := f.moves
 		f.pass(moveTimeout + 10*sec)
 		if f.moves != moves {
-			t.Fatalf("seed %d: %d ids have moved long after the last change; the nodes hold %v", seed, f.moves-moves, f.counts())
+			f.reportSeed(t, ruleRest.Violationf("%d ids have moved long after the last change; the nodes hold %v", f.moves-moves, f.counts()))
 		}
 	}
 }

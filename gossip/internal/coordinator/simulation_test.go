@@ -3,7 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"flag"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -104,7 +103,7 @@ type run struct {
 
 	features *features // nil: the processes only acquire and release
 
-	violations                  []string
+	violations                  []suite.Violation
 	grants, overlaps, avoidable int
 	heals, smallerStays         int
 	gaps                        []time.Duration
@@ -190,12 +189,6 @@ func (r *run) every(mean time.Duration, do func(h *host)) {
 			r.every(mean, do)
 		}
 	})
-}
-
-func (r *run) violation(format string, args ...any) {
-	text := fmt.Sprintf("%.4f ", r.now.Seconds()) + fmt.Sprintf(format, args...)
-	r.violations = append(r.violations, text)
-	r.logf("BROKEN: %s", text)
 }
 
 // boot starts a process, which looks for a running cluster before it wants anything.
@@ -284,7 +277,7 @@ func (r *run) granted(p *process, c Claim) {
 	others := slices.DeleteFunc(r.holders(c.ID), func(q *process) bool { return q == p })
 	r.logf("%s has %s, token %d, beside %s", p.name, c.ID, c.Token, names(others))
 	if c.Token <= r.top[c.ID] && len(others) == 0 && len(p.sees) > 0 && (r.never || r.calm()) {
-		r.violation("%s has %s with token %d after %d", p.name, c.ID, c.Token, r.top[c.ID])
+		r.violation(ruleTokens, "%s has %s with token %d after %d", p.name, c.ID, c.Token, r.top[c.ID])
 	}
 	r.top[c.ID] = max(r.top[c.ID], c.Token)
 	l.token = c.Token
@@ -317,7 +310,7 @@ func (r *run) overlap(p *process, id string, others []*process) {
 	}
 	isAwake := func(q *process) bool { return !q.frozen && r.now-q.woke > r.stopWithin }
 	if r.never || r.calm() || (r.profile.quorum && slices.ContainsFunc(others, isAwake)) {
-		r.violation("%s was given %s, which %s has", p.name, id, names(others))
+		r.violation(ruleOneHolder, "%s was given %s, which %s has", p.name, id, names(others))
 	}
 }
 
@@ -580,14 +573,18 @@ func (r *run) run() {
 		}
 	}
 	if r.settled = settled - calmAt; settled < 0 {
-		r.violation("it did not come to one holder")
+		r.violation(ruleProgress, "it did not come to one holder")
 	}
 	for _, id := range r.ids {
-		for _, p := range r.holders(id) {
+		holders := r.holders(id)
+		if len(holders) > 1 {
+			r.violation(ruleOneHolder, "in the end, %s is with %s", id, names(holders))
+		}
+		for _, p := range holders {
 			// All nodes that knew a higher token may have ended on the other side of a split.
 			mayBeLost := r.profile.kill > 0 || r.stop > 0 && r.startedApart
 			if l := p.wants[id]; l.token < r.top[id] && !mayBeLost {
-				r.violation("%s has %s with token %d in the end, though there was %d", p.name, id, l.token, r.top[id])
+				r.violation(ruleTokens, "%s has %s with token %d in the end, though there was %d", p.name, id, l.token, r.top[id])
 			}
 		}
 	}
@@ -596,16 +593,6 @@ func (r *run) run() {
 func TestSimulation(t *testing.T) {
 	for _, p := range profiles {
 		t.Run(p.name, func(t *testing.T) {
-			if *oneSeed > 0 {
-				r := newRun(p, *oneSeed)
-				r.trace = &strings.Builder{}
-				r.run()
-				t.Log("\n" + r.trace.String())
-				for _, v := range r.violations {
-					t.Error(v)
-				}
-				return
-			}
 			t.Parallel()
 			simulate(t, p, *seeds/12)
 		})
@@ -618,12 +605,9 @@ func simulate(t *testing.T, p profile, seeds uint64) {
 	bad := 0
 	for _, seed := range seedRange(seeds) {
 		r := newRun(p, seed)
-		r.startRecording(t)
-		r.run()
+		r.play(t, r.run)
 		if len(r.violations) > 0 {
-			if bad++; bad <= 3 {
-				t.Errorf("seed %d: %s", seed, r.violations[0])
-			}
+			bad++
 		}
 		sum.grants += r.grants
 		sum.overlaps += r.overlaps
@@ -635,16 +619,16 @@ func simulate(t *testing.T, p profile, seeds uint64) {
 	}
 	slices.Sort(settled)
 	slices.Sort(sum.gaps)
-	t.Logf("%d seeds, %d bad, %d grants, %d second holders, %d avoidable, smaller side stays %d/%d; gaps %v %v; settled %v %v", seeds, bad, sum.grants, sum.overlaps, sum.avoidable,
+	t.Logf("%d seeds, %d bad, %d grants, %d second holders, %d avoidable, smaller side stays %d/%d; gaps %v %v; settled %v %v", len(settled), bad, sum.grants, sum.overlaps, sum.avoidable,
 		sum.smallerStays, sum.heals, at(sum.gaps, 50), at(sum.gaps, 99), at(settled, 99), at(settled, 100))
-	if seeds < 100 {
+	if len(settled) < 100 {
 		return // too few to judge by
 	}
 	if per100 := 100 * float64(sum.avoidable) / float64(seeds); per100 > p.avoidable {
-		t.Errorf("%.1f second holders in 100 runs could be avoided, want at most %.1f", per100, p.avoidable)
+		reportTotal(t, ruleOneHolder.Violationf("%.1f second holders in 100 runs could be avoided, want at most %.1f", per100, p.avoidable))
 	}
 	if share := float64(sum.smallerStays) / float64(max(1, sum.heals)); share > p.smaller {
-		t.Errorf("after %.1f%% of the splits the smaller side's holder stays, want at most %.1f%%", 100*share, 100*p.smaller)
+		reportTotal(t, ruleLargerSide.Violationf("after %.1f%% of the splits the smaller side's holder stays, want at most %.1f%%", 100*share, 100*p.smaller))
 	}
 }
 
