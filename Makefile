@@ -158,7 +158,8 @@ test-old-valkey:
 
 # The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
 SOAK_TESTS := vet race plain pods systemd programs oldest-root oldest-others newest-root newest-others old-servers
-SOAK_SEEDS := properties leasing coordinator stories
+SIMULATIONS := leasing coordinator stories
+SOAK_SEEDS := properties $(addprefix safety-,$(SIMULATIONS)) $(addprefix waits-,$(SIMULATIONS))
 SOAK_LABS := $(addprefix faults-,embedded postgres mysql etcd) $(addprefix cron-,embedded postgres etcd) \
 	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports
 SOAK_PARTS := $(addprefix soak-,$(SOAK_TESTS) $(SOAK_SEEDS) $(SOAK_LABS))
@@ -192,11 +193,24 @@ soak-old-servers: test-old-servers
 
 soak-properties:
 	$(TEST) . ./cron
-soak-leasing:
+
+# Each simulation has two parts. soak-safety-* runs only the tests that draw seeds, and ignores the rules
+# about waits, status and messages. soak-waits-* runs all tests with all rules, and labels each violation.
+# soak-stories, soak-leasing and soak-coordinator run both parts.
+.PHONY: $(addprefix soak-,$(SIMULATIONS))
+$(addprefix soak-,$(SIMULATIONS)): soak-%: soak-safety-% soak-waits-%
+SAFETY = HIGHLANDER_TEST_SAFETY_ONLY=1 $(TEST)
+soak-safety-leasing:
+	$(SAFETY) ./store/internal/leasing -run WhateverHappens
+soak-safety-coordinator:
+	$(SAFETY) ./gossip/internal/coordinator -run '^TestSimulation|^TestPlacementComesToRest'
+soak-safety-stories:
+	$(SAFETY) ./internal/test/story -run ^TestDrawn
+soak-waits-leasing:
 	$(TEST) ./store/internal/leasing
-soak-coordinator:
+soak-waits-coordinator:
 	$(TEST) ./gossip/internal/coordinator
-soak-stories:
+soak-waits-stories:
 	$(TEST) ./internal/test/story
 
 LAB = $(TEST) ./internal/test/lab -v -labs $(LABS) -faults $(FAULTS) -run
