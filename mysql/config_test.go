@@ -52,6 +52,7 @@ func TestBadSettingsAreRefusedInOneLine(t *testing.T) {
 		{url + "?parseTime=maybe", `parameter "parseTime"`},
 		{url + "?timeout=5", `parameter "timeout"`},
 		{url + "?tls=yes", "tls=yes: true, false, skip-verify and preferred"},
+		{url + "?tls=true%26strict=true", "true, false, skip-verify and preferred"},
 		{url + "?ssl-mode=VERIFY", "VERIFY_CA and VERIFY_IDENTITY"},
 		{url + "?ssl-mode=VERIFY_CA", "needs ca-file"},
 		{url + "?tls=true&ssl-mode=REQUIRED", "both tls and ssl-mode"},

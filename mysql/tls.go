@@ -8,6 +8,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"sync/atomic"
 
@@ -51,7 +52,8 @@ func (p *tlsParams) apply(c *mysql.Config) error {
 	if *p == (tlsParams{}) {
 		return nil
 	}
-	parsed, err := mysql.ParseDSN("unix/?tls=" + cmp.Or(p.mode, "true"))
+	// For TCP, ParseDSN would put its default host into ServerName. A socket has no host.
+	parsed, err := mysql.ParseDSN("unix/?tls=" + url.QueryEscape(cmp.Or(p.mode, "true")))
 	if err != nil {
 		return fmt.Errorf("tls=%s: true, false, skip-verify and preferred are allowed", p.mode)
 	}

@@ -3,17 +3,25 @@ package mysql_test
 import (
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"database/sql"
 	"encoding/pem"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	mysqldriver "github.com/go-sql-driver/mysql"
+
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/test/servers"
+	"highlander/store"
+	"highlander/store/storetest"
 )
 
 // writeCertificate writes a self-signed certificate for an IP address, and its key.
@@ -60,6 +68,7 @@ func TestTLS(t *testing.T) {
 	writeCertificate(t, cert, key, net.ParseIP(host))
 	must(t, server.Restart())
 	wantError(t, watchError(t, openStore(t, url+"tls=true")), "certificate", "ca-file")
+	wantError(t, watchError(t, openStore(t, url+"ca-file="+otherAuthority)), "unknown authority", "ca-file")
 	for _, params := range []string{"ca-file=" + cert, "ssl-mode=VERIFY_IDENTITY&ca-file=" + cert, "ssl-mode=REQUIRED", "tls=skip-verify", "tls=preferred"} {
 		v := watch(t, openStore(t, url+params))
 		v.put("id/a", params)
@@ -69,4 +78,49 @@ func TestTLS(t *testing.T) {
 	admin(t, server, "alter user app require x509")
 	wantError(t, watchError(t, openStore(t, url+"ca-file="+cert)), "whether the account requires TLS")
 	watch(t, openStore(t, server.DSN()+"?ca-file="+cert+"&cert-file="+cert+"&key-file="+key)).put("id/a", "with a client certificate")
+
+	trusted := smallfile.TLS{CA: cert, Cert: cert, Key: key}
+	for _, test := range []struct {
+		name       string
+		files      smallfile.TLS
+		serverName string
+		refusal    string
+	}{
+		{name: "a client certificate", files: trusted},
+		{name: "no client certificate", files: smallfile.TLS{CA: cert}, refusal: "Access denied"},
+		{name: "a wrong authority", files: smallfile.TLS{CA: otherAuthority, Cert: cert, Key: key}, refusal: "unknown authority"},
+		{name: "a wrong name", files: trusted, serverName: "db.invalid", refusal: "wanted to match db.invalid"},
+	} {
+		for constructor, open := range map[string]func(*testing.T, *servers.MySQL, *tls.Config) store.Store{"Open": registeredTLSStore, "New": poolTLSStore} {
+			t.Run(constructor+"/"+test.name, func(t *testing.T) {
+				config := &tls.Config{ServerName: test.serverName}
+				must(t, test.files.Apply(config))
+				if s := open(t, server, config); test.refusal == "" {
+					storetest.First(t, s)
+				} else {
+					wantError(t, watchError(t, s), test.refusal)
+				}
+			})
+		}
+	}
+}
+
+// registeredTLSStore returns the store of a URL that names a configuration of the program.
+func registeredTLSStore(t *testing.T, server *servers.MySQL, config *tls.Config) store.Store {
+	name := t.Name() // it contains slashes, which the driver allows if they are escaped
+	must(t, mysqldriver.RegisterTLSConfig(name, config))
+	t.Cleanup(func() { mysqldriver.DeregisterTLSConfig(name) })
+	return openStore(t, server.URL()+"?tls="+url.QueryEscape(name))
+}
+
+// poolTLSStore returns a store on a pool that the program has configured for TLS.
+func poolTLSStore(t *testing.T, server *servers.MySQL, config *tls.Config) store.Store {
+	settings, err := mysqldriver.ParseDSN(server.DSN())
+	must(t, err)
+	settings.TLS = config
+	connector, err := mysqldriver.NewConnector(settings)
+	must(t, err)
+	db := sql.OpenDB(connector)
+	t.Cleanup(func() { must(t, db.Close()) })
+	return poolStore(t, db, "")
 }
