@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander/internal/hooks"
+	"highlander/internal/test/suite"
 )
 
 const (
@@ -51,30 +52,32 @@ const (
 
 // Violation is a promise that was broken.
 type Violation struct {
-	Rule string
-	At   time.Duration
-	What string
+	suite.Violation
+	At time.Duration
 }
 
-// String returns v for people.
-func (v Violation) String() string { return fmt.Sprintf("%s: %s", v.Rule, v.What) }
-
 // The rules.
-const (
-	RuleLedger  = "the ledger is whole"
-	RuleOne     = "never two children"                             // where leases run out, and with a quorum
-	RuleCutOff  = "two children only where the holder was cut off" // with ride-out
-	RuleRidden  = "an outage of the server alone stops no child"   // with ride-out
-	RuleBack    = "work is back within seconds of the server"
-	RuleOverlap = "two children only while the network was broken or a node frozen"
-	RuleTokens  = "tokens grow in the order of the starts"
-	RuleSettled = "exactly one child once nothing is broken"
-	RuleServed  = "the larger side of a split has a child"
-	RuleLarger  = "the larger side is kept"
-	RuleWarned  = "SIGTERM before SIGKILL"
-	RuleOrphan  = "no child outlives its highlander"
-	RuleLeft    = "nothing is left behind"
-	RuleExit    = "highlander ends when it is told to, and only then"
+var (
+	RuleLedger    = suite.Rule{Kind: suite.Safety, Name: "the ledger is whole"}
+	RuleOne       = suite.Rule{Kind: suite.Safety, Name: "never two children"}                             // where leases run out, and with a quorum
+	RuleCutOff    = suite.Rule{Kind: suite.Safety, Name: "two children only where the holder was cut off"} // with ride-out
+	RuleOverlap   = suite.Rule{Kind: suite.Safety, Name: "two children only while the network was broken or a node frozen"}
+	RuleTokens    = suite.Rule{Kind: suite.Safety, Name: "tokens grow in the order of the starts"}
+	RuleOrphan    = suite.Rule{Kind: suite.Safety, Name: "no child outlives its highlander"}
+	RuleLeft      = suite.Rule{Kind: suite.Safety, Name: "nothing is left behind"}
+	RuleAlive     = suite.Rule{Kind: suite.Safety, Name: "highlander does not end by itself"}
+	RuleTickOnce  = suite.Rule{Kind: suite.Safety, Name: "no tick starts twice"}
+	RuleTickSaved = suite.Rule{Kind: suite.Safety, Name: "a tick is saved before it starts"}
+
+	RuleRidden     = suite.Rule{Kind: suite.Waits, Name: "an outage of the server alone stops no child"} // with ride-out
+	RuleBack       = suite.Rule{Kind: suite.Waits, Name: "work is back within seconds of the server"}
+	RuleSettled    = suite.Rule{Kind: suite.Waits, Name: "exactly one child once nothing is broken"}
+	RuleServed     = suite.Rule{Kind: suite.Waits, Name: "the larger side of a split has a child"}
+	RuleLarger     = suite.Rule{Kind: suite.Waits, Name: "the larger side is kept"}
+	RuleWarned     = suite.Rule{Kind: suite.Waits, Name: "SIGTERM before SIGKILL"}
+	RuleExit       = suite.Rule{Kind: suite.Waits, Name: "highlander ends when it is told to"}
+	RuleCounts     = suite.Rule{Kind: suite.Waits, Name: "the counts of a job match its runs"}
+	RuleNoneMissed = suite.Rule{Kind: suite.Waits, Name: "a rolling restart costs no tick"}
 )
 
 // Check returns what was broken, in the order of time.
@@ -107,8 +110,8 @@ type checker struct {
 	found                   []Violation
 }
 
-func (c *checker) report(rule string, at time.Duration, format string, args ...any) {
-	c.found = append(c.found, Violation{rule, at, fmt.Sprintf("at %v: ", at-c.Begin) + fmt.Sprintf(format, args...)})
+func (c *checker) report(rule suite.Rule, at time.Duration, format string, args ...any) {
+	c.found = append(c.found, Violation{rule.Violationf("at %v: %s", at-c.Begin, fmt.Sprintf(format, args...)), at})
 }
 
 // settle is how long it may take to come to one child, in a span that begins
@@ -156,7 +159,7 @@ func (c *checker) ledger() {
 }
 
 // overlaps checks that a child ran beside an earlier one only with an excuse.
-func (c *checker) overlaps(rule string, excuses func(later *life) []Span) {
+func (c *checker) overlaps(rule suite.Rule, excuses func(later *life) []Span) {
 	for _, l := range c.children {
 		excused := excuses(l)
 		if span, ok := l.overlapped(c.End); ok {
@@ -404,7 +407,7 @@ func (c *checker) exits() {
 		switch {
 		case p.Killed != 0:
 		case p.Termed == 0 && p.Exited != 0:
-			c.report(RuleExit, p.Exited, "%s ended by itself: %s", who, p.How)
+			c.report(RuleAlive, p.Exited, "%s ended by itself: %s", who, p.How)
 		case p.Termed != 0:
 			has := c.Shutdown + exitWithin
 			if slices.ContainsFunc(c.Faults, func(f Fault) bool { return f.Kind.hitsServer() && f.overlaps(Span{p.Termed, p.Termed + has}) }) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/test/suite"
 )
 
 var restartsFlag = flag.Int("restarts", 0, "how many rolling restarts TestCronRollingRestarts makes on each cluster; -labs shares them")
@@ -49,7 +50,7 @@ func TestCronRollingRestarts(t *testing.T) {
 		counts := j.finish()
 		stalled := *restartsFlag == 0 && len(j.record(nil).Stalls) > 0
 		if counts.Interrupted > 0 || counts.Missed > 0 && !stalled {
-			t.Errorf("%d ticks were missed and %d interrupted", counts.Missed, counts.Interrupted)
+			suite.Report(t, "", RuleNoneMissed.Violationf("%d ticks were missed and %d interrupted", counts.Missed, counts.Interrupted))
 		}
 		return counts
 	})
@@ -123,6 +124,7 @@ func startCronLab(t *testing.T, cfg Config, period time.Duration) *cronLab {
 
 	var faults strings.Builder // the runner has a lock
 	t.Cleanup(func() {
+		suite.Report(t, "", checkStarts(j.runs())...) // also if a wait has ended the test early
 		if t.Failed() {
 			t.Logf("-seed %d:\n%s", cfg.Seed, faults.String())
 		}
@@ -209,15 +211,13 @@ func (j *cronLab) finish() cron.Counts {
 	record, err := j.Finish(within(j.t))
 	must(j.t, err)
 	if len(record.Left) > 0 {
-		j.t.Errorf("processes are left: %q", record.Left)
+		suite.Report(j.t, "", RuleLeft.Violationf("%q", record.Left))
 	}
 
 	if !isEmbedded {
 		status = j.status()
 	}
-	for _, violation := range checkRuns(j.runs(), status, j.period) {
-		j.t.Error(violation)
-	}
+	suite.Report(j.t, "", checkStatus(j.runs(), status, j.period)...)
 	return status.Counts
 }
 
@@ -242,29 +242,42 @@ func (j *cronLab) pauseJob() (status cron.Status) {
 	return status
 }
 
-// checkRuns returns what is wrong with the runs of a job, given its final status. If that has a
-// Since, every later tick must be counted.
-func checkRuns(lines []runLine, status cron.Status, period time.Duration) (violations []string) {
-	report := func(format string, args ...any) { violations = append(violations, fmt.Sprintf(format, args...)) }
+// checkStarts returns the ticks that have started twice, or with a falling token.
+func checkStarts(lines []runLine) (violations []suite.Violation) {
 	started := map[string]runLine{}
 	var last runLine
+	for _, line := range lines {
+		if line.event != "start" {
+			continue
+		}
+		if other, twice := started[line.tick]; twice {
+			violations = append(violations, RuleTickOnce.Violationf("tick %s started twice: on %s and on %s", line.tick, other.node, line.node))
+		}
+		if line.token < last.token {
+			violations = append(violations, RuleTokens.Violationf("tick %s has the token %d after %d", line.tick, line.token, last.token))
+		}
+		started[line.tick], last = line, line
+	}
+	return violations
+}
+
+// checkStatus compares the runs of a job with its final status. If that has a Since, every later tick
+// must be counted.
+func checkStatus(lines []runLine, status cron.Status, period time.Duration) (violations []suite.Violation) {
+	report := func(rule suite.Rule, format string, args ...any) {
+		violations = append(violations, rule.Violationf(format, args...))
+	}
+	started := map[string]bool{}
 	var ended int64
 	for _, line := range lines {
 		if line.event == "end" {
 			ended++
 			continue
 		}
-		if other, twice := started[line.tick]; twice {
-			report("tick %s started twice: on %s and on %s", line.tick, other.node, line.node)
-		}
-		if line.token < last.token {
-			report("tick %s has the token %d after %d", line.tick, line.token, last.token)
-		}
 		if line.tick > status.Last.Format(time.RFC3339) {
-			report("tick %s started, but the last one recorded is %v", line.tick, status.Last)
+			report(RuleTickSaved, "tick %s started, but the last one recorded is %v", line.tick, status.Last)
 		}
-		started[line.tick] = line
-		last = line
+		started[line.tick] = true
 	}
 
 	c := status.Counts
@@ -273,10 +286,10 @@ func checkRuns(lines []runLine, status cron.Status, period time.Duration) (viola
 	}
 	seconds := int64(period.Seconds())
 	if ticks := status.Last.Unix()/seconds - status.Since.Unix()/seconds; !status.Since.IsZero() && c.Ticks() != ticks {
-		report("%d ticks have passed, but %d are recorded: %+v", ticks, c.Ticks(), c)
+		report(RuleCounts, "%d ticks have passed, but %d are recorded: %+v", ticks, c.Ticks(), c)
 	}
 	if ended < c.Succeeded || int64(len(started)) > c.Succeeded+c.Interrupted || c.Failed > 0 {
-		report("%d ticks started and %d ended, which does not fit %+v", len(started), ended, c)
+		report(RuleCounts, "%d ticks started and %d ended, which does not fit %+v", len(started), ended, c)
 	}
 	return violations
 }
@@ -296,7 +309,8 @@ func TestCronCheckerFindsEachViolation(t *testing.T) {
 		"0 ended":            {[]runLine{start(first, 1)}, cron.Counts{Missed: 1, Succeeded: 1}},
 	} {
 		status := cron.Status{Since: time.Unix(0, 0), Last: time.Unix(2, 0).UTC(), Counts: c.counts}
-		if got := checkRuns(c.lines, status, time.Second); len(got) != 1 || !strings.Contains(got[0], want) {
+		got := append(checkStarts(c.lines), checkStatus(c.lines, status, time.Second)...)
+		if len(got) != 1 || !strings.Contains(got[0].Text, want) {
 			t.Errorf("violations %q, want one with %q", got, want)
 		}
 	}

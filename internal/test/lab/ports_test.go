@@ -122,7 +122,7 @@ func (s *site) finish() {
 	status := s.job.pauseJob()
 	status.Since = time.Time{} // the ticks of a line begin when its crontab gets active, a little earlier
 	s.end()
-	for _, violation := range checkRuns(s.job.runs(), status, s.job.period) {
+	for _, violation := range append(checkStarts(s.job.runs()), checkStatus(s.job.runs(), status, s.job.period)...) {
 		s.t.Error(violation)
 	}
 }

@@ -247,7 +247,7 @@ func TestCheckRejectsWhatIsWrong(t *testing.T) {
 		what   string
 		record Record
 		script string
-		want   string
+		want   suite.Rule
 	}{
 		{"on a server, the lock was taken for a microsecond", server, handOver + `
 			5.299999 start n3#c 300 9
@@ -369,13 +369,13 @@ func TestCheckRejectsWhatIsWrong(t *testing.T) {
 			101.5 dead n2#b 201 8`, RuleOrphan},
 		{"something is left", server, handOver + "left hl-guard, process 12", RuleLeft},
 		{"highlander does not end at SIGTERM", server, strings.Replace(handOver, "n3 0-99 term=98", "n3 0-99 term=20", 1), RuleExit},
-		{"highlander ends by itself", server, strings.Replace(handOver, "n3 0-99 term=98", "n3 0-50", 1), RuleExit},
+		{"highlander ends by itself", server, strings.Replace(handOver, "n3 0-99 term=98", "n3 0-50", 1), RuleAlive},
 		{"a child without a token", server, strings.ReplaceAll(handOver, "n1#a 100 7", "n1#a 100 0"), RuleLedger},
 		{"a line of nobody", server, handOver + "6 tick n1#a 999 7", RuleLedger},
 	} {
 		found := Check(forge(t, test.record, test.script))
 		if !slices.ContainsFunc(found, func(v Violation) bool { return v.Rule == test.want }) {
-			t.Errorf("%s: found %v, want a violation of %q", test.what, found, test.want)
+			t.Errorf("%s: found %v, want a violation of %q", test.what, found, test.want.Name)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/test/suite"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -111,7 +113,7 @@ func (s *scenario) end() Record {
 }
 
 // spotless reports every broken promise but those expected.
-func (s *scenario) spotless(r Record, expected ...string) {
+func (s *scenario) spotless(r Record, expected ...suite.Rule) {
 	s.t.Helper()
 	for _, v := range Check(r) {
 		if !slices.Contains(expected, v.Rule) {

@@ -152,7 +152,7 @@ func runLab(t *testing.T, cfg Config, kinds []Kind, faults int) Record {
 	}
 	record.Faults, record.Calms = out.Faults, out.Calms
 	for _, v := range Check(record) {
-		t.Errorf("%v", v)
+		suite.Report(t, "", v.Violation)
 	}
 	if t.Failed() {
 		t.Log(log.String() + story(record))
