@@ -73,7 +73,7 @@ func TestStreamThatALiveNodeClosesProvesNoEnd(t *testing.T) {
 	// The holder closes its stream and cannot open another, while a firewall makes it look dead.
 	w.faults[holder].Refuse(oldest.Addr(), nodes[1].Addr())
 	w.faults[oldest].Refuse(holder.Addr(), nodes[1].Addr())
-	w.faults[oldest].port.RefuseProbes()
+	w.faults[oldest].RefuseProbes()
 	holder.Reconnect()
 	if !w.faults[oldest].AwaitRefusals(t.Context(), 6) {
 		t.Fatal("the coordinator does not check the holder")

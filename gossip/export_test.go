@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -71,14 +72,23 @@ func (p *Port) DropProbes() {
 	p.dialUDP = func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
 }
 
-// RefuseProbes makes all ports refuse the packets with which the node on p probes them.
-func (p *Port) RefuseProbes() {
+// RefuseProbesWhile makes all ports refuse the packets with which the node on p probes them, while
+// isRefused returns true. Call it before the node starts.
+func (p *Port) RefuseProbesWhile(isRefused func() bool) {
 	dial := p.dialUDP
 	p.dialUDP = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		host, _, _ := net.SplitHostPort(addr)
-		return dial(ctx, network, net.JoinHostPort(host, "1"))
+		conn, err := dial(ctx, network, addr)
+		if err == nil && isRefused() {
+			conn = refusedPackets{conn}
+		}
+		return conn, err
 	}
 }
+
+// refusedPackets is a UDP socket whose packets a firewall rejects.
+type refusedPackets struct{ net.Conn }
+
+func (refusedPackets) Write([]byte) (int, error) { return 0, syscall.ECONNREFUSED }
 
 // Reconnect makes c close its stream to the coordinator, and open a new one.
 func (c *Cluster) Reconnect() {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -24,6 +25,8 @@ type faultyTransport struct {
 	port *gossip.Port
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	send func([]byte, string) error
+
+	refusesProbes atomic.Bool
 
 	mu        sync.Mutex
 	noReplies map[string]bool
@@ -46,6 +49,7 @@ type noise struct {
 func newFaultyTransport(port *gossip.Port) *faultyTransport {
 	t := &faultyTransport{Network: fleet.NewNetwork(port), port: port, dial: port.Dial, send: port.Send, redirects: map[string]string{}, streams: map[*stream]struct{}{}}
 	port.Dial, port.Send = t.dialWithFaults, t.sendWithNoise
+	port.RefuseProbesWhile(t.refusesProbes.Load)
 	return t
 }
 
@@ -66,6 +70,10 @@ func (t *faultyTransport) Refuse(addrs ...string) {
 	defer t.mu.Unlock()
 	t.refused = set(addrs)
 }
+
+// RefuseProbes refuses the packets with which the node probes a port from now on.
+// Together with Refuse, it makes a live node look like an ended process.
+func (t *faultyTransport) RefuseProbes() { t.refusesProbes.Store(true) }
 
 // Redirect makes new streams to addr go to another address from now on, as if
 // another host had taken over addr. Packets and open streams pass.

@@ -215,6 +215,27 @@ func TestSiblingTellsAFirewallFromAnEndedProcess(t *testing.T) {
 	}
 }
 
+// A firewall on the node's own host rejects its streams and packets, also those of its sibling. Only the
+// sibling's attempt to bind the port shows that the process is still there.
+func TestNodeWhosePortIsStillBoundHasNotEnded(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(2, "a", "b")
+	remote := hosts[1].start()
+	sibling, blocked := hosts[0].join(), hosts[0].join()
+	w.see(3, remote, sibling, blocked)
+	w.faults[remote].Refuse(blocked.Addr())
+	w.faults[sibling].Refuse(blocked.Addr())
+	w.faults[sibling].RefuseProbes()
+
+	if reached, ended := sibling.Reach(blocked); reached || ended {
+		t.Errorf("the sibling finds: reached %t, ended %t", reached, ended)
+	}
+	if reached, ended := remote.Reach(blocked); reached || ended {
+		t.Errorf("with the sibling as its relay, the other host finds: reached %t, ended %t", reached, ended)
+	}
+}
+
 // The host is back before any of its nodes, so the first refusals prove nothing.
 func TestSiblingProvesThatAMissingNodeHasEnded(t *testing.T) {
 	suite.NeedCI(t)
