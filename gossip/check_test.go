@@ -1,11 +1,13 @@
 package gossip_test
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"testing"
 	"time"
 
+	"highlander"
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/test/suite"
 )
@@ -47,19 +49,28 @@ func TestChecksSustainTheQuorumWithoutPings(t *testing.T) {
 	}
 }
 
-// The follower has no stream with the next coordinator, so its refusal would prove nothing.
-func TestNodesThatLeaveTogetherAreNotWaitedFor(t *testing.T) {
+// No stream connects the follower with the remaining nodes, so only its goodbye tells them that its child has stopped.
+func TestGoodbyeEndsTheWaitForANodeThatLeavesWithItsCoordinator(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t) // a wait would outlast the test
+	w := newWorld(t)
 	w.config.Quorum = 3
 	nodes := w.cluster(5)
-	oldest, follower := nodes[0], nodes[4]
-	acquire(t, follower, "id")
+	oldest, remaining, follower := nodes[0], nodes[1:4], nodes[4]
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	opts := highlander.AcquireOptions{StopWithin: time.Hour} // a wait would outlast the test
+	_, err := follower.Acquire(ctx, "id", opts)
+	suite.Must(t, err)
 
-	w.faults[follower].Refuse(oldest.Addr(), nodes[1].Addr(), nodes[2].Addr(), nodes[3].Addr())
+	w.faults[follower].Refuse(addrsOf(nodes[:4])...)
+	for _, c := range remaining {
+		w.faults[c].Refuse(follower.Addr()) // a node that is closing would answer a check with the same news
+	}
 	suite.Must(t, oldest.Close())
 	suite.Must(t, follower.Close())
-	acquire(t, nodes[1], "id")
+	if _, err := remaining[0].Acquire(ctx, "id", opts); err != nil {
+		t.Errorf("the id of the node that has left is not granted: %v", err)
+	}
 }
 
 func TestStreamThatALiveNodeClosesProvesNoEnd(t *testing.T) {

@@ -1,0 +1,24 @@
+package coordinator
+
+import "testing"
+
+// A goodbye is a packet, so it may arrive before the last messages on the sender's stream.
+func TestGoodbyeDoesNotOvertakeAnOpenStream(t *testing.T) {
+	for name, leavingIndex := range map[string]int{"the coordinator leaves": 0, "a follower leaves": 1} {
+		t.Run(name, func(t *testing.T) {
+			f := newFleet(t, 2)
+			nodes := []*process{f.add(), f.add()}
+			leaving, remaining := nodes[leavingIndex], nodes[1-leavingIndex]
+			f.queue(leaving, remaining)
+			f.loads(leaving, "")
+
+			f.startSave(leaving, "last")
+			remaining.input(func() { remaining.node.Leaving(leaving.name) })
+			if remaining.node.HasEnded(leaving.name) {
+				t.Fatal("the goodbye has dropped a node whose save is still on its stream")
+			}
+			f.leave(leaving)
+			f.loads(remaining, "last")
+		})
+	}
+}
