@@ -2,6 +2,7 @@ package cron
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -38,6 +39,36 @@ func (l lapsingLease) Expires() time.Time {
 		return time.Now()
 	}
 	return l.Lease.Expires()
+}
+
+// The node stalls after the cluster has stored the tick. The save succeeds, and only the lease's expiry
+// shows that another node may hold the job by now.
+func TestAttemptDoesNotStartIfTheLeaseExpiresDuringItsSave(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var lapsed atomic.Bool
+		stallAtFirstTick := func(save func() error) error {
+			err := save()
+			lapsed.Store(time.Since(w.begin) >= time.Hour)
+			return err
+		}
+		w.open = func(name string) highlander.Cluster {
+			node := w.Node(name)
+			return struct {
+				highlander.Cluster
+				highlander.MessageSender // tells the next holder that the attempt has not started
+			}{lapsingCluster{hookedSaves{node, stallAtFirstTick}, &lapsed}, node.(highlander.MessageSender)}
+		}
+		w.serve("a", Job{})
+		w.open = w.Node
+		w.serve("b", Job{})
+
+		w.until("1h30m")
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if len(w.starts) != 1 || !strings.HasPrefix(w.starts[0], "b 01:00") { // the report may delay the start
+			t.Errorf("the starts are %q, want only one on b", w.starts)
+		}
+	})
 }
 
 func TestRunIsToldOfALostLeaseThatASaveNoticesFirst(t *testing.T) {
