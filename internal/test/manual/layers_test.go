@@ -13,7 +13,7 @@ import (
 )
 
 // outsideLayers are the folders whose code may import anything.
-var outsideLayers = []string{"bench", "examples", "internal/test", "packaging"}
+var outsideLayers = []string{"bench", "examples", "integration", "internal/test", "packaging"}
 
 // layers is the picture in ARCHITECTURE.md: the folders of each row, from the top.
 type layers [][]string
