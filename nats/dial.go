@@ -130,6 +130,8 @@ func (d *dialer) servers() []string {
 func (d *dialer) optionsFor(server string) (nats.Options, error) {
 	o := d.options
 	o.Url, o.Servers = server, nil
+	// Package nats requires TLS of all servers if one URL asks for it, but sees only one URL here.
+	o.Secure = o.Secure || slices.ContainsFunc(d.configured(), asksForTLS)
 	if err := d.files.apply(&o); err != nil {
 		return o, err
 	}
@@ -142,6 +144,10 @@ func (d *dialer) optionsFor(server string) (nats.Options, error) {
 		o.TLSConfig.ServerName = cmp.Or(o.TLSConfig.ServerName, d.tlsName)
 	}
 	return o, nil
+}
+
+func asksForTLS(server string) bool {
+	return strings.HasPrefix(server, "tls://") || strings.HasPrefix(server, "wss://")
 }
 
 // hostOf returns the host and port of a server's URL, which may lack its scheme.

@@ -21,7 +21,7 @@ func explainDial(err error) error {
 	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	var remedy string
 	switch text := strings.ToLower(err.Error()); {
-	case strings.Contains(text, "authorization violation"):
+	case errors.Is(err, nats.ErrAuthorization):
 		remedy = "check USER:PASSWORD@ in the URL, password-file= or creds-file="
 	case strings.Contains(text, "signed by unknown authority"):
 		remedy = "name the certificate of the authority with ca-file="

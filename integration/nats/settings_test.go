@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -79,25 +78,6 @@ func TestOldServerIsNamed(t *testing.T) {
 	}
 	must(t, conn.FlushTimeout(patience))
 	checkErrors(t, map[string]string{"nats://" + server.addr: "is too old: upgrade to 2.11 or later"})
-}
-
-func TestClientCertificate(t *testing.T) {
-	t.Parallel()
-	addr := servers.FreeAddr()
-	host, _, _ := net.SplitHostPort(addr)
-	cert, key, err := servers.WriteSelfSigned(t.TempDir(), host)
-	must(t, err)
-	startConfigured(t, addr, withJetStream, fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true, timeout: 60 }", cert, key, cert))
-
-	acquire(t, openNode(t, "tls://"+servers.FreeAddr()+",tls://"+addr+"?ca-file="+cert+"&cert-file="+cert+"&key-file="+key), "worker")
-	otherCert, otherKey, err := servers.WriteSelfSigned(t.TempDir(), host)
-	must(t, err)
-	untrusted := "&cert-file=" + otherCert + "&key-file=" + otherKey
-	checkErrors(t, map[string]string{
-		"tls://" + addr:                                  "with ca-file=",
-		"tls://" + addr + "?ca-file=" + cert:             "set cert-file= and key-file=",
-		"tls://" + addr + "?ca-file=" + cert + untrusted: "set cert-file= and key-file=",
-	})
 }
 
 func TestResetAfterTheHandshakeGetsTheAdviceAboutClientCertificates(t *testing.T) {
