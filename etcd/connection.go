@@ -94,8 +94,8 @@ func (d clientDialer) dial(endpoint string) (*connection, error) {
 // isWrapped reports whether the program has replaced the KV or the Watcher of its client, as with
 // package namespace. Requests that bypassed them might reach other keys.
 func (d clientDialer) isWrapped() bool {
-	return reflect.TypeOf(d.client.KV) != reflect.TypeOf(clientv3.NewKVFromKVClient(nil, nil)) ||
-		reflect.TypeOf(d.client.Watcher) != reflect.TypeOf(clientv3.NewWatchFromWatchClient(nil, nil))
+	return reflect.TypeOf(d.client.KV) != reflect.TypeOf(clientv3.NewKV(d.client)) ||
+		reflect.TypeOf(d.client.Watcher) != reflect.TypeOf(clientv3.NewWatcher(d.client))
 }
 
 // probe returns nil if the member works. A linearizable read is answered only by a member that has
