@@ -71,6 +71,7 @@ func (s *etcdStore) tlsAdvice(message string) string {
 	// A server that refuses a client closes the connection, often before its reason is read.
 	closed := says("server preface", "broken pipe", "connection reset")
 	usesTLS := slices.ContainsFunc(s.members.dialer.endpoints(), func(e string) bool { return strings.HasPrefix(e, secure) })
+	_, isProgramsClient := s.members.dialer.(clientDialer)
 	switch {
 	case says("Error while dialing"): // before TLS, as when a proxy resets the connection
 		return ""
@@ -80,6 +81,8 @@ func (s *etcdStore) tlsAdvice(message string) string {
 		return ": if it does not use TLS, write etcd:// without https://, ca-file and cert-file"
 	case says("remote error: tls:"), closed && usesTLS:
 		return ": if it requires a client certificate, set cert-file and key-file to one that it trusts"
+	case closed && isProgramsClient: // it may use TLS without https://, and does not reveal that
+		return ": if it requires TLS or a client certificate, check TLS in the client's Config"
 	case closed:
 		return ": if it wants TLS, write etcds://, or give a ca-file"
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -16,6 +17,9 @@ type EtcdMember struct {
 	*Process
 	Addr string // host:port, for clients
 	peer string // URL for other members
+
+	moreURLs []string // on which it also listens for clients
+	moreArgs []string
 }
 
 // StartEtcd starts a cluster, with more arguments if there are any, and returns when it has a
@@ -46,7 +50,7 @@ func StartEtcdProgram(program string, members int, args ...string) (*Etcd, error
 		m := &EtcdMember{Addr: FreeAddr(), peer: "http://" + FreeAddr()}
 		m.Process, err = newProcess("etcd", func(*Process) (*exec.Cmd, error) {
 			cmd := m.command(program, fmt.Sprint("m", i), strings.Join(all, ","))
-			cmd.Args = append(cmd.Args, args...)
+			cmd.Args = slices.Concat(cmd.Args, args, m.moreArgs)
 			return cmd, nil
 		}, m.isReady)
 		if err != nil {
@@ -64,12 +68,20 @@ func StartEtcdProgram(program string, members int, args ...string) (*Etcd, error
 func (m *EtcdMember) command(program, name, all string) *exec.Cmd {
 	client := "http://" + m.Addr
 	return exec.Command(program, "--name="+name, "--data-dir="+m.File("data"), "--initial-cluster="+all, "--log-level=error",
-		"--listen-client-urls="+client, "--advertise-client-urls="+client,
+		"--listen-client-urls="+strings.Join(append(m.moreURLs, client), ","), "--advertise-client-urls="+client,
 		"--listen-peer-urls="+m.peer, "--initial-advertise-peer-urls="+m.peer,
 		// A process that does not get to run for half a second, as on a busy machine, should
 		// not cost an election.
 		"--heartbeat-interval=100", "--election-timeout=1000",
 		"--bcrypt-cost=4") // the passwords are the tests'
+}
+
+// ServeTLS restarts the member, so that it also listens at addr, with TLS. It demands a client
+// certificate there. The files are those of [WriteSelfSigned].
+func (m *EtcdMember) ServeTLS(addr, certFile, keyFile string) error {
+	m.moreURLs = []string{"https://" + addr}
+	m.moreArgs = []string{"--cert-file=" + certFile, "--key-file=" + keyFile, "--trusted-ca-file=" + certFile, "--client-cert-auth"}
+	return m.Restart()
 }
 
 // isReady reports whether the member has found the leader.
