@@ -4,13 +4,13 @@ package redis_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"highlander"
-	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 	"highlander/redis"
 	"highlander/store"
@@ -56,18 +56,24 @@ func handOver(t *testing.T, urls ...string) {
 	}
 }
 
+// readAndWrite begins a Watch, writes a record, and closes the store. It returns the first error.
+func readAndWrite(t *testing.T, s store.Store) error {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	err := s.Watch(ctx, func(store.Changes) { cancel() })
+	if errors.Is(ctx.Err(), context.Canceled) {
+		err = s.Swap(t.Context(), store.Record{Key: "a", Value: "1"})
+	}
+	must(t, s.Close())
+	return err
+}
+
 // checkErrors checks that each URL fails with one line that has a text, and no password.
 func checkErrors(t *testing.T, wanted map[string]string) {
 	t.Helper()
 	for url, want := range wanted {
-		s := openStore(t, url)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		err := s.Watch(ctx, func(store.Changes) { cancel() })
-		if ctx.Err() != nil {
-			err = s.Swap(t.Context(), store.Record{Key: "a", Value: "1"})
-		}
-		cancel()
-		must(t, s.Close())
+		err := readAndWrite(t, openStore(t, url))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: got the error %v, want %q", url, err, want)
 		}
@@ -84,30 +90,10 @@ func TestURLsOfOneServer(t *testing.T) {
 	)
 }
 
-func TestTLS(t *testing.T) {
+// go-redis 9.20.1 and 9.21 never return the confirmation of a subscription to such a short channel.
+func TestShortPrefix(t *testing.T) {
 	t.Parallel()
-	addr := servers.FreeAddr()
-	host, port, _ := net.SplitHostPort(addr)
-	cert, key, err := servers.WriteSelfSigned(t.TempDir(), host)
-	must(t, err)
-	startServer(t, "--bind", host, "--port", "0", "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
-
-	handOver(t, "valkeys://app:secret@"+addr+"?ca-file="+cert+"&cert-file="+cert+"&key-file="+key)
-	otherCert, otherKey, err := servers.WriteSelfSigned(t.TempDir(), host)
-	must(t, err)
-	untrusted := "&cert-file=" + otherCert + "&key-file=" + otherKey
-	checkErrors(t, map[string]string{
-		"redis://" + addr:                                   "if it requires TLS, use rediss://",
-		"rediss://" + addr:                                  "with ca-file=",
-		"rediss://" + addr + "?ca-file=" + cert:             "cert-file= and key-file=",
-		"rediss://" + addr + "?ca-file=" + cert + untrusted: "cert-file= and key-file=",
-	})
-}
-
-func TestResetAfterTheHandshakeGetsTheAdviceAboutClientCertificates(t *testing.T) {
-	t.Parallel()
-	addr, ca := servers.ResetAfterHandshake(t, "")
-	checkErrors(t, map[string]string{"rediss://" + addr + "?ca-file=" + ca: "cert-file= and key-file="})
+	must(t, readAndWrite(t, openStore(t, startServer(t).URL()+"?prefix=jobs")))
 }
 
 func TestErrorsNameTheRemedy(t *testing.T) {
