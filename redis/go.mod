@@ -3,14 +3,15 @@ module highlander/redis
 go 1.26.0
 
 require (
-	github.com/redis/go-redis/v9 v9.17.2 // IsAuthError is new in 9.17, which leaked connections before this patch
+	github.com/redis/go-redis/v9 v9.23.0 // earlier releases lose messages of a subscription, hang on a short channel name, or leak denied connections
 	highlander v0.0.0
 )
 
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
-	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // indirect
+	go.uber.org/atomic v1.12.0 // indirect
 	go.uber.org/goleak v1.3.0 // indirect
+	golang.org/x/sys v0.48.0 // indirect
 )
 
 replace highlander => ../
