@@ -23,6 +23,9 @@ const DefaultPrefix = "highlander"
 // DefaultPrefix if empty, and begins the name of the channel of their changes. Other prefixes
 // are other clusters. Nothing is sent to Redis before the first call.
 //
+// Pass a *redis.Client or a *redis.ClusterClient. With a Ring or a MultiDBClient, each node chooses
+// among independent servers by itself, so a child can run twice.
+//
 // A shared client has limits that [Open] avoids:
 //   - Renewals use the client's pool, so children are stopped if blocking commands such as BLPOP
 //     take all connections.
