@@ -29,6 +29,7 @@ var goSources = []string{
 	"examples/service/*.go",
 	"examples/tenants/main.go",
 	"examples/worker/main.go",
+	"integration/suture/example_test.go",
 	"kubernetes/clientgo/guide_test.go",
 }
 
