@@ -26,6 +26,10 @@ type Kubernetes struct {
 	Addr  string // host:port
 	Token string // of the administrator
 
+	// The server's certificate, from [WriteSelfSigned]. The server also accepts it from a client,
+	// as a user without rights.
+	CertFile, KeyFile string
+
 	etcd *Etcd
 }
 
@@ -48,23 +52,26 @@ func StartKubernetes(etcdArgs ...string) (*Kubernetes, error) {
 // Close ends the server at once and removes what it wrote.
 func (s *Kubernetes) Close() error { return errors.Join(s.Process.Close(), s.etcd.Close()) }
 
-// command returns the command that runs the server. The first time, it makes the key for the
-// tokens of service accounts.
+// command returns the command that runs the server. The first time, it makes the certificate, and
+// the key for the tokens of service accounts.
 func (s *Kubernetes) command(p *Process) (*exec.Cmd, error) {
 	tokens, accounts := p.File("tokens.csv"), p.File("accounts.key")
-	if _, err := os.Stat(accounts); err != nil {
+	host, port, _ := net.SplitHostPort(s.Addr)
+	if s.CertFile == "" {
+		var certErr error
+		s.CertFile, s.KeyFile, certErr = WriteSelfSigned(p.File(""), host)
 		key, keyErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		der, derErr := x509.MarshalECPrivateKey(key)
-		if err := errors.Join(keyErr, derErr,
+		if err := errors.Join(certErr, keyErr, derErr,
 			os.WriteFile(tokens, []byte(s.Token+",admin,admin,system:masters\n"), 0o600),
 			os.WriteFile(accounts, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600),
 		); err != nil {
 			return nil, err
 		}
 	}
-	host, port, _ := net.SplitHostPort(s.Addr)
 	cmd := exec.Command("kube-apiserver", "--etcd-servers=http://"+s.etcd.Endpoints()[0],
 		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port, "--cert-dir="+p.File("tls"),
+		"--tls-cert-file="+s.CertFile, "--tls-private-key-file="+s.KeyFile, "--client-ca-file="+s.CertFile,
 		"--token-auth-file="+tokens, "--authorization-mode=RBAC", "--service-account-issuer=https://highlander.test",
 		"--service-account-key-file="+accounts, "--service-account-signing-key-file="+accounts,
 		"--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none",
@@ -117,8 +124,8 @@ func KubernetesURL(namespace, kubeconfig string) string {
 	return "kubernetes://" + namespace + "?kubeconfig=" + url.QueryEscape(kubeconfig)
 }
 
-// WriteKubeconfig writes a kubeconfig file for whoever has a token. The server proves itself to
-// nobody: that is for client-go to test.
+// WriteKubeconfig writes a kubeconfig file for whoever has a token. The client does not verify the
+// server, so addr may be that of a proxy.
 func WriteKubeconfig(path, addr, token, namespace string) error {
 	return os.WriteFile(path, fmt.Appendf(nil, `apiVersion: v1
 kind: Config
