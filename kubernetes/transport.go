@@ -64,6 +64,7 @@ func (t *transport) newPool(access *rest.Config, settings *tls.Config) (*pool, e
 		TLSHandshakeTimeout: redial.Limit,
 		IdleConnTimeout:     idleTimeout,
 		DialContext:         t.dialer.DialContext,
+		DisableCompression:  access.DisableCompression,
 		HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 	})
 	proxySetting := "" // the environment

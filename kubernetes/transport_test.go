@@ -67,6 +67,28 @@ func TestTheKubeconfigIsReadAgain(t *testing.T) {
 	}
 }
 
+func TestTheKubeconfigMayDisableCompression(t *testing.T) {
+	t.Parallel()
+	encodings := make(chan string, 100)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		encodings <- r.Header.Get("Accept-Encoding")
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer server.Close()
+	for disabled, want := range map[bool]string{false: "gzip", true: ""} {
+		kubeconfig := kubeconfigWith(t, fmt.Sprintf("server: %q, disable-compression: %t", server.URL, disabled), "")
+		s := openStore(t, servers.KubernetesURL("x", kubeconfig))
+		err := s.Swap(t.Context(), store.Record{Key: "a", Value: "1"})
+		must(t, s.Close())
+		if len(encodings) != 1 {
+			t.Fatalf("%d requests, and the error %v", len(encodings), err)
+		}
+		if got := <-encodings; got != want {
+			t.Errorf("with disable-compression: %t, Accept-Encoding is %q, want %q", disabled, got, want)
+		}
+	}
+}
+
 // Behind a load balancer, one API server may hang and yet answer pings.
 func TestAWatchDoesNotShareTheConnectionOfAHungWrite(t *testing.T) {
 	t.Parallel()
