@@ -8,7 +8,7 @@
 # make test-newest the same with the newest clients
 # make test-old-servers  each store on an old server; make test-old-redis tests one
 # make soak        the long check: older releases, old servers, old and new clients, the .deb under systemd, real programs, many seeds, and labs of 1,000 faults
-# make soak-parts  list its parts, such as soak-stories, which take at most half an hour each
+# make soak-parts  list its parts, such as soak-safety-stories, which take at most half an hour each
 # make fuzz        each fuzz target, for FUZZTIME
 # make vulncheck   govulncheck on the command and the library modules
 # make lint        gofmt, golangci-lint and actionlint; make lint PKG=./store/... checks less
