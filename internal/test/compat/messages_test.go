@@ -116,7 +116,7 @@ func TestNoticeCarriesOver(t *testing.T) {
 		node, cluster := startJobWithState(t, from, "from", dir, "echo disk full; exit 7", notify)
 		from.request(t, cluster, "trigger")
 		want := messages.awaitReports(t, "problem", 1)
-		must(t, checkAlarm(environment, jobID))
+		must(t, checkAlarm(from, environment, jobID))
 		node.stop(t, syscall.SIGTERM) // it stores the result of the call first
 
 		_, cluster = startJobWithState(t, to, "to", dir, "true", notify)
@@ -143,13 +143,25 @@ func startJobWithState(t *testing.T, r *release, name, dir, command string, flag
 // checkMessageIsStored checks that a state folder has a message about a failed run, in the format
 // of 0.4. No command shows that.
 func checkMessageIsStored(dir string) error {
+	record, err := readRecordOfMessages(dir)
+	if err != nil {
+		return err
+	}
+	if !bytes.HasPrefix(record, []byte("[")) || !bytes.Contains(record, []byte("last run failed")) {
+		return fmt.Errorf("the record is %q", record)
+	}
+	return nil
+}
+
+// readRecordOfMessages returns the record of the only program in a state folder.
+func readRecordOfMessages(dir string) ([]byte, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "records", "highlander_internal_alarm_*.json"))
 	if err != nil || len(files) == 0 {
-		return errors.Join(errors.New("found no file"), err)
+		return nil, errors.Join(errors.New("found no file"), err)
 	}
 	text, err := os.ReadFile(files[0])
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	var file struct {
@@ -157,11 +169,6 @@ func checkMessageIsStored(dir string) error {
 			Record struct{ Checkpoint struct{ Data []byte } }
 		}
 	}
-	if err := json.Unmarshal(text, &file); err != nil {
-		return err
-	}
-	if data := file.Content.Record.Checkpoint.Data; !bytes.HasPrefix(data, []byte("[")) || !bytes.Contains(data, []byte("last run failed")) {
-		return fmt.Errorf("the record is %q", data)
-	}
-	return nil
+	err = json.Unmarshal(text, &file)
+	return file.Content.Record.Checkpoint.Data, err
 }

@@ -80,6 +80,11 @@ func TestSiblingsOfTwoReleasesCountAsOneHost(t *testing.T) {
 			_, err := from.run(t, "move", jobID, "--to", "to", "--cluster", urls[0])
 			return err
 		})
+		for _, r := range []*release{from, to} {
+			if r.atLeast(v06) { // with three hosts, one would be spare
+				r.awaitStatus(t, urls[0], "two hosts are counted", func(s listedStatus) bool { return len(s.Members) == 3 && s.hasProblem("no spare host") })
+			}
+		}
 
 		otherHost.stop(t, syscall.SIGKILL)
 		for _, r := range []*release{from, to} {

@@ -3,13 +3,16 @@
 package compat
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"highlander/internal/test/servers"
@@ -68,7 +71,7 @@ func TestProblemMonitoringStays(t *testing.T) {
 		eventually(t, "/metrics", func() error {
 			return hasMetrics(addr, "highlander_problem gauge {id,kind,severity}", "highlander_cron_reload_failed gauge")
 		})
-		eventually(t, "--on-failure", func() error { return checkAlarm(alarm, backup) })
+		eventually(t, "--on-failure", func() error { return checkAlarm(r, alarm, backup) })
 
 		if r.atLeast(v05) {
 			eventually(t, "the failing job on the page", func() error {
@@ -125,12 +128,17 @@ func failureFields(prefix string) []string {
 }
 
 // checkAlarm checks the environment that the command of --on-failure or --notify has written to a file.
-func checkAlarm(file, id string) error {
+func checkAlarm(r *release, file, id string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
 	variables := strings.Split(string(text), "\n")
+	if r.atLeast(v06) {
+		if err := errors.Join(containsAll(variables, []string{"HIGHLANDER_SEVERITY=error"}), checkMessageAsJSON(string(text))); err != nil {
+			return err
+		}
+	}
 	var names []string
 	for _, variable := range variables {
 		if name, value, _ := strings.Cut(variable, "="); value != "" {
@@ -141,6 +149,17 @@ func checkAlarm(file, id string) error {
 		containsAll(variables, withPrefix("HIGHLANDER_", "ID="+id, "PROBLEM=last run failed", "EXIT_CODE=7", "OUTPUT=disk full", "FAILURES=1")),
 		containsAll(names, withPrefix("HIGHLANDER_", "MESSAGE", "NODE", "ERROR", "SINCE", "TICK")),
 	)
+}
+
+// checkMessageAsJSON checks that in the output of env, HIGHLANDER_MESSAGE_JSON decodes to HIGHLANDER_MESSAGE.
+func checkMessageAsJSON(environment string) error {
+	_, rest, _ := strings.Cut(environment, "HIGHLANDER_MESSAGE_JSON=")
+	quoted, _, _ := strings.Cut(rest, "\n")
+	var message string
+	if json.Unmarshal([]byte(quoted), &message) != nil || !strings.Contains(environment, "HIGHLANDER_MESSAGE="+message+"\n") {
+		return fmt.Errorf("HIGHLANDER_MESSAGE_JSON is %q, which is not the message", quoted)
+	}
+	return nil
 }
 
 // The page and the command control runs that overlap.
@@ -204,5 +223,27 @@ func TestPageBehindAProxyStays(t *testing.T) {
 		eventually(t, "another name is refused", func() error { return reset("other.example.com", http.StatusForbidden) })
 		must(t, reset(allowed, http.StatusNoContent))
 		r.awaitJob(t, cluster, "reset takes effect", func(j listedJob) bool { return !j.AcknowledgedAt.IsZero() })
+	})
+}
+
+// The page of a release forgets an id whose only node has stopped.
+func TestForgetButtonStays(t *testing.T) {
+	forEachRelease(t, v06, func(t *testing.T, r *release) {
+		cluster, ui := startCluster(t, "redis")[0], servers.FreeAddr()
+		node := r.startNode(t, withName(cluster, "a"), t.TempDir())
+		r.start(t, "ui", "--cluster", cluster, "--http", ui, "--allow-job-control")
+		r.awaitStatus(t, cluster, "a holder", func(s listedStatus) bool { return s.isOn("a") })
+		eventually(t, "/api/state", func() error {
+			text, err := get(ui, "/api/state", http.StatusOK)
+			if err != nil {
+				return err
+			}
+			return hasFields(text, "forgets bool")
+		})
+
+		node.stop(t, syscall.SIGTERM)
+		r.awaitStatus(t, cluster, "the id has no holder", func(s listedStatus) bool { return s.hasProblem("no holder") })
+		eventually(t, "POST /api/forget", func() error { return post(ui, "/api/forget", url.Values{"id": {jobID}}) })
+		r.awaitStatus(t, cluster, "the id is forgotten", func(s listedStatus) bool { return len(s.IDs) == 0 })
 	})
 }

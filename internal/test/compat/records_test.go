@@ -141,6 +141,19 @@ func TestNamesOfProblemsStay(t *testing.T) {
 	}
 }
 
+// A node publishes this hint while its --notify keeps failing, and the status of any release reads it. With
+// real processes, that takes three calls in 15 s.
+func TestHintOfFailingNotifyStays(t *testing.T) {
+	const hintOf06 = "notify_fails=true"
+	if problems.NotifyFailsHint != hintOf06 {
+		t.Errorf("the hint %q is now %q", hintOf06, problems.NotifyFailsHint)
+	}
+	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hintOf06}}}
+	if got := problems.Assess(report, time.Now()).Problems; len(got) != 1 || got[0].Kind != problems.NotifyFails {
+		t.Errorf("the problems are %+v", got)
+	}
+}
+
 // The command prints these types, but the fields appear only in states that take long to reach with
 // real processes. apidiff ignores their tags.
 func TestNamesOfRareFieldsStay(t *testing.T) {

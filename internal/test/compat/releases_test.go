@@ -56,10 +56,16 @@ var (
 		commands: v04.commands,
 		mixedOn:  v04.mixedOn,
 	}
+	v06 = &release{
+		name:     "0.6",
+		commit:   "21e53e7d25f0626c536318b9d57e84d9aa1972fc",
+		commands: v05.commands,
+		mixedOn:  v05.mixedOn,
+	}
 	current = &release{name: "current"}
 
 	// published are the supported releases, the oldest first. See docs/reference/compatibility.md.
-	published = []*release{v01, v02, v03, v04, v05}
+	published = []*release{v01, v02, v03, v04, v05, v06}
 )
 
 // publishedSince returns first and the published releases after it.
