@@ -7,7 +7,7 @@ require (
 	github.com/lib/pq v1.11.2 // PgBouncer refuses 1.10 by default, and earlier patches have regressions
 	github.com/nats-io/jwt/v2 v2.7.4
 	github.com/nats-io/nats-server/v2 v2.11.8 // 2.11 is the oldest supported server
-	github.com/nats-io/nats.go v1.54.0
+	github.com/nats-io/nats.go v1.56.0
 	github.com/nats-io/nkeys v0.4.16
 	github.com/thejerf/suture/v4 v4.0.6
 	highlander v0.0.0
