@@ -229,13 +229,14 @@ soak-ports: LABS := 4
 soak-ports:
 	$(LAB) ^TestSharedPortsFaults
 
-# Go fuzzes one target at a time. A target that fails does not stop the others.
+# Go fuzzes one target at a time. A target that fails does not stop the others. By default, Go spends
+# up to a minute on shortening each new input, which can take all of a target's time.
 fuzz: TIMEOUT := 0
 fuzz:
 	@targets=$$(grep -rEo --include '*_test.go' '^func Fuzz[[:alnum:]_]*' .); status=0; \
 	while IFS=': ' read -r file _ name; do \
 		echo "== $$name in $${file%/*}"; \
-		$(TEST) "$${file%/*}" -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) </dev/null || status=1; \
+		$(TEST) "$${file%/*}" -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s </dev/null || status=1; \
 	done <<<"$$targets"; \
 	exit $$status
 
