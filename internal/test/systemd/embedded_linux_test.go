@@ -8,8 +8,9 @@ import (
 )
 
 // testOneURL follows the guide of the embedded cluster with two workers and a crontab on three hosts.
-// Host c joins with release 0.5, and is upgraded on the way. The test leaves only the key behind.
-func testOneURL(t *testing.T, a, b host) {
+// Host c joins with the given release, and is upgraded on the way. The test leaves only the key behind,
+// and removes the package from c.
+func testOneURL(t *testing.T, a, b host, release string) {
 	units := []string{"highlander@indexer", "highlander@sender", "highlander-cron@reports"}
 	allUnits := strings.Join(units, " ")
 	url := strings.TrimSpace(manual.Block(t, "clusters/embedded.md", "HIGHLANDER_CLUSTER="))
@@ -23,7 +24,7 @@ func testOneURL(t *testing.T, a, b host) {
 	}
 
 	c.control("reboot", c.name)
-	c.run("dpkg --install /shared/released-c.deb")
+	c.run("dpkg --install /shared/released-" + release + ".deb")
 	c.write("/usr/local/bin/worker", worker)
 	a.run(manual.Block(t, "clusters/embedded.md", "head -c 32 /dev/urandom | base64 | install"))
 	a.run("cp /etc/highlander/cluster.key /shared")
@@ -48,7 +49,7 @@ func testOneURL(t *testing.T, a, b host) {
 	a.run("systemctl start " + allUnits)
 	awaitAllUnits()
 
-	// The upgrade restarts nothing, so 0.5 writes the state folders from which c starts below.
+	// The upgrade restarts nothing, so the old release writes the state folders from which c starts below.
 	pids := c.run(show("MainPID", allUnits))
 	c.run("dpkg --install /shared/current.deb")
 	c.expect(show("MainPID", allUnits), pids)
@@ -70,6 +71,9 @@ func testOneURL(t *testing.T, a, b host) {
 	for _, h := range hosts {
 		h.expect(show("NRestarts", allUnits)+" | grep . | sort -u", "0")
 		h.run("systemctl disable --now " + allUnits + "; cd /etc/highlander; rm indexer.env sender.env reports.*")
+		h.run("cd /var/lib; rm -r highlander/indexer highlander/sender highlander-cron/reports")
 	}
+	c.run("dpkg --purge highlander")
 	a.expect("sort /shared/ticks | uniq -d; find /shared -name twice", "")
+	a.run("cd /shared; rm indexer sender ticks")
 }

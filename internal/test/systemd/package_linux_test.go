@@ -10,11 +10,12 @@ import (
 )
 
 const (
-	// The releases that the hosts a, b and c start from. The unit of 0.3 calls "highlander run" instead
-	// of "serve".
+	// The releases that the hosts start from: a from 0.3, b from 0.4, and c from each later release in
+	// turn. The unit of 0.3 calls "highlander run" instead of "serve".
 	commitOf03 = "1e96db5"
 	commitOf04 = "ebdf8e0b"
 	commitOf05 = "47a93140"
+	commitOf06 = "21e53e7d"
 
 	onRedis = "HIGHLANDER_CLUSTER=redis://db:6379?ttl=6s"
 
@@ -26,12 +27,13 @@ note start
 while :; do sleep 0.2; done`
 )
 
-// TestPackage follows three hosts from the packages of three releases through an upgrade to the removal.
+// TestPackage follows three hosts from the packages of earlier releases through an upgrade to the removal.
 func TestPackage(t *testing.T) {
 	dir := startHosts(t)
 	buildPackage(t, "git archive "+commitOf03, "0.3.0", filepath.Join(dir, "shared", "released-a.deb"))
 	buildPackage(t, "git archive "+commitOf04, "0.4.0", filepath.Join(dir, "shared", "released-b.deb"))
-	buildPackage(t, "git archive "+commitOf05, "0.5.0", filepath.Join(dir, "shared", "released-c.deb"))
+	buildPackage(t, "git archive "+commitOf05, "0.5.0", filepath.Join(dir, "shared", "released-0.5.deb"))
+	buildPackage(t, "git archive "+commitOf06, "0.6.0", filepath.Join(dir, "shared", "released-0.6.deb"))
 	buildPackage(t, "git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T -",
 		"1.0.0", filepath.Join(dir, "shared", "current.deb"))
 
@@ -43,7 +45,8 @@ func TestPackage(t *testing.T) {
 		{"released settings", testReleasedSettings},
 		{"reload of a worker", testWorkerReload},
 		{"take-over", testTakeOver},
-		{"one URL", testOneURL},
+		{"one URL with 0.5", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.5") }},
+		{"one URL with 0.6", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.6") }},
 		{"first host", testFirstHost},
 		{"boot without the server", testBootWithoutServer},
 		{"crash loop", testCrashLoop},
