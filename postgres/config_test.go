@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/test/servers"
 	"highlander/postgres"
 	"highlander/store"
 )
@@ -257,4 +258,11 @@ func TestOptionalTLSIsNotBlamedForARefusedLogin(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestErrorsOfSeveralHostsAreSeparated(t *testing.T) {
+	t.Parallel()
+	url := "postgres://app@" + servers.FreeAddr() + "," + servers.FreeAddr() + "/app"
+	err := watchError(t, openStore(t, url))
+	wantLine(t, err, "; failed to connect to `user=app database=app`: 127.")
 }

@@ -96,10 +96,10 @@ func oneLine(err error) string {
 			continue
 		}
 		if !isRepeatedWithoutTLS(line, attempts) {
-			causes = append(causes, strings.Fields(line)...)
+			causes = append(causes, strings.Join(strings.Fields(line), " "))
 		}
 	}
-	return strings.Join(causes, " ")
+	return strings.ReplaceAll(strings.Join(causes, "; "), ":; ", ": ") // a line that ends in a colon introduces the next
 }
 
 // isRepeatedWithoutTLS reports whether the server refused TLS in an attempt, and another attempt at
@@ -151,7 +151,7 @@ func remedyFor(err error) string {
 		return "connect to the primary, or list all hosts"
 	case strings.Contains(text, refusedTLS):
 		return "turn on ssl on the server, or use sslmode=prefer"
-	case strings.Contains(text, "certificate signed by unknown authority"):
+	case strings.Contains(text, "certificate signed by unknown authority"), strings.Contains(text, "verify-ca without a root certificate"):
 		return "name the server's CA certificate with sslrootcert="
 	}
 	return ""

@@ -87,15 +87,14 @@ func TestLogins(t *testing.T) {
 		"VERIFY", "sslmode=verify-full&sslrootcert="+server.cert,
 		"IDENTITY", "sslcert="+server.cert+"&sslkey="+server.key,
 	)
-	const wrongName = "certificate is not valid for any names"
 	tests := []struct{ name, url, refusal string }{
 		{"password", "app:secret@SERVER/app?sslmode=require", ""},
 		{"wrong password", "app:wrong@SERVER/app?sslmode=require", "password authentication failed"},
 		{"verified server", "app:secret@SERVER/app?VERIFY", ""},
 		{"wrong authority", "app:secret@SERVER/app?sslmode=verify-full&sslrootcert=" + otherCA, "unknown authority"},
-		{"wrong name", "app:secret@ALIAS/app?VERIFY", wrongName},
+		{"wrong name", "app:secret@ALIAS/app?VERIFY", "certificate is not valid for any names"},
 		{"authority of the system", "app:secret@SERVER/app?sslmode=verify-ca", ""},
-		{"wrong name under an authority of the system", "app:secret@ALIAS/app?sslmode=verify-ca", wrongName},
+		{"wrong name under an authority of the system", "app:secret@ALIAS/app?sslmode=verify-ca", "certificate with sslrootcert="},
 		{"client certificate", "OWNER@SERVER/app?VERIFY&IDENTITY", ""},
 		{"client certificate for a second host", "OWNER@DOWN,SERVER/app?VERIFY&IDENTITY", ""},
 		{"client certificate after a try without TLS", "OWNER@SERVER/app?sslmode=allow&IDENTITY", ""},
