@@ -4,10 +4,10 @@ go 1.26
 
 require (
 	github.com/hashicorp/memberlist v0.7.0 // older ones panic or exhaust memory on malformed messages
-	go.uber.org/goleak v1.3.0
+	go.uber.org/goleak v1.3.0 // for package highlandertest; three years old
 	golang.org/x/net v0.57.0 // as memberlist requires
 	golang.org/x/sys v0.47.0 // as memberlist requires
-	pgregory.net/rapid v1.0.0
+	pgregory.net/rapid v1.0.0 // only for tests, so the first stable release
 )
 
 require (
