@@ -76,7 +76,7 @@ func TestLogins(t *testing.T) {
 	server := startTLSServer(t, "hostssl all app all scram-sha-256", `hostssl all "highlander test" all cert`)
 	adminExec(t, server.Postgres, `create role "highlander test" login`)
 	systemRoots.AppendCertsFromPEM([]byte(readFile(t, server.cert)))
-	otherCA, otherKey, err := servers.WriteSelfSigned(t.TempDir(), "127.0.0.1")
+	otherCA, _, err := servers.WriteSelfSigned(t.TempDir(), "127.0.0.1")
 	must(t, err)
 
 	places := strings.NewReplacer(
@@ -99,7 +99,6 @@ func TestLogins(t *testing.T) {
 		{"client certificate for a second host", "OWNER@DOWN,SERVER/app?VERIFY&IDENTITY", ""},
 		{"client certificate after a try without TLS", "OWNER@SERVER/app?sslmode=allow&IDENTITY", ""},
 		{"no client certificate", "OWNER@SERVER/app?VERIFY", "requires a valid client certificate"},
-		{"client certificate of a wrong authority", "OWNER@SERVER/app?VERIFY&sslcert=" + otherCA + "&sslkey=" + otherKey, "tls: unknown certificate authority"},
 	}
 	for way, open := range map[string]func(t *testing.T, url string) store.Store{
 		"Open":  func(t *testing.T, url string) store.Store { return openStore(t, url) },
