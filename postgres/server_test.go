@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -30,14 +29,6 @@ func failOver(t *testing.T, server *servers.Postgres) {
 	data := admin[string](t, server, "show data_directory")
 	must(t, server.Crash())
 	must(t, os.WriteFile(filepath.Join(data, "recovery.signal"), nil, 0o600))
-	must(t, server.Start())
-}
-
-// becomeStandby restarts a server as a standby that takes queries.
-func becomeStandby(t *testing.T, server *servers.Postgres) {
-	t.Helper()
-	must(t, server.End(syscall.SIGINT))
-	must(t, os.WriteFile(filepath.Join(server.File("data"), "standby.signal"), nil, 0o600))
 	must(t, server.Start())
 }
 
