@@ -236,7 +236,7 @@ func TestErrorsOfAcquireComeBack(t *testing.T) {
 func TestClosedClusterEndsTheWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := serve(t, newTimeline(), highlander.ChildSpec{Service: untilTold(nil, 0)})
-		r.cluster.Close()
+		_ = r.cluster.Close()
 		mustMatch(t, r.returned(t), highlander.ErrClosed)
 	})
 }
