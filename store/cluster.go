@@ -97,7 +97,7 @@ func New(s Store, o Options) (*Cluster, error) {
 		closing:    make(chan struct{}),
 		operations: map[leasing.OperationID]chan<- leasing.Completion{},
 		leases:     map[leasing.ClaimID]*clusterLease{},
-		neighbours: neighbours{off: o.Clock != nil, mortal: !o.WithoutProof},
+		neighbours: neighbours{off: o.Clock != nil, mortal: !o.WithoutProof, waits: map[string]context.CancelFunc{}},
 	}
 	if c.clock == nil {
 		c.clock = boottime.Now

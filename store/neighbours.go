@@ -17,9 +17,8 @@ type neighbours struct {
 	mortal  bool // the death of this process frees the node's leases
 	started bool // the node has called Acquire
 
-	// peers has the nodes of leasing.Node.Peers. The value ends the wait for a node's death,
-	// and is nil if the node is no neighbour.
-	peers map[string]context.CancelFunc
+	// waits has the peers on this host. The value ends the wait for a node's death.
+	waits map[string]context.CancelFunc
 }
 
 // createLifeFile creates the node's life file, the first time that it is called.
@@ -71,24 +70,18 @@ func (c *Cluster) watchNeighbours() {
 		return
 	}
 
-	former := n.peers
-	n.peers = map[string]context.CancelFunc{}
-	for node := range c.node.Peers() {
-		stop, known := former[node]
-		if !known {
-			stop = c.watchNeighbour(node)
-		}
-		n.peers[node] = stop
-		delete(former, node)
-	}
-
-	for node, stop := range former {
-		if stop == nil {
-			continue
-		}
-		stop()
-		if c.node.HasEnded(node) { // if the server has lost the session, a roll call may need the proof
-			c.running.Go(func() { lifefile.Discard(node) })
+	for node, isPeer := range c.node.TakePeerChanges() {
+		switch stop := n.waits[node]; {
+		case isPeer:
+			if stop = c.watchNeighbour(node); stop != nil {
+				n.waits[node] = stop
+			}
+		case stop != nil:
+			stop()
+			delete(n.waits, node)
+			if c.node.HasEnded(node) { // if the server has lost the session, a roll call may need the proof
+				c.running.Go(func() { lifefile.Discard(node) })
+			}
 		}
 	}
 }
@@ -117,8 +110,8 @@ func (c *Cluster) watchNeighbour(node string) context.CancelFunc {
 
 // witnessesAhead returns how many neighbours may report the death of a node before this one does.
 func (c *Cluster) witnessesAhead(dead string) (ahead int) {
-	for node, stop := range c.neighbours.peers {
-		if stop != nil && node != dead && node < c.config.Name {
+	for node := range c.neighbours.waits {
+		if node != dead && node < c.config.Name {
 			ahead++
 		}
 	}

@@ -182,9 +182,7 @@ func (t *claimTable) setEnd(c *claim, end Instant) {
 }
 
 func (t *claimTable) countRenewing(stopWithin time.Duration, delta int) {
-	if t.renewing[stopWithin] += delta; t.renewing[stopWithin] == 0 {
-		delete(t.renewing, stopWithin)
-	}
+	addCount(t.renewing, stopWithin, delta)
 }
 
 // isWaiting reports whether a claim waits, and no child of the id runs here.

@@ -66,10 +66,12 @@ func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Inst
 	if holder != nil && synced {
 		holder.noteHolding(now)
 	}
+	lastHolder, lastHeir := id.holder, id.heir
 	id.unlink()
 	id.update(r, now)
 	id.idValue = r.id
 	id.link(holder, heir)
+	sessions.updateUrgent(lastHolder, lastHeir, holder, heir)
 
 	id.topToken = max(id.topToken, id.Token)
 	id.name = cmp.Or(id.ID, id.name)

@@ -41,8 +41,9 @@ func (n *Node) IsForgotten(name string) bool {
 // Members returns the nodes that have a live session, sorted by name.
 func (n *Node) Members() []highlander.Member { return n.sessions.members() }
 
-// Peers returns the names of the other nodes that have a live session, or that a roll call awaits.
-func (n *Node) Peers() map[string]bool { return n.sessions.peers() }
+// TakePeerChanges returns the nodes that have become peers (true) or stopped being peers (false) since
+// the last call. A peer is another node that has a live session, or that a roll call awaits.
+func (n *Node) TakePeerChanges() map[string]bool { return n.sessions.census.takePeerChanges() }
 
 // HasEnded reports whether the server shows an ended session of a node.
 func (n *Node) HasEnded(node string) bool { return n.sessions.hasEnded(node) }

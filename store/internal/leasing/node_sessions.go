@@ -13,6 +13,9 @@ func (n *Node) SetHint(hint string) {
 
 // beginSession begins a new session. The first renewal writes its record.
 func (n *Node) beginSession() {
+	if n.HasSession() {
+		n.sessions.markOver(n.own.current) // all its leases have run out, so nobody has to wait for its TTL
+	}
 	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
 	n.validity.restart(n.now)
 	n.spreading.noteNewSession(n.own.since)
@@ -146,7 +149,7 @@ func (n *Node) HandleDeathProof(process string, proved bool) {
 // HandleNodeDeath reports that the host of this node has proved the death of a peer. To avoid
 // conflicts, this node lets so many other witnesses end its sessions first, unless it is an heir.
 func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
-	n.deaths.add(node, death, n.sessions.peers())
+	n.deaths.add(node, death, n.sessions.census.peers)
 	n.sessions.noteDeath(node, death, ahead, n.own.current, n.now)
 }
 
@@ -154,7 +157,7 @@ func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
 func (n *Node) answerForDead() Instant {
 	next := Never
 	for _, answer := range n.deaths.answers(&n.sessions, n.clock) {
-		answer.session.markOver()
+		n.sessions.markOver(answer.session)
 		next = min(next, n.writeSession(answer.session, answer.ended))
 	}
 	return next

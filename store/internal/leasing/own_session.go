@@ -33,9 +33,6 @@ func nodeKey(sessionKey string) string {
 
 // begin replaces the current session by s, whose key is from nextKey.
 func (o *ownSession) begin(s *session, clock clock) {
-	if o.current != nil {
-		o.current.markOver() // all its leases have run out, so nobody has to wait for its TTL
-	}
 	o.current = s
 	o.count++
 	o.since, o.beganAt = clock.timeOfDay(), clock.now

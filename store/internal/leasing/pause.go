@@ -1,10 +1,6 @@
 package leasing
 
-import (
-	"maps"
-	"slices"
-	"time"
-)
+import "time"
 
 // firstAnswerInterval is the time between two renewals at the start of a roll call.
 const firstAnswerInterval = 200 * time.Millisecond
@@ -25,7 +21,7 @@ func (p *pause) extend(until Instant) { p.until = max(p.until, until) }
 // beginRollCall is called before this node applies the records that show a loss, because they may lack
 // sessions that it knows. Answers to an earlier call no longer count.
 func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
-	call := &rollCall{awaited: map[string]string{}, renewals: map[string]int{}, answered: map[string]bool{p.ownKey: true}}
+	call := &rollCall{renewals: map[string]int{}, answered: map[string]bool{p.ownKey: true}}
 	if p.rollCall != nil {
 		call.until, call.awaited = p.rollCall.until, p.rollCall.awaited
 	}
@@ -71,20 +67,14 @@ func (p *pause) shownRollCall(clock clock) rollCallValue {
 	}
 	value := rollCallValue{Until: clock.timeOfDayAt(call.until).UnixMilli()}
 	if len(call.awaited) > 0 {
-		value.Session = slices.Min(slices.Collect(maps.Keys(call.awaited)))
-		value.Awaits = call.awaited[value.Session]
+		value.Session, value.Awaits = call.awaited[0].key, call.awaited[0].node
 	}
 	return value
 }
 
 // isCalled reports whether any node calls the roll, or the session of this node still says that it does.
 func (p *pause) isCalled(sessions *sessionTable) bool {
-	for _, s := range sessions.byKey {
-		if !s.Ended && s.RollCall.Until != 0 {
-			return true
-		}
-	}
-	return p.rollCall != nil
+	return sessions.census.calls > 0 || p.rollCall != nil
 }
 
 // answerInterval returns the time between two renewals during a roll call. It grows, as a dead node

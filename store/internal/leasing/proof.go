@@ -1,7 +1,6 @@
 package leasing
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -21,8 +20,8 @@ type Death struct {
 type provedDeaths map[string]Death
 
 // add adds a death, and drops the nodes that are no longer peers.
-func (d provedDeaths) add(node string, death Death, peers map[string]bool) {
-	maps.DeleteFunc(d, func(node string, _ Death) bool { return !peers[node] })
+func (d provedDeaths) add(node string, death Death, peers map[string]int) {
+	maps.DeleteFunc(d, func(node string, _ Death) bool { return peers[node] == 0 })
 	d[node] = death
 }
 
@@ -35,6 +34,9 @@ type proxyAnswer struct {
 // answers returns an answer for each dead node that a roll call awaits, and whose session the server
 // has lost. The rule Expire ends the sessions that are still stored.
 func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []proxyAnswer) {
+	if len(d) == 0 || sessions.census.calls == 0 {
+		return nil
+	}
 	for _, caller := range sessions.byKey {
 		call := caller.RollCall
 		death, isDead := d[call.Awaits]
@@ -57,7 +59,8 @@ func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []pr
 // somebody is left to notice when a holder and its heir die together.
 const minRing = 4
 
-// ring is the sessions whose nodes wait for each other's deaths, in the order of their keys.
+// ring is the sessions whose nodes wait for each other's deaths, in no order. Each waits for the session
+// with the next higher key, and the highest for the lowest.
 type ring []*session
 
 // ringOf returns the ring. Waiting costs a connection, and the death of a node that is neither holder
@@ -66,36 +69,45 @@ type ring []*session
 // The ring follows from the records alone. If it depended on what a node has found out, one node
 // could leave the holder to another that does not count itself in.
 func ringOf(sessions *sessionTable, self *session) ring {
-	var named, others []*session
-	for _, s := range sessions.byKey {
-		switch {
-		case s != self && (s.Ended || s.Process == ""):
-		case len(s.namedBy) > 0:
-			named = append(named, s)
-		default:
-			others = append(others, s)
+	mayJoin := func(s *session) bool { return s == self || (!s.Ended && s.Process != "") }
+	members := make(ring, 0, minRing)
+	for _, s := range sessions.urgent {
+		if s.isNamed() && mayJoin(s) {
+			members = append(members, s)
 		}
 	}
-
-	byKey := func(a, b *session) int { return cmp.Compare(a.key, b.key) }
-	if missing := minRing - len(named); missing > 0 {
-		slices.SortFunc(others, byKey)
-		named = append(named, others[:min(missing, len(others))]...)
+	for _, s := range sessions.sorted {
+		if len(members) >= minRing {
+			break
+		}
+		if !s.isNamed() && mayJoin(s) {
+			members = append(members, s)
+		}
 	}
-	slices.SortFunc(named, byKey)
-	return named
+	return members
 }
 
 // after returns the next process after self whose death can still be proved, or "" if there is none.
 func (r ring) after(self *session, ownProcess string) string {
-	own := slices.Index(r, self)
-	if own < 0 {
+	if !slices.Contains(r, self) {
 		return ""
 	}
-	for _, s := range slices.Concat(r[own+1:], r[:own]) {
-		if s.Process != ownProcess && !s.over && !s.unproved {
-			return s.Process
+	isNearer := func(a, b *session) bool {
+		if aFollows, bFollows := a.key > self.key, b.key > self.key; aFollows != bFollows {
+			return aFollows
+		}
+		return a.key < b.key
+	}
+
+	var next *session
+	for _, s := range r {
+		isProvable := s != self && s.Process != ownProcess && !s.over && !s.unproved
+		if isProvable && (next == nil || isNearer(s, next)) {
+			next = s
 		}
 	}
-	return ""
+	if next == nil {
+		return ""
+	}
+	return next.Process
 }

@@ -26,7 +26,7 @@ type Ready struct {
 	Resumed    bool // the pause for all ids is over
 	Unreadable []Unreadable
 
-	// PeersChanged says that Peers may have changed, or that this node has begun a session.
+	// PeersChanged says that TakePeerChanges may have a result, or that this node has begun a session.
 	PeersChanged bool
 
 	// WatchTimedOut is not zero if the watch has been silent for so long. Start a new one.

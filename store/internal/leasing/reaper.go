@@ -77,7 +77,7 @@ func (r *reaper) expiry(s *session) Instant {
 
 // deletesAt keeps an ended session until no id names it, and every node has seen it end.
 func (r *reaper) deletesAt(s *session) Instant {
-	if len(s.namedBy) > 0 {
+	if s.isNamed() {
 		return Never
 	}
 
@@ -101,7 +101,7 @@ func (r *reaper) mayBeAwaited(s *session) bool {
 	if s.Answer != 0 && age < r.sessions.timeout(s) {
 		return true
 	}
-	return age < MaxTTL && len(r.sessions.peers()) > 0
+	return age < MaxTTL && len(r.sessions.census.peers) > 0
 }
 
 // turnAfter returns this node's turn to write a session after the instant from. Until then it returns

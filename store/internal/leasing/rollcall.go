@@ -2,7 +2,7 @@ package leasing
 
 import (
 	"cmp"
-	"maps"
+	"slices"
 )
 
 // rollCall is the wait of this node for the answers of the others.
@@ -12,10 +12,16 @@ import (
 // checkpoints are on record. A node that stays silent, as releases up to 0.3 do, keeps the pause going
 // until its leases have run out.
 type rollCall struct {
-	until    Instant           // when the pause ends without answers
-	awaited  map[string]string // the sessions that have not answered, by key, with the names of their nodes
-	renewals map[string]int    // seen since the loss, by the key of the session
-	answered map[string]bool   // by the Config.Key of the node
+	until    Instant          // when the pause ends without answers
+	awaited  []awaitedSession // sorted, so that the sessions of a node are adjacent
+	renewals map[string]int   // seen since the loss, by the key of the session
+	answered map[string]bool  // by the Config.Key of the node
+}
+
+// awaitedSession is a session that has not answered.
+type awaitedSession struct {
+	nodeKey, key string
+	node         string // its name, for status
 }
 
 // rollCallValue is how a session shows that its node calls the roll.
@@ -37,20 +43,35 @@ func (r *rollCall) awaitAll(sessions *sessionTable) {
 // await adds a session to those that have to answer. An ended session holds no lease, and a node
 // that has closed holds none under any session.
 func (r *rollCall) await(s *session) {
+	node := nodeKey(s.key)
+	i, isAwaited := r.find(node, s.key)
 	switch {
 	case s.Closed:
 		r.noteAnswer(s)
 	case s.Ended || s.over:
-		delete(r.awaited, s.key)
-	case !r.answered[nodeKey(s.key)]:
-		r.awaited[s.key] = cmp.Or(s.Node, r.awaited[s.key], nodeKey(s.key))
+		if isAwaited {
+			r.awaited = slices.Delete(r.awaited, i, i+1)
+		}
+	case isAwaited:
+		r.awaited[i].node = cmp.Or(s.Node, r.awaited[i].node)
+	case !r.answered[node]:
+		r.awaited = slices.Insert(r.awaited, i, awaitedSession{nodeKey: node, key: s.key, node: cmp.Or(s.Node, node)})
 	}
+}
+
+// find returns where a session is in awaited, or where it would be inserted.
+func (r *rollCall) find(nodeKey, key string) (index int, found bool) {
+	return slices.BinarySearchFunc(r.awaited, awaitedSession{nodeKey: nodeKey, key: key}, func(a, b awaitedSession) int {
+		return cmp.Or(cmp.Compare(a.nodeKey, b.nodeKey), cmp.Compare(a.key, b.key))
+	})
 }
 
 func (r *rollCall) noteAnswer(s *session) {
 	node := nodeKey(s.key)
 	r.answered[node] = true
-	maps.DeleteFunc(r.awaited, func(key, _ string) bool { return nodeKey(key) == node })
+	for i, _ := r.find(node, ""); i < len(r.awaited) && r.awaited[i].nodeKey == node; {
+		r.awaited = slices.Delete(r.awaited, i, i+1)
+	}
 }
 
 // noteRenewal accepts an answer from a session's second renewal on. The first may have been decided

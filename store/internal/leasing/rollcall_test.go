@@ -256,8 +256,8 @@ func TestHostAnswersForADeadNodeWhoseSessionWasLost(t *testing.T) {
 		restarted.Acquire(Want{ID: "other"})
 		s.advance(3 * time.Second)
 		s.expect("")
-		if !restarted.Peers()[a.config.Name] {
-			t.Fatalf("the restarted node looks for no proof: its peers are %v", restarted.Peers())
+		if peers := restarted.TakePeerChanges(); !peers[a.config.Name] {
+			t.Fatalf("the restarted node looks for no proof: its peers are %v", peers)
 		}
 
 		restarted.HandleNodeDeath(a.config.Name, 0, Death{Closed: closed})

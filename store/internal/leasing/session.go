@@ -33,8 +33,15 @@ func isGone(s *session) bool { return s == nil || s.Ended }
 // isLive reports whether a session is stored and has not ended.
 func (s *session) isLive() bool { return s.revision != "" && !s.Ended }
 
+// isNamed reports whether an id names the session as its holder or heir.
+func (s *session) isNamed() bool { return len(s.namedBy) > 0 }
+
+// isUrgent reports whether an id may depend on the session, its record is missing, or this node knows
+// that it is over and has yet to end it.
+func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.over && !s.Ended) }
+
 // isOnRecord reports whether the session is stored, or the record of an id names it.
-func (s *session) isOnRecord() bool { return s.revision != "" || len(s.namedBy) > 0 }
+func (s *session) isOnRecord() bool { return s.revision != "" || s.isNamed() }
 
 // liveNode returns the node of a session that is stored and has not ended, and otherwise "".
 func (s *session) liveNode() string {
@@ -106,9 +113,6 @@ func (s *session) hasHeir(heir *session) bool {
 	}
 	return false
 }
-
-// markOver notes that no child runs under the session any more.
-func (s *session) markOver() { s.over = true }
 
 // noteProof notes the result of waiting for the death of the session's process.
 func (s *session) noteProof(proved bool, at time.Time) {

@@ -15,13 +15,25 @@ type sessionTable struct {
 
 	// byKey also has the sessions that an id names and the server lacks. So the holder and the heir of
 	// an id are always in the table, and sessions can be compared as pointers.
-	byKey map[string]*session
+	byKey  map[string]*session
+	sorted []*session // the same sessions, in the order of their keys
 
-	ttls ttlTracker
+	// urgent has the sessions for which isUrgent is true. However many nodes there are, they are few,
+	// unless many nodes hold ids.
+	urgent map[string]*session
+
+	census census
+	ttls   ttlTracker
 }
 
 func newSessionTable(ownNode string, ttl time.Duration) sessionTable {
-	return sessionTable{ownNode: ownNode, byKey: map[string]*session{}, ttls: newTTLTracker(ttl)}
+	return sessionTable{
+		ownNode: ownNode,
+		byKey:   map[string]*session{},
+		urgent:  map[string]*session{},
+		census:  newCensus(ownNode),
+		ttls:    newTTLTracker(ttl),
+	}
 }
 
 // get returns the session of a key. An unknown session is added, as it may be alive.
@@ -30,8 +42,29 @@ func (t *sessionTable) get(key string, now Instant) *session {
 	if s == nil {
 		s = &session{stored: newStored(key, now), namedBy: map[*idState]struct{}{}}
 		t.byKey[key] = s
+		t.sorted = slices.Insert(t.sorted, t.position(key), s)
+		t.updateUrgent(s)
 	}
 	return s
+}
+
+// position returns the index of a key in sorted.
+func (t *sessionTable) position(key string) int {
+	i, _ := slices.BinarySearchFunc(t.sorted, key, func(s *session, key string) int { return cmp.Compare(s.key, key) })
+	return i
+}
+
+// updateUrgent is called after any change that isUrgent depends on. It ignores nil.
+func (t *sessionTable) updateUrgent(sessions ...*session) {
+	for _, s := range sessions {
+		switch {
+		case s == nil:
+		case s.isUrgent():
+			t.urgent[s.key] = s
+		default:
+			delete(t.urgent, s.key)
+		}
+	}
 }
 
 // named is like get, for a key from the record of an id. It returns nil for "", which means nobody.
@@ -45,28 +78,40 @@ func (t *sessionTable) named(key string, now Instant) *session {
 // apply updates a session from its record. synced is false for the first records that this node reads.
 func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.ttls.noteChange(s.sessionValue, r.session, now)
+	t.census.noteChange(s.sessionValue, r.session)
 	s.endedEarlier = r.session.Ended && !synced
 	s.seenRenewed = synced
 	s.update(r, now)
 	s.sessionValue = r.session
 	s.unproved = false
+	t.updateUrgent(s)
 }
 
 // forgetDeleted drops the sessions that are no longer on record, and reports whether there were any.
 func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
-	for _, s := range t.byKey {
+	for _, s := range t.urgent {
 		if s != self && !s.isOnRecord() && !s.isBeingWritten(now) {
+			i := t.position(s.key)
+			t.sorted = slices.Delete(t.sorted, i, i+1)
 			delete(t.byKey, s.key)
+			delete(t.urgent, s.key)
 			found = true
 		}
 	}
 	return found
 }
 
+// markOver notes that no child runs under a session any more.
+func (t *sessionTable) markOver(s *session) {
+	s.over = true
+	t.updateUrgent(s)
+}
+
 func (t *sessionTable) noteProof(process string, proved bool, at time.Time) {
 	for _, s := range t.byKey {
 		if s.Process == process {
 			s.noteProof(proved, at)
+			t.updateUrgent(s)
 		}
 	}
 }
@@ -81,11 +126,12 @@ func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *sess
 		default:
 			s.noteDeath(death, now.Add(min(time.Duration(ahead)*turnTime, maxTurnWait)))
 		}
+		t.updateUrgent(s)
 	}
 }
 
 // updateLongestTTL is called after each batch of records was applied.
-func (t *sessionTable) updateLongestTTL(now Instant) { t.ttls.update(t.byKey, now) }
+func (t *sessionTable) updateLongestTTL(now Instant) { t.ttls.update(now) }
 
 // longestTTL returns for how long an unknown node may hold a lease.
 func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
@@ -185,18 +231,6 @@ func (t *sessionTable) latestOf(name string, holder *session, isRenewing func(*s
 		}
 	}
 	return latest
-}
-
-func (t *sessionTable) peers() map[string]bool {
-	peers := map[string]bool{}
-	for _, s := range t.byKey {
-		if !s.Ended {
-			peers[s.Node], peers[s.RollCall.Awaits] = true, true
-		}
-	}
-	delete(peers, "")
-	delete(peers, t.ownNode)
-	return peers
 }
 
 func (t *sessionTable) members() []highlander.Member {

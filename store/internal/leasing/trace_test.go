@@ -39,8 +39,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// trace is a hash of all that the nodes of one world or script decide and answer. It uses only the
-// exported methods of Node. A nil trace records nothing.
+// trace is a hash of all that the nodes of one world or script decide and answer. A nil trace records nothing.
 type trace struct {
 	hash  hash.Hash
 	steps int
@@ -70,8 +69,16 @@ func (t *trace) step(name string, now Instant, n *Node, ready Ready) {
 	if t.steps++; t.steps%stepsPerInspection == 0 {
 		report := n.Inspect(LastWrite{}).Report()
 		report.Pause.Cause = "" // of two roll calls with the same end, it describes either
-		t.add(report, n.Holders(), n.Peers(), n.CanInspectIn(), n.AreAllSilent(), n.CheckMove() == nil)
+		t.add(report, n.Holders(), peersOf(n), n.CanInspectIn(), n.AreAllSilent(), n.CheckMove() == nil)
 	}
+}
+
+func peersOf(n *Node) map[string]bool {
+	peers := map[string]bool{}
+	for node := range n.sessions.census.peers {
+		peers[node] = true
+	}
+	return peers
 }
 
 func (t *trace) add(values ...any) {

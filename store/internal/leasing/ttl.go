@@ -16,16 +16,20 @@ func ttlOf(value sessionValue) time.Duration {
 type ttlTracker struct {
 	own     time.Duration
 	longest time.Duration             // as of the last update; at least own
+	stated  map[time.Duration]int     // the number of live sessions with each TTL
 	retired map[time.Duration]Instant // until when the TTLs of former sessions count; all are above own
 }
 
 func newTTLTracker(own time.Duration) ttlTracker {
-	return ttlTracker{own: own, longest: own, retired: map[time.Duration]Instant{}}
+	return ttlTracker{own: own, longest: own, stated: map[time.Duration]int{}, retired: map[time.Duration]Instant{}}
 }
 
-// noteChange lets the TTL of a live session count for a while after its record has ended,
-// disappeared or lost its TTL.
+// noteChange replaces one value of a session by the next. The TTL of a live session counts for a while
+// after its record has ended, disappeared or lost its TTL.
 func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
+	t.count(after, +1)
+	t.count(before, -1)
+
 	ttl := ttlOf(before)
 	isStillStated := !after.Ended && ttlOf(after) >= ttl
 	if before.Ended || ttl <= t.own || isStillStated {
@@ -41,13 +45,17 @@ func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 	t.retired[ttl] = max(t.retired[ttl], until)
 }
 
+func (t *ttlTracker) count(value sessionValue, delta int) {
+	if ttl := ttlOf(value); ttl > 0 && !value.Ended {
+		addCount(t.stated, ttl, delta)
+	}
+}
+
 // update sets longest from the TTLs that count now.
-func (t *ttlTracker) update(sessions map[string]*session, now Instant) {
+func (t *ttlTracker) update(now Instant) {
 	t.longest = t.own
-	for _, s := range sessions {
-		if !s.Ended {
-			t.longest = max(t.longest, ttlOf(s.sessionValue))
-		}
+	for ttl := range t.stated {
+		t.longest = max(t.longest, ttl)
 	}
 	for ttl, until := range t.retired {
 		if until <= now {

@@ -16,13 +16,14 @@ func TestTTLOfAFormerSessionCountsOnlyForAWhile(t *testing.T) {
 		"shortened": {sessionValue{TTL: ttl.Milliseconds()}, long},
 	} {
 		ttls := newTTLTracker(ttl)
-		ttls.noteChange(sessionValue{TTL: long.Milliseconds()}, test.after, 0)
-		sessions := map[string]*session{"node/a-1": {sessionValue: test.after}}
+		live := sessionValue{TTL: long.Milliseconds()}
+		ttls.noteChange(sessionValue{}, live, 0)
+		ttls.noteChange(live, test.after, 0)
 
-		if ttls.update(sessions, Instant(test.countsFor)-1); ttls.longest != long {
+		if ttls.update(Instant(test.countsFor) - 1); ttls.longest != long {
 			t.Errorf("%s: just before %v, the longest TTL is %v, want %v", name, test.countsFor, ttls.longest, long)
 		}
-		if ttls.update(sessions, Instant(test.countsFor)); ttls.longest != ttl {
+		if ttls.update(Instant(test.countsFor)); ttls.longest != ttl {
 			t.Errorf("%s: after %v, the longest TTL is %v, want %v", name, test.countsFor, ttls.longest, ttl)
 		}
 	}
