@@ -42,6 +42,7 @@ type Cluster struct {
 	leasesEnd atomic.Int64 // leasing.Ready.LeasesEnd
 	holding   atomic.Bool  // a child runs here, and stops unless the session is renewed
 	ridingOut atomic.Bool  // leasing.Node.IsRidingOut
+	resting   atomic.Bool  // leasing.Node.IsResting
 	stop      stopDeadline
 
 	closeOnce sync.Once
@@ -101,6 +102,9 @@ func New(s Store, o Options) (*Cluster, error) {
 	}
 	if c.clock == nil {
 		c.clock = boottime.Now
+	}
+	if sizer, ok := s.(hooks.CrowdSizer); ok {
+		c.config.CrowdSize = int(sizer.CrowdSize())
 	}
 	if !o.WithoutProof {
 		c.prover, _ = s.(DeathProver)

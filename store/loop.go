@@ -112,6 +112,7 @@ func (c *Cluster) step() leasing.Instant {
 		c.replaceWatch(ready.WatchTimedOut)
 	}
 
+	c.resting.Store(c.node.IsResting())
 	c.updateLeases(ready)
 	c.completeOperations(ready.Completed)
 	c.report(ready)

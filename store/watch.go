@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander/internal/base/retry"
+	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
@@ -20,7 +21,7 @@ func (c *Cluster) startWatch() {
 	if c.stopWatch != nil {
 		c.stopWatch()
 	}
-	ctx, cancel := context.WithCancel(c.ctx)
+	ctx, cancel := context.WithCancel(hooks.WithResting(c.ctx, c.resting.Load))
 	c.stopWatch = cancel
 	c.current = false
 	c.watchFailed = false

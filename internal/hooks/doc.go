@@ -6,7 +6,8 @@
 //   - A cluster to a singleton: the optional interfaces [JobLease] and [ServerLease], and what all
 //     clusters implement in the same way, such as [Ending] and [HiddenID].
 //   - Singletons and supervisors to the command, ui and metrics: [Tree] and [WithAlarm].
-//   - A simulation to package gossip: [NewPort].
+//   - A node to its store: [IsResting].
+//   - A simulation to packages gossip and store: [NewPort] and [CrowdSizer].
 //
 // The root package imports hooks, so hooks cannot name its types.
 package hooks

@@ -3,7 +3,7 @@ package leasing
 import "container/heap"
 
 // agenda holds the ids that need a decision, now or later, so that an event costs no more for
-// all the ids that it does not concern. Sessions are few: Ready looks at each of them.
+// all the ids that it does not concern. For sessions, see sessionTable.relevant.
 type agenda struct {
 	changed   []*idState   // decide now
 	deadlines deadlineHeap // decide at idState.deadline

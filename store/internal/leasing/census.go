@@ -6,6 +6,7 @@ type census struct {
 
 	peers map[string]int // the other nodes, with the number of sessions that belong to each or await it
 	calls int            // sessions that show a roll call
+	plain int            // sessions of nodes that state no crowdValue
 
 	// peerChanges has the nodes that have become peers (true) or stopped being peers (false) since the
 	// last takePeerChanges. Opposite changes cancel out.
@@ -31,7 +32,13 @@ func (c *census) count(value sessionValue, delta int) {
 	if value.RollCall.Until != 0 {
 		c.calls += delta
 	}
+	if value.Node != "" && value.Crowd.TTL == 0 {
+		c.plain += delta
+	}
 }
+
+// nodes returns the size of the cluster, with this node.
+func (c *census) nodes() int { return len(c.peers) + 1 }
 
 func (c *census) countPeer(node string, delta int) {
 	if node == "" || node == c.ownNode {

@@ -45,11 +45,17 @@ func (c contender) rankChangesAt(id *idState) Instant {
 
 // turnFor returns when this node may write an id that other nodes may want to write, too.
 func (c contender) turnFor(id *idState, notBefore Instant) Instant {
-	from := max(notBefore, id.changedAt)
+	from, turn := max(notBefore, id.changedAt), c.sessions.turn(&id.stored, c.self, id.heir, id.Token)
+
+	// A turn in a crowd must not begin anew with each renewal of the holder, which may come sooner. A node
+	// that the id names by an earlier session has lost its place only through an outage.
+	if wait := c.sessions.crowdTurn(&id.stored, c.self, id.Token); wait > 0 && !id.namesNode(c.node) {
+		return max(from, endedAt(id.holder), endedAt(id.heir)).Add(turn + wait)
+	}
 	if id.holder != nil {
 		from = max(from, id.holder.changedAt)
 	}
-	return from.Add(c.sessions.turn(&id.stored, c.self, id.heir, id.Token))
+	return from.Add(turn)
 }
 
 // create is the rule Missing. A missing record does not mean that the id is free: it is written
@@ -139,7 +145,7 @@ func (c contender) headStart(id *idState) time.Duration {
 		return heirHeadStart
 	}
 	if own.Last {
-		return 2 * maxTurnWait
+		return 2*maxTurnWait + c.sessions.crowd.window()
 	}
 	return 0
 }

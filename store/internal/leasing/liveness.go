@@ -43,8 +43,8 @@ func (l liveness) intervalOf(s *session) time.Duration {
 	return time.Duration(s.Interval) * time.Millisecond
 }
 
-// silence returns for how long a stored session has not been renewed.
-func (l liveness) silence(s *session) time.Duration {
+// sinceRenewal returns for how long a stored session has not been renewed.
+func (l liveness) sinceRenewal(s *session) time.Duration {
 	watched := l.now.Sub(s.changedAt)
 	if s.seenRenewed || s.unreadable != nil {
 		return watched
@@ -52,11 +52,18 @@ func (l liveness) silence(s *session) time.Duration {
 	return max(watched, l.timeOfDay().Sub(s.lastRenewal()))
 }
 
+// silence is sinceRenewal without the time of a rest.
+func (l liveness) silence(s *session) time.Duration {
+	return l.now.Sub(s.silentFrom(l.now.Add(-l.sinceRenewal(s))))
+}
+
 // isSilent reports whether a stored session has missed several renewals.
-func (l liveness) isSilent(s *session) bool {
+func (l liveness) isSilent(s *session) bool { return l.silence(s) > l.silenceLimit(s) }
+
+func (l liveness) silenceLimit(s *session) time.Duration {
 	ttl := l.sessions.timeout(s)
 	limit := max(minSilence, min(missedRenewals*l.intervalOf(s), ttl/2)) + l.watchDelay
-	return l.silence(s) > min(limit, ttl)
+	return min(limit, ttl)
 }
 
 // looksDead reports whether a session that has not ended can no longer have a child.
@@ -85,10 +92,12 @@ func (l liveness) probeTimeLeft() time.Duration {
 	return wait
 }
 
+// areAllSilent reports whether there are live sessions, and none has been renewed lately. A rest is no
+// excuse here: in a crowd, some node renews every second or so.
 func (l liveness) areAllSilent() bool {
 	found := false
 	for _, s := range l.sessions.byKey {
-		if l.isRenewing(s) {
+		if l.isAlive(s) && l.sinceRenewal(s) <= l.silenceLimit(s) {
 			return false
 		}
 		found = found || s.isLive()
@@ -133,7 +142,8 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 func (l liveness) reportedPause() highlander.Pause {
 	var call rollCallValue
 	for _, s := range l.sessions.byKey {
-		if l.isRenewing(s) && s.RollCall.Until > call.Until {
+		isStale := s.statesRest() && s.RollCall.Until < l.timeOfDay().UnixMilli() // its node may have died in the call
+		if l.isRenewing(s) && !isStale && s.RollCall.Until > call.Until {
 			call = s.RollCall
 		}
 	}

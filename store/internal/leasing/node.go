@@ -17,7 +17,7 @@
 //   - pace: how often to renew and to repeat a write
 //   - recovery: when the last outage ended, and how long other nodes may need to return
 //   - watch: when to replace a silent watch
-//   - sessionTable: each session, and the longest TTL
+//   - sessionTable: each session, their census, the crowd, and the longest TTL
 //   - provedDeaths: the deaths that this host has proved
 //   - idTable: each idState, with its checkpoints
 //   - pause: when no lease may begin, and the rollCall
@@ -49,6 +49,7 @@ type Config struct {
 	TTL           time.Duration // of its sessions
 	RenewInterval time.Duration // DefaultRenewInterval if zero
 	RideOut       time.Duration // how long its leases outlast an outage; zero for as long as the TTL allows
+	CrowdSize     int           // DefaultCrowdSize if zero; only tests change it
 }
 
 // Node is the protocol state of one process. It passes each event to the parts that it concerns, and
@@ -86,6 +87,7 @@ type Node struct {
 // New returns a node that knows no records yet.
 func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
+	config.CrowdSize = cmp.Or(config.CrowdSize, DefaultCrowdSize)
 	return &Node{
 		clock:     clock{now: now, zero: timeOfDay.Add(-now.Sub(0))},
 		config:    config,
@@ -95,7 +97,7 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 		pace:      pace{ttl: config.TTL, holderInterval: config.RenewInterval},
 		recovery:  recovery{ttl: config.TTL},
 		watch:     newWatch(config.TTL, now),
-		sessions:  newSessionTable(config.Name, config.TTL),
+		sessions:  newSessionTable(config),
 		deaths:    provedDeaths{},
 		ids:       idTable{},
 		pause:     pause{ownKey: config.Key},
@@ -125,6 +127,9 @@ func (n *Node) Ready() Ready {
 		next = min(next, n.rideOut())
 		n.replaceOwnSession()
 		n.forgetDeletedSessions()
+		if n.sessions.takeTurnsChanged() {
+			n.agenda.markScheduled()
+		}
 		next = min(next, n.answerForDead(), n.reapSessions(), n.decideIDs())
 		next = min(next, n.spread())
 		next = min(next, n.writeOwnSession()) // last: a new lease makes a renewal due sooner

@@ -159,6 +159,7 @@ func (n *Node) deliverMove(id *idState) Instant {
 	case n.now < pausedUntil:
 		return pausedUntil
 	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // the heir is paused by a loss that only it has noticed
+	case !isGone(id.heir) && id.heir.statesRest(): // it may have died long ago; if not, it renews at once
 	case n.validity.isServerAway(n.now):
 		n.agenda.awaitRenewal(id)
 	default:
@@ -215,7 +216,7 @@ func (n *Node) updateCheckpoints(id *idState) Instant {
 			retryAt, _ := n.write(&c.stored, n.now, Record{checkpoint: c.nextValue()})
 			next = min(next, retryAt, id.lease.expiry())
 		case c.isLost():
-			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0)
+			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0) + n.sessions.crowdTurn(&c.stored, n.own.current, 0)
 			retryAt, _ := n.write(&c.stored, c.restoreAt(turn, n.now), Record{checkpoint: c.newest})
 			next = min(next, retryAt)
 		}

@@ -12,6 +12,9 @@ func (n *Node) HasSession() bool { return n.own.current != nil }
 // IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
 func (n *Node) IsHolding() bool { return n.claims.isHolding() }
 
+// IsResting reports whether this node renews seldom, as it is neither holder nor heir in a crowd.
+func (n *Node) IsResting() bool { return n.HasSession() && n.own.current.statesRest() && n.mayRest() }
+
 // IsRidingOut reports whether a child runs here that would have been stopped without Config.RideOut.
 func (n *Node) IsRidingOut() bool { return n.IsHolding() && n.validity.isRidingOut(n.now) }
 

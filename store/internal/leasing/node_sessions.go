@@ -25,16 +25,19 @@ func (n *Node) beginSession() {
 
 // replaceOwnSession begins a new session if the last one has ended or run out.
 func (n *Node) replaceOwnSession() {
-	if !n.closing && (n.own.current.Ended || n.now >= n.validity.end()) {
+	if !n.closing && (n.own.current.Ended || n.now >= n.ownSessionEnd()) {
 		n.beginSession()
 	}
 }
+
+// ownSessionEnd returns when this node gives its session up. A rest extends the session, but no lease.
+func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
 
 func (n *Node) writeOwnSession() Instant {
 	if n.closing {
 		return n.endOwnSession()
 	}
-	return min(n.renew(), n.validity.end())
+	return min(n.renew(), n.ownSessionEnd())
 }
 
 // renew sends a renewal if one is due, and returns when to look again.
@@ -51,6 +54,9 @@ func (n *Node) renew() Instant {
 	if n.pause.isCalled(&n.sessions) {
 		value.RollCall, value.Answer = n.pause.shownRollCall(n.clock), n.answer()
 	}
+	if n.sessions.isLarge() {
+		value.stateRest(n.nextRest())
+	}
 	n.own.noteSent(value)
 	n.validity.noteSent(value.Beat, n.now)
 	return n.writeSession(self, value)
@@ -60,6 +66,9 @@ func (n *Node) renew() Instant {
 func (n *Node) renewalDueAt() Instant {
 	if n.own.hasUnsentHint() { // with a long TTL, status would be out of date for minutes
 		return n.now
+	}
+	if n.own.current.statesRest() {
+		return n.restEndsAt()
 	}
 
 	interval := n.pace.renewInterval(n.renewsAsHolder())
@@ -163,14 +172,14 @@ func (n *Node) answerForDead() Instant {
 	return next
 }
 
-// reapSessions applies the rules to all sessions but this node's current session. It returns when to
+// reapSessions applies the rules to the sessions other than this node's current session. It returns when to
 // look again.
 func (n *Node) reapSessions() Instant {
 	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, pausedUntil: n.pause.until}
 	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)
 
 	next := Never
-	for _, s := range n.sessions.byKey {
+	for _, s := range n.sessions.takeToReap() {
 		if s == n.own.current {
 			continue
 		}

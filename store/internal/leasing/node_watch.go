@@ -23,7 +23,7 @@ func (n *Node) HandleChanges(changes Changes) {
 			n.handleSessionChange(n.sessions.get(r.key, n.now), r)
 		}
 	}
-	n.sessions.updateLongestTTL(n.now)
+	n.sessions.updateTotals(n.now)
 	for _, r := range records {
 		if r.isID() {
 			n.handleIDChange(n.ids.get(r.key, n.now), r, forgot)
@@ -59,7 +59,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	before, isOwn := *s, s == n.own.current
 	n.sessions.apply(s, r, n.watch.synced, n.now)
 
-	if s.Ended != before.Ended || s.RollCall.Until != before.RollCall.Until {
+	if s.Ended != before.Ended || s.RollCall.Until != before.RollCall.Until || s.statesRest() != before.statesRest() {
 		n.agenda.markNaming(s)
 	}
 	if s.Ended != before.Ended || s.Delay != before.Delay {
@@ -77,8 +77,11 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 
 	answer := n.pause.observe(s, before.sessionValue, isOwn, n.now)
 	n.tokenFloor = max(n.tokenFloor, answer)
-	if isOwn {
+	switch {
+	case isOwn:
 		n.confirmRenewal(s.Beat)
+	case s.Beat > before.Beat:
+		n.noteRenewalOfOther()
 	}
 }
 
@@ -92,6 +95,13 @@ func (n *Node) confirmRenewal(beat uint64) {
 	n.recovery.noteRenewal(n.now)
 	n.agenda.noteRenewal()
 	n.ready.Renewed = true
+
+	if n.own.current.statesRest() {
+		n.validity.forgetSent() // otherwise a repeated renewal would look overdue for the whole rest
+	}
+	if !n.recovery.isRecent(n.now) { // after an outage, most silent nodes are about to renew
+		n.sessions.requestSweep()
+	}
 }
 
 // handleIDChange applies the record of an id. forgot says that it comes with a loss of writes.

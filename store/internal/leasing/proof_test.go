@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// crowd begins a script in which a runs the child, b is its heir, and 20 more nodes wait. Then a dies.
-func crowd(t *testing.T) (s *script, heir *actor, others []*actor) {
+// manyWitnesses begins a script in which a runs the child, b is its heir, and 20 more nodes wait. Then a dies.
+func manyWitnesses(t *testing.T) (s *script, heir *actor, others []*actor) {
 	s, a, b := begin(t)
 	for i := range 20 {
 		others = append(others, s.start(fmt.Sprint("n", i)))
@@ -26,7 +26,7 @@ func (a *actor) witness(dead string, ahead int) {
 
 func TestOnlyWitnessOfADeathWaitsForNoOtherNode(t *testing.T) {
 	for i := range 3 {
-		s, _, others := crowd(t)
+		s, _, others := manyWitnesses(t)
 		others[i].witness("a", 0)
 		s.advance(turnTime - time.Millisecond)
 		s.expect("b")
@@ -34,7 +34,7 @@ func TestOnlyWitnessOfADeathWaitsForNoOtherNode(t *testing.T) {
 }
 
 func TestWitnessesOfADeathTakeTurnsAfterTheHeir(t *testing.T) {
-	s, heir, others := crowd(t)
+	s, heir, others := manyWitnesses(t)
 	others[0].witness("a", 1)
 	s.advance(turnTime - time.Millisecond)
 	s.expect("")

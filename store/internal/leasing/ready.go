@@ -20,7 +20,7 @@ type Ready struct {
 	Messages  []Message
 	Completed []Completion // results of Save and Load
 
-	Renewed    bool     // the watch has reported a renewal of this node
+	Renewed    bool     // the watch has reported a renewal of this node, or of any node while this node rests
 	Expired    []Expiry // sessions of other nodes that this node has ended
 	Paused     []Pause
 	Resumed    bool // the pause for all ids is over

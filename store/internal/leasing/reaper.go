@@ -23,7 +23,7 @@ func (r *reaper) dueAt(s *session) Instant {
 	case isNewerFormat(s.unreadable): // this node cannot know what ends such a session
 		return Never
 	case s.revision == "":
-		return r.turnAfter(s, s.changedAt)
+		return r.crowdTurnAfter(s, s.changedAt)
 	case s.Ended:
 		return r.deletesAt(s)
 	default:
@@ -55,22 +55,22 @@ func (r *reaper) endsAt(s *session) Instant {
 	switch {
 	case s.endAt != 0: // only the nodes of its host have this proof, and they have their own turns
 		return s.endAt
-	case s.over:
+	case s.over: // few nodes know that
 		return r.turnAfter(s, s.changedAt)
 	default:
-		return r.turnAfter(s, max(r.pausedUntil, r.expiry(s)))
+		return r.crowdTurnAfter(s, max(r.pausedUntil, r.expiry(s)))
 	}
 }
 
 // expiry returns when a session may be expired, unless it is renewed before.
 func (r *reaper) expiry(s *session) Instant {
-	timeout := r.sessions.timeout(s)
-	expiry := s.changedAt.Add(timeout + rideOutOf(s))
+	timeout, silentFrom := r.sessions.timeout(s), s.silentFrom(s.changedAt)
+	expiry := silentFrom.Add(timeout + rideOutOf(s))
 
 	// A node that rides out gets its TTL to reconnect after an outage that this node has shared.
 	// Otherwise the first node to reconnect would expire all others.
 	if r.isSteady {
-		return min(expiry, max(s.changedAt, r.steadySince).Add(timeout))
+		return min(expiry, max(silentFrom, r.steadySince).Add(timeout))
 	}
 	return expiry
 }
@@ -105,12 +105,17 @@ func (r *reaper) mayBeAwaited(s *session) bool {
 }
 
 // turnAfter returns this node's turn to write a session after the instant from. Until then it returns
-// from, since finding the turn takes a look at all sessions.
+// from, since finding the turn takes a look at the other sessions.
 func (r *reaper) turnAfter(s *session, from Instant) Instant {
 	if r.now < from {
 		return from
 	}
 	return from.Add(r.sessions.turn(&s.stored, r.self, nil, 0))
+}
+
+// crowdTurnAfter is turnAfter for a write that all nodes see fall due at the same time.
+func (r *reaper) crowdTurnAfter(s *session, from Instant) Instant {
+	return r.turnAfter(s, from.Add(r.sessions.crowdTurn(&s.stored, r.self, 0)))
 }
 
 // Ended returns the record with its session ended, if it is a live session of the named node,

@@ -57,6 +57,9 @@ type sessionValue struct {
 	Answer   uint64        `json:"answer,omitempty"` // to a roll call: see Node.answer
 	Hint     string        `json:"hint,omitempty"`   // highlander.Member.Hint
 
+	// Releases up to 0.6 neither write nor read this.
+	Crowd crowdValue `json:"crowd,omitzero"`
+
 	unknown unknownFields
 }
 

@@ -13,7 +13,7 @@ import (
 type recovery struct {
 	ttl time.Duration
 
-	confirmedAt Instant       // the last renewal; zero before the first
+	confirmedAt Instant       // the last renewal, by any node while this node rests; zero before the first
 	at          Instant       // the first renewal after the outage, or see noteFailure; zero if there was none
 	steadyAt    Instant       // the first renewal since the start or the outage
 	lag         time.Duration // how much later another node may recover
@@ -42,6 +42,9 @@ func (r *recovery) noteFailure(now Instant) {
 func (r *recovery) steadySince(now Instant) (since Instant, isSteady bool) {
 	return r.steadyAt, r.confirmedAt != 0 && now.Sub(r.confirmedAt) <= r.ttl/2
 }
+
+// isRecent reports whether an outage has ended less than a TTL ago.
+func (r *recovery) isRecent(now Instant) bool { return r.at != 0 && now.Sub(r.at) < r.ttl }
 
 // defersRelease reports whether this node holds back the release of a lost lease until the next
 // renewal. renewedAt is validity.renewedAt.

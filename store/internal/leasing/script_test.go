@@ -87,7 +87,9 @@ func (a *actor) wants() *claim {
 	return a.claims.byNumber[a.Acquire(Want{ID: "x", Meta: a.config.Name, StopWithin: time.Second})]
 }
 
-func (a *actor) x() *idState { return a.ids.get(idKey("x"), a.now) }
+var keyOfX = idKey("x")
+
+func (a *actor) x() *idState { return a.ids.get(keyOfX, a.now) }
 
 // setStopWithin changes how long the running child takes to stop.
 func (a *actor) setStopWithin(d time.Duration) {

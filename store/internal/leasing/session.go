@@ -19,6 +19,7 @@ type session struct {
 	held         int                   // how many of them name it as their holder
 	spreadHeld   int                   // how many of the held ids are spread
 	holdingSince Instant               // when this node saw it get its first id; zero if it had one from the start
+	namedAt      Instant               // when this node saw an id name it while no other id did
 
 	// What this node knows of its process.
 	over     bool    // the process is dead, or this node has replaced the session; never reset
@@ -39,6 +40,14 @@ func (s *session) isNamed() bool { return len(s.namedBy) > 0 }
 // isUrgent reports whether an id may depend on the session, its record is missing, or this node knows
 // that it is over and has yet to end it.
 func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.over && !s.Ended) }
+
+// endedAt returns when this node saw a session end, or zero if it is live or nil.
+func endedAt(s *session) Instant {
+	if s == nil || !s.Ended {
+		return 0
+	}
+	return s.changedAt
+}
 
 // isOnRecord reports whether the session is stored, or the record of an id names it.
 func (s *session) isOnRecord() bool { return s.revision != "" || s.isNamed() }
@@ -98,6 +107,13 @@ func (s *session) countHeld(rank placement.Rank, delta int) {
 func (s *session) noteHolding(now Instant) {
 	if !s.holdsAny() {
 		s.holdingSince = now
+	}
+}
+
+// noteNamed is called before a record that names the session is applied. The session may be nil.
+func (s *session) noteNamed(now Instant) {
+	if s != nil && !s.isNamed() {
+		s.namedAt = now
 	}
 }
 

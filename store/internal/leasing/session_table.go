@@ -11,7 +11,7 @@ import (
 
 // sessionTable has the sessions of all nodes, including this node's.
 type sessionTable struct {
-	ownNode string // Config.Name
+	config Config
 
 	// byKey also has the sessions that an id names and the server lacks. So the holder and the heir of
 	// an id are always in the table, and sessions can be compared as pointers.
@@ -24,15 +24,19 @@ type sessionTable struct {
 
 	census census
 	ttls   ttlTracker
+
+	crowd        crowd
+	isSweepDue   bool // see takeToReap
+	turnsChanged bool // in a crowd, since the last takeTurnsChanged
 }
 
-func newSessionTable(ownNode string, ttl time.Duration) sessionTable {
+func newSessionTable(config Config) sessionTable {
 	return sessionTable{
-		ownNode: ownNode,
-		byKey:   map[string]*session{},
-		urgent:  map[string]*session{},
-		census:  newCensus(ownNode),
-		ttls:    newTTLTracker(ttl),
+		config: config,
+		byKey:  map[string]*session{},
+		urgent: map[string]*session{},
+		census: newCensus(config.Name),
+		ttls:   newTTLTracker(config.TTL),
 	}
 }
 
@@ -57,14 +61,44 @@ func (t *sessionTable) position(key string) int {
 // updateUrgent is called after any change that isUrgent depends on. It ignores nil.
 func (t *sessionTable) updateUrgent(sessions ...*session) {
 	for _, s := range sessions {
-		switch {
-		case s == nil:
-		case s.isUrgent():
+		if s == nil || s.isUrgent() == (t.urgent[s.key] != nil) {
+			continue
+		}
+		if s.isUrgent() {
 			t.urgent[s.key] = s
-		default:
+		} else {
 			delete(t.urgent, s.key)
 		}
+		t.turnsChanged = t.turnsChanged || t.crowd.exists()
 	}
+}
+
+// relevant returns the sessions that a node may look at for each event: all, or in a crowd the urgent ones.
+func (t *sessionTable) relevant() map[string]*session {
+	if t.crowd.exists() {
+		return t.urgent
+	}
+	return t.byKey
+}
+
+// requestSweep has the next takeToReap return all sessions.
+func (t *sessionTable) requestSweep() { t.isSweepDue = true }
+
+// takeToReap returns the sessions that may have to be expired or deleted now. In a crowd, those on which
+// no id depends wait for a sweep, so that few nodes try to write each.
+func (t *sessionTable) takeToReap() map[string]*session {
+	if t.isSweepDue {
+		t.isSweepDue = false
+		return t.byKey
+	}
+	return t.relevant()
+}
+
+// takeTurnsChanged reports whether a turn may have become shorter because the crowd has changed.
+func (t *sessionTable) takeTurnsChanged() bool {
+	changed := t.turnsChanged
+	t.turnsChanged = false
+	return changed
 }
 
 // named is like get, for a key from the record of an id. It returns nil for "", which means nobody.
@@ -130,8 +164,20 @@ func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *sess
 	}
 }
 
-// updateLongestTTL is called after each batch of records was applied.
-func (t *sessionTable) updateLongestTTL(now Instant) { t.ttls.update(now) }
+// updateTotals is called after each batch of records was applied.
+func (t *sessionTable) updateTotals(now Instant) {
+	t.ttls.update(now)
+
+	var next crowd
+	if t.isLarge() && t.census.plain == 0 {
+		next = crowd{nodes: t.census.nodes(), limit: t.config.CrowdSize, ttl: t.config.TTL}
+	}
+	t.turnsChanged = t.turnsChanged || next != t.crowd
+	t.crowd = next
+}
+
+// isLarge reports whether there are enough nodes for a crowd.
+func (t *sessionTable) isLarge() bool { return t.census.nodes() > t.config.CrowdSize }
 
 // longestTTL returns for how long an unknown node may hold a lease.
 func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
@@ -165,7 +211,7 @@ func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.D
 	draw := func(other *session) uint64 { return mix(s.hash ^ other.hash ^ token) }
 	own := draw(self)
 	var wait time.Duration
-	for _, other := range t.byKey {
+	for _, other := range t.relevant() {
 		if !other.Ended && (other == heir || draw(other) < own) {
 			if wait += turnTime; wait >= maxTurnWait {
 				break
@@ -178,10 +224,19 @@ func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.D
 	return wait
 }
 
+// crowdTurn returns how much longer than its turn this node waits if it may rest, and otherwise zero.
+// Turns end at maxTurnWait, when a whole crowd would write at once.
+func (t *sessionTable) crowdTurn(s *stored, self *session, token uint64) time.Duration {
+	if !t.crowd.exists() || self.isNamed() {
+		return 0
+	}
+	return t.crowd.turn(mix(s.hash ^ self.hash ^ token))
+}
+
 // isResponsive reports whether a session is renewed on time. A node that has missed a renewal may
 // be dead.
 func (t *sessionTable) isResponsive(s *session, now Instant) bool {
-	return !isGone(s) && now < s.changedAt.Add(t.timeout(s)/2)
+	return !isGone(s) && now < s.silentFrom(s.changedAt).Add(t.timeout(s)/2)
 }
 
 // confirmsExpiry reports whether r shows that this node has ended the session s of another node,
@@ -189,7 +244,7 @@ func (t *sessionTable) isResponsive(s *session, now Instant) bool {
 func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
 	endsNow := !s.Ended && r.session.Ended
 	wasWrittenHere := s.retryAt != 0
-	if !endsNow || !wasWrittenHere || s.Node == t.ownNode {
+	if !endsNow || !wasWrittenHere || s.Node == t.config.Name {
 		return false
 	}
 	for _, other := range t.byKey {

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -69,9 +70,17 @@ var profiles = map[string]faults{
 		hand: 2 * worldTTL, forget: 4 * worldTTL},
 }
 
+// crowdPrefix turns the name of a profile into that of its variant with resting nodes.
+const crowdPrefix = "crowd-"
+
 // simulate runs the world of a seed to its end, and returns it.
 func simulate(profile string, seed uint64, tell func(string)) *world {
-	w := newWorld(seed, profiles[profile], 2+int(seed%6), 1+int(seed/6%5), 8*worldTTL)
+	name, isCrowd := strings.CutPrefix(profile, crowdPrefix)
+	f, nodes, ids := profiles[name], 2+int(seed%6), 1+int(seed/6%5)
+	if isCrowd { // some of these clusters are only just a crowd, so crashes end the rest
+		nodes, ids, f.crowd = 4+int(seed%7), 1+int(seed/7%2), 2+int(seed/14%3)
+	}
+	w := newWorld(seed, f, nodes, ids, 8*worldTTL)
 	w.tell = tell
 	w.runToEnd()
 	w.trace.finish(fmt.Sprint(profile, "/", seed))
@@ -95,12 +104,17 @@ func (w *world) runToEnd() {
 }
 
 // TestOneHolderWhateverHappens simulates clusters in which messages are lost, nodes
-// crash and freeze, records are changed by hand, and the server forgets. To see what
-// happens in one of them:
+// crash and freeze, records are changed by hand, and the server forgets. Each profile also runs
+// as a crowd, with a lowered threshold. To see what happens in one cluster:
 //
 //	go test ./store/internal/leasing -v -run WhateverHappens -profile wild -seed 7
 func TestOneHolderWhateverHappens(t *testing.T) {
+	seeds := map[string]uint64{}
 	for profile := range profiles {
+		seeds[profile] = *simSeeds/uint64(len(profiles)) + 1
+		seeds[crowdPrefix+profile] = seeds[profile]/3 + 1
+	}
+	for profile := range seeds {
 		if *simProfile != "" && *simProfile != profile {
 			continue
 		}
@@ -109,7 +123,7 @@ func TestOneHolderWhateverHappens(t *testing.T) {
 				report(t, simulate(profile, *simSeed, func(line string) { t.Log(line) }), profile, *simSeed)
 				return
 			}
-			simulateMany(t, profile, *simSeeds/uint64(len(profiles))+1)
+			simulateMany(t, profile, seeds[profile])
 		})
 	}
 }
@@ -117,7 +131,7 @@ func TestOneHolderWhateverHappens(t *testing.T) {
 func simulateMany(t *testing.T, profile string, seeds uint64) {
 	var mu sync.Mutex
 	var recovery []time.Duration
-	var leases, hidden, saves, moves, rides int
+	var leases, hidden, saves, moves, rides, rests int
 	var workers sync.WaitGroup
 	each := uint64(runtime.GOMAXPROCS(0))
 	for first := range each {
@@ -132,6 +146,7 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 				saves += w.checkpoints.confirmedSaves
 				moves += w.moves
 				rides += w.rides
+				rests += w.rests
 				mu.Unlock()
 			}
 		})
@@ -140,10 +155,14 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 	slices.Sort(recovery)
 	t.Logf("%d seeds, %d leases; recovery: median %v, longest %v; %d times nobody could know of the first holder",
 		seeds, leases, recovery[len(recovery)/2], recovery[len(recovery)-1], hidden)
-	if profiles[profile].saves && saves == 0 || profiles[profile].placed && moves == 0 {
+	name, isCrowd := strings.CutPrefix(profile, crowdPrefix)
+	if isCrowd != (rests > 0) {
+		t.Errorf("nodes have rested in %d steps", rests)
+	}
+	if profiles[name].saves && saves == 0 || profiles[name].placed && moves == 0 {
 		t.Errorf("%d saves were confirmed, and %d moves asked for", saves, moves)
 	}
-	if profiles[profile].rideOut > 0 && rides == 0 {
+	if profiles[name].rideOut > 0 && rides == 0 {
 		t.Error("no outage was ridden out")
 	}
 	if leases == 0 {

@@ -1,13 +1,17 @@
 package leasing
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // ttlOf returns the TTL that a session states, or zero if it states none.
 func ttlOf(value sessionValue) time.Duration {
-	if value.TTL < MinTTL.Milliseconds() {
+	ttl := cmp.Or(value.Crowd.TTL, value.TTL)
+	if ttl < MinTTL.Milliseconds() {
 		return 0
 	}
-	return time.Duration(min(value.TTL, MaxTTL.Milliseconds())) * time.Millisecond
+	return time.Duration(min(ttl, MaxTTL.Milliseconds())) * time.Millisecond
 }
 
 // ttlTracker finds the longest TTL in the cluster. A node waits that long wherever it cannot tell who

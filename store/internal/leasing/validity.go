@@ -47,6 +47,9 @@ func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok 
 	return now.Sub(sentAt), true
 }
 
+// forgetSent gives up on the outstanding renewals. After a confirmation, they expect an outdated revision.
+func (v *validity) forgetSent() { clear(v.sentAt) }
+
 // safeEnd is the rule Valid: leases end 2 % before the TTL is over, which allows for two clocks that
 // are each within 1 % of the true rate.
 func (v *validity) safeEnd() Instant { return v.renewedAt.Add(v.ttl * 98 / 100) }

@@ -11,7 +11,8 @@ type watch struct {
 	delay   time.Duration // Changes.Delay
 	process string        // Changes.Process
 
-	startedAt   Instant
+	syncedAt    Instant // when a watch last reported all records
+	startedAt   Instant // the same, or when a watch was last replaced
 	lastEventAt Instant
 	timeout     time.Duration // how long it may take to report a renewal; at most the TTL
 }
@@ -22,7 +23,7 @@ func newWatch(ttl time.Duration, now Instant) watch {
 
 // noteStart notes that a new watch has reported all records.
 func (w *watch) noteStart(now Instant, delay time.Duration, process string) {
-	w.synced = true
+	w.synced, w.syncedAt = true, now
 	w.startedAt, w.delay, w.process = now, delay, process
 }
 

@@ -26,14 +26,22 @@ func (w *world) restartServer() {
 		w.down = false
 		w.primary++
 		if primary := w.primary; w.isOnlyRoutine() {
-			w.after(resumeWithin, func() { w.checkResumed(primary) })
+			w.after(resumeWithin+w.crowdDelay(), func() { w.checkResumed(primary) })
 		}
 	})
 }
 
+// crowdDelay returns how much longer a roll call takes because resting nodes answer slowly.
+func (w *world) crowdDelay() time.Duration {
+	if w.crowd == 0 {
+		return 0
+	}
+	return 2 * firstAnswerInterval * time.Duration(len(w.nodes)) / time.Duration(w.crowd)
+}
+
 // isOnlyRoutine reports whether nothing goes wrong but restarts of the server.
 func (w *world) isOnlyRoutine() bool {
-	return w.faults == faults{restart: w.restart, rideOut: w.rideOut, saves: w.saves}
+	return w.faults == faults{restart: w.restart, rideOut: w.rideOut, saves: w.saves, crowd: w.crowd}
 }
 
 func (w *world) checkResumed(primary int) {
@@ -53,7 +61,7 @@ func (w *world) checkAnswered(p *process, primary int) {
 	if w.down || w.primary != primary || p.pause.rollCall == nil {
 		return
 	}
-	if left := p.own.beganAt.Add(answerWithin).Sub(p.clock(w.now)); p.own.count == 1 && left > 0 {
+	if left := p.own.beganAt.Add(answerWithin + w.crowdDelay()).Sub(p.clock(w.now)); p.own.count == 1 && left > 0 {
 		w.after(left, func() { w.checkAnswered(p, primary) })
 		return
 	}

@@ -36,6 +36,7 @@ type faults struct {
 	placed        bool          // claims have priorities, preempt and spread
 	saves         bool          // children load and save checkpoints
 	guard         bool          // a crash is that of the program alone, and a guard ends its sessions
+	crowd         int           // Config.CrowdSize of all nodes
 	proof         bool          // the server proves that a process is dead
 }
 
@@ -69,6 +70,7 @@ type world struct {
 	broken   []suite.Violation
 	hidden   int           // two had a lease, and the second could not know of the first
 	rides    int           // steps of nodes that ride out an outage
+	rests    int           // steps of resting nodes
 	moves    int           // that placement has asked for
 	leases   int           // that have begun
 	recovery time.Duration // from the end of the faults until each id was held for good
@@ -159,7 +161,7 @@ func (w *world) boot(host string, start int) *process {
 	if w.poll > 0 && w.IntN(2) == 0 {
 		p.poll = w.poll
 	}
-	p.Node = New(Config{Name: name, Key: name, TTL: ttl, RideOut: w.rideOut}, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(time.Second)))
+	p.Node = New(Config{Name: name, Key: name, TTL: ttl, RideOut: w.rideOut, CrowdSize: w.crowd}, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(time.Second)))
 	w.nodes = append(w.nodes, p)
 	w.say(p, "starts")
 	w.listen(p)
@@ -230,6 +232,9 @@ func (w *world) step(p *process) {
 	for _, l := range do.Granted {
 		w.granted(p, p.claims.byNumber[l.Claim])
 	}
+	if p.IsResting() {
+		w.rests++
+	}
 	w.checkRide(p, do)
 	w.checkAlone(p)
 	for _, done := range do.Completed {
@@ -272,6 +277,7 @@ func (w *world) checkFullScan(p *process, do Ready) {
 	if !p.Node.watch.synced || p.own.current == nil {
 		return
 	}
+	w.checkSessionTable(&p.sessions)
 	afterRenewal := p.agenda.afterRenewal
 	for _, id := range p.ids {
 		if next := p.decide(id); next < do.Next {
@@ -282,6 +288,26 @@ func (w *world) checkFullScan(p *process, do Ready) {
 	if missed := p.ready; !reflect.ValueOf(missed).IsZero() {
 		w.breaks(ruleFullScan, fmt.Sprintf("Ready has missed %+v", missed))
 		p.ready = Ready{}
+	}
+}
+
+// checkSessionTable checks what the table keeps up to date against a look at every session.
+func (w *world) checkSessionTable(t *sessionTable) {
+	var urgent, calls, plain int
+	for _, s := range t.sorted {
+		if s.isUrgent() {
+			urgent++
+		}
+		if !s.Ended && s.RollCall.Until != 0 {
+			calls++
+		}
+		if s.liveNode() != "" && s.Crowd.TTL == 0 {
+			plain++
+		}
+	}
+	got, want := [...]int{len(t.byKey), len(t.urgent), t.census.calls, t.census.plain}, [...]int{len(t.sorted), urgent, calls, plain}
+	if got != want {
+		w.breaks(ruleFullScan, "the sessions are counted as ", got, ", and are ", want)
 	}
 }
 

@@ -1,0 +1,86 @@
+package leasing
+
+import "time"
+
+// DefaultCrowdSize is the number of nodes above which they rest.
+const DefaultCrowdSize = 30
+
+// crowdValue is what a session states while its node sees a crowd. It shows that the node knows the rule
+// Rest, which releases up to 0.6 do not.
+type crowdValue struct {
+	TTL  int64 `json:"ttl_ms"`            // replaces sessionValue.TTL: see stateRest
+	Rest int64 `json:"rest_ms,omitempty"` // until the next renewal at most, unless an id names the session
+}
+
+// stateRest adds a rest, which may be zero, to a renewal.
+//
+// The status of an older release has no session, so nodes rest beside it. It reads only the outer TTL,
+// and takes a session for silent after half of that. So the outer TTL covers the rest twice.
+func (v *sessionValue) stateRest(rest time.Duration) {
+	v.Crowd = crowdValue{TTL: v.TTL, Rest: rest.Milliseconds()}
+	v.TTL = min(v.TTL+2*v.Crowd.Rest, MaxTTL.Milliseconds())
+}
+
+// restOf returns the rest that a session states, or zero.
+func restOf(s *session) time.Duration {
+	return time.Duration(min(max(s.Crowd.Rest, 0), MaxTTL.Milliseconds())) * time.Millisecond
+}
+
+// statesRest reports whether the last stored renewal of a session has announced a rest.
+func (s *session) statesRest() bool { return s.Crowd.Rest > 0 }
+
+// silentFrom returns from when the silence of a session counts, given its last renewal: from the end of
+// its rest, or from when an id has named it. It is never before renewedAt, so the rule Expire only
+// comes later for a rest.
+func (s *session) silentFrom(renewedAt Instant) Instant {
+	restEnd := renewedAt.Add(restOf(s))
+	if s.isNamed() {
+		return min(restEnd, max(renewedAt, s.namedAt))
+	}
+	return restEnd
+}
+
+// wakesAt returns when a node ends the rest of its session. Each session has its own phase, so that
+// nodes which have started together do not renew together and then leave every watch silent.
+func (s *session) wakesAt(renewedAt Instant) Instant {
+	rest := restOf(s)
+	return renewedAt.Add(rest - time.Duration((uint64(renewedAt)+mix(s.hash)>>1)%uint64(rest)))
+}
+
+// crowd is the size of the cluster, as far as the rule Rest depends on it. The zero value means that
+// there is no crowd, or that a node of an older release is in it.
+type crowd struct {
+	nodes int
+	limit int           // Config.CrowdSize; nodes is above it
+	ttl   time.Duration // of this node
+}
+
+func (c crowd) exists() bool { return c.nodes > 0 }
+
+// rest returns the time between two renewals of a resting node. With the default limit, all resting nodes
+// together renew at most as often as twelve standbys. It grows in powers of two, because on Kubernetes
+// each stated value becomes a time series.
+func (c crowd) rest() time.Duration {
+	rest := MaxRenewInterval(c.ttl)
+	for nodes := max(1, c.limit*2/5); nodes < c.nodes; nodes *= 2 {
+		rest *= 2
+	}
+	return min(rest, MaxTTL)
+}
+
+// window returns the time over which resting nodes spread the writes that one event asks of them all.
+// It is short enough for a renewal to follow a watch that has timed out before the silence counts as
+// an outage: see recovery.steadySince.
+func (c crowd) window() time.Duration { return min(time.Duration(c.nodes)*turnTime, c.ttl/8) }
+
+// turn returns how long a resting node waits before a write that others may make first, given a random
+// number. The nodes that are awake go first, which keeps the ids on few nodes.
+func (c crowd) turn(draw uint64) time.Duration {
+	return maxTurnWait + time.Duration(draw%uint64(c.window()))
+}
+
+// slowedDown lengthens the time between two answers to a roll call, so that a crowd writes no more
+// often than the largest cluster that does not rest.
+func (c crowd) slowedDown(interval time.Duration) time.Duration {
+	return interval * time.Duration(c.nodes) / time.Duration(c.limit)
+}
