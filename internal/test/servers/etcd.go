@@ -117,6 +117,14 @@ func (s *Etcd) Thaw() error { return s.each((*EtcdMember).Thaw) }
 // Close kills the members and removes their data.
 func (s *Etcd) Close() error { return s.each((*EtcdMember).Close) }
 
+// PIDs returns the process ids of the members that run.
+func (s *Etcd) PIDs() (pids []int) {
+	for _, m := range s.Members {
+		pids = append(pids, m.PIDs()...)
+	}
+	return pids
+}
+
 // Endpoints returns the addresses, host:port, at which the members listen for clients.
 func (s *Etcd) Endpoints() (addrs []string) {
 	for _, m := range s.Members {

@@ -52,6 +52,9 @@ func StartKubernetes(etcdArgs ...string) (*Kubernetes, error) {
 // Close ends the server at once and removes what it wrote.
 func (s *Kubernetes) Close() error { return errors.Join(s.Process.Close(), s.etcd.Close()) }
 
+// PIDs returns the process ids of the kube-apiserver, if it runs, and of its etcd.
+func (s *Kubernetes) PIDs() []int { return append(s.Process.PIDs(), s.etcd.PIDs()...) }
+
 // command returns the command that runs the server. The first time, it makes the certificate, and
 // the key for the tokens of service accounts.
 func (s *Kubernetes) command(p *Process) (*exec.Cmd, error) {

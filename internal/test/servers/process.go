@@ -80,6 +80,14 @@ func (p *Process) runTasks() {
 // File returns the path of a file in the directory of the process.
 func (p *Process) File(name string) string { return filepath.Join(p.dir, name) }
 
+// PIDs returns the id of the process, or nothing while it is stopped.
+func (p *Process) PIDs() []int {
+	if p.running == nil {
+		return nil
+	}
+	return []int{p.running.Process.Pid}
+}
+
 // Start starts a process that does not run, and returns when it is ready.
 func (p *Process) Start() error {
 	if p.running != nil {
