@@ -14,6 +14,7 @@ import (
 
 func TestMain(m *testing.M) {
 	fleet.Main(openServer, peers)
+	natsMain()
 	os.Exit(m.Run())
 }
 

@@ -142,7 +142,7 @@ func outages(name, who string, compete fleet.Peer) []measurement {
 // onServer returns what is measured on each server, and what only some have. The many ids come
 // last, as a server keeps their records.
 func onServer(more ...measurement) []measurement {
-	return slices.Concat(common(500*ms), crashes(), more, outages("outage", "", library), comebackRows(), cronRows(),
+	return slices.Concat(common(500*ms), crashes(), more, outages("outage", "", library), comebackRows(), cronRows(), crowdRows(),
 		[]measurement{{name: "1000", title: "1,000 ids start on one node", ids: 1000}})
 }
 
@@ -161,8 +161,6 @@ func placement() []measurement {
 		onOwnServer("memory", "live memory per id and node, 10,000 ids on three nodes", liveMemory(10_000)),
 	}
 }
-
-func hundredNodes() measurement { return onOwnServer("100-nodes", "100 nodes", manyNodes(100)) }
 
 // besideOthers returns the rows for the cost of ids that do not change.
 func besideOthers() []measurement {
@@ -199,15 +197,15 @@ func clusters() []cluster {
 	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
 	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
 	return []cluster{
-		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), quorumRows(), placement()), hundredNodes(), hundredCommands())},
-		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: append(onServer(
+		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), quorumRows(), placement(), embeddedCrowdRows()), hundredCommands())},
+		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: slices.Concat(onServer(
 			handOver("hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 500*ms),
 			handOver("lock", "hand-over with a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
 			kill("kill", "`kill -9` of the holder of an advisory lock that others try each 300 ms", polling, 500*ms),
 			kill("lock", "`kill -9` of the holder of a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
 			measurement{name: "connections", title: "connections of 30 replicas", figure: connections(""), ownServer: true},
 			measurement{name: "connections", title: "connections of 30 replicas with `poll=250ms`", figure: connections("&poll=250ms"), ownServer: true},
-		), tenThousand, hundredNodes(), hundredCommands())},
+		), lockCrowdRows(), failOverRows(), spreadCrowdRows(), []measurement{tenThousand, hundredCommands()})},
 		{name: "pgbouncer", title: "PostgreSQL through PgBouncer", start: startPgBouncer, noBaseline: true, measurements: append(onServer(pollFew, pollMany), busyTrafficRows()...)},
 		{name: "mysql", title: "MySQL or MariaDB", start: startMySQL, noBaseline: true, measurements: append(onServer(
 			handOver("lock", "hand-over with `GET_LOCK`", mysqlLock, 500*ms),
@@ -218,9 +216,10 @@ func clusters() []cluster {
 		{name: "etcd", title: "etcd, three members", start: startEtcd, measurements: append(onServer(
 			handOver("hand-over", "hand-over with `concurrency.Election`", election, 500*ms),
 		), tenThousand)},
-		{name: "kubernetes", title: "Kubernetes", start: startKubernetes, measurements: onServer(append(
+		{name: "kubernetes", title: "Kubernetes", start: startKubernetes, measurements: onServer(slices.Concat(
 			[]measurement{handOver("hand-over", "hand-over with `leaderelection` of client-go, `ReleaseOnCancel`", leaderElection, 1000*ms)},
-			outages("client-go-outage", " of `leaderelection`", elect)...,
+			outages("client-go-outage", " of `leaderelection`", elect),
+			clientGoCrowdRows(),
 		)...)},
 		{name: "nats", title: "NATS", start: startNATS, measurements: onServer()},
 		{name: "redis", title: "Redis", start: startRedis, measurements: slices.Concat(onServer(
@@ -229,6 +228,6 @@ func clusters() []cluster {
 			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
 			countRestarts("package `cron`", cronLibrary),
 			countRestarts("gocron and a Redis locker", gocronLocker),
-		), placement(), besideOthers(), burstRows())},
+		), placement(), besideOthers(), spreadCrowdRows(), burstRows())},
 	}
 }

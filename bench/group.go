@@ -39,7 +39,7 @@ func newGroup(ctx context.Context) *group {
 // start starts a node with the default settings that competes for ids.
 func (g *group) start(url string, child highlander.ServiceFunc, ids ...string) {
 	g.running.Go(func() {
-		if err := serveAll(g.ctx, url, child, ids...); g.ctx.Err() == nil {
+		if err := serveAll(g.ctx, url, child, ids); g.ctx.Err() == nil {
 			g.cancel(err)
 		}
 	})
@@ -63,7 +63,7 @@ func (g *group) close() {
 }
 
 // serveAll is one node that competes for ids, until ctx ends or one of them fails.
-func serveAll(ctx context.Context, url string, child highlander.ServiceFunc, ids ...string) error {
+func serveAll(ctx context.Context, url string, child highlander.ServiceFunc, ids []string, opts ...highlander.Option) error {
 	cluster, err := openURL(url, store.WithLogger(quiet))
 	if err != nil {
 		return err
@@ -71,10 +71,11 @@ func serveAll(ctx context.Context, url string, child highlander.ServiceFunc, ids
 	defer func() { _ = cluster.Close() }()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	opts = append([]highlander.Option{highlander.WithLogger(quiet)}, opts...)
 	var serving sync.WaitGroup
 	for _, id := range ids {
 		serving.Go(func() {
-			cancel(highlander.Wrap(cluster, highlander.ChildSpec{ID: id, Service: child}, highlander.WithLogger(quiet)).Serve(ctx))
+			cancel(highlander.Wrap(cluster, highlander.ChildSpec{ID: id, Service: child}, opts...).Serve(ctx))
 		})
 	}
 	serving.Wait()

@@ -29,6 +29,7 @@ const (
 
 func main() {
 	fleet.Main(openServer, peers)
+	natsMain()
 	rounds := flag.Int("rounds", 30, "how often each measurement is made, if it is fast")
 	only := flag.String("only", "", "measure only these, with commas between: "+strings.Join(names(), ", "))
 	baseline := flag.String("baseline", "", "path of another highlander `program`, such as an older release, to measure in turns with this one")
@@ -61,13 +62,20 @@ type bench struct {
 // names are the words that -only takes.
 func names() (names []string) {
 	for _, c := range clusters() {
-		names = append(names, c.name)
 		for _, m := range c.measurements {
-			names = append(names, c.name+"/"+m.name)
+			names = append(names, m.selectors(c.name)...)
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// selects reports whether a row of a cluster is to be measured.
+func (b *bench) selects(cluster string, m measurement) bool {
+	if len(b.only) == 0 {
+		return !m.onRequest
+	}
+	return slices.ContainsFunc(m.selectors(cluster), func(name string) bool { return slices.Contains(b.only, name) })
 }
 
 // run makes what was selected. A cluster that cannot be measured does not hide others.
@@ -85,9 +93,7 @@ func (b *bench) run(ctx context.Context) error {
 	selected := clusters()
 	needsCommand := false
 	for i, c := range selected {
-		selected[i].measurements = slices.DeleteFunc(c.measurements, func(m measurement) bool {
-			return len(b.only) > 0 && !slices.Contains(b.only, c.name) && !slices.Contains(b.only, c.name+"/"+m.name)
-		})
+		selected[i].measurements = slices.DeleteFunc(c.measurements, func(m measurement) bool { return !b.selects(c.name, m) })
 		needsCommand = needsCommand || slices.ContainsFunc(selected[i].measurements, measurement.runsCommand)
 	}
 
@@ -122,11 +128,13 @@ func (b *bench) run(ctx context.Context) error {
 
 // measure prints each row when it is there.
 func (b *bench) measure(ctx context.Context, c cluster) (err error) {
-	s, err := c.start()
-	if err != nil {
-		return err
+	var s *server // shared by the rows that have no server of their own
+	if slices.ContainsFunc(c.measurements, func(m measurement) bool { return !m.ownServer }) {
+		if s, err = c.start(); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, s.close()) }()
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
 	fmt.Fprintf(b.out, "\n| %s | median | slowest | rounds |\n| --- | --- | --- | --- |\n", c.title)
 	for _, m := range c.measurements {
 		fmt.Fprintf(os.Stderr, "measuring %s/%s: %s\n", c.name, m.name, m.title)

@@ -20,6 +20,9 @@ type measurement struct {
 	who   string // competes: one of peers, command or empty for highlander
 	ids   int
 
+	series    string // if set, another name for -only, which selects all sizes of a row
+	onRequest bool   // only the row's own name selects it
+
 	// do is what happens to the node that runs the children, the oldest one. The others have waited
 	// for rest, or up to twice that. The time is random, as nodes poll and renew at intervals: else
 	// each fault would come at the same point of an interval. Without do, the start is measured,
@@ -41,6 +44,18 @@ type measurement struct {
 
 // figure measures something other than the time of a take-over, and returns the text of its cell.
 type figure func(context.Context, *server) (string, error)
+
+// selectors returns the words of -only that select the row on a cluster.
+func (m measurement) selectors(cluster string) []string {
+	own := cluster + "/" + m.name
+	switch {
+	case m.onRequest:
+		return []string{own}
+	case m.series != "":
+		return []string{own, cluster, cluster + "/" + m.series}
+	}
+	return []string{own, cluster}
+}
 
 func (m measurement) runsCommand() bool {
 	return m.who == command || m.who == checkedCommand || m.ofProgram != nil || m.burst != nil

@@ -30,7 +30,7 @@ type outage struct {
 
 // library is highlander with its default settings, as a peer.
 func library(ctx context.Context, url, id string, child highlander.ServiceFunc) error {
-	return serveAll(ctx, url, child, id)
+	return serveAll(ctx, url, child, []string{id})
 }
 
 // measure first lets an outage last until all children have stopped, which gives an upper bound.

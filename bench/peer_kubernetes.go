@@ -3,11 +3,14 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"net"
 	"net/url"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
@@ -28,7 +31,13 @@ func elect(ctx context.Context, server, id string, child highlander.ServiceFunc)
 	if err != nil {
 		return err
 	}
-	clients, err := kubernetes.NewForConfig(config)
+	config.Dial = new(net.Dialer).DialContext // otherwise all clients in this process share one connection
+	client, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return err
+	}
+	defer utilnet.CloseIdleConnectionsFor(client.Transport)
+	clients, err := kubernetes.NewForConfigAndClient(config, client)
 	if err != nil {
 		return err
 	}

@@ -2,10 +2,12 @@ package main
 
 import (
 	"errors"
-	"net"
+	"log"
+	"net/netip"
 	"os"
+	"os/exec"
 	"strings"
-	"time"
+	"syscall"
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
@@ -25,13 +27,20 @@ type server struct {
 	urlOf func(name string) string
 
 	process process
+
+	// newTimeline, if it is set, makes the next start of the stopped server look like a fail-over.
+	newTimeline func() error
 }
 
 // process is a server that can be restarted with its data.
 type process interface {
 	Crash() error
 	Start() error // returns when the server is ready
+	PIDs() []int  // of all programs that make up the server, without their children
 }
+
+// maxConnections is enough for the largest crowd.
+const maxConnections = "4000"
 
 // appendingTo returns a server.urlOf that appends the name to a prefix.
 func appendingTo(prefix string) func(string) string {
@@ -59,12 +68,22 @@ func noServer() (*server, error) { return &server{close: func() error { return n
 
 // startPostgres starts a server that syncs each commit to its disk, as in production.
 func startPostgres() (*server, error) {
-	s, err := servers.StartPostgres("fsync=on", "max_connections=400")
+	s, err := servers.StartPostgres("fsync=on", "max_connections="+maxConnections, "restore_command=false")
 	if err != nil {
 		return nil, err
 	}
-	return &server{url: s.URL(), addr: s.Addr, close: s.Close, urlOf: appendingTo(s.URL() + "&schema="), process: s}, nil
+	// A recovery from the archive, which is empty, replays the server's own log and ends with a promotion.
+	newTimeline := func() error { return os.WriteFile(s.File("data/recovery.signal"), nil, 0o644) }
+	return &server{url: s.URL(), addr: s.Addr, close: s.Close, urlOf: appendingTo(s.URL() + "&schema="), process: s, newTimeline: newTimeline}, nil
 }
+
+// pooledPostgres is a server whose PgBouncer stays up during a restart.
+type pooledPostgres struct {
+	*servers.Postgres
+	pooler *servers.PgBouncer
+}
+
+func (s pooledPostgres) PIDs() []int { return append(s.Postgres.PIDs(), s.pooler.PIDs()...) }
 
 // startPgBouncer starts such a server behind a PgBouncer in transaction mode.
 func startPgBouncer() (*server, error) {
@@ -72,12 +91,12 @@ func startPgBouncer() (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := servers.StartPgBouncer(postgres)
+	s, err := servers.StartPgBouncer(postgres, "max_client_conn = "+maxConnections)
 	if err != nil {
 		return nil, errors.Join(err, postgres.Close())
 	}
 	closeBoth := func() error { return errors.Join(s.Close(), postgres.Close()) }
-	return &server{url: s.URL(), addr: s.Addr, close: closeBoth, urlOf: appendingTo(s.URL() + "&schema="), process: postgres}, nil
+	return &server{url: s.URL(), addr: s.Addr, close: closeBoth, urlOf: appendingTo(s.URL() + "&schema="), process: pooledPostgres{postgres, s}}, nil
 }
 
 // startMySQL starts a server that syncs each commit to its disk, as in production.
@@ -86,7 +105,7 @@ func startMySQL() (*server, error) {
 	if servers.IsMariaDB() {
 		sync = "--skip-debug-no-sync"
 	}
-	s, err := servers.StartMySQL(sync)
+	s, err := servers.StartMySQL(sync, "--max-connections="+maxConnections)
 	if err != nil {
 		return nil, err
 	}
@@ -128,48 +147,39 @@ func startRedis() (*server, error) {
 	return &server{url: s.URL(), addr: s.Addr, close: s.Close, urlOf: appendingTo(s.URL() + "?prefix="), process: s}, nil
 }
 
-// natsServer is a server in this process.
-type natsServer struct {
-	running *natsserver.Server // nil before the first start
-	dir     string
-	port    int
-}
+// natsMode is the first argument of a process that is a NATS server. Its address and its directory follow.
+const natsMode = "__nats"
 
-// startNATS starts a server in this process, which syncs each write as docs/clusters/nats.md
+// startNATS starts this binary as a server, which syncs each write as docs/clusters/nats.md
 // recommends it.
 func startNATS() (*server, error) {
-	dir, err := os.MkdirTemp("", "highlander-nats-*")
+	addr := servers.FreeAddr()
+	command := func(p *servers.Process) (*exec.Cmd, error) {
+		p.Kill = syscall.SIGTERM
+		exe, err := os.Executable()
+		return exec.Command(exe, natsMode, addr, p.File("data")), err
+	}
+	isReady := func(p *servers.Process) bool { return strings.Contains(p.LogTail(4000), "Server is ready") }
+	s, err := servers.Start("nats", command, isReady)
 	if err != nil {
 		return nil, err
 	}
-	s := &natsServer{dir: dir, port: natsserver.RANDOM_PORT}
-	if err := s.Start(); err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	url := s.running.ClientURL()
-	return &server{url: url, addr: s.running.Addr().String(), close: s.Close, urlOf: appendingTo(url + "/"), process: s}, nil
+	url := "nats://" + addr
+	return &server{url: url, addr: addr, close: s.Close, urlOf: appendingTo(url + "/"), process: s}, nil
 }
 
-func (s *natsServer) Start() (err error) {
-	s.running, err = natsserver.NewServer(&natsserver.Options{Host: "127.0.0.1", Port: s.port, JetStream: true, StoreDir: s.dir, SyncAlways: true, NoSigs: true})
+// natsMain runs the server in a process that startNATS has started, and does not return then.
+func natsMain() {
+	if len(os.Args) != 4 || os.Args[1] != natsMode {
+		return
+	}
+	addr := netip.MustParseAddrPort(os.Args[2])
+	s, err := natsserver.NewServer(&natsserver.Options{Host: addr.Addr().String(), Port: int(addr.Port()), JetStream: true, StoreDir: os.Args[3], SyncAlways: true})
 	if err != nil {
-		return err
+		log.Fatal(err)
 	}
-	s.running.Start()
-	if !s.running.ReadyForConnections(10 * time.Second) {
-		return errors.New("the NATS server is not ready")
-	}
-	s.port = s.running.Addr().(*net.TCPAddr).Port
-	return nil
+	s.ConfigureLogger()
+	s.Start()
+	s.WaitForShutdown()
+	os.Exit(0)
 }
-
-// Crash shuts the server down, as it cannot be killed.
-func (s *natsServer) Crash() error {
-	if s.running != nil {
-		s.running.Shutdown()
-		s.running.WaitForShutdown()
-	}
-	return nil
-}
-
-func (s *natsServer) Close() error { return errors.Join(s.Crash(), os.RemoveAll(s.dir)) }

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"time"
+
+	"highlander"
+	"highlander/internal/fleet"
+)
+
+var crowdSize = flag.Int("crowd", 300, "how many `replicas` crowd-deploy, crowd-restart and crowd-fail-over have")
+
+// crowdRows returns the rows on crowds that each server has.
+func crowdRows() []measurement {
+	deploy := onOwnServer("crowd-deploy", fmt.Sprintf("a rolling deploy of %d replicas", *crowdSize), libraryCrowd(*crowdSize).figure((*crowdTrial).deploy))
+	rows := append(idleCrowdRows("crowd", "idle replicas", libraryCrowd), deploy)
+	return append(rows, besideThree("crowd-restart", "a restart of the server", (*crowdTrial).restart)...)
+}
+
+func failOverRows() []measurement {
+	return besideThree("crowd-fail-over", "a restart on a new timeline", (*crowdTrial).failOver)
+}
+
+func lockCrowdRows() []measurement {
+	return idleCrowdRows("lock-crowd", "idle replicas that try an advisory lock each 300 ms", peerCrowd(pollLock))
+}
+
+func clientGoCrowdRows() []measurement {
+	return idleCrowdRows("client-go-crowd", "idle replicas with `leaderelection`", peerCrowd(elect))
+}
+
+func idleCrowdRows(series, what string, plan func(size int) crowdPlan) []measurement {
+	return sizedRows(series, what, []int{30, 100, 300, 1000}, func(size int) figure { return plan(size).figure((*crowdTrial).idle) })
+}
+
+func spreadCrowdRows() []measurement {
+	return sizedRows("crowd-spread", "idle replicas that each hold an id", []int{100, 300}, func(size int) figure {
+		plan := libraryCrowd(size)
+		plan.compete = spreadOver(size)
+		return plan.figure((*crowdTrial).spread)
+	})
+}
+
+func embeddedCrowdRows() []measurement {
+	return sizedRows("crowd", "nodes", []int{100, 300}, manyNodes)
+}
+
+// sizedRows returns a row for each size of a crowd. Those above 300 are measured only on request.
+func sizedRows(series, what string, sizes []int, of func(size int) figure) (rows []measurement) {
+	for _, size := range sizes {
+		row := onOwnServer(fmt.Sprint(series, "-", size), fmt.Sprint(size, " ", what), of(size))
+		row.series, row.onRequest = series, size > 300
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// besideThree returns the rows for an event that happens to three replicas, and to a crowd.
+func besideThree(name, event string, do func(*crowdTrial) (string, error)) (rows []measurement) {
+	for _, size := range []int{3, *crowdSize} {
+		rows = append(rows, onOwnServer(name, fmt.Sprintf("%s, with %d replicas", event, size), libraryCrowd(size).figure(do)))
+	}
+	return rows
+}
+
+// peerCrowd returns the plans for crowds of a peer.
+func peerCrowd(compete fleet.Peer) func(size int) crowdPlan {
+	return func(size int) crowdPlan { return crowdPlan{size: size, compete: compete, second: time.Second} }
+}
+
+// libraryCrowd returns the plan for a crowd of highlander.
+func libraryCrowd(size int) crowdPlan {
+	plan := peerCrowd(library)(size)
+	plan.rests = size > 30
+	return plan
+}
+
+// spreadOver returns a peer that competes for n ids with WithSpread.
+func spreadOver(n int) fleet.Peer {
+	ids := newIDs(n)
+	return func(ctx context.Context, url, _ string, child highlander.ServiceFunc) error {
+		return serveAll(ctx, url, child, ids, highlander.WithSpread())
+	}
+}

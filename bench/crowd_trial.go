@@ -1,0 +1,231 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"time"
+
+	"highlander/internal/fleet"
+)
+
+// The lengths of a trial's phases, in seconds.
+const (
+	restSeconds   = 10 // standbys that start together rest after their third renewal
+	leaseSeconds  = 12 // the default TTL: by then a child has stopped if its lease was not renewed
+	calmSeconds   = 45 // the longest wait for the server's load to level off
+	windowSeconds = 15 // for the idle cost
+	surgeSeconds  = 3  // in a deploy, from the start of new replicas to the stop of old ones
+)
+
+const crowdHandOvers = 7
+
+// crowdPlan describes a crowd.
+type crowdPlan struct {
+	size    int
+	compete fleet.Peer
+	rests   bool          // the standbys begin to rest some time after their start
+	second  time.Duration // the unit of all phases, and the time between samples; tests shorten it
+}
+
+// crowdTrial is a crowd on a server whose load is sampled.
+type crowdTrial struct {
+	crowdPlan
+	crowd  *crowd
+	server *server
+	meter  serverMeter
+	curve  loadCurve // since the last call of beginCurve
+}
+
+// figure returns a figure that starts the crowd, waits until it has settled, and calls do.
+func (p crowdPlan) figure(do func(*crowdTrial) (string, error)) figure {
+	return func(ctx context.Context, s *server) (_ string, err error) {
+		t := &crowdTrial{crowdPlan: p, crowd: newCrowd(ctx, s.url, p.compete), server: s, meter: serverMeter{s.process, map[int]time.Duration{}}}
+		defer func() { err = errors.Join(err, t.crowd.close()) }()
+		if err := t.start(); err != nil {
+			return "", err
+		}
+		return do(t)
+	}
+}
+
+func (t *crowdTrial) start() error {
+	if err := t.beginCurve(); err != nil {
+		return err
+	}
+	t.crowd.add(t.size)
+	if _, err := t.crowd.awaitHolder(); err != nil {
+		return err
+	}
+	if t.rests {
+		return t.settle(restSeconds)
+	}
+	return t.settle(0)
+}
+
+func (t *crowdTrial) beginCurve() error {
+	t.curve = nil
+	return t.sample()
+}
+
+func (t *crowdTrial) sample() error {
+	sample, err := t.meter.read()
+	t.curve = append(t.curve, sample)
+	return err
+}
+
+// watch samples the load for some seconds.
+func (t *crowdTrial) watch(seconds int) error {
+	for range seconds {
+		if err := errors.Join(t.crowd.sleep(t.second), t.sample()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settle samples the load for at least some seconds, and until it is level or calmSeconds have
+// passed. It returns when the child runs.
+func (t *crowdTrial) settle(atLeast int) error {
+	for n := 0; n < atLeast || n < calmSeconds && !t.curve.isLevel(); n++ {
+		if err := t.watch(1); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(os.Stderr, "  the server's load in each second, in % of a core:", t.curve)
+	_, err := t.crowd.awaitHolder()
+	return err
+}
+
+// idle measures the cost of the crowd while nothing happens, and then its hand-over.
+func (t *crowdTrial) idle() (string, error) {
+	cost, err := t.idleCost()
+	if err != nil {
+		return "", err
+	}
+	var times []time.Duration
+	for begin := time.Now(); len(times) < crowdHandOvers && time.Since(begin) < enough; {
+		// The pause lets a node become the heir. It is random, since nodes poll at intervals.
+		if err := t.crowd.sleep(t.second/2 + rand.N(t.second/2)); err != nil {
+			return "", err
+		}
+		gap, err := t.crowd.handOver()
+		if err != nil {
+			return "", fmt.Errorf("hand-over %d: %w (before it: %s)", len(times)+1, err, cost)
+		}
+		times = append(times, gap.length())
+	}
+	text := cost + "; hand-over: " + medianAndSlowest(times)
+	if counts := t.crowd.children.total(); counts.most > 1 || counts.lost > 0 {
+		text += "; " + counts.String()
+	}
+	return text, nil
+}
+
+// spread measures the idle cost of a crowd once each replica holds an id.
+func (t *crowdTrial) spread() (string, error) {
+	holders := func() int { return len(t.crowd.children.holders()) }
+	for begin := time.Now(); holders() < t.size; {
+		if time.Since(begin) > crowdPatience {
+			return "", fmt.Errorf("only %d of %d replicas hold an id after %v; the server's load in %% of a core: %v", holders(), t.size, crowdPatience, t.curve)
+		}
+		if err := t.watch(1); err != nil {
+			return "", err
+		}
+	}
+	if err := t.watch(period); err != nil {
+		return "", err
+	}
+	return t.idleCost()
+}
+
+// idleCost measures traffic and CPU time. It reads counters only before and after the window,
+// because reading them is work for the replicas' process.
+func (t *crowdTrial) idleCost() (string, error) {
+	runtime.GC()
+	bytesBefore, bytesErr := countSocketBytes()
+	before, meterErr := t.meter.read()
+	if err := errors.Join(bytesErr, meterErr); err != nil {
+		return "", err
+	}
+	ownBefore := cpuTime(os.Getpid())
+	sleepErr := t.crowd.sleep(windowSeconds * t.second)
+	own := cpuTime(os.Getpid()) - ownBefore
+	after, meterErr := t.meter.read()
+	bytesAfter, bytesErr := countSocketBytes()
+	if err := errors.Join(sleepErr, meterErr, bytesErr); err != nil {
+		return "", err
+	}
+	if len(bytesAfter) < t.size {
+		return "", fmt.Errorf("%d replicas have only %d connections", t.size, len(bytesAfter))
+	}
+
+	seconds, idle := after.at.Sub(before.at).Seconds(), after.coresSince(before)
+	bytes, closed := bytesAfter.since(bytesBefore)
+	traffic := fmt.Sprintf("%.2f kB/s for each replica", float64(bytes)/1000/seconds/float64(t.size))
+	if closed > 0 {
+		traffic += fmt.Sprintf(", without %d connections that were closed", closed)
+	}
+	return fmt.Sprintf("%s; server: %.1f %% of a core, %s; replicas together: %.1f %%",
+		traffic, 100*idle, t.curve.describeCalm(idle), 100*own.Seconds()/seconds), nil
+}
+
+// deploy replaces all replicas, the oldest quarter first.
+func (t *crowdTrial) deploy() (string, error) {
+	idle := t.curve.recent()
+	t.crowd.children.resetCounts()
+	if err := t.beginCurve(); err != nil {
+		return "", err
+	}
+	for old := t.size; old > 0; {
+		batch := min(old, (t.size+3)/4)
+		t.crowd.add(batch)
+		if err := t.watch(surgeSeconds); err != nil {
+			return "", err
+		}
+		if err := t.crowd.stop(t.crowd.members[:batch]...); err != nil {
+			return "", err
+		}
+		old -= batch
+	}
+	took := time.Since(t.curve[0].at)
+	if err := t.settle(2 * period); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("takes %.0f s; %v; %s", took.Seconds(), t.crowd.children.total(), t.curve.describeCost(idle)), nil
+}
+
+func (t *crowdTrial) restart() (string, error)  { return t.interrupt(func() error { return nil }) }
+func (t *crowdTrial) failOver() (string, error) { return t.interrupt(t.server.newTimeline) }
+
+// interrupt restarts the server twice, and calls whileAway each time. The first restart shows
+// whether the child keeps running. After the second, the holder is stopped at once.
+func (t *crowdTrial) interrupt(whileAway func() error) (string, error) {
+	restart := func() error { return errors.Join(t.server.process.Crash(), whileAway(), t.server.process.Start()) }
+	idle := t.curve.recent()
+	t.crowd.children.resetCounts()
+	if err := errors.Join(t.beginCurve(), restart()); err != nil {
+		return "", err
+	}
+	away := time.Since(t.curve[0].at)
+	if err := t.settle(leaseSeconds); err != nil {
+		return "", err
+	}
+	first := fmt.Sprintf("away for %s; %v; %s", fleet.Format(away), t.crowd.children.total(), t.curve.describeCost(idle))
+
+	if err := restart(); err != nil {
+		return "", err
+	}
+	back := time.Now()
+	gap, err := t.crowd.handOver()
+	if err != nil {
+		return "", fmt.Errorf("after the second restart: %w (the first: %s)", err, first)
+	}
+	if most := t.crowd.children.total().most; most > 1 {
+		return "", fmt.Errorf("%d children have run at once (the first restart: %s)", most, first)
+	}
+	return fmt.Sprintf("%s; a hand-over is done %s after its return", first, fleet.Format(gap.end.Sub(back))), nil
+}
