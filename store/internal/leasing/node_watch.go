@@ -23,7 +23,7 @@ func (n *Node) HandleChanges(changes Changes) {
 			n.handleSessionChange(n.sessions.get(r.key, n.now), r)
 		}
 	}
-	n.sessions.updateTotals(n.now)
+	n.sessions.updateTotals(n.pause.rollCall != nil, n.now)
 	for _, r := range records {
 		if r.isID() {
 			n.handleIDChange(n.ids.get(r.key, n.now), r, forgot)

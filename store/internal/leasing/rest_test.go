@@ -404,6 +404,21 @@ func TestRollCallOfACrowdIsSlowButComplete(t *testing.T) {
 	}
 }
 
+func TestCrowdOutlastsTheLossOfItsSessions(t *testing.T) {
+	s := beginCrowd(t, 0)
+	clear(s.records)
+	s.switchOver()
+	s.advance(firstAnswerInterval / 2)
+	if got := s.countResting(); got != crowdNodes-1 {
+		t.Errorf("%d nodes rest, want all but the holder", got)
+	}
+	s.advance(2 * time.Second)
+	s.expect(s.holder.config.Name)
+	if err := s.holder.CheckMove(); err != nil {
+		t.Error(err)
+	}
+}
+
 // The waking of a resting node may be among the lost writes, and so may a lease of it.
 func TestRollCallWaitsForARestingNode(t *testing.T) {
 	s := beginCrowd(t, 0)

@@ -25,6 +25,7 @@ type sessionTable struct {
 	census census
 	ttls   ttlTracker
 
+	nodes        int // the size of the cluster: see updateTotals
 	crowd        crowd
 	isSweepDue   bool // see takeToReap
 	turnsChanged bool // in a crowd, since the last takeTurnsChanged
@@ -164,20 +165,24 @@ func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *sess
 	}
 }
 
-// updateTotals is called after each batch of records was applied.
-func (t *sessionTable) updateTotals(now Instant) {
+// updateTotals is called after each batch of records was applied. During a roll call the cluster does
+// not shrink, because the server may have lost the sessions of a crowd that is about to answer.
+func (t *sessionTable) updateTotals(inRollCall bool, now Instant) {
 	t.ttls.update(now)
+	if !inRollCall || t.census.nodes() > t.nodes {
+		t.nodes = t.census.nodes()
+	}
 
 	var next crowd
 	if t.isLarge() && t.census.plain == 0 {
-		next = crowd{nodes: t.census.nodes(), limit: t.config.CrowdSize, ttl: t.config.TTL}
+		next = crowd{nodes: t.nodes, limit: t.config.CrowdSize, ttl: t.config.TTL}
 	}
 	t.turnsChanged = t.turnsChanged || next != t.crowd
 	t.crowd = next
 }
 
 // isLarge reports whether there are enough nodes for a crowd.
-func (t *sessionTable) isLarge() bool { return t.census.nodes() > t.config.CrowdSize }
+func (t *sessionTable) isLarge() bool { return t.nodes > t.config.CrowdSize }
 
 // longestTTL returns for how long an unknown node may hold a lease.
 func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
