@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"highlander/internal/hooks"
 	"highlander/store"
 )
 
@@ -86,8 +87,9 @@ func (s *postgresStore) follow(ctx context.Context, conn *pgxConn, all snapshot,
 		}
 
 		// A restore sends no notification. Check for one when a new node arrives, which would
-		// believe the old records, and below when a write has had no effect.
-		if sessions.update(changed) {
+		// believe the old records, and below when a write has had no effect. A resting node has no
+		// lease to restore, and a crowd of them would run the check for each of its own arrivals.
+		if sessions.update(changed) && !hooks.IsResting(ctx) {
 			if replaced, err := s.isReplaced(ctx, conn, all.oid); replaced || err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"highlander"
+	"highlander/internal/hooks"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 	"highlander/postgres"
@@ -251,4 +252,20 @@ func TestChangeDuringTheCheckForARestoreIsReported(t *testing.T) {
 			t.Fatalf("the watch reports %v, want %s", got, want)
 		}
 	}
+
+	// A resting node makes no check, so the lock does not hold its watch up.
+	resting := storetest.Watch(t, restingStore{openStore(t, server.URL()+"&ttl=10m")})
+	run(locker, "begin; lock table pg_trigger")
+	run(writer, "insert into highlander.records values ('node/next', 'x')")
+	if got := resting.Next().Records; len(got) != 1 || got[0].Key != "node/next" {
+		t.Errorf("the watch of a resting node reports %v", got)
+	}
+	run(locker, "commit")
+}
+
+// restingStore is the store of a node that always rests.
+type restingStore struct{ store.Store }
+
+func (s restingStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	return s.Store.Watch(hooks.WithResting(ctx, func() bool { return true }), tell)
 }
