@@ -13,8 +13,12 @@ import (
 // the time at which its statement began, so the cursor allows a second for the commit.
 const cursorTime = "cast((now(6) - interval 1 second) + 0 as binary)"
 
-// maxSkippedWrites keeps a query shorter than the statement that writes one large record.
-const maxSkippedWrites = 300
+// These keep a query short: it lists the last digits of the write_id of a limited number of writes.
+// If two writes have the same digits, the checksum shows the row that was missed.
+const (
+	maxSkippedWrites = 300
+	writeIDModulus   = 10_000_000
+)
 
 // cursor selects the rows that have probably changed since a read: those written from a time on,
 // except by the statements that have been read already. Without that exception, each read in a burst
@@ -52,9 +56,10 @@ func (c cursor) condition() string {
 	ids := []string{"-1"} // a list must not be empty
 	for _, write := range c.read {
 		id, _, _ := strings.Cut(write, "-")
-		if _, err := strconv.ParseUint(id, 10, 64); err == nil { // a manual edit may have set any other
-			ids = append(ids, id)
+		if n, err := strconv.ParseUint(id, 10, 64); err == nil { // a manual edit may have set any other
+			ids = append(ids, strconv.FormatUint(n%writeIDModulus, 10))
 		}
 	}
-	return fmt.Sprintf("(written_at >= cast(%s as datetime(6)) and write_id not in (%s))", literal(c.since), strings.Join(ids, ","))
+	return fmt.Sprintf("(written_at >= cast(%s as datetime(6)) and write_id %% %d not in (%s))",
+		literal(c.since), writeIDModulus, strings.Join(ids, ","))
 }

@@ -26,5 +26,5 @@ func (s *source) ScanNext(due bool) {
 	if !due {
 		at = at.Add(time.Hour)
 	}
-	s.nextScan.Store(&at)
+	s.lastScan.Store(&tableScan{rows: s.lastScan.Load().rows, next: at})
 }

@@ -2,7 +2,11 @@ package mysql_test
 
 import (
 	"database/sql"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"highlander/mysql"
@@ -33,6 +37,7 @@ func filledSource(t *testing.T, ids int) (*mysql.Source, *sql.DB, *view, store.S
 	server, table := sharedServer(t), newTable()
 	other := watch(t, openStore(t, server.URL()+"?table="+table))
 	other.fill(ids)
+	admin(t, server, "update "+table+" set written_at = written_at - interval 1 hour") // a cursor lists the recent writes
 	other.put("node/a", "first")
 
 	db := openDB(t, server.DSN())
@@ -69,7 +74,7 @@ func TestAnIdlePollIsOneQueryThatDoesNotGrowWithTheIDs(t *testing.T) {
 	}
 
 	for _, scan := range []bool{false, true} {
-		few, many := cost(10, scan), cost(10_000, scan)
+		few, many := cost(200, scan), cost(10_000, scan) // below fewRows, a scan is another statement
 		if queries := many["Questions"] - 1; queries != 1 { // one is the SHOW STATUS
 			t.Errorf("scan %v: a poll is %d queries", scan, queries)
 		}
@@ -79,6 +84,101 @@ func TestAnIdlePollIsOneQueryThatDoesNotGrowWithTheIDs(t *testing.T) {
 		}
 		if rows := many["Handler_read_next"] + many["Handler_read_key"]; !scan && rows > 20 {
 			t.Errorf("a poll between scans reads %d rows", rows)
+		}
+	}
+}
+
+// crowd reads a table with idle sessions, one snapshot at a time.
+type crowd struct {
+	t       *testing.T
+	db      *sql.DB
+	source  *mysql.Source
+	witness *mysql.Source // always reads all rows
+	last    store.Snapshot
+}
+
+// newCrowd fills a table with 2,000 ids and the sessions node/0 to node/n-1. All were written long ago.
+func newCrowd(t *testing.T, sessions int) *crowd {
+	t.Helper()
+	server, table := sharedServer(t), newTable()
+	rows := []string{"('.marker', '-', '2020-01-01')"}
+	for prefix, n := range map[string]int{"id/": 2000, store.SessionPrefix: sessions} {
+		for i := range n {
+			rows = append(rows, fmt.Sprintf("('%s%d', 'idle', '2020-01-01')", prefix, i))
+		}
+	}
+	admin(t, server, mysql.Schema(table)+"insert into "+table+" (record_key, value, written_at) values "+strings.Join(rows, ", "))
+
+	c := &crowd{t: t, db: openDB(t, server.DSN())}
+	c.db.SetMaxOpenConns(1)
+	c.source, c.witness = mysql.NewSource(c.db, table), mysql.NewSource(openDB(t, server.DSN()), table)
+	t.Cleanup(func() { must(t, errors.Join(c.source.Close(), c.witness.Close())) })
+	var err error
+	c.last, err = c.source.Read(t.Context(), "")
+	must(t, err)
+	return c
+}
+
+// pollAfter runs a statement, and polls without a scan. It returns the number of queries, and the
+// bytes in both directions. It fails the test unless the snapshot has exactly the stored sessions.
+func (c *crowd) pollAfter(statement string) (queries, bytes int) {
+	t := c.t
+	t.Helper()
+	_, err := c.db.Exec(strings.ReplaceAll(statement, "$table", c.source.Table()))
+	must(t, err)
+	c.source.ScanNext(false)
+	before := sessionStatus(t, c.db)
+	c.last, err = c.source.Read(t.Context(), c.last.Digest)
+	must(t, err)
+	after := sessionStatus(t, c.db)
+
+	stored, err := c.witness.Read(t.Context(), "")
+	must(t, err)
+	if !maps.Equal(sessionsOf(c.last), sessionsOf(stored)) {
+		t.Errorf("after %q, the snapshot does not have the stored sessions", statement)
+	}
+	grown := func(name string) int { return after[name] - before[name] }
+	return grown("Questions") - 1, grown("Bytes_sent") + grown("Bytes_received") // one is the SHOW STATUS
+}
+
+func sessionsOf(snapshot store.Snapshot) map[store.Record]bool {
+	sessions := map[store.Record]bool{}
+	for _, r := range snapshot.Records {
+		if strings.HasPrefix(r.Key, store.SessionPrefix) {
+			sessions[r] = true
+		}
+	}
+	return sessions
+}
+
+// recentWrite is the SQL for a write that a cursor finds, however long the test stalls.
+const recentWrite = "value = 'renewed', write_id = 1, written_at = now() + interval 1 hour"
+
+func TestAPollIsOneQueryThatDoesNotGrowWithTheIdleSessions(t *testing.T) {
+	t.Parallel()
+	const renewal, digits = "update $table set " + recentWrite + " where record_key = 'node/1'", 30
+	_, few := newCrowd(t, 3).pollAfter(renewal)
+	if queries, many := newCrowd(t, 3000).pollAfter(renewal); queries != 1 || many > few+digits || many > 3000 {
+		t.Errorf("a poll is %d queries of %d bytes with many sessions, and %d bytes with few", queries, many, few)
+	}
+}
+
+func TestChangesOfSessionsThatTheCursorMissesAreSeen(t *testing.T) {
+	t.Parallel()
+	const list, allSessions = 10_000, 40_000 // bytes; the ids would take 150,000
+	c := newCrowd(t, 300)
+	for _, step := range []struct {
+		name, sql string
+		maxBytes  int
+	}{
+		{"a deletion", "delete from $table where record_key in ('node/1', 'node/2')", list},
+		{"a deletion with an insertion", "update $table set record_key = 'node/new', " + recentWrite + " where record_key = 'node/3'", list},
+		{"a late commit", "update $table set write_id = 2, written_at = now() - interval 1 hour where record_key = 'node/4'", allSessions},
+		{"a manual edit of the value", "update $table set value = 'edited', written_at = written_at where record_key = 'node/5'", allSessions},
+		{"a manual edit of the time", "update $table set written_at = '2021-01-01' where record_key = 'node/6'", allSessions},
+	} {
+		if queries, bytes := c.pollAfter(step.sql); queries > 2 || bytes > step.maxBytes {
+			t.Errorf("after %s, a poll is %d queries of %d bytes", step.name, queries, bytes)
 		}
 	}
 }
@@ -94,9 +194,6 @@ func TestAPollAfterAChangeTransfersOnlyTheChange(t *testing.T) {
 		last = next
 		return sessionStatus(t, db)["Bytes_sent"] - before
 	}
-	_, err := db.Exec("update " + source.Table() + " set written_at = written_at - interval 1 hour")
-	must(t, err)
-	read()
 
 	other.put("id/new", "changed")
 	if bytes := read(); bytes > 5000 {
@@ -111,7 +208,7 @@ func TestAPollAfterAChangeTransfersOnlyTheChange(t *testing.T) {
 func TestAPollInABurstDoesNotTransferEarlierWritesAgain(t *testing.T) {
 	t.Parallel()
 	source, db, other, last := filledSource(t, 500)
-	_, err := db.Exec("update " + source.Table() + " set written_at = written_at + interval 1 hour") // so they stay recent
+	_, err := db.Exec("update " + source.Table() + " set written_at = now() + interval 1 hour") // so they stay recent
 	must(t, err)
 
 	// A write that takes over a second to commit causes a full read, so the best poll counts.

@@ -27,6 +27,22 @@ func scanPause(rows int, ttl time.Duration) time.Duration {
 	return min(time.Duration(rows)*250*time.Microsecond, ttl/4)
 }
 
+// tableScan is what a scan of the rows other than sessions has found.
+type tableScan struct {
+	rows int
+	next time.Time // when a read has to look for manual changes again
+}
+
+const (
+	// A scan of fewer than fewRows also looks for the changed rows. That costs less than the second
+	// query that each change would need otherwise.
+	fewRows = 100
+
+	// MySQL cuts a group_concat at 1024 bytes by default, so the list of checksums comes in pieces.
+	// They suffice for about 3,000 rows. After a deletion among more, a node reads them all.
+	listPieces = 32
+)
+
 // errUnfitSettings says that a query ran with settings under which its result cannot be trusted.
 var errUnfitSettings = errors.New("the session does not keep autocommit and its isolation level: connect to the server directly")
 
@@ -103,141 +119,115 @@ func (s *source) readIfExists(ctx context.Context, conn *sql.Conn, d *dialect, d
 }
 
 func (s *source) readTable(ctx context.Context, conn *sql.Conn, d *dialect, digest string) (store.Snapshot, error) {
-	if digest == "" || digest == noTable {
+	sessions, others := sqlstore.ChangedRows, sqlstore.NoRows
+	scan := true
+	switch last := s.lastScan.Load(); {
+	case digest == "" || digest == noTable:
 		if err := s.checkTable(ctx, conn); err != nil {
 			return store.Snapshot{}, err
 		}
-		return s.query(ctx, conn, d, allRecords, digest)
+		sessions, others = sqlstore.AllRows, sqlstore.AllRows
+	case !strings.HasPrefix(digest, " ") && time.Now().Before(last.next): // without a marker, only a scan shows what nodes write
+		scan = false
+	case last.rows < fewRows:
+		others = sqlstore.ChangedRows
 	}
 
-	// Without a marker, only a scan shows what nodes write.
-	scope := sessionsOnly
-	if hasMarker := !strings.HasPrefix(digest, " "); !hasMarker || !time.Now().Before(*s.nextScan.Load()) {
-		scope = sessionsAndChecksum
-	}
-	snapshot, err := s.query(ctx, conn, d, scope, digest)
-	if err != nil || snapshot.Digest == digest {
-		return snapshot, err
-	}
-
-	if snapshot, err := s.query(ctx, conn, d, recentRecords, digest); !errors.Is(err, errIncomplete) {
-		return snapshot, err
-	}
-	return s.query(ctx, conn, d, allRecords, digest)
+	snapshot, err := s.cache.Read(digest, sessions, others, func(q sqlstore.Query) (sqlstore.Result, error) {
+		return s.query(ctx, conn, d, q, scan || q.Others != sqlstore.NoRows, digest)
+	})
+	snapshot.Records = slices.DeleteFunc(snapshot.Records, func(r store.Record) bool { return r.Key == markerKey })
+	return snapshot, err
 }
 
-// scope says how much a query reads.
-type scope int
-
-const (
-	sessionsOnly        scope = iota // and the marker; the checksum is taken to be unchanged
-	sessionsAndChecksum              // and the marker
-	recentRecords                    // and the sessions; the cache has the other records
-	allRecords
-)
-
-// errIncomplete says that the cache and the recent records do not add up to the table.
-var errIncomplete = errors.New("not all changes were read")
-
-// query reads a snapshot with a single statement, which InnoDB answers from one read view.
-func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, scope scope, digest string) (store.Snapshot, error) {
-	cached, from := s.cache.Load(), cursor{}
-	if scope == recentRecords {
-		if !cached.IsAt(digest) {
-			return store.Snapshot{}, errIncomplete
-		}
-		from = parseCursor(cached.Cursor)
-	}
-
-	startedAt := time.Now()
-	rows, err := queryRows(ctx, conn, s.selectStatement(d, scope, from))
+// query reads with a single statement, which InnoDB answers from one read view. Without a scan,
+// the checksum in digest is taken to be unchanged.
+func (s *source) query(ctx context.Context, conn *sql.Conn, d *dialect, q sqlstore.Query, scan bool, digest string) (sqlstore.Result, error) {
+	from, startedAt := parseCursor(q.Cursor), time.Now()
+	rows, err := queryRows(ctx, conn, s.selectStatement(d, q, scan, from))
 	if err != nil {
-		return store.Snapshot{}, err
+		return sqlstore.Result{}, err
 	}
 
-	// The header is the one row with the state of the server. UNION promises no order.
-	at := slices.IndexFunc(rows, func(row []string) bool { return row[3] != "" })
+	at := slices.IndexFunc(rows, func(row []string) bool { return row[0] == kindServer }) // UNION promises no order
 	if at < 0 {
-		return store.Snapshot{}, sql.ErrNoRows
+		return sqlstore.Result{}, sql.ErrNoRows
 	}
-	header := rows[at]
-	server, session, err := parseState(header[3:])
+	since, variables, _ := strings.Cut(rows[at][4], " ")
+	server, session, err := parseState(slices.Concat(rows[at][1:4], strings.Split(variables, " ")))
 	if err != nil {
-		return store.Snapshot{}, err
+		return sqlstore.Result{}, err
 	}
 	if !session.allowsPlainRead() {
-		return store.Snapshot{}, errUnfitSettings
+		return sqlstore.Result{}, errUnfitSettings
 	}
 
+	result, marker := parseRows(rows, server.String())
 	_, checksum, _ := strings.Cut(digest, " ")
-	if scope != sessionsOnly {
-		count, _ := strconv.Atoi(header[1]) // it is count(*)
-		checksum = header[1] + "/" + header[2] + "/" + server.String()
-		s.nextScan.Store(new(startedAt.Add(scanPause(count, s.ttl))))
+	if scan {
+		checksum = fmt.Sprintf("%d/%d/%s", result.Others.Count, result.Others.Sum, result.Server)
+		s.lastScan.Store(&tableScan{rows: result.Others.Count, next: startedAt.Add(scanPause(result.Others.Count, s.ttl))})
 	}
-
-	snapshot := store.Snapshot{Server: server.String()}
-	sessions, others, marker := parseRecords(slices.Delete(rows, at, at+1), snapshot.Server)
-	snapshot.Records = sessions
-	snapshot.Digest = marker + " " + checksum
-
-	var table *sqlstore.Table
-	next := from.next(header[0], snapshot.Server, others).String()
-	switch scope {
-	case allRecords:
-		table = sqlstore.NewTable(snapshot.Digest, next, others)
-	case recentRecords:
-		table = cached.With(snapshot.Digest, next, others)
-		isSameServer := strings.HasSuffix(cached.Digest, "/"+snapshot.Server) // which is part of the revisions
-		if !isSameServer || strconv.FormatInt(table.Sum(), 10) != header[2] {
-			return store.Snapshot{}, errIncomplete
-		}
-	default:
-		return snapshot, nil
-	}
-
-	s.cache.Store(table)
-	isMarker := func(r store.Record) bool { return r.Key == markerKey }
-	snapshot.Records = append(slices.DeleteFunc(table.Records(), isMarker), sessions...)
-	return snapshot, nil
+	result.Digest = marker + " " + checksum
+	result.Cursor = from.next(since, result.Server, result.Rows).String()
+	return result, nil
 }
 
-// parseRecords parses the rows of selectStatement without the header. The marker is among the others.
-func parseRecords(rows [][]string, server string) (sessions []store.Record, others []sqlstore.Row, markerRevision string) {
+// Each row of selectStatement begins with its kind.
+const (
+	kindServer   = "1" // the identityColumns, then the cursorTime and the settingsColumns in one column
+	kindSessions = "2" // their number and checksum
+	kindOthers   = "3" // the same for the other rows, in a scan
+	kindRecord   = "4" // a key, a revision, a value and a checksum; the marker is always among them
+	kindList     = "5" // a piece of sqlstore.Result.List
+)
+
+// selectStatement returns the SQL for a query.
+func (s *source) selectStatement(d *dialect, q sqlstore.Query, scan bool, from cursor) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "select %s %s, %s, concat_ws(%s, %s, %s) as state",
+		d.readHint, kindServer, d.identityColumns(), literal(" "), cursorTime, d.settingsColumns())
+	add := func(kind, columns, condition string) {
+		fmt.Fprintf(&b, " union all select %s, %s from %v where %s", kind, columns, s.table, condition)
+	}
+
+	const total = "count(*), cast(sum(" + rowChecksum + ") as binary), null, null"
+	add(kindSessions, total, isSession)
+	if scan {
+		add(kindOthers, total, "not "+isSession)
+	}
+	add(kindRecord, "record_key, "+rowRevision+", value, cast("+rowChecksum+" as binary)",
+		"record_key = "+literal(markerKey)+" or "+q.Rows(isSession, from.condition()))
+	if isListed, ok := q.Listed(isSession); ok {
+		add(kindList, fmt.Sprintf("null, null, group_concat(cast(hex((%s) & %d) as binary)), null", rowChecksum, sqlstore.ListMask),
+			fmt.Sprintf("%s group by crc32(record_key) %% %d", isListed, listPieces))
+	}
+	return b.String() + noLimit
+}
+
+// parseRows parses the rows of selectStatement, apart from that of kindServer.
+func parseRows(rows [][]string, server string) (result sqlstore.Result, markerRevision string) {
+	number := func(text string) int64 {
+		n, _ := strconv.ParseInt(text, 10, 64) // the sum of no rows is null
+		return n
+	}
+	result.Server, result.Epoch = server, server
 	for _, row := range rows {
-		// A value that was emptied by hand must not look like a deleted record: the row is there.
-		r := store.Record{Key: row[0], Revision: server + "-" + row[1], Value: cmp.Or(row[2], " ")}
-		if strings.HasPrefix(r.Key, store.SessionPrefix) {
-			sessions = append(sessions, r)
-			continue
+		switch row[0] {
+		case kindSessions:
+			result.Sessions = sqlstore.Total{Count: int(number(row[1])), Sum: number(row[2])}
+		case kindOthers:
+			result.Others = sqlstore.Total{Count: int(number(row[1])), Sum: number(row[2])}
+		case kindList:
+			result.List += row[3] + ","
+		case kindRecord:
+			// A value that was emptied by hand must not look like a deleted record: the row is there.
+			r := store.Record{Key: row[1], Revision: server + "-" + row[2], Value: cmp.Or(row[3], " ")}
+			result.Rows = append(result.Rows, sqlstore.Row{Record: r, Checksum: number(row[4])})
+			if r.Key == markerKey {
+				markerRevision = row[2]
+			}
 		}
-
-		if r.Key == markerKey {
-			markerRevision = row[1]
-		}
-		checksum, _ := strconv.ParseInt(row[4], 10, 64) // it is a number
-		others = append(others, sqlstore.Row{Record: r, Checksum: checksum})
 	}
-	return sessions, others, markerRevision
-}
-
-// selectStatement returns a query whose rows have a key, a revision, a value, null and a checksum.
-// The header has the cursorTime, the number and checksum of the records, the identity and the settings.
-func (s *source) selectStatement(d *dialect, scope scope, from cursor) string {
-	totals := "select 0 as n, 0 as total"
-	if scope != sessionsOnly {
-		totals = fmt.Sprintf("select count(*) as n, sum(%s) as total from %v where not %s", rowChecksum, s.table, isSession)
-	}
-
-	records := s.table.String()
-	if scope != allRecords {
-		records += fmt.Sprintf(" where record_key = %s or %s", literal(markerKey), isSession)
-	}
-	if scope == recentRecords {
-		records += " or " + from.condition()
-	}
-
-	return fmt.Sprintf("select %s %s as k, cast(n as binary) as r, cast(total as binary) as v, %s, %s from (%s) totals"+
-		" union all select record_key, %s, value, null, cast(%s as binary), null, null, null, null, null from %s%s",
-		d.readHint, cursorTime, d.identityColumns(), d.settingsColumns(), totals, rowRevision, rowChecksum, records, noLimit)
+	return result, markerRevision
 }

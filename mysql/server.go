@@ -14,6 +14,9 @@ import (
 // despite read_only, and any user read. MariaDB 12 has more values than ON and OFF.
 const isWritable = `(concat(@@global.read_only) in ('0', 'OFF') and @@global.innodb_read_only = 0)`
 
+// isDurable is the SQL condition for a server that confirms a commit only when it is on disk.
+const isDurable = "@@innodb_flush_log_at_trx_commit in (1, 3) and (@@log_bin = 0 or @@sync_binlog = 1)"
+
 // groupVariables has a row on a member of Galera or of a multi-primary Group Replication.
 const groupVariables = `show global variables where (variable_name = 'wsrep_on' and value = 'ON')` +
 	` or (variable_name = 'group_replication_single_primary_mode' and value = 'OFF')`
@@ -49,11 +52,16 @@ func dialectOf(version string) *dialect {
 }
 
 func detectDialect(ctx context.Context, conn *sql.Conn) (*dialect, error) {
-	row, err := queryRow(ctx, conn, "cast(version() as binary)")
+	row, err := queryRow(ctx, conn, "cast(version() as binary)", isDurable)
 	if err != nil {
 		return nil, err
 	}
 	d := dialectOf(row[0])
+	if row[1] == "1" {
+		// The subquery makes up a third of a poll even if it is not evaluated. Should the server stop
+		// being durable, the current time changes the identity, and so the dialect is detected again.
+		d.startTime = "unix_timestamp()"
+	}
 
 	group, err := queryRows(ctx, conn, groupVariables)
 	d.isGroup = len(group) > 0
@@ -61,10 +69,9 @@ func detectDialect(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 }
 
 // identityColumns returns the SQL for the three columns that parseIdentity takes. A restart
-// changes the identity only on a server that confirms commits before they are on disk.
+// changes the identity only on a server that is not durable.
 func (d *dialect) identityColumns() string {
-	const isDurable = "@@innodb_flush_log_at_trx_commit in (1, 3) and (@@log_bin = 0 or @@sync_binlog = 1)"
-	return fmt.Sprintf("%s, %s, case when %s then 0 else %s end", isWritable, d.serverID, isDurable, d.startTime)
+	return fmt.Sprintf("%s as writable, %s as id, case when %s then 0 else %s end as started", isWritable, d.serverID, isDurable, d.startTime)
 }
 
 // identity tells a primary from other servers, and from itself before it may have lost writes.

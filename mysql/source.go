@@ -20,10 +20,10 @@ type source struct {
 	log           *slog.Logger
 
 	history     history
-	dialect     atomic.Pointer[dialect]        // set by the first read of each watch
-	adjustReads atomic.Bool                    // a connection of the pool had settings that allow no plain read
-	nextScan    atomic.Pointer[time.Time]      // when a read has to look for manual changes again
-	cache       atomic.Pointer[sqlstore.Table] // of the last read after a change
+	dialect     atomic.Pointer[dialect] // set by the first read of each watch
+	adjustReads atomic.Bool             // a connection of the pool had settings that allow no plain read
+	lastScan    atomic.Pointer[tableScan]
+	cache       sqlstore.Cache
 }
 
 var _ store.Source = (*source)(nil)

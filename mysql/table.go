@@ -37,7 +37,7 @@ var wantedColumns = []string{"record_key varbinary(200) primary key", "value var
 const rowRevision = `cast(concat(write_id, '-', written_at + 0, '-', crc32(value)) as binary)`
 
 // rowChecksum is the SQL for a number that changes with the row. It is cheaper than rowRevision.
-const rowChecksum = `crc32(concat(record_key, value)) ^ (write_id & 4294967295) ^ microsecond(written_at)`
+const rowChecksum = `crc32(concat(record_key, value)) ^ (write_id & 4294967295) ^ microsecond(written_at) ^ to_seconds(written_at)`
 
 // markerKey is the key of a row that is not a record. Every statement that changes anything but
 // an existing session also changes the marker, so an idle poll need not look at the other rows.

@@ -2,51 +2,42 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"highlander/internal/stores/sqlstore"
+	"highlander/store"
 )
 
-// read is table.read, but transfers only the rows that have changed if the cache has the others.
-func (s *source) read(ctx context.Context, c conn, digest string) (snapshot, error) {
-	if cached := s.cache.Load(); cached.IsAt(digest) {
-		read, complete, err := s.readChanges(ctx, c, cached)
-		if complete || err != nil && !isMissing(err) {
+// errNewEpoch says that the server process or the table is not the one that was read before.
+var errNewEpoch = errors.New("the server has restarted, or the table was replaced")
+
+// read is Read on a connection.
+func (s *source) read(ctx context.Context, c conn, digest string) (store.Snapshot, error) {
+	if digest != "" && digest != noTable {
+		if read, err := s.readChanges(ctx, c, digest); !isMissing(err) && !errors.Is(err, errNewEpoch) {
 			return read, err
 		}
 	}
-
-	read, err := s.table.read(ctx, c, digest)
-	if err == nil && read.transactions != "" {
-		s.cache.Store(sqlstore.NewTable(read.Digest, read.transactions, read.others))
-	}
-	return read, err
+	all, err := s.table.readAll(ctx, c, &s.cache, digest)
+	return all.Snapshot, err
 }
 
-// readChanges reads the rows that were written since a cached table. The result is not complete if
-// a row was deleted, or the server has restarted, which changes all revisions.
-func (s *source) readChanges(ctx context.Context, c conn, cached *sqlstore.Table) (read snapshot, complete bool, err error) {
-	seen, err := parseTransactions(cached.Cursor)
-	if err != nil {
-		return snapshot{}, false, err
-	}
-	read, err = s.table.readRecords(ctx, c, cached.Digest, seen.laterRowSQL())
-	if err != nil || read.Digest == cached.Digest {
-		return read, err == nil, err
-	}
-
-	table := cached.With(read.Digest, read.transactions, read.others)
-	startedAt, _, _ := strings.Cut(cached.Digest, "/")
-	if read.Digest != startedAt+"/"+strconv.FormatInt(table.Sum(), 10) {
-		return snapshot{}, false, nil
-	}
-
-	s.cache.Store(table)
-	sessions := read.Records[:len(read.Records)-len(read.others)]
-	read.Records = append(table.Records(), sessions...)
-	return read, true, nil
+// readChanges transfers only the rows that have changed. It takes the identity of the server from
+// the digest, because asking for it is costly. The identity of a primary cannot change unless its
+// start time or the OID of the table does.
+func (s *source) readChanges(ctx context.Context, c conn, digest string) (store.Snapshot, error) {
+	server, rest, _ := strings.Cut(digest, " ")
+	epoch, _, _ := strings.Cut(rest, " ")
+	return s.cache.Read(digest, sqlstore.ChangedRows, sqlstore.ChangedRows, func(q sqlstore.Query) (sqlstore.Result, error) {
+		result, err := s.table.query(ctx, c, q, quote(server))
+		if err == nil && result.Epoch != epoch {
+			err = errNewEpoch
+		}
+		return result, err
+	})
 }
 
 // laterRowSQL returns the SQL condition for a row that was written by none of the transactions.
@@ -56,5 +47,5 @@ func (t transactions) laterRowSQL() string {
 	for i, transaction := range t.running {
 		running[i] = strconv.FormatUint(uint64(uint32(transaction)), 10)
 	}
-	return fmt.Sprintf("(age(xmin) between 0 and age('%d'::xid) or xmin = any('{%s}'::xid[]))", uint32(t.next), strings.Join(running, ","))
+	return fmt.Sprintf("(age(xmin) <= age('%d'::xid) and age(xmin) >= 0 or xmin = any('{%s}'::xid[]))", uint32(t.next), strings.Join(running, ","))
 }

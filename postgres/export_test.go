@@ -22,28 +22,47 @@ func LifeConnection(s store.Store) *pgx.Conn {
 // while the store is idle.
 func CountPolledBytes(s store.Store) *atomic.Int64 {
 	largest := new(atomic.Int64)
+	observeQueries(s, func(_ string, result []byte) {
+		if size := int64(len(result)); size > largest.Load() {
+			largest.Store(size)
+		}
+	})
+	return largest
+}
+
+// CountingReader returns the Read of an idle store's source. That also returns the size of each
+// query together with its result.
+func CountingReader(s store.Store) func(ctx context.Context, digest string) (store.Snapshot, []int, error) {
+	var sizes []int
+	source := observeQueries(s, func(sql string, result []byte) { sizes = append(sizes, len(sql)+len(result)) })
+	return func(ctx context.Context, digest string) (store.Snapshot, []int, error) {
+		sizes = nil
+		snapshot, err := source.Read(ctx, digest)
+		return snapshot, sizes, err
+	}
+}
+
+func observeQueries(s store.Store, observe func(sql string, result []byte)) *source {
 	source := s.(*postgresStore).polling.source
 	for _, slot := range []*slot{source.main, source.spare} {
 		slot.closeIdle()
 		connect := slot.connect
 		slot.connect = func(ctx context.Context) (conn, error) {
 			c, err := connect(ctx)
-			return countingConn{c, largest}, err
+			return observedConn{c, observe}, err
 		}
 	}
-	return largest
+	return source
 }
 
-type countingConn struct {
+type observedConn struct {
 	conn
-	largest *atomic.Int64
+	observe func(sql string, result []byte)
 }
 
-func (c countingConn) query(ctx context.Context, sql string) ([]byte, error) {
+func (c observedConn) query(ctx context.Context, sql string) ([]byte, error) {
 	result, err := c.conn.query(ctx, sql)
-	if size := int64(len(result)); size > c.largest.Load() {
-		c.largest.Store(size)
-	}
+	c.observe(sql, result)
 	return result, err
 }
 

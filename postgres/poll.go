@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"highlander/internal/stores/sqlstore"
@@ -49,17 +48,17 @@ func (p *polling) TokenFloor() uint64 { return p.source.table.floor.Load() }
 type source struct {
 	table       *table
 	main, spare *slot
-	cache       atomic.Pointer[sqlstore.Table]
+	cache       sqlstore.Cache
 }
 
 // Read implements store.Source.
 func (s *source) Read(ctx context.Context, digest string) (store.Snapshot, error) {
-	var read snapshot
+	var read store.Snapshot
 	err := s.use(ctx, func(c conn) (err error) {
 		read, err = s.read(ctx, c, digest)
 		return err
 	})
-	return read.Snapshot, explain(err)
+	return read, explain(err)
 }
 
 // Write implements store.Source.

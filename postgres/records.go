@@ -35,20 +35,21 @@ select pg_advisory_xact_lock(hashtextextended($channel, 0)) where exists (select
 	updated as (update $schema.records r set value = c.value from change c where r.key = c.key and r.$revision = c.revision and c.value <> '')
 insert into $schema.records select key, value from change where revision = '' and value <> '' on conflict do nothing`
 
-	isSession = `starts_with(key, '` + store.SessionPrefix + `')`
-	asJSON    = `json_build_object('key', key, 'revision', $revision, 'value', value)`
-	asRow     = `json_build_object('key', key, 'revision', $revision, 'value', value, 'checksum', ` + checksum + `)`
+	// The server parses and plans a read at each poll, and evaluates these for each row. So they
+	// avoid what is slow: the database's collation, a cast through text, and || on other types.
+	isSession = `key collate "C" like '` + store.SessionPrefix + `%'`
+	asRow     = `json_build_object('key', key, 'revision', concat(xmin, '.', ` + startIdentity + `), 'value', value, 'checksum', ` + checksum + `)`
 
-	// checksum changes with each write of a row. It has 40 bits, so that a sum fits into 64.
-	checksum = `hashtextextended(key, xmin::text::bigint) >> 24`
+	// checksum changes with each write of a row. It has 40 bits, so that a sum fits into 64. The
+	// difference of the ages depends only on xmin.
+	checksum = `(hashtextextended(key, (age(xmin)::bigint - age('3'::xid)) & 4294967295) >> 24)`
 
-	// The digest covers both parts of the revisions.
-	readRecords = `select $identity as server, pg_is_in_recovery() as standby, digest, sessions,
-	case when digest <> $digest then (select json_agg(` + asRow + `) from $schema.records where not ` + isSession + ` and $isWanted) end as others,
-	case when digest <> $digest then pg_current_snapshot()::text end as transactions
-from (select json_agg(` + asJSON + `) filter (where ` + isSession + `) as sessions,
-	concat(` + startIdentity + `, '/', coalesce(sum(` + checksum + `) filter (where not ` + isSession + `), 0)) as digest
-	from $schema.records) r`
+	readRecords = `select $server as server, ` + startIdentity + ` as started, to_regclass($table)::oid as oid,
+pg_is_in_recovery() as standby, pg_current_snapshot() as transactions, count(*), sum(` + checksum + `),
+count(*) filter (where ` + isSession + `) as sessions, sum(` + checksum + `) filter (where ` + isSession + `) as sessionsum,
+json_agg(` + asRow + `) filter (where $isWanted) as rows, $list as list from $schema.records`
+
+	listChecksums = `string_agg(to_hex(` + checksum + ` & %d), ',') filter (where %s)`
 )
 
 // noTable is the digest while there is no table.
@@ -57,24 +58,18 @@ const noTable = "none"
 // snapshot is the table at one moment.
 type snapshot struct {
 	store.Snapshot
-
-	// These are empty if the digest has not changed, or there is no table.
-	transactions string         // the pg_snapshot
-	others       []sqlstore.Row // the rows outside store.SessionPrefix that were asked for
-
-	// oid identifies the table of a first read, and is 0 if there is none.
-	oid int64
+	transactions string // the pg_snapshot; empty if there is no table
+	oid          int64  // identifies the table of a first read, and is 0 if there is none
 }
 
-// read implements store.Source.Read. A first read also checks the table. If there is no table,
-// there are no records: only a write creates it.
+// read returns the records, without a cache.
 func (t *table) read(ctx context.Context, c conn, digest string) (snapshot, error) {
-	if digest != "" && digest != noTable {
-		if s, err := t.readRecords(ctx, c, digest, allRows); !isMissing(err) {
-			return s, err
-		}
-	}
+	return t.readAll(ctx, c, new(sqlstore.Cache), digest)
+}
 
+// readAll checks the table, identifies the server, and transfers all rows. If there is no table,
+// there are no records: only a write creates it.
+func (t *table) readAll(ctx context.Context, c conn, cache *sqlstore.Cache, digest string) (snapshot, error) {
 	oid, err := t.inspect(ctx, c)
 	if err != nil {
 		return snapshot{}, err
@@ -89,38 +84,48 @@ func (t *table) read(ctx context.Context, c conn, digest string) (snapshot, erro
 	if oid == 0 {
 		return snapshot{Snapshot: store.Snapshot{Server: server, Digest: noTable}}, nil
 	}
-	s, err := t.readRecords(ctx, c, digest, allRows)
-	s.oid = oid
-	return s, err
+
+	all := snapshot{oid: oid}
+	all.Snapshot, err = cache.Read(digest, sqlstore.AllRows, sqlstore.AllRows, func(q sqlstore.Query) (sqlstore.Result, error) {
+		result, err := t.query(ctx, c, q, t.sql("$identity"))
+		all.transactions = result.Cursor
+		return result, err
+	})
+	return all, err
 }
 
-// allRows is the SQL condition for readRecords that leaves no row out.
-const allRows = "true"
-
-// readRecords reads the sessions and, if the digest has changed, the other rows that meet the SQL
-// condition isWanted.
-func (t *table) readRecords(ctx context.Context, c conn, digest, isWanted string) (snapshot, error) {
-	var row struct {
-		Server, Digest, Transactions string
-		Standby                      bool
-		Sessions                     []store.Record
-		Others                       []sqlstore.Row
+// query reads with a single statement. server is the SQL for the identity of the server. The digest
+// consists of that identity, the epoch and the checksum, with spaces between them.
+func (t *table) query(ctx context.Context, c conn, q sqlstore.Query, server string) (sqlstore.Result, error) {
+	seen, err := parseTransactions(q.Cursor)
+	if err != nil {
+		return sqlstore.Result{}, err
 	}
-	if err := queryRow(ctx, c, t.sql(readRecords, "$digest", quote(digest), "$isWanted", isWanted), &row); err != nil {
-		return snapshot{}, err
+	list := "null"
+	if isListed, ok := q.Listed(isSession); ok {
+		list = fmt.Sprintf(listChecksums, sqlstore.ListMask, isListed)
+	}
+
+	var row struct {
+		Server, Started, OID, Transactions, List string
+		Standby                                  bool
+		Count, Sessions                          int
+		Sum, SessionSum                          int64
+		Rows                                     []sqlstore.Row
+	}
+	sql := t.sql(readRecords, "$server", server, "$isWanted", q.Rows(isSession, seen.laterRowSQL()), "$list", list)
+	if err := queryRow(ctx, c, sql, &row); err != nil {
+		return sqlstore.Result{}, err
 	}
 	if row.Standby {
-		return snapshot{}, errStandby
+		return sqlstore.Result{}, errStandby
 	}
 
-	records := row.Sessions
-	for _, other := range row.Others {
-		records = append(records, other.Record)
-	}
-	return snapshot{
-		Snapshot:     store.Snapshot{Server: row.Server, Digest: row.Digest, Records: records},
-		transactions: row.Transactions,
-		others:       row.Others,
+	epoch := row.Started + "/" + row.OID
+	others := sqlstore.Total{Count: row.Count - row.Sessions, Sum: row.Sum - row.SessionSum}
+	return sqlstore.Result{
+		Server: row.Server, Digest: fmt.Sprintf("%s %s %d", row.Server, epoch, others.Sum), Epoch: epoch, Cursor: row.Transactions,
+		Rows: row.Rows, List: row.List, Sessions: sqlstore.Total{Count: row.Sessions, Sum: row.SessionSum}, Others: others,
 	}, nil
 }
 
