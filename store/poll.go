@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -14,8 +15,8 @@ import (
 const DefaultPollInterval = 250 * time.Millisecond
 
 // SessionPrefix is the key prefix of session records, which the nodes rewrite to renew their
-// leases. There are few session records, and they change with every renewal. All other records
-// change rarely, but there may be many of them.
+// leases. There is one session record for each node, and it changes with every renewal. All other
+// records change rarely, but there may be many of them.
 const SessionPrefix = leasing.SessionPrefix
 
 // Source gives access to a server that can compare and swap records, but cannot notify clients of
@@ -103,7 +104,7 @@ func (p *Poller) Watch(ctx context.Context, tell func(Changes)) error {
 
 		switch {
 		case known == nil:
-			known = &polledRecords{}
+			known = &polledRecords{sessions: map[string]string{}, others: map[string]string{}}
 			known.update(snapshot)
 			forgot := p.setServer(snapshot.Server)
 			tell(Changes{All: true, Forgot: forgot, Delay: p.interval, Records: snapshot.Records})
@@ -160,37 +161,40 @@ func (p *polledRecords) lastDigest() string {
 // update takes in a snapshot, and returns the records that were written or deleted since the
 // previous one.
 func (p *polledRecords) update(snapshot Snapshot) (changed []Record) {
-	var sessions, others []Record
-	for _, r := range snapshot.Records {
-		if strings.HasPrefix(r.Key, SessionPrefix) {
-			sessions = append(sessions, r)
-		} else {
-			others = append(others, r)
-		}
-	}
-
-	p.sessions, changed = appendChanges(changed, p.sessions, sessions)
+	changed = appendChanges(changed, p.sessions, snapshot.Records, isSession)
 	if snapshot.Digest != p.digest {
-		p.others, changed = appendChanges(changed, p.others, others)
+		changed = appendChanges(changed, p.others, snapshot.Records, func(r Record) bool { return !isSession(r) })
 		p.digest = snapshot.Digest
 	}
 	return changed
 }
 
-// appendChanges appends the difference between the revisions before and the records now. It
-// also returns the revisions now.
-func appendChanges(changed []Record, before map[string]string, now []Record) (map[string]string, []Record) {
-	revisions := make(map[string]string, len(now))
-	for _, r := range now {
-		revisions[r.Key] = r.Revision
-		if before[r.Key] != r.Revision {
+func isSession(r Record) bool { return strings.HasPrefix(r.Key, SessionPrefix) }
+
+// appendChanges updates the revisions to those of the selected records, and appends the difference.
+func appendChanges(changed []Record, revisions map[string]string, records []Record, isSelected func(Record) bool) []Record {
+	selected := 0
+	for _, r := range records {
+		if !isSelected(r) {
+			continue
+		}
+		selected++
+		if revisions[r.Key] != r.Revision {
+			revisions[r.Key] = r.Revision
 			changed = append(changed, r)
 		}
 	}
-	for key := range before {
-		if _, stored := revisions[key]; !stored {
-			changed = append(changed, Record{Key: key})
-		}
+	if len(revisions) == selected { // nothing was deleted
+		return changed
 	}
-	return revisions, changed
+
+	deleted := maps.Clone(revisions)
+	for _, r := range records {
+		delete(deleted, r.Key)
+	}
+	for key := range deleted {
+		delete(revisions, key)
+		changed = append(changed, Record{Key: key})
+	}
+	return changed
 }
