@@ -35,7 +35,7 @@ func TestClusterWithAQuorumIsRolledToSharedPorts(t *testing.T) {
 		d := &deployment{t: t, urls: plain, dir: t.TempDir(), releases: [2]*release{old, current}}
 		d.startAll(old)
 		d.roll(current)
-		d.checkStarts()
+		checkStarts(t, d.dir, d.releases)
 
 		d.urls, d.releases = shared, [2]*release{current, current}
 		d.roll(current)
@@ -44,7 +44,7 @@ func TestClusterWithAQuorumIsRolledToSharedPorts(t *testing.T) {
 
 		checkNeighborLoads(t, current, shared[0], "01")
 		d.stopAll()
-		d.checkStarts()
+		checkStarts(t, d.dir, d.releases)
 	})
 }
 
@@ -63,7 +63,7 @@ func TestClusterWithSharedPortsIsUpgradedAndRolledBack(t *testing.T) {
 		d.roll(old)
 		checkNeighborLoads(t, current, shared[0], "02")
 		d.stopAll()
-		d.checkStarts()
+		checkStarts(t, d.dir, d.releases)
 	})
 }
 

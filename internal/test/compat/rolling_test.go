@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,7 +33,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 					d.startAll(r)
 				}
 				d.stopAll()
-				d.checkStarts()
+				checkStarts(t, d.dir, d.releases)
 			})
 		}
 	})
@@ -109,17 +110,23 @@ func (d *deployment) awaitChildOn(replicas ...int) {
 
 // childIsOn checks that the latest child was started by one of some replicas.
 func (d *deployment) childIsOn(replicas ...int) error {
-	starts := readStarts(d.t, d.dir)
+	var names []string
+	for _, i := range replicas {
+		names = append(names, d.replicas[i].name)
+	}
+	return childIsOn(d.t, d.dir, names...)
+}
+
+// childIsOn checks that the latest child in a directory was started by one of the named nodes.
+func childIsOn(t *testing.T, dir string, names ...string) error {
+	starts := readStarts(t, dir)
 	if len(starts) == 0 {
 		return errors.New("no child has started")
 	}
-	latest := starts[len(starts)-1]
-	for _, i := range replicas {
-		if latest.name == d.replicas[i].name {
-			return nil
-		}
+	if latest := starts[len(starts)-1]; !slices.Contains(names, latest.name) {
+		return fmt.Errorf("the latest child started on %s", latest.name)
 	}
-	return fmt.Errorf("the latest child started on %s", latest.name)
+	return nil
 }
 
 // awaitMembers waits until the status command of each release lists all replicas.
@@ -149,13 +156,14 @@ func (d *deployment) awaitMembers() {
 	}
 }
 
-// checkStarts checks that no children overlapped, and that each take-over raised the token.
-func (d *deployment) checkStarts() {
-	starts := readStarts(d.t, d.dir)
+// checkStarts checks that no children overlapped, that each take-over raised the token, and that each of
+// two releases has taken over from the other.
+func checkStarts(t *testing.T, dir string, releases [2]*release) {
+	starts := readStarts(t, dir)
 	var takeOvers []string
 	for i, s := range starts {
 		if !s.alone {
-			d.t.Errorf("the child on %s started beside another one", s.name)
+			t.Errorf("the child on %s started beside another one", s.name)
 		}
 		if i == 0 {
 			continue
@@ -163,13 +171,13 @@ func (d *deployment) checkStarts() {
 		// A child that is restarted on the same node may keep its token.
 		before := starts[i-1]
 		if s.token < before.token || s.token == before.token && s.name != before.name {
-			d.t.Errorf("token %d on %s follows %d on %s", s.token, s.name, before.token, before.name)
+			t.Errorf("token %d on %s follows %d on %s", s.token, s.name, before.token, before.name)
 		}
 		from, _, _ := strings.Cut(before.name, "-")
 		to, _, _ := strings.Cut(s.name, "-")
 		takeOvers = append(takeOvers, from+" to "+to)
 	}
-	a, b := d.releases[0].name, d.releases[1].name
-	must(d.t, containsAll(takeOvers, []string{a + " to " + b, b + " to " + a}))
-	d.t.Logf("%d children", len(starts))
+	a, b := releases[0].name, releases[1].name
+	must(t, containsAll(takeOvers, []string{a + " to " + b, b + " to " + a}))
+	t.Logf("%d children", len(starts))
 }
