@@ -18,10 +18,11 @@
 //
 //	lab, node, process, child, server   the machines, and what runs on them
 //	hosts                               several nodes on one machine
+//	crowd                               idle nodes, so that standbys rest
 //	namespace, network, tcp, names      what connects them
 //	runner, faults, starve              draws faults and carries them out
 //	record, checker, ride, figures      what happened, and what of it was wrong
 //
-// soak_test.go applies faults of all kinds, also with ride-out, a quorum and shared ports, and
-// cron_test.go does so to a scheduled job. In the other tests, one thing breaks.
+// soak_test.go applies faults of all kinds, also in a crowd, with ride-out, a quorum and shared
+// ports, and cron_test.go does so to a scheduled job. In the other tests, one thing breaks.
 package lab

@@ -44,6 +44,10 @@ type Config struct {
 	// range of ports in the embedded cluster.
 	Neighbors int
 
+	// Idle is how many further nodes make the cluster a crowd. They compete for another id on the host
+	// of the server. No fault aims at them, and the Record omits them.
+	Idle int
+
 	Public bool   // the nodes have public addresses only
 	Bridge Bridge // beside the interface to the other nodes
 	Names  *Names // the name server of the nodes; nil: that of the machine
@@ -57,6 +61,7 @@ type Lab struct {
 	*Switch
 
 	cfg     Config
+	idle    []*Node
 	binary  string
 	mark    string
 	begin   time.Duration
@@ -127,6 +132,9 @@ func New(cfg Config) (_ *Lab, err error) {
 		}
 	}
 	if err := l.addNeighbors(); err != nil {
+		return nil, err
+	}
+	if err := l.addIdleNodes(); err != nil {
 		return nil, err
 	}
 	l.Switch = newSwitch(cfg.Seed, taps)
@@ -357,7 +365,8 @@ func (l *Lab) Node(line Line) *Node {
 // Finish sends SIGTERM to every highlander that runs, waits until all have
 // ended, and returns the record, to which the caller adds its faults and calms.
 func (l *Lab) Finish(ctx context.Context) (Record, error) {
-	for _, n := range l.Nodes {
+	nodes := slices.Concat(l.Nodes, l.idle)
+	for _, n := range nodes {
 		if n.Up() {
 			if err := n.Terminate(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 				return Record{}, fmt.Errorf("%s: SIGTERM: %w", n.Name, err)
@@ -365,7 +374,7 @@ func (l *Lab) Finish(ctx context.Context) (Record, error) {
 		}
 	}
 	var errs []error
-	for _, n := range l.Nodes {
+	for _, n := range nodes {
 		if n.current != nil {
 			errs = append(errs, n.awaitEnd(ctx))
 		}
@@ -430,7 +439,7 @@ func (l *Lab) close() {
 	if l.cfg.Names != nil {
 		l.cfg.Names.close()
 	}
-	for _, n := range l.allNodes() {
+	for _, n := range slices.Concat(l.idle, l.allNodes()) {
 		n.close()
 	}
 	for found := l.marked(); len(found) > 0; found = l.marked() {

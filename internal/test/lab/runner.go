@@ -43,11 +43,15 @@ func (l *Lab) newRunner(seed uint64, logf func(format string, args ...any)) *run
 }
 
 // Run starts highlander on all nodes and carries out a plan. The log has one
-// line for each fault. The error is about the lab, or a cluster that does not
-// come to rest; what else is wrong is for Check to say.
+// line for each fault. The error is about the lab, a cluster that does not
+// come to rest, or a crowd in which no node rests before and after the faults;
+// what else is wrong is for Check to say.
 func (l *Lab) Run(ctx context.Context, p Plan, logf func(format string, args ...any)) (out Outcome, err error) {
 	r := l.newRunner(p.Seed, logf)
 	if err := l.startServer(ctx); err != nil {
+		return out, err
+	}
+	if err := l.startIdleNodes(); err != nil {
 		return out, err
 	}
 	begin := now()
@@ -55,6 +59,9 @@ func (l *Lab) Run(ctx context.Context, p Plan, logf func(format string, args ...
 		if err := r.start(ctx, n); err != nil {
 			return out, err
 		}
+	}
+	if err := l.awaitResting(ctx); err != nil {
+		return out, err
 	}
 	for _, burst := range append([]Burst{nil}, p.Bursts...) {
 		err := r.burst(ctx, burst)
@@ -72,7 +79,7 @@ func (l *Lab) Run(ctx context.Context, p Plan, logf func(format string, args ...
 			return out, err
 		}
 	}
-	return out, nil
+	return out, l.awaitResting(ctx)
 }
 
 func (r *runner) start(ctx context.Context, n *Node) error {

@@ -25,6 +25,10 @@ type ServerConfig struct {
 	// a new identity, so that its clients must assume that writes were lost. It is nil if the
 	// server has no standbys.
 	Promote func(dir string) error
+
+	// ListSessions is a command for the server's host that prints the record of each session on a line.
+	// Only a lab with idle nodes needs it.
+	ListSessions []string
 }
 
 // PostgreSQL returns a server that runs the programs of a directory.
@@ -34,7 +38,7 @@ func PostgreSQL(programs string) ServerConfig {
 	initdb -D "$1" -U postgres --auth=trust --no-sync --no-instructions
 	echo 'host all all all trust' >>"$1"/pg_hba.conf
 }
-exec postgres -D "$1" -c listen_addresses='*' -c unix_socket_directories= -c fsync=off -c restore_command=false`
+exec postgres -D "$1" -c listen_addresses='*' -c unix_socket_directories= -c max_connections=200 -c fsync=off -c restore_command=false`
 	return ServerConfig{
 		Nodes: 1,
 		Ready: "ready to accept connections",
@@ -44,6 +48,10 @@ exec postgres -D "$1" -c listen_addresses='*' -c unix_socket_directories= -c fsy
 		},
 		// A recovery ends with a new timeline.
 		Promote: func(dir string) error { return os.WriteFile(filepath.Join(dir, "recovery.signal"), nil, 0o600) },
+		ListSessions: []string{
+			"psql", "--no-psqlrc", "--tuples-only", "--no-align", "postgres://postgres@127.0.0.1/postgres",
+			"--command", "select value from highlander.records where key like 'node/%'",
+		},
 	}
 }
 
@@ -109,7 +117,7 @@ func (n *Node) startServer() error {
 // promote calls ServerConfig.Promote for a node whose server has stopped.
 func (n *Node) promote() error { return n.lab.cfg.Server.Promote(n.lab.path(n.Name)) }
 
-// isServer says whether the server runs on the node, and not highlander.
+// isServer says whether the node is on a host of the server. Only an idle node runs highlander there.
 func (n *Node) isServer() bool { return n.number >= n.lab.cfg.Nodes }
 
 // awaitServer waits until the server that was started on a node is ready, as an

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"path"
@@ -26,13 +27,27 @@ var (
 // Faults of all kinds, drawn at random, several at a time.
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	const faults, labs = 63, 3 // so each lab has every kind
+	const faultsPerLab, labs = 21, 3 // so each lab has every kind
 	t.Run("embedded", func(t *testing.T) {
 		t.Parallel()
-		runLabs(t, Config{}, allKinds(), faults, labs)
+		runLabs(t, Config{}, allKinds(), labs*faultsPerLab, labs)
 	})
 	onServers(t, func(t *testing.T, server ServerConfig) {
-		runLabs(t, Config{TTL: serverTTL, Server: server}, allKinds(), faults, labs)
+		labs := labs
+		if path.Base(t.Name()) == "postgres" {
+			labs-- // the crowd is its third lab
+		}
+		runLabs(t, Config{TTL: serverTTL, Server: server}, allKinds(), labs*faultsPerLab, labs)
+	})
+
+	// Three of the five nodes that want the id rest.
+	t.Run("crowd", func(t *testing.T) {
+		t.Parallel()
+		if *olderFlag != "" {
+			t.Skip("no node rests beside an older release")
+		}
+		servers.Need(t, "psql")
+		runLabs(t, Config{Nodes: 5, Idle: 28, TTL: serverTTL, Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
 	})
 }
 
@@ -137,7 +152,7 @@ func runLabs(t *testing.T, cfg Config, kinds []Kind, faults, labs int) {
 
 // runLab runs a lab with faults from a seed, and checks what became of it.
 func runLab(t *testing.T, cfg Config, kinds []Kind, faults int) Record {
-	cfg.Nodes, cfg.Shutdown = 3, time.Second
+	cfg.Nodes, cfg.Shutdown = cmp.Or(cfg.Nodes, 3), time.Second
 	l := newLab(t, cfg)
 	var log strings.Builder
 	mode, _, _ := strings.Cut(t.Name(), "/labs")
