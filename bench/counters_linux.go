@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -12,25 +13,33 @@ import (
 	"highlander/internal/sys/proc"
 )
 
-// familyCPUTime returns the CPU time of a process and its children. Unlike cpuTime, it includes
-// threads and children that have ended, as those that served a closed connection.
-func familyCPUTime(pid int) (sum time.Duration, err error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
+// familyCPUTime returns the CPU time of a process and of its main thread's children. Unlike cpuTime,
+// it includes threads and children that have ended. It opens no file for each child, since that
+// takes seconds when hundreds of them saturate the machine.
+func familyCPUTime(pid int) (time.Duration, error) {
+	stat, statErr := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	children, childrenErr := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
+	if err := errors.Join(statErr, childrenErr); err != nil {
 		return 0, err
 	}
+	sum := processClock(pid)
+	for field := range bytes.FieldsSeq(children) {
+		child, _ := strconv.Atoi(string(field))
+		sum += processClock(child)
+	}
 	afterName := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	for _, field := range afterName[11:15] { // utime, stime, cutime and cstime
-		ticks, err := strconv.Atoi(string(field))
-		if err != nil {
-			return 0, err
-		}
+	for _, field := range afterName[13:15] { // cutime and cstime, of the children that have ended
+		ticks, _ := strconv.Atoi(string(field))
 		sum += time.Duration(ticks) * proc.Tick
 	}
-	for _, child := range proc.Children(pid) {
-		sum += cpuTime(child.PID)
-	}
 	return sum, nil
+}
+
+// processClock returns the CPU time of a process, or 0 if it is gone.
+func processClock(pid int) time.Duration {
+	var used unix.Timespec
+	_ = unix.ClockGettime(int32(^pid<<3|2), &used) // the clock that clock_getcpuclockid(3) returns
+	return time.Duration(used.Nano())
 }
 
 // countSocketBytes reads the kernel's counters for the open TCP connections of this process.

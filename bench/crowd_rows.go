@@ -14,7 +14,7 @@ var crowdSize = flag.Int("crowd", 300, "how many `replicas` crowd-deploy, crowd-
 
 // crowdRows returns the rows on crowds that each server has.
 func crowdRows() []measurement {
-	deploy := onOwnServer("crowd-deploy", fmt.Sprintf("a rolling deploy of %d replicas", *crowdSize), libraryCrowd(*crowdSize).figure((*crowdTrial).deploy))
+	deploy := onOwnServer("crowd-deploy", fmt.Sprintf("a rolling deploy of %d replicas", *crowdSize), establishedCrowd(*crowdSize).figure((*crowdTrial).deploy))
 	rows := append(idleCrowdRows("crowd", "idle replicas", libraryCrowd), deploy)
 	return append(rows, besideThree("crowd-restart", "a restart of the server", (*crowdTrial).restart)...)
 }
@@ -60,7 +60,7 @@ func sizedRows(series, what string, sizes []int, of func(size int) figure) (rows
 // besideThree returns the rows for an event that happens to three replicas, and to a crowd.
 func besideThree(name, event string, do func(*crowdTrial) (string, error)) (rows []measurement) {
 	for _, size := range []int{3, *crowdSize} {
-		rows = append(rows, onOwnServer(name, fmt.Sprintf("%s, with %d replicas", event, size), libraryCrowd(size).figure(do)))
+		rows = append(rows, onOwnServer(name, fmt.Sprintf("%s, with %d replicas", event, size), establishedCrowd(size).figure(do)))
 	}
 	return rows
 }
@@ -74,6 +74,14 @@ func peerCrowd(compete fleet.Peer) func(size int) crowdPlan {
 func libraryCrowd(size int) crowdPlan {
 	plan := peerCrowd(library)(size)
 	plan.rests = size > 30
+	return plan
+}
+
+// establishedCrowd is libraryCrowd for a row that does not measure the start. A large crowd starts
+// gradually, so that its logins do not overload the server before the event.
+func establishedCrowd(size int) crowdPlan {
+	plan := libraryCrowd(size)
+	plan.gradual = size > 30
 	return plan
 }
 

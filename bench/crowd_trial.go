@@ -18,7 +18,7 @@ const (
 	leaseSeconds  = 12 // the default TTL: by then a child has stopped if its lease was not renewed
 	calmSeconds   = 45 // the longest wait for the server's load to level off
 	windowSeconds = 15 // for the idle cost
-	surgeSeconds  = 3  // in a deploy, from the start of new replicas to the stop of old ones
+	surgeSeconds  = 3  // from the start of a quarter of the replicas to the next step
 )
 
 const crowdHandOvers = 7
@@ -28,8 +28,11 @@ type crowdPlan struct {
 	size    int
 	compete fleet.Peer
 	rests   bool          // the standbys begin to rest some time after their start
+	gradual bool          // the replicas start a quarter at a time, and not all at once
 	second  time.Duration // the unit of all phases, and the time between samples; tests shorten it
 }
+
+func (p crowdPlan) quarter() int { return (p.size + 3) / 4 }
 
 // crowdTrial is a crowd on a server whose load is sampled.
 type crowdTrial struct {
@@ -56,14 +59,20 @@ func (t *crowdTrial) start() error {
 	if err := t.beginCurve(); err != nil {
 		return err
 	}
-	t.crowd.add(t.size)
+	for t.gradual && t.size-len(t.crowd.members) > t.quarter() {
+		t.crowd.add(t.quarter())
+		if err := t.watch(surgeSeconds); err != nil {
+			return err
+		}
+	}
+	t.crowd.add(t.size - len(t.crowd.members))
 	if _, err := t.crowd.awaitHolder(); err != nil {
 		return err
 	}
-	if t.rests {
+	if t.rests && !t.gradual { // a node that joins a crowd rests at once
 		return t.settle(restSeconds)
 	}
-	return t.settle(0)
+	return t.settle(2 * period)
 }
 
 func (t *crowdTrial) beginCurve() error {
@@ -142,46 +151,74 @@ func (t *crowdTrial) spread() (string, error) {
 	return t.idleCost()
 }
 
-// idleCost measures traffic and CPU time. It reads counters only before and after the window,
-// because reading them is work for the replicas' process.
+// idleCost measures traffic and CPU time, in the first window in which the replicas keep their
+// connections.
 func (t *crowdTrial) idleCost() (string, error) {
+	for begin := time.Now(); ; {
+		w, err := t.measureWindow()
+		switch {
+		case err != nil:
+			return "", err
+		case w.open >= t.size && w.closed <= t.size/10:
+			return fmt.Sprintf("%.2f kB/s for each replica; server: %.1f %% of a core, %s; replicas together: %.1f %%",
+				w.bytesPerSecond/1000/float64(t.size), 100*w.serverCores, t.curve.describeCalm(w.serverCores), 100*w.replicaCores), nil
+		case time.Since(begin) > calmSeconds*time.Second:
+			return "", fmt.Errorf("the replicas do not stay connected: %d connections were closed in the last window, and %d are open; %v", w.closed, w.open, t.crowd.children.total())
+		}
+		if err := errors.Join(t.sample(), t.settle(period)); err != nil {
+			return "", err
+		}
+	}
+}
+
+// window is what a crowd costs while nothing happens.
+type window struct {
+	serverCores, replicaCores float64
+	bytesPerSecond            float64
+	open, closed              int // connections: at the end, and meanwhile
+}
+
+// measureWindow reads counters only at its beginning and end, because reading them is work for the
+// replicas' process.
+func (t *crowdTrial) measureWindow() (window, error) {
 	runtime.GC()
 	bytesBefore, bytesErr := countSocketBytes()
 	before, meterErr := t.meter.read()
 	if err := errors.Join(bytesErr, meterErr); err != nil {
-		return "", err
+		return window{}, err
 	}
 	ownBefore := cpuTime(os.Getpid())
 	sleepErr := t.crowd.sleep(windowSeconds * t.second)
 	own := cpuTime(os.Getpid()) - ownBefore
 	after, meterErr := t.meter.read()
 	bytesAfter, bytesErr := countSocketBytes()
-	if err := errors.Join(sleepErr, meterErr, bytesErr); err != nil {
-		return "", err
-	}
-	if len(bytesAfter) < t.size {
-		return "", fmt.Errorf("%d replicas have only %d connections", t.size, len(bytesAfter))
-	}
 
-	seconds, idle := after.at.Sub(before.at).Seconds(), after.coresSince(before)
+	seconds := after.at.Sub(before.at).Seconds()
 	bytes, closed := bytesAfter.since(bytesBefore)
-	traffic := fmt.Sprintf("%.2f kB/s for each replica", float64(bytes)/1000/seconds/float64(t.size))
-	if closed > 0 {
-		traffic += fmt.Sprintf(", without %d connections that were closed", closed)
+	return window{
+		serverCores: after.coresSince(before), replicaCores: own.Seconds() / seconds,
+		bytesPerSecond: float64(bytes) / seconds, open: len(bytesAfter), closed: closed,
+	}, errors.Join(sleepErr, meterErr, bytesErr)
+}
+
+// beginEvent returns the idle load, in cores, and begins a new curve and new counts.
+func (t *crowdTrial) beginEvent() (idle float64, err error) {
+	if !t.curve.isLevel() {
+		return 0, fmt.Errorf("the server has not settled after the start of the replicas; %v", t.crowd.children.total())
 	}
-	return fmt.Sprintf("%s; server: %.1f %% of a core, %s; replicas together: %.1f %%",
-		traffic, 100*idle, t.curve.describeCalm(idle), 100*own.Seconds()/seconds), nil
+	idle = t.curve.recent()
+	t.crowd.children.resetCounts()
+	return idle, t.beginCurve()
 }
 
 // deploy replaces all replicas, the oldest quarter first.
 func (t *crowdTrial) deploy() (string, error) {
-	idle := t.curve.recent()
-	t.crowd.children.resetCounts()
-	if err := t.beginCurve(); err != nil {
+	idle, err := t.beginEvent()
+	if err != nil {
 		return "", err
 	}
 	for old := t.size; old > 0; {
-		batch := min(old, (t.size+3)/4)
+		batch := min(old, t.quarter())
 		t.crowd.add(batch)
 		if err := t.watch(surgeSeconds); err != nil {
 			return "", err
@@ -205,9 +242,11 @@ func (t *crowdTrial) failOver() (string, error) { return t.interrupt(t.server.ne
 // whether the child keeps running. After the second, the holder is stopped at once.
 func (t *crowdTrial) interrupt(whileAway func() error) (string, error) {
 	restart := func() error { return errors.Join(t.server.process.Crash(), whileAway(), t.server.process.Start()) }
-	idle := t.curve.recent()
-	t.crowd.children.resetCounts()
-	if err := errors.Join(t.beginCurve(), restart()); err != nil {
+	idle, err := t.beginEvent()
+	if err != nil {
+		return "", err
+	}
+	if err := restart(); err != nil {
 		return "", err
 	}
 	away := time.Since(t.curve[0].at)
