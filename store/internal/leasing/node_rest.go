@@ -3,9 +3,7 @@ package leasing
 import "time"
 
 // mayRest is the rule Rest: in a crowd, a node that is neither holder nor heir renews seldom.
-func (n *Node) mayRest() bool {
-	return n.sessions.crowd.exists() && !n.own.current.isNamed() && !n.IsHolding()
-}
+func (n *Node) mayRest() bool { return n.sessions.crowd.exists() && !n.own.current.isNamed() }
 
 // nextRest returns the rest that the next renewal states, or zero.
 func (n *Node) nextRest() time.Duration {

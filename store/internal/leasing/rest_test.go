@@ -51,6 +51,9 @@ func beginCrowd(t *testing.T, rideOut time.Duration) crowdScript {
 	i := slices.IndexFunc(s.resting, func(a *actor) bool {
 		return a.clock() > a.validity.end() && a.own.current.wakesAt(a.validity.renewedAt).Sub(a.clock()) > ttl/4
 	})
+	if i < 0 {
+		t.Fatal("no node is in the middle of its rest")
+	}
 	s.resting[0], s.resting[i] = s.resting[i], s.resting[0]
 	return s
 }
@@ -265,6 +268,9 @@ func TestRestingNodeFollowsADeadHolderAndHeir(t *testing.T) {
 
 func TestRestingNodesProveTheDeathOfHolderAndHeirAtOnce(t *testing.T) {
 	s := beginCrowd(t, 0)
+	s.holder.SetHint("renewed") // a turn counts from the last renewal
+	s.heir.SetHint("renewed")
+	s.advance(turnTime)
 	s.holder.childReturns()
 	s.holder.frozen, s.heir.frozen = true, true
 	for range 2 {
@@ -273,9 +279,12 @@ func TestRestingNodesProveTheDeathOfHolderAndHeirAtOnce(t *testing.T) {
 				a.HandleDeathProof(dead, true)
 			}
 		}
-		s.advance(3 * soon)
+		s.advance(maxTurnWait / 2)
 	}
-	if s.running() == "" {
+	if id := s.resting[0].x(); !isGone(id.holder) || !isGone(id.heir) {
+		t.Errorf("the holder has ended: %v, and the heir: %v", isGone(id.holder), isGone(id.heir))
+	}
+	if s.advance(3 * soon); s.running() == "" {
 		t.Errorf("no child runs: %s", s.value("id/x"))
 	}
 }
@@ -356,13 +365,39 @@ func TestLostRenewalOfARestingNodeIsRepeated(t *testing.T) {
 	s := beginCrowd(t, 0)
 	a := s.resting[0]
 	a.loses = everything
-	a.SetHint("set")
-	s.advance(soon)
+	for _, hint := range []string{"set", ""} { // the stored hint is right again, so only the loss is a reason
+		a.SetHint(hint)
+		s.advance(time.Second)
+	}
 	a.loses = nil
-	a.SetHint("")
 	s.advance(crowdRest)
 	if a.watches != 1 {
 		t.Errorf("the node has had %d watches", a.watches)
+	}
+}
+
+func TestRestingNodeThatCannotWriteIsInAnOutage(t *testing.T) {
+	s := beginCrowd(t, 0)
+	a := s.resting[0]
+	a.loses = everything
+	a.SetHint("set")
+	s.advance(ttl/2 + time.Second)
+	if _, isSteady := a.recovery.steadySince(a.clock()); isSteady {
+		t.Error("the renewals of other nodes have ended its outage")
+	}
+}
+
+func TestHeirThatHasYetToWakeGetsTheID(t *testing.T) {
+	s := beginCrowd(t, 0)
+	a := s.resting[0]
+	a.loses = Record.isSession
+	a.Release(a.x().waiting[0].number)
+	a.Acquire(Want{ID: "x", Placement: highlander.Placement{Priority: 1}})
+	s.advance(time.Second)
+	s.holder.childReturns()
+	s.advance(2 * time.Millisecond)
+	if a.x().holder != a.own.current {
+		t.Errorf("the release has passed the heir over: %s", s.value("id/x"))
 	}
 }
 
