@@ -35,7 +35,7 @@ func newBackend(t *testing.T, c Cluster, r *recorder) backend {
 		return newEmbedded(t, c, r)
 	}
 	if c.isServer() {
-		return newServer(c)
+		return newServer(c, r)
 	}
 	cluster := highlandertest.New()
 	return &memory{Cluster: cluster, console: cluster.Node("operator").(node)}

@@ -2,10 +2,13 @@ package story
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -14,8 +17,9 @@ import (
 // server is the backend of package store.
 type server struct {
 	*storetest.Server
-	config Cluster
-	mirror *mirror // nil unless the nodes poll
+	config   Cluster
+	recorder *recorder
+	mirror   *mirror // nil unless the nodes poll
 
 	switchOvers atomic.Int32
 }
@@ -30,8 +34,8 @@ type serverNode struct {
 // ProcessStart returns the time that highlander.WithPriorityNewest uses.
 func (n *serverNode) ProcessStart() time.Time { return n.start }
 
-func newServer(c Cluster) *server {
-	s := &server{Server: storetest.NewServer(), config: c}
+func newServer(c Cluster, r *recorder) *server {
+	s := &server{Server: storetest.NewServer(), config: c, recorder: r}
 	if c.Kind == Polling {
 		s.mirror = newMirror(s.Open())
 	}
@@ -79,6 +83,27 @@ func (s *server) refuse() (allow func()) {
 	}
 }
 
+// recordRest adds the rest that a renewal states to the journal. It ignores other records.
+func (s *server) recordRest(r store.Record) {
+	if !strings.HasPrefix(r.Key, store.SessionPrefix) || !strings.Contains(r.Value, `"rest_ms"`) {
+		return
+	}
+	var session struct {
+		Node  string
+		Ended bool
+		Crowd struct {
+			Rest int64 `json:"rest_ms"`
+		}
+	}
+	if err := json.Unmarshal([]byte(r.Value), &session); err != nil {
+		panic(err) // package store writes sessions as JSON
+	}
+	if !session.Ended {
+		rest := Rest{Span{now(), now() + time.Duration(session.Crowd.Rest)*time.Millisecond}, session.Node}
+		s.recorder.record(func(j *Journal) { j.Rests = append(j.Rests, rest) })
+	}
+}
+
 func (s *server) close() {
 	if s.mirror != nil {
 		s.mirror.stop()
@@ -96,8 +121,14 @@ type distantStore struct {
 // Swap implements [store.Store].
 func (s *distantStore) Swap(ctx context.Context, records ...store.Record) error {
 	time.Sleep(s.server.config.Latency)
+	for _, r := range records {
+		s.server.recordRest(r)
+	}
 	return s.Store.Swap(ctx, records...)
 }
+
+// CrowdSize implements [hooks.CrowdSizer].
+func (s *distantStore) CrowdSize() hooks.CrowdSize { return s.server.config.CrowdSize }
 
 // Watch implements [store.Store].
 func (s *distantStore) Watch(ctx context.Context, tell func(store.Changes)) error {

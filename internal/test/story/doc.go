@@ -9,6 +9,9 @@
 //	go test ./internal/test/story -run DrawnStories -seeds 20000   # seeds 1 to 20000; see also -first-seed
 //	go test ./internal/test/story -run DrawnStories -seed 17 -v    # one story, with its whole journal
 //	go test ./internal/test/story -run DrawnEmbedded -embedded-seeds 500
+//	go test ./internal/test/story -run DrawnCrowd -crowd-seeds 500
+//
+// The stories of [DrawCrowd] run on a server with a lowered [Cluster.CrowdSize], so that standbys rest.
 //
 // The stories of [DrawEmbedded] run real nodes of package gossip on package memnet, with netsplits and
 // power failures. They have no keys, no frozen processes and no slow disks.

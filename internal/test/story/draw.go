@@ -40,6 +40,9 @@ func (d dice) story(c Cluster) Story {
 		}
 		s.Replicas = append(s.Replicas, Replica{host, oldVersion})
 	}
+	if c.CrowdSize > 0 {
+		s.Replicas = d.crowd(s.Replicas, c.CrowdSize)
+	}
 	if c.NoPorts {
 		s.Replicas = []Replica{{"a", oldVersion}, {"b", oldVersion}, {"c", oldVersion}}
 	}
@@ -105,6 +108,10 @@ func (d dice) cluster() Cluster {
 	if kind == InMemory {
 		return Cluster{Kind: kind}
 	}
+	return d.server(kind)
+}
+
+func (d dice) server(kind Kind) Cluster {
 	ttl := oneOf(d, 12*second, 12*second, 20*second, 30*second)
 	return Cluster{Kind: kind, TTL: ttl, RideOut: oneOf(d, 0, 0, 0, 2*ttl, 5*minute), Latency: oneOf(d, 0, 1*ms, 5*ms)}
 }

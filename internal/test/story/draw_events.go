@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// maxReplicas is how many replicas a drawn story has at most, except during a surge.
+// maxReplicas is how many replicas a drawn story has at most, except during a surge and in a crowd.
 const maxReplicas = 4
 
 // plot draws the events of a story. It tracks what they depend on.
@@ -70,12 +70,16 @@ func (p *plot) scale() Action {
 	if p.Cluster.NoPorts {
 		return p.machineFault()
 	}
-	if p.replicas == maxReplicas || p.replicas > 1 && p.chance(25) {
+	isFull := p.replicas == maxReplicas
+	if p.Cluster.CrowdSize > 0 {
+		isFull = p.replicas == maxCrowdReplicas
+	}
+	if isFull || p.replicas > 1 && p.chance(25) {
 		p.replicas--
 		return Leave{p.IntN(p.replicas + 1)}
 	}
 	p.replicas++
-	return Join{oneOf(p.dice, hosts[p.replicas-1], oneOf(p.dice, hosts...)), oneOf(p.dice, p.version, newVersion)}
+	return Join{oneOf(p.dice, crowdHosts[p.replicas-1], oneOf(p.dice, hosts...)), oneOf(p.dice, p.version, newVersion)}
 }
 
 func (p *plot) outage() Action {

@@ -17,6 +17,7 @@ import (
 
 var (
 	seeds         = flag.Uint64("seeds", suite.Seeds()/5, "how many stories to draw")
+	crowdSeeds    = flag.Uint64("crowd-seeds", suite.Seeds()/40, "how many stories to draw with standbys that rest")
 	embeddedSeeds = flag.Uint64("embedded-seeds", embeddedSeedCount(), "how many stories to draw for the embedded cluster")
 	firstSeed     = flag.Uint64("first-seed", suite.FirstSeed(), "the seed of the first story")
 	oneSeed       = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
@@ -35,14 +36,25 @@ func embeddedSeedCount() uint64 {
 
 func TestDrawnStories(t *testing.T) { playSeeds(t, Draw, *seeds) }
 
+func TestDrawnCrowdStories(t *testing.T) {
+	played, rested := playSeeds(t, DrawCrowd, *crowdSeeds)
+	t.Logf("nodes have rested in %d of %d stories", rested, played)
+
+	// In some stories, each node is the holder or the heir of an id.
+	if played >= 10 && rested < played/2 {
+		t.Error("want rests in at least half of the stories")
+	}
+}
+
 func TestDrawnEmbeddedStories(t *testing.T) { playSeeds(t, DrawEmbedded, *embeddedSeeds) }
 
-func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
+// playSeeds returns how many stories of a range of seeds it has played, and in how many a node has rested.
+func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) (played, rested int64) {
 	if *oneSeed != 0 {
 		journal := Play(t, draw(*oneSeed))
 		reportSeed(t, *oneSeed, Check(journal))
 		t.Log(journal)
-		return
+		return 0, 0
 	}
 
 	t.Logf("%d seeds from %d", count, *firstSeed)
@@ -54,7 +66,7 @@ func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))
 
 	var drawn atomic.Uint64
-	var unsafe atomic.Int64
+	var all, withRest, unsafe atomic.Int64
 	var players sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		players.Go(func() {
@@ -68,7 +80,12 @@ func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
 				}
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("story", t.Name())))
-					if !playSeed(t, draw, seed) {
+					journal := Play(t, draw(seed))
+					all.Add(1)
+					if len(journal.Rests) > 0 {
+						withRest.Add(1)
+					}
+					if !checkSeed(t, seed, journal) {
 						unsafe.Add(1)
 					}
 				})
@@ -76,11 +93,11 @@ func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) {
 		})
 	}
 	players.Wait()
+	return all.Load(), withRest.Load()
 }
 
-// playSeed plays and checks the story of a seed, and returns whether it has kept the rules of safety.
-func playSeed(t *testing.T, draw func(seed uint64) Story, seed uint64) (isSafe bool) {
-	journal := Play(t, draw(seed))
+// checkSeed checks the journal of a seed, and returns whether it has kept the rules of safety.
+func checkSeed(t *testing.T, seed uint64, journal *Journal) (isSafe bool) {
 	violations := Check(journal)
 	if !reportSeed(t, seed, violations) {
 		return true

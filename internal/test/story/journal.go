@@ -39,6 +39,7 @@ type Journal struct {
 	Runs        []*Run
 	Outages     []*Outage
 	SwitchOvers []Span // each is an outage too
+	Rests       []Rest
 	Silences    []Silence
 	NodeChanges []NodeChange // in the order of the ends
 	Unmounts    []Unmounted
@@ -158,6 +159,12 @@ type Outage struct {
 }
 
 func (o *Outage) affects(p *Process) bool { return o.Only == nil || o.Only == p }
+
+// Rest is the rest that a node in a crowd has stated in one renewal. The node may renew sooner.
+type Rest struct {
+	Span
+	Node string
+}
 
 // Silence is a time in which the quorum of an embedded cluster lacks one machine. It ends when that
 // machine has had the time to find the others again.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"highlander/internal/hooks"
 	"highlander/store"
 )
 
@@ -22,6 +23,10 @@ type Cluster struct {
 	TTL  time.Duration // on a server; store.DefaultTTL if zero
 
 	RideOut time.Duration // on a server: see store.Options
+
+	// CrowdSize is the number of nodes on a server above which standbys rest. Zero leaves the product's
+	// default, which no story reaches.
+	CrowdSize hooks.CrowdSize
 
 	// Latency delays each write to a server, and each notification; in an embedded cluster, each packet.
 	Latency time.Duration
