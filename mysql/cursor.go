@@ -13,11 +13,11 @@ import (
 // the time at which its statement began, so the cursor allows a second for the commit.
 const cursorTime = "cast((now(6) - interval 1 second) + 0 as binary)"
 
-// These keep a query short: it lists the last digits of the write_id of a limited number of writes.
-// If two writes have the same digits, the checksum shows the row that was missed.
+// These keep a query short: it lists the low bits of the write_id of a limited number of writes.
+// If two writes have the same bits, the checksum shows the row that was missed.
 const (
 	maxSkippedWrites = 300
-	writeIDModulus   = 10_000_000
+	writeIDMask      = 1<<24 - 1
 )
 
 // cursor selects the rows that have probably changed since a read: those written from a time on,
@@ -57,9 +57,9 @@ func (c cursor) condition() string {
 	for _, write := range c.read {
 		id, _, _ := strings.Cut(write, "-")
 		if n, err := strconv.ParseUint(id, 10, 64); err == nil { // a manual edit may have set any other
-			ids = append(ids, strconv.FormatUint(n%writeIDModulus, 10))
+			ids = append(ids, strconv.FormatUint(n&writeIDMask, 10))
 		}
 	}
-	return fmt.Sprintf("(written_at >= cast(%s as datetime(6)) and write_id %% %d not in (%s))",
-		literal(c.since), writeIDModulus, strings.Join(ids, ","))
+	return fmt.Sprintf("(written_at >= cast(%s as datetime(6)) and (write_id & %d) not in (%s))",
+		literal(c.since), writeIDMask, strings.Join(ids, ","))
 }

@@ -40,7 +40,7 @@ const (
 
 	// MySQL cuts a group_concat at 1024 bytes by default, so the list of checksums comes in pieces.
 	// They suffice for about 3,000 rows. After a deletion among more, a node reads them all.
-	listPieces = 32
+	listPieces = 1 << 5
 )
 
 // errUnfitSettings says that a query ran with settings under which its result cannot be trusted.
@@ -200,7 +200,7 @@ func (s *source) selectStatement(d *dialect, q sqlstore.Query, scan bool, from c
 		"record_key = "+literal(markerKey)+" or "+q.Rows(isSession, from.condition()))
 	if isListed, ok := q.Listed(isSession); ok {
 		add(kindList, fmt.Sprintf("null, null, group_concat(cast(hex((%s) & %d) as binary)), null", rowChecksum, sqlstore.ListMask),
-			fmt.Sprintf("%s group by crc32(record_key) %% %d", isListed, listPieces))
+			fmt.Sprintf("%s group by crc32(record_key) & %d", isListed, listPieces-1))
 	}
 	return b.String() + noLimit
 }
