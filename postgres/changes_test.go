@@ -16,7 +16,7 @@ import (
 
 // The sizes of the largest result of a poll, in a table with 1,000 sessions and 1,000 ids.
 const (
-	oneRow  = 1000
+	oneRow  = 2000
 	list    = 10_000
 	onePart = 300_000
 )
