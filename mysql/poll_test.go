@@ -74,7 +74,7 @@ func TestAnIdlePollIsOneQueryThatDoesNotGrowWithTheIDs(t *testing.T) {
 	}
 
 	for _, scan := range []bool{false, true} {
-		few, many := cost(200, scan), cost(10_000, scan) // below fewRows, a scan is another statement
+		few, many := cost(200, scan), cost(10_000, scan)    // below fewRows, a scan is another statement
 		if queries := many["Questions"] - 1; queries != 1 { // one is the SHOW STATUS
 			t.Errorf("scan %v: a poll is %d queries", scan, queries)
 		}
