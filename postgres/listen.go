@@ -43,7 +43,7 @@ func (s *postgresStore) listen(ctx context.Context, conn *pgxConn, tell func(sto
 	}
 
 	for {
-		all, err := s.table.read(ctx, conn, "")
+		all, err := s.table.read(ctx, conn)
 		if err != nil {
 			return err
 		}

@@ -62,9 +62,9 @@ type snapshot struct {
 	oid          int64  // identifies the table of a first read, and is 0 if there is none
 }
 
-// read returns the records, without a cache.
-func (t *table) read(ctx context.Context, c conn, digest string) (snapshot, error) {
-	return t.readAll(ctx, c, new(sqlstore.Cache), digest)
+// read returns all records, without a cache.
+func (t *table) read(ctx context.Context, c conn) (snapshot, error) {
+	return t.readAll(ctx, c, new(sqlstore.Cache), "")
 }
 
 // readAll checks the table, identifies the server, and transfers all rows. If there is no table,
