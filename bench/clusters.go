@@ -205,7 +205,7 @@ func clusters() []cluster {
 			kill("lock", "`kill -9` of the holder of a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
 			measurement{name: "connections", title: "connections of 30 replicas", figure: connections(""), ownServer: true},
 			measurement{name: "connections", title: "connections of 30 replicas with `poll=250ms`", figure: connections("&poll=250ms"), ownServer: true},
-		), lockCrowdRows(), failOverRows(), spreadCrowdRows(), []measurement{tenThousand, hundredCommands()})},
+		), lockCrowdRows(), failOverRows(), holderCrowdRows(), []measurement{tenThousand, hundredCommands()})},
 		{name: "pgbouncer", title: "PostgreSQL through PgBouncer", start: startPgBouncer, noBaseline: true, measurements: append(onServer(pollFew, pollMany), busyTrafficRows()...)},
 		{name: "mysql", title: "MySQL or MariaDB", start: startMySQL, noBaseline: true, measurements: append(onServer(
 			handOver("lock", "hand-over with `GET_LOCK`", mysqlLock, 500*ms),
@@ -228,6 +228,6 @@ func clusters() []cluster {
 			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
 			countRestarts("package `cron`", cronLibrary),
 			countRestarts("gocron and a Redis locker", gocronLocker),
-		), placement(), besideOthers(), spreadCrowdRows(), burstRows())},
+		), placement(), besideOthers(), holderCrowdRows(), burstRows())},
 	}
 }

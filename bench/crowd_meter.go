@@ -66,12 +66,17 @@ func (c loadCurve) isLevel() bool {
 }
 
 // isAbove reports whether a load exceeds an idle load by more than noise, such as a garbage collection.
-func isAbove(cores, idle float64) bool { return cores > 1.5*idle+0.15 }
+func isAbove(cores, idle float64) bool { return cores > 1.5*idle+0.05 }
+
+// isBackTo returns a function that reports whether the load has returned to an idle load.
+func isBackTo(idle float64) func(loadCurve) bool {
+	return func(c loadCurve) bool { return c.recent() < saturated && !isAbove(c.recent(), idle) }
+}
 
 // describeCalm says how long the server took to return to an idle load for good. It judges whole
 // periods, since nodes that have started together also renew together.
 func (c loadCurve) describeCalm(idle float64) string {
-	if c.recent() >= saturated || isAbove(c.recent(), idle) {
+	if !isBackTo(idle)(c) {
 		return fmt.Sprintf("not calm after %.0f s", c.secondsUntil(c.last()))
 	}
 	calm := len(c) - 1 - period

@@ -32,28 +32,33 @@ func clientGoCrowdRows() []measurement {
 }
 
 func idleCrowdRows(series, what string, plan func(size int) crowdPlan) []measurement {
-	return sizedRows(series, what, []int{30, 100, 300, 1000}, func(size int) figure { return plan(size).figure((*crowdTrial).idle) })
+	idle := func(size int) figure { return plan(size).figure((*crowdTrial).idle) }
+	return lastOnRequest(sizedRows(series, what, idle, 30, 100, 300, 1000))
 }
 
-func spreadCrowdRows() []measurement {
-	return sizedRows("crowd-spread", "idle replicas that each hold an id", []int{100, 300}, func(size int) figure {
-		plan := libraryCrowd(size)
-		plan.compete = spreadOver(size)
-		return plan.figure((*crowdTrial).spread)
-	})
+// holderCrowdRows returns the rows for crowds in which no node can rest.
+func holderCrowdRows() []measurement {
+	own := func(size int) figure { return peerCrowd(holdOwnID)(size).figure((*crowdTrial).allHold) }
+	spread := func(size int) figure { return peerCrowd(spreadOver(size))(size).figure((*crowdTrial).allHold) }
+	return append(sizedRows("crowd-holders", "idle replicas with an id each", own, 100, 300),
+		lastOnRequest(sizedRows("crowd-spread", "idle replicas that spread as many ids", spread, 100, 300))...)
 }
 
-func embeddedCrowdRows() []measurement {
-	return sizedRows("crowd", "nodes", []int{100, 300}, manyNodes)
-}
+func embeddedCrowdRows() []measurement { return sizedRows("crowd", "nodes", manyNodes, 100, 300) }
 
-// sizedRows returns a row for each size of a crowd. Those above 300 are measured only on request.
-func sizedRows(series, what string, sizes []int, of func(size int) figure) (rows []measurement) {
+// sizedRows returns a row for each size of a crowd.
+func sizedRows(series, what string, of func(size int) figure, sizes ...int) (rows []measurement) {
 	for _, size := range sizes {
 		row := onOwnServer(fmt.Sprint(series, "-", size), fmt.Sprint(size, " ", what), of(size))
-		row.series, row.onRequest = series, size > 300
+		row.series = series
 		rows = append(rows, row)
 	}
+	return rows
+}
+
+// lastOnRequest leaves out the last row by default, as it is too large for a small machine.
+func lastOnRequest(rows []measurement) []measurement {
+	rows[len(rows)-1].onRequest = true
 	return rows
 }
 
@@ -91,4 +96,9 @@ func spreadOver(n int) fleet.Peer {
 	return func(ctx context.Context, url, _ string, child highlander.ServiceFunc) error {
 		return serveAll(ctx, url, child, ids, highlander.WithSpread())
 	}
+}
+
+// holdOwnID is a peer that competes for an id that no other replica wants.
+func holdOwnID(ctx context.Context, url, _ string, child highlander.ServiceFunc) error {
+	return serveAll(ctx, url, child, newIDs(1))
 }

@@ -16,12 +16,14 @@ import (
 const (
 	restSeconds   = 10 // standbys that start together rest after their third renewal
 	leaseSeconds  = 12 // the default TTL: by then a child has stopped if its lease was not renewed
-	calmSeconds   = 45 // the longest wait for the server's load to level off
 	windowSeconds = 15 // for the idle cost
 	surgeSeconds  = 3  // from the start of a quarter of the replicas to the next step
 )
 
-const crowdHandOvers = 7
+const (
+	crowdHandOvers = 7
+	calmLimit      = 45 * time.Second // the longest wait for a crowd to settle
+)
 
 // crowdPlan describes a crowd.
 type crowdPlan struct {
@@ -70,9 +72,9 @@ func (t *crowdTrial) start() error {
 		return err
 	}
 	if t.rests && !t.gradual { // a node that joins a crowd rests at once
-		return t.settle(restSeconds)
+		return t.settle(restSeconds, loadCurve.isLevel)
 	}
-	return t.settle(2 * period)
+	return t.settle(2*period, loadCurve.isLevel)
 }
 
 func (t *crowdTrial) beginCurve() error {
@@ -96,10 +98,14 @@ func (t *crowdTrial) watch(seconds int) error {
 	return nil
 }
 
-// settle samples the load for at least some seconds, and until it is level or calmSeconds have
-// passed. It returns when the child runs.
-func (t *crowdTrial) settle(atLeast int) error {
-	for n := 0; n < atLeast || n < calmSeconds && !t.curve.isLevel(); n++ {
+// settle samples the load for at least some seconds, and until it is calm or calmLimit has passed.
+// It returns when the child runs.
+func (t *crowdTrial) settle(atLeast int, isCalm func(loadCurve) bool) error {
+	limit := time.Now().Add(calmLimit)
+	if err := t.watch(atLeast); err != nil {
+		return err
+	}
+	for !isCalm(t.curve) && time.Now().Before(limit) {
 		if err := t.watch(1); err != nil {
 			return err
 		}
@@ -134,13 +140,10 @@ func (t *crowdTrial) idle() (string, error) {
 	return text, nil
 }
 
-// spread measures the idle cost of a crowd once each replica holds an id.
-func (t *crowdTrial) spread() (string, error) {
+// allHold measures the idle cost of a crowd once each replica holds an id, or calmLimit has passed.
+func (t *crowdTrial) allHold() (string, error) {
 	holders := func() int { return len(t.crowd.children.holders()) }
-	for begin := time.Now(); holders() < t.size; {
-		if time.Since(begin) > crowdPatience {
-			return "", fmt.Errorf("only %d of %d replicas hold an id after %v; the server's load in %% of a core: %v", holders(), t.size, crowdPatience, t.curve)
-		}
+	for begin := time.Now(); holders() < t.size && time.Since(begin) < calmLimit; {
 		if err := t.watch(1); err != nil {
 			return "", err
 		}
@@ -148,7 +151,8 @@ func (t *crowdTrial) spread() (string, error) {
 	if err := t.watch(period); err != nil {
 		return "", err
 	}
-	return t.idleCost()
+	cost, err := t.idleCost()
+	return fmt.Sprintf("%s; %d replicas hold an id; lost leases: %d", cost, holders(), t.crowd.children.total().lost), err
 }
 
 // idleCost measures traffic and CPU time, in the first window in which the replicas keep their
@@ -162,10 +166,10 @@ func (t *crowdTrial) idleCost() (string, error) {
 		case w.open >= t.size && w.closed <= t.size/10:
 			return fmt.Sprintf("%.2f kB/s for each replica; server: %.1f %% of a core, %s; replicas together: %.1f %%",
 				w.bytesPerSecond/1000/float64(t.size), 100*w.serverCores, t.curve.describeCalm(w.serverCores), 100*w.replicaCores), nil
-		case time.Since(begin) > calmSeconds*time.Second:
+		case time.Since(begin) > calmLimit:
 			return "", fmt.Errorf("the replicas do not stay connected: %d connections were closed in the last window, and %d are open; %v", w.closed, w.open, t.crowd.children.total())
 		}
-		if err := errors.Join(t.sample(), t.settle(period)); err != nil {
+		if err := t.settle(2*period, loadCurve.isLevel); err != nil {
 			return "", err
 		}
 	}
@@ -192,6 +196,8 @@ func (t *crowdTrial) measureWindow() (window, error) {
 	own := cpuTime(os.Getpid()) - ownBefore
 	after, meterErr := t.meter.read()
 	bytesAfter, bytesErr := countSocketBytes()
+
+	t.curve = append(t.curve, after)
 
 	seconds := after.at.Sub(before.at).Seconds()
 	bytes, closed := bytesAfter.since(bytesBefore)
@@ -229,7 +235,7 @@ func (t *crowdTrial) deploy() (string, error) {
 		old -= batch
 	}
 	took := time.Since(t.curve[0].at)
-	if err := t.settle(2 * period); err != nil {
+	if err := t.settle(2*period, isBackTo(idle)); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("takes %.0f s; %v; %s", took.Seconds(), t.crowd.children.total(), t.curve.describeCost(idle)), nil
@@ -250,7 +256,7 @@ func (t *crowdTrial) interrupt(whileAway func() error) (string, error) {
 		return "", err
 	}
 	away := time.Since(t.curve[0].at)
-	if err := t.settle(leaseSeconds); err != nil {
+	if err := t.settle(leaseSeconds, isBackTo(idle)); err != nil {
 		return "", err
 	}
 	first := fmt.Sprintf("away for %s; %v; %s", fleet.Format(away), t.crowd.children.total(), t.curve.describeCost(idle))

@@ -126,7 +126,8 @@ func (b *bench) run(ctx context.Context) error {
 	return errors.Join(failed...)
 }
 
-// measure prints each row when it is there.
+// measure prints each row when it is there. It stops at a row that fails, unless that had a server
+// of its own.
 func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 	var s *server // shared by the rows that have no server of their own
 	if slices.ContainsFunc(c.measurements, func(m measurement) bool { return !m.ownServer }) {
@@ -136,6 +137,7 @@ func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 		defer func() { err = errors.Join(err, s.close()) }()
 	}
 	fmt.Fprintf(b.out, "\n| %s | median | slowest | rounds |\n| --- | --- | --- | --- |\n", c.title)
+	var failed []error
 	for _, m := range c.measurements {
 		fmt.Fprintf(os.Stderr, "measuring %s/%s: %s\n", c.name, m.name, m.title)
 		switch {
@@ -149,10 +151,13 @@ func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 			err = b.printTimes(ctx, c, m, s.url)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", m.name, err)
+			failed = append(failed, fmt.Errorf("%s: %w", m.name, err))
+			if !m.ownServer || ctx.Err() != nil {
+				break
+			}
 		}
 	}
-	return nil
+	return errors.Join(failed...)
 }
 
 func (b *bench) printRow(title, cells string) error {

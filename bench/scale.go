@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -18,7 +19,10 @@ import (
 const (
 	handOvers = 21
 	idleTime  = 10 * time.Second // two renewals of each session, with the default TTL
+	joinLimit = 45 * time.Second // for all nodes of manyNodes
 )
+
+var errSlowJoin = errors.New("the nodes take too long to join")
 
 // handOverBeside returns a figure: the hand-over of one id while three nodes compete for others.
 func handOverBeside(others int) figure {
@@ -52,15 +56,25 @@ func idleCPU(ids int) figure {
 }
 
 // manyNodes returns a figure: the idle CPU time and the hand-over of so many nodes with one id.
+// If they are too many for this machine, it says how many have joined.
 func manyNodes(nodes int) figure {
 	return func(ctx context.Context, s *server) (string, error) {
 		set := newReplicaSet(ctx, s)
 		defer set.close()
+		cpuBefore := cpuTime(os.Getpid())
+		limit := time.AfterFunc(joinLimit, func() { set.fail(errSlowJoin) })
+		defer limit.Stop()
 		for range nodes {
-			if _, err := set.add(); err != nil {
+			_, err := set.add()
+			if errors.Is(err, errSlowJoin) {
+				used := cpuTime(os.Getpid()) - cpuBefore
+				return fmt.Sprintf("only %d have joined after %v, with %.0f s of CPU time", len(set.replicas), joinLimit, used.Seconds()), nil
+			}
+			if err != nil {
 				return "", err
 			}
 		}
+		limit.Stop()
 		p, err := startProbe(set)
 		if err != nil {
 			return "", err
