@@ -100,13 +100,8 @@ func (e *evidence) takeOvers(id string) []Span {
 
 	var spans []Span
 	for _, p := range e.Processes {
-		if p.To == Never {
-			continue
-		}
-		if o := e.outageOf(p, Span{p.Stopping, p.To}); o != nil { // its last renewal may arrive when that ends
-			spans = append(spans, Span{p.Stopping, e.expiryOf(p, max(p.To, o.To))})
-		} else if p.Killed {
-			spans = append(spans, Span{p.Stopping, e.expiryOf(p, p.To)})
+		if left, ok := e.sessionLeftBy(p); ok {
+			spans = append(spans, left)
 		}
 	}
 	for _, o := range e.Outages {
@@ -116,8 +111,9 @@ func (e *evidence) takeOvers(id string) []Span {
 		}
 	}
 	for _, s := range e.SwitchOvers { // a node that does not answer keeps new leases paused for a TTL
-		if slices.ContainsFunc(spans, s.extended(e.cluster.reconnectTime()).overlaps) {
-			spans = append(spans, s.extended(e.cluster.reconnectTime()+e.cluster.ttl()))
+		rollCall := s.extended(e.cluster.reconnectTime())
+		if slices.ContainsFunc(spans, rollCall.overlaps) || len(e.deadRestingNodes(rollCall)) > 0 {
+			spans = append(spans, rollCall.extended(e.cluster.ttl()))
 		}
 	}
 	for _, command := range e.Commands {
@@ -126,6 +122,21 @@ func (e *evidence) takeOvers(id string) []Span {
 		}
 	}
 	return spans
+}
+
+// sessionLeftBy returns how long the session of a process may have lasted, if the process is gone and
+// could not end it. The span does not allow for a rest, which ends when an id names the session.
+func (e *evidence) sessionLeftBy(p *Process) (left Span, ok bool) {
+	if p.To == Never {
+		return Span{}, false
+	}
+	if o := e.outageOf(p, Span{p.Stopping, p.To}); o != nil { // its last renewal may arrive when that ends
+		return Span{p.Stopping, e.expiryOf(p, max(p.To, o.To))}, true
+	}
+	if p.Killed {
+		return Span{p.Stopping, e.expiryOf(p, p.To)}, true
+	}
+	return Span{}, false
 }
 
 // embeddedTakeOvers is takeOvers for an embedded cluster, where the ids of a killed process move at once.

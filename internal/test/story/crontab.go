@@ -143,7 +143,7 @@ func (a PauseLine) do(w *world) {
 		}
 		return highlander.ErrUnknownID
 	})
-	w.record(func(j *Journal) { j.Commands = append(j.Commands, &Command{Span{from, now()}, Pause, a.ID, err}) })
+	w.record(func(j *Journal) { j.Commands = append(j.Commands, &Command{Span{from, now()}, Pause, a.ID, "", err}) })
 }
 
 // Downtime shuts all replicas down, and starts them again after a time.

@@ -179,7 +179,9 @@ func (a Request) do(w *world) {
 		}
 		return expire(ctx, w.backend.(*memory), a.ID)
 	})
-	w.record(func(j *Journal) { j.Commands = append(j.Commands, &Command{Span{from, now()}, a.Verb, a.ID, err}) })
+	w.record(func(j *Journal) {
+		j.Commands = append(j.Commands, &Command{Span{from, now()}, a.Verb, a.ID, a.To, err})
+	})
 }
 
 // expire lets the lease of an id run out, and returns when it has ended.

@@ -8,7 +8,8 @@ import (
 )
 
 // evidence is a journal with the queries that several rules need. Its methods report no violations.
-// Those about outages and take-overs are in availability.go, and those about ticks in evidence_ticks.go.
+// Those about outages and take-overs are in availability.go, those about ticks in evidence_ticks.go, and
+// the allowances for resting nodes in evidence_crowd.go.
 type evidence struct {
 	*Journal
 	cluster  Cluster
@@ -34,7 +35,7 @@ func (e *evidence) runsBefore(id string, t time.Duration) []*Run {
 // wasAsked reports whether a command for an id may have taken effect during a span.
 func (e *evidence) wasAsked(verb Verb, id string, during Span) bool {
 	for _, command := range e.Commands {
-		if command.Verb == verb && command.ID == id && command.extended(noticeTime).overlaps(during) {
+		if command.Verb == verb && command.ID == id && e.effectOf(command).overlaps(during) {
 			return true
 		}
 	}

@@ -193,9 +193,10 @@ func (j *Journal) isUnmounted(host Host, during Span) bool {
 // Command is something that was done to one id. After an error it may have taken effect or not.
 type Command struct {
 	Span
-	Verb Verb
-	ID   string
-	Err  error
+	Verb   Verb
+	ID     string
+	Target Host // Request.To
+	Err    error
 }
 
 // Snapshot is one result of Inspect.

@@ -50,3 +50,27 @@ func TestMoveToAHostIgnoresItsDeadNode(t *testing.T) {
 		}
 	})
 }
+
+// The node e looks alive during its rest, so the move is accepted. The child must run on while the holder
+// waits for e to renew.
+func TestMoveToADeadRestingNodeLeavesNoGap(t *testing.T) {
+	playOn(t, servers, Story{
+		Cluster:  Cluster{CrowdSize: 2},
+		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Replicas: replicasOn("a", "b", "c", "d"),
+		Events: []Event{
+			{After: 20 * second, Action: Join{"e", oldVersion}},
+			{After: 2 * second, Action: Kill{Replica: 4}},
+			{After: 7 * second, Action: Request{Verb: Move, ID: "worker", To: "e"}},
+		},
+		Quiet: minute,
+	}, func(t *testing.T, j *Journal) {
+		runs := j.RunsOf("worker")
+		if err := last(j.Commands).Err; err != nil || len(runs) != 2 {
+			t.Fatalf("the move returns %v, and there are %d runs, want 2", err, len(runs))
+		}
+		if gap := runs[1].From - runs[0].To; gap > handOverTime {
+			t.Errorf("no child runs for %v", gap)
+		}
+	})
+}

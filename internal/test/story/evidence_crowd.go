@@ -1,0 +1,27 @@
+package story
+
+import "slices"
+
+// deadRestingNodes returns the processes that have died in a rest, and that the cluster may have listed
+// during a span. Such a process stays listed for up to that rest longer.
+func (e *evidence) deadRestingNodes(during Span) []*Process {
+	return filter(e.Processes, func(p *Process) bool {
+		left, ok := e.sessionLeftBy(p)
+		return ok && slices.ContainsFunc(e.Rests, func(r Rest) bool {
+			wasLastRest := r.Node == p.Node && r.extended(noticeTime).overlaps(Span{p.Stopping, p.To})
+			return wasLastRest && left.extended(r.length()).overlaps(during)
+		})
+	})
+}
+
+// effectOf returns when a command may have taken effect. A move to a resting node that has died waits
+// until that node has been silent for a TTL since the command.
+func (e *evidence) effectOf(command *Command) Span {
+	effect := command.Span
+	for _, p := range e.deadRestingNodes(command.Span) {
+		if p.Host == command.Target {
+			effect.To = max(effect.To, e.expiryOf(p, command.To))
+		}
+	}
+	return effect.extended(noticeTime)
+}
