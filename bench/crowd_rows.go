@@ -40,7 +40,7 @@ func idleCrowdRows(series, what string, plan func(size int) crowdPlan) []measure
 func holderCrowdRows() []measurement {
 	own := func(size int) figure { return peerCrowd(holdOwnID)(size).figure((*crowdTrial).allHold) }
 	spread := func(size int) figure { return peerCrowd(spreadOver(size))(size).figure((*crowdTrial).allHold) }
-	return append(sizedRows("crowd-holders", "idle replicas with an id each", own, 100, 300),
+	return append(lastOnRequest(sizedRows("crowd-holders", "idle replicas with an id each", own, 100, 300)),
 		lastOnRequest(sizedRows("crowd-spread", "idle replicas that spread as many ids", spread, 100, 300))...)
 }
 
