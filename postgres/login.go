@@ -19,8 +19,11 @@ const (
 	// authenticationPatience is for a proxy that accepts a connection and has no server for it.
 	authenticationPatience = 4 * time.Second
 
-	// statementPatience is for a pooler that sends the first statement to a server that is gone.
+	// statementPatience is for a pooler that sends the first statement to a server that is gone. Such a
+	// pooler authenticates at once. A server that is overloaded does not, and a second login would only
+	// add to its load, so the patience is at least slowLoginFactor times as long as the login has taken.
 	statementPatience = time.Second
+	slowLoginFactor   = 10
 )
 
 var errNoCancel = errors.New("a statement is not cancelled")
@@ -68,6 +71,7 @@ func (c *connector) login(ctx context.Context, config *pgx.ConnConfig, progress 
 
 // reportProgress has pgx report the steps of a login to one host.
 func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
+	var connectedAt time.Time
 	name, lookup, dial, validate := config.Host, config.LookupFunc, config.DialFunc, config.ValidateConnect
 
 	// If a name has several addresses, each attempt begins with another: the first may be silent.
@@ -88,13 +92,14 @@ func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
 		progress.Dialing()
 		conn, err := dial(ctx, network, addr)
 		if err == nil {
+			connectedAt = time.Now()
 			progress.Connected(addr, lookupAgain, authenticationPatience)
 		}
 		return conn, err
 	}
 
 	config.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		progress.Waiting(statementPatience)
+		progress.Waiting(max(statementPatience, slowLoginFactor*time.Since(connectedAt)))
 		return validate(ctx, conn)
 	}
 }
