@@ -75,10 +75,9 @@ func (p *pool) use(ctx context.Context, f func(*sql.Conn) error) error {
 		})
 	})
 
-	// A renewal must not wait long for a statement that hangs.
 	var busy <-chan time.Time
 	if !p.pinned.Load() {
-		busy = time.After(min(p.ttl/32, time.Second))
+		busy = sqlstore.Busy(ctx, p.ttl)
 	}
 
 	var spare chan<- struct{}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"sync"
-	"time"
 
 	"highlander/internal/stores/sqlstore"
 	"highlander/store"
@@ -69,7 +68,7 @@ func (s *source) Write(ctx context.Context, server string, records ...store.Reco
 // use calls f with the main connection, or with the spare one if that stays busy.
 func (s *source) use(ctx context.Context, f func(conn) error) error {
 	var spare <-chan conn
-	busy := time.After(busyTimeout(s.table.ttl))
+	busy := sqlstore.Busy(ctx, s.table.ttl)
 	for {
 		select {
 		case c := <-s.main.free:

@@ -16,10 +16,6 @@ const (
 	longestLogin = 10 * time.Second
 )
 
-// busyTimeout returns how long a statement waits for the node's main connection. Then it may use
-// the spare one: a renewal must not wait for a statement that hangs.
-func busyTimeout(ttl time.Duration) time.Duration { return min(ttl/32, time.Second) }
-
 // slot holds at most one connection, which statements use in turn.
 //
 // A login goes on when the statement that began it gives up, and each one that times out gives the

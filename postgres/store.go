@@ -14,8 +14,9 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"highlander/internal/hooks"
+	"highlander/internal/stores/sqlstore"
 	"highlander/store"
 )
 
@@ -51,10 +52,10 @@ func (s *postgresStore) Swap(ctx context.Context, records ...store.Record) error
 	}
 
 	var spare <-chan conn
-	if s.listeners.Load() == 0 {
+	if s.listeners.Load() == 0 && !hooks.IsResting(ctx) {
 		spare = s.spare.free
 	}
-	busy := time.After(busyTimeout(s.table.ttl))
+	busy := sqlstore.Busy(ctx, s.table.ttl)
 	request := writeRequest{ctx: ctx, records: records, done: make(chan error, 1)}
 	for {
 		select {

@@ -42,8 +42,10 @@ type Cluster struct {
 	leasesEnd atomic.Int64 // leasing.Ready.LeasesEnd
 	holding   atomic.Bool  // a child runs here, and stops unless the session is renewed
 	ridingOut atomic.Bool  // leasing.Node.IsRidingOut
-	resting   atomic.Bool  // leasing.Node.IsResting
 	stop      stopDeadline
+
+	reconnectWindow atomic.Int64  // leasing.Node.ReconnectWindow
+	asked           chan struct{} // has room for one: a question waits for the watch
 
 	closeOnce sync.Once
 	closing   chan struct{} // closed when Close is called
@@ -95,6 +97,7 @@ func New(s Store, o Options) (*Cluster, error) {
 		log:        async.Logger(cmp.Or(o.Logger, slog.Default())).With("node", name),
 		clock:      o.Clock,
 		wake:       make(chan struct{}, 1),
+		asked:      make(chan struct{}, 1),
 		closing:    make(chan struct{}),
 		operations: map[leasing.OperationID]chan<- leasing.Completion{},
 		leases:     map[leasing.ClaimID]*clusterLease{},
@@ -109,11 +112,13 @@ func New(s Store, o Options) (*Cluster, error) {
 	if !o.WithoutProof {
 		c.prover, _ = s.(DeathProver)
 	}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancel(hooks.WithResting(context.Background(), c.isResting))
 	return c, nil
 }
 
 func (c *Cluster) now() leasing.Instant { return leasing.Instant(c.clock()) }
+
+func (c *Cluster) isResting() bool { return c.reconnectWindow.Load() > 0 }
 
 // Node implements highlander.Cluster.
 func (c *Cluster) Node() string { return c.config.Name }

@@ -103,6 +103,7 @@ func (c *Cluster) timeUntil(next leasing.Instant) time.Duration {
 func (c *Cluster) step() leasing.Instant {
 	c.node.Advance(c.now())
 	ready := c.node.Ready()
+	c.reconnectWindow.Store(int64(c.node.ReconnectWindow()))
 
 	for _, r := range ready.Writes {
 		c.writes.add(r, c.isUrgent())
@@ -112,7 +113,6 @@ func (c *Cluster) step() leasing.Instant {
 		c.replaceWatch(ready.WatchTimedOut)
 	}
 
-	c.resting.Store(c.node.IsResting())
 	c.updateLeases(ready)
 	c.completeOperations(ready.Completed)
 	c.report(ready)

@@ -62,6 +62,11 @@ func (c *Cluster) ask(ctx context.Context, look func()) error {
 		})
 		if c.current {
 			c.answer(nil)
+			return
+		}
+		select {
+		case c.asked <- struct{}{}:
+		default:
 		}
 	}); err != nil {
 		return err
@@ -82,4 +87,8 @@ func (c *Cluster) answer(err error) {
 		answer(err)
 	}
 	c.questions = nil
+	select {
+	case <-c.asked:
+	default:
+	}
 }

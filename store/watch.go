@@ -3,10 +3,10 @@ package store
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
@@ -21,7 +21,7 @@ func (c *Cluster) startWatch() {
 	if c.stopWatch != nil {
 		c.stopWatch()
 	}
-	ctx, cancel := context.WithCancel(hooks.WithResting(c.ctx, c.resting.Load))
+	ctx, cancel := context.WithCancel(c.ctx)
 	c.stopWatch = cancel
 	c.current = false
 	c.watchFailed = false
@@ -76,7 +76,23 @@ func (c *Cluster) watch(ctx context.Context) {
 		if !retry.Sleep(ctx, pause) {
 			return
 		}
+		if err != nil && !c.awaitTurnToReconnect(ctx) {
+			return
+		}
 	}
+}
+
+// awaitTurnToReconnect lets the nodes that are awake reconnect first, unless a caller waits for an answer:
+// requests may be routed by Lookup. It reports false if ctx has ended.
+func (c *Cluster) awaitTurnToReconnect(ctx context.Context) bool {
+	if window := time.Duration(c.reconnectWindow.Load()); window > 0 {
+		select {
+		case <-time.After(rand.N(window)):
+		case <-c.asked:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
 }
 
 func (c *Cluster) handleChanges(changes leasing.Changes) {

@@ -6,7 +6,7 @@ type census struct {
 
 	peers map[string]int // the other nodes, with the number of sessions that belong to each or await it
 	calls int            // sessions that show a roll call
-	plain int            // sessions of nodes that state no crowdValue
+	older int            // sessions of releases that do not know the rule Rest
 
 	// peerChanges has the nodes that have become peers (true) or stopped being peers (false) since the
 	// last takePeerChanges. Opposite changes cancel out.
@@ -33,7 +33,7 @@ func (c *census) count(value sessionValue, delta int) {
 		c.calls += delta
 	}
 	if value.Node != "" && value.Crowd.TTL == 0 {
-		c.plain += delta
+		c.older += delta
 	}
 }
 

@@ -26,6 +26,7 @@ type contender struct {
 	self      *session
 	arrivedAt Instant // when self began
 	sessions  *sessionTable
+	restingIn crowd // Node.restingIn
 }
 
 // candidate returns the first waiting claim of an id as the policy sees it.
@@ -47,9 +48,9 @@ func (c contender) rankChangesAt(id *idState) Instant {
 func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 	from, turn := max(notBefore, id.changedAt), c.sessions.turn(&id.stored, c.self, id.heir, id.Token)
 
-	// A turn in a crowd must not begin anew with each renewal of the holder, which may come sooner. A node
-	// that the id names by an earlier session has lost its place only through an outage.
-	if wait := c.sessions.crowdTurn(&id.stored, c.self, id.Token); wait > 0 && !id.namesNode(c.node) {
+	// A turn in a crowd must not begin anew with each renewal of the holder, which may come sooner.
+	if c.restingIn.exists() {
+		wait := c.restingIn.turn(id.hash ^ c.self.hash ^ id.Token)
 		return max(from, endedAt(id.holder), endedAt(id.heir)).Add(turn + wait)
 	}
 	if id.holder != nil {

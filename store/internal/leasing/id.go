@@ -106,11 +106,6 @@ func (id *idState) unlink() {
 // namesHolder reports whether the record of an id is intact and names s as its holder.
 func (id *idState) namesHolder(s *session) bool { return id.holder == s && id.unreadable == nil }
 
-// namesNode reports whether the holder or the heir is any session of a node.
-func (id *idState) namesNode(node string) bool {
-	return (id.holder != nil && id.holder.Node == node) || (id.heir != nil && id.heir.Node == node)
-}
-
 // isIdle reports whether the record says that its holder runs no child.
 func (id *idState) isIdle() bool { return id.Idle.Token != 0 && id.Idle.Token == id.Token }
 

@@ -142,8 +142,7 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 func (l liveness) reportedPause() highlander.Pause {
 	var call rollCallValue
 	for _, s := range l.sessions.byKey {
-		isStale := s.statesRest() && s.RollCall.Until < l.timeOfDay().UnixMilli() // its node may have died in the call
-		if l.isRenewing(s) && !isStale && s.RollCall.Until > call.Until {
+		if l.isRenewing(s) && s.RollCall.Until > call.Until {
 			call = s.RollCall
 		}
 	}

@@ -216,7 +216,7 @@ func (n *Node) updateCheckpoints(id *idState) Instant {
 			retryAt, _ := n.write(&c.stored, n.now, Record{checkpoint: c.nextValue()})
 			next = min(next, retryAt, id.lease.expiry())
 		case c.isLost():
-			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0) + n.sessions.crowdTurn(&c.stored, n.own.current, 0)
+			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0) + n.restingIn().turn(c.hash^n.own.current.hash)
 			retryAt, _ := n.write(&c.stored, c.restoreAt(turn, n.now), Record{checkpoint: c.newest})
 			next = min(next, retryAt)
 		}

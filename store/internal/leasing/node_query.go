@@ -12,9 +12,6 @@ func (n *Node) HasSession() bool { return n.own.current != nil }
 // IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
 func (n *Node) IsHolding() bool { return n.claims.isHolding() }
 
-// IsResting reports whether this node renews seldom, as it is neither holder nor heir in a crowd.
-func (n *Node) IsResting() bool { return n.HasSession() && n.own.current.statesRest() && n.mayRest() }
-
 // IsRidingOut reports whether a child runs here that would have been stopped without Config.RideOut.
 func (n *Node) IsRidingOut() bool { return n.IsHolding() && n.validity.isRidingOut(n.now) }
 
@@ -22,7 +19,12 @@ func (n *Node) IsRidingOut() bool { return n.IsHolding() && n.validity.isRidingO
 func (n *Node) RidesOutUntil() Instant { return n.validity.ridesOutUntil() }
 
 // SwapTimeout returns how long the driver waits for the result of a write.
-func (n *Node) SwapTimeout() time.Duration { return n.pace.swapTimeout() }
+func (n *Node) SwapTimeout() time.Duration {
+	if n.IsResting() {
+		return n.config.TTL
+	}
+	return n.pace.swapTimeout()
+}
 
 // Holder returns the holder of an id, if it has one.
 func (n *Node) Holder(id string) (highlander.Holder, bool) {

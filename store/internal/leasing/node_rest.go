@@ -2,28 +2,38 @@ package leasing
 
 import "time"
 
-// mayRest is the rule Rest: in a crowd, a node that is neither holder nor heir renews seldom.
-func (n *Node) mayRest() bool { return n.sessions.crowd.exists() && !n.own.current.isNamed() }
-
-// nextRest returns the rest that the next renewal states, or zero.
-func (n *Node) nextRest() time.Duration {
-	if !n.mayRest() {
-		return 0
-	}
-	return n.sessions.crowd.rest()
+// IsResting is the rule Rest: in a crowd, a node that is neither holder nor heir renews seldom.
+//
+// Such a node is also patient. Nothing depends on its writes, and if hundreds of nodes gave theirs up
+// and reconnected, they would keep a slow server overloaded.
+func (n *Node) IsResting() bool {
+	return n.HasSession() && n.sessions.crowd.exists() && !n.own.isNamed()
 }
+
+// restingIn returns the crowd if this node rests, and otherwise the zero value.
+func (n *Node) restingIn() crowd {
+	if !n.IsResting() {
+		return crowd{}
+	}
+	return n.sessions.crowd
+}
+
+// ReconnectWindow returns the time over which resting nodes spread their logins after an error, so that
+// the holders reach a restarted server first. It is zero unless this node rests.
+func (n *Node) ReconnectWindow() time.Duration { return writesPerLogin * n.restingIn().window() }
 
 // restEndsAt returns when to renew a session that states a rest.
 func (n *Node) restEndsAt() Instant {
 	self, crowd := n.own.current, n.sessions.crowd
-	if !n.mayRest() || self.Hint != n.own.hint {
+	if !n.IsResting() || self.Hint != n.own.hint {
 		return n.now
 	}
 
 	at := self.wakesAt(n.validity.renewedAt)
-	if n.pause.isCalled(&n.sessions) {
-		interval := crowd.slowedDown(n.pause.answerInterval(self, n.validity.renewedAt, n.clock))
-		at = min(at, n.validity.renewedAt.Add(interval))
+	if interval := crowd.answerInterval(); interval > 0 && n.pause.isCalled(&n.sessions) {
+		first := n.pause.calledAt.Add(time.Duration(mix(self.hash) % uint64(interval)))
+		next := n.validity.renewedAt.Add(max(interval, n.pause.grownInterval(n.validity.renewedAt)))
+		at = min(at, max(first, next))
 	}
 
 	// A watch reports all records even if the server refuses writes. Only a renewal shows that it accepts
@@ -34,7 +44,7 @@ func (n *Node) restEndsAt() Instant {
 	}
 
 	// After an outage all nodes reconnect at once, and the renewal of a holder must not queue behind theirs.
-	return max(at, n.watch.syncedAt.Add(crowd.turn(mix(self.hash))))
+	return max(at, n.watch.syncedAt.Add(crowd.turn(self.hash)))
 }
 
 // noteRenewalOfOther lets a resting node tell from the renewals of other nodes that the server works.

@@ -217,5 +217,5 @@ func (n *Node) holding() holding {
 }
 
 func (n *Node) contender() contender {
-	return contender{now: n.now, node: n.config.Name, self: n.own.current, arrivedAt: n.own.beganAt, sessions: &n.sessions}
+	return contender{now: n.now, node: n.config.Name, self: n.own.current, arrivedAt: n.own.beganAt, sessions: &n.sessions, restingIn: n.restingIn()}
 }

@@ -31,7 +31,9 @@ func (n *Node) replaceOwnSession() {
 }
 
 // ownSessionEnd returns when this node gives its session up. A rest extends the session, but no lease.
-func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
+func (n *Node) ownSessionEnd() Instant {
+	return n.validity.end().Add(max(restOf(n.own.current), n.restingIn().rest()))
+}
 
 func (n *Node) writeOwnSession() Instant {
 	if n.closing {
@@ -52,11 +54,12 @@ func (n *Node) renew() Instant {
 
 	value := n.own.nextRenewal(n.clock, &n.watch, n.pace.statedInterval())
 	if n.pause.isCalled(&n.sessions) {
-		value.RollCall, value.Answer = n.pause.shownRollCall(n.clock), n.answer()
+		value.Answer = n.answer()
 	}
-	if n.sessions.isLarge() {
-		value.stateRest(n.nextRest())
+	if !n.IsResting() { // each call makes the whole crowd answer, and a resting node can wait out its pause
+		value.RollCall = n.pause.shownRollCall(n.clock)
 	}
+	value.stateRest(n.restingIn().rest())
 	n.own.noteSent(value)
 	n.validity.noteSent(value.Beat, n.now)
 	return n.writeSession(self, value)
@@ -175,7 +178,7 @@ func (n *Node) answerForDead() Instant {
 // reapSessions applies the rules to the sessions other than this node's current session. It returns when to
 // look again.
 func (n *Node) reapSessions() Instant {
-	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, pausedUntil: n.pause.until}
+	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, restingIn: n.restingIn(), pausedUntil: n.pause.until}
 	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)
 
 	next := Never

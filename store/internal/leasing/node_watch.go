@@ -43,7 +43,12 @@ func (n *Node) HandleChanges(changes Changes) {
 }
 
 // HandleWatchError reports that the watch has failed.
-func (n *Node) HandleWatchError() { n.recovery.noteFailure(n.now) }
+func (n *Node) HandleWatchError() {
+	n.recovery.noteFailure(n.now)
+	if n.IsResting() {
+		n.watch.allowLongest() // all nodes are about to log in at once
+	}
+}
 
 func (n *Node) handleSessionChange(s *session, r Record) {
 	if r.revision == s.revision {
@@ -167,6 +172,11 @@ func (n *Node) finishRollCall() Instant {
 // checkWatch has a silent watch replaced, and returns when to check again.
 func (n *Node) checkWatch() (next Instant) {
 	since, awaits := n.validity.awaitsRenewal()
+	if awaits && n.IsResting() { // on PostgreSQL, a watch is silent while its connection waits to write
+		if at := max(since, n.watch.startedAt).Add(n.config.TTL); n.now < at {
+			return at
+		}
+	}
 	if !awaits || n.own.current.revision == "" {
 		since = Never
 	}

@@ -13,6 +13,7 @@ type ownSession struct {
 	config Config
 
 	current *session  // nil before the first Acquire or SetHint, and never afterwards
+	named   *session  // the last earlier session that an id named when it was replaced; may be nil
 	count   int       // of sessions so far; it ends the key, so no key is used twice
 	since   time.Time // when current began
 	beganAt Instant   // the same as an instant
@@ -33,6 +34,9 @@ func nodeKey(sessionKey string) string {
 
 // begin replaces the current session by s, whose key is from nextKey.
 func (o *ownSession) begin(s *session, clock clock) {
+	if o.current != nil && o.current.isNamed() {
+		o.named = o.current
+	}
 	o.current = s
 	o.count++
 	o.since, o.beganAt = clock.timeOfDay(), clock.now
@@ -43,6 +47,12 @@ func (o *ownSession) begin(s *session, clock clock) {
 // other nodes still consider live.
 func (o *ownSession) includes(s *session) bool {
 	return s == o.current || (!isGone(s) && nodeKey(s.key) == o.config.Key)
+}
+
+// isNamed reports whether an id names this node as its holder or heir. After an outage, it still does so
+// by an earlier session.
+func (o *ownSession) isNamed() bool {
+	return o.current.isNamed() || (o.named != nil && o.named.isNamed())
 }
 
 func (o *ownSession) setHint(hint string) { o.hint = hint }

@@ -77,11 +77,16 @@ func (p *pause) isCalled(sessions *sessionTable) bool {
 	return sessions.census.calls > 0 || p.rollCall != nil
 }
 
-// answerInterval returns the time between two renewals during a roll call. It grows, as a dead node
-// keeps a call open for a TTL.
+// answerInterval returns the time between two renewals during a roll call, on a node that is awake.
 func (p *pause) answerInterval(self *session, renewedAt Instant, clock clock) time.Duration {
 	if self.RollCall != p.shownRollCall(clock) { // status is out of date until the next renewal
 		return firstAnswerInterval
 	}
+	return p.grownInterval(renewedAt)
+}
+
+// grownInterval returns the time from a renewal to the next one during a roll call. It grows, as a dead
+// node keeps a call open for a TTL.
+func (p *pause) grownInterval(renewedAt Instant) time.Duration {
 	return max(firstAnswerInterval, renewedAt.Sub(p.calledAt)/4)
 }

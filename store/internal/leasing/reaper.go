@@ -8,6 +8,7 @@ type reaper struct {
 	clock
 	sessions    *sessionTable
 	self        *session
+	restingIn   crowd   // Node.restingIn
 	pausedUntil Instant // a silent session does not expire before: the server may have lost its renewals
 
 	isSteady    bool // the renewals of this node are being confirmed
@@ -115,7 +116,7 @@ func (r *reaper) turnAfter(s *session, from Instant) Instant {
 
 // crowdTurnAfter is turnAfter for a write that all nodes see fall due at the same time.
 func (r *reaper) crowdTurnAfter(s *session, from Instant) Instant {
-	return r.turnAfter(s, from.Add(r.sessions.crowdTurn(&s.stored, r.self, 0)))
+	return r.turnAfter(s, from.Add(r.restingIn.turn(s.hash^r.self.hash)))
 }
 
 // Ended returns the record with its session ended, if it is a live session of the named node,

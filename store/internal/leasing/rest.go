@@ -2,11 +2,16 @@ package leasing
 
 import "time"
 
-// DefaultCrowdSize is the number of nodes above which they rest.
-const DefaultCrowdSize = 30
+const (
+	// DefaultCrowdSize is the number of nodes above which they rest.
+	DefaultCrowdSize = 30
 
-// crowdValue is what a session states while its node sees a crowd. It shows that the node knows the rule
-// Rest, which releases up to 0.6 do not.
+	// writesPerLogin is roughly what a new connection and its first read cost PostgreSQL.
+	writesPerLogin = 4
+)
+
+// crowdValue shows that a node knows the rule Rest, which releases up to 0.6 do not. A small cluster
+// states it too: nodes that start together must be able to rest from their second write on.
 type crowdValue struct {
 	TTL  int64 `json:"ttl_ms"`            // replaces sessionValue.TTL: see stateRest
 	Rest int64 `json:"rest_ms,omitempty"` // until the next renewal at most, unless an id names the session
@@ -48,7 +53,7 @@ func (s *session) wakesAt(renewedAt Instant) Instant {
 }
 
 // crowd is the size of the cluster, as far as the rule Rest depends on it. The zero value means that
-// there is no crowd, or that a node of an older release is in it.
+// there is no crowd, or that a node of an older release is in it. Its rest and turn are zero.
 type crowd struct {
 	nodes int
 	limit int           // Config.CrowdSize; nodes is above it
@@ -73,14 +78,23 @@ func (c crowd) rest() time.Duration {
 // an outage: see recovery.steadySince.
 func (c crowd) window() time.Duration { return min(time.Duration(c.nodes)*turnTime, c.ttl/8) }
 
-// turn returns how long a resting node waits before a write that others may make first, given a random
-// number. The nodes that are awake go first, which keeps the ids on few nodes.
+// turn returns how long a resting node waits before a write that others may make first, given a hash.
+// The nodes that are awake go first, which keeps the ids on few nodes. Their turns end at maxTurnWait,
+// when a whole crowd would write at once.
 func (c crowd) turn(draw uint64) time.Duration {
-	return maxTurnWait + time.Duration(draw%uint64(c.window()))
+	if !c.exists() {
+		return 0
+	}
+	return maxTurnWait + time.Duration(mix(draw)%uint64(c.window()))
 }
 
-// slowedDown lengthens the time between two answers to a roll call, so that a crowd writes no more
-// often than the largest cluster that does not rest.
-func (c crowd) slowedDown(interval time.Duration) time.Duration {
-	return interval * time.Duration(c.nodes) / time.Duration(c.limit)
+// answerInterval returns the time between two answers of a resting node to a roll call. Each answer is sent
+// to every node, so it grows with the square of the crowd, and the server's load stays that of the largest
+// cluster that does not rest. It is zero if two answers would take longer than the call does without them.
+func (c crowd) answerInterval() time.Duration {
+	interval := firstAnswerInterval * time.Duration(c.nodes*c.nodes) / time.Duration(c.limit*c.limit)
+	if 2*interval > c.ttl {
+		return 0
+	}
+	return interval
 }

@@ -3,8 +3,8 @@ package leasing
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -90,10 +90,8 @@ func (a *actor) requestMove(to *actor) {
 
 func TestNodesRestOnlyAboveThirty(t *testing.T) {
 	s := startNodes(t, 30, Config{TTL: ttl})
-	for key := range s.records {
-		if value := s.value(key); strings.Contains(value, "crowd") {
-			t.Fatalf("among 30 nodes, %s is %s", key, value)
-		}
+	if got := s.countResting(); got != 0 {
+		t.Errorf("%d of 30 nodes rest", got)
 	}
 
 	last := s.start("last")
@@ -423,19 +421,81 @@ func TestRepeatedRenewalDoesNotEndARest(t *testing.T) {
 	}
 }
 
-func TestRollCallOfACrowdIsSlowButComplete(t *testing.T) {
+func TestCrowdAnswersARollCallSlowly(t *testing.T) {
 	s := beginCrowd(t, 0)
 	s.switchOver()
 	s.holder.childReturns()
-	if attempts, limit := s.attemptsIn(time.Second), 5*DefaultCrowdSize+crowdNodes/2; attempts > limit {
-		t.Errorf("the first second takes %d writes, want at most %d", attempts, limit)
+	if attempts, limit := s.attemptsIn(2*time.Second), 3*crowdNodes; attempts > limit {
+		t.Errorf("the roll call takes %d writes, want at most %d", attempts, limit)
 	}
 	s.advance(time.Second / 2)
 	s.expect(s.heir.config.Name)
-
-	s.advance(time.Second)
 	if pause := s.heir.report().Pause; pause.Cause != "" {
 		t.Errorf("leases are still paused: %s", pause.Cause)
+	}
+}
+
+func TestLargeCrowdLeavesARollCallUnanswered(t *testing.T) {
+	const nodes = 12
+	s := startNodes(t, nodes, Config{TTL: ttl, CrowdSize: 2})
+	s.switchOver()
+	before := map[*actor]uint64{}
+	for _, a := range s.actors {
+		if a.IsResting() {
+			before[a] = a.own.beat
+		}
+	}
+	s.advance(ttl / 2)
+	maps.DeleteFunc(before, func(a *actor, beat uint64) bool { return a.own.beat != beat })
+	if len(before) < nodes/2 || s.actors[0].CheckMove() == nil {
+		t.Errorf("%d nodes have gone on resting, and a move gets %v", len(before), s.actors[0].CheckMove())
+	}
+	if s.advance(ttl/2 + time.Second); s.actors[0].CheckMove() != nil {
+		t.Errorf("after a TTL: %v", s.actors[0].CheckMove())
+	}
+}
+
+func TestRestingNodeIsPatientWithASlowServer(t *testing.T) {
+	s := beginCrowd(t, 0)
+	writing, connecting := s.resting[0], s.resting[1]
+	writing.cutOff()
+	writing.SetHint("set")
+	connecting.cutOff()
+	connecting.HandleWatchError()
+	s.advance(ttl - 2*time.Second)
+	for _, a := range []*actor{writing, connecting} {
+		if a.watches != 1 || a.SwapTimeout() != ttl || a.ReconnectWindow() == 0 {
+			t.Errorf("%s has had %d watches, gives a write %v, and reconnects within %v", a.config.Name, a.watches, a.SwapTimeout(), a.ReconnectWindow())
+		}
+	}
+	if s.advance(3 * time.Second); writing.watches != 2 || connecting.watches != 2 {
+		t.Errorf("after a TTL they have had %d and %d watches", writing.watches, connecting.watches)
+	}
+	if a := s.heir; a.SwapTimeout() >= ttl || a.ReconnectWindow() != 0 {
+		t.Errorf("the heir gives a write %v, and reconnects within %v", a.SwapTimeout(), a.ReconnectWindow())
+	}
+}
+
+func TestNodesThatStartTogetherRestFromTheirSecondWrite(t *testing.T) {
+	s := newScript(t)
+	s.commitTime = 2 * time.Millisecond
+	for i := range crowdNodes {
+		s.start(fmt.Sprint("n", i)).SetHint("ineligible")
+	}
+	s.advance(ttl/4 + time.Second/4)
+	if got := s.countResting(); got != crowdNodes {
+		t.Errorf("%d nodes rest", got)
+	}
+}
+
+func TestFirstWriteToAnOverloadedServerDoesNotEndTheSession(t *testing.T) {
+	s := beginCrowd(t, 0)
+	late := s.start("late")
+	late.loses = everything
+	late.wants()
+	s.advance(2 * ttl)
+	if late.own.count != 1 {
+		t.Errorf("the node has had %d sessions", late.own.count)
 	}
 }
 
@@ -469,7 +529,7 @@ func TestRollCallWaitsForARestingNode(t *testing.T) {
 func TestNodeThatDiesInARollCallDoesNotRefuseMovesForItsWholeRest(t *testing.T) {
 	s := beginCrowd(t, 0)
 	s.switchOver()
-	s.advance(firstAnswerInterval * 2)
+	s.advance(time.Second) // it has answered once
 	s.resting[0].frozen = true
 	s.advance(ttl + time.Second)
 	if err := s.holder.CheckMove(); err != nil {

@@ -174,15 +174,12 @@ func (t *sessionTable) updateTotals(inRollCall bool, now Instant) {
 	}
 
 	var next crowd
-	if t.isLarge() && t.census.plain == 0 {
+	if t.nodes > t.config.CrowdSize && t.census.older == 0 {
 		next = crowd{nodes: t.nodes, limit: t.config.CrowdSize, ttl: t.config.TTL}
 	}
 	t.turnsChanged = t.turnsChanged || next != t.crowd
 	t.crowd = next
 }
-
-// isLarge reports whether there are enough nodes for a crowd.
-func (t *sessionTable) isLarge() bool { return t.nodes > t.config.CrowdSize }
 
 // longestTTL returns for how long an unknown node may hold a lease.
 func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
@@ -227,15 +224,6 @@ func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.D
 		wait += delayOf(heir)
 	}
 	return wait
-}
-
-// crowdTurn returns how much longer than its turn this node waits if it may rest, and otherwise zero.
-// Turns end at maxTurnWait, when a whole crowd would write at once.
-func (t *sessionTable) crowdTurn(s *stored, self *session, token uint64) time.Duration {
-	if !t.crowd.exists() || self.isNamed() {
-		return 0
-	}
-	return t.crowd.turn(mix(s.hash ^ self.hash ^ token))
 }
 
 // isResponsive reports whether a session is renewed on time. A node that has missed a renewal may

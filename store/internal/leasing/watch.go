@@ -32,6 +32,9 @@ func (w *watch) noteEvent(now Instant, timeout time.Duration) {
 	w.lastEventAt, w.timeout = now, timeout
 }
 
+// allowLongest gives the watch a whole TTL for its next event.
+func (w *watch) allowLongest() { w.timeout = w.ttl }
+
 // check returns when to check again, and the timeout that the watch has exceeded, or zero.
 // awaitingSince is since when it should have reported a renewal, or Never.
 func (w *watch) check(awaitingSince, now Instant) (next Instant, exceeded time.Duration) {

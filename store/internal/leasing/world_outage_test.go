@@ -1,6 +1,9 @@
 package leasing
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // resumeWithin is how soon after the server's return new leases may begin again, if no node is dead.
 const resumeWithin = 2 * time.Second
@@ -31,12 +34,14 @@ func (w *world) restartServer() {
 	})
 }
 
-// crowdDelay returns how much longer a roll call takes because resting nodes answer slowly.
+// crowdDelay returns how much longer a roll call takes because resting nodes answer slowly. The first
+// of two answers may come too early, and the turn of a node delays it.
 func (w *world) crowdDelay() time.Duration {
 	if w.crowd == 0 {
 		return 0
 	}
-	return 2 * firstAnswerInterval * time.Duration(len(w.nodes)) / time.Duration(w.crowd)
+	interval := crowd{nodes: len(w.nodes), limit: w.crowd, ttl: worldTTL / 2}.answerInterval()
+	return cmp.Or(3*interval, worldTTL)
 }
 
 // isOnlyRoutine reports whether nothing goes wrong but restarts of the server.
@@ -56,9 +61,14 @@ func (w *world) checkResumed(primary int) {
 }
 
 // checkAnswered checks that the roll call of p has ended. A node calls through its session, and has none
-// until it first wants an id. If it has only just begun to call, the check waits for the answers.
+// until it first wants an id. It does not call while it rests. If it has only just begun to call, the check
+// waits for the answers.
 func (w *world) checkAnswered(p *process, primary int) {
-	if w.down || w.primary != primary || p.pause.rollCall == nil {
+	if w.down || w.primary != primary || p.pause.rollCall == nil || p.IsResting() {
+		return
+	}
+	if left := p.restedAt + answerWithin + w.crowdDelay() - w.now; p.restedAt != 0 && left > 0 {
+		w.after(left, func() { w.checkAnswered(p, primary) })
 		return
 	}
 	if left := p.own.beganAt.Add(answerWithin + w.crowdDelay()).Sub(p.clock(w.now)); p.own.count == 1 && left > 0 {

@@ -93,6 +93,7 @@ type process struct {
 	watch          int           // number of the one that runs
 	watchHangs     bool          // which tells nothing any more
 	news           time.Duration // when its last news arrive
+	restedAt       time.Duration // its last step in a rest
 	primary, first int           // the one that these are of; the first one that it heard of
 	leases         map[string]*worldLease
 	end            Instant // Ready.LeasesEnd
@@ -234,6 +235,7 @@ func (w *world) step(p *process) {
 	}
 	if p.IsResting() {
 		w.rests++
+		p.restedAt = w.now
 	}
 	w.checkRide(p, do)
 	w.checkAlone(p)
@@ -293,7 +295,7 @@ func (w *world) checkFullScan(p *process, do Ready) {
 
 // checkSessionTable checks what the table keeps up to date against a look at every session.
 func (w *world) checkSessionTable(t *sessionTable) {
-	var urgent, calls, plain int
+	var urgent, calls, older int
 	for _, s := range t.sorted {
 		if s.isUrgent() {
 			urgent++
@@ -302,10 +304,10 @@ func (w *world) checkSessionTable(t *sessionTable) {
 			calls++
 		}
 		if s.liveNode() != "" && s.Crowd.TTL == 0 {
-			plain++
+			older++
 		}
 	}
-	got, want := [...]int{len(t.byKey), len(t.urgent), t.census.calls, t.census.plain}, [...]int{len(t.sorted), urgent, calls, plain}
+	got, want := [...]int{len(t.byKey), len(t.urgent), t.census.calls, t.census.older}, [...]int{len(t.sorted), urgent, calls, older}
 	if got != want {
 		w.breaks(ruleFullScan, "the sessions are counted as ", got, ", and are ", want)
 	}
