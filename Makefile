@@ -160,7 +160,7 @@ test-old-valkey:
 SOAK_TESTS := vet race plain pods systemd programs oldest-root oldest-others newest-root newest-others old-servers
 SIMULATIONS := leasing coordinator stories
 SOAK_SEEDS := properties $(addprefix safety-,$(SIMULATIONS)) $(addprefix waits-,$(SIMULATIONS))
-SOAK_LABS := $(addprefix faults-,embedded postgres mysql etcd) $(addprefix cron-,embedded postgres etcd) \
+SOAK_LABS := $(addprefix faults-,embedded postgres crowd mysql etcd) $(addprefix cron-,embedded postgres etcd) \
 	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports
 SOAK_PARTS := $(addprefix soak-,$(SOAK_TESTS) $(SOAK_SEEDS) $(SOAK_LABS))
 .PHONY: soak-parts $(SOAK_PARTS)
@@ -222,6 +222,9 @@ $(filter soak-routine-%,$(SOAK_PARTS)): soak-routine-%:
 	$(LAB) ^TestRoutineFaults/$*
 $(filter soak-ride-out-%,$(SOAK_PARTS)): soak-ride-out-%:
 	$(LAB) ^TestRideOutFaults/$*
+# Each of these labs has 33 nodes, on PostgreSQL.
+soak-faults-crowd: LABS := 2
+soak-faults-crowd: FAULTS := 600
 soak-quorum:
 	$(LAB) ^TestQuorumFaults
 # Each of these labs has twice the nodes.
