@@ -182,7 +182,7 @@ func (n *Node) reapSessions() Instant {
 	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)
 
 	next := Never
-	for _, s := range n.sessions.takeToReap() {
+	for _, s := range n.sessions.relevant() {
 		if s == n.own.current {
 			continue
 		}
@@ -191,6 +191,14 @@ func (n *Node) reapSessions() Instant {
 			at = n.writeSession(s, r.nextValue(s))
 		}
 		next = min(next, at)
+	}
+
+	left := maxSweepWrites
+	for _, s := range n.sessions.takeSweep(n.own.current) {
+		if left > 0 && r.dueAt(s) <= n.now {
+			n.writeSession(s, r.nextValue(s))
+			left--
+		}
 	}
 	return next
 }

@@ -6,6 +6,10 @@ const (
 	// DefaultCrowdSize is the number of nodes above which they rest.
 	DefaultCrowdSize = 30
 
+	// maxSweepWrites limits a sweep. Kubernetes takes seconds for the sessions that a deploy leaves, and
+	// a holder's renewals would queue behind a few such batches.
+	maxSweepWrites = 16
+
 	// writesPerLogin is roughly what a new connection and its first read cost PostgreSQL.
 	writesPerLogin = 4
 )

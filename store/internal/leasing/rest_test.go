@@ -575,6 +575,28 @@ func TestFewNodesTryToDeleteAnEndedSession(t *testing.T) {
 	}
 }
 
+func TestSessionsOfADeployAreDeletedInSmallBatches(t *testing.T) {
+	s := beginCrowd(t, 0)
+	for _, a := range s.resting[:maxSweepWrites+5] {
+		a.Close()
+	}
+	allDueAt := s.now + ttl + time.Second // deletions are lost until then
+	largest, batches := 0, map[string]int{}
+	for _, a := range s.actors {
+		a.loses = func(r Record) bool {
+			if batch := fmt.Sprint(a.config.Name, "/", s.now); r.isEmpty() {
+				batches[batch]++
+				largest = max(largest, batches[batch])
+			}
+			return r.isEmpty() && s.now < allDueAt
+		}
+	}
+	s.advance(ttl + 4*time.Second)
+	if left := len(s.records) - 1; largest != maxSweepWrites || left != crowdNodes-maxSweepWrites-5 {
+		t.Errorf("a node has deleted up to %d sessions at once, and %d are left", largest, left)
+	}
+}
+
 func TestRestDoesNotHideThatTheServerRefusesWrites(t *testing.T) {
 	s := beginCrowd(t, 0)
 	for _, a := range s.actors {

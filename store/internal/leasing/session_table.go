@@ -27,7 +27,7 @@ type sessionTable struct {
 
 	nodes        int // the size of the cluster: see updateTotals
 	crowd        crowd
-	isSweepDue   bool // see takeToReap
+	isSweepDue   bool // see takeSweep
 	turnsChanged bool // in a crowd, since the last takeTurnsChanged
 }
 
@@ -82,17 +82,18 @@ func (t *sessionTable) relevant() map[string]*session {
 	return t.byKey
 }
 
-// requestSweep has the next takeToReap return all sessions.
+// requestSweep has the next takeSweep return the sessions.
 func (t *sessionTable) requestSweep() { t.isSweepDue = true }
 
-// takeToReap returns the sessions that may have to be expired or deleted now. In a crowd, those on which
-// no id depends wait for a sweep, so that few nodes try to write each.
-func (t *sessionTable) takeToReap() map[string]*session {
-	if t.isSweepDue {
-		t.isSweepDue = false
-		return t.byKey
+// takeSweep returns the sessions that relevant omits, if a sweep is due. Only a sweep expires and deletes
+// them, so that few nodes try to write each. Each node begins with the sessions after its own.
+func (t *sessionTable) takeSweep(self *session) []*session {
+	isDue := t.isSweepDue && t.crowd.exists()
+	if t.isSweepDue = false; !isDue {
+		return nil
 	}
-	return t.relevant()
+	own := t.position(self.key)
+	return slices.DeleteFunc(slices.Concat(t.sorted[own+1:], t.sorted[:own]), (*session).isUrgent)
 }
 
 // takeTurnsChanged reports whether a turn may have become shorter because the crowd has changed.
