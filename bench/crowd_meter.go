@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// saturated is the load, in cores, from which a server never counts as calm. A backlog can keep
-	// the load level for many seconds.
+	// saturated is the load, in cores, from which a server does not count as settled. A backlog can
+	// keep the load level for many seconds.
 	saturated = 0.75
 
 	// period is how many samples a load is averaged over: the time between two renewals of a node.
@@ -56,13 +56,13 @@ func (c loadCurve) last() cpuSample { return c[len(c)-1] }
 // recent returns the load in the last period, in cores. The curve must be long enough.
 func (c loadCurve) recent() float64 { return c.last().coresSince(c[len(c)-1-period]) }
 
-// isLevel reports whether the server is not saturated, and its load has stopped falling.
-func (c loadCurve) isLevel() bool {
+// isLevel reports whether the load is below a limit, and has stopped falling.
+func (c loadCurve) isLevel(limit float64) bool {
 	if len(c) <= 2*period {
 		return false
 	}
 	now, before := c.recent(), c[:len(c)-period].recent()
-	return now < saturated && !isAbove(before, now)
+	return now < limit && !isAbove(before, now)
 }
 
 // isAbove reports whether a load exceeds an idle load by more than noise, such as a garbage collection.
@@ -70,7 +70,7 @@ func isAbove(cores, idle float64) bool { return cores > 1.5*idle+0.05 }
 
 // isBackTo returns a function that reports whether the load has returned to an idle load.
 func isBackTo(idle float64) func(loadCurve) bool {
-	return func(c loadCurve) bool { return c.recent() < saturated && !isAbove(c.recent(), idle) }
+	return func(c loadCurve) bool { return !isAbove(c.recent(), idle) }
 }
 
 // describeCalm says how long the server took to return to an idle load for good. It judges whole

@@ -64,13 +64,13 @@ func TestServerIsCalmAfterItsLastBusySecond(t *testing.T) {
 		{[]int{5, 5, 5, 150, 5, 5, 5}, 0.05, false, "calm after 4 s"},
 		{[]int{60, 0, 0, 60, 0, 0, 60}, 0.2, true, "calm after 0 s"},
 		{[]int{5, 5, 5, 50, 50, 50}, 0.05, true, "not calm after 6 s"},
-		{[]int{140, 140, 140, 140, 140, 140}, 1.4, false, "not calm after 6 s"},
+		{[]int{140, 140, 140, 140, 140, 140}, 0.05, false, "not calm after 6 s"},
 	} {
 		curve := loadCurve{{}}
 		for _, percent := range test.percents {
 			curve = append(curve, cpuSample{curve.last().at.Add(time.Second), curve.last().used + time.Duration(percent)*10*ms})
 		}
-		if level, calm := curve.isLevel(), curve.describeCalm(test.idle); level != test.level || calm != test.calm {
+		if level, calm := curve.isLevel(saturated), curve.describeCalm(test.idle); level != test.level || calm != test.calm {
 			t.Errorf("%v: level is %t and the server is %s, want %t and %s", curve, level, calm, test.level, test.calm)
 		}
 	}

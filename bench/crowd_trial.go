@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"runtime"
@@ -72,9 +73,17 @@ func (t *crowdTrial) start() error {
 		return err
 	}
 	if t.rests && !t.gradual { // a node that joins a crowd rests at once
-		return t.settle(restSeconds, loadCurve.isLevel)
+		return t.settle(restSeconds, t.isSettled)
 	}
-	return t.settle(2*period, loadCurve.isLevel)
+	return t.settle(2*period, t.isSettled)
+}
+
+// isSettled allows any load where nodes poll, since the polls of 300 nodes take a whole core.
+func (t *crowdTrial) isSettled(curve loadCurve) bool {
+	if t.server.isPolled {
+		return curve.isLevel(math.Inf(1))
+	}
+	return curve.isLevel(saturated)
 }
 
 func (t *crowdTrial) beginCurve() error {
@@ -169,7 +178,7 @@ func (t *crowdTrial) idleCost() (string, error) {
 		case time.Since(begin) > calmLimit:
 			return "", fmt.Errorf("the replicas do not stay connected: %d connections were closed in the last window, and %d are open; %v", w.closed, w.open, t.crowd.children.total())
 		}
-		if err := t.settle(2*period, loadCurve.isLevel); err != nil {
+		if err := t.settle(2*period, t.isSettled); err != nil {
 			return "", err
 		}
 	}
@@ -209,7 +218,7 @@ func (t *crowdTrial) measureWindow() (window, error) {
 
 // beginEvent returns the idle load, in cores, and begins a new curve and new counts.
 func (t *crowdTrial) beginEvent() (idle float64, err error) {
-	if !t.curve.isLevel() {
+	if !t.isSettled(t.curve) {
 		return 0, fmt.Errorf("the server has not settled after the start of the replicas; %v", t.crowd.children.total())
 	}
 	idle = t.curve.recent()

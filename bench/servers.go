@@ -26,7 +26,8 @@ type server struct {
 	// urlOf returns the URL of a separate cluster on the server. The name has letters and digits.
 	urlOf func(name string) string
 
-	process process
+	process  process
+	isPolled bool
 
 	// newTimeline, if it is set, makes the next start of the stopped server look like a fail-over.
 	newTimeline func() error
@@ -96,7 +97,7 @@ func startPgBouncer() (*server, error) {
 		return nil, errors.Join(err, postgres.Close())
 	}
 	closeBoth := func() error { return errors.Join(s.Close(), postgres.Close()) }
-	return &server{url: s.URL(), addr: s.Addr, close: closeBoth, urlOf: appendingTo(s.URL() + "&schema="), process: pooledPostgres{postgres, s}}, nil
+	return &server{isPolled: true, url: s.URL(), addr: s.Addr, close: closeBoth, urlOf: appendingTo(s.URL() + "&schema="), process: pooledPostgres{postgres, s}}, nil
 }
 
 // startMySQL starts a server that syncs each commit to its disk, as in production.
@@ -109,7 +110,7 @@ func startMySQL() (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &server{url: s.URL(), addr: s.Addr, close: s.Close, urlOf: appendingTo(s.URL() + "?table="), process: s}, nil
+	return &server{isPolled: true, url: s.URL(), addr: s.Addr, close: s.Close, urlOf: appendingTo(s.URL() + "?table="), process: s}, nil
 }
 
 // etcdSync has etcd sync each write to its disk.
