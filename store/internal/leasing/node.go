@@ -17,7 +17,7 @@
 //   - pace: how often to renew and to repeat a write
 //   - recovery: when the last outage ended, and how long other nodes may need to return
 //   - watch: when to replace a silent watch
-//   - sessionTable: each session, their census, the crowd, and the longest TTL
+//   - sessionTable: each session, their census, the longest TTL, and the crowd in which standbys rest
 //   - provedDeaths: the deaths that this host has proved
 //   - idTable: each idState, with its checkpoints
 //   - pause: when no lease may begin, and the rollCall

@@ -25,7 +25,7 @@ func (n *Node) ReconnectWindow() time.Duration { return writesPerLogin * n.resti
 // restEndsAt returns when to renew a session that states a rest.
 func (n *Node) restEndsAt() Instant {
 	self, crowd := n.own.current, n.sessions.crowd
-	if !n.IsResting() || self.Hint != n.own.hint {
+	if !n.IsResting() || self.Hint != n.own.hint { // a repeated renewal with a newer hint may have been refused
 		return n.now
 	}
 

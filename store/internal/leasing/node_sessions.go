@@ -31,9 +31,8 @@ func (n *Node) replaceOwnSession() {
 }
 
 // ownSessionEnd returns when this node gives its session up. A rest extends the session, but no lease.
-func (n *Node) ownSessionEnd() Instant {
-	return n.validity.end().Add(max(restOf(n.own.current), n.restingIn().rest()))
-}
+// Only a stored rest counts: a missing session may have been ended, and must not come back.
+func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
 
 func (n *Node) writeOwnSession() Instant {
 	if n.closing {

@@ -83,8 +83,8 @@ func (c crowd) rest() time.Duration {
 func (c crowd) window() time.Duration { return min(time.Duration(c.nodes)*turnTime, c.ttl/8) }
 
 // turn returns how long a resting node waits before a write that others may make first, given a hash.
-// The nodes that are awake go first, which keeps the ids on few nodes. Their turns end at maxTurnWait,
-// when a whole crowd would write at once.
+// The usual turns end at maxTurnWait, so most of a crowd would write at that moment. The nodes that are
+// awake keep those turns and go first, which also keeps the ids on few nodes.
 func (c crowd) turn(draw uint64) time.Duration {
 	if !c.exists() {
 		return 0
@@ -92,9 +92,10 @@ func (c crowd) turn(draw uint64) time.Duration {
 	return maxTurnWait + time.Duration(mix(draw)%uint64(c.window()))
 }
 
-// answerInterval returns the time between two answers of a resting node to a roll call. Each answer is sent
-// to every node, so it grows with the square of the crowd, and the server's load stays that of the largest
-// cluster that does not rest. It is zero if two answers would take longer than the call does without them.
+// answerInterval returns the time between two answers of a resting node to a roll call. Each answer is
+// sent to every node. So the interval grows with the square of the crowd, which keeps the server's load
+// at that of the largest cluster without rests. It is zero if two answers would take longer than a TTL,
+// after which the call ends without them.
 func (c crowd) answerInterval() time.Duration {
 	interval := firstAnswerInterval * time.Duration(c.nodes*c.nodes) / time.Duration(c.limit*c.limit)
 	if 2*interval > c.ttl {

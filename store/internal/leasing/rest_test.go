@@ -488,14 +488,15 @@ func TestNodesThatStartTogetherRestFromTheirSecondWrite(t *testing.T) {
 	}
 }
 
-func TestFirstWriteToAnOverloadedServerDoesNotEndTheSession(t *testing.T) {
+func TestRestingSessionThatWasEndedAndDeletedDoesNotComeBack(t *testing.T) {
 	s := beginCrowd(t, 0)
-	late := s.start("late")
-	late.loses = everything
-	late.wants()
-	s.advance(2 * ttl)
-	if late.own.count != 1 {
-		t.Errorf("the node has had %d sessions", late.own.count)
+	a, key := s.resting[0], s.resting[0].own.current.key
+	a.cutOff()
+	s.delete(key)
+	a.reconnect()
+	s.advance(soon)
+	if _, isBack := s.records[key]; isBack || a.own.count != 2 {
+		t.Errorf("the node has had %d sessions, and the first is %s", a.own.count, s.value(key))
 	}
 }
 
