@@ -127,7 +127,7 @@ func (n *Node) Ready() Ready {
 		next = min(next, n.rideOut())
 		n.replaceOwnSession()
 		n.forgetDeletedSessions()
-		if n.sessions.takeTurnsChanged() {
+		if n.sessions.takeTurnsChanged(n.IsResting()) {
 			n.agenda.markScheduled()
 		}
 		next = min(next, n.answerForDead(), n.reapSessions(), n.decideIDs())

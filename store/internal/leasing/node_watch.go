@@ -173,9 +173,7 @@ func (n *Node) finishRollCall() Instant {
 func (n *Node) checkWatch() (next Instant) {
 	since, awaits := n.validity.awaitsRenewal()
 	if awaits && n.IsResting() { // on PostgreSQL, a watch is silent while its connection waits to write
-		if at := max(since, n.watch.startedAt).Add(n.config.TTL); n.now < at {
-			return at
-		}
+		n.watch.allowLongest()
 	}
 	if !awaits || n.own.current.revision == "" {
 		since = Never

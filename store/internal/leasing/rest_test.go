@@ -476,6 +476,17 @@ func TestRestingNodeIsPatientWithASlowServer(t *testing.T) {
 	}
 }
 
+func TestNewSessionsOfARestingNodeDoNotPostponeTheEndOfADeadWatch(t *testing.T) {
+	s := beginCrowd(t, 0)
+	late := s.start("late")
+	s.advance(soon)
+	late.watchHangs = true
+	late.wants()
+	if s.advance(ttl + soon); late.own.count < 2 || late.watches < 2 {
+		t.Errorf("the node has had %d sessions and %d watches", late.own.count, late.watches)
+	}
+}
+
 func TestNodesThatStartTogetherRestFromTheirSecondWrite(t *testing.T) {
 	s := newScript(t)
 	s.commitTime = 2 * time.Millisecond

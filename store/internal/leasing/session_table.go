@@ -29,6 +29,7 @@ type sessionTable struct {
 	crowd        crowd
 	isSweepDue   bool // see takeSweep
 	turnsChanged bool // in a crowd, since the last takeTurnsChanged
+	wasResting   bool // this node, at that call
 }
 
 func newSessionTable(config Config) sessionTable {
@@ -96,10 +97,11 @@ func (t *sessionTable) takeSweep(self *session) []*session {
 	return slices.DeleteFunc(slices.Concat(t.sorted[own+1:], t.sorted[:own]), (*session).isUrgent)
 }
 
-// takeTurnsChanged reports whether a turn may have become shorter because the crowd has changed.
-func (t *sessionTable) takeTurnsChanged() bool {
-	changed := t.turnsChanged
-	t.turnsChanged = false
+// takeTurnsChanged reports whether a turn may have become shorter since the last call, because the crowd
+// has changed or this node has woken.
+func (t *sessionTable) takeTurnsChanged(isResting bool) bool {
+	changed := t.turnsChanged || isResting != t.wasResting
+	t.turnsChanged, t.wasResting = false, isResting
 	return changed
 }
 
