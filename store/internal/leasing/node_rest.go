@@ -18,9 +18,9 @@ func (n *Node) restingIn() crowd {
 	return n.sessions.crowd
 }
 
-// ReconnectWindow returns the time over which resting nodes spread their logins after an error, so that
-// the holders reach a restarted server first. It is zero unless this node rests.
-func (n *Node) ReconnectWindow() time.Duration { return writesPerLogin * n.restingIn().window() }
+// ReconnectWindow returns how long this node may put off a login after an error, so that the holders reach
+// a restarted server first. It is zero unless this node rests.
+func (n *Node) ReconnectWindow() time.Duration { return n.restingIn().loginWindow() }
 
 // restEndsAt returns when to renew a session that states a rest.
 func (n *Node) restEndsAt() Instant {
@@ -30,7 +30,7 @@ func (n *Node) restEndsAt() Instant {
 	}
 
 	at := self.wakesAt(n.validity.renewedAt)
-	if interval := crowd.answerInterval(); interval > 0 && n.pause.isCalled(&n.sessions) {
+	if interval := crowd.answerInterval(); interval > 0 && n.pause.isCalled(&n.sessions, n.now) {
 		first := n.pause.calledAt.Add(time.Duration(mix(self.hash) % uint64(interval)))
 		next := n.validity.renewedAt.Add(max(interval, n.pause.grownInterval(n.validity.renewedAt)))
 		at = min(at, max(first, next))

@@ -52,7 +52,7 @@ func (n *Node) renew() Instant {
 	}
 
 	value := n.own.nextRenewal(n.clock, &n.watch, n.pace.statedInterval())
-	if n.pause.isCalled(&n.sessions) {
+	if n.pause.isCalled(&n.sessions, n.now) {
 		value.Answer = n.answer()
 	}
 	if !n.IsResting() { // each call makes the whole crowd answer, and a resting node can wait out its pause
@@ -77,7 +77,7 @@ func (n *Node) renewalDueAt() Instant {
 	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status relies on what the last renewal has stated
 		interval = min(interval, n.config.RenewInterval)
 	}
-	if n.pause.isCalled(&n.sessions) {
+	if n.pause.isCalled(&n.sessions, n.now) {
 		interval = min(interval, n.pace.slowedDown(n.pause.answerInterval(n.own.current, n.validity.renewedAt, n.clock)))
 	}
 	return n.validity.renewedAt.Add(interval)
@@ -124,7 +124,7 @@ func (n *Node) endOwnSession() Instant {
 	ended.Ended = true
 	ended.Closed = true
 	ended.RideOut = 0
-	if n.pause.isCalled(&n.sessions) {
+	if n.pause.isCalled(&n.sessions, n.now) {
 		ended.Answer = n.answer()
 	}
 	return n.writeSession(n.own.current, ended)

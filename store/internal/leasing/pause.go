@@ -73,8 +73,9 @@ func (p *pause) shownRollCall(clock clock) rollCallValue {
 }
 
 // isCalled reports whether any node calls the roll, or the session of this node still says that it does.
-func (p *pause) isCalled(sessions *sessionTable) bool {
-	return sessions.census.calls > 0 || p.rollCall != nil
+func (p *pause) isCalled(sessions *sessionTable, now Instant) bool {
+	restingMayCall := p.calledAt != 0 && now.Sub(p.calledAt) < sessions.crowd.answerTime()
+	return sessions.census.calls > 0 || p.rollCall != nil || restingMayCall
 }
 
 // answerInterval returns the time between two renewals during a roll call, on a node that is awake.

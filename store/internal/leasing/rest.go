@@ -92,6 +92,18 @@ func (c crowd) turn(draw uint64) time.Duration {
 	return maxTurnWait + time.Duration(mix(draw)%uint64(c.window()))
 }
 
+// loginWindow returns the time over which resting nodes spread their logins after an error.
+func (c crowd) loginWindow() time.Duration { return writesPerLogin * c.window() }
+
+// answerTime returns for how long all nodes answer after a roll call has begun, even if no node shows a call
+// any more. Resting nodes show none, and the last of them to reconnect needs two answers from each node too.
+func (c crowd) answerTime() time.Duration {
+	if !c.exists() || c.answerInterval() == 0 {
+		return 0
+	}
+	return MaxWatchRetry(c.ttl) + c.loginWindow() + 3*c.answerInterval()
+}
+
 // answerInterval returns the time between two answers of a resting node to a roll call. Each answer is
 // sent to every node. So the interval grows with the square of the crowd, which keeps the server's load
 // at that of the largest cluster without rests. It is zero if two answers would take longer than a TTL,

@@ -435,6 +435,22 @@ func TestCrowdAnswersARollCallSlowly(t *testing.T) {
 	}
 }
 
+func TestRestingNodeThatReconnectsLastGetsItsAnswers(t *testing.T) {
+	s := beginCrowd(t, 0)
+	last := s.resting[0]
+	last.watchHangs = true
+	s.switchOver()
+	s.advance(MaxWatchRetry(ttl) + last.ReconnectWindow())
+	last.watchHangs = false
+	last.watch(true)
+	s.advance(ttl / 3)
+	for _, a := range s.actors {
+		if call := a.pause.rollCall; call != nil {
+			t.Fatalf("%s still awaits %d nodes", a.config.Name, len(call.awaited))
+		}
+	}
+}
+
 func TestLargeCrowdLeavesARollCallUnanswered(t *testing.T) {
 	const nodes = 12
 	s := startNodes(t, nodes, Config{TTL: ttl, CrowdSize: 2})
