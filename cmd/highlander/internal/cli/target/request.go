@@ -93,7 +93,7 @@ func (m move) await(ctx context.Context, inspect func(context.Context) (highland
 		case err != nil, now.Node == "", now.Node == m.from.Node && !isBack:
 			arrivedAt = time.Time{}
 		case m.to != "" && !nodename.Is(now.Node, m.to):
-			return "", fmt.Errorf("%q runs on %s now: %s does not wait for it", m.id, now.Node, m.to)
+			return "", fmt.Errorf("%q runs on %s now: %s does not wait for it, or has stopped answering", m.id, now.Node, m.to)
 		case !m.isUnchecked:
 			return now.Node, nil
 		case arrivedAt.IsZero():
