@@ -15,7 +15,6 @@ import (
 
 // The lengths of a trial's phases, in seconds.
 const (
-	restSeconds   = 10 // standbys that start together rest after their third renewal
 	leaseSeconds  = 12 // the default TTL: by then a child has stopped if its lease was not renewed
 	windowSeconds = 15 // for the idle cost
 	surgeSeconds  = 3  // from the start of a quarter of the replicas to the next step
@@ -36,6 +35,10 @@ type crowdPlan struct {
 }
 
 func (p crowdPlan) quarter() int { return (p.size + 3) / 4 }
+
+// restSeconds returns how long replicas that start together take to reach their final rest. The first of
+// them see a smaller crowd, and announce rests of up to half that length.
+func (p crowdPlan) restSeconds() int { return 10 + p.size/5 }
 
 // crowdTrial is a crowd on a server whose load is sampled.
 type crowdTrial struct {
@@ -73,7 +76,7 @@ func (t *crowdTrial) start() error {
 		return err
 	}
 	if t.rests && !t.gradual { // a node that joins a crowd rests at once
-		return t.settle(restSeconds, t.isSettled)
+		return t.settle(t.restSeconds(), t.isSettled)
 	}
 	return t.settle(2*period, t.isSettled)
 }
@@ -110,10 +113,10 @@ func (t *crowdTrial) watch(seconds int) error {
 // settle samples the load for at least some seconds, and until it is calm or calmLimit has passed.
 // It returns when the child runs.
 func (t *crowdTrial) settle(atLeast int, isCalm func(loadCurve) bool) error {
-	limit := time.Now().Add(calmLimit)
 	if err := t.watch(atLeast); err != nil {
 		return err
 	}
+	limit := time.Now().Add(calmLimit)
 	for !isCalm(t.curve) && time.Now().Before(limit) {
 		if err := t.watch(1); err != nil {
 			return err
@@ -161,7 +164,7 @@ func (t *crowdTrial) allHold() (string, error) {
 		return "", err
 	}
 	cost, err := t.idleCost()
-	return fmt.Sprintf("%s; %d replicas hold an id; lost leases: %d", cost, holders(), t.crowd.children.total().lost), err
+	return fmt.Sprintf("%s; %d replicas hold an id; moves and lost leases: %d", cost, holders(), t.crowd.children.total().lost), err
 }
 
 // idleCost measures traffic and CPU time, in the first window in which the replicas keep their

@@ -61,14 +61,12 @@ func manyNodes(nodes int) figure {
 	return func(ctx context.Context, s *server) (string, error) {
 		set := newReplicaSet(ctx, s)
 		defer set.close()
-		cpuBefore := cpuTime(os.Getpid())
 		limit := time.AfterFunc(joinLimit, func() { set.fail(errSlowJoin) })
 		defer limit.Stop()
 		for range nodes {
 			_, err := set.add()
 			if errors.Is(err, errSlowJoin) {
-				used := cpuTime(os.Getpid()) - cpuBefore
-				return fmt.Sprintf("only %d have joined after %v, with %.0f s of CPU time", len(set.replicas), joinLimit, used.Seconds()), nil
+				return fmt.Sprintf("only %d have joined after %v", len(set.replicas), joinLimit), nil
 			}
 			if err != nil {
 				return "", err
