@@ -399,8 +399,10 @@ func (r *run) kill(h *host, power bool) {
 
 func (r *run) remove(p *process) {
 	p.kill()
-	if len(r.processes()) == 0 {
-		clear(r.top) // the next cluster is a new one
+
+	// A process that has not met another one yet knows no token, so the next cluster is a new one.
+	if !slices.ContainsFunc(r.processes(), func(q *process) bool { return q.joined || len(q.sees) > 0 }) {
+		clear(r.top)
 	}
 	for _, id := range r.ids {
 		if l := p.wants[id]; l != nil {
