@@ -97,10 +97,18 @@ func (w *world) runToEnd() {
 	w.run(w.calm)
 	w.heal()
 	w.run(w.calm + 3*worldTTL)
-	if w.recovery > worldTTL*3/2 && !w.placed { // moves leave gaps
+	if w.recovery > w.recoveryLimit() && !w.placed { // moves leave gaps
 		w.breaks(ruleRecovery, "an id was not held for ", w.recovery)
 	}
 	w.checkStoredCheckpoints()
+}
+
+// recoveryLimit allows for the time-out of a silent watch, and for the roll call that the next watch may
+// begin. A resting node that has sent a renewal gives its watch a whole TTL.
+func (w *world) recoveryLimit() time.Duration {
+	const rollCall, margin = worldTTL, worldTTL / 6
+	silence := max(idleWatchTimeout(worldTTL), min(w.lateCall-w.calm, worldTTL))
+	return silence + rollCall + margin
 }
 
 // TestOneHolderWhateverHappens simulates clusters in which messages are lost, nodes

@@ -74,6 +74,7 @@ type world struct {
 	moves    int           // that placement has asked for
 	leases   int           // that have begun
 	recovery time.Duration // from the end of the faults until each id was held for good
+	lateCall time.Duration // the last roll call of a node that has rested since the end of the faults
 }
 
 type undo struct {
@@ -236,6 +237,9 @@ func (w *world) step(p *process) {
 	if p.IsResting() {
 		w.rests++
 		p.restedAt = w.now
+	}
+	if p.restedAt > w.calm && len(do.Paused) > 0 && p.pause.rollCall != nil {
+		w.lateCall = w.now
 	}
 	w.checkRide(p, do)
 	w.checkAlone(p)
