@@ -44,8 +44,14 @@ func (c recordsRule) checkHolder(child Child, s Snapshot) {
 
 func (c recordsRule) checkHistory(child Child, s Snapshot) {
 	for _, end := range s.Status(child.ID).History {
-		i := slices.IndexFunc(c.Processes, func(p *Process) bool { return p.Node == end.Node })
-		if at := end.Time.Sub(epoch); i < 0 || !c.mayHaveEnded(child, c.Processes[i], end.Reason, at) {
+		at := end.Time.Sub(epoch)
+
+		// A server stores no end for a first lease that was released before it began, so Inspect names no node.
+		mayLackNode := c.cluster.isServer() && end.Reason == highlander.ReasonStopped && len(c.runsBefore(child.ID, at)) == 0
+		explains := func(p *Process) bool {
+			return (end.Node == p.Node || end.Node == "" && mayLackNode) && c.mayHaveEnded(child, p, end.Reason, at)
+		}
+		if !slices.ContainsFunc(c.Processes, explains) {
 			c.failf(child.ID, at, "nothing explains that a lease of %s has ended as %q", end.Node, end.Reason)
 		}
 	}

@@ -124,7 +124,8 @@ func (id inspectedID) parse() highlander.IDStatus {
 		return status
 	}
 
-	if len(status.History) == 0 { // a node of the first release has released it
+	// A node of release 0.1 has released the id, or a node has released it before its first lease began.
+	if len(status.History) == 0 {
 		status.History = []highlander.LeaseEnd{{Time: id.since, Reason: highlander.ReasonStopped}}
 	}
 	if status.History[0].Reason == highlander.ReasonFinished {
