@@ -100,7 +100,7 @@ func (e *evidence) takeOvers(id string) []Span {
 
 	var spans []Span
 	for _, p := range e.Processes {
-		if left, ok := e.sessionLeftBy(p); ok {
+		if left, ok := e.sessionLeftBy(p, 0); ok {
 			spans = append(spans, left)
 		}
 	}
@@ -125,16 +125,16 @@ func (e *evidence) takeOvers(id string) []Span {
 }
 
 // sessionLeftBy returns how long the session of a process may have lasted, if the process is gone and
-// could not end it. The span does not allow for a rest, which ends when an id names the session.
-func (e *evidence) sessionLeftBy(p *Process) (left Span, ok bool) {
+// could not end it. rest is the rest that the session states, or zero if an id names the session.
+func (e *evidence) sessionLeftBy(p *Process, rest time.Duration) (left Span, ok bool) {
 	if p.To == Never {
 		return Span{}, false
 	}
 	if o := e.outageOf(p, Span{p.Stopping, p.To}); o != nil { // its last renewal may arrive when that ends
-		return Span{p.Stopping, e.expiryOf(p, max(p.To, o.To))}, true
+		return Span{p.Stopping, e.watchedBy(p, max(p.To, o.To), rest+e.cluster.ttl())}, true
 	}
 	if p.Killed {
-		return Span{p.Stopping, e.expiryOf(p, p.To)}, true
+		return Span{p.Stopping, e.watchedBy(p, p.To, rest+e.cluster.ttl())}, true
 	}
 	return Span{}, false
 }
@@ -176,18 +176,23 @@ func (e *evidence) lastContact(s Silence) time.Duration {
 
 // expiryOf returns by when another process has watched the session of a silent one for a whole TTL.
 func (e *evidence) expiryOf(silent *Process, since time.Duration) time.Duration {
-	ttl, expiry := e.cluster.ttl(), Never
+	return e.watchedBy(silent, since, e.cluster.ttl())
+}
+
+// watchedBy returns by when another process has watched the session of a silent one for some length of time.
+func (e *evidence) watchedBy(silent *Process, since, length time.Duration) time.Duration {
+	earliest := Never
 	for _, p := range e.Processes {
 		if p == silent || p.Stopping < since || !e.servesAny(p) {
 			continue
 		}
 		for _, s := range e.connected(p) {
-			if at := max(s.From, since) + ttl; at+noticeTime <= s.To {
-				expiry = min(expiry, at)
+			if at := max(s.From, since) + length; at+noticeTime <= s.To {
+				earliest = min(earliest, at)
 			}
 		}
 	}
-	return expiry
+	return earliest
 }
 
 // servesAny reports whether a process waits for some id, and so watches the server.

@@ -3,13 +3,15 @@ package story
 import "slices"
 
 // deadRestingNodes returns the processes that have died in a rest, and that the cluster may have listed
-// during a span. Such a process stays listed for up to that rest longer.
+// during a span. Another process must watch such a session for its rest and a TTL to expire it.
 func (e *evidence) deadRestingNodes(during Span) []*Process {
 	return filter(e.Processes, func(p *Process) bool {
-		left, ok := e.sessionLeftBy(p)
-		return ok && slices.ContainsFunc(e.Rests, func(r Rest) bool {
-			wasLastRest := r.Node == p.Node && r.extended(noticeTime).overlaps(Span{p.Stopping, p.To})
-			return wasLastRest && left.extended(r.length()).overlaps(during)
+		return slices.ContainsFunc(e.Rests, func(r Rest) bool {
+			if wasLastRest := r.Node == p.Node && r.extended(noticeTime).overlaps(Span{p.Stopping, p.To}); !wasLastRest {
+				return false
+			}
+			left, ok := e.sessionLeftBy(p, r.length())
+			return ok && left.overlaps(during)
 		})
 	})
 }

@@ -98,8 +98,12 @@ func (c *crontabRule) checkLineTicks(line Line) {
 }
 
 // mayFindOldSession reports whether an earlier process has ended too soon after an outage to delete the
-// session that it lost in it. A crontab starts only when p can tell that nobody renews that session.
+// session that it lost in it, or has died in a rest. A crontab starts only when p can tell that nobody
+// renews that session.
 func (c *crontabRule) mayFindOldSession(p *Process) bool {
+	if len(c.deadRestingNodes(Span{p.From, p.From})) > 0 {
+		return true
+	}
 	return c.cluster.isServer() && slices.ContainsFunc(c.Processes, func(old *Process) bool {
 		return old.To <= p.From && c.outageOf(old, Span{old.To - c.cluster.ttl(), old.To}) != nil
 	})
