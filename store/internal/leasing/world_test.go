@@ -103,6 +103,8 @@ type process struct {
 	polled         map[string]Record // what its last poll has read
 	seen           map[string]uint64 // the highest token that it was told of, by id and holder
 	sawKey         map[string]bool   // the records that its watch has reported
+	beats          map[string]uint64 // by session, the beat that its watch has reported last
+	sawSetBackOn   int               // the last primary on which it saw a beat go back
 }
 
 type worldLease struct {
@@ -153,7 +155,7 @@ func (w *world) run(t time.Duration) {
 // boot starts a process, with its users and its faults.
 func (w *world) boot(host string, start int) *process {
 	p := &process{start: time.Second + w.upTo(1000*time.Second), ppm: []time.Duration{-10000, w.upTo(20000) - 10000, 10000}[w.IntN(3)],
-		primary: -1, first: -1, leases: map[string]*worldLease{}, seen: map[string]uint64{}, sawKey: map[string]bool{}}
+		primary: -1, first: -1, leases: map[string]*worldLease{}, seen: map[string]uint64{}, sawKey: map[string]bool{}, beats: map[string]uint64{}}
 	ttl := worldTTL
 	if w.hand == 0 && w.rideOut == 0 && w.IntN(2) == 0 {
 		ttl /= 2
@@ -441,13 +443,15 @@ func (w *world) checkAlone(p *process) {
 
 // excuse lets older leases of an id not count if p takes it and could not know of them:
 // somebody took the record away before p was told of it, or the server lost it and p has just started
-// or has never seen the holder's session. There is no excuse where nothing else goes wrong.
+// or has never seen the holder's session. In a crowd, the server may also have been restored to a state in
+// which no renewal that p has seen is missing. There is no excuse where nothing else goes wrong.
 func (w *world) excuse(p *process, r Record) {
 	last := w.newest[r.key]
 	told := p.seen[r.key+last.id.Holder] >= last.id.Token
 	forgets := w.forget+w.restore+w.wipe > 0
 	isStranger := p.first == w.primary || last.id.Holder != "" && !p.sawKey[last.id.Holder]
-	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && (w.lost > 0 || forgets) && (w.hand > 0 || forgets && isStranger) {
+	isLossHidden := w.restore > 0 && p.restedAt != 0 && p.sawSetBackOn != w.primary
+	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && (w.lost > 0 || forgets) && (w.hand > 0 || forgets && isStranger || isLossHidden) {
 		w.blind[strings.TrimPrefix(r.key, idPrefix)] = max(r.id.Token, last.id.Token)
 	}
 	if r.id.Token >= last.id.Token {
@@ -651,6 +655,10 @@ func (w *world) news(p *process, all, forgot bool, records []Record) {
 		}
 		for _, r := range records {
 			p.sawKey[r.key] = true
+			if r.session.Beat != 0 && r.session.Beat < p.beats[r.key] {
+				p.sawSetBackOn = primary
+			}
+			p.beats[r.key] = r.session.Beat
 			p.seen[r.key+r.id.Holder] = max(p.seen[r.key+r.id.Holder], r.id.Token)
 			w.noteCheckpoint(p, r)
 		}
