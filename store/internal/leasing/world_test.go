@@ -65,6 +65,8 @@ type world struct {
 	top    map[string]uint64 // of each id, the highest token of a lease
 	blind  map[string]uint64 // of each id, a token: leases up to it do not count (see excuse)
 
+	takenAt map[string]time.Duration // of each id, when a node first wrote its highest token
+
 	checkpoints checkpointChecker
 
 	broken   []suite.Violation
@@ -127,7 +129,7 @@ func (p *process) has(id string, t time.Duration) bool {
 // newWorld returns a world whose faults end at calm.
 func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration) *world {
 	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm, trace: newTrace(),
-		records: map[string]Record{}, newest: map[string]Record{}, top: map[string]uint64{}, blind: map[string]uint64{}}
+		records: map[string]Record{}, newest: map[string]Record{}, takenAt: map[string]time.Duration{}, top: map[string]uint64{}, blind: map[string]uint64{}}
 	for i := range ids {
 		w.ids = append(w.ids, strconv.Itoa(i+1))
 	}
@@ -441,22 +443,32 @@ func (w *world) checkAlone(p *process) {
 	}
 }
 
-// excuse lets older leases of an id not count if p takes it and could not know of them:
-// somebody took the record away before p was told of it, or the server lost it and p has just started
-// or has never seen the holder's session. In a crowd, the server may also have been restored to a state in
-// which no renewal that p has seen is missing. There is no excuse where nothing else goes wrong.
+// excuse lets older leases of an id not count if p takes it and could not know of them.
 func (w *world) excuse(p *process, r Record) {
 	last := w.newest[r.key]
 	told := p.seen[r.key+last.id.Holder] >= last.id.Token
-	forgets := w.forget+w.restore+w.wipe > 0
-	isStranger := p.first == w.primary || last.id.Holder != "" && !p.sawKey[last.id.Holder]
-	isLossHidden := w.restore > 0 && p.restedAt != 0 && p.sawSetBackOn != w.primary
-	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && (w.lost > 0 || forgets) && (w.hand > 0 || forgets && isStranger || isLossHidden) {
+	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && w.mayHaveMissed(p, last) {
 		w.blind[strings.TrimPrefix(r.key, idPrefix)] = max(r.id.Token, last.id.Token)
+	}
+	if r.id.Token > last.id.Token {
+		w.takenAt[r.key] = w.now
 	}
 	if r.id.Token >= last.id.Token {
 		w.newest[r.key] = r
 	}
+}
+
+// mayHaveMissed reports whether one of the limits under "When the server loses writes" in
+// docs/design/server-protocol.md explains why p knows neither of a lease nor of its loss.
+func (w *world) mayHaveMissed(p *process, lease Record) bool {
+	forgets := w.forget+w.restore+w.wipe > 0
+	isStranger := p.first == w.primary || lease.id.Holder != "" && !p.sawKey[lease.id.Holder]
+	isRestoreHidden := w.restore > 0 && p.restedAt != 0 && p.sawSetBackOn != w.primary
+
+	// An edit by hand is no excuse unless something else goes wrong, or it has come between two polls.
+	isBetweenPolls := w.now-w.takenAt[lease.key] < 2*p.poll
+	isEditHidden := w.hand > 0 && (w.lost > 0 || forgets || isBetweenPolls)
+	return (forgets && isStranger) || isRestoreHidden || isEditHidden
 }
 
 // heal is called when the faults are over. From then on each id is wanted somewhere.
