@@ -154,6 +154,9 @@ func (w *world) run(t time.Duration) {
 	w.now = t
 }
 
+// maxClockOffset is by how much the time of day differs between nodes at their starts.
+const maxClockOffset = time.Second
+
 // boot starts a process, with its users and its faults.
 func (w *world) boot(host string, start int) *process {
 	p := &process{start: time.Second + w.upTo(1000*time.Second), ppm: []time.Duration{-10000, w.upTo(20000) - 10000, 10000}[w.IntN(3)],
@@ -167,7 +170,7 @@ func (w *world) boot(host string, start int) *process {
 	if w.poll > 0 && w.IntN(2) == 0 {
 		p.poll = w.poll
 	}
-	p.Node = New(Config{Name: name, Key: name, TTL: ttl, RideOut: w.rideOut, CrowdSize: w.crowd}, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(time.Second)))
+	p.Node = New(Config{Name: name, Key: name, TTL: ttl, RideOut: w.rideOut, CrowdSize: w.crowd}, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(maxClockOffset)))
 	w.nodes = append(w.nodes, p)
 	w.say(p, "starts")
 	w.listen(p)
@@ -466,8 +469,10 @@ func (w *world) mayHaveMissed(p *process, lease Record) bool {
 	isRestoreHidden := w.restore > 0 && p.restedAt != 0 && p.sawSetBackOn != w.primary
 
 	// An edit by hand is no excuse unless something else goes wrong, or it has come between two polls.
-	isBetweenPolls := w.now-w.takenAt[lease.key] < 2*p.poll
-	isEditHidden := w.hand > 0 && (w.lost > 0 || forgets || isBetweenPolls)
+	// A dead holder restores nothing, so only the time of day then makes the next token higher.
+	age := w.now - w.takenAt[lease.key]
+	isHolderGone := slices.ContainsFunc(w.nodes, func(q *process) bool { return q.gone && q.name == nodeKey(lease.id.Holder) })
+	isEditHidden := w.hand > 0 && (w.lost > 0 || forgets || age < 2*p.poll || isHolderGone && age < maxClockOffset)
 	return (forgets && isStranger) || isRestoreHidden || isEditHidden
 }
 
