@@ -2,6 +2,7 @@ package leasing
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -61,8 +62,8 @@ func (w *world) checkResumed(primary int) {
 }
 
 // checkAnswered checks that the roll call of p has ended. A node calls through its session, and has none
-// until it first wants an id. It does not call while it rests. If it has only just begun to call, the check
-// waits for the answers.
+// until it first wants an id. It does not call while it rests. If it has only just begun to call, or awaits a
+// node that has only just joined, the check waits for the answers.
 func (w *world) checkAnswered(p *process, primary int) {
 	if w.down || w.primary != primary || p.pause.rollCall == nil || p.IsResting() {
 		return
@@ -71,9 +72,13 @@ func (w *world) checkAnswered(p *process, primary int) {
 		w.after(left, func() { w.checkAnswered(p, primary) })
 		return
 	}
-	if left := p.own.beganAt.Add(answerWithin + w.crowdDelay()).Sub(p.clock(w.now)); p.own.count == 1 && left > 0 {
-		w.after(left, func() { w.checkAnswered(p, primary) })
-		return
+	for _, q := range w.nodes {
+		isAwaited := slices.ContainsFunc(p.pause.rollCall.awaited, func(s awaitedSession) bool { return s.node == q.name })
+		left := q.own.beganAt.Add(answerWithin + w.crowdDelay()).Sub(q.clock(w.now))
+		if (q == p || isAwaited) && q.own.count == 1 && left > 0 {
+			w.after(left, func() { w.checkAnswered(p, primary) })
+			return
+		}
 	}
 	w.breaks(ruleRollCall, p.name, " still awaits ", p.pause.rollCall.awaited)
 }
