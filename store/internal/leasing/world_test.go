@@ -65,7 +65,7 @@ type world struct {
 	top    map[string]uint64 // of each id, the highest token of a lease
 	blind  map[string]uint64 // of each id, a token: leases up to it do not count (see excuse)
 
-	takenAt map[string]time.Duration // of each id, when a node first wrote its highest token
+	taken map[string]moment // of each id, when a node first wrote its highest token
 
 	checkpoints checkpointChecker
 
@@ -77,6 +77,12 @@ type world struct {
 	leases   int           // that have begun
 	recovery time.Duration // from the end of the faults until each id was held for good
 	lateCall time.Duration // the last roll call of a node that has rested since the end of the faults
+}
+
+// moment is a time, and the primary at that time.
+type moment struct {
+	at      time.Duration
+	primary int
 }
 
 type undo struct {
@@ -129,7 +135,7 @@ func (p *process) has(id string, t time.Duration) bool {
 // newWorld returns a world whose faults end at calm.
 func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration) *world {
 	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm, trace: newTrace(),
-		records: map[string]Record{}, newest: map[string]Record{}, takenAt: map[string]time.Duration{}, top: map[string]uint64{}, blind: map[string]uint64{}}
+		records: map[string]Record{}, newest: map[string]Record{}, taken: map[string]moment{}, top: map[string]uint64{}, blind: map[string]uint64{}}
 	for i := range ids {
 		w.ids = append(w.ids, strconv.Itoa(i+1))
 	}
@@ -454,7 +460,7 @@ func (w *world) excuse(p *process, r Record) {
 		w.blind[strings.TrimPrefix(r.key, idPrefix)] = max(r.id.Token, last.id.Token)
 	}
 	if r.id.Token > last.id.Token {
-		w.takenAt[r.key] = w.now
+		w.taken[r.key] = moment{w.now, w.primary}
 	}
 	if r.id.Token >= last.id.Token {
 		w.newest[r.key] = r
@@ -465,12 +471,13 @@ func (w *world) excuse(p *process, r Record) {
 // docs/design/server-protocol.md explains why p knows neither of a lease nor of its loss.
 func (w *world) mayHaveMissed(p *process, lease Record) bool {
 	forgets := w.forget+w.restore+w.wipe > 0
-	isStranger := p.first == w.primary || lease.id.Holder != "" && !p.sawKey[lease.id.Holder]
+	startedAfterLoss := p.first == w.primary || p.first > w.taken[lease.key].primary
+	isStranger := startedAfterLoss || lease.id.Holder != "" && !p.sawKey[lease.id.Holder]
 	isRestoreHidden := w.restore > 0 && p.restedAt != 0 && p.sawSetBackOn != w.primary
 
 	// An edit by hand is no excuse unless something else goes wrong, or it has come between two polls.
 	// A dead holder restores nothing, so only the time of day then makes the next token higher.
-	age := w.now - w.takenAt[lease.key]
+	age := w.now - w.taken[lease.key].at
 	isHolderGone := slices.ContainsFunc(w.nodes, func(q *process) bool { return q.gone && q.name == nodeKey(lease.id.Holder) })
 	isEditHidden := w.hand > 0 && (w.lost > 0 || forgets || age < 2*p.poll || isHolderGone && age < maxClockOffset)
 	return (forgets && isStranger) || isRestoreHidden || isEditHidden
