@@ -31,9 +31,13 @@ import (
 // a package is missing, the error names the import to add. No error contains a password.
 //
 // Open does not connect to a server. The node connects when it is first used, and logs and retries
-// while the server cannot be reached; to fail early instead, call [Cluster.Holders] with a
-// deadline. With gossip, Open blocks until the node has joined the other nodes, or has found none
-// for 4 seconds. The context limits only Open: the cluster stays open after ctx has ended.
+// while the server cannot be reached or refuses it. To fail early on a wrong address or password,
+// call [Cluster.Holders] with a deadline. That call only reads, so it succeeds with a login that
+// could never take a lease. To stop the rollout of such a login, use the readiness probe of package
+// ui, which passes only once the server has accepted a write.
+//
+// With gossip, Open blocks until the node has joined the other nodes, or has found none for
+// 4 seconds. The context limits only Open: the cluster stays open after ctx has ended.
 //
 // Open one cluster for all singletons of a process, and close it after they have returned. The
 // cluster makes its own connections, and logs to [log/slog.Default]. To use another logger, or a

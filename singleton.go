@@ -26,6 +26,8 @@ type Singleton struct {
 	invalid error // what is wrong with the arguments of Wrap; Serve returns it
 	exit    func(code int)
 
+	writeCheck // the cluster's, for the readiness probe
+
 	log    *slog.Logger // never blocks; nil before the first Serve without WithLogger
 	events *async.Queue // of the observer's calls; nil without an observer
 	queue  func(func()) // events.Call; tests replace it
@@ -50,13 +52,16 @@ type Singleton struct {
 	settled   chan struct{} // closed when the child runs here no more; nil unless Move waits for that
 }
 
+// writeCheck is an alias, so that the embedded field is not exported.
+type writeCheck = hooks.WriteCheck
+
 // Wrap returns a Singleton that runs spec's child on one node of the cluster c.
 // It acquires nothing and never fails: if spec or an option is not valid, Serve returns the error.
 //
 // Pass the Singleton to [Supervise], or give it [WithBackoff]. Otherwise it gives up after a few quick
 // failures, and a short outage of the child's database can end every replica.
 func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
-	s := &Singleton{cluster: c, kind: kindOf(spec.Service), exit: os.Exit}
+	s := &Singleton{cluster: c, kind: kindOf(spec.Service), exit: os.Exit, writeCheck: hooks.WriteCheckOf(c)}
 	for _, opt := range opts {
 		opt(&s.options)
 	}

@@ -22,7 +22,7 @@ import (
 
 // Cluster is one node of a cluster whose leases are records of a Store. It implements
 // highlander.Cluster; all methods may be called concurrently. It does not use the store before
-// the first call, and writes no record before the first Acquire or SetHint.
+// the first call, and writes no record before the first Acquire, SetHint or readiness probe.
 type Cluster struct {
 	store  Store
 	prover DeathProver // nil if the store cannot prove deaths, or with Options.WithoutProof
@@ -46,6 +46,9 @@ type Cluster struct {
 
 	reconnectWindow atomic.Int64  // leasing.Node.ReconnectWindow
 	asked           chan struct{} // has room for one: a question waits for the watch
+
+	writeCheck
+	written chan struct{} // closed when the server has stored the first session of this node
 
 	closeOnce sync.Once
 	closing   chan struct{} // closed when Close is called
@@ -98,11 +101,13 @@ func New(s Store, o Options) (*Cluster, error) {
 		clock:      o.Clock,
 		wake:       make(chan struct{}, 1),
 		asked:      make(chan struct{}, 1),
+		written:    make(chan struct{}),
 		closing:    make(chan struct{}),
 		operations: map[leasing.OperationID]chan<- leasing.Completion{},
 		leases:     map[leasing.ClaimID]*clusterLease{},
 		neighbours: neighbours{off: o.Clock != nil, mortal: !o.WithoutProof, waits: map[string]context.CancelFunc{}},
 	}
+	c.writeCheck = hooks.NewWriteCheck(c.checkWrite)
 	if c.clock == nil {
 		c.clock = boottime.Now
 	}

@@ -9,7 +9,6 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
-	"highlander/internal/base/safeerr"
 	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
@@ -81,7 +80,7 @@ type writeResult struct {
 func newWriteResult(err error, at leasing.Instant) writeResult {
 	result := writeResult{at: at}
 	if err != nil {
-		result.Refusal = safeerr.Line(safeerr.HidePasswords(err.Error()), maxRefusalLen)
+		result.Refusal = describeRefusal(err)
 	}
 	return result
 }

@@ -26,15 +26,17 @@ type outage struct {
 	remindedAt  leasing.Instant
 	recoveredAt leasing.Instant // from the last outage
 	causes      []string        // logged since remindedAt
+	lastErr     error
 }
 
 // logFailure warns when an outage begins, when its cause changes, and now and then while it lasts.
 func (c *Cluster) logFailure(err error) {
 	o, now := &c.outage, c.now()
 	cause := causeOf(err)
+	o.lastErr = err
 	switch {
 	case o.since == 0:
-		*o = outage{since: now, remindedAt: now, causes: []string{cause}}
+		*o = outage{since: now, remindedAt: now, causes: []string{cause}, lastErr: err}
 		c.log.Warn("server unavailable, retrying", "error", err)
 		return
 	case now.Sub(o.remindedAt) >= reminderInterval:

@@ -116,6 +116,9 @@ func (c *Cluster) step() leasing.Instant {
 	c.updateLeases(ready)
 	c.completeOperations(ready.Completed)
 	c.report(ready)
+	if c.node.IsStored() && !c.hasWritten() {
+		close(c.written)
+	}
 	if ready.PeersChanged {
 		c.watchNeighbours()
 	}

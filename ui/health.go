@@ -13,7 +13,8 @@ import (
 //
 //	/healthz  503 if it runs the child though its lease has run out, or the child is
 //	          unhealthy and has not stopped in time: only restarting the process helps
-//	/readyz   503 if it has no way to the cluster: it does not know who has the lease
+//	/readyz   503 until the server has accepted a write from this node, and whenever
+//	          the cluster cannot tell the node who has the lease
 //	/holder   200 only where the child runs, for load balancers
 //
 // A node that backs off or is not eligible passes /healthz and /readyz. If the process also serves

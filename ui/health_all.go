@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -65,19 +66,25 @@ func healthOfAll(list func() []*highlander.Singleton, isReady func([]highlander.
 			return slices.ContainsFunc(all, func(st highlander.Status) bool { return st.State == highlander.Running })
 		},
 	} {
-		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
+		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 			singletons := list()
-			all := make(statuses, len(singletons))
+			all, writeErrs := make(statuses, len(singletons)), make([]error, len(singletons))
 			var asking sync.WaitGroup // each may wait for the cluster
 			for i, s := range singletons {
 				asking.Go(func() { all[i] = s.Status() })
+				if path == "GET /readyz" {
+					asking.Go(func() { writeErrs[i] = hooks.CheckWrite(r.Context(), s) })
+				}
 			}
 			asking.Wait()
 
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			stuck := stuckChild()
-			if !isGood(all) || stuck != nil && path == "GET /healthz" {
+			stuck, writeErr := stuckChild(), cmp.Or(writeErrs...)
+			if writeErr != nil || !isGood(all) || stuck != nil && path == "GET /healthz" {
 				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			if writeErr != nil {
+				_, _ = fmt.Fprintln(w, writeErr)
 			}
 			for _, st := range all {
 				_, _ = fmt.Fprintln(w, describeStatus(st))

@@ -9,9 +9,7 @@ import (
 
 // Acquire makes a claim, which waits until Ready grants it.
 func (n *Node) Acquire(want Want) ClaimID {
-	if !n.HasSession() {
-		n.beginSession()
-	}
+	n.Join()
 	if want.Placement.Spread {
 		n.spreading.enable(n.now)
 	}

@@ -6,8 +6,11 @@ import (
 	"highlander"
 )
 
-// HasSession reports whether Acquire or SetHint was ever called. Until then the node writes nothing.
+// HasSession reports whether Join, Acquire or SetHint was ever called. Until then the node writes nothing.
 func (n *Node) HasSession() bool { return n.own.current != nil }
+
+// IsStored reports whether the watch shows the current session of this node.
+func (n *Node) IsStored() bool { return n.HasSession() && n.own.current.revision != "" }
 
 // IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
 func (n *Node) IsHolding() bool { return n.claims.isHolding() }

@@ -2,13 +2,18 @@ package leasing
 
 import "slices"
 
-// SetHint replaces the hint that the renewals carry. It begins a session if there is none, as a node
-// that is ineligible from its start does not call Acquire.
-func (n *Node) SetHint(hint string) {
-	n.own.setHint(hint)
+// Join begins a session if there is none.
+func (n *Node) Join() {
 	if !n.HasSession() {
 		n.beginSession()
 	}
+}
+
+// SetHint replaces the hint that the renewals carry. It calls Join, as a node that is ineligible from
+// its start does not call Acquire.
+func (n *Node) SetHint(hint string) {
+	n.own.setHint(hint)
+	n.Join()
 }
 
 // beginSession begins a new session. The first renewal writes its record.

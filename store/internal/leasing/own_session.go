@@ -12,7 +12,7 @@ import (
 type ownSession struct {
 	config Config
 
-	current *session  // nil before the first Acquire or SetHint, and never afterwards
+	current *session  // nil before the node has joined, and never afterwards
 	named   *session  // the last earlier session that an id named when it was replaced; may be nil
 	count   int       // of sessions so far; it ends the key, so no key is used twice
 	since   time.Time // when current began

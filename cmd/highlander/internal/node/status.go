@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -27,7 +28,7 @@ func (n *Node) WatchStatus(s *highlander.Singleton, observers ...func(highlander
 			if status.Known && status.Holder.Node == "" {
 				line += n.describePause(ctx)
 			}
-			n.Systemd.Report(status.Known, line)
+			n.report(ctx, status.Known, line)
 			for _, observe := range observers {
 				observe(status)
 			}
@@ -51,12 +52,23 @@ func (n *Node) WatchCluster(describe func() string) {
 			case err != nil:
 				n.Systemd.Report(false, describeSilence(n.cfg.Cluster))
 			case len(holders) == 0:
-				n.Systemd.Report(true, describe()+n.describePause(ctx))
+				n.report(ctx, true, describe()+n.describePause(ctx))
 			default:
-				n.Systemd.Report(true, describe())
+				n.report(ctx, true, describe())
 			}
 		}
 	})
+}
+
+// report passes a status line to systemd. If the cluster answers, but has never accepted a write from
+// this node, the line says that instead.
+func (n *Node) report(ctx context.Context, answers bool, line string) {
+	if answers && n.Systemd.enabled() {
+		if err := hooks.CheckWrite(ctx, n.joined); err != nil {
+			answers, line = false, err.Error()
+		}
+	}
+	n.Systemd.Report(answers, line)
 }
 
 // describePause returns an addition to the status line if an embedded cluster grants no lease, as
