@@ -47,7 +47,6 @@ type life struct {
 	finished     *childRun     // the last run of a child that is done
 	policy       restartPolicy
 	restarting   bool      // the next start follows a failure
-	isRecorded   bool      // the id has had a holder since Serve was called
 	waitingSince time.Time // for WithMaxWait
 	err          error     // what Serve returns
 }

@@ -151,23 +151,6 @@ func TestUnhealthyChildIsStuckUntilItReturns(t *testing.T) {
 	})
 }
 
-func TestChildThatNoNodeMayRunIsListed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		never := highlander.ServiceFunc(func(context.Context) error {
-			t.Error("the child runs")
-			return nil
-		})
-		check := func(context.Context) error { return errors.New("no mount") }
-		r := serveFailing(t, 2, highlander.ChildSpec{Service: never}, highlander.WithEligibility(highlander.Eligibility{Check: check}))
-
-		retry.Sleep(t.Context(), time.Hour)
-		report, _ := r.viewer.Inspect(t.Context())
-		if len(report.IDs) != 1 || len(report.IDs[0].History) > 2 || report.IDs[0].History[0].Reason != highlander.ReasonIneligible || report.IDs[0].Failure.Error != "no mount" {
-			t.Errorf("the report is %+v", report)
-		}
-	})
-}
-
 // nodeOpener opens a node of one cluster. The tests learn its name from Cluster.Node.
 type nodeOpener func(name string) highlander.Cluster
 

@@ -34,6 +34,7 @@ func (l *life) joining() step {
 func (l *life) ineligible(err error) step {
 	return func() step {
 		l.show(Ineligible, nil)
+		isRecorded := false // since the child last had a holder
 		for err != nil {
 			pause := l.options.eligibility.Interval
 			if left, limited := l.waitLeft(); limited {
@@ -45,15 +46,18 @@ func (l *life) ineligible(err error) step {
 			if !retry.Sleep(l.ctx, pause) {
 				return l.end(l.interrupted())
 			}
-			_, lookupErr := l.lookup()
+			holder, lookupErr := l.lookup()
 			if errors.Is(lookupErr, ErrClosed) { // no Acquire is there to notice
 				return l.end(fmt.Errorf("highlander: child %q: %w", l.spec.ID, ErrClosed))
 			}
 			if err = l.checkEligibility(l.ctx); l.ctx.Err() != nil {
 				return l.end(l.interrupted())
 			}
-			if l.isRecorded = l.isRecorded || lookupErr == nil; err != nil && errors.Is(lookupErr, ErrNotHeld) {
-				l.recordIneligibility(err)
+			switch {
+			case lookupErr == nil && time.Since(holder.Since) > requestTimeout: // a shorter lease may be another node's record
+				isRecorded = false
+			case errors.Is(lookupErr, ErrNotHeld) && err != nil && !isRecorded:
+				isRecorded = l.recordIneligibility(err)
 			}
 		}
 		l.emit(EventEligible, nil)
@@ -92,7 +96,7 @@ func (l *life) waiting() step {
 		return l.end(fmt.Errorf("highlander: child %q: acquire the lease: %w", l.spec.ID, err))
 	}
 	h.lease, h.since = lease, time.Now()
-	l.held, l.isRecorded = h, true
+	l.held = h
 	localLeases.add(l.localID())
 	l.inheritFailure()
 	l.emit(EventAcquired, nil)
@@ -120,29 +124,34 @@ func (l *life) checkEligibility(ctx context.Context) error {
 	return l.eligibilityChecker.call(ctx)
 }
 
-// recordIneligibility puts the id into the status of the cluster if no node has been eligible since
-// Serve was called. A cluster lists only ids that have had a lease, so this node takes one and
-// releases it, without running the child.
-func (l *life) recordIneligibility(cause error) {
-	if _, ok := l.cluster.(Inspector); !ok || l.isRecorded || l.options.maxWait != nil {
-		return
+// recordIneligibility shows the error of the eligibility check in the status of an id that has no holder,
+// and reports whether it did. Only a holder can write there, so this node takes the lease and releases it,
+// without running the child.
+func (l *life) recordIneligibility(cause error) bool {
+	_, hasStatus := l.cluster.(Inspector)
+	if !hasStatus || l.options.maxWait != nil || errors.As(cause, new(hooks.AsideError)) {
+		return false
 	}
 
 	ctx, cancel := context.WithTimeout(l.ctx, requestTimeout)
 	defer cancel()
 	lease, err := l.cluster.Acquire(ctx, l.spec.ID, AcquireOptions{})
 	if err != nil {
-		return
+		return false
 	}
-	l.isRecorded = true
 	l.held = &held{lease: lease}
 	l.inheritFailure()
-	if valueOf(l.held.snapshot().last).InRow == 0 { // otherwise an eligible node may only be backing off
+
+	// Keep a current failure of another node, which may be eligible and backing off from it. Keep the
+	// failed runs of a job too, since their series would end.
+	last := valueOf(l.held.snapshot().last)
+	if isOwn := last.Node == l.node && last.Tick.IsZero(); last.InRow == 0 || isOwn {
 		l.recordFailure(cause, (*failureSeries).noteUncounted)
 	}
 	l.held.setCondition(ReasonIneligible)
 	_ = l.release() // the cluster goes on trying
 	l.held = nil
+	return true
 }
 
 // waitLeft returns how much is left of the time of WithMaxWait, and whether there is a limit.

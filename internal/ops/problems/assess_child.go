@@ -2,6 +2,7 @@ package problems
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"highlander"
@@ -109,15 +110,36 @@ func noHolderProblem(id highlander.IDStatus) Problem {
 	if deaths := DeathsInRow(id); deaths >= hooks.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
 	}
-	failedAtTheEnd := id.Failure != nil && id.Failure.Node == last.Node && id.Failure.Time.Sub(last.Time).Abs() < time.Second
-	if failedAtTheEnd && last.Reason == highlander.ReasonIneligible {
-		return withError(p, id.Failure)
+	if f := failedCheck(id); f != nil {
+		return withError(p, f)
 	}
 	if f := ownFailure(id); f != nil && isFailure(last) {
 		p.Since = f.Since
 		return withError(p, f)
 	}
 	return p
+}
+
+// failedCheck returns the id's failure if one of the last holders has recorded it as the error of its
+// eligibility check, and no eligible node has held the id since. Otherwise it returns nil.
+func failedCheck(id highlander.IDStatus) *highlander.Failure {
+	for _, end := range id.History {
+		if id.Failure == nil || end.Reason != highlander.ReasonIneligible {
+			break
+		}
+		if id.Failure.Node == end.Node && id.Failure.Time.Sub(end.Time).Abs() < time.Second {
+			return id.Failure
+		}
+	}
+	return nil
+}
+
+// isStillWanted reports whether the last holder of an id is up, and would run the child if it were eligible.
+func isStillWanted(id highlander.IDStatus, members []highlander.Member) bool {
+	if len(id.History) == 0 || id.History[0].Reason != highlander.ReasonIneligible {
+		return false
+	}
+	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == id.History[0].Node })
 }
 
 // inCrashLoop reports whether the child keeps failing, on one node or on one after the other.
