@@ -6,13 +6,35 @@ import (
 	"testing"
 
 	"highlander"
+	"highlander/internal/hooks"
+)
+
+// node and claim are a node in memory and its lease, with all their optional interfaces.
+type (
+	node interface {
+		highlander.Cluster
+		highlander.Inspector
+		highlander.MemberLister
+		highlander.MessageSender
+		highlander.Mover
+		highlander.Placer
+		hooks.Hinter
+	}
+	claim interface {
+		highlander.Lease
+		highlander.Checkpointer
+		highlander.ConditionSetter
+		highlander.MessageReceiver
+		hooks.JobLease
+		InheritedFailure() *highlander.Failure
+	}
 )
 
 // alteredNode is a node in memory, with all its optional interfaces, whose Acquire or Members is altered.
 type alteredNode struct {
-	*node
+	node
 	options func(*highlander.AcquireOptions)
-	lease   func(*claim) highlander.Lease
+	lease   func(claim) highlander.Lease
 	list    func([]highlander.Member) []highlander.Member
 }
 
@@ -41,7 +63,7 @@ func (n alteredNode) Acquire(ctx context.Context, id string, opts highlander.Acq
 	if err != nil || n.lease == nil {
 		return l, err
 	}
-	return n.lease(l.(*claim)), nil
+	return n.lease(l.(claim)), nil
 }
 
 func alter(altered alteredNode) func(Fixture) Fixture {
@@ -49,7 +71,7 @@ func alter(altered alteredNode) func(Fixture) Fixture {
 		open := f.Node
 		f.Node = func(t *testing.T, name string) highlander.Cluster {
 			n := altered
-			n.node = open(t, name).(*node)
+			n.node = open(t, name).(node)
 			return &n
 		}
 		return f
@@ -57,10 +79,10 @@ func alter(altered alteredNode) func(Fixture) Fixture {
 }
 
 type (
-	savesLate        struct{ *claim }
-	sharesCheckpoint struct{ *claim }
-	ignoresCondition struct{ *claim }
-	getsNoMessages   struct{ *claim }
+	savesLate        struct{ claim }
+	sharesCheckpoint struct{ claim }
+	ignoresCondition struct{ claim }
+	getsNoMessages   struct{ claim }
 )
 
 func (l savesLate) Save(ctx context.Context, data []byte) error {
@@ -78,7 +100,7 @@ func (ignoresCondition) SetCondition(highlander.Condition) {}
 
 func (getsNoMessages) Messages() <-chan string { return nil }
 
-type ignoresPin struct{ *claim }
+type ignoresPin struct{ claim }
 
 func (ignoresPin) Pin() bool { return true }
 

@@ -1,4 +1,4 @@
-package highlandertest
+package inmemory
 
 import (
 	"cmp"
