@@ -1,17 +1,13 @@
 package cli
 
 import (
-	"strconv"
 	"strings"
-	"unicode"
+
+	"highlander/internal/base/safeerr"
 )
 
-// OneLine escapes line breaks and other control characters, as text may come from
+// OneLine escapes line breaks, other control characters and bidi controls, as text may come from
 // the user or from the network.
 func OneLine(text string) string {
-	if !strings.ContainsFunc(text, unicode.IsControl) {
-		return text
-	}
-	quoted := strconv.Quote(text)
-	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+	return strings.ReplaceAll(safeerr.Escape(text), "\n", `\n`)
 }

@@ -13,6 +13,7 @@ import (
 
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cron"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab/cronline"
 )
 
@@ -125,8 +126,9 @@ func defaultZoneWarnings() []string {
 
 // PrintTicks prints the next ticks of a job, each with the job's id if it has one.
 func PrintTicks(w io.Writer, job Job, after time.Time, count int) error {
+	id := safeerr.Escape(job.ID)
 	if KindOf(job).RunsAtTakeOver {
-		_, err := fmt.Fprintln(w, strings.TrimSpace("@reboot "+job.ID))
+		_, err := fmt.Fprintln(w, strings.TrimSpace("@reboot "+id))
 		return err
 	}
 	schedule, err := cron.Parse(job.Schedule, job.Zone)
@@ -140,7 +142,7 @@ func PrintTicks(w io.Writer, job Job, after time.Time, count int) error {
 		if after = schedule.Next(after); after.IsZero() || after.Year() > lastYear {
 			break
 		}
-		if _, err := fmt.Fprintln(out, strings.TrimSpace(after.Format(time.RFC3339)+" "+job.ID)); err != nil {
+		if _, err := fmt.Fprintln(out, strings.TrimSpace(after.Format(time.RFC3339)+" "+id)); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/async"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/problems"
@@ -230,18 +231,19 @@ func alarmEnviron(m alarm.Message) []string {
 		severity = problems.Warning
 	}
 
-	f := m.Failure
+	// The texts for people are escaped. The id and the node are not, as a script may pass them to a command.
+	f, text := m.Failure, safeerr.Escape(m.Text)
 	env := leaseEnviron(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
 		"HIGHLANDER_PROBLEM="+string(m.Kind),
 		"HIGHLANDER_SEVERITY="+string(severity),
-		"HIGHLANDER_ERROR="+f.Error,
+		"HIGHLANDER_ERROR="+safeerr.Escape(f.Error),
 		"HIGHLANDER_EXIT_CODE="+formatNumber(f.ExitCode),
-		"HIGHLANDER_OUTPUT="+f.Output,
+		"HIGHLANDER_OUTPUT="+safeerr.Escape(f.Output),
 		"HIGHLANDER_FAILURES="+formatNumber(f.InRow),
 		"HIGHLANDER_SINCE="+formatTime(f.Since),
 		"HIGHLANDER_TICK="+formatTime(f.Tick),
-		"HIGHLANDER_MESSAGE="+m.Text,
-		"HIGHLANDER_MESSAGE_JSON="+quoteAsJSON(m.Text),
+		"HIGHLANDER_MESSAGE="+text,
+		"HIGHLANDER_MESSAGE_JSON="+quoteAsJSON(text),
 	)
 	return slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "HIGHLANDER_TOKEN=") })
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
 	"highlander/internal/ops/alarm"
 	"highlander/internal/test/suite"
 )
@@ -34,6 +35,22 @@ func TestEnvironmentHasTheSeverity(t *testing.T) {
 	for isWarning, want := range map[bool]string{false: "HIGHLANDER_SEVERITY=error", true: "HIGHLANDER_SEVERITY=warning"} {
 		if env := alarmEnviron(alarm.Message{ID: "x", IsWarning: isWarning}); !slices.Contains(env, want) {
 			t.Errorf("%s is missing in %q", want, env)
+		}
+	}
+}
+
+func TestEnvironmentEscapesTheTextsButNotTheID(t *testing.T) {
+	const text = "a\u202eb\nc"
+	env := alarmEnviron(alarm.Message{ID: "x\u202e", Text: text, Failure: highlander.Failure{Error: text, Output: text}})
+	for _, want := range []string{
+		"HIGHLANDER_ID=x\u202e",
+		"HIGHLANDER_ERROR=a\\u202eb\nc",
+		"HIGHLANDER_OUTPUT=a\\u202eb\nc",
+		"HIGHLANDER_MESSAGE=a\\u202eb\nc",
+		`HIGHLANDER_MESSAGE_JSON="a\\u202eb\nc"`,
+	} {
+		if !slices.Contains(env, want) {
+			t.Errorf("%q is missing", want)
 		}
 	}
 }

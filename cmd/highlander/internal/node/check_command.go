@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/guard/pool"
 	"highlander/internal/base/safeerr"
@@ -109,5 +108,5 @@ const maxCheckLine = 256
 // line is shortened, because the secrets in a URL are recognized by the text that precedes them.
 func lastLineOf(output string) string {
 	text := strings.TrimSpace(strings.ToValidUTF8(output, ""))
-	return cli.OneLine(safeerr.Tail(safeerr.ForStorage(text), 1, maxCheckLine))
+	return safeerr.Tail(safeerr.ForStorage(text), 1, maxCheckLine)
 }

@@ -31,3 +31,22 @@ func TestLinesOfACrontabAreNamed(t *testing.T) {
 		expect(text, `"line":12,"command":"./report\u001b[2J"`)
 	}
 }
+
+func TestBidiControlsAreEscapedInTextButNotInJSON(t *testing.T) {
+	const text = "a\u202eb"
+	job := storedJob(0, time.Minute, `"origin":{"source":{"line":1,"command":"`+text+`"}}`, `"results":[`+storedResult(0, `"o":"failed","n":"a\u202eb#1","a":1,"e":"`+text+`"`)+`]`)
+	job.ID, job.Failure = text, &highlander.Failure{Time: noon, Node: text + "#1", Error: text, Output: text}
+	report := highlander.Report{IDs: []highlander.IDStatus{job}}
+	view, list := New(report, noon), NewJobList(report, nil, noon)
+
+	for _, shown := range []string{view.Text(), list.Text()} {
+		if strings.Contains(shown, text) || !strings.Contains(shown, `a\u202eb`) {
+			t.Errorf("it shows %q", shown)
+		}
+	}
+	for _, value := range []any{view, list} {
+		if encoded, err := jsonLine(value); !strings.Contains(encoded, text) || strings.Contains(encoded, "u202e") {
+			t.Errorf("the JSON is %q, with the error %v", encoded, err)
+		}
+	}
+}
