@@ -44,8 +44,8 @@ type Entry struct {
 func (e Entry) Getenv(name string) string { return getenv(e.Env, name) }
 
 func getenv(env []string, name string) string {
-	for _, variable := range env {
-		if value, ok := strings.CutPrefix(variable, name+"="); ok {
+	for _, text := range env {
+		if value, ok := strings.CutPrefix(text, name+"="); ok {
 			return value
 		}
 	}
@@ -98,15 +98,22 @@ type CrontabFile struct {
 // The error joins one error for each bad line, and each begins with "line N: ". The returned
 // Crontab then has the valid lines, so that the caller can check them further. Do not run those
 // lines, because their ids may differ from the ids in the corrected file.
+//
+// Parse refuses a file whose entries together would have more than 64 MiB in [Entry.Env]. Each
+// variable counts as at least 64 bytes.
 func (f CrontabFile) Parse(data []byte) (Crontab, error) {
 	zone := cmp.Or(f.Zone, time.UTC)
-	p := &crontabParser{defaultZone: zone, zone: zone, warned: map[string]bool{}, errors: map[int]error{}}
+	p := &crontabParser{defaultZone: zone, zone: zone, variables: map[string]variable{}, warned: map[string]bool{}, errors: map[int]error{}}
 	for i, line := range splitLines(data) {
 		p.line = i + 1
 		if strings.Contains(line, "\x00") { // the file is probably binary, so return only this error
 			return Crontab{}, errors.Join(fmt.Errorf("line %d: it has a NUL byte; a text file in UTF-8 is required", p.line))
 		}
 		p.fail(p.line, p.parseLine(line))
+		if p.envSize > maxEnvSize {
+			return Crontab{}, errors.Join(fmt.Errorf("line %d: each job gets a copy of the variables above it, and these copies exceed the limit of %d MiB; "+
+				"use fewer variables, or split the crontab", p.line, maxEnvSize>>20))
+		}
 	}
 	if p.next.flags != nil {
 		p.warn(p.next.flagsLine, "these flags have no effect, as no job follows; write them above its line")
@@ -125,16 +132,31 @@ func (f CrontabFile) Parse(data []byte) (Crontab, error) {
 	return p.Crontab, errors.Join(errs...)
 }
 
+// Each entry has its own copy of the variables, so a small file can need gigabytes. maxEnvSize limits
+// the sum of all copies. A short variable costs more memory than its text, and so counts as
+// minVariableSize.
+const (
+	maxEnvSize      = 64 << 20
+	minVariableSize = 64
+)
+
+// variable is the latest assignment to a name.
+type variable struct {
+	line int
+	text string // NAME=value
+}
+
 type crontabParser struct {
 	Crontab
 	defaultZone *time.Location
 	errors      map[int]error // by line number
 
-	line   int
-	zone   *time.Location
-	env    []string
-	next   annotations     // the id and flags for the next entry, from the comments above it
-	warned map[string]bool // the variables for which a warning has been given
+	line      int
+	zone      *time.Location
+	variables map[string]variable // by name
+	envSize   int                 // of all entries; see maxEnvSize
+	next      annotations         // the id and flags for the next entry, from the comments above it
+	warned    map[string]bool     // the variables for which a warning has been given
 }
 
 // fail records err as the error of a line. It does nothing if err is nil or the line already has an
@@ -195,9 +217,17 @@ func (p *crontabParser) parseAssignment(name, value string) error {
 		p.warn(p.line, warning)
 	}
 
-	p.env = slices.DeleteFunc(p.env, func(variable string) bool { return strings.HasPrefix(variable, name+"=") })
-	p.env = append(p.env, name+"="+value)
+	p.variables[name] = variable{line: p.line, text: name + "=" + value}
 	return nil
+}
+
+// copyEnv returns the variables in the order of their lines, and adds their size to p.envSize.
+func (p *crontabParser) copyEnv() (env []string) {
+	for _, v := range slices.SortedFunc(maps.Values(p.variables), func(a, b variable) int { return a.line - b.line }) {
+		env = append(env, v.text)
+		p.envSize += max(len(v.text), minVariableSize)
+	}
+	return env
 }
 
 // afterValues matches the value of a variable and any further assignments after it, and captures
@@ -258,7 +288,8 @@ func (p *crontabParser) parseEntry(line string) error {
 	if above.idWarning != "" {
 		p.warn(p.line, above.idWarning)
 	}
-	p.checkShellSyntax(command)
+	env := p.copyEnv()
+	p.checkShellSyntax(command, getenv(env, "SHELL"))
 
 	p.Entries = append(p.Entries, Entry{
 		ID:       above.id,
@@ -267,7 +298,7 @@ func (p *crontabParser) parseEntry(line string) error {
 		Zone:     p.zone,
 		Command:  command,
 		Input:    input,
-		Env:      slices.Clone(p.env),
+		Env:      env,
 		NamedID:  above.id != "",
 		Flags:    above.flags,
 	})
@@ -283,8 +314,8 @@ var (
 	trailingAnnotation = regexp.MustCompile(`\s#\s*(?i:highlander)\s*:\s*--`)
 )
 
-func (p *crontabParser) checkShellSyntax(command string) {
-	shell := path.Base(getenv(p.env, "SHELL"))
+func (p *crontabParser) checkShellSyntax(command, shellPath string) {
+	shell := path.Base(shellPath)
 	if shell != "bash" && shell != "zsh" && bashRedirection.MatchString(literalText.ReplaceAllString(command, "_")) {
 		p.warn(p.line, "a POSIX shell such as dash reads &> as & and >: it puts the command in the background, "+
 			"and neither redirects its output nor reports its exit code; write >FILE 2>&1, or set SHELL=/bin/bash")

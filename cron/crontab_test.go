@@ -267,3 +267,30 @@ func TestEmptyMAILTOIsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestVariablesAreInTheOrderOfTheirLastAssignments(t *testing.T) {
+	tab := mustParseCrontab(t, "C=1\nB=2\nA=3\n@daily x\nC=4\n@daily y\n")
+	for i, want := range [][]string{{"C=1", "B=2", "A=3"}, {"B=2", "A=3", "C=4"}} {
+		if got := tab.Entries[i].Env; !slices.Equal(got, want) {
+			t.Errorf("job %d has %q, want %q", i, got, want)
+		}
+	}
+}
+
+func TestCopiesOfVariablesAreLimited(t *testing.T) {
+	var short strings.Builder
+	for i := range 1024 {
+		fmt.Fprintf(&short, "V%d=\n", i)
+	}
+	long := "V=" + strings.Repeat("x", 64<<10-len("V=")) + "\n"
+
+	// Either counts as 64 KiB, so 1,024 jobs reach the limit.
+	for _, variables := range []string{short.String(), long} {
+		text := variables + strings.Repeat("@daily x\n", 1030)
+		want := fmt.Sprintf("line %d: each job gets a copy of the variables", strings.Count(variables, "\n")+1025)
+		tab, err := CrontabFile{}.Parse([]byte(text))
+		if got := fmt.Sprint(err); !strings.HasPrefix(got, want) || strings.Contains(got, "\n") || len(tab.Entries) > 0 {
+			t.Errorf("%d entries and the error %q, want only %q", len(tab.Entries), got, want)
+		}
+	}
+}
