@@ -16,6 +16,10 @@ import (
 // release would misread does. Every release reads all earlier formats: testdata has a sample of each.
 const format = 1
 
+// maxFileSize limits the files that are read and written. No file grows with the number of ids: a
+// record takes a few KiB, and the node's file a few hundred bytes for each other node.
+const maxFileSize = 16 << 20
+
 // envelope is a file: one line of JSON.
 type envelope struct {
 	Format  int
@@ -43,6 +47,9 @@ func encode(c content) ([]byte, error) {
 		return nil, err
 	}
 	data, err = json.Marshal(envelope{Format: format, CRC32: crc32.ChecksumIEEE(data), Content: data})
+	if len(data) >= maxFileSize { // the next start would refuse the folder
+		return nil, fmt.Errorf("a file would have more than the %d bytes that are allowed", maxFileSize)
+	}
 	return append(data, '\n'), err
 }
 

@@ -22,6 +22,7 @@ import (
 	"sync"
 
 	"highlander/gossip/internal/coordinator"
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/sys/filelock"
 )
 
@@ -144,7 +145,7 @@ func (d *Dir) read() (c Content, damaged []string, err error) {
 	}
 
 	for _, name := range names {
-		data, err := os.ReadFile(filepath.Join(d.path, name))
+		data, err := smallfile.ReadRaw(filepath.Join(d.path, name), maxFileSize)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
@@ -225,7 +226,7 @@ func (d *Dir) writeRecord(r coordinator.Record) error {
 
 // hasCheckpoint reports whether the file of a record has a checkpoint with the given data.
 func hasCheckpoint(path string, checkpoint []byte) bool {
-	data, err := os.ReadFile(path)
+	data, err := smallfile.ReadRaw(path, maxFileSize)
 	if err != nil {
 		return false
 	}

@@ -175,6 +175,33 @@ func TestRefusedFolderIsUnchanged(t *testing.T) {
 	}
 }
 
+func TestHugeFileIsRefusedAndKept(t *testing.T) {
+	for _, name := range []string{nodeName, filepath.Join(recordsName, fileName(sample.Records[0].ID))} {
+		path := copyOfSample(t)
+		file := filepath.Join(path, name)
+		suite.Must(t, os.Truncate(file, maxFileSize+1))
+		for _, optional := range []bool{false, true} {
+			if _, _, err := Open(path, "shop", optional); err == nil || !strings.HasSuffix(err.Error(), name+": it has 16777217 bytes; at most 16777216 are allowed") {
+				t.Errorf("Open returns %v", err)
+			}
+		}
+		if info, err := os.Stat(file); err != nil || info.Size() != maxFileSize+1 {
+			t.Errorf("%s has changed: %v, %v", name, info, err)
+		}
+	}
+}
+
+func TestFileThatOpenWouldRefuseIsNotWritten(t *testing.T) {
+	path := copyOfSample(t)
+	d, _ := open(t, path)
+	huge := coordinator.Record{ID: sample.Records[0].ID, Last: coordinator.LastLease{Node: strings.Repeat("x", maxFileSize)}}
+	if result := d.Write(t.Context(), coordinator.Write{Records: []coordinator.Record{huge}}); result.Records[huge.ID] == nil {
+		t.Error("the write has succeeded")
+	}
+	d.Close()
+	hasSample(t, path)
+}
+
 func TestFolderInUseIsRefused(t *testing.T) {
 	path := copyOfSample(t)
 	d, _ := open(t, path)
