@@ -10,4 +10,13 @@ if type(server) == 'string' then
 	local replication = redis.pcall('info', 'replication')
 	writesAlone = type(replication) == 'string' and not string.find(replication, 'min_slaves_good_slaves:')
 end
-return {run, redis.call('hgetall', KEYS[1]), writesAlone and 1 or 0}
+
+-- Sending a huge value could take longer than the client waits, and then no record could be read.
+-- The part that is sent is still so long that nodes report the record as damaged.
+local fields, maxLen = redis.call('hgetall', KEYS[1]), 128 * 1024
+for i = 2, #fields, 2 do
+	if #fields[i] > maxLen then
+		fields[i] = string.sub(fields[i], 1, maxLen)
+	end
+end
+return {run, fields, writesAlone and 1 or 0}

@@ -81,6 +81,26 @@ func TestWhatIsDeletedByHandIsNoticed(t *testing.T) {
 	}
 }
 
+// Sending it whole could take longer than the client waits.
+func TestHugeRecordIsCutAndNamed(t *testing.T) {
+	server := startServer(t)
+	c, err := redis.Open(patient(url(server.addr(), "highlander")), store.WithLogger(suite.Logger()))
+	must(t, err)
+	defer func() { must(t, c.Close()) }()
+	value := `{"data":"` + strings.Repeat("x", 1<<20) + `"}`
+	server.do(t, "HSET", "highlander", "checkpoint/a", "1.1 "+value)
+
+	if all := storetest.First(t, c.Store()); len(all.Records) != 1 || len(all.Records[0].Value) >= len(value) {
+		t.Error("Watch has not told a part of the record")
+	}
+	lease, err := c.Acquire(t.Context(), "a", highlander.AcquireOptions{})
+	must(t, err)
+	_, err = lease.(highlander.Checkpointer).Load(t.Context())
+	if want := "the record checkpoint/a cannot be read: it has more than 65536 bytes"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("the error is %v, want %q", err, want)
+	}
+}
+
 // All databases of a server share their channels.
 func TestDatabasesAreClustersOfTheirOwn(t *testing.T) {
 	server := startServer(t)

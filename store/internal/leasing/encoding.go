@@ -76,6 +76,11 @@ func Decode(stored Encoded) Record {
 	r := Record{key: stored.Key, revision: stored.Revision, isDecoded: stored.Revision != ""}
 	switch {
 	case !r.isDecoded:
+	case len(stored.Value) > maxReadLen:
+		// Salvage nothing, since a node would write it back. That write could exceed a limit of the
+		// server: Redis then disconnects all subscribers.
+		r.unreadable = fmt.Errorf("it has more than %d bytes", maxReadLen)
+		return r
 	case r.isSession():
 		r.session.unknown, r.unreadable = decodeObject(stored.Value, &r.session, sessionFields)
 	case r.isID():

@@ -21,6 +21,10 @@ const (
 
 	// maxValueLen is the longest Record.Value.
 	maxValueLen = 4000
+
+	// maxReadLen is the longest value that is parsed. It is far above maxValueLen, so that no value
+	// which a node has written counts as damaged.
+	maxReadLen = 64 << 10
 )
 
 // Record is a decoded store.Record: a session, an id or a checkpoint, as its key says.
