@@ -229,12 +229,15 @@ func (h *holder) collect(a *attempt) bool {
 	return false
 }
 
-// explainDrain adds a mention of --drain to the recorded cause if the attempt was stopped because
-// Job.Drain ran out. The cause in the run's context stays unchanged, because programs compare that
-// error with ==.
+// explainDrain names the setting in the recorded cause if the attempt was stopped because Job.Drain
+// ran out. The cause in the run's context stays unchanged, because programs compare that error with ==.
 func (h *holder) explainDrain(end attemptEnd) attemptEnd {
 	if cause := context.Cause(h.runCtx); h.drained.Load() && cause != nil && end.cause == cause.Error() {
-		end.cause += fmt.Sprintf("; the run outlasted --drain of %v", h.plan.Drain)
+		setting := "--drain"
+		if _, isOfProgram := h.line.(standalone); isOfProgram { // the command serves even a single job as a crontab
+			setting = "Job.Drain"
+		}
+		end.cause += fmt.Sprintf("; the run outlasted %s of %v", setting, h.plan.Drain)
 	}
 	return end
 }

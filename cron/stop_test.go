@@ -92,7 +92,7 @@ func TestRunThatOutlastsTheDrainNamesTheSetting(t *testing.T) {
 		w.until("2h20m")
 
 		results := w.status().Results
-		if got := results[1].Error; got != "highlander: shutdown; the run outlasted --drain of 1m0s" {
+		if got := results[1].Error; got != "highlander: shutdown; the run outlasted Job.Drain of 1m0s" {
 			w.t.Errorf("after a shutdown: %q", got)
 		}
 		if got := results[0].Error; got != highlander.ErrLeaseLost.Error() {
