@@ -11,8 +11,8 @@ import (
 	"highlander/internal/base/safeerr"
 )
 
-// Cluster is where leases come from: package gossip, a server, or the in-memory one
-// of package highlandertest. One Cluster per process serves all its ids. All
+// Cluster is where leases come from: a server, or package gossip, memory or
+// highlandertest. One Cluster per process serves all its ids. All
 // methods may be called concurrently.
 type Cluster interface {
 	// Node returns the name of this node, unique per start, as Holder.Node

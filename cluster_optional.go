@@ -125,8 +125,9 @@ type Inspector interface {
 	// id is used again, its fencing tokens continue to grow, and a scheduled job begins with its
 	// next tick.
 	//
-	// Forget frees no space, because the token and the checkpoint stay on the server and in the
-	// memory of every node. So do not use an id for each order, request or other short-lived key.
+	// Except in package memory, Forget frees no space, because the token and the checkpoint stay on
+	// the server and in the memory of every node. So do not use an id for each order, request or
+	// other short-lived key.
 	Forget(ctx context.Context, id string) error
 }
 

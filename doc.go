@@ -65,8 +65,10 @@
 // second child, as long as only one primary accepts writes.
 //
 // Package [highlander/gossip] needs no server: the replicas find each other. During a netsplit each
-// side runs the child, unless the nodes have a quorum. Package [highlander/highlandertest] has a
-// cluster in memory, for tests.
+// side runs the child, unless the nodes have a quorum.
+//
+// Package [highlander/memory] is a cluster of one process, for a program that runs as a single
+// instance. Package [highlander/highlandertest] simulates several nodes, for tests.
 //
 // # Scheduled jobs
 //

@@ -26,6 +26,7 @@ import (
 //	redis://HOST/DB                 package redis
 //	gossip://IP:PORT?join=HOST      package gossip: the nodes themselves, without a server
 //	gossip://                       package gossip: the processes of this machine
+//	memory://                       package memory: only this process, which runs its own child
 //
 // An empty URL is an error, because an unset variable must not let every replica run the child. If
 // a package is missing, the error names the import to add. No error contains a password.
@@ -56,7 +57,7 @@ func openURL(ctx context.Context, url string) (Cluster, error) {
 		return nil, err
 	}
 	if url == "" {
-		return nil, errors.New("it is empty; give one such as postgres://USER@HOST/DATABASE, or gossip:// for the processes of this machine")
+		return nil, errors.New("it is empty; give one such as postgres://USER@HOST/DATABASE, gossip:// for the processes of this machine, or memory:// for a single instance")
 	}
 	d, err := driver.For(url)
 	if err != nil {

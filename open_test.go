@@ -20,6 +20,7 @@ func TestOpenSaysWhatIsWrongWithoutThePassword(t *testing.T) {
 		"app:s3cret@tcp(db)/app":               `import _ "highlander/mysql"`,
 		"etcds://a,b/app":                      `import _ "highlander/etcd"`,
 		"kubernetes://":                        `import _ "highlander/kubernetes"`,
+		"memory://":                            `import _ "highlander/memory"`,
 		"tls://s3cret@a":                       `import _ "highlander/nats"`,
 		"valkey+sentinel://:s3cret@a/mymaster": `import _ "highlander/redis"`,
 		"https://app:s3cret@a:2379":            "for etcd, write etcd://https://",

@@ -18,6 +18,9 @@ import (
 // Cluster is a set of nodes that decide at once, under one lock. Nodes that reach each other have one
 // holder for each id. Each side of a partition has its own holders, checkpoints and history.
 type Cluster struct {
+	pkg      string        // the public package, for errors
+	minToken func() uint64 // returns the lowest token for a new lease
+
 	mu     sync.Mutex
 	nodes  []*node             // all that were ever started
 	sides  map[string]int      // by the name of a node; those not in it are on side 0
@@ -32,7 +35,13 @@ type Cluster struct {
 
 // New returns a cluster without nodes.
 func New() *Cluster {
-	return &Cluster{claims: map[string][]*claim{}, tokens: map[string]uint64{}, records: map[string]map[int]*record{}}
+	return &Cluster{
+		pkg:      "highlandertest",
+		minToken: func() uint64 { return 1 },
+		claims:   map[string][]*claim{},
+		tokens:   map[string]uint64{},
+		records:  map[string]map[int]*record{},
+	}
 }
 
 // Node returns the node of that name, and starts it if it is not running.
@@ -193,6 +202,6 @@ func (c *Cluster) grant(id string) {
 }
 
 func (c *Cluster) nextToken(id string) uint64 {
-	c.tokens[id]++
+	c.tokens[id] = max(c.tokens[id]+1, c.minToken())
 	return c.tokens[id]
 }

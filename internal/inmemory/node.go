@@ -62,7 +62,7 @@ func (n *node) Node() string { return n.name }
 // that was granted, so that tests have the same result each time. On a crashed node it waits for ever.
 func (n *node) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
 	if err := cmp.Or(highlander.ValidateID(id), opts.Validate()); err != nil {
-		return nil, fmt.Errorf("highlandertest: acquire: %w", err)
+		return nil, fmt.Errorf("%s: acquire: %w", n.cluster.pkg, err)
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -122,7 +122,7 @@ func (n *node) lookup(id string) (highlander.Holder, error) {
 // Lookup tells what this node knows of id.
 func (n *node) Lookup(ctx context.Context, id string) (highlander.Holder, error) {
 	if err := highlander.ValidateID(id); err != nil {
-		return highlander.Holder{}, fmt.Errorf("highlandertest: lookup: %w", err)
+		return highlander.Holder{}, fmt.Errorf("%s: lookup: %w", n.cluster.pkg, err)
 	}
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
@@ -196,7 +196,7 @@ func (n *node) Move(ctx context.Context, id, to string) error {
 		return cl.node == holder.node || to != "" && to != cl.node.name && to != cl.node.base
 	})
 	if len(waiting) == 0 {
-		return fmt.Errorf("highlandertest: move: no such node waits for %q", id)
+		return fmt.Errorf("%s: move: no such node waits for %q", n.cluster.pkg, id)
 	}
 	holder.moveTo(nextInLine(waiting))
 	return nil
@@ -205,7 +205,7 @@ func (n *node) Move(ctx context.Context, id, to string) error {
 // Send implements highlander.MessageSender.
 func (n *node) Send(ctx context.Context, id, message string) error {
 	if err := cmp.Or(highlander.ValidateID(id), highlander.ValidateMessage(message)); err != nil {
-		return fmt.Errorf("highlandertest: send: %w", err)
+		return fmt.Errorf("%s: send: %w", n.cluster.pkg, err)
 	}
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()

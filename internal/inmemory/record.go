@@ -201,7 +201,7 @@ func (n *node) statusOf(id string) (status highlander.IDStatus, listed bool) {
 // Forget implements highlander.Inspector. The checkpoints stay.
 func (n *node) Forget(ctx context.Context, id string) error {
 	if err := highlander.ValidateID(id); err != nil {
-		return fmt.Errorf("highlandertest: forget: %w", err)
+		return fmt.Errorf("%s: forget: %w", n.cluster.pkg, err)
 	}
 	c := n.cluster
 	c.mu.Lock()
@@ -212,10 +212,10 @@ func (n *node) Forget(ctx context.Context, id string) error {
 
 	status, listed := n.statusOf(id)
 	if !listed {
-		return fmt.Errorf("highlandertest: forget %q: %w", id, highlander.ErrUnknownID)
+		return fmt.Errorf("%s: forget %q: %w", n.cluster.pkg, id, highlander.ErrUnknownID)
 	}
 	if status.Holder.Node != "" {
-		return fmt.Errorf("highlandertest: forget %q: %w by %s", id, highlander.ErrHeld, status.Holder.Node)
+		return fmt.Errorf("%s: forget %q: %w by %s", n.cluster.pkg, id, highlander.ErrHeld, status.Holder.Node)
 	}
 	r := c.records[id][c.sides[n.base]]
 	*r = record{forgotten: true, checkpoints: r.checkpoints, usedBy: r.usedBy}

@@ -29,6 +29,7 @@ const (
 	Etcd       Package = "etcd"
 	Gossip     Package = "gossip"
 	Kubernetes Package = "kubernetes"
+	Memory     Package = "memory"
 	MySQL      Package = "mysql"
 	NATS       Package = "nats"
 	Postgres   Package = "postgres"
@@ -42,6 +43,7 @@ var packages = map[string]Package{
 	"gossip":     Gossip,
 	"kubernetes": Kubernetes,
 	"mariadb":    MySQL,
+	"memory":     Memory,
 	"mysql":      MySQL,
 	"nats":       NATS,
 	"tls":        NATS,
@@ -60,10 +62,13 @@ var drivers = map[Package]Driver{}
 // Register makes the driver of a package available. Call it only from an init function.
 func Register(p Package, d Driver) { drivers[p] = d }
 
-// Schemes returns the schemes of all packages: gossip, then those of the servers, sorted.
+// Schemes returns the schemes to offer to a user: gossip, then the others, sorted. It includes memory only
+// if the program has that package, which the command does not.
 func Schemes() []string {
-	servers := slices.DeleteFunc(slices.Sorted(maps.Keys(packages)), func(scheme string) bool { return scheme == "gossip" })
-	return append([]string{"gossip"}, servers...)
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(packages)), func(scheme string) bool {
+		return scheme == "gossip" || scheme == "memory" && drivers[Memory] == nil
+	})
+	return append([]string{"gossip"}, others...)
 }
 
 // PackageOf returns the package for a URL or DSN that [clusterurl.Clean] has returned, or "".

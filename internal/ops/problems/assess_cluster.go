@@ -17,6 +17,7 @@ type clusterState struct {
 	pause    highlander.Pause
 	silent   []highlander.Member
 	anyHeard bool // at least one member is responding
+	isLone   bool // the cluster cannot have a second node
 }
 
 func clusterStateOf(report highlander.Report) clusterState {
@@ -25,6 +26,7 @@ func clusterStateOf(report highlander.Report) clusterState {
 		pause:    report.Pause,
 		silent:   slices.DeleteFunc(slices.Concat(report.Members, report.Missing), isHeard),
 		anyHeard: slices.ContainsFunc(report.Members, isHeard),
+		isLone:   len(report.Members) == 1 && report.Members[0].Hint == hooks.LoneHint,
 	}
 }
 
@@ -45,10 +47,13 @@ func cutOffHosts(report highlander.Report) string {
 }
 
 // explain corrects p, the problem found in the id's own status, if the real cause is that the cluster has
-// paused new work or that the id's holder has stopped responding.
+// paused new work or that the id's holder has stopped responding. It drops the warning of a missing standby if
+// the cluster cannot have one.
 func (c clusterState) explain(id highlander.IDStatus, p Problem) Problem {
 	holder := slices.IndexFunc(c.silent, func(m highlander.Member) bool { return m.Node == id.Holder.Node })
 	switch {
+	case c.isLone && p.Kind == NoStandby:
+		return Problem{}
 	case c.isPaused(id, p.Kind):
 		p.Detail, p.cause = describePause(c.pause), ""
 	case holder >= 0 && id.State != highlander.IDFinished:

@@ -81,3 +81,12 @@ func TestErrorsOfOpenShowNoPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandRefusesMemoryAndSaysWhatToUse(t *testing.T) {
+	if _, err := Parse("--cluster", "memory://", nil); err == nil || !strings.Contains(err.Error(), "use gossip://") || strings.Contains(err.Error(), "import") {
+		t.Errorf("the error is %v", err)
+	}
+	if _, err := Parse("--cluster", "sqlite://app.db", nil); err == nil || strings.Contains(err.Error(), "memory") {
+		t.Errorf("the error for another scheme is %v", err)
+	}
+}

@@ -5,6 +5,7 @@ package target
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -47,6 +48,9 @@ func Parse(source, url string, log *slog.Logger, opts ...store.Option) (*Cluster
 
 // open sets the server, or else the configuration of an embedded cluster, which is not joined yet.
 func (c *Cluster) open(log *slog.Logger, opts []store.Option) error {
+	if driver.PackageOf(c.url) == driver.Memory {
+		return errors.New("memory:// exists only inside a Go program; for one host, use gossip://, or gossip://?state=DIR to keep the state across restarts")
+	}
 	d, err := driver.For(c.url)
 	if err != nil {
 		return err

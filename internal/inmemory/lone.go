@@ -1,0 +1,74 @@
+package inmemory
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"highlander"
+	"highlander/internal/base/nodename"
+	"highlander/internal/hooks"
+)
+
+// loneNode is the only node of its cluster. Unlike the nodes of a test, it may run for years, and its
+// tokens reach real databases.
+type loneNode struct{ *node }
+
+// NewLone returns the only node of a new cluster.
+func NewLone(host string) highlander.Cluster {
+	c := New()
+	c.pkg, c.minToken = "memory", minLoneToken
+	c.nodes = []*node{{cluster: c, base: host, name: nodename.New(host), since: time.Now(), hint: hooks.LoneHint}}
+	return loneNode{c.nodes[0]}
+}
+
+// dropped is the highest token of the ids that the lone nodes of this process no longer remember. It
+// may be ahead of the clock, because an id can have several leases within a millisecond.
+var dropped struct {
+	sync.Mutex
+	token uint64
+}
+
+func noteDropped(token uint64) {
+	dropped.Lock()
+	defer dropped.Unlock()
+	dropped.token = max(dropped.token, token)
+}
+
+// minLoneToken returns the lowest token for a new lease. The clock keeps tokens growing across a restart.
+// It counts milliseconds, as on a server, so that tokens also grow when a program moves to one.
+func minLoneToken() uint64 {
+	dropped.Lock()
+	defer dropped.Unlock()
+	return max(dropped.token+1, uint64(max(0, time.Now().UnixMilli())))
+}
+
+// Forget implements [highlander.Inspector]. It drops all that is known of the id, even its checkpoints.
+func (n loneNode) Forget(ctx context.Context, id string) error {
+	if err := n.node.Forget(ctx, id); err != nil {
+		return err
+	}
+
+	c := n.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r := c.records[id][0]; r != nil && r.forgotten { // otherwise the id has been used again meanwhile
+		noteDropped(c.tokens[id])
+		delete(c.tokens, id)
+		delete(c.claims, id)
+		delete(c.records, id)
+	}
+	return nil
+}
+
+// Close implements [highlander.Cluster].
+func (n loneNode) Close() error {
+	err := n.node.Close()
+
+	n.cluster.mu.Lock()
+	defer n.cluster.mu.Unlock()
+	for _, token := range n.cluster.tokens {
+		noteDropped(token)
+	}
+	return err
+}
