@@ -8,6 +8,8 @@ import (
 	"time"
 	_ "time/tzdata"
 
+	robfig "github.com/robfig/cron/v3"
+
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
@@ -65,5 +67,29 @@ func TestARunIsRetriedAndTimedOut(t *testing.T) {
 
 		time.Sleep(36 * time.Hour)
 		expect(t, attempts, true, true, true, true)
+	})
+}
+
+func serveUsersSchedule(ctx context.Context, cluster highlander.Cluster, text string, sync func(context.Context) error) error {
+	parser := robfig.NewParser(robfig.Second | robfig.Minute | robfig.Hour | robfig.Dom | robfig.Month | robfig.Dow)
+	schedule, err := parser.Parse(text) // such as "0 30 2 * * *"
+	if err != nil {
+		return err
+	}
+	job := cron.Wrap(cluster, cron.Job{ID: "sync", Custom: schedule, Zone: time.Local, Run: sync})
+	return highlander.Supervise(highlander.OneForOne, job).Serve(ctx)
+}
+
+func TestJobKeepsTheProgramsParserOfSixFields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ticks := make(chan string, 10)
+		start(t, func(ctx context.Context) error {
+			return serveUsersSchedule(ctx, highlandertest.New().Node("a"), "15 30 2 * * *", func(ctx context.Context) error {
+				ticks <- cron.TickOf(ctx).Local().Format(time.TimeOnly)
+				return nil
+			})
+		})
+		time.Sleep(48 * time.Hour)
+		expect(t, ticks, "02:30:15", "02:30:15")
 	})
 }

@@ -28,11 +28,24 @@ func TestSwitchOnPostgres(t *testing.T) {
 	suite.Must(t, err)
 	t.Cleanup(func() { suite.Must(t, server.Close()) })
 
+	t.Run("URL", func(t *testing.T) { checkURL(t, server.URL()) })
 	t.Run("sql.DB", func(t *testing.T) { checkSQLDB(t, server) })
 	t.Run("pgxpool", func(t *testing.T) { checkPgxPool(t, server) })
 	t.Run("old lock", func(t *testing.T) { checkOldLock(t, server) })
 	t.Run("lost old lock", func(t *testing.T) { checkLostOldLock(t, server) })
 	t.Run("tokens", func(t *testing.T) { checkTokens(t, server) }) // last, as it changes the password
+}
+
+func checkURL(t *testing.T, databaseURL string) {
+	ctx := t.Context()
+	cluster, err := highlander.Open(ctx, databaseURL)
+	suite.Must(t, err)
+	defer func() { suite.Must(t, cluster.Close()) }()
+	other, err := openCluster(ctx, "postgres", databaseURL)
+	suite.Must(t, err)
+	defer func() { suite.Must(t, other.Close()) }()
+
+	checkTryLock(t, cluster, other)
 }
 
 func checkSQLDB(t *testing.T, server *servers.Postgres) {
