@@ -56,10 +56,7 @@ func TestDropInHasTheSettingsOfThePackagedUnit(t *testing.T) {
 // TestDropIn adds the guide's drop-in to a unit that is running on two hosts, and passes the program
 // back and forth. Redis stands in for the guide's PostgreSQL.
 func TestDropIn(t *testing.T) {
-	const (
-		onPostgres = "postgres://highlander@db.internal/highlander?password-file=/etc/highlander/db.password"
-		url        = "redis://db:6379?ttl=20s"
-	)
+	const url = "redis://db:6379?ttl=20s"
 	dir := startHosts(t)
 	a, b := host{t, dir, "a"}, host{t, dir, "b"}
 	t.Cleanup(func() { logJournals(t, a, b) })
@@ -76,7 +73,7 @@ func TestDropIn(t *testing.T) {
 		h.write("/etc/systemd/system/app.service", existingUnit)
 		h.run("install /shared/highlander /usr/bin; chmod +x /usr/bin/app; systemctl start app")
 		h.await("cat /shared/app", "start on "+h.name)
-		h.write("/etc/systemd/system/app.service.d/override.conf", strings.Replace(dropInOfGuide(t), onPostgres, url, 1))
+		h.write("/etc/systemd/system/app.service.d/override.conf", strings.Replace(dropInOfGuide(t), workerURL, url, 1))
 		h.run("systemctl daemon-reload")
 	}
 	a.run("systemctl stop app")
