@@ -156,6 +156,9 @@ init() {
 		: >"$device"
 		mount --bind "/$device" "$device"
 	done
+	mkdir dev/pts # PrivateDevices= needs it and ptmx
+	mount --types devpts --options ptmxmode=666 devpts dev/pts
+	ln -s pts/ptmx dev/ptmx
 
 	pivot_root . mnt
 	cd /

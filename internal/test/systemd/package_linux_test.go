@@ -55,6 +55,8 @@ func TestPackage(t *testing.T) {
 		{"status", testStatus},
 		{"removal", testRemoval},
 		{"guide", testGuide},
+		{"hardening on a server", testHardeningOnServer},
+		{"hardening in an embedded cluster", testHardeningEmbedded},
 	} {
 		passed := t.Run(step.name, func(t *testing.T) {
 			a, b := host{t, dir, "a"}, host{t, dir, "b"}
