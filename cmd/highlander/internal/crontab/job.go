@@ -24,6 +24,7 @@ type Job struct {
 
 	Command       guard.Command
 	Env           []string // beyond what it inherits
+	Input         string   // its standard input, from the text after a %
 	RawOutput     bool
 	PrivateOutput bool
 
@@ -48,11 +49,8 @@ func (j *Job) setCommand(entry cron.Entry) error {
 	shell := cmp.Or(entry.Getenv("SHELL"), defaultShell)
 	j.Env = append(slices.Clip(entry.Env), "SHELL="+shell)
 	j.Command.Dir = cmp.Or(entry.Getenv("HOME"), j.Command.Dir)
-	j.Command.Args = []string{shell, "-c", entry.Command}
-	if entry.Input != "" {
-		j.Command.Args = []string{defaultShell, "-c", `printf %s "$3" | "$1" -c "$2"`, "sh", shell, entry.Command, entry.Input}
-	}
-	j.Command.Path = j.Command.Args[0]
+	j.Command.Path, j.Command.Args = shell, []string{shell, "-c", entry.Command}
+	j.Input = entry.Input
 
 	if _, err := exec.LookPath(shell); err != nil {
 		return fmt.Errorf("its SHELL cannot be run: %w", err)

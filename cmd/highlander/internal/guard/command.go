@@ -185,6 +185,9 @@ type Task struct {
 	Output, ErrorOutput *os.File
 	KeepInput           bool
 
+	// Input, if set, is a pipe that replaces the standard input. Keep it open until Run has returned.
+	Input *os.File
+
 	// Deadline returns the time at which the guard kills the command: see [Client.Run].
 	Deadline func() time.Time
 

@@ -64,15 +64,20 @@ func (t Task) streams(emptyInput *os.File) []int {
 	if t.Output != nil && !t.KeepInput || term.IsTerminal(int(stdin.Fd())) {
 		stdin = emptyInput
 	}
+	if t.Input != nil {
+		stdin = t.Input
+		allowReopening(t.Input)
+	}
 	return []int{int(stdin.Fd()), int(stdout.Fd()), int(stderr.Fd())}
 }
 
 // allowReopening makes a pipe accessible to all users, so that a command that runs as another user can
-// open /dev/stdout. It does not change a terminal, because a terminal has a path in /dev through which
-// anybody could then open it. output may be nil.
-func allowReopening(output *os.File) {
-	if info, err := output.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
-		_ = output.Chmod(0o666) // if this fails, the command can still write to its inherited descriptor
+// open /dev/stdin or /dev/stdout. Only a process that may inspect one of the pipe's holders can reach it.
+// allowReopening does not change a terminal, because a terminal has a path in /dev through which anybody
+// could then open it. stream may be nil.
+func allowReopening(stream *os.File) {
+	if info, err := stream.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+		_ = stream.Chmod(0o666) // if this fails, the command can still use its inherited descriptor
 	}
 }
 

@@ -247,6 +247,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		ID:        lease.ID,
 		Tick:      cron.TickOf(ctx),
 		Command:   command,
+		Input:     job.Input,
 		RawOutput: job.RawOutput,
 		Tail:      tail,
 		Started:   func(pid int) { n.reportStarted(ctx, pid) },

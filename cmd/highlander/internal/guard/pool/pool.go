@@ -1,10 +1,10 @@
 // Package pool runs the commands of "highlander cron", and handles the output of all guarded commands.
 //
 // A [Pool] runs any number of commands at once, under the guards of a [guard.Group], and either logs
-// their output or copies it to highlander's streams. Each run has its own pipes (output.go), which are
-// copied to the log or to a stream (sink.go). As under cron, a process that a command starts in the
-// background keeps running after the main process has exited. It stays under the guard, and the run is
-// not finished until it has ended, unless it is a daemon: see [guard.Daemons].
+// their output or copies it to highlander's streams. Each run has its own pipes (input.go, output.go).
+// The output is copied to the log or to a stream (sink.go). As under cron, a process that a command
+// starts in the background keeps running after the main process has exited. It stays under the guard,
+// and the run is not finished until it has ended, unless it is a daemon: see [guard.Daemons].
 //
 // A command that runs repeatedly under one [guard.Client] needs no Pool, and keeps the same pipes for
 // all its runs (relay_source.go). A [Relay] copies the output of the command of "highlander serve" or
@@ -53,6 +53,7 @@ type Request struct {
 	ID      string    // the job's id, for the log
 	Tick    time.Time // the run's scheduled time, for the log
 	Command guard.Command
+	Input   string // if not empty, the command's standard input
 
 	// RawOutput copies the output to Options.Stdout and Options.Stderr instead of logging it. Whole
 	// lines are copied, so that concurrent runs do not mix their output within a line. It has no
@@ -119,6 +120,11 @@ func isSameFile(a, b io.Writer) bool {
 // except daemons get the stop signal, and SIGKILL after Command.Shutdown. Run returns the same results
 // as [guard.Client.Run].
 func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
+	in, err := openInput(req.Input)
+	if err != nil {
+		return guard.Exit{}, err
+	}
+	defer in.close()
 	out, err := p.openOutput(req)
 	if err != nil {
 		return guard.Exit{}, err
@@ -127,6 +133,7 @@ func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 
 	return p.group.Run(ctx, guard.Task{
 		Command:     req.Command,
+		Input:       in.reader,
 		Output:      out.stdout,
 		ErrorOutput: out.stderr,
 		KeepInput:   p.output == nil,

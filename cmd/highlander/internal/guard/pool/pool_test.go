@@ -165,3 +165,10 @@ func TestEndOfOneRunLeavesTheOthersAlone(t *testing.T) {
 	other.stop()
 	other.mustEnd(t, 3, nil)
 }
+
+func TestRunEndsThoughItHasNotReadItsInput(t *testing.T) {
+	p := startPool(t)
+	req := script(`read first; test "$first" = one`)
+	req.Input = "one\n" + strings.Repeat("more than a pipe holds\n", 1<<14)
+	p.start(t, req).mustEnd(t, 0, nil)
+}
