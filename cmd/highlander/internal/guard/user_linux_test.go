@@ -43,7 +43,7 @@ func TestCommandRunsWithTheRightsOfItsUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", private+":"+os.Getenv("PATH"))
-	t.Chdir("/")
+	t.Chdir(ofGroup) // a command of another user must not fall back to it
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -71,8 +71,12 @@ func (l *launch) resolve() (Command, error) {
 	}
 	if l.setCurrentPath(c.Dir); c.User.tryChdir(c.Dir) != nil {
 		// Fall back to the guard's own directory. Dir may have been renamed, or lie below a directory
-		// that the user may not enter.
+		// that the user may not enter. Another user must not get the guard's directory, though, since it
+		// may lie below one that is closed to that user.
 		c.Dir = ""
+		if c.User != nil && !c.User.isOwn() {
+			c.Dir = "/"
+		}
 	}
 	if len(paths) > 0 {
 		i := slices.IndexFunc(paths, func(dir string) bool {
