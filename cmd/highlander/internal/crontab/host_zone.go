@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"highlander/internal/connect/smallfile"
 )
 
 // HostZone returns the time zone that TZ or /etc/localtime sets. Unlike [time.Local], it has its IANA
@@ -50,7 +52,7 @@ func readZone(path, hint string) (*time.Location, error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, cmp.Or(err, fmt.Errorf("%s is not a zone file", path))
 	}
-	data, err := os.ReadFile(path)
+	data, err := smallfile.ReadRaw(path, maxSize)
 	if err != nil {
 		return nil, err
 	}
