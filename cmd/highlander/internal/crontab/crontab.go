@@ -94,12 +94,19 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 	return jobs, b.warnings, nil
 }
 
+// exposure is a way in which another user of the host could change a crontab.
+type exposure struct{ cause, remedy string }
+
 // LogJobs logs the ids that were derived, and what may not work as the author of the jobs expects.
 func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
 	for _, warning := range warnings {
 		log.Warn("check the crontab", "file", f.Path, "warning", warning)
 	}
 
+	// Cron refuses such a file. That would stop the crontabs of earlier releases at an upgrade.
+	if e, found := findExposure(f.Path); found {
+		log.Warn("other users can change the crontab, and so run commands as highlander's user", "file", f.Path, "cause", e.cause, "remedy", e.remedy)
+	}
 	if cronReads(f.Path) {
 		log.Warn("this host's cron daemon runs the crontab, too; move the file elsewhere, or its jobs run more than once", "file", f.Path)
 	}
