@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"highlander/cmd/highlander/internal/crontab"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
+	"highlander/gossip"
 	"highlander/internal/base/async"
 )
 
@@ -68,6 +70,10 @@ stop signal. A second SIGINT or SIGTERM kills them.
 			if cfg.Cluster.InMemory() {
 				cfg.Log.Warn("this node has no state folder: a restart of all nodes forgets the record of the jobs, with pauses and missed ticks",
 					"remedy", "add state=DIR to the gossip:// URL")
+			}
+			if os.Geteuid() == 0 && cfg.Cluster.IsOpenToHost() {
+				cfg.Log.Warn("the cluster has no key: any user of this host can start and pause root's jobs, and read their output",
+					"remedy", "set "+gossip.KeyEnv+", or add key-file=FILE to the gossip:// URL")
 			}
 			return node.Cron(cmd.Context(), cfg, flags.config(cmd.ErrOrStderr()))
 		})

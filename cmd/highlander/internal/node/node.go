@@ -55,6 +55,7 @@ type Cluster interface {
 	Expect() int
 	Patience() time.Duration
 	InMemory() bool
+	IsOpenToHost() bool
 }
 
 // Service is a Kubernetes Service that reaches only the holder. Package endpoint implements it.

@@ -28,8 +28,8 @@ type Cluster struct {
 	gossip gossip.Config  // without a server
 }
 
-// Parse returns the cluster of a URL, or that of this machine if the URL is empty. Source is the
-// flag or variable that has the URL. The options are for a server, and override its URL.
+// Parse returns the cluster of a URL. An empty URL means gossip://. Source is the flag or variable
+// that has the URL. The options are for a server, and override its URL.
 func Parse(source, url string, log *slog.Logger, opts ...store.Option) (*Cluster, error) {
 	url, err := clusterurl.Clean(url)
 	if err != nil {
@@ -37,10 +37,11 @@ func Parse(source, url string, log *slog.Logger, opts ...store.Option) (*Cluster
 	}
 
 	c := &Cluster{source: source, url: url}
-	if url != "" {
-		if err := c.open(log, opts); err != nil {
-			return nil, fmt.Errorf("%s: %w", source, plainError{err})
+	if err := c.open(log, opts); err != nil {
+		if url == "" { // only the key can be wrong, and its error names the variable
+			return nil, plainError{err}
 		}
+		return nil, fmt.Errorf("%s: %w", source, plainError{err})
 	}
 	c.gossip.Logger = log
 	return c, nil
@@ -48,10 +49,11 @@ func Parse(source, url string, log *slog.Logger, opts ...store.Option) (*Cluster
 
 // open sets the server, or else the configuration of an embedded cluster, which is not joined yet.
 func (c *Cluster) open(log *slog.Logger, opts []store.Option) error {
-	if driver.PackageOf(c.url) == driver.Memory {
+	url := cmp.Or(c.url, "gossip://")
+	if driver.PackageOf(url) == driver.Memory {
 		return errors.New("memory:// exists only inside a Go program; for one host, use gossip://, or gossip://?state=DIR to keep the state across restarts")
 	}
-	d, err := driver.For(c.url)
+	d, err := driver.For(url)
 	if err != nil {
 		return err
 	}
@@ -59,9 +61,9 @@ func (c *Cluster) open(log *slog.Logger, opts []store.Option) error {
 	if openServer, ok := d.(storedriver.Func); ok {
 		// Commands outlive this process, so its death alone must not free their leases. Package
 		// guard supplies a proof that includes them.
-		c.server, err = openServer(c.url, append([]store.Option{store.WithLogger(log), store.WithoutProof()}, opts...)...)
+		c.server, err = openServer(url, append([]store.Option{store.WithLogger(log), store.WithoutProof()}, opts...)...)
 	} else {
-		c.gossip, err = gossip.ParseURL(c.url)
+		c.gossip, err = gossip.ParseURL(url)
 	}
 	return err
 }
@@ -78,6 +80,12 @@ func (c *Cluster) Server() string {
 		return ""
 	}
 	return withoutSecrets(c.url)
+}
+
+// IsOpenToHost reports whether every user of this host can join and control the cluster, although the user
+// has not asked for that with insecure=true.
+func (c *Cluster) IsOpenToHost() bool {
+	return c.server == nil && len(c.gossip.Keys) == 0 && c.gossip.KeyFile == "" && !c.gossip.Insecure
 }
 
 // Expect returns how many members an embedded cluster should have, or zero.
