@@ -29,6 +29,8 @@ var Rules = []Rule{
 	{suite.Waits, "a problem is reported once, and so is its end", func(c *checker) { messagesRule{c}.check() }},
 	{suite.Waits, "a release proves itself", func(c *checker) { revisionsRule{c}.check() }},
 	{suite.Waits, "children come and go", func(c *checker) { accountRule{c}.check() }},
+	{suite.Waits, "a process is ready once it can write", func(c *checker) { readyRule{c}.check() }},
+	{suite.Waits, "status says why no process is eligible", func(c *checker) { ineligibleRule{c}.check() }},
 }
 
 // Violation is a breach of a rule.

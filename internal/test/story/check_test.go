@@ -226,6 +226,38 @@ var plantedFaults = []struct {
 		j.Story.Program.Workers = slices.Clone(j.Story.Program.Workers)
 		j.Story.Program.Workers[0].Revisions = true
 	}},
+	{"a probe that passes in an outage", 13, "has never reached the server", func(j *Journal, _, _ []*Run) {
+		j.Story.Cluster.Kind = Notifying
+		started := last(j.Processes).From
+		j.Outages = []*Outage{{Span: Span{started - second, started + second}}}
+	}},
+	{"a probe that never passes", 13, "has not passed its probe", func(j *Journal, _, _ []*Run) {
+		j.Story.Cluster.Kind = Notifying
+		last(j.Processes).ProbePassed = Never
+	}},
+	{"a failed check that status hides", 14, "no process is eligible", func(j *Journal, _, _ []*Run) {
+		plantIneligibility(j, highlander.ReasonIneligible)
+	}},
+	{"the advice to forget an id that is wanted", 14, "status advises", func(j *Journal, _, _ []*Run) {
+		plantIneligibility(j, highlander.ReasonStopped)
+	}},
+	{"an ineligible process that keeps taking the lease", 14, "has taken the lease again", func(j *Journal, _, _ []*Run) {
+		plantIneligibility(j, highlander.ReasonIneligible, highlander.ReasonIneligible)
+	}},
+}
+
+// plantIneligibility makes all hosts ineligible for the worker. At the end, the worker has no holder, and
+// its history has leases of the last process that have ended for the given reasons.
+func plantIneligibility(j *Journal, reasons ...highlander.Reason) {
+	j.Story.Program.Workers = slices.Clone(j.Story.Program.Workers)
+	j.Story.Program.Workers[0].Ineligible = hosts
+
+	status := highlander.IDStatus{ID: "worker"}
+	for i, reason := range reasons {
+		at := j.Quiet.To - time.Duration(i+1)*minute
+		status.History = append(status.History, highlander.LeaseEnd{Node: last(j.Processes).Node, Reason: reason, Time: epoch.Add(at)})
+	}
+	j.Snapshots[len(j.Snapshots)-1].IDs = []highlander.IDStatus{status}
 }
 
 // plantDaemonInExpiry adds a daemon that is stopping for a shutdown when its lease is lost.

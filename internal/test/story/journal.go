@@ -66,6 +66,8 @@ type Process struct {
 	Killed   bool
 	Unready  []Span // the times in which its revision had no pass
 
+	ProbePassed time.Duration // when its readiness probe found that the server had accepted a write; or Never
+
 	CrontabVersion Version // the last one that it has loaded
 	Copies         []Copy  // each state of its crontab file
 

@@ -23,7 +23,8 @@ const (
 	trialTime       = 10 * time.Second
 	firstTrialPause = 5 * time.Second
 	trialRetryTime  = time.Minute
-	lookInterval    = time.Second // of a node whose revision is on trial
+	lookInterval    = time.Second     // of a node whose revision is on trial
+	minNoticedLease = 5 * time.Second // an ineligible node takes a shorter lease for another node's record
 
 	// docs/reference/ticks.md
 	maxReruns       = 3

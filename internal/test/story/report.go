@@ -104,6 +104,9 @@ func (j *Journal) lines() []line {
 	}
 	for _, p := range j.Processes {
 		add(p.From, "", "%v starts, version %d", p, p.Version)
+		if j.Story.Cluster.isServer() {
+			add(p.ProbePassed, "", "%v passes its probe", p)
+		}
 		for _, unready := range p.Unready {
 			add(unready.From, "", "%v is not ready", p)
 			add(unready.To, "", "%v is ready", p)

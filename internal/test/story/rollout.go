@@ -13,7 +13,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// probeInterval is how often a [Rollout] looks which replicas are ready.
+// probeInterval is how often a process is probed, and how often a [Rollout] looks which replicas are ready.
 const probeInterval = 500 * time.Millisecond
 
 // Rollout replaces replicas as a Deployment of Kubernetes does: each new one gets a host of its own, and

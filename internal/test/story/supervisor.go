@@ -11,6 +11,7 @@ import (
 	"highlander"
 	"highlander/internal/base/retry"
 	"highlander/internal/crontab/jobset"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/rollout"
 )
 
@@ -73,7 +74,7 @@ func (s *supervisor) runProcess(ctx context.Context) {
 	if p.node, p.crash = s.world.backend.join(ctx, s.name); p.node == nil {
 		return
 	}
-	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Launched: launched, Stopping: Never}
+	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Launched: launched, Stopping: Never, ProbePassed: Never}
 	p.record(func(j *Journal) { j.Processes = append(j.Processes, p.Process) })
 	services := p.services(s.world.program)
 	if account := s.world.program.Account; account != nil {
@@ -95,6 +96,7 @@ func (s *supervisor) runProcess(ctx context.Context) {
 		})
 	}
 
+	serving.Go(func() { p.probe(ctx) })
 	if p.trial != nil {
 		serving.Go(func() { p.trial.Watch(ctx) })
 	}
@@ -108,6 +110,16 @@ func (s *supervisor) runProcess(ctx context.Context) {
 	stopWatching()
 	_ = p.node.Close() // it fails during an outage
 	p.record(func(*Journal) { p.To = now() })
+}
+
+// probe repeats the check of the readiness probe until it passes or ctx ends.
+func (p *process) probe(ctx context.Context) {
+	for hooks.CheckWrite(ctx, p.node) != nil {
+		if !retry.Sleep(ctx, probeInterval) {
+			return
+		}
+	}
+	p.record(func(*Journal) { p.ProbePassed = now() })
 }
 
 // stop shuts the replica down, and waits for that.
