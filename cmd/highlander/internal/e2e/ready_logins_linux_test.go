@@ -109,7 +109,7 @@ func redisReader(t *testing.T) limitedLogin {
 	runEarlier(t, s.URL())
 	allow("on >" + loginPassword + " allkeys allchannels +@all -@write")
 	return limitedLogin{
-		url: "redis://reader:" + loginPassword + "@" + s.Addr, secret: loginPassword, refusal: "can't run this command", listing: earlierID,
+		url: "redis://reader:" + loginPassword + "@" + s.Addr, secret: loginPassword, refusal: "@user_script", listing: earlierID,
 		grant: func() { allow("+@write") },
 	}
 }
