@@ -134,12 +134,18 @@ func failedCheck(id highlander.IDStatus) *highlander.Failure {
 	return nil
 }
 
-// isStillWanted reports whether the last holder of an id is up, and would run the child if it were eligible.
+// isStillWanted reports whether one of the last holders of an id is up, and would run the child if it were
+// eligible.
 func isStillWanted(id highlander.IDStatus, members []highlander.Member) bool {
-	if len(id.History) == 0 || id.History[0].Reason != highlander.ReasonIneligible {
-		return false
+	for _, end := range id.History {
+		if end.Reason != highlander.ReasonIneligible {
+			break
+		}
+		if slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == end.Node }) {
+			return true
+		}
 	}
-	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == id.History[0].Node })
+	return false
 }
 
 // inCrashLoop reports whether the child keeps failing, on one node or on one after the other.

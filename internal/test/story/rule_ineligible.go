@@ -24,7 +24,7 @@ func (c ineligibleRule) check() {
 			s := status{snapshot.Status(child.ID), snapshot.At, problem}
 			c.checkRecordedOnce(child, s)
 			if c.mustHaveRecorded(child, s, recently) {
-				c.checkProblem(child, s)
+				c.checkProblem(s)
 			}
 		}
 	}
@@ -78,17 +78,12 @@ func (c ineligibleRule) wasLastHolderNoticed(child Child, s status) bool {
 	return len(ends) == 1 && ends[0].Time.Sub(epoch) > held.To && c.isCalm(child.ID, held)
 }
 
-func (c ineligibleRule) checkProblem(child Child, s status) {
+func (c ineligibleRule) checkProblem(s status) {
 	keepsFailure := s.Failure != nil && s.Failure.InRow > 0 // of another node, or of the runs of a job
 	if !keepsFailure && !strings.HasSuffix(s.problem.Text(), errNoMount.Error()) {
 		c.failf(s.ID, s.at, "no process is eligible, but status shows %q", s.problem.Text())
 	}
-
-	// Status takes the id for retired once the last process that has recorded its error is gone.
-	isLastHolderGone := slices.ContainsFunc(c.Processes, func(p *Process) bool {
-		return len(s.History) > 0 && p.Node == s.History[0].Node && p.Stopping <= s.at && !child.isEligible(p.Replica)
-	})
-	if advice := s.problem.ForgetCommand(); advice != "" && !isLastHolderGone {
+	if advice := s.problem.ForgetCommand(); advice != "" {
 		c.failf(s.ID, s.at, "its processes are only ineligible, but status advises %q", advice)
 	}
 }
