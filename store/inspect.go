@@ -20,8 +20,9 @@ const (
 	// testWriteInterval is the shortest time between two test writes.
 	testWriteInterval = 5 * time.Second
 
-	// maxRefusalLen limits the error of the server in a report.
-	maxRefusalLen = 300
+	// maxRefusalLen limits the error of the server in a report or a probe. Kubernetes needs about 400
+	// bytes to name the account, the refused verb and the remedy.
+	maxRefusalLen = 500
 )
 
 // Inspect implements [highlander.Inspector]. If a node seems to have missed its renewals, Inspect
