@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -18,20 +18,20 @@ import (
 const maxLinks = 40
 
 // findExposure returns how a user other than root and highlander's own could replace the content of a
-// file. That takes the rights to the file, or to a directory or link on the way to it. Cron needs no
-// check of the directories, because it reads only its own.
+// file. That takes the rights to the file, or to a directory or link on the way to it.
+//
+// It follows the path name by name, as the kernel does. Cleaning the path first would be wrong for a ".."
+// that follows a link.
 func findExposure(file string) (_ exposure, found bool) {
-	file, _ = filepath.Abs(file) // after an error, the path does not exist
-	return findExposureVia(file, maxLinks)
-}
-
-func findExposureVia(file string, linksLeft int) (_ exposure, found bool) {
-	steps := []string{file}
-	for path := file; path != filepath.Dir(path); path = filepath.Dir(path) {
-		steps = append(steps, filepath.Dir(path))
+	if !filepath.IsAbs(file) {
+		cwd, _ := os.Getwd() // the file has just been read from there
+		file = cwd + "/" + file
 	}
 
-	for _, path := range slices.Backward(steps) {
+	dir, names := "/", strings.Split(file, "/") // the first name is empty, and stands for the root
+	for links := 0; len(names) > 0 && links <= maxLinks; {
+		path := filepath.Join(dir, names[0])
+		names = names[1:]
 		info, err := os.Lstat(path)
 		if err != nil { // such as the target of /dev/stdin for a pipe
 			break
@@ -40,15 +40,16 @@ func findExposureVia(file string, linksLeft int) (_ exposure, found bool) {
 			return e, true
 		}
 
-		if target, err := os.Readlink(path); err == nil && linksLeft > 0 {
-			if !filepath.IsAbs(target) {
-				dir, _ := filepath.EvalSymlinks(filepath.Dir(path)) // Lstat has just passed through it
-				target = filepath.Join(dir, target)
-			}
-			if e, found := findExposureVia(target, linksLeft-1); found {
-				return e, true
-			}
+		target, err := os.Readlink(path)
+		if err != nil { // it is no link
+			dir = path
+			continue
 		}
+		if filepath.IsAbs(target) {
+			dir = "/"
+		}
+		names = append(strings.Split(target, "/"), names...)
+		links++
 	}
 	return exposure{}, false
 }
@@ -56,11 +57,12 @@ func findExposureVia(file string, linksLeft int) (_ exposure, found bool) {
 // exposureOf checks the owner and the mode of one file, directory or link.
 func exposureOf(path string, info fs.FileInfo) (_ exposure, found bool) {
 	stat, mode, self := info.Sys().(*syscall.Stat_t), info.Mode(), os.Geteuid()
+	remedy := "run a copy from a directory that only root can write, such as /etc/highlander"
+	if mode.IsRegular() { // others may depend on their rights to a directory or a link
+		remedy = fmt.Sprintf("apply chown %d and chmod go-w to that file, or %s", self, remedy)
+	}
 	if stat.Uid != 0 && int(stat.Uid) != self {
-		return exposure{
-			cause:  fmt.Sprintf("%s belongs to uid %d", path, stat.Uid),
-			remedy: fmt.Sprintf("chown -h %d %s, or copy the crontab to a directory such as /etc/highlander", self, path),
-		}, true
+		return exposure{fmt.Sprintf("%s belongs to uid %d", path, stat.Uid), remedy}, true
 	}
 
 	writers := mode.Perm() & 0o022
@@ -73,7 +75,7 @@ func exposureOf(path string, info fs.FileInfo) (_ exposure, found bool) {
 	case mode.IsDir() && mode&fs.ModeSticky != 0: // as in /tmp, only the owner of an entry can replace it
 	case mode.IsDir() && errors.Is(unix.Access(path, unix.W_OK), unix.EROFS): // Kubernetes mounts a ConfigMap with mode 0777
 	default:
-		return exposure{cause: fmt.Sprintf("%s has the mode %04o", path, mode.Perm()), remedy: "chmod go-w " + path}, true
+		return exposure{fmt.Sprintf("%s has the mode %04o", path, mode.Perm()), remedy}, true
 	}
 	return exposure{}, false
 }

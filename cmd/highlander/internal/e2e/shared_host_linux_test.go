@@ -30,7 +30,7 @@ func TestCrontabThatOthersCanChangeWarnsAtTheStartAndAtEachReload(t *testing.T) 
 	file := writeFile(t, "crontab", "@daily true\n", 0o600)
 	must(t, os.Chmod(file, 0o666))
 	p := start(t, "cron", "--id", "shop", "--file", file, "--cluster", patientAlone)
-	p.stderr.next("level=WARN", exposedCrontab, "has the mode 0666", "chmod go-w "+file)
+	p.stderr.next("level=WARN", exposedCrontab, file+" has the mode 0666", "chmod go-w")
 
 	must(t, os.WriteFile(file, []byte("@hourly true\n"), 0))
 	p.stderr.next("the crontab was reloaded")
