@@ -81,6 +81,22 @@ func TestWhatIsDeletedByHandIsNoticed(t *testing.T) {
 	}
 }
 
+// Otherwise its writer would compare the old revision for ever, and a job would stand still.
+func TestRecordThatIsOverwrittenByHandIsReportedAsDeleted(t *testing.T) {
+	server := startServer(t)
+	s := openStore(t, url(server.addr(), "highlander"))
+	t.Cleanup(func() { must(t, s.Close()) })
+	must(t, s.Swap(t.Context(), store.Record{Key: "a", Value: "1"}))
+	watch := storetest.Watch(t, s)
+	seen := watch.Next().Records[0]
+
+	server.do(t, "HSET", "highlander", "a", "junk")
+	must(t, s.Swap(t.Context(), store.Record{Key: "a", Revision: seen.Revision, Value: "2"}))
+	if got := watch.Next().Records; len(got) != 1 || got[0] != (store.Record{Key: "a"}) {
+		t.Errorf("Watch tells %+v, want the deletion of the record", got)
+	}
+}
+
 // Sending it whole could take longer than the client waits.
 func TestHugeRecordIsCutAndNamed(t *testing.T) {
 	server := startServer(t)

@@ -37,7 +37,12 @@ local revision = microseconds .. '.' .. n
 for i = 5, #ARGV, 3 do
 	local key, old, value = ARGV[i], ARGV[i + 1], ARGV[i + 2]
 	local stored = redis.call('hget', hash, key) or ''
-	if old == (string.match(stored, '^([%d.]+) ') or '') and old .. value ~= '' then
+	local current = string.match(stored, '^([%d.]+) ') or ''
+	if old ~= current and current == '' and stored ~= '' then
+		-- It was overwritten by hand, and counts as deleted. Unless that is published, its writer retries for ever.
+		news[#news + 1] = key
+		news[#news + 1] = ''
+	elseif old == current and old .. value ~= '' then
 		local new = ''
 		if value == '' then
 			redis.call('hdel', hash, key)
