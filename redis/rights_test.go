@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"highlander/internal/test/manual"
+	"highlander/store"
 )
 
 func TestTheUserOfTheManualIsNeverDenied(t *testing.T) {
@@ -34,5 +35,24 @@ func TestTheUserOfTheManualIsNeverDenied(t *testing.T) {
 	// A command that this release does not know may be denied by a later release.
 	if primary.says(t, "errorstat_ERR", "INFO", "errorstats") {
 		t.Errorf("commands have failed: %v", primary.try(t, "INFO", "errorstats").Val())
+	}
+}
+
+// Its node would find the record at its next read, and count as ready, although it cannot keep a lease.
+func TestUserWhoMayNotPublishStoresNothing(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	if server.try(t, "EVAL", "return redis.acl_check_cmd and 1", 0).Err() != nil {
+		t.Skip("a script cannot check rights before Redis 7")
+	}
+	server.do(t, "ACL", "SETUSER", "mute", "on", ">secret", "~*", "&*", "+@all", "-publish")
+	s := openStore(t, "redis://mute:secret@"+server.addr())
+	defer func() { must(t, s.Close()) }()
+
+	if err := s.Swap(t.Context(), store.Record{Key: "a", Value: "1"}); err == nil || !strings.Contains(err.Error(), "+publish") {
+		t.Errorf("the error is %v, want one that names the rights", err)
+	}
+	if keys, err := server.try(t, "DBSIZE").Int(); err != nil || keys > 0 {
+		t.Errorf("the server has %d keys (error: %v)", keys, err)
 	}
 }

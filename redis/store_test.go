@@ -88,7 +88,7 @@ func TestRecordThatIsOverwrittenByHandIsReportedAsDeleted(t *testing.T) {
 	t.Cleanup(func() { must(t, s.Close()) })
 	must(t, s.Swap(t.Context(), store.Record{Key: "a", Value: "1"}))
 	watch := storetest.Watch(t, s)
-	seen := watch.Next().Records[0]
+	seen := watch.All.Records[0]
 
 	server.do(t, "HSET", "highlander", "a", "junk")
 	must(t, s.Swap(t.Context(), store.Record{Key: "a", Revision: seen.Revision, Value: "2"}))

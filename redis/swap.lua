@@ -14,6 +14,12 @@ if mayCallInfo then
 	run = actual
 end
 
+-- A script that fails keeps its writes. So without the right to publish them, fail before the first one.
+-- Redis can tell since version 7.
+if redis.acl_check_cmd and not redis.acl_check_cmd('publish', channel, '') then
+	return redis.call('publish', channel, '')
+end
+
 -- At maxmemory, Redis lets a script finish once it has called a write command that needs no
 -- memory. Unlike the flag allow-oom, this also works before Redis 7. The field never exists.
 redis.call('hdel', hash, '.none')
