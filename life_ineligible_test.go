@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/internal/hooks"
+	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
 )
@@ -64,6 +65,14 @@ func TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible(t *testing.T) {
 			f.start("b", missingVolume())
 			stop()
 		},
+		"a rolling deploy just after a failure": func(f fleet) {
+			v := new(volume)
+			stop := f.start("old", v, highlander.WithEligibility(highlander.Eligibility{Check: func(context.Context) error { return nil }}))
+			f.start("a", missingVolume())
+			v.missing.Store(true)
+			time.Sleep(2 * time.Second)
+			stop()
+		},
 		"the only eligible node comes and goes": func(f fleet) {
 			f.start("a", missingVolume())
 			f.start("b", new(volume))()
@@ -89,7 +98,7 @@ func TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible(t *testing.T) {
 			onBothClusters(t, func(t *testing.T, open nodeOpener) {
 				f := fleet{t, open}
 				play(f)
-				time.Sleep(2 * highlander.DefaultEligibilityInterval)
+				time.Sleep(alarm.ReportAfter - time.Second)
 				report := f.inspect()
 				p, _ := problems.Assess(report, time.Now()).ProblemOf("x")
 				if !strings.HasSuffix(p.Text(), "which failed its eligibility check: not mounted") || p.ForgetCommand() != "" {
@@ -103,6 +112,34 @@ func TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRestartOfTheOnlyEligibleNodeLeavesNoRecord(t *testing.T) {
+	onBothClusters(t, func(t *testing.T, open nodeOpener) {
+		f := fleet{t, open}
+		stop := f.start("a", new(volume))
+		f.start("b", missingVolume())
+		stop()
+		time.Sleep(8 * time.Second)
+		f.start("a", new(volume))
+
+		if id := f.inspect().IDs[0]; id.Failure != nil || len(id.History) != 1 {
+			t.Errorf("the status is %+v", id)
+		}
+	})
+}
+
+func TestIneligibleNodeKeepsTheErrorOfANodeThatBacksOff(t *testing.T) {
+	onBothClusters(t, func(t *testing.T, open nodeOpener) {
+		f := fleet{t, open}
+		f.start("a", missingVolume(), highlander.WithEligibility(highlander.Eligibility{Check: func(context.Context) error { return nil }}), highlander.WithBackoff(time.Hour))
+		time.Sleep(2 * time.Hour)
+		f.start("b", missingVolume())
+
+		if id := f.inspect().IDs[0]; id.History[0].Reason != highlander.ReasonIneligible || id.Failure.Error != "cannot read the spool" {
+			t.Errorf("the status is %+v, with the failure %+v", id, id.Failure)
+		}
+	})
 }
 
 // A node whose revision has failed stands aside. Its failure is what an operator needs to see.

@@ -29,42 +29,6 @@ func (l *life) joining() step {
 	return l.waiting
 }
 
-// ineligible returns the state that stays out of the queue until the eligibility check passes.
-// err is the last result of the check.
-func (l *life) ineligible(err error) step {
-	return func() step {
-		l.show(Ineligible, nil)
-		isRecorded := false // since the child last had a holder
-		for err != nil {
-			pause := l.options.eligibility.Interval
-			if left, limited := l.waitLeft(); limited {
-				if left == 0 {
-					return l.end(fmt.Errorf("%w for child %q: %w", ErrIneligible, l.spec.ID, failure(err)))
-				}
-				pause = min(pause, left)
-			}
-			if !retry.Sleep(l.ctx, pause) {
-				return l.end(l.interrupted())
-			}
-			holder, lookupErr := l.lookup()
-			if errors.Is(lookupErr, ErrClosed) { // no Acquire is there to notice
-				return l.end(fmt.Errorf("highlander: child %q: %w", l.spec.ID, ErrClosed))
-			}
-			if err = l.checkEligibility(l.ctx); l.ctx.Err() != nil {
-				return l.end(l.interrupted())
-			}
-			switch {
-			case lookupErr == nil && time.Since(holder.Since) > requestTimeout: // a shorter lease may be another node's record
-				isRecorded = false
-			case errors.Is(lookupErr, ErrNotHeld) && err != nil && !isRecorded:
-				isRecorded = l.recordIneligibility(err)
-			}
-		}
-		l.emit(EventEligible, nil)
-		return l.waiting
-	}
-}
-
 // withdraw releases the lease because the eligibility check has failed with err.
 func (l *life) withdraw(err error) step {
 	l.emit(EventIneligible, err)
@@ -122,36 +86,6 @@ func (l *life) checkEligibility(ctx context.Context) error {
 		return nil
 	}
 	return l.eligibilityChecker.call(ctx)
-}
-
-// recordIneligibility shows the error of the eligibility check in the status of an id that has no holder,
-// and reports whether it did. Only a holder can write there, so this node takes the lease and releases it,
-// without running the child.
-func (l *life) recordIneligibility(cause error) bool {
-	_, hasStatus := l.cluster.(Inspector)
-	if !hasStatus || l.options.maxWait != nil || errors.As(cause, new(hooks.AsideError)) {
-		return false
-	}
-
-	ctx, cancel := context.WithTimeout(l.ctx, requestTimeout)
-	defer cancel()
-	lease, err := l.cluster.Acquire(ctx, l.spec.ID, AcquireOptions{})
-	if err != nil {
-		return false
-	}
-	l.held = &held{lease: lease}
-	l.inheritFailure()
-
-	// Keep a current failure of another node, which may be eligible and backing off from it. Keep the
-	// failed runs of a job too, since their series would end.
-	last := valueOf(l.held.snapshot().last)
-	if isOwn := last.Node == l.node && last.Tick.IsZero(); last.InRow == 0 || isOwn {
-		l.recordFailure(cause, (*failureSeries).noteUncounted)
-	}
-	l.held.setCondition(ReasonIneligible)
-	_ = l.release() // the cluster goes on trying
-	l.held = nil
-	return true
 }
 
 // waitLeft returns how much is left of the time of WithMaxWait, and whether there is a limit.

@@ -28,7 +28,7 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 		return withError(Problem{Kind: Failed, Detail: "and is not restarted"}, ownFailure(id))
 	case id.State == highlander.IDFinished:
 		return Problem{}
-	case id.Holder.Node == "" && (!endedInFailure(id) || !inCrashLoop(id, now)):
+	case id.Holder.Node == "" && (!endedInFailure(id) || !inCrashLoop(id, now) || failedCheck(id) != nil):
 		return noHolderProblem(id)
 	case id.Failure != nil && id.Failure.Stuck && id.Failure.Node == id.Holder.Node:
 		return withError(Problem{Kind: Stuck, Since: id.Failure.Time, Detail: "on " + Host(id.Holder.Node)}, id.Failure)
@@ -107,6 +107,10 @@ func noHolderProblem(id highlander.IDStatus) Problem {
 	if last.Node != "" {
 		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), reasonPhrase(last.Reason))
 	}
+	if left, found := leftForIneligible(id); found {
+		p.Since = left.Time
+		p.Detail = fmt.Sprintf("last on %s, which %s, and then on %s, which %s", Host(left.Node), reasonPhrase(left.Reason), Host(last.Node), reasonPhrase(last.Reason))
+	}
 	if deaths := DeathsInRow(id); deaths >= hooks.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
 	}
@@ -118,6 +122,16 @@ func noHolderProblem(id highlander.IDStatus) Problem {
 		return withError(p, f)
 	}
 	return p
+}
+
+// leftForIneligible returns the end of the last lease that ran the child, if only ineligible nodes have held the
+// id since. If the first of them ended its lease much later, it may have run the child itself.
+func leftForIneligible(id highlander.IDStatus) (_ highlander.LeaseEnd, found bool) {
+	i := slices.IndexFunc(id.History, func(end highlander.LeaseEnd) bool { return end.Reason != highlander.ReasonIneligible })
+	if i <= 0 || id.History[i].Node == "" {
+		return highlander.LeaseEnd{}, false
+	}
+	return id.History[i], id.History[i-1].Time.Sub(id.History[i].Time) < time.Minute
 }
 
 // failedCheck returns the id's failure if one of the last holders has recorded it as the error of its

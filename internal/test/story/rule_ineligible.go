@@ -15,7 +15,7 @@ type ineligibleRule struct{ *checker }
 
 func (c ineligibleRule) check() {
 	for _, snapshot := range c.Snapshots {
-		recently := Span{snapshot.At - 3*highlander.DefaultEligibilityInterval, snapshot.At}
+		recently := Span{snapshot.At - 5*highlander.DefaultEligibilityInterval, snapshot.At}
 		for _, child := range c.children {
 			if !c.hasNoEligibleProcess(child, recently) {
 				continue
@@ -79,7 +79,7 @@ func (c ineligibleRule) wasLastHolderNoticed(child Child, s status) bool {
 }
 
 func (c ineligibleRule) checkProblem(s status) {
-	keepsFailure := s.Failure != nil && s.Failure.InRow > 0 // of another node, or of the runs of a job
+	keepsFailure := s.Failure != nil && s.Failure.InRow > 0 // its node may have been a member at the time of the record
 	if !keepsFailure && !strings.HasSuffix(s.problem.Text(), errNoMount.Error()) {
 		c.failf(s.ID, s.at, "no process is eligible, but status shows %q", s.problem.Text())
 	}

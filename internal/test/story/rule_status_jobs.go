@@ -65,6 +65,9 @@ func (c statusRule) wasReset(id string, during Span) bool {
 // showsFailureOf reports whether the last failure is that of a run. A failed eligibility check may have
 // replaced it, but only after a reset.
 func (c statusRule) showsFailureOf(job Job, r *Run, s status) bool {
+	if s.Failure != nil && s.Failure.Error == errNoMount.Error() && s.Failure.Time.Sub(epoch) > r.To && len(job.Ineligible) > 0 {
+		return true // an ineligible node has replaced it, while the job had no holder
+	}
 	f := s.Failure
 	if f != nil && f.Error == errNoMount.Error() && f.Tick.IsZero() {
 		return job.checksEligibility() && c.wasAsked(Reset, job.ID, Span{r.To, f.Time.Sub(epoch)})

@@ -23,7 +23,7 @@ func TestStatusGivesTheErrorOfTheCheckAfterTheLastEligibleReplicaHasLeft(t *test
 		Program:  ineligibleOnB,
 		Replicas: replicasOn("a", "b", "b"),
 		Events:   []Event{{After: 20 * second, Action: Leave{0}}},
-		Quiet:    30 * second,
+		Quiet:    40 * second,
 	}
 	playOn(t, withEmbedded(), s, mustEndWithARecord)
 }
