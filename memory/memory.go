@@ -19,7 +19,7 @@
 // taken more than a thousand leases a second.
 //
 // [highlander.Inspector.Forget] frees all memory of an id, including its checkpoint. A supervisor calls it
-// for a child that is removed.
+// a few seconds after a child was removed.
 //
 // The highlander command cannot reach this cluster. Use package [highlander/ui] or [highlander/cron.Client]
 // within the program.

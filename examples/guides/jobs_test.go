@@ -71,7 +71,7 @@ func TestARunIsRetriedAndTimedOut(t *testing.T) {
 }
 
 func serveUsersSchedule(ctx context.Context, cluster highlander.Cluster, text string, sync func(context.Context) error) error {
-	parser := robfig.NewParser(robfig.Second | robfig.Minute | robfig.Hour | robfig.Dom | robfig.Month | robfig.Dow)
+	parser := robfig.NewParser(robfig.Second | robfig.Minute | robfig.Hour | robfig.Dom | robfig.Month | robfig.Dow | robfig.Descriptor)
 	schedule, err := parser.Parse(text) // such as "0 30 2 * * *"
 	if err != nil {
 		return err
