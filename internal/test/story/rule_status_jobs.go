@@ -62,15 +62,12 @@ func (c statusRule) wasReset(id string, during Span) bool {
 	})
 }
 
-// showsFailureOf reports whether the last failure is that of a run. A failed eligibility check may have
-// replaced it, but only after a reset.
+// showsFailureOf reports whether the last failure is that of a run. An ineligible node may have replaced
+// it by the error of its check, while the job had no holder.
 func (c statusRule) showsFailureOf(job Job, r *Run, s status) bool {
-	if s.Failure != nil && s.Failure.Error == errNoMount.Error() && s.Failure.Time.Sub(epoch) > r.To && len(job.Ineligible) > 0 {
-		return true // an ineligible node has replaced it, while the job had no holder
-	}
 	f := s.Failure
 	if f != nil && f.Error == errNoMount.Error() && f.Tick.IsZero() {
-		return job.checksEligibility() && c.wasAsked(Reset, job.ID, Span{r.To, f.Time.Sub(epoch)})
+		return job.checksEligibility() && f.Time.Sub(epoch) > r.To
 	}
 	return f != nil && f.Tick.Sub(epoch) == r.Tick
 }
