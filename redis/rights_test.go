@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"highlander/internal/test/manual"
+	"highlander/internal/test/servers"
 	"highlander/store"
 )
 
@@ -41,10 +42,10 @@ func TestTheUserOfTheManualIsNeverDenied(t *testing.T) {
 // Its node would find the record at its next read, and count as ready, although it cannot keep a lease.
 func TestUserWhoMayNotPublishStoresNothing(t *testing.T) {
 	t.Parallel()
-	server := startServer(t)
-	if server.try(t, "EVAL", "return redis.acl_check_cmd and 1", 0).Err() != nil {
+	if servers.IsRedis6() {
 		t.Skip("a script cannot check rights before Redis 7")
 	}
+	server := startServer(t)
 	server.do(t, "ACL", "SETUSER", "mute", "on", ">secret", "~*", "&*", "+@all", "-publish")
 	s := openStore(t, "redis://mute:secret@"+server.addr())
 	defer func() { must(t, s.Close()) }()

@@ -15,6 +15,9 @@ type Redis struct {
 	Addr string // host:port
 }
 
+// IsRedis6 reports whether HIGHLANDER_TEST_RELEASE asks for Redis 6.
+func IsRedis6() bool { return strings.HasPrefix(wantedRelease("redis"), "6.") }
+
 // StartRedis starts a server, with more arguments if there are any. What is written survives a
 // crash of the server, but not one of the machine, unless there is "--appendfsync", "always".
 func StartRedis(args ...string) (*Redis, error) {
