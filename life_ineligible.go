@@ -74,7 +74,7 @@ func (l *life) recordIneligibility(cause error) bool {
 	}
 	l.held = &held{lease: lease}
 	l.inheritFailure()
-	if last := valueOf(l.held.snapshot().last); last.InRow == 0 || !l.isOtherMember(ctx, last.Node) { // otherwise it may be backing off
+	if !l.isFailingElsewhere(ctx, valueOf(l.held.snapshot().last).Failure) {
 		l.recordFailure(cause, (*failureSeries).noteUncounted)
 	}
 	l.held.setCondition(ReasonIneligible)
@@ -83,12 +83,16 @@ func (l *life) recordIneligibility(cause error) bool {
 	return true
 }
 
-// isOtherMember reports whether a node other than this one is, or may still be, in the cluster.
-func (l *life) isOtherMember(ctx context.Context, node string) bool {
+// isFailingElsewhere reports whether last is a current failure of another node that may still be up. That
+// node may be eligible and only backing off, so its error must stay in the status.
+func (l *life) isFailingElsewhere(ctx context.Context, last Failure) bool {
+	if last.InRow == 0 || last.Node == l.node {
+		return false
+	}
 	lister, ok := l.cluster.(MemberLister)
-	if !ok || node == l.node {
-		return node != l.node
+	if !ok {
+		return true
 	}
 	members, err := lister.Members(ctx)
-	return err != nil || slices.ContainsFunc(members, func(m Member) bool { return m.Node == node })
+	return err != nil || slices.ContainsFunc(members, func(m Member) bool { return m.Node == last.Node })
 }

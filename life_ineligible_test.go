@@ -129,6 +129,33 @@ func TestRestartOfTheOnlyEligibleNodeLeavesNoRecord(t *testing.T) {
 	})
 }
 
+// A lookup from before the check would be out of date, and the node would queue behind the new holder.
+func TestNodeWithASlowFailingCheckIsNoStandby(t *testing.T) {
+	onBothClusters(t, func(t *testing.T, open nodeOpener) {
+		f := fleet{t, open}
+		checking, fail := make(chan struct{}, 100), make(chan struct{}, 1)
+		check := func(ctx context.Context) error {
+			checking <- struct{}{}
+			select {
+			case <-fail:
+			case <-ctx.Done():
+			}
+			return errors.New("not mounted")
+		}
+		fail <- struct{}{}
+		f.start("b", new(volume), highlander.WithEligibility(highlander.Eligibility{Check: check, Timeout: time.Hour}))
+		<-checking
+		<-checking // the second check has begun while the id had no holder
+		f.start("a", new(volume))
+
+		fail <- struct{}{}
+		time.Sleep(time.Second)
+		if holder := f.inspect().IDs[0].Holder; holder.Node == "" || holder.Next != "" {
+			t.Errorf("the holder is %+v, want one without a standby", holder)
+		}
+	})
+}
+
 func TestIneligibleNodeKeepsTheErrorOfANodeThatBacksOff(t *testing.T) {
 	onBothClusters(t, func(t *testing.T, open nodeOpener) {
 		f := fleet{t, open}
