@@ -12,7 +12,8 @@ import (
 // this project implement it.
 type MemberLister interface {
 	// Members returns the nodes that this node knows to be in the cluster, sorted by name. A
-	// cluster on a server lists a node only after that node has first called Acquire.
+	// cluster on a server lists a node only after that node has called Acquire, or has been asked
+	// by a readiness probe.
 	Members(ctx context.Context) ([]Member, error)
 }
 

@@ -15,7 +15,7 @@ import (
 type neighbours struct {
 	off     bool // the node runs in virtual time, which stands still while a goroutine waits for a file
 	mortal  bool // the death of this process frees the node's leases
-	started bool // the node has called Acquire
+	started bool // the node has joined the cluster
 
 	// waits has the peers on this host. The value ends the wait for a node's death.
 	waits map[string]context.CancelFunc

@@ -35,8 +35,8 @@ func (c *Cluster) Holders(ctx context.Context) ([]highlander.Holder, error) {
 	return holders, nil
 }
 
-// Members returns the nodes that have called Acquire, sorted by name. It answers from the
-// same records as Holders.
+// Members returns the nodes that have called Acquire or been asked by a readiness probe, sorted by
+// name. It answers from the same records as Holders.
 func (c *Cluster) Members(ctx context.Context) ([]highlander.Member, error) {
 	var members []highlander.Member
 	if err := c.ask(ctx, func() { members = c.node.Members() }); err != nil {

@@ -18,6 +18,9 @@ type Hinter interface {
 // Hint is what a node tells about itself.
 type Hint = lease.Hint
 
+// LoneHint is the hint of a node whose cluster cannot have another node.
+const LoneHint = "lone=1"
+
 // SharedHint lets several parts of a process add to the one hint of their node. Each hint is a URL query,
 // so the node's hint is their concatenation. The methods may be called concurrently.
 type SharedHint struct {

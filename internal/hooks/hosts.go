@@ -6,9 +6,6 @@ import (
 	"strconv"
 )
 
-// LoneHint is the hint of a node whose cluster cannot have another node.
-const LoneHint = "lone=1"
-
 // HostCount says how close an embedded cluster is to losing its quorum. It is not sent between nodes:
 // Inspect adds it to the hints in its report.
 type HostCount struct {

@@ -72,7 +72,7 @@ func (t Task) streams(emptyInput *os.File) []int {
 }
 
 // allowReopening makes a pipe accessible to all users, so that a command that runs as another user can
-// open /dev/stdin or /dev/stdout. Only a process that may inspect one of the pipe's holders can reach it.
+// open /dev/stdin or /dev/stdout. Other users still cannot reach the pipe, because it has no path.
 // allowReopening does not change a terminal, because a terminal has a path in /dev through which anybody
 // could then open it. stream may be nil.
 func allowReopening(stream *os.File) {
