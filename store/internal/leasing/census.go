@@ -4,9 +4,9 @@ package leasing
 type census struct {
 	ownNode string // Config.Name
 
-	peers map[string]int // the other nodes, with the number of sessions that belong to each or await it
-	calls int            // sessions that show a roll call
-	older int            // sessions of releases that do not know the rule Rest
+	peers       map[string]int // the other nodes, with the number of sessions that belong to each or await it
+	rollCalls   int            // sessions that show a roll call
+	withoutRest int            // sessions of releases that do not know the rule Rest
 
 	// peerChanges has the nodes that have become peers (true) or stopped being peers (false) since the
 	// last takePeerChanges. Opposite changes cancel out.
@@ -30,10 +30,10 @@ func (c *census) count(value sessionValue, delta int) {
 	c.countPeer(value.Node, delta)
 	c.countPeer(value.RollCall.Awaits, delta)
 	if value.RollCall.Until != 0 {
-		c.calls += delta
+		c.rollCalls += delta
 	}
 	if value.Node != "" && value.Crowd.TTL == 0 {
-		c.older += delta
+		c.withoutRest += delta
 	}
 }
 

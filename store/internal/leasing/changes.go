@@ -41,9 +41,9 @@ func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record
 	return records
 }
 
-// showLostWrites reports whether records show that the server has gone back in time. Among ordinary
+// revealLostWrites reports whether records show that the server has gone back in time. Among ordinary
 // changes only sessions count: an id may have been set back by hand, and then its holder restores it.
-func showLostWrites(records []Record, all bool, sessions *sessionTable, ids idTable) bool {
+func revealLostWrites(records []Record, all bool, sessions *sessionTable, ids idTable) bool {
 	return slices.ContainsFunc(records, func(r Record) bool {
 		isNodesSession := r.isSession() && r.session.Node != "" // a session that the rule Missing has created has no node
 		return (all || isNodesSession) && r.isOutdated(sessions, ids)

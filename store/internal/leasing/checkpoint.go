@@ -139,7 +139,7 @@ func (c *checkpoint) abandon(number OperationID) {
 func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	for len(c.operations) > 0 {
 		op := c.operations[0]
-		result := Completion{Operation: op.number, Err: c.refusal(op, now)}
+		result := Completion{Operation: op.number, Err: c.operationError(op, now)}
 		switch {
 		case result.Err != nil:
 		case !c.confirms(op):
@@ -154,8 +154,8 @@ func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	return done
 }
 
-// refusal returns why an operation has to fail, or nil.
-func (c *checkpoint) refusal(op *operation, now Instant) error {
+// operationError returns why an operation has to fail, or nil.
+func (c *checkpoint) operationError(op *operation, now Instant) error {
 	switch holder := op.claim; {
 	case holder.id.lease != holder, now >= holder.expiry():
 		return highlander.ErrLeaseLost

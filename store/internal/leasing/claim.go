@@ -29,7 +29,7 @@ type claim struct {
 
 	// Once it is granted.
 	token        uint64    // never falls
-	end          Instant   // zero while the lease is renewed with the session; see claimTable.setEnd
+	ownEnd       Instant   // zero while the lease is renewed with the session; see claimTable.setOwnEnd
 	began        time.Time // idValue.Since
 	probationEnd Instant
 	pinned       bool   // placement has to wait
@@ -40,10 +40,10 @@ type claim struct {
 	saves        uint64 // the number of its last checkpoint
 
 	// Once it is lost. A lost lease has an end of its own, and is never renewed again.
-	stopping bool // the child was told to stop
-	lostAt   Instant
-	cutOff   bool // the cause was that the server did not confirm a renewal
-	extended bool // when it was lost or released, it lasted only because this node rode out an outage
+	stopping     bool // the child was told to stop
+	lostAt       Instant
+	disconnected bool // the cause was that the server did not confirm a renewal
+	extended     bool // when it was lost or released, it lasted only because this node rode out an outage
 }
 
 // pin fails if the child has been asked to move.
@@ -61,7 +61,7 @@ func (c *claim) hasMoveDue() bool {
 	if !id.isMoving() || id.Move == c.movedToken {
 		return false
 	}
-	return id.isMovingByOrder() || (!c.pinned && !isGone(id.heir))
+	return id.isMovingByOperator() || (!c.pinned && !isGone(id.heir))
 }
 
 func (c *claim) noteMoveDelivered() { c.movedToken = c.id.Move }
@@ -99,14 +99,14 @@ func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
 }
 
 // expiry returns the end of a lease, or Never while it is renewed with the session.
-func (c *claim) expiry() Instant { return cmp.Or(c.end, Never) }
+func (c *claim) expiry() Instant { return cmp.Or(c.ownEnd, Never) }
 
 // endReason returns why the lease has ended, for the history.
 func (c *claim) endReason() highlander.Reason {
 	switch {
 	case c.condition.Reason != "":
 		return c.condition.Reason
-	case c.cutOff:
+	case c.disconnected:
 		return highlander.ReasonDisconnected
 	case c.stopping: // this node was frozen, or another node has taken it for dead
 		return highlander.ReasonDied

@@ -19,7 +19,7 @@ type claimTable struct {
 
 	sharedEnd Instant // the last Ready.LeasesEnd
 
-	// renewing counts the leases whose claim.end is zero, by how long their child takes to stop. It has
+	// renewing counts the leases whose claim.ownEnd is zero, by how long their child takes to stop. It has
 	// no entry with a count of zero.
 	renewing map[time.Duration]int
 }
@@ -76,18 +76,18 @@ func (t *claimTable) grant(id *idState, now Instant) Lease {
 	c.began = id.Since
 	c.probationEnd = now.Add(id.History.probation())
 	t.countRenewing(c.StopWithin, +1)
-	return Lease{Claim: c.number, Token: c.token, Failure: id.Failure.parse(), WasForgotten: c.token == id.returnToken}
+	return Lease{Claim: c.number, Token: c.token, Failure: id.Failure.parse(), WasForgotten: c.token == id.tokenAfterForget}
 }
 
 // detach keeps further renewals from extending a lease.
 func (t *claimTable) detach(c *claim) Lease {
-	t.setEnd(c, t.sharedEnd)
-	return Lease{Claim: c.number, Token: c.token, End: c.end}
+	t.setOwnEnd(c, t.sharedEnd)
+	return Lease{Claim: c.number, Token: c.token, End: c.ownEnd}
 }
 
 // attach lets renewals extend a lease whose record was restored, and adopts the record's new token.
 func (t *claimTable) attach(c *claim) Lease {
-	t.setEnd(c, 0)
+	t.setOwnEnd(c, 0)
 	c.token = max(c.token, c.id.usedToken, c.id.Token)
 	c.id.useToken(c.token)
 	return Lease{Claim: c.number, Token: c.token}
@@ -95,12 +95,12 @@ func (t *claimTable) attach(c *claim) Lease {
 
 // expire gives up a lease that was not renewed in time.
 func (t *claimTable) expire(c *claim, v *validity, now Instant) Loss {
-	t.lose(c, cmp.Or(c.end, v.end()), v, now)
+	t.lose(c, cmp.Or(c.ownEnd, v.end()), v, now)
 
 	// A node that notices the loss late was frozen, so the history must not blame the server.
 	const maxDelay = time.Second
-	c.cutOff = now.Sub(stopAt(c.end, c.StopWithin)) < maxDelay
-	return Loss{Claim: c.number, End: c.end}
+	c.disconnected = now.Sub(stopAt(c.ownEnd, c.StopWithin)) < maxDelay
+	return Loss{Claim: c.number, End: c.ownEnd}
 }
 
 // concede gives up a lease that another node has ended. The next child may be running already, so
@@ -109,20 +109,20 @@ func (t *claimTable) expire(c *claim, v *validity, now Instant) Loss {
 func (t *claimTable) concede(c *claim, v *validity, now Instant) Loss {
 	t.lose(c, t.leaseEnd(c), v, now)
 	if c.extended {
-		c.cutOff = true
-		return Loss{Claim: c.number, End: c.end, Conflict: true}
+		c.disconnected = true
+		return Loss{Claim: c.number, End: c.ownEnd, Conflict: true}
 	}
 	return Loss{Claim: c.number, End: now, Conflict: true}
 }
 
 func (t *claimTable) lose(c *claim, end Instant, v *validity, now Instant) {
-	t.setEnd(c, end)
+	t.setOwnEnd(c, end)
 	c.stopping, c.lostAt, c.extended = true, now, v.isExtended()
 }
 
 // end ends a lease, and keeps with its id what the record has to say of it.
 func (t *claimTable) end(c *claim, v *validity, clock clock) highlander.LeaseEnd {
-	t.setEnd(c, t.leaseEnd(c))
+	t.setOwnEnd(c, t.leaseEnd(c))
 	if !c.stopping {
 		c.extended = v.isExtended()
 	}
@@ -130,7 +130,7 @@ func (t *claimTable) end(c *claim, v *validity, clock clock) highlander.LeaseEnd
 	id, end := c.id, highlander.LeaseEnd{Time: clock.timeOfDay(), Node: t.node, Reason: c.endReason()}
 	id.lease = nil
 	id.ended = &endedLease{token: c.token, at: clock.now, lostAt: c.lostAt, began: c.began, end: end, condition: c.condition, extended: c.extended}
-	if c.stopping || v.isServerAway(clock.now) { // another node may have recorded a guess at this end
+	if c.stopping || v.isServerUnreachable(clock.now) { // another node may have recorded a guess at this end
 		id.lost = id.ended
 	}
 	return end
@@ -152,7 +152,7 @@ func (t *claimTable) remove(c *claim) (wasGranted bool) {
 func (t *claimTable) isHolding() bool { return len(t.renewing) > 0 }
 
 // leaseEnd returns the end of a lease as the driver knows it.
-func (t *claimTable) leaseEnd(c *claim) Instant { return cmp.Or(c.end, t.sharedEnd) }
+func (t *claimTable) leaseEnd(c *claim) Instant { return cmp.Or(c.ownEnd, t.sharedEnd) }
 
 // firstStopAt returns when the first child has to be told to stop, if the session ends at end.
 func (t *claimTable) firstStopAt(end Instant) Instant {
@@ -170,13 +170,13 @@ func stopAt(end Instant, stopWithin time.Duration) Instant {
 
 func (t *claimTable) setSharedEnd(end Instant) { t.sharedEnd = end }
 
-// setEnd gives a lease an end of its own, or with zero the shared end.
-func (t *claimTable) setEnd(c *claim, end Instant) {
-	if c.end == 0 {
+// setOwnEnd gives a lease an end of its own, or with zero the shared end.
+func (t *claimTable) setOwnEnd(c *claim, end Instant) {
+	if c.ownEnd == 0 {
 		t.countRenewing(c.StopWithin, -1)
 	}
-	c.end = end
-	if c.end == 0 {
+	c.ownEnd = end
+	if c.ownEnd == 0 {
 		t.countRenewing(c.StopWithin, +1)
 	}
 }

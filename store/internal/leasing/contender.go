@@ -21,12 +21,12 @@ const (
 //
 // A contender never changes the holder in a record, so placement cannot cause two holders.
 type contender struct {
-	now       Instant
-	node      string // Config.Name
-	self      *session
-	arrivedAt Instant // when self began
-	sessions  *sessionTable
-	restingIn crowd // Node.restingIn
+	now          Instant
+	node         string // Config.Name
+	self         *session
+	arrivedAt    Instant // when self began
+	sessions     *sessionTable
+	restingCrowd crowd // Node.restingCrowd
 }
 
 // candidate returns the first waiting claim of an id as the policy sees it.
@@ -49,8 +49,8 @@ func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 	from, turn := max(notBefore, id.changedAt), c.sessions.turn(&id.stored, c.self, id.heir, id.Token)
 
 	// A turn in a crowd must not begin anew with each renewal of the holder, which may come sooner.
-	if c.restingIn.exists() {
-		wait := c.restingIn.turn(id.hash ^ c.self.hash ^ id.Token)
+	if c.restingCrowd.exists() {
+		wait := c.restingCrowd.turn(id.hash ^ c.self.hash ^ id.Token)
 		return max(from, endedAt(id.holder), endedAt(id.heir)).Add(turn + wait)
 	}
 	if id.holder != nil {
@@ -70,7 +70,7 @@ func (c contender) compete(id *idState, notBefore Instant) plan {
 	switch {
 	case isGone(id.heir):
 		return c.becomeHeir(id, notBefore)
-	case id.isMovingByOrder():
+	case id.isMovingByOperator():
 		return waitUntil(Never)
 	case id.heir != c.self && c.rank(id).Outranks(id.HeirRank):
 		return c.becomeHeir(id, notBefore)
@@ -97,7 +97,7 @@ func (c contender) asHeir(id *idState) idValue {
 // resign makes room for another heir when no claim waits here any more. If an operator has ordered a
 // move, the holder is about to write the record, and this node will pass the id on.
 func (c contender) resign(id *idState) plan {
-	if id.heir != c.self || id.isMovingByOrder() {
+	if id.heir != c.self || id.isMovingByOperator() {
 		return waitUntil(Never)
 	}
 	value := id.idValue
@@ -117,9 +117,9 @@ func (c contender) preempt(id *idState) plan {
 }
 
 // takesAt returns when this node takes a free id, unless a better candidate has done so.
-// reconnectedAt is from recovery.reconnectedAt.
-func (c contender) takesAt(id *idState, notBefore, reconnectedAt Instant) Instant {
-	isSpread, followsOutage := id.waiting[0].Placement.Spread, reconnectedAt != 0
+// reconnectDeadline is from recovery.reconnectDeadline.
+func (c contender) takesAt(id *idState, notBefore, reconnectDeadline Instant) Instant {
+	isSpread, followsOutage := id.waiting[0].Placement.Spread, reconnectDeadline != 0
 	at := c.turnFor(id, notBefore)
 
 	// After an outage, the heir of a spread id waits for the last holder, so it needs no head start.
@@ -130,7 +130,7 @@ func (c contender) takesAt(id *idState, notBefore, reconnectedAt Instant) Instan
 		at = at.Add(id.turnByLoad(c.sessions, c.self))
 	}
 	if followsOutage && c.awaitsBetterNode(id) {
-		at = max(at, reconnectedAt)
+		at = max(at, reconnectDeadline)
 	}
 	return at
 }

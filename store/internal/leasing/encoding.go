@@ -28,15 +28,15 @@ func (r Record) Encode() Encoded {
 	default:
 		encoded.Value = encodeObject(r.id, r.id.unknown)
 		if len(encoded.Value) > maxValueLen {
-			encoded.Value = encodeObject(r.id.fitted(), r.id.unknown)
+			encoded.Value = encodeObject(r.id.trimmedToFit(), r.id.unknown)
 		}
 	}
 	return encoded
 }
 
-// fitted returns the value without the hints that a record has no room for, as beside an id and
+// trimmedToFit returns the value without the hints that a record has no room for, as beside an id and
 // metas of the greatest length.
-func (v idValue) fitted() idValue {
+func (v idValue) trimmedToFit() idValue {
 	isTooLong := func() bool { return len(encodeJSON(v)) > maxValueLen }
 	if isTooLong() {
 		v.Failure = v.Failure.withoutOutput()

@@ -103,17 +103,17 @@ func (id *idState) amendedHistory() (_ history, isDue bool) {
 	}
 	value := id.idValue
 	value.History = id.History.amended(lost)
-	if value.History == id.History || id.Forgotten || value.fitted() != value {
+	if value.History == id.History || id.Forgotten || value.trimmedToFit() != value {
 		id.forgetLost()
 		return "", false
 	}
 	return value.History, true
 }
 
-// unreleasedEnd returns the end of a lease whose holder is gone and has not released it. That
+// inferredEnd returns the end of a lease whose holder is gone and has not released it. That
 // also happens in a clean shutdown: a session may end before a release is stored, or just as the
 // id is handed to it.
-func (id *idState) unreleasedEnd(l liveness) highlander.LeaseEnd {
+func (id *idState) inferredEnd(l liveness) highlander.LeaseEnd {
 	if id.isIdle() && id.Idle.End.Node != "" {
 		return id.Idle.End
 	}

@@ -24,7 +24,7 @@ func (h holding) taken(id *idState, l liveness) idValue {
 	case id.showsEndedLease(): // an earlier session of this node held it
 		value.addEnd(id.ended)
 	case id.holder != nil && !id.Forgotten:
-		value.History = value.History.with(id.unreleasedEnd(l))
+		value.History = value.History.with(id.inferredEnd(l))
 	}
 	return value
 }
@@ -60,7 +60,7 @@ func (h holding) keep(id *idState) plan {
 	value.Failures = c.condition.Failures
 	value.Forgotten = false
 	if value.Failure = value.Failure.updated(c.condition); value.Failure != id.Failure {
-		value = value.fitted() // a value that Encode shortens would never equal the stored value
+		value = value.trimmedToFit() // a value that Encode shortens would never equal the stored value
 	}
 
 	switch {
@@ -72,8 +72,8 @@ func (h holding) keep(id *idState) plan {
 	return waitUntil(Never)
 }
 
-// showIdle tells status that this node runs no child, although the record names it until a pause is over.
-func (h holding) showIdle(id *idState, at Instant) plan {
+// markIdle tells status that this node runs no child, although the record names it until a pause is over.
+func (h holding) markIdle(id *idState, at Instant) plan {
 	if id.isIdle() {
 		return waitUntil(Never)
 	}

@@ -15,9 +15,9 @@ type idState struct {
 	holder *session // the session that idValue.Holder names; nil for nobody
 	heir   *session // the same for idValue.Heir
 
-	topToken    uint64 // the highest token seen; above Token if the record was set back
-	usedToken   uint64 // no lease of this node begins with a token up to this; never above topToken
-	returnToken uint64 // the first token after the id was forgotten, if this node has seen that
+	topToken         uint64 // the highest token seen; above Token if the record was set back
+	usedToken        uint64 // no lease of this node begins with a token up to this; never above topToken
+	tokenAfterForget uint64 // the first token after the id was forgotten, if this node has seen that
 
 	pausedUntil  Instant // Doubt: until then, this node neither takes nor releases the id
 	waitReported bool    // the driver knows why the id is paused or unreadable
@@ -34,7 +34,7 @@ type idState struct {
 
 // doubt is the rule Doubt. If the next value shows another lease without a higher token, the last
 // holder may still run its child, so the id is paused.
-func (id *idState) doubt(next *idValue, forgot bool, until Instant) {
+func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	isSameLease := next.Holder == id.Holder && next.Token == id.Token
 	if isSameLease || next.Token > id.topToken {
 		return
@@ -43,7 +43,7 @@ func (id *idState) doubt(next *idValue, forgot bool, until Instant) {
 
 	// After a loss of writes, the roll call finds the holder sooner. And if a missing record is created
 	// again, its deletion has paused the id already.
-	if isCreated := id.revision == "" && next.Token == firstToken; !forgot && !isCreated {
+	if isCreated := id.revision == "" && next.Token == firstToken; !lostWrites && !isCreated {
 		id.pausedUntil = until
 	}
 }
@@ -58,11 +58,11 @@ func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Inst
 	staysUnreadable := id.unreadable != nil && r.unreadable != nil
 	id.waitReported = id.waitReported && staysUnreadable
 	if id.Forgotten {
-		id.returnToken = r.id.Token
+		id.tokenAfterForget = r.id.Token
 	}
 	id.forgetEndedBefore(r.id.Token)
 
-	holder, heir := sessions.named(r.id.Holder, now), sessions.named(r.id.Heir, now)
+	holder, heir := sessions.getOrNil(r.id.Holder, now), sessions.getOrNil(r.id.Heir, now)
 	if holder != nil && synced {
 		holder.noteHolding(now)
 	}
@@ -112,8 +112,8 @@ func (id *idState) isIdle() bool { return id.Idle.Token != 0 && id.Idle.Token ==
 // isMoving reports whether the holder has been asked to release the id to its heir.
 func (id *idState) isMoving() bool { return id.Move == id.Token }
 
-// isMovingByOrder reports whether an operator has asked for a move, and so has chosen the heir.
-func (id *idState) isMovingByOrder() bool { return id.isMoving() && id.Placed != id.Token }
+// isMovingByOperator reports whether an operator has asked for a move, and so has chosen the heir.
+func (id *idState) isMovingByOperator() bool { return id.isMoving() && id.Placed != id.Token }
 
 // isMovingByPlacement reports whether placement has asked for a move. Such a request may have to wait
 // for a pinned lease, and ends when the heir changes.

@@ -95,7 +95,7 @@ func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
 	case l.isAlive(id.holder):
 		id.describeHolder(l, &inspected.status)
 	default:
-		end := id.unreleasedEnd(l)
+		end := id.inferredEnd(l)
 		if isRefused && end.Reason == highlander.ReasonDied { // the server is why it has stopped renewing
 			end.Reason = highlander.ReasonDisconnected
 		}

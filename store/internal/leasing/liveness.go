@@ -35,9 +35,9 @@ type liveness struct {
 // while it holds an id, and a new holder gets a moment for its first renewal.
 func (l liveness) intervalOf(s *session) time.Duration {
 	longest := slowestRenewInterval(l.sessions.timeout(s))
-	isStated := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 state none
+	isAnnounced := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 state none
 	isNewHolder := s.holdingSince != 0 && l.now.Sub(s.holdingSince) < minSilence
-	if !isStated || !s.holdsAny() || isNewHolder {
+	if !isAnnounced || !s.holdsAny() || isNewHolder {
 		return longest
 	}
 	return time.Duration(s.Interval) * time.Millisecond
@@ -117,7 +117,7 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 
 	for node, s := range latest {
 		mayHaveChild := s.Ended || s.holdsAny() // the ids of an expired session have other holders by now
-		ridesOut := mayHaveChild && !l.isRenewing(s) && s.rideLeft(l.clock) > 0
+		ridesOut := mayHaveChild && !l.isRenewing(s) && s.rideOutLeft(l.clock) > 0
 		if node == "" || (!l.isAlive(s) && !ridesOut) {
 			continue
 		}
@@ -156,7 +156,7 @@ func (l liveness) reportedPause() highlander.Pause {
 // hasLiveSession reports whether a node is known to be running.
 func (l liveness) hasLiveSession(node string) bool {
 	for _, s := range l.sessions.byKey {
-		if s.Node == node && !s.over && l.isAlive(s) {
+		if s.Node == node && !s.defunct && l.isAlive(s) {
 			return true
 		}
 	}

@@ -121,10 +121,10 @@ func (n *Node) updateLease(id *idState) Instant {
 	}
 
 	// Valid: the record was deleted, damaged or set back. Until it is restored, the lease is not renewed.
-	if c.end == 0 {
+	if c.ownEnd == 0 {
 		n.ready.Updated = append(n.ready.Updated, n.claims.detach(c))
 	}
-	if at := stopAt(c.end, c.StopWithin); n.now < at {
+	if at := stopAt(c.ownEnd, c.StopWithin); n.now < at {
 		return at
 	}
 	n.ready.Lost = append(n.ready.Lost, n.claims.expire(c, &n.validity, n.now))
@@ -134,7 +134,7 @@ func (n *Node) updateLease(id *idState) Instant {
 // renewLease ties a lease to the session, and passes on a new token, a message or a request to move.
 func (n *Node) renewLease(id *idState) Instant {
 	c := id.lease
-	if c.end != 0 || id.Token > c.token {
+	if c.ownEnd != 0 || id.Token > c.token {
 		n.ready.Updated = append(n.ready.Updated, n.claims.attach(c))
 	}
 	if message, isNew := c.takeMessage(); isNew {
@@ -157,8 +157,8 @@ func (n *Node) deliverMove(id *idState) Instant {
 	case n.now < pausedUntil:
 		return pausedUntil
 	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // the heir is paused by a loss that only it has noticed
-	case !isGone(id.heir) && id.heir.statesRest(): // it may have died long ago; if not, it renews at once
-	case n.validity.isServerAway(n.now):
+	case !isGone(id.heir) && id.heir.announcesRest(): // it may have died long ago; if not, it renews at once
+	case n.validity.isServerUnreachable(n.now):
 		n.agenda.awaitRenewal(id)
 	default:
 		c.noteMoveDelivered()
@@ -173,7 +173,7 @@ func (n *Node) awaitStop(id *idState) Instant {
 	if id.holder == n.own.current {
 		return Never
 	}
-	if end := id.lease.end; n.now < end {
+	if end := id.lease.ownEnd; n.now < end {
 		return end
 	}
 	n.endLease(id)
@@ -214,7 +214,7 @@ func (n *Node) updateCheckpoints(id *idState) Instant {
 			retryAt, _ := n.write(&c.stored, n.now, Record{checkpoint: c.nextValue()})
 			next = min(next, retryAt, id.lease.expiry())
 		case c.isLost():
-			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0) + n.restingIn().turn(c.hash^n.own.current.hash)
+			turn := n.sessions.turn(&c.stored, n.own.current, id.holder, 0) + n.restingCrowd().turn(c.hash^n.own.current.hash)
 			retryAt, _ := n.write(&c.stored, c.restoreAt(turn, n.now), Record{checkpoint: c.newest})
 			next = min(next, retryAt)
 		}

@@ -39,7 +39,7 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 	}
 
 	// A request that is stored already waits for the end of the pause.
-	if err := n.CheckMove(); err != nil && !id.isMovingByOrder() {
+	if err := n.CheckMove(); err != nil && !id.isMovingByOperator() {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: %w", name, err)
 	}
 
@@ -69,7 +69,7 @@ type message struct {
 
 // CheckMove returns an error if no node could take an id over now.
 func (n *Node) CheckMove() error {
-	if n.validity.isServerAway(n.now) {
+	if n.validity.isServerUnreachable(n.now) {
 		return errors.New("no node can take over: the server does not answer")
 	}
 	if pause := n.liveness().reportedPause(); pause.Cause != "" {

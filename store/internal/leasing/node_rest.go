@@ -10,8 +10,8 @@ func (n *Node) IsResting() bool {
 	return n.HasSession() && n.sessions.crowd.exists() && !n.own.isNamed()
 }
 
-// restingIn returns the crowd if this node rests, and otherwise the zero value.
-func (n *Node) restingIn() crowd {
+// restingCrowd returns the crowd if this node rests, and otherwise the zero value.
+func (n *Node) restingCrowd() crowd {
 	if !n.IsResting() {
 		return crowd{}
 	}
@@ -20,7 +20,7 @@ func (n *Node) restingIn() crowd {
 
 // ReconnectWindow returns how long this node may put off a login after an error, so that the holders reach
 // a restarted server first. It is zero unless this node rests.
-func (n *Node) ReconnectWindow() time.Duration { return n.restingIn().loginWindow() }
+func (n *Node) ReconnectWindow() time.Duration { return n.restingCrowd().loginWindow() }
 
 // restEndsAt returns when to renew a session that states a rest.
 func (n *Node) restEndsAt() Instant {
@@ -30,9 +30,9 @@ func (n *Node) restEndsAt() Instant {
 	}
 
 	at := self.wakesAt(n.validity.renewedAt)
-	if interval := crowd.answerInterval(); interval > 0 && n.pause.isCalled(&n.sessions, n.now) {
-		first := n.pause.calledAt.Add(time.Duration(mix(self.hash) % uint64(interval)))
-		next := n.validity.renewedAt.Add(max(interval, n.pause.grownInterval(n.validity.renewedAt)))
+	if interval := crowd.answerInterval(); interval > 0 && n.pause.isRollCallActive(&n.sessions, n.now) {
+		first := n.pause.rollCallSeenAt.Add(time.Duration(mix(self.hash) % uint64(interval)))
+		next := n.validity.renewedAt.Add(max(interval, n.pause.backoffInterval(n.validity.renewedAt)))
 		at = min(at, max(first, next))
 	}
 

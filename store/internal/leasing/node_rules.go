@@ -64,7 +64,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 	pausedUntil := max(n.pause.until, id.pausedUntil)
 	switch {
 	case n.now < pausedUntil: // Pause and Doubt: the last holder may still restore its record
-		return min(pausedUntil, n.showPause(id))
+		return min(pausedUntil, n.recordPause(id))
 	case id.unreadable != nil:
 		return n.repair(id, pausedUntil)
 	case id.holder == self:
@@ -79,7 +79,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 // take is the rule Take: the id has no holder, or its session has ended.
 func (n *Node) take(id *idState, notBefore Instant) Instant {
 	c := n.contender()
-	at := c.takesAt(id, notBefore, n.recovery.reconnectedAt(id, notBefore, n.now))
+	at := c.takesAt(id, notBefore, n.recovery.reconnectDeadline(id, notBefore, n.now))
 	if n.now < at {
 		return min(at, c.rankChangesAt(id))
 	}
@@ -147,14 +147,14 @@ func (n *Node) repair(id *idState, notBefore Instant) Instant {
 	return n.writeID(id, writeAt(n.contender().turnFor(id, notBefore), n.holding().vacated(id)))
 }
 
-// showPause keeps status true during a long pause. Most pauses end before that is worth a write.
-func (n *Node) showPause(id *idState) Instant {
+// recordPause keeps status true during a long pause. Most pauses end before that is worth a write.
+func (n *Node) recordPause(id *idState) Instant {
 	at := max(id.changedAt, n.watch.startedAt).Add(idleDelay)
 	switch {
 	case id.unreadable != nil:
 		return Never
 	case id.holder == n.own.current:
-		return n.writeID(id, n.holding().showIdle(id, at))
+		return n.writeID(id, n.holding().markIdle(id, at))
 	case !isGone(id.holder) && isGone(id.heir): // status would say that no node stands by
 		return n.writeID(id, n.contender().becomeHeir(id, at))
 	}
@@ -217,5 +217,5 @@ func (n *Node) holding() holding {
 }
 
 func (n *Node) contender() contender {
-	return contender{now: n.now, node: n.config.Name, self: n.own.current, arrivedAt: n.own.beganAt, sessions: &n.sessions, restingIn: n.restingIn()}
+	return contender{now: n.now, node: n.config.Name, self: n.own.current, arrivedAt: n.own.beganAt, sessions: &n.sessions, restingCrowd: n.restingCrowd()}
 }

@@ -19,7 +19,7 @@ func (n *Node) SetHint(hint string) {
 // beginSession begins a new session. The first renewal writes its record.
 func (n *Node) beginSession() {
 	if n.HasSession() {
-		n.sessions.markOver(n.own.current) // all its leases have run out, so nobody has to wait for its TTL
+		n.sessions.markDefunct(n.own.current) // all its leases have run out, so nobody has to wait for its TTL
 	}
 	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
 	n.validity.restart(n.now)
@@ -56,14 +56,14 @@ func (n *Node) renew() Instant {
 		return at
 	}
 
-	value := n.own.nextRenewal(n.clock, &n.watch, n.pace.statedInterval())
-	if n.pause.isCalled(&n.sessions, n.now) {
-		value.Answer = n.answer()
+	value := n.own.nextRenewal(n.clock, &n.watch, n.pace.announcedInterval())
+	if n.pause.isRollCallActive(&n.sessions, n.now) {
+		value.Answer = n.rollCallAnswer()
 	}
 	if !n.IsResting() { // each call makes the whole crowd answer, and a resting node can wait out its pause
-		value.RollCall = n.pause.shownRollCall(n.clock)
+		value.RollCall = n.pause.announcedRollCall(n.clock)
 	}
-	value.stateRest(n.restingIn().rest())
+	value.announceRest(n.restingCrowd().rest())
 	n.own.noteSent(value)
 	n.validity.noteSent(value.Beat, n.now)
 	return n.writeSession(self, value)
@@ -74,7 +74,7 @@ func (n *Node) renewalDueAt() Instant {
 	if n.own.hasUnsentHint() { // with a long TTL, status would be out of date for minutes
 		return n.now
 	}
-	if n.own.current.statesRest() {
+	if n.own.current.announcesRest() {
 		return n.restEndsAt()
 	}
 
@@ -82,7 +82,7 @@ func (n *Node) renewalDueAt() Instant {
 	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status relies on what the last renewal has stated
 		interval = min(interval, n.config.RenewInterval)
 	}
-	if n.pause.isCalled(&n.sessions, n.now) {
+	if n.pause.isRollCallActive(&n.sessions, n.now) {
 		interval = min(interval, n.pace.slowedDown(n.pause.answerInterval(n.own.current, n.validity.renewedAt, n.clock)))
 	}
 	return n.validity.renewedAt.Add(interval)
@@ -91,9 +91,9 @@ func (n *Node) renewalDueAt() Instant {
 // renewsAsHolder reports whether a child runs here, or a record names this node as its holder.
 func (n *Node) renewsAsHolder() bool { return n.IsHolding() || n.own.current.holdsAny() }
 
-// answer returns the answer of this node to a roll call: the highest token that it knows, as the
+// rollCallAnswer returns the answer of this node to a roll call: the highest token that it knows, as the
 // server may have lost that too. It is zero while a lease or a checkpoint has yet to be restored.
-func (n *Node) answer() uint64 {
+func (n *Node) rollCallAnswer() uint64 {
 	top := max(firstToken, n.tokenFloor)
 	for _, id := range n.ids {
 		if c := id.lease; c != nil && !id.namesHolder(n.own.current) && n.now < n.claims.leaseEnd(c) {
@@ -125,12 +125,12 @@ func (n *Node) endOwnSession() Instant {
 		n.ready.Closed = true
 		return Never
 	}
-	ended := n.own.nextRenewal(n.clock, &n.watch, n.pace.statedInterval())
+	ended := n.own.nextRenewal(n.clock, &n.watch, n.pace.announcedInterval())
 	ended.Ended = true
 	ended.Closed = true
 	ended.RideOut = 0
-	if n.pause.isCalled(&n.sessions, n.now) {
-		ended.Answer = n.answer()
+	if n.pause.isRollCallActive(&n.sessions, n.now) {
+		ended.Answer = n.rollCallAnswer()
 	}
 	return n.writeSession(n.own.current, ended)
 }
@@ -141,14 +141,14 @@ func (n *Node) rideOut() Instant {
 		return Never
 	}
 	if n.validity.isExtended() && n.own.current.Ended {
-		n.abandonRide()
+		n.abortRideOut()
 		return Never
 	}
 	return n.validity.extend(n.claims.firstStopAt(n.validity.end()), n.now)
 }
 
-// abandonRide stops all children, as another node has expired the session under which they run.
-func (n *Node) abandonRide() {
+// abortRideOut stops all children, as another node has expired the session under which they run.
+func (n *Node) abortRideOut() {
 	for _, id := range n.ids {
 		if c := id.lease; c != nil && !c.stopping {
 			n.ready.Lost = append(n.ready.Lost, n.claims.concede(c, &n.validity, n.now))
@@ -173,7 +173,7 @@ func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
 func (n *Node) answerForDead() Instant {
 	next := Never
 	for _, answer := range n.deaths.answers(&n.sessions, n.clock) {
-		n.sessions.markOver(answer.session)
+		n.sessions.markDefunct(answer.session)
 		next = min(next, n.writeSession(answer.session, answer.ended))
 	}
 	return next
@@ -182,7 +182,7 @@ func (n *Node) answerForDead() Instant {
 // reapSessions applies the rules to the sessions other than this node's current session. It returns when to
 // look again.
 func (n *Node) reapSessions() Instant {
-	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, restingIn: n.restingIn(), pausedUntil: n.pause.until}
+	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, restingCrowd: n.restingCrowd(), pausedUntil: n.pause.until}
 	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)
 
 	next := Never

@@ -5,14 +5,14 @@ func (n *Node) HandleChanges(changes Changes) {
 	n.watch.noteEvent(n.now, n.pace.firstWatchTimeout())
 
 	records := changes.Records
-	forgot := changes.Forgot
+	lostWrites := changes.Forgot
 	if changes.All {
 		records = withMissing(records, &n.sessions, n.ids)
 	}
 	if changes.All || n.watch.delay > 0 { // a watch that polls reports a restore as ordinary changes
-		forgot = forgot || showLostWrites(records, changes.All, &n.sessions, n.ids)
+		lostWrites = lostWrites || revealLostWrites(records, changes.All, &n.sessions, n.ids)
 	}
-	if forgot {
+	if lostWrites {
 		n.pause.beginRollCall(&n.sessions, n.now)
 	}
 
@@ -26,7 +26,7 @@ func (n *Node) HandleChanges(changes Changes) {
 	n.sessions.updateTotals(n.pause.rollCall != nil, n.now)
 	for _, r := range records {
 		if r.isID() {
-			n.handleIDChange(n.ids.get(r.key, n.now), r, forgot)
+			n.handleIDChange(n.ids.get(r.key, n.now), r, lostWrites)
 		}
 		if r.isCheckpoint() {
 			n.handleCheckpointChange(r)
@@ -36,7 +36,7 @@ func (n *Node) HandleChanges(changes Changes) {
 	if changes.All {
 		n.handleWatchStart(changes)
 	}
-	if forgot {
+	if lostWrites {
 		n.pace.noteNewServer()
 		n.pauseForRollCall()
 	}
@@ -46,7 +46,7 @@ func (n *Node) HandleChanges(changes Changes) {
 func (n *Node) HandleWatchError() {
 	n.recovery.noteFailure(n.now)
 	if n.IsResting() {
-		n.watch.allowLongest() // all nodes are about to log in at once
+		n.watch.useMaxTimeout() // all nodes are about to log in at once
 	}
 }
 
@@ -55,7 +55,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		return
 	}
 	if n.sessions.confirmsExpiry(s, r) {
-		n.ready.Expired = append(n.ready.Expired, Expiry{Node: r.session.Node, Dead: s.over, SilentFor: n.now.Sub(s.changedAt)})
+		n.ready.Expired = append(n.ready.Expired, Expiry{Node: r.session.Node, Dead: s.defunct, SilentFor: n.now.Sub(s.changedAt)})
 	}
 	if isNewerFormat(r.unreadable) && !isNewerFormat(s.unreadable) {
 		n.ready.Unreadable = append(n.ready.Unreadable, Unreadable{Key: s.key, Release: r.session.Release, Err: r.unreadable})
@@ -64,7 +64,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	before, isOwn := *s, s == n.own.current
 	n.sessions.apply(s, r, n.watch.synced, n.now)
 
-	if s.Ended != before.Ended || s.RollCall.Until != before.RollCall.Until || s.statesRest() != before.statesRest() {
+	if s.Ended != before.Ended || s.RollCall.Until != before.RollCall.Until || s.announcesRest() != before.announcesRest() {
 		n.agenda.markNaming(s)
 	}
 	if s.Ended != before.Ended || s.Delay != before.Delay {
@@ -101,7 +101,7 @@ func (n *Node) confirmRenewal(beat uint64) {
 	n.agenda.noteRenewal()
 	n.ready.Renewed = true
 
-	if n.own.current.statesRest() {
+	if n.own.current.announcesRest() {
 		n.validity.forgetSent() // otherwise a repeated renewal would look overdue for the whole rest
 	}
 	if !n.recovery.isRecent(n.now) { // after an outage, most silent nodes are about to renew
@@ -109,15 +109,15 @@ func (n *Node) confirmRenewal(beat uint64) {
 	}
 }
 
-// handleIDChange applies the record of an id. forgot says that it comes with a loss of writes.
-func (n *Node) handleIDChange(id *idState, r Record, forgot bool) {
+// handleIDChange applies the record of an id. lostWrites says that it comes with a loss of writes.
+func (n *Node) handleIDChange(id *idState, r Record, lostWrites bool) {
 	if r.revision == id.revision {
 		return
 	}
 	if concernsSpread(id.idValue, r.id) {
 		n.spreading.noteChange(n.now)
 	}
-	id.doubt(&r.id, forgot, n.now.Add(n.sessions.longestTTL()))
+	id.doubt(&r.id, lostWrites, n.now.Add(n.sessions.longestTTL()))
 	id.apply(r, &n.sessions, n.watch.synced, n.now)
 	n.agenda.mark(id)
 }
@@ -173,7 +173,7 @@ func (n *Node) finishRollCall() Instant {
 func (n *Node) checkWatch() (next Instant) {
 	since, awaits := n.validity.awaitsRenewal()
 	if awaits && n.IsResting() { // on PostgreSQL, a watch is silent while its connection waits to write
-		n.watch.allowLongest()
+		n.watch.useMaxTimeout()
 	}
 	if !awaits || n.own.current.revision == "" {
 		since = Never

@@ -12,11 +12,11 @@ import (
 type ownSession struct {
 	config Config
 
-	current *session  // nil before the node has joined, and never afterwards
-	named   *session  // the last earlier session that an id named when it was replaced; may be nil
-	count   int       // of sessions so far; it ends the key, so no key is used twice
-	since   time.Time // when current began
-	beganAt Instant   // the same as an instant
+	current   *session  // nil before the node has joined, and never afterwards
+	lastNamed *session  // the last earlier session that an id named when it was replaced; may be nil
+	count     int       // of sessions so far; it ends the key, so no key is used twice
+	since     time.Time // when current began
+	beganAt   Instant   // the same as an instant
 
 	beat     uint64 // of the last renewal sent; it grows within a session
 	hint     string // highlander.Member.Hint
@@ -35,7 +35,7 @@ func nodeKey(sessionKey string) string {
 // begin replaces the current session by s, whose key is from nextKey.
 func (o *ownSession) begin(s *session, clock clock) {
 	if o.current != nil && o.current.isNamed() {
-		o.named = o.current
+		o.lastNamed = o.current
 	}
 	o.current = s
 	o.count++
@@ -52,7 +52,7 @@ func (o *ownSession) includes(s *session) bool {
 // isNamed reports whether an id names this node as its holder or heir. After an outage, it still does so
 // by an earlier session.
 func (o *ownSession) isNamed() bool {
-	return o.current.isNamed() || (o.named != nil && o.named.isNamed())
+	return o.current.isNamed() || (o.lastNamed != nil && o.lastNamed.isNamed())
 }
 
 func (o *ownSession) setHint(hint string) { o.hint = hint }

@@ -51,9 +51,9 @@ func (p *pace) slowedDown(interval time.Duration) time.Duration {
 	return max(interval, min(intervalPerLatency*p.slowLatency(), slowestRenewInterval(p.ttl)))
 }
 
-// statedInterval returns sessionValue.Interval. It has only two values, since on Kubernetes each value
+// announcedInterval returns sessionValue.Interval. It has only two values, since on Kubernetes each value
 // of a session becomes a time series.
-func (p *pace) statedInterval() time.Duration {
+func (p *pace) announcedInterval() time.Duration {
 	if p.slowedDown(p.holderInterval) > p.holderInterval {
 		return 0
 	}

@@ -11,9 +11,9 @@ type pause struct {
 	ownKey string // Config.Key
 
 	// until is never before rollCall.until. Only a roll call that all have answered brings it forward.
-	until    Instant
-	rollCall *rollCall // nil unless this node waits for answers
-	calledAt Instant   // when this node last saw a roll call begin, on any node
+	until          Instant
+	rollCall       *rollCall // nil unless this node waits for answers
+	rollCallSeenAt Instant   // when this node last saw a roll call begin, on any node
 }
 
 func (p *pause) extend(until Instant) { p.until = max(p.until, until) }
@@ -26,7 +26,7 @@ func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 		call.until, call.awaited = p.rollCall.until, p.rollCall.awaited
 	}
 	call.awaitAll(sessions)
-	p.rollCall, p.calledAt = call, now
+	p.rollCall, p.rollCallSeenAt = call, now
 }
 
 // awaitAnswers is called after this node has applied the records that show a loss. They may add
@@ -43,7 +43,7 @@ func (p *pause) awaitAnswers(sessions *sessionTable, now Instant) {
 // node's roll call, it returns the highest token that the session states, and otherwise zero.
 func (p *pause) observe(s *session, before sessionValue, isOwn bool, now Instant) (token uint64) {
 	if !isOwn && s.RollCall.Until != 0 && s.RollCall.Until != before.RollCall.Until {
-		p.calledAt = now
+		p.rollCallSeenAt = now
 	}
 	if p.rollCall == nil || s.revision == "" {
 		return 0
@@ -59,8 +59,8 @@ func (p *pause) observe(s *session, before sessionValue, isOwn bool, now Instant
 // endRollCall ends the roll call, and has the pause end at until.
 func (p *pause) endRollCall(until Instant) { p.rollCall, p.until = nil, until }
 
-// shownRollCall returns what the session of this node has to show of its roll call.
-func (p *pause) shownRollCall(clock clock) rollCallValue {
+// announcedRollCall returns what the session of this node has to show of its roll call.
+func (p *pause) announcedRollCall(clock clock) rollCallValue {
 	call := p.rollCall
 	if call == nil {
 		return rollCallValue{}
@@ -72,22 +72,22 @@ func (p *pause) shownRollCall(clock clock) rollCallValue {
 	return value
 }
 
-// isCalled reports whether any node calls the roll, or the session of this node still says that it does.
-func (p *pause) isCalled(sessions *sessionTable, now Instant) bool {
-	restingMayCall := p.calledAt != 0 && now.Sub(p.calledAt) < sessions.crowd.answerTime()
-	return sessions.census.calls > 0 || p.rollCall != nil || restingMayCall
+// isRollCallActive reports whether any node calls the roll, or the session of this node still says that it does.
+func (p *pause) isRollCallActive(sessions *sessionTable, now Instant) bool {
+	restingMayCall := p.rollCallSeenAt != 0 && now.Sub(p.rollCallSeenAt) < sessions.crowd.answerTime()
+	return sessions.census.rollCalls > 0 || p.rollCall != nil || restingMayCall
 }
 
 // answerInterval returns the time between two renewals during a roll call, on a node that is awake.
 func (p *pause) answerInterval(self *session, renewedAt Instant, clock clock) time.Duration {
-	if self.RollCall != p.shownRollCall(clock) { // status is out of date until the next renewal
+	if self.RollCall != p.announcedRollCall(clock) { // status is out of date until the next renewal
 		return firstAnswerInterval
 	}
-	return p.grownInterval(renewedAt)
+	return p.backoffInterval(renewedAt)
 }
 
-// grownInterval returns the time from a renewal to the next one during a roll call. It grows, as a dead
+// backoffInterval returns the time from a renewal to the next one during a roll call. It grows, as a dead
 // node keeps a call open for a TTL.
-func (p *pause) grownInterval(renewedAt Instant) time.Duration {
-	return max(firstAnswerInterval, renewedAt.Sub(p.calledAt)/4)
+func (p *pause) backoffInterval(renewedAt Instant) time.Duration {
+	return max(firstAnswerInterval, renewedAt.Sub(p.rollCallSeenAt)/4)
 }

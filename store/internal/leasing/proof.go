@@ -34,7 +34,7 @@ type proxyAnswer struct {
 // answers returns an answer for each dead node that a roll call awaits, and whose session the server
 // has lost. The rule Expire ends the sessions that are still stored.
 func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []proxyAnswer) {
-	if len(d) == 0 || sessions.census.calls == 0 {
+	if len(d) == 0 || sessions.census.rollCalls == 0 {
 		return nil
 	}
 	for _, caller := range sessions.byKey {
@@ -101,7 +101,7 @@ func (r ring) after(self *session, ownProcess string) string {
 
 	var next *session
 	for _, s := range r {
-		isProvable := s != self && s.Process != ownProcess && !s.over && !s.unproved
+		isProvable := s != self && s.Process != ownProcess && !s.defunct && !s.proofFailed
 		if isProvable && (next == nil || isNearer(s, next)) {
 			next = s
 		}

@@ -6,10 +6,10 @@ import "time"
 // sessions of this node. It changes nothing.
 type reaper struct {
 	clock
-	sessions    *sessionTable
-	self        *session
-	restingIn   crowd   // Node.restingIn
-	pausedUntil Instant // a silent session does not expire before: the server may have lost its renewals
+	sessions     *sessionTable
+	self         *session
+	restingCrowd crowd   // Node.restingCrowd
+	pausedUntil  Instant // a silent session does not expire before: the server may have lost its renewals
 
 	isSteady    bool // the renewals of this node are being confirmed
 	steadySince Instant
@@ -44,7 +44,7 @@ func (r *reaper) nextValue(s *session) sessionValue {
 
 	ended := s.sessionValue
 	ended.Ended, ended.Closed = true, s.death.Closed
-	if s.over || !s.holdsAny() { // no child can be riding out an outage
+	if s.defunct || !s.holdsAny() { // no child can be riding out an outage
 		ended.RideOut = 0
 	}
 	ended.noteDeathAt(s.death.At)
@@ -54,9 +54,9 @@ func (r *reaper) nextValue(s *session) sessionValue {
 // endsAt is the rule Expire.
 func (r *reaper) endsAt(s *session) Instant {
 	switch {
-	case s.endAt != 0: // only the nodes of its host have this proof, and they have their own turns
-		return s.endAt
-	case s.over: // few nodes know that
+	case s.expireAt != 0: // only the nodes of its host have this proof, and they have their own turns
+		return s.expireAt
+	case s.defunct: // few nodes know that
 		return r.turnAfter(s, s.changedAt)
 	default:
 		return r.crowdTurnAfter(s, max(r.pausedUntil, r.expiry(s)))
@@ -83,13 +83,13 @@ func (r *reaper) deletesAt(s *session) Instant {
 	}
 
 	// While its children may be riding out an outage, status needs the record to list the node as missing.
-	if at := s.changedAt.Add(rideOutOf(s)); r.now < at && s.rideLeft(r.clock) > 0 {
-		return min(at, r.now.Add(s.rideLeft(r.clock)))
+	if at := s.changedAt.Add(rideOutOf(s)); r.now < at && s.rideOutLeft(r.clock) > 0 {
+		return min(at, r.now.Add(s.rideOutLeft(r.clock)))
 	}
 
 	// If every node waited for a TTL, nodes that each live for less would leave their sessions behind
 	// for ever.
-	if s.endedEarlier && !r.mayBeAwaited(s) {
+	if s.endedBeforeSync && !r.mayBeAwaited(s) {
 		return r.pausedUntil
 	}
 	return r.turnAfter(s, max(r.pausedUntil, s.changedAt.Add(r.sessions.timeout(s))))
@@ -116,7 +116,7 @@ func (r *reaper) turnAfter(s *session, from Instant) Instant {
 
 // crowdTurnAfter is turnAfter for a write that all nodes see fall due at the same time.
 func (r *reaper) crowdTurnAfter(s *session, from Instant) Instant {
-	return r.turnAfter(s, from.Add(r.restingIn.turn(s.hash^r.self.hash)))
+	return r.turnAfter(s, from.Add(r.restingCrowd.turn(s.hash^r.self.hash)))
 }
 
 // Ended returns the record with its session ended, if it is a live session of the named node,

@@ -58,7 +58,7 @@ type sessionValue struct {
 	Interval int64         `json:"interval_ms,omitempty"` // between renewals while an id names it as its holder; zero on a slow server
 	RideOut  int64         `json:"ride_out_ms,omitempty"` // Config.RideOut; in an ended session, only if its children may go on
 	RollCall rollCallValue `json:"roll_call,omitzero"`
-	Answer   uint64        `json:"answer,omitempty"` // to a roll call: see Node.answer
+	Answer   uint64        `json:"answer,omitempty"` // to a roll call: see Node.rollCallAnswer
 	Hint     string        `json:"hint,omitempty"`   // highlander.Member.Hint
 
 	// Releases up to 0.6 neither write nor read this.

@@ -13,18 +13,18 @@ import (
 type recovery struct {
 	ttl time.Duration
 
-	confirmedAt Instant       // the last renewal, by any node while this node rests; zero before the first
-	at          Instant       // the first renewal after the outage, or see noteFailure; zero if there was none
-	steadyAt    Instant       // the first renewal since the start or the outage
-	lag         time.Duration // how much later another node may recover
+	confirmedAt   Instant       // the last renewal, by any node while this node rests; zero before the first
+	outageEndedAt Instant       // the first renewal after the outage, or see noteFailure; zero if there was none
+	steadyAt      Instant       // the first renewal since the start or the outage
+	reconnectLag  time.Duration // how much later another node may recover
 }
 
 func (r *recovery) noteRenewal(now Instant) {
 	if _, isSteady := r.steadySince(now); !isSteady {
 		r.steadyAt = now
 		if r.confirmedAt != 0 {
-			r.at = now
-			r.lag = max(MaxWatchRetry(r.ttl), RefusalPause(now.Sub(r.confirmedAt)))
+			r.outageEndedAt = now
+			r.reconnectLag = max(MaxWatchRetry(r.ttl), RefusalPause(now.Sub(r.confirmedAt)))
 		}
 	}
 	r.confirmedAt = now
@@ -34,7 +34,7 @@ func (r *recovery) noteRenewal(now Instant) {
 // gap between renewals, so the last failure before its first renewal counts as the end of the outage.
 func (r *recovery) noteFailure(now Instant) {
 	if r.confirmedAt == 0 {
-		r.at = now
+		r.outageEndedAt = now
 	}
 }
 
@@ -44,7 +44,9 @@ func (r *recovery) steadySince(now Instant) (since Instant, isSteady bool) {
 }
 
 // isRecent reports whether an outage has ended less than a TTL ago.
-func (r *recovery) isRecent(now Instant) bool { return r.at != 0 && now.Sub(r.at) < r.ttl }
+func (r *recovery) isRecent(now Instant) bool {
+	return r.outageEndedAt != 0 && now.Sub(r.outageEndedAt) < r.ttl
+}
 
 // defersRelease reports whether this node holds back the release of a lost lease until the next
 // renewal. renewedAt is validity.renewedAt.
@@ -63,13 +65,13 @@ func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
 	return isPlaced && len(id.waiting) == 0 && renewedAt < id.ended.at
 }
 
-// reconnectedAt returns by when all nodes should be back after an outage, or zero if that has passed.
+// reconnectDeadline returns by when all nodes should be back after an outage, or zero if that has passed.
 // pausedUntil is the earliest time at which this node may take the id. The wait is under 2 s, or 11 s
 // after an outage of more than three minutes, when nodes that were refused retry less often.
-func (r *recovery) reconnectedAt(id *idState, pausedUntil, now Instant) Instant {
-	followsOutage := r.at != 0 || id.Token < id.topToken // a short outage shows only by a lost record
-	lag := max(r.lag, MaxWatchRetry(r.ttl))
-	until := max(pausedUntil, r.at).Add(lag + heirHeadStart)
+func (r *recovery) reconnectDeadline(id *idState, pausedUntil, now Instant) Instant {
+	followsOutage := r.outageEndedAt != 0 || id.Token < id.topToken // a short outage shows only by a lost record
+	lag := max(r.reconnectLag, MaxWatchRetry(r.ttl))
+	until := max(pausedUntil, r.outageEndedAt).Add(lag + heirHeadStart)
 	if !followsOutage || now >= until {
 		return 0
 	}

@@ -17,15 +17,15 @@ const (
 // crowdValue shows that a node knows the rule Rest, which releases up to 0.6 do not. A small cluster
 // states it too: nodes that start together must be able to rest from their second write on.
 type crowdValue struct {
-	TTL  int64 `json:"ttl_ms"`            // replaces sessionValue.TTL: see stateRest
+	TTL  int64 `json:"ttl_ms"`            // replaces sessionValue.TTL: see announceRest
 	Rest int64 `json:"rest_ms,omitempty"` // until the next renewal at most, unless an id names the session
 }
 
-// stateRest adds a rest, which may be zero, to a renewal.
+// announceRest adds a rest, which may be zero, to a renewal.
 //
 // The status of an older release has no session, so nodes rest beside it. It reads only the outer TTL,
 // and takes a session for silent after half of that. So the outer TTL covers the rest twice.
-func (v *sessionValue) stateRest(rest time.Duration) {
+func (v *sessionValue) announceRest(rest time.Duration) {
 	v.Crowd = crowdValue{TTL: v.TTL, Rest: rest.Milliseconds()}
 	v.TTL = min(v.TTL+2*v.Crowd.Rest, MaxTTL.Milliseconds())
 }
@@ -35,8 +35,8 @@ func restOf(s *session) time.Duration {
 	return time.Duration(min(max(s.Crowd.Rest, 0), MaxTTL.Milliseconds())) * time.Millisecond
 }
 
-// statesRest reports whether the last stored renewal of a session has announced a rest.
-func (s *session) statesRest() bool { return s.Crowd.Rest > 0 }
+// announcesRest reports whether the last stored renewal of a session has announced a rest.
+func (s *session) announcesRest() bool { return s.Crowd.Rest > 0 }
 
 // silentFrom returns from when the silence of a session counts, given its last renewal: from the end of
 // its rest, or from when an id has named it. It is never before renewedAt, so the rule Expire only

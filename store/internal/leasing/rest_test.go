@@ -156,7 +156,7 @@ func TestHandOverWakesOnlyTheNextHeir(t *testing.T) {
 	attempts := s.attemptsIn(time.Second)
 
 	s.expect(s.heir.config.Name)
-	if id := s.heir.x(); id.heir == nil || id.heir.statesRest() {
+	if id := s.heir.x(); id.heir == nil || id.heir.announcesRest() {
 		t.Errorf("no heir is awake: %s", s.value("id/x"))
 	}
 	if resting := s.countResting(); attempts > 20 || resting != crowdNodes-3 {
@@ -679,7 +679,7 @@ func BenchmarkRenewalOfAnotherNode(b *testing.B) {
 			for i := range nodes - 1 {
 				name := fmt.Sprint("n", i)
 				value := sessionValue{Node: name, Process: name, TTL: ttl.Milliseconds(), Beat: 1}
-				value.stateRest(0)
+				value.announceRest(0)
 				records = append(records, Record{key: SessionPrefix + name + "-1", revision: "1", session: value})
 			}
 			n := New(Config{Name: "self", Key: "self", TTL: ttl}, 1, time.Now())

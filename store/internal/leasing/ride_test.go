@@ -69,8 +69,8 @@ func TestRideEndsWhenItsTimeIsUp(t *testing.T) {
 	b.cutOff()
 	until := a.RidesOutUntil()
 	s.advance(rideOut + ttl)
-	if lease.lostAt.Sub(until).Abs() > soon || lease.end.Sub(lease.lostAt) < lease.StopWithin || !lease.cutOff {
-		t.Errorf("the lease is lost %v after the end of the ride, with %v to stop", lease.lostAt.Sub(until), lease.end.Sub(lease.lostAt))
+	if lease.lostAt.Sub(until).Abs() > soon || lease.ownEnd.Sub(lease.lostAt) < lease.StopWithin || !lease.disconnected {
+		t.Errorf("the lease is lost %v after the end of the ride, with %v to stop", lease.lostAt.Sub(until), lease.ownEnd.Sub(lease.lostAt))
 	}
 }
 
@@ -80,7 +80,7 @@ func TestFrozenRiderLosesItsLeaseWithinSeconds(t *testing.T) {
 	b.cutOff()
 	s.advance(2 * ttl)
 	a.frozen = true
-	s.advance(rideStep + lease.StopWithin + StopMargin)
+	s.advance(rideOutStep + lease.StopWithin + StopMargin)
 	s.expect("")
 
 	a.frozen = false

@@ -48,7 +48,7 @@ func (r *rollCall) await(s *session) {
 	switch {
 	case s.Closed:
 		r.noteAnswer(s)
-	case s.Ended || s.over:
+	case s.Ended || s.defunct:
 		if isAwaited {
 			r.awaited = slices.Delete(r.awaited, i, i+1)
 		}

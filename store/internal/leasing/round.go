@@ -187,7 +187,7 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 	}
 
 	holders := r.holders()
-	unseen := map[*session]int{} // by holder, the index of its next candidate
+	nextIndex := map[*session]int{} // by holder, the index of its next candidate
 	for budget := -1; budget != 0 && r.incoming < maxMoves && len(holders) > 0; {
 		holder := slices.MaxFunc(holders, func(a, b *session) int { return cmp.Compare(r.load[a].Total, r.load[b].Total) })
 		if !placement.IsUneven(r.load[holder].Total - r.load[self].Total) {
@@ -197,16 +197,16 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 		if late {
 			r.retryBy(now.Add(lateHolderWait))
 		}
-		if late || unseen[holder] == len(r.candidates[holder]) {
+		if late || nextIndex[holder] == len(r.candidates[holder]) {
 			holders = slices.DeleteFunc(holders, func(s *session) bool { return s == holder })
 			continue
 		}
 
-		if unseen[holder] == 0 {
+		if nextIndex[holder] == 0 {
 			r.shuffle(r.candidates[holder])
 		}
-		id := r.candidates[holder][unseen[holder]]
-		unseen[holder]++
+		id := r.candidates[holder][nextIndex[holder]]
+		nextIndex[holder]++
 		surplus := placement.Surplus(id.HolderRank, r.load[holder], r.load[self], failed)
 		if !placement.IsUneven(surplus) {
 			continue

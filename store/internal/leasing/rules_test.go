@@ -73,7 +73,7 @@ func TestChildHasItsTimeToStopBeforeTheLeaseEnds(t *testing.T) {
 	for !a.x().lease.stopping && s.now < 2*ttl {
 		s.advance(time.Millisecond)
 	}
-	if left := a.x().lease.end.Sub(a.clock()); left < MaxStopWithin(ttl) {
+	if left := a.x().lease.ownEnd.Sub(a.clock()); left < MaxStopWithin(ttl) {
 		t.Errorf("the child has %v to stop", left)
 	}
 }

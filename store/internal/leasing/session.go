@@ -11,8 +11,8 @@ import (
 type session struct {
 	stored
 	sessionValue
-	seenRenewed  bool // this node has seen it change
-	endedEarlier bool // it had ended when this node first saw it
+	seenRenewed     bool // this node has seen it change
+	endedBeforeSync bool // it had ended when this node first saw it
 
 	// These follow from the records of the ids: see idState.link.
 	namedBy      map[*idState]struct{} // the ids that name it as their holder or heir
@@ -22,10 +22,10 @@ type session struct {
 	namedAt      Instant               // when this node saw an id name it while no other id did
 
 	// What this node knows of its process.
-	over     bool    // the process is dead, or this node has replaced the session; never reset
-	death    Death   // zero unless it was proved
-	endAt    Instant // when this node ends it, as its host has proved the death; zero otherwise
-	unproved bool    // a wait for the death has failed, and the session has not been renewed since
+	defunct     bool    // the process is dead, or this node has replaced the session; never reset
+	death       Death   // zero unless it was proved
+	expireAt    Instant // when this node ends it, as its host has proved the death; zero otherwise
+	proofFailed bool    // a wait for the death has failed, and the session has not been renewed since
 }
 
 // isGone reports whether a session is nil, for nobody, or has ended.
@@ -39,7 +39,7 @@ func (s *session) isNamed() bool { return len(s.namedBy) > 0 }
 
 // isUrgent reports whether an id may depend on the session, its record is missing, or this node knows
 // that it is over and has yet to end it.
-func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.over && !s.Ended) }
+func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.defunct && !s.Ended) }
 
 // endedAt returns when this node saw a session end, or zero if it is live or nil.
 func endedAt(s *session) Instant {
@@ -85,9 +85,9 @@ func rideOutOf(s *session) time.Duration {
 	return time.Duration(min(max(s.RideOut, 0), MaxRideOut.Milliseconds())) * time.Millisecond
 }
 
-// rideLeft returns for how long the children of a silent or expired session may go on, by the time
+// rideOutLeft returns for how long the children of a silent or expired session may go on, by the time
 // of day. It is for status only.
-func (s *session) rideLeft(clock clock) time.Duration {
+func (s *session) rideOutLeft(clock clock) time.Duration {
 	return min(rideOutOf(s), s.lastRenewal().Add(rideOutOf(s)).Sub(clock.timeOfDay()))
 }
 
@@ -132,13 +132,13 @@ func (s *session) hasHeir(heir *session) bool {
 
 // noteProof notes the result of waiting for the death of the session's process.
 func (s *session) noteProof(proved bool, at time.Time) {
-	if proved && !s.over {
-		s.over, s.death = true, Death{At: at}
+	if proved && !s.defunct {
+		s.defunct, s.death = true, Death{At: at}
 	}
-	s.unproved = !proved
+	s.proofFailed = !proved
 }
 
 // noteDeath notes a death that this host has proved, and when this node is to end the session.
-func (s *session) noteDeath(death Death, endAt Instant) {
-	s.over, s.death, s.endAt = true, death, endAt
+func (s *session) noteDeath(death Death, expireAt Instant) {
+	s.defunct, s.death, s.expireAt = true, death, expireAt
 }

@@ -105,8 +105,8 @@ func (t *sessionTable) takeTurnsChanged(isResting bool) bool {
 	return changed
 }
 
-// named is like get, for a key from the record of an id. It returns nil for "", which means nobody.
-func (t *sessionTable) named(key string, now Instant) *session {
+// getOrNil is like get, for a key from the record of an id. It returns nil for "", which means nobody.
+func (t *sessionTable) getOrNil(key string, now Instant) *session {
 	if key == "" {
 		return nil
 	}
@@ -117,11 +117,11 @@ func (t *sessionTable) named(key string, now Instant) *session {
 func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.ttls.noteChange(s.sessionValue, r.session, now)
 	t.census.noteChange(s.sessionValue, r.session)
-	s.endedEarlier = r.session.Ended && !synced
+	s.endedBeforeSync = r.session.Ended && !synced
 	s.seenRenewed = synced
 	s.update(r, now)
 	s.sessionValue = r.session
-	s.unproved = false
+	s.proofFailed = false
 	t.updateUrgent(s)
 }
 
@@ -139,9 +139,9 @@ func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
 	return found
 }
 
-// markOver notes that no child runs under a session any more.
-func (t *sessionTable) markOver(s *session) {
-	s.over = true
+// markDefunct notes that no child runs under a session any more.
+func (t *sessionTable) markDefunct(s *session) {
+	s.defunct = true
 	t.updateUrgent(s)
 }
 
@@ -177,7 +177,7 @@ func (t *sessionTable) updateTotals(inRollCall bool, now Instant) {
 	}
 
 	var next crowd
-	if t.nodes > t.config.CrowdSize && t.census.older == 0 {
+	if t.nodes > t.config.CrowdSize && t.census.withoutRest == 0 {
 		next = crowd{nodes: t.nodes, limit: t.config.CrowdSize, ttl: t.config.TTL}
 	}
 	t.turnsChanged = t.turnsChanged || next != t.crowd

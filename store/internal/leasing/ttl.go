@@ -18,14 +18,14 @@ func ttlOf(value sessionValue) time.Duration {
 // holds a lease. Only the TTLs of nodes that may still hold a lease count: a node that had a long TTL
 // last month must not lengthen today's pauses.
 type ttlTracker struct {
-	own     time.Duration
-	longest time.Duration             // as of the last update; at least own
-	stated  map[time.Duration]int     // the number of live sessions with each TTL
-	retired map[time.Duration]Instant // until when the TTLs of former sessions count; all are above own
+	own       time.Duration
+	longest   time.Duration             // as of the last update; at least own
+	live      map[time.Duration]int     // the number of live sessions with each TTL
+	lingering map[time.Duration]Instant // until when the TTLs of former sessions count; all are above own
 }
 
 func newTTLTracker(own time.Duration) ttlTracker {
-	return ttlTracker{own: own, longest: own, stated: map[time.Duration]int{}, retired: map[time.Duration]Instant{}}
+	return ttlTracker{own: own, longest: own, live: map[time.Duration]int{}, lingering: map[time.Duration]Instant{}}
 }
 
 // noteChange replaces one value of a session by the next. The TTL of a live session counts for a while
@@ -35,8 +35,8 @@ func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 	t.count(before, -1)
 
 	ttl := ttlOf(before)
-	isStillStated := !after.Ended && ttlOf(after) >= ttl
-	if before.Ended || ttl <= t.own || isStillStated {
+	isStillLive := !after.Ended && ttlOf(after) >= ttl
+	if before.Ended || ttl <= t.own || isStillLive {
 		return
 	}
 
@@ -46,24 +46,24 @@ func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 	if after.Ended {
 		until = now.Add(t.own)
 	}
-	t.retired[ttl] = max(t.retired[ttl], until)
+	t.lingering[ttl] = max(t.lingering[ttl], until)
 }
 
 func (t *ttlTracker) count(value sessionValue, delta int) {
 	if ttl := ttlOf(value); ttl > 0 && !value.Ended {
-		addCount(t.stated, ttl, delta)
+		addCount(t.live, ttl, delta)
 	}
 }
 
 // update sets longest from the TTLs that count now.
 func (t *ttlTracker) update(now Instant) {
 	t.longest = t.own
-	for ttl := range t.stated {
+	for ttl := range t.live {
 		t.longest = max(t.longest, ttl)
 	}
-	for ttl, until := range t.retired {
+	for ttl, until := range t.lingering {
 		if until <= now {
-			delete(t.retired, ttl)
+			delete(t.lingering, ttl)
 		} else {
 			t.longest = max(t.longest, ttl)
 		}

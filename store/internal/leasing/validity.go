@@ -16,14 +16,14 @@ type validity struct {
 
 	sentAt        map[uint64]Instant // by beat, the renewals that the watch has not reported yet
 	awaitingSince Instant            // see awaitsRenewal
-	ride          ride
+	extension     extension
 }
 
 // restart begins a new session, whose first renewal is due at once.
 func (v *validity) restart(now Instant) {
 	v.renewedAt = now.Add(-MaxRenewInterval(v.ttl))
 	v.sentAt = map[uint64]Instant{}
-	v.ride = ride{releases: map[ClaimID]bool{}}
+	v.extension = extension{releases: map[ClaimID]bool{}}
 }
 
 // noteSent is the rule Renew: the node notes its clock before it sends a renewal.
@@ -55,7 +55,7 @@ func (v *validity) forgetSent() { clear(v.sentAt) }
 func (v *validity) safeEnd() Instant { return v.renewedAt.Add(v.ttl * 98 / 100) }
 
 // end returns when the leases that are renewed with the session end.
-func (v *validity) end() Instant { return max(v.safeEnd(), v.ride.end) }
+func (v *validity) end() Instant { return max(v.safeEnd(), v.extension.end) }
 
 // mayBegin reports whether a child may start. It may not if it would soon be told to stop again, or
 // while this node rides out an outage.
@@ -70,25 +70,25 @@ func (v *validity) awaitsRenewal() (since Instant, awaits bool) {
 	return v.awaitingSince, len(v.sentAt) > 0
 }
 
-// isServerAway reports whether this node has waited for seconds for a renewal, or rides out an outage.
-func (v *validity) isServerAway(now Instant) bool {
+// isServerUnreachable reports whether this node has waited for seconds for a renewal, or rides out an outage.
+func (v *validity) isServerUnreachable(now Instant) bool {
 	since, awaits := v.awaitsRenewal()
 	return v.isExtended() || (awaits && now.Sub(since) >= minSilence)
 }
 
 const (
-	// rideStep is how far ahead a node that rides out an outage extends its leases. If it freezes,
+	// rideOutStep is how far ahead a node that rides out an outage extends its leases. If it freezes,
 	// they end that much later, and the guard of a command kills it.
-	rideStep = 3 * time.Second
+	rideOutStep = 3 * time.Second
 
-	// rideInterval is how often it extends them.
-	rideInterval = rideStep / 6
+	// rideOutInterval is how often it extends them.
+	rideOutInterval = rideOutStep / 6
 )
 
-// ride is the extension of a node's leases beyond the rule Valid. With Config.RideOut, a node that
+// extension is the extension of a node's leases beyond the rule Valid. With Config.RideOut, a node that
 // cannot renew its session extends its leases by itself. This is the one rule that gives up safety:
 // if only this node is cut off, others take its ids as usual.
-type ride struct {
+type extension struct {
 	end    Instant // of the leases; it has no effect once a renewal gives a later one
 	stopAt Instant // when the first child would have had to stop without the extension
 
@@ -99,7 +99,7 @@ type ride struct {
 
 // mayExtend reports whether riding out is enabled, and a lease or a release needs the session.
 func (v *validity) mayExtend(isHolding bool) bool {
-	return v.rideOut != 0 && (isHolding || len(v.ride.releases) > 0)
+	return v.rideOut != 0 && (isHolding || len(v.extension.releases) > 0)
 }
 
 // extend is the rule Ride out. firstStop is when the first child has to be told to stop, as the leases
@@ -114,23 +114,23 @@ func (v *validity) extend(firstStop, now Instant) Instant {
 		return overdueAt
 	}
 
-	if later := min(now.Add(rideStep), v.ridesOutUntil()); later > stop {
+	if later := min(now.Add(rideOutStep), v.ridesOutUntil()); later > stop {
 		if !v.isExtended() {
-			v.ride.stopAt = stop
+			v.extension.stopAt = stop
 		}
-		v.ride.end = v.end().Add(later.Sub(stop))
+		v.extension.end = v.end().Add(later.Sub(stop))
 	}
-	return now.Add(rideInterval)
+	return now.Add(rideOutInterval)
 }
 
 // isExtended reports whether the leases of this node last longer than its renewals justify.
-func (v *validity) isExtended() bool { return v.ride.end > v.safeEnd() }
+func (v *validity) isExtended() bool { return v.extension.end > v.safeEnd() }
 
 // isRidingOut reports whether a child would have been told to stop by now, but for the extension.
-func (v *validity) isRidingOut(now Instant) bool { return v.isExtended() && now >= v.ride.stopAt }
+func (v *validity) isRidingOut(now Instant) bool { return v.isExtended() && now >= v.extension.stopAt }
 
 func (v *validity) ridesOutUntil() Instant { return v.renewedAt.Add(v.rideOut) }
 
-func (v *validity) awaitRelease(number ClaimID) { v.ride.releases[number] = true }
+func (v *validity) awaitRelease(number ClaimID) { v.extension.releases[number] = true }
 
-func (v *validity) confirmRelease(number ClaimID) { delete(v.ride.releases, number) }
+func (v *validity) confirmRelease(number ClaimID) { delete(v.extension.releases, number) }

@@ -32,8 +32,8 @@ func (w *watch) noteEvent(now Instant, timeout time.Duration) {
 	w.lastEventAt, w.timeout = now, timeout
 }
 
-// allowLongest gives the watch a whole TTL for its next event.
-func (w *watch) allowLongest() { w.timeout = w.ttl }
+// useMaxTimeout gives the watch a whole TTL for its next event.
+func (w *watch) useMaxTimeout() { w.timeout = w.ttl }
 
 // check returns when to check again, and the timeout that the watch has exceeded, or zero.
 // awaitingSince is since when it should have reported a renewal, or Never.

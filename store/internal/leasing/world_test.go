@@ -240,7 +240,7 @@ func (w *world) step(p *process) {
 	var lost []*claim
 	for _, l := range do.Lost {
 		c := p.claims.byNumber[l.Claim]
-		p.leases[c.ID].end = c.end // also in a conflict, the child has until then to stop
+		p.leases[c.ID].end = c.ownEnd // also in a conflict, the child has until then to stop
 		lost = append(lost, c)
 	}
 	p.end = do.LeasesEnd
@@ -324,7 +324,7 @@ func (w *world) checkSessionTable(t *sessionTable) {
 			older++
 		}
 	}
-	got, want := [...]int{len(t.byKey), len(t.urgent), t.census.calls, t.census.older}, [...]int{len(t.sorted), urgent, calls, older}
+	got, want := [...]int{len(t.byKey), len(t.urgent), t.census.rollCalls, t.census.withoutRest}, [...]int{len(t.sorted), urgent, calls, older}
 	if got != want {
 		w.breaks(ruleFullScan, "the sessions are counted as ", got, ", and are ", want)
 	}
