@@ -5,34 +5,35 @@ import (
 	"time"
 )
 
-// MissFor is how long a node remembers a missing node.
+// MissFor is how long a node that has timed out is remembered as missing.
 const MissFor = 24 * time.Hour
 
-// absences remembers the missing nodes, and decides whether this side is the smaller one. A missing node
-// has timed out. Unlike a node that has ended, it may still run its children on the other side of a
-// netsplit.
+// absences tracks the missing nodes, and decides whether this node is on the smaller side of a netsplit
+// (rule Smaller side). A node is missing once it has timed out. Unlike a node whose process has ended, a
+// missing node may still run its children on the other side.
 type absences struct {
 	timeout time.Duration // see PeerTimeout
 
-	missing      []absence     // sorted by timedOutAt; one for each name
-	smallerUntil time.Duration // until then this node is on the smaller side, and grants nothing
+	missing      []absence     // sorted by timedOutAt; each name appears once
+	smallerUntil time.Duration // until this time, this node counts as on the smaller side and grants no ids
 }
 
-// absence is what this node remembers of a missing node.
+// absence is what this node remembers about a missing node.
 type absence struct {
 	Peer
 	timedOutAt  time.Duration
-	contactAt   time.Duration // its last sign of life
-	clusterSize int           // how many hosts the cluster had with it
+	contactAt   time.Duration // when the node last showed a sign of life
+	clusterSize int           // the number of hosts in the cluster before the node went missing
 }
 
 func newAbsences(timeout time.Duration) absences {
 	return absences{timeout: timeout, smallerUntil: longAgo}
 }
 
-// add notes that p has timed out. m must already have p as gone.
+// add records that p has timed out. The caller must already have marked p as gone in m.
 func (as *absences) add(p *peer, contactAt time.Duration, m *members, now time.Duration) {
-	// A missing node times out again if another node has named it meanwhile.
+	// p may already be missing: a node that is gone is checked again when another node names it, and can then
+	// time out a second time.
 	if i := slices.IndexFunc(as.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
 		as.missing[i].contactAt = contactAt
 		return
@@ -45,7 +46,8 @@ func (as *absences) add(p *peer, contactAt time.Duration, m *members, now time.D
 	as.missing = append(as.missing, absence{Peer: p.Peer, timedOutAt: now, contactAt: contactAt, clusterSize: size})
 }
 
-// notePresent ends the absence of q. A missing node with the same address must have ended.
+// notePresent removes q from the missing nodes. It also removes any missing node with q's address, because
+// that process must have ended if q now listens there.
 func (as *absences) notePresent(q Peer) {
 	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return a.Name == q.Name || a.Addr == q.Addr })
 }
@@ -54,8 +56,8 @@ func (as *absences) noteEnded(name string) {
 	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return a.Name == name })
 }
 
-// unreplaced returns the missing nodes that new hosts have not replaced. A node counts as replaced
-// when its host is gone, and the cluster has as many hosts as it had with that node.
+// unreplaced returns the missing nodes that new hosts have not replaced. A missing node counts as replaced if
+// no node of its host is present, and the cluster is back at its earlier number of hosts.
 func (as *absences) unreplaced(m *members) []absence {
 	present := m.present()
 	hosts := CountHosts(present)
@@ -64,8 +66,9 @@ func (as *absences) unreplaced(m *members) []absence {
 	})
 }
 
-// recent returns the nodes that have just timed out. The period is well below forgetAfter, so that
-// a coordinator that has timed them out too does not mistake them for new nodes.
+// recent returns the nodes that have timed out in the last 30 s, to be named in a Hello. The period is well
+// below forgetAfter, so a coordinator that has also timed these nodes out still remembers them as gone, and
+// does not add them as new nodes.
 func (as *absences) recent(now time.Duration) (peers []Peer) {
 	for _, a := range as.missing {
 		if now-a.timedOutAt < forgetAfter/2 {
@@ -75,8 +78,8 @@ func (as *absences) recent(now time.Duration) (peers []Peer) {
 	return peers
 }
 
-// update forgets old absences, and decides whether this node is on the smaller side: whether it has
-// recently lost more hosts than it still has.
+// update forgets the nodes that have been missing for MissFor, and recomputes smallerUntil. This node is on
+// the smaller side if it has lost more hosts in the last 30 s than are still present.
 func (as *absences) update(m *members, now time.Duration) {
 	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return now-a.timedOutAt > MissFor })
 
@@ -91,20 +94,22 @@ func (as *absences) update(m *members, now time.Duration) {
 	if excess := len(lostAt) - remaining; excess > 0 {
 		as.smallerUntil = lostAt[excess-1] + wait
 	} else {
-		// When a netsplit heals, the nodes return one by one, and the holder may be the last.
+		// Enough hosts are present, but let a running wait continue for up to one more time-out. When a
+		// netsplit heals, the nodes return one by one, and the holder of an id may be the last
+		// (rule Healing).
 		as.smallerUntil = min(as.smallerUntil, now+as.timeout)
 	}
 }
 
-// lostHosts returns when each host without a present node lost its last node, in ascending order, and
-// how many hosts remain.
+// lostHosts finds the hosts whose nodes are all missing. It returns the time at which the last node of each
+// such host timed out, in ascending order, and the number of hosts that are still present.
 func lostHosts(missing []absence, present []Peer) (lostAt []time.Duration, remaining int) {
 	nodes := slices.Clip(present)
 	for _, a := range missing {
 		nodes = append(nodes, a.Peer)
 	}
 	hostOf, count := numberHosts(nodes)
-	remaining = slices.Max(hostOf[:len(present)]) + 1 // these hosts have the lowest numbers
+	remaining = slices.Max(hostOf[:len(present)]) + 1 // the present nodes come first, so their hosts are numbered first
 
 	timedOutAt := make([]time.Duration, count)
 	for i, a := range missing {

@@ -9,23 +9,25 @@ import (
 	"highlander"
 )
 
-// ownClaims has the claims of this node. They are the original, of which the coordinator's list has
-// a copy: a new coordinator rebuilds its list from them.
+// ownClaims stores this node's claims: the ids that it holds or waits for. These are the authoritative
+// claims. The coordinator's list is only a copy, which a new coordinator rebuilds from the claims of all
+// nodes.
 type ownClaims struct {
-	byNumber map[uint64]Claim // none of them is Over
-	last     uint64           // the number of the newest claim; zero if there has been none
+	byNumber map[uint64]Claim // by Claim.Number; a claim is deleted when it ends
+	last     uint64           // the number of the newest claim; zero before the first claim
 
-	// With a quorum.
-	expiries    map[uint64]time.Duration // when each lapsed lease expires; its number is also in byNumber
-	nextExpiry  time.Duration            // until then, no further lease expires
-	hasWithheld bool                     // false if no claim is withheld
+	// These are used only with a quorum. A lease lapses when this node loses its quorum, and expires when the
+	// child's time to stop has passed as well (rule Lapse).
+	expiries    map[uint64]time.Duration // by claim number, when each lapsed lease expires; the claim stays in byNumber
+	nextExpiry  time.Duration            // checkExpiries need not scan expiries before this time
+	hasWithheld bool                     // some claim may be withheld; if false, stopWithholding need not scan
 }
 
 func newOwnClaims() ownClaims {
 	return ownClaims{byNumber: map[uint64]Claim{}, expiries: map[uint64]time.Duration{}}
 }
 
-// get returns a claim, or the zero Claim if it is over.
+// get returns the claim with the given number, or the zero Claim if that claim has ended.
 func (o *ownClaims) get(number uint64) Claim { return o.byNumber[number] }
 
 func (o *ownClaims) has(number uint64) bool {
@@ -33,13 +35,13 @@ func (o *ownClaims) has(number uint64) bool {
 	return ok
 }
 
-// submitted returns the claims that the coordinator has to know, the oldest first.
+// submitted returns the claims that the coordinator must know, oldest first: all except the withheld claims.
 func (o *ownClaims) submitted() []Claim {
 	claims := slices.SortedFunc(maps.Values(o.byNumber), func(a, b Claim) int { return cmp.Compare(a.Number, b.Number) })
 	return slices.DeleteFunc(claims, func(c Claim) bool { return c.withheld })
 }
 
-// add stores a new claim, and returns it with its number.
+// add assigns the next number to a new claim, stores the claim, and returns it.
 func (o *ownClaims) add(c Claim) Claim {
 	o.last++
 	c.Number = o.last
@@ -48,7 +50,8 @@ func (o *ownClaims) add(c Claim) Claim {
 	return c
 }
 
-// stopWithholding returns the claims that were withheld until now, the oldest first.
+// stopWithholding clears Claim.withheld on all claims. It returns the claims that were withheld, oldest
+// first, so that the caller can send them to the coordinator.
 func (o *ownClaims) stopWithholding() (claims []Claim) {
 	if !o.hasWithheld {
 		return nil
@@ -64,8 +67,8 @@ func (o *ownClaims) stopWithholding() (claims []Claim) {
 	return claims
 }
 
-// grant gives an existing claim the token in a decision of the coordinator. The returned claim also
-// has what the lease inherits from the id's history, which is not stored.
+// grant stores the token that the coordinator has granted to an existing claim, and returns the claim. The
+// result also carries the id's last failure and WasForgotten from the decision; those two are not stored.
 func (o *ownClaims) grant(decision Claim) Claim {
 	c := o.byNumber[decision.Number]
 	c.Token, c.Won = decision.Token, decision.Won
@@ -76,7 +79,7 @@ func (o *ownClaims) grant(decision Claim) Claim {
 	return c
 }
 
-// release removes an existing claim, and returns what to tell the coordinator.
+// release removes an existing claim, and returns it marked as Over, to be sent to the coordinator.
 func (o *ownClaims) release(number uint64) Claim {
 	hasLapsed := o.hasLapsed(number)
 	c := o.remove(number)
@@ -114,10 +117,12 @@ func (o *ownClaims) setPinned(number uint64, pinned bool) (changed bool) {
 	return true
 }
 
-// acceptMove reports whether an existing lease follows the coordinator's request to release it.
+// acceptMove handles the coordinator's request to release an existing lease, and reports whether this node
+// accepts the request.
 //
-// Placement does not ask for a pinned lease, but its request may cross the pin. The holder then
-// ignores the request, and the coordinator withdraws it when the pin arrives.
+// Placement never asks to move a pinned lease, but the holder may have pinned the lease while the request was
+// in flight. The holder then ignores the request, and the coordinator cancels the move when it learns of the
+// pin.
 func (o *ownClaims) acceptMove(request Claim) bool {
 	c := o.byNumber[request.Number]
 	if request.Placed && c.Pinned {
@@ -128,9 +133,9 @@ func (o *ownClaims) acceptMove(request Claim) bool {
 	return true
 }
 
-// lapse marks a lease as lapsed since a time. It returns false if c is no lease or has already
-// lapsed. The claim stays until it is released, so that no node takes over early if the netsplit
-// heals while the child is stopping.
+// lapse records that the lease c lapsed at the given time, because this node lost its quorum. It returns
+// false if c is only waiting, or has already lapsed. The claim is kept until it is released, so that no other
+// node takes over early if the netsplit heals while the child is still stopping.
 func (o *ownClaims) lapse(c Claim, since time.Duration) bool {
 	if c.Token == 0 || o.hasLapsed(c.Number) {
 		return false
@@ -145,14 +150,15 @@ func (o *ownClaims) hasLapsed(number uint64) bool {
 	return lapsed
 }
 
-// hasExpired reports whether a lease has lapsed, and its child's time to stop is over.
+// hasExpired reports whether a lease has lapsed and the time that its child may take to stop has passed.
 func (o *ownClaims) hasExpired(number uint64, now time.Duration) bool {
 	expiry, lapsed := o.expiries[number]
 	return lapsed && now >= expiry
 }
 
-// checkExpiries returns the numbers of the expired leases in ascending order, if any has expired
-// since the last call. All leases lapse together, so it must not scan them in every turn.
+// checkExpiries returns the numbers of all expired leases in ascending order. It may return nil if no further
+// lease has expired since the last call: every Ready calls it, and all leases lapse at once, so a scan on
+// each call would be too expensive.
 func (o *ownClaims) checkExpiries(now time.Duration) (expired []uint64) {
 	if now < o.nextExpiry {
 		return nil

@@ -10,16 +10,17 @@ const (
 	never   = time.Duration(math.MaxInt64) // the time of an event that is not scheduled
 )
 
-// clock has the two times of a node. Time-outs use local time, a time.Duration. Messages, records
-// and tokens use cluster time, an int64 of nanoseconds since 1970.
+// clock keeps a node's two kinds of time. Time-outs use local time, a time.Duration on the node's monotonic
+// clock. Messages, records and tokens use cluster time, an int64 of nanoseconds since 1970 that follows the
+// fastest wall clock in the cluster.
 type clock struct {
-	now    time.Duration // local time, which goes on while the machine is suspended
-	offset int64         // cluster time minus local time. It only grows, so the fastest node sets it
+	now    time.Duration // local time, which keeps running while the machine is suspended
+	offset int64         // cluster time minus local time; it never decreases
 }
 
 func (c *clock) advance(now time.Duration) { c.now = now }
 
-// catchUp moves the cluster time forward to a time that another node or a state folder has seen.
+// catchUp advances the cluster time to a time read from a message or a state folder, if that time is later.
 func (c *clock) catchUp(clusterTime int64) { c.offset = max(c.offset, clusterTime-int64(c.now)) }
 
 // cluster returns the current cluster time.
@@ -29,8 +30,8 @@ func (c clock) toCluster(local time.Duration) int64 { return c.offset + int64(lo
 
 func (c clock) toLocal(clusterTime int64) time.Duration { return time.Duration(clusterTime - c.offset) }
 
-// display converts a local time for people. It drops fractions of a second, because the offset
-// keeps growing by a little, and a reported time should be stable.
+// display converts a local time to a time.Time for status and logs. It truncates to seconds, because catchUp
+// keeps raising the offset slightly, and the same event should always show the same time.
 func (c clock) display(local time.Duration) time.Time {
 	return time.Unix(0, c.toCluster(local)).Truncate(time.Second)
 }

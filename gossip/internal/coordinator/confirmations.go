@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// confirmRetry is how long the coordinator waits for the standbys to store a save, before it asks all
-// followers.
+// confirmRetry is how long the coordinator waits for the followers that it first asked to store a save. After
+// that it asks all followers.
 const confirmRetry = 500 * time.Millisecond
 
-// confirmations has the saves that the coordinator has served, until enough nodes have stored them:
-// see quorum.areEnoughCopies. A node with a state folder has stored a save when it is on its disk.
+// confirmations tracks the saves that the coordinator has applied to its table but not yet confirmed to the
+// holder, because too few nodes have stored them (rule Enough copies). A node with a state folder counts as
+// having stored a save only after writing it to disk.
 type confirmations struct {
 	saves map[uint64]*unconfirmedSave // by number
 	last  uint64                      // the number of the newest save
@@ -21,12 +22,16 @@ type confirmations struct {
 // unconfirmedSave is a save that too few nodes have stored so far.
 type unconfirmedSave struct {
 	queuedRequest
-	number   uint64 // for Message.Confirm
+	number   uint64 // identifies the save in Message.Confirm
 	recordID string
-	askedAt  time.Duration // when followers were last asked to store it
-	askedOn  []Stream      // a stream loses nothing, so a follower is only asked again on a new one
+	askedAt  time.Duration // when followers were last asked to store the save
 
-	// The holder counts from the start, because it stores the save itself before it reports success.
+	// askedOn lists the streams on which a follower has been asked to store the save. Streams are reliable,
+	// so a follower is asked again only after it has reconnected.
+	askedOn []Stream
+
+	// storedBy lists the nodes that have stored the save. It includes the holder from the start, because the
+	// holder stores the save itself before it reports success to its child.
 	storedBy []*peer
 }
 
@@ -39,7 +44,8 @@ func (c *confirmations) begin(r queuedRequest, recordID string, now time.Duratio
 	return save
 }
 
-// noteStored notes that p has stored a save. It returns the save, or nil if that is no longer waiting.
+// noteStored records that p has stored a save. It returns the save, or nil if the save no longer awaits
+// confirmation.
 func (c *confirmations) noteStored(number uint64, p *peer) *unconfirmedSave {
 	save := c.saves[number]
 	if save != nil {
@@ -50,7 +56,7 @@ func (c *confirmations) noteStored(number uint64, p *peer) *unconfirmedSave {
 
 func (c *confirmations) remove(save *unconfirmedSave) { delete(c.saves, save.number) }
 
-// overdue returns the saves that have waited for confirmRetry, the oldest first.
+// overdue returns the saves for which followers were last asked at least confirmRetry ago, oldest first.
 func (c *confirmations) overdue(now time.Duration) (saves []*unconfirmedSave) {
 	for _, save := range c.saves {
 		if now-save.askedAt >= confirmRetry {
@@ -65,8 +71,8 @@ func (c *confirmations) removeAll(from *peer) {
 	maps.DeleteFunc(c.saves, func(_ uint64, save *unconfirmedSave) bool { return save.from == from })
 }
 
-// ask returns the replicas among the candidates that still have to be asked, and notes that they are
-// asked now.
+// ask selects the candidates to which the coordinator must send the save now, and records them as asked. It
+// skips those that cannot accept records, have stored the save, or were asked on their current stream.
 func (s *unconfirmedSave) ask(candidates []*peer, now time.Duration) (asked []*peer) {
 	s.askedAt = now
 	for _, p := range candidates {

@@ -5,49 +5,53 @@ import (
 	"time"
 )
 
-// detector is the failure detector. It decides which peers this node checks, which are slow, and
-// which have timed out.
+// detector is the failure detector on top of memberlist. It decides which peers this node checks itself,
+// which are slow, and which have timed out. A check is a new connection on which this node greets the peer.
 //
-// A peer is slow if its machine accepts connections while its process does not answer. Its children
-// may still run, so it gets its patience instead of the usual time-out. This node may be the slow
-// one, too: while it is starved, the silence of a peer proves little.
+// A peer is slow if its machine accepts connections while its process does not answer. Its children may still
+// be running, so this node waits for Peer.Patience instead of the usual time-out (rule Slow node). This node
+// may also be the cause of the silence: while it is starved of CPU time or file descriptors, it cannot trust
+// its own time-outs (rule Starved).
 type detector struct {
 	timeout   time.Duration // see PeerTimeout
 	patience  time.Duration // Peer.Patience of this node
-	starvedAt time.Duration // when this process was last starved, or woke from a stall
+	starvedAt time.Duration // when this process was last starved of CPU time or descriptors, or woke from a stall
 }
 
 // contact is the detector's state for one peer.
 type contact struct {
-	// The starts of the two time-outs. Each is reset in every turn in which nothing is due.
-	heardAt        time.Duration // for an answer
-	claimsDueSince time.Duration // for the claims
+	// When the two time-outs started. Each Ready restarts a timer unless this node is waiting for the peer's
+	// answer or claims, respectively.
+	answerDueSince time.Duration
+	claimsDueSince time.Duration
 
 	// The last signs of life.
-	contactAt     time.Duration // anything has arrived from it
-	confirmedAt   time.Duration // when this node sent the newest ping or check that it has answered
-	acceptedAt    time.Duration // a check that its machine has accepted was still open
-	lastMessageAt time.Duration // a message on a stream; zero if there was none
+	contactAt     time.Duration // when anything last arrived from the peer
+	reachedAt     time.Duration // when this node sent the newest ping or check that the peer has answered
+	acceptedAt    time.Duration // when a check was last seen accepted by the peer's machine, but unanswered
+	lastMessageAt time.Duration // when the peer's last message arrived on a stream; zero if none has
 
-	hungUp bool // see Node.HungUp; until it greets or sends a message again
+	// hungUp is true if the peer's kernel has closed its stream (see Node.HungUp). The next greeting or
+	// message from the peer clears it.
+	hungUp bool
 
-	// The last probes.
-	checkedAt time.Duration // zero if the next check need not wait
+	// When this node last checked and pinged the peer.
+	checkedAt time.Duration // zero allows the next check at once
 	pingedAt  time.Duration
 
 	slow         bool
-	slowReported bool          // in Ready, since it became slow; implies slow
-	slowAt       time.Duration // when it was last slow
+	slowReported bool          // Ready.Slow has reported the peer since it became slow; implies slow
+	slowAt       time.Duration // when the peer was last found to be slow
 }
 
 func newContact(now time.Duration) contact {
 	return contact{
-		heardAt: now, claimsDueSince: now,
-		contactAt: longAgo, confirmedAt: longAgo, acceptedAt: longAgo, pingedAt: longAgo, slowAt: longAgo,
+		answerDueSince: now, claimsDueSince: now,
+		contactAt: longAgo, reachedAt: longAgo, acceptedAt: longAgo, pingedAt: longAgo, slowAt: longAgo,
 	}
 }
 
-func (c *contact) resetAnswerTimer(now time.Duration) { c.heardAt = now }
+func (c *contact) resetAnswerTimer(now time.Duration) { c.answerDueSince = now }
 
 func (c *contact) resetClaimsTimer(now time.Duration) { c.claimsDueSince = now }
 
@@ -56,18 +60,21 @@ func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 func (c *contact) noteContact(now time.Duration) { c.contactAt = now }
 
 func (c *contact) noteAnswer(askedAt, now time.Duration) {
-	c.contactAt, c.confirmedAt = now, max(c.confirmedAt, askedAt)
+	c.contactAt, c.reachedAt = now, max(c.reachedAt, askedAt)
 }
 
-// inheritAnswer keeps the last answer of a sibling that is gone, as an answer of their host.
+// inheritAnswer copies the time of the last answer from a peer on the same host that is now gone, so that the
+// answer still counts for the host.
 func (c *contact) inheritAnswer(sibling *contact) {
-	c.confirmedAt = max(c.confirmedAt, sibling.confirmedAt)
+	c.reachedAt = max(c.reachedAt, sibling.reachedAt)
 }
 
 func (c *contact) noteAccepted(now time.Duration) { c.acceptedAt = now }
 
-// noteHeard notes a greeting or a message.
-func (c *contact) noteHeard(now time.Duration) { c.contactAt, c.heardAt, c.hungUp = now, now, false }
+// noteHeard records that a greeting or a message has arrived from the peer.
+func (c *contact) noteHeard(now time.Duration) {
+	c.contactAt, c.answerDueSince, c.hungUp = now, now, false
+}
 
 func (c *contact) noteMessage(now time.Duration) {
 	c.noteHeard(now)
@@ -76,7 +83,8 @@ func (c *contact) noteMessage(now time.Duration) {
 
 func (c *contact) noteHungUp() { c.hungUp = true }
 
-// tryPing reports whether a ping may be sent now, which is four times a second, and notes it.
+// tryPing limits the pings to a peer to four a second. It reports whether a ping may be sent now, and if so
+// records the time.
 func (c *contact) tryPing(timeout, now time.Duration) bool {
 	if now-c.pingedAt < timeout/16 {
 		return false
@@ -85,7 +93,8 @@ func (c *contact) tryPing(timeout, now time.Duration) bool {
 	return true
 }
 
-// tryCheck reports whether a check may start now, which is once a tick, and notes the start.
+// tryCheck limits the checks of a peer to one per TickEvery. It reports whether a check may start now, and if
+// so records the time.
 func (c *contact) tryCheck(now time.Duration) bool {
 	if c.checkedAt != 0 && now-c.checkedAt < TickEvery {
 		return false
@@ -98,7 +107,9 @@ func newDetector(timeout, patience time.Duration) detector {
 	return detector{timeout: timeout, patience: patience, starvedAt: longAgo}
 }
 
-// mustCheck reports whether this node checks p itself. It leaves most peers to memberlist.
+// mustCheck reports whether this node must check p itself instead of relying on memberlist. That is the case
+// when memberlist does not report p alive, or when this node is waiting for p's claims or for the first
+// message from p as its coordinator.
 func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now time.Duration) bool {
 	isUnlisted := p.presence < listed
 	switch {
@@ -111,20 +122,22 @@ func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now 
 	case p == m.coordinator:
 		return isUnlisted || !coordinatorAnswered
 	}
-	// memberlist considers a slow node dead, and so never reports it to a node that joins later.
+	// Between two followers, allow memberlist one time-out to report p, and then check p directly. memberlist
+	// considers a slow node dead, and so never reports it to a node that joins later.
 	return isUnlisted && now-p.since > d.timeout
 }
 
-// probe decides how a node with a quorum keeps in contact with another host. It pings one node of the
-// host twice a second, and the others only if that node is late. The nodes of this host have different
-// ranks, which spreads their pings.
+// probe returns the nodes of another host to ping and to check, so that the host keeps counting towards this
+// node's quorum (rule Reach). Normally one node of the host is pinged twice a second, and all its nodes only
+// if the answer is late. rank is this node's position on its own host, which makes the nodes of one host
+// choose different targets.
 //
-// A check follows if no ping is answered. Unlike a ping, it reaches a node through a third node, and
+// If no ping is answered, checks follow. Unlike a ping, a check can be relayed through a third node, and
 // nodes of release 0.5 or earlier answer it.
 func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, check []*peer) {
 	i := rank % len(host)
 	one := host[i : i+1]
-	switch silence := now - host.confirmedAt(); {
+	switch silence := now - host.reachedAt(); {
 	case silence > d.timeout/2:
 		return host, host
 	case silence > d.timeout/4:
@@ -137,10 +150,11 @@ func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, chec
 	return nil, nil
 }
 
-// answerTime returns from when an answer counts for the quorum: from its question, because it may have
-// been on its way for long. A starved node sends a ping in one turn and reads the answer in the next,
-// seconds later, and would lose its quorum among idle nodes. It counts from the reading, and so may stop
-// its children that much too late.
+// answerTime returns the time from which an answer counts towards the quorum. Normally that is askedAt, when
+// the ping or check was sent, because the answer may have been delayed in the network.
+//
+// A starved node may read an answer seconds after sending the ping, and would lose its quorum although its
+// peers are healthy. It therefore counts from now, at the risk of stopping its children late by that delay.
 func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
 	if d.isStarved(now) && now-askedAt < d.timeout {
 		return now
@@ -148,19 +162,19 @@ func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
 	return askedAt
 }
 
-// updateSlow decides whether p is slow. It returns whether to report p as slow now, and whether p
-// has just ceased to be slow.
+// updateSlow recomputes whether p is slow. report is true if p must now be listed in Ready.Slow, which
+// happens once per slow period. recovered is true if p was slow until this call.
 func (d *detector) updateSlow(p *peer, isChecked bool, now time.Duration) (report, recovered bool) {
 	c := &p.contact
 	wasSlow := c.slow
-	c.slow = isChecked && d.isAccepting(p, now) && now-c.heardAt > d.timeout/4
+	c.slow = isChecked && d.isAccepting(p, now) && now-c.answerDueSince > d.timeout/4
 	if !c.slow {
 		c.slowReported = false
 		return false, wasSlow
 	}
 
 	c.slowAt = now
-	if c.slowReported || d.isStarved(now) { // to a starved node, all others look slow
+	if c.slowReported || d.isStarved(now) { // to a starved node, all other nodes look slow
 		return false, false
 	}
 	c.slowReported = true
@@ -173,23 +187,24 @@ func (d *detector) isAccepting(p *peer, now time.Duration) bool {
 
 func (d *detector) patienceWith(q Peer) time.Duration { return cmp.Or(q.Patience, d.patience) }
 
-// wasSlow reports whether p has been slow within its patience.
+// wasSlow reports whether p is slow, or was slow no longer ago than its patience.
 func (d *detector) wasSlow(p *peer, now time.Duration) bool {
 	return now-p.contact.slowAt <= d.patienceWith(p.Peer)
 }
 
-// hasTimedOut reports whether p has taken too long to answer or to send its claims.
+// hasTimedOut reports whether p has taken too long to answer or to send its claims (rule Time-out).
 func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 	answerTimeout := d.timeout / 4
 	if p.presence == listed {
 		answerTimeout = d.timeout
 	}
-	claimsTimeout := 5 * d.timeout // a peer may answer and still be unable to open a stream to this node
+	claimsTimeout := 5 * d.timeout // a peer may answer checks and still be unable to open a stream to this node
 	patience := d.patienceWith(p.Peer)
 
 	isStarved := d.isStarved(now)
 	if isStarved {
-		// If memberlist reaches p, and no node has a stream to this node, this node is at fault.
+		// memberlist reports p alive, and no node has opened a stream to this node, so the fault probably
+		// lies with this node.
 		if p.presence == listed && !m.hasFollowers() {
 			return false
 		}
@@ -201,13 +216,14 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 	if isStarved || d.isAccepting(p, now) {
 		answerTimeout = max(answerTimeout, patience-d.earlierSilence(p))
 	}
-	return now-p.contact.heardAt > answerTimeout || now-p.contact.claimsDueSince > claimsTimeout
+	return now-p.contact.answerDueSince > answerTimeout || now-p.contact.claimsDueSince > claimsTimeout
 }
 
-// earlierSilence returns how long p had been silent when its answer timer started. That is zero
-// unless memberlist started the timer by reporting p dead, which takes a probe and a suspicion.
+// earlierSilence estimates how long p had already been silent when its answer timer started. If the timer
+// started because memberlist reported p dead, that is the time that memberlist needs for a failed probe and
+// the suspicion that follows. Otherwise it is zero.
 func (d *detector) earlierSilence(p *peer) time.Duration {
-	if p.presence == failed && p.contact.heardAt == p.since {
+	if p.presence == failed && p.contact.answerDueSince == p.since {
 		return 3 * d.timeout / 10
 	}
 	return 0
@@ -228,24 +244,26 @@ func (d *detector) noteStarved(now time.Duration) { d.starvedAt = now }
 
 func (d *detector) isStarved(now time.Duration) bool { return now-d.starvedAt <= d.timeout }
 
-// stall classifies a pause between two turns of the driver.
+// stall classifies a pause during which this node's driver did not run, for example because the process was
+// frozen.
 type stall int
 
 const (
 	noStall    stall = iota
-	shortStall       // the other nodes have probably waited for this node
-	longStall        // it has exceeded their patience
+	shortStall       // over a second; the other nodes have probably waited for this node
+	longStall        // at least this node's patience; the other nodes have probably timed it out
 )
 
-// notePause classifies a pause of this node. No answer could be received during a stall, so it
-// extends the time-outs of the peers.
+// notePause classifies a pause during which this node did not run. The node could not read answers in that
+// time, so notePause also extends the time-outs of the peers.
 func (d *detector) notePause(pause time.Duration, peers []*peer, now time.Duration) stall {
 	tolerated := d.timeout / 4
 	if pause <= tolerated {
-		// Such a pause can use up the shortest time-out, while the answer waits to be read.
+		// This is not a stall, but it can use up most of the shortest time-out while the peer's answer sits
+		// unread in the socket.
 		if pause > tolerated/2 {
 			for _, p := range peers {
-				p.contact.heardAt = min(p.contact.heardAt+pause/2, now)
+				p.contact.answerDueSince = min(p.contact.answerDueSince+pause/2, now)
 			}
 		}
 		return noStall
@@ -260,10 +278,11 @@ func (d *detector) notePause(pause time.Duration, peers []*peer, now time.Durati
 		return longStall
 	}
 
-	// If the whole pause were excused, a node that keeps stalling would never time out a dead peer.
+	// Extend the time-outs by less than the whole pause. Otherwise a node that keeps stalling would never
+	// time out a dead peer.
 	excused := pause - tolerated
 	for _, p := range peers {
-		p.contact.heardAt = min(p.contact.heardAt+excused, now)
+		p.contact.answerDueSince = min(p.contact.answerDueSince+excused, now)
 		p.contact.claimsDueSince = min(p.contact.claimsDueSince+excused, now)
 	}
 	return shortStall

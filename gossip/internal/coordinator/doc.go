@@ -1,23 +1,58 @@
-// Package coordinator is the protocol of the embedded cluster. The oldest node is the
-// coordinator. Each node tells the coordinator which ids the node has and wants; a free id
-// goes to the node that placement prefers, or else to the one that has waited longest.
+// Package coordinator implements the protocol of the embedded cluster. The oldest node is the coordinator, and
+// the other nodes follow it. Each node sends the coordinator a claim for every id that it holds or waits for. The
+// coordinator grants a free id to the claim that placement prefers or, among equals, to the claim that has
+// waited longest. This is not consensus: there are no votes, terms or logs, and a new coordinator rebuilds its
+// state from the claims.
 //
-// A Node is a state machine without goroutines, clocks and sockets. Its driver
-// reports events to it, calls Ready, and does what Ready returns. docs/design/embedded-protocol.md
-// explains the rules.
+// A [Node] is a state machine without goroutines, clocks or sockets. Its driver, package gossip or the
+// simulation in the tests, reports events to the Node, calls [Node.Ready], and performs the I/O that Ready
+// returns.
+//
+// docs/design/embedded-protocol.md explains the rules. Comments cite them by name, as in "(rule All claims)".
+//
+// # Terms
+//
+//	claim      a node's statement that it waits for an id or holds it
+//	lease      a claim that has been granted, and so carries a fencing token
+//	list       the coordinator's copy of all claims; it is complete when no lease can be missing from it
+//	stream     the connection between a follower and its coordinator
+//	Hello      the first message on a stream, with all claims of the follower; repeated on request
+//	check      a separate connection on which a node greets a peer, to find out whether the peer is alive
+//	group      a coordinator and its followers; each side of a netsplit becomes a group
+//	host       the nodes that share a range of ports on one machine, called siblings; or else a single node
+//	record     the replicated state of an id: its last lease, its history and its checkpoint
+//	folder     a node's optional state folder, which stores the records on disk
+//	round      the background work that a Node does about every 100 ms
+//
+// What a node may conclude about a peer:
+//
+//	slow       its machine accepts connections, but its process does not answer; it is given its patience
+//	ended      its process is known to have exited, so its ids are free at once
+//	left       it has ended after a clean shutdown
+//	missing    it has timed out, and may still run children on the other side of a netsplit
+//	gone       it has ended or timed out
+//	outsider   some node of this side has timed it out; with a quorum, grants wait for its leases to expire
+//
+// And about itself:
+//
+//	starved    it is short of CPU time or file descriptors, and cannot trust its time-outs
+//	stalled    it has not run for over a second, and may have been timed out meanwhile
+//	lapsed     said of its leases when it has lost its quorum: their children must stop
+//	expired    said of a lapsed lease when its child's time to stop has passed
+//
+// "The time-out" without a qualifier is [PeerTimeout].
 //
 // # Parts
 //
-// The state of a Node is divided into parts. Only the methods of a part change its fields. A part
-// does not know the Node and sends nothing: it takes what it needs as arguments, and returns what it
-// has decided.
+// The state of a Node is divided into parts. Only the methods of a part change its fields. A part does not
+// refer to the Node and does not send messages: it takes what it needs as arguments, and returns its decisions.
 //
 // The other nodes:
 //
 //	members        which nodes are present, on which hosts, and which is the coordinator
 //	detector       which peers to check, which are slow, and which have timed out
-//	groups         on which side of a netsplit each node has been
-//	absences       the missing nodes, and whether this side is the smaller one
+//	groups         which side of a netsplit each node was on
+//	absences       the missing nodes, and whether this node is on the smaller side
 //	quorum         whether this node may keep its leases, and how many copies a save needs
 //	outsiders      with a quorum, how long grants wait for the nodes outside this side
 //
@@ -25,30 +60,32 @@
 //
 //	upstream       its stream to the coordinator
 //	ownClaims      the ids that it holds or waits for
-//	ownRequests    its loads and saves, until they have a result
+//	ownRequests    its pending loads and saves
 //
 // This node as the coordinator:
 //
 //	followers      the streams from the other nodes
-//	list           the claims of all nodes, with an entry for each id, and the tokens
-//	rebalancer     which leases should move
-//	requestQueue   the loads and saves that are not served yet
-//	confirmations  the saves that too few nodes have stored
+//	list           the claims of all nodes, with an entry for each id; it also issues the tokens
+//	rebalancer     which leases should move to another node
+//	requestQueue   the loads and saves that have not been served yet
+//	confirmations  the saves that too few nodes have stored so far
 //
 // The records:
 //
-//	table          the Record of each id; a feed replicates it on each stream
+//	table          the Record of each id; a feed replicates the table on each stream
 //	history        writes leases and their ends into the table
 //	folder         writes the table to the state folder
-//	resumption     the wait for newer folders after a restart of all nodes
+//	resumption     waits for newer state folders after a restart of all nodes
 //
-// The parts share one peer for each node, so that none of them needs a map of the nodes. They also share
-// the entries and claims of the list, which other parts change only through methods such as planMove.
+// The parts share one peer value for each node, so that no part needs its own map of the nodes. They also
+// share the entries and claims of the list, which other parts change only through methods such as planMove.
 //
 // # Routing
 //
-// The methods of Node, in node*.go, pass events to the parts and act on their decisions.
-// [Node.Ready] shows the order of a turn. The steps of a grant and of a save are methods of Node,
-// too, because a coordinator is also its own follower: a decision about its own claim or request
-// reaches the other parts at once, between two steps.
+// The methods of Node, in node*.go, pass events to the parts and act on their decisions. Start reading at
+// [Node.Ready], which shows the order of the steps, and at decide in node_grants.go.
+//
+// The steps of a grant and of a save are methods of Node rather than of a part, because the coordinator is also
+// its own follower. A decision about its own claim or request is applied by a direct call instead of a message,
+// and so changes other parts between two steps.
 package coordinator

@@ -7,31 +7,34 @@ import (
 	"highlander"
 )
 
-// entry is an id on the coordinator's list. At most one of its claims has a token, except from the
-// meeting of two groups until the coordinator has resolved their conflict.
+// entry holds all claims for one id on the coordinator's list. At most one of them is a lease, except after
+// the two sides of a netsplit have met, until the coordinator has resolved the conflict.
 type entry struct {
 	id      string
 	claims  []*claim
-	movesTo string // the node that gets the id next because of a move, even if others have waited longer
+	movesTo string // the target node of a planned move, which gets the id next even if others rank higher
 
-	changed  bool // it is in list.changed
-	deferred bool // it is in list.deferred
-	watched  bool // the rebalancer scans it, and owns this field
+	changed  bool // the entry is in list.changed
+	deferred bool // the entry is in list.deferred
+	watched  bool // the rebalancer scans the entry; only the rebalancer writes this field
 }
 
-// claim is a Claim on the coordinator's list, with the peer that made it.
+// claim is a Claim on the coordinator's list, together with the peer that made it.
 type claim struct {
 	Claim
-	peer  *peer
-	renew bool // it needs a new token, because another coordinator may have granted the id with a higher token
+	peer *peer
+
+	// needsNewToken is true if the lease must get a new token, because another coordinator may have granted
+	// the id with a higher token.
+	needsNewToken bool
 
 	// For placement. The times are cluster times.
-	inherited    int64 // placement.Candidate.Inherited
-	probationEnd int64 // zero if the lease is not on probation
-	pins         int   // how often the holder has pinned it
+	inherited    int64 // until when the claim ranks last, because earlier processes of its host failed with the id
+	probationEnd int64 // when the lease's probation ends (see placement.Probation); zero if it is not on probation
+	pins         int   // how often the holder has pinned the lease
 }
 
-// holder returns the claim that has the lease, or nil. e may be nil.
+// holder returns the claim that holds the id, or nil if the id is free. e may be nil.
 func (e *entry) holder() *claim {
 	if e == nil {
 		return nil
@@ -42,14 +45,15 @@ func (e *entry) holder() *claim {
 	return nil
 }
 
-// hasUnsettledHolder reports whether a holder has yet to send its claims again. It is slow, and
-// may have released its lease meanwhile.
-func (e *entry) hasUnsettledHolder() bool {
+// awaitsHolderClaims reports whether the coordinator is still waiting for a holder of the id to resend its
+// claims. Such a holder is slow, and may have released the lease without the coordinator knowing.
+func (e *entry) awaitsHolderClaims() bool {
 	return slices.ContainsFunc(e.claims, func(c *claim) bool { return c.isLease() && !c.peer.follower.claimsKnown })
 }
 
-// rankHolders returns the holder that keeps the id, or nil, and the holders that lose it. The holder
-// from the larger group wins, and then the holder with the older lease.
+// rankHolders resolves a conflict between the holders of the id. It returns the holder that keeps the id, or
+// nil if the id is free, and the holders that lose it. The holder from the group with more hosts wins, and
+// then the holder with the older lease (rule Conflict).
 func (e *entry) rankHolders(groupSizes map[string]int) (winner *claim, losers []*claim) {
 	beats := func(a, b *claim) bool {
 		return cmp.Or(groupSizes[b.peer.group]-groupSizes[a.peer.group], cmp.Compare(a.Won, b.Won), compareAge(a, b)) < 0
@@ -68,7 +72,7 @@ func (e *entry) rankHolders(groupSizes map[string]int) (winner *claim, losers []
 	return winner, losers
 }
 
-// standbys returns the replicas, other than the holder's node, that wait for the id.
+// standbys returns the followers that wait for the id and can accept records now, except the holder's node.
 func (e *entry) standbys(holder *claim) (standbys []*peer) {
 	for _, c := range e.claims {
 		if c.peer != holder.peer && c.peer.isReplica() {
@@ -78,7 +82,7 @@ func (e *entry) standbys(holder *claim) (standbys []*peer) {
 	return standbys
 }
 
-// appendHolder appends the lease of the id, if there is one. e may be nil.
+// appendHolder appends the id's lease to holders, unless the id is free. e may be nil.
 func (e *entry) appendHolder(holders []Holder, clk clock) []Holder {
 	holder := e.holder()
 	if holder == nil {
@@ -91,7 +95,7 @@ func (e *entry) appendHolder(holders []Holder, clk clock) []Holder {
 	return append(holders, h)
 }
 
-// planMove makes a peer the next holder.
+// planMove makes the given peer the first in line for the id.
 func (e *entry) planMove(to *peer) { e.movesTo = to.Name }
 
 // cancelMove undoes planMove, unless a later move has named another peer.
@@ -103,14 +107,14 @@ func (e *entry) cancelMove(to *peer) {
 
 func (c *claim) isLease() bool { return c.Token != 0 }
 
-// is reports whether c is the lease that a node won at a time. c may be nil.
+// is reports whether c is the lease that the named node won at the cluster time won. c may be nil.
 func (c *claim) is(node string, won int64) bool {
 	return c != nil && c.peer.Name == node && c.Won == won
 }
 
 func (c *claim) isFinished() bool { return c.Condition.Reason == highlander.ReasonFinished }
 
-// update runs a change of the claim that may affect its load, and keeps peer.load correct.
+// update calls change, which modifies the claim, and adjusts peer.load for any effect on the claim's load.
 func (c *claim) update(change func()) {
 	c.peer.load.Remove(c.load())
 	change()

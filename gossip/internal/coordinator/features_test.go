@@ -13,7 +13,7 @@ import (
 )
 
 // features adds placement and checkpoints to a run. Each holder loads both checkpoints, and then
-// saves ever higher numbers in each.
+// saves increasing numbers in each, so that a load of a lower number reveals a lost save.
 type features struct {
 	*run
 	random *rand.Rand

@@ -3,27 +3,29 @@ package coordinator
 import "slices"
 
 const (
-	// sendBudget is how much a node sends in a round, by Record.weight. The coordinator divides it
-	// among its followers, but gives each at least minSendBudget.
+	// sendBudget limits the total Record.weight that a node sends in one round of background work. The budget
+	// is divided among the streams of the cluster, but each stream gets at least minSendBudget.
 	sendBudget    = 2000
 	minSendBudget = 50
 
-	// leaveBudget is how much a node sends when it leaves.
+	// leaveBudget limits the total Record.weight that a node sends when it shuts down.
 	leaveBudget = 10 * sendBudget
 )
 
-// feed is how far this node has sent its table on a stream.
+// feed tracks how much of this node's table has been sent on one stream.
 //
-// Both ends of a stream send their records in the background: first the records that change, and
-// then all others, the newest first. So every node has all records, and can become the coordinator.
+// Both ends of a stream send their records in the background. Records that change after the feed has started
+// go first; the older records follow, newest first. In the end every node stores all records, so any node can
+// become the coordinator.
 type feed struct {
 	started bool
 
-	// The changes after backfill, up to and including sent, have been sent.
+	// The changes with backfill < seq <= sent have been sent. The range grows at both ends.
 	backfill, sent uint64
 }
 
-// next returns the next records to send on stream s, until their weight reaches the budget.
+// next returns the next records to send on stream s, and advances the feed. It stops when their total weight
+// reaches the budget.
 func (f *feed) next(t *table, s Stream, budget int) []Record {
 	if !f.started {
 		*f = feed{started: true, sent: t.seq, backfill: t.seq}

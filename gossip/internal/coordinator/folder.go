@@ -9,35 +9,35 @@ import (
 )
 
 const (
-	// SlowWrite is how long the saves of other nodes wait for the folder of this node. One disk that
-	// hangs must not stop the whole cluster.
+	// SlowWrite is how long a save by another node waits for this node's state folder. After that, this node
+	// counts as having stored the save, so that one hanging disk cannot stop the cluster (rule Bad disk).
 	SlowWrite = 2 * time.Second
 
-	// backgroundBatch limits the records in a Write that no save waits for, so that the next save
-	// does not wait long.
+	// backgroundBatch limits how many records that no save is waiting for go into one Write. Only one Write
+	// runs at a time, so a large Write would delay the next save.
 	backgroundBatch = 32
 
-	// backgroundDelay is how long a change that no save waits for stays unwritten at least. It may
-	// be part of a hand-over, which the work of writing would slow down.
+	// backgroundDelay is the minimum delay before a change is written, unless a save is waiting for it. The
+	// change may be part of a hand-over, which the disk I/O would slow down.
 	backgroundDelay = 10 * time.Millisecond
 
-	// writeRetry is the pause after a failed Write. A save does not wait for its end.
+	// writeRetry is the delay before a failed Write is retried. A waiting save starts the next Write at once.
 	writeRetry = time.Second
 
-	// noteTimeEvery is how often an idle node writes the time, which dates the end of the leases in
-	// its folder after a crash. Each such write syncs the disk twice.
+	// noteTimeEvery is how often an idle node writes the cluster time to its folder. After a crash, that time
+	// serves as the end of the leases recorded there. Each such write costs two disk syncs.
 	noteTimeEvery = 10 * time.Second
 )
 
-// NodeState is what a folder has besides the records.
+// NodeState is what a state folder stores besides the records.
 type NodeState struct {
-	Clock  int64       // the cluster's time when it was written; no token that the node knew is higher
-	Others []FolderRef // the folders that may have newer checkpoints than this one
+	Clock  int64       // the cluster time of the write; no token that the node knew is higher
+	Others []FolderRef // the folders of other nodes, which may contain newer checkpoints
 	Synced SyncMark    `json:",omitzero"`
 }
 
-// stoppedAt returns the last cluster time at which the node of a folder is known to have run. A
-// record may have been written after the NodeState.
+// stoppedAt returns the latest cluster time at which the folder's node is known to have been running. It also
+// looks at the folder's records, which may have been written after the NodeState.
 func (s NodeState) stoppedAt(records []Record) int64 {
 	at := s.Clock
 	for _, r := range records {
@@ -49,8 +49,8 @@ func (s NodeState) stoppedAt(records []Record) int64 {
 	return at
 }
 
-// Write is a change of the folder. Call Written when it is durable or has failed. Until then, Ready
-// has no other Write.
+// Write is a batch of changes that the driver must write to the state folder. The driver calls Node.Written
+// when the batch is durable or has failed. Until then, Ready does not return another Write.
 type Write struct {
 	Records []Record
 	Dropped []string   // the IDs of records to delete
@@ -59,52 +59,55 @@ type Write struct {
 
 // WriteResult says which parts of a Write have failed.
 type WriteResult struct {
-	Records map[string]error // by ID, also for Write.Dropped
+	Records map[string]error // by record ID, including the IDs in Write.Dropped
 	Node    error
 }
 
-// folder schedules the writes of the table to the state folder. Each record that changes is written
-// in the background, and only the confirmation of a save waits for the disk.
+// folder schedules the writes of the table to the state folder. Changed records are written in the
+// background; only the confirmation of a save waits for the disk (rule On disk).
 type folder struct {
 	table    *table
 	optional bool // a failed write does not fail a save
 
-	// A record whose newest version may be missing from the disk is in unwritten or in writing.
-	unwritten *idQueue        // the table adds to it
-	writing   map[string]bool // the IDs in the Write that is under way; nil if there is none
+	// Every record whose newest version may not be on disk is in unwritten or in writing.
+	unwritten *idQueue        // the table adds the ID of each record that changes
+	writing   map[string]bool // the IDs in the Write in progress; nil if no Write is in progress
 
-	// The oldest first. All waits of one list have the same time limit.
-	ownWaits   []folderWait // of each holderCopy
-	timedWaits []folderWait // the others
+	// The saves that wait for the disk, oldest first. All timedWaits use the same time limit, so they are
+	// also sorted by deadline.
+	ownWaits   []folderWait // saves of this node's own leases, which wait without a limit
+	timedWaits []folderWait // copies kept as coordinator or follower, which wait for at most SlowWrite
 
 	failing bool          // the last Write has failed
-	dueAt   time.Duration // of the next Write that no save waits for; never if there is nothing to write
+	dueAt   time.Duration // when the next background Write is due; never if there is nothing to write
 
-	state      NodeState // as in the last Write that had one
-	stateStale bool      // the next Write must have a NodeState
+	state      NodeState // the NodeState most recently put into a Write
+	stateStale bool      // the next Write must include a NodeState
 }
 
-// folderWait is a save that waits until the current version of its record is on the disk.
+// folderWait is a save that waits until the current version of its record is on disk.
 type folderWait struct {
-	id      string // of the record
+	id      string // the ID of the record
 	save    waitingSave
 	until   time.Duration // when the wait times out
-	covered bool          // the Write that is under way has that version
+	covered bool          // the Write in progress contains that version
 }
 
-// waitingSave is this node's role in a save: a holderCopy, a coordinatorCopy or a followerCopy.
-// Only the holder waits for its disk without a limit, and only its failure fails the save.
+// waitingSave says in which role this node writes a save to disk, and so what it does afterwards. It is a
+// holderCopy, a coordinatorCopy or a followerCopy. Only the holder waits for its disk without a limit, and
+// only a write error on the holder fails the save.
 type waitingSave interface {
 	deadline(now time.Duration) time.Duration
 }
 
-// holderCopy is a save of this node that the coordinator has confirmed.
+// holderCopy is a save by one of this node's leases. The coordinator has confirmed it, and it is complete
+// once this node has written it.
 type holderCopy struct {
 	requests          *leaseRequests
 	claim, seq, token uint64
 }
 
-// coordinatorCopy is a save that this node has served.
+// coordinatorCopy is a save that this node has applied to its table as the coordinator.
 type coordinatorCopy struct {
 	number  uint64     // unconfirmedSave.number
 	earlier Checkpoint // the checkpoint that the save replaces
@@ -122,12 +125,13 @@ func (coordinatorCopy) deadline(now time.Duration) time.Duration { return now + 
 
 func (followerCopy) deadline(now time.Duration) time.Duration { return now + SlowWrite }
 
-// newFolder returns the folder for a table whose current records are all on the disk.
+// newFolder returns the folder for a table whose current records are all on disk.
 func newFolder(t *table, state NodeState, optional bool) *folder {
 	return &folder{table: t, optional: optional, unwritten: t.trackUnwritten(), state: state, dueAt: never}
 }
 
-// await makes a save wait for a record. It returns false if the record is already on the disk.
+// await registers a save as waiting until the record with the given id is written. It returns false, and
+// registers nothing, if the record is already on disk.
 func (f *folder) await(id string, save waitingSave, now time.Duration) bool {
 	isUnwritten := f.unwritten.has[id]
 	if !isUnwritten && !f.writing[id] {
@@ -142,18 +146,18 @@ func (f *folder) await(id string, save waitingSave, now time.Duration) bool {
 	return true
 }
 
-// takeTimedOut removes and returns the waits that have timed out. It is called in every turn, so it
-// does not look at the other waits.
+// takeTimedOut removes and returns the waits that have timed out. Every Ready calls it, so it stops at the
+// first wait that has not timed out.
 func (f *folder) takeTimedOut(now time.Duration) (over []folderWait) {
 	for len(f.timedWaits) > 0 && now >= f.timedWaits[0].until {
 		over = append(over, f.timedWaits[0])
-		f.timedWaits[0] = folderWait{} // frees the checkpoint
+		f.timedWaits[0] = folderWait{} // lets the garbage collector free coordinatorCopy.earlier
 		f.timedWaits = f.timedWaits[1:]
 	}
 	return over
 }
 
-// takeCovered removes and returns the waits for the Write that is under way.
+// takeCovered removes and returns the waits whose records are in the Write in progress.
 func (f *folder) takeCovered() (over []folderWait) {
 	take := func(w folderWait) bool {
 		if w.covered {
@@ -166,8 +170,9 @@ func (f *folder) takeCovered() (over []folderWait) {
 	return over
 }
 
-// replacedCheckpoints returns, by record, the checkpoints that Inspect shows while the coordinator is
-// writing newer ones: "cron pause" treats what Inspect shows as saved. f may be nil.
+// replacedCheckpoints returns the previous checkpoint of each record whose new checkpoint the coordinator is
+// still writing, by record ID. Inspect shows the previous checkpoint until the write is done, because "cron
+// pause" treats whatever Inspect shows as saved. f may be nil.
 func (f *folder) replacedCheckpoints() map[string]Checkpoint {
 	if f == nil {
 		return nil
@@ -181,7 +186,8 @@ func (f *folder) replacedCheckpoints() map[string]Checkpoint {
 	return replaced
 }
 
-// checkClock schedules a write of NodeState.Clock after each new token, and every noteTimeEvery.
+// checkClock schedules a write of NodeState.Clock after each new token, and every noteTimeEvery
+// (rule Stored clock).
 func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 	hasNewToken := wasGranted || int64(topToken) > f.state.Clock
 	if hasNewToken || clk.cluster()-f.state.Clock >= int64(noteTimeEvery) {
@@ -189,15 +195,16 @@ func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 	}
 }
 
-// checkMark schedules a write of NodeState.Synced, if the next Write brings the folder up to date.
+// checkMark schedules a write of NodeState.Synced if the mark on disk is out of date, and the next Write can
+// take all unwritten records.
 func (f *folder) checkMark(mark SyncMark) {
 	if f.unwritten.len() <= backgroundBatch && mark.supersedes(f.state.Synced) {
 		f.stateStale = true
 	}
 }
 
-// shouldWrite reports whether the next Write is due. It is called in every turn, so it computes
-// NodeState.Others only if nothing else has changed.
+// shouldWrite reports whether the next Write is due. others computes NodeState.Others. Every Ready calls
+// shouldWrite, so to save work it calls others only if nothing else needs writing.
 func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool {
 	if f.writing != nil {
 		return false
@@ -211,8 +218,8 @@ func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool 
 	return now >= f.dueAt || len(f.ownWaits)+len(f.timedWaits) > 0
 }
 
-// beginWrite returns a Write with the records that saves wait for, up to limit other records, and the
-// current state if that has to be written.
+// beginWrite returns the next Write. It contains the records that saves are waiting for, up to limit other
+// changed records, and state if the NodeState on disk is out of date.
 func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	f.writing = map[string]bool{}
 	for _, waits := range [][]folderWait{f.ownWaits, f.timedWaits} {
@@ -233,14 +240,16 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 		}
 	}
 
-	// The last records of a node that has left may still be unwritten, so its folder stays listed.
+	// While any records remain unwritten, do not drop a folder from Others. Those records may be the last
+	// that a departed node sent, and would then be on disk only in that node's folder.
 	if f.unwritten.len() > 0 {
 		state.Others = sortedFolders(append(state.Others, f.state.Others...))
 	}
 	if f.unwritten.len() > 0 || state.Synced.At == 0 {
 		state.Synced = f.state.Synced
 	}
-	// A new checkpoint invalidates the written mark, so the two go into one Write.
+	// A record's first checkpoint changes the number of checkpoints, which invalidates the mark on disk. So
+	// write the new mark in the same Write.
 	if f.stateStale || state.Synced.supersedes(f.state.Synced) || !slices.Equal(state.Others, f.state.Others) {
 		f.state, f.stateStale = state, false
 		w.Node = new(state)
@@ -248,7 +257,7 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	return w
 }
 
-// endWrite handles the result of the Write that was under way, and returns the waits that it ends.
+// endWrite handles the result of the Write in progress, and returns the waits whose records were in it.
 func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
 	for _, id := range slices.Sorted(maps.Keys(result.Records)) {
 		f.unwritten.add(id)
@@ -257,12 +266,13 @@ func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
 	f.failing = len(result.Records) > 0 || result.Node != nil
 	if f.failing {
 		f.stateStale, f.dueAt = true, now+writeRetry
-		f.state.Synced = SyncMark{} // it may vouch for records that have failed
+		f.state.Synced = SyncMark{} // the mark may claim that records are on disk whose write has failed
 	}
 	return f.takeCovered()
 }
 
-// saveError returns the outcome of a save of this node whose write has ended with err.
+// saveError returns the error with which a save fails if the write of its record returned err. It returns nil
+// if the folder is optional.
 func (f *folder) saveError(err error) error {
 	if err == nil || f.optional {
 		return nil
@@ -270,7 +280,8 @@ func (f *folder) saveError(err error) error {
 	return hooks.DiskError{Err: err}
 }
 
-// lastWrite returns all that the disk may lack. It repeats the Write that is under way, which may fail.
+// lastWrite returns a final Write with everything that may not be on disk yet. That includes the records of
+// the Write in progress, which may still fail.
 func (f *folder) lastWrite(state NodeState) Write {
 	for id := range f.writing {
 		f.unwritten.add(id)

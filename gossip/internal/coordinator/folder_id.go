@@ -6,16 +6,17 @@ import (
 	"strings"
 )
 
-// FolderIDs identifies a state folder: its last IDs, the newest first, separated by spaces. A folder
-// gets a new ID at each start of its node, so a copy differs from its original from then on. Other
-// folders list the ID that they have seen, and any folder that has had this ID ends their wait.
+// FolderIDs identifies a state folder by its most recent IDs, newest first and separated by spaces. A folder
+// gets a new ID at each start of its node, so that a copy of the folder differs from the original from then
+// on. Other nodes remember the ID that they saw last, and recognize the folder as long as that ID is among
+// its FolderIDs (rule Folder id).
 type FolderIDs string
 
-// maxFolderIDs is how many IDs a folder remembers. A node that has missed more starts of another
-// node does not recognize that node's folder, and may wait in vain.
+// maxFolderIDs is how many IDs a folder remembers. If a node restarts that often while another node is down,
+// the other node no longer recognizes its folder, and may wait for it until FolderWait has passed.
 const maxFolderIDs = 8
 
-// With returns the IDs after a start.
+// With returns f with id as the newest ID. It drops the oldest ID if there are more than maxFolderIDs.
 func (f FolderIDs) With(id string) FolderIDs {
 	ids := append([]string{id}, strings.Fields(string(f))...)
 	return FolderIDs(strings.Join(ids[:min(len(ids), maxFolderIDs)], " "))
@@ -27,32 +28,34 @@ func (f FolderIDs) Current() string {
 	return id
 }
 
-// Has reports whether the folder has, or has had, an ID.
+// Has reports whether id is the folder's current ID or one of its earlier IDs.
 func (f FolderIDs) Has(id string) bool {
-	// Each turn compares all pairs of folders, so the usual answer must not allocate.
+	// Every Ready compares all pairs of folders, so rule out most IDs with a test that does not allocate.
 	return strings.Contains(string(f), id) && slices.Contains(strings.Fields(string(f)), id)
 }
 
 // FolderRef names the state folder of another node.
 type FolderRef struct {
-	ID string // one of its FolderIDs
+	ID string // one of the folder's FolderIDs
 
-	// For people.
+	// Only for display in status and logs.
 	Host string
 	Path string `json:",omitempty"`
 
-	// Of its node at that time. Release 0.4 drops them.
+	// The address and host id of the folder's node when the reference was made. Nodes of release 0.4 drop
+	// these fields.
 	Addr   string `json:",omitempty"`
 	HostID string `json:",omitempty"`
 
-	// ListedAt is, for an awaited folder, when the newest folder that lists it was last written.
+	// ListedAt is set only for a folder that the cluster is waiting for. Among the folders that name it in
+	// NodeState.Others, this is when the newest was last written, in cluster time.
 	ListedAt int64 `json:"-"`
 }
 
-// String returns HOST:PATH. A host may have several folders.
+// String returns HOST:PATH. The path is needed because a host may have several folders.
 func (r FolderRef) String() string { return strings.TrimSuffix(r.Host+":"+r.Path, ":") }
 
-// sortedFolders sorts folders in place, and drops repetitions.
+// sortedFolders sorts folders in place, and drops duplicate IDs.
 func sortedFolders(folders []FolderRef) []FolderRef {
 	slices.SortFunc(folders, func(a, b FolderRef) int {
 		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.Host, b.Host))

@@ -6,7 +6,9 @@ import (
 	"time"
 )
 
-// restarts adds state folders to a run with checkpoints, and restarts one host or all of them.
+// restarts adds state folders to a run with checkpoints, and restarts one host or all of them. It checks that
+// confirmed saves survive the restarts, that tokens keep growing, and that each folder ends up with its node's
+// records.
 type restarts struct {
 	*features
 	disks []*disk
@@ -100,8 +102,9 @@ func (s *restarts) handleReady(p *process, r Ready) {
 	s.features.handleReady(p, r)
 }
 
-// check checks that a confirmed save is on the disks of two nodes if there are two, and that no
-// restart loses it. Only a node that runs on may go on without it, after those two have died.
+// check checks that a confirmed save is on the holder's disk, and on a second disk if a second node was running
+// (rule On disk). It also checks that later loads return the save. A load may miss the save only if two nodes,
+// which may have stored both copies, have been killed since while other nodes kept running.
 func (s *restarts) check(p *process, c call, loaded int) {
 	if c.value != 0 {
 		isOn := func(d *disk) bool { return number(d.records[c.record()].Checkpoint.Data) >= c.value }

@@ -5,40 +5,42 @@ import (
 	"time"
 )
 
-// followers has the streams that other nodes have opened to this node, because they consider it
-// their coordinator. This node may not agree yet.
+// followers tracks the streams that other nodes have opened to this node because they consider it their
+// coordinator. This node may not consider itself the coordinator yet.
 type followers struct {
-	// The peer is nil until its Hello arrives. Then the key is its follower.stream.
+	// byStream maps each accepted stream to the peer that opened it, whose follower.stream is that stream.
+	// The value is nil until the peer's Hello arrives.
 	byStream map[Stream]*peer
 }
 
-// follower is what a peer has told this node as its coordinator. A coordinator is its own
-// follower, without a stream.
+// follower is the state that this node, as a coordinator, keeps about one peer. A coordinator also keeps this
+// state about itself, without a stream.
 type follower struct {
-	stream      Stream // zero if there is none
-	claimsKnown bool   // the list has the current claims of the peer
-	hellosDue   int    // requests for its claims that the peer has not answered yet
+	stream      Stream // the peer's stream to this node; zero if there is none
+	claimsKnown bool   // the list contains the peer's current claims
+	hellosDue   int    // how many requests to resend its claims the peer has not answered yet
 	hint        string // highlander.Member.Hint; valid while claimsKnown
 
-	// Of the newest stream, even if it has ended.
+	// These describe the peer's newest stream, even if that stream has ended.
 	generation generation
 	feed       feed
-	uploaded   bool          // the peer has sent its checkpoints
-	named      []Peer        // Message.Peers of its last Hello
-	helloAt    time.Duration // when it sent that Hello
+	uploaded   bool          // the peer has sent all its checkpoints
+	named      []Peer        // Message.Peers of the peer's last Hello
+	helloAt    time.Duration // when the peer sent that Hello
 
-	// If the peer's state folder listed no other folder at its start, it was the last node to stop,
-	// and this is NodeState.Clock of that folder. Otherwise it is zero.
+	// stoppedLastAt is nonzero if the peer's state folder listed no other folder when the peer started, which
+	// means that the folder's node was the last of its cluster to stop. It is then the folder's
+	// NodeState.Clock (rule Last to stop).
 	stoppedLastAt int64
 
-	synced SyncMark // of the peer's state folder at its start
+	synced SyncMark // the mark that the peer's state folder contained when the peer started
 }
 
 func newFollowers() followers { return followers{byStream: map[Stream]*peer{}} }
 
 func (fs *followers) accept(s Stream) { fs.byStream[s] = nil }
 
-// attach handles a Hello of p on stream s. Detach p from any other stream first.
+// attach records that p has sent a Hello on stream s. The caller must first detach p from any other stream.
 func (fs *followers) attach(p *peer, s Stream, g generation) {
 	f := &p.follower
 	if f.stream != s {
@@ -47,16 +49,17 @@ func (fs *followers) attach(p *peer, s Stream, g generation) {
 	fs.byStream[s] = p
 	p.contact.resetCheckTimer()
 
-	// While another Hello is due, the claims in this Hello may be older than the last request.
+	// If more Hellos are outstanding, this Hello answers an earlier request, and its claims may be out of
+	// date.
 	f.hellosDue = max(f.hellosDue-1, 0)
 	f.claimsKnown = f.hellosDue == 0
 }
 
-// attachSelf notes that this node has put its own claims on its list.
+// attachSelf records that this node has put its own claims on its list.
 func (fs *followers) attachSelf(self *peer) { self.follower.claimsKnown = true }
 
-// detach notes that p no longer follows this node, and so has to send its claims again. It returns
-// the stream that p had, or zero.
+// detach records that p no longer follows this node, so that p's claims count as unknown until its next
+// Hello. It returns p's former stream, or zero.
 func (fs *followers) detach(p *peer) Stream {
 	s := p.follower.stream
 	delete(fs.byStream, s)
@@ -75,7 +78,7 @@ func (fs *followers) noteClosed(s Stream) {
 
 func (f *follower) isConnected() bool { return f.stream != 0 }
 
-// expectHello notes that the peer has been asked to send its claims again.
+// expectHello records that the peer has been asked to resend its claims.
 func (f *follower) expectHello() {
 	f.claimsKnown = false
 	f.hellosDue++

@@ -2,23 +2,23 @@ package coordinator
 
 import "slices"
 
-// groups tracks on which side of a netsplit each node has been, so that the holder from the larger
-// side keeps its lease when the sides meet.
+// groups tracks which side of a netsplit each node was on, so that the holder from the larger side keeps its
+// lease when the sides meet (rule Conflict).
 //
-// A group has the name of its coordinator. A node joins a group when that coordinator has decided
-// on its claims, or when it grants a lease itself. A node that is new or has stalled is in no group,
-// and its peer.group is empty.
+// A group is a coordinator with its followers, and is named after the coordinator. A follower joins the group
+// when the coordinator has processed its claims. The coordinator joins at that time too, or when it grants a
+// lease. A node that is new or has stalled is in no group, and its peer.group is empty.
 type groups struct {
 	self      *peer
-	newcomers []Peer // the nodes that have sent all their claims since the last merge
+	newcomers []Peer // the nodes that have sent a full set of claims since the last call of merge
 }
 
-// own returns the group of this node.
+// own returns the name of this node's group, or "" if it is in no group.
 func (g *groups) own() string { return g.self.group }
 
 func (g *groups) join(group string) { g.self.group = group }
 
-// lead puts this node into the group that it coordinates.
+// lead puts this node into the group that is named after it, as that group's coordinator.
 func (g *groups) lead() { g.join(g.self.Name) }
 
 // leads reports whether p is in the group that this node coordinates.
@@ -26,24 +26,26 @@ func (g *groups) leads(p *peer) bool { return p.group == g.self.Name }
 
 func (g *groups) remove(p *peer) { p.group = "" }
 
-// isForeign reports whether a Hello, which may be nil, comes from another group.
+// isForeign reports whether the sender of a Hello is in a group other than this node's. h may be nil.
 func (g *groups) isForeign(h *Hello) bool { return h != nil && h.Group != "" && h.Group != g.own() }
 
-// admit sets the group of p from a Hello on stream s. Call it before p is attached to s.
+// admit sets p's group from the group that p has stated in a Hello on stream s. Call it before
+// followers.attach, because it looks at p's previous stream.
 func (g *groups) admit(p *peer, s Stream, stated string) {
 	followsSelf := stated == g.self.Name
 	switch {
 	case stated == "" && p.follower.isConnected():
-		// p has stalled, but so briefly that its last stream is still open. It stays in its group.
+		// p has stalled, but so briefly that its previous stream is still open. Keep p in its group.
 	case followsSelf && !g.leads(p):
-		// p has not noticed that this node timed it out. No node name has a space, so this is a
-		// separate group.
+		// p still counts itself in this node's group, but this node has timed it out. Put p into a separate
+		// group, whose name cannot collide because node names contain no spaces.
 		p.group = "before " + stated
 	default:
 		p.group = stated
 	}
 
-	// If this node has stalled, a Hello on the old stream shows that its followers have waited.
+	// This node left its own group if it stalled. A Hello on a follower's existing stream shows that the
+	// follower has not timed this node out, so this node can rejoin the group.
 	if followsSelf && p.follower.stream == s && g.own() == "" {
 		g.lead()
 	}
@@ -54,7 +56,8 @@ func (g *groups) addNewcomer(p *peer) { g.newcomers = append(g.newcomers, p.Peer
 
 func (g *groups) hasNewcomers() bool { return len(g.newcomers) > 0 }
 
-// sizes counts the hosts of each group. complete is false if the list may lack a lease.
+// sizes returns the number of hosts in each group. complete is false if some node may hold a lease that is
+// not on the coordinator's list, in which case no id may be granted (rule All claims).
 func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	if len(m.unreadable) > 0 {
 		return nil, false
@@ -75,18 +78,21 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	}
 	delete(sizes, "")
 
-	// When groups meet, a slow node may have been in either, and its tokens have to be renewed.
+	// The coordinator may skip a slow node only if there is a single group. When groups meet, the slow node
+	// may have been in either group, and its leases need new tokens.
 	return sizes, allKnown || len(sizes) == 1
 }
 
-// canDecideWithout reports whether the coordinator may proceed before p has sent its claims again.
-// A slow node in the coordinator's group has no leases other than those on the list.
+// canDecideWithout reports whether the coordinator may grant ids before p has resent its claims. It may if p
+// is slow and both are in the coordinator's group, because all of p's leases were then granted by this
+// coordinator and are already on its list (rule Skip slow).
 func (g *groups) canDecideWithout(p *peer) bool {
 	return p.contact.slow && g.leads(p) && g.leads(g.self)
 }
 
-// merge puts all followers into the group of this node, and returns the message that tells them so.
-// The message names the newcomers, because the next coordinator must wait for their claims, too.
+// merge puts all connected followers into this node's group, and returns the message that announces this to
+// them. The message also names the newcomers, so that whichever follower becomes the next coordinator waits
+// for their claims too (rule Announce).
 func (g *groups) merge(peers []*peer) Message {
 	for _, p := range peers {
 		if p.follower.isConnected() {

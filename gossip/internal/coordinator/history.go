@@ -8,14 +8,14 @@ import (
 	"highlander"
 )
 
-// history writes the leases on the coordinator's list, and their ends, into the records of the table.
+// history records in the table which leases are on the coordinator's list, and how earlier leases ended.
 type history struct {
 	table *table
 
-	reconciledUpTo uint64 // the changes of the table up to this seq have been compared with the list
+	reconciledUpTo uint64 // reconcilePage has handled the table's changes up to this sequence number
 
-	// The cluster time at which the previous process with this node's state folder stopped.
-	// Without a folder, it is before all times.
+	// restoredUpTo is the cluster time at which the previous process that used this node's state folder
+	// stopped. Without a folder it is math.MinInt64.
 	restoredUpTo int64
 }
 
@@ -23,7 +23,7 @@ func newHistory(t *table) history { return history{table: t, restoredUpTo: math.
 
 func (h *history) noteRestored(stoppedAt int64) { h.restoredUpTo = stoppedAt }
 
-// noteLease makes c the last lease in the record of its id.
+// noteLease stores the lease c as Record.Last of its id.
 func (h *history) noteLease(c *claim, clk clock) {
 	r := h.table.get(c.ID)
 	last := LastLease{Node: c.peer.Name, Won: c.Won, Condition: c.Condition, Stamp: r.Last.Stamp, StopWithin: c.StopWithin}
@@ -45,24 +45,27 @@ func (h *history) noteRelease(c *claim, clk clock) {
 	h.table.merge(releaseRecord(c.peer.Name, c.Claim, clk), 0)
 }
 
-// releaseRecord returns the record of a lease that a node has just released.
+// releaseRecord returns a Record that contains only the end of the lease c, which the named node has just
+// released.
 func releaseRecord(node string, c Claim, clk clock) Record {
 	end := End{Node: node, Won: c.Won, Time: clk.cluster(), Reason: cmp.Or(c.Condition.Reason, highlander.ReasonStopped), Token: c.Token}
 	return Record{ID: c.ID, Ends: []End{end}}
 }
 
-// noteConflict records that one holder has lost its lease to another.
+// noteConflict records the end of the loser's lease, after two nodes were found to hold the same id.
 func (h *history) noteConflict(loser, winner *claim, clk clock) {
 	end := End{Node: loser.peer.Name, Won: loser.Won, Time: clk.cluster(), Reason: highlander.ReasonDied}
-	// A node without a group was frozen, so its child did not run beside the other child.
+	// Record an overlap only if both nodes are in a group. A node without a group was frozen, so its child
+	// did not run at the same time as the other child.
 	if loser.peer.group != "" && winner.peer.group != "" {
 		end.OverlapSince = max(loser.Won, winner.Won)
 	}
 	h.table.merge(Record{ID: loser.ID, Ends: []End{end}}, 0)
 }
 
-// reconcile makes the record of an id agree with its holder, which is nil if the id is free. The
-// list must be complete.
+// reconcile updates the record of an id to match its current holder, which is nil if the id is free. If the
+// record shows a different lease as still running, reconcile records an end for that lease. The caller must
+// know the claims of all nodes.
 func (h *history) reconcile(id string, holder *claim, m *members, clk clock) {
 	if r := h.table.get(id); r.isOpen() && !holder.is(r.Last.Node, r.Last.Won) {
 		h.table.merge(Record{ID: id, Ends: []End{h.guessEnd(r.Last, m.find(r.Last.Node), clk)}}, 0)
@@ -72,8 +75,8 @@ func (h *history) reconcile(id string, holder *claim, m *members, clk clock) {
 	}
 }
 
-// reconcilePage reconciles the next records that this coordinator has not checked yet. That finds
-// the leases of ids that no node claims any more, and which are therefore not on the list.
+// reconcilePage reconciles the next page of records that this coordinator has not checked yet. This scan is
+// what ends the recorded leases of ids that no node claims any more, since such ids are not on the list.
 func (h *history) reconcilePage(l *list, m *members, clk clock) {
 	changes, _ := h.table.page(h.reconciledUpTo)
 	for _, c := range changes {
@@ -87,14 +90,14 @@ func (h *history) reconcilePage(l *list, m *members, clk clock) {
 // rewind makes reconcilePage start again with the first record.
 func (h *history) rewind() { h.reconciledUpTo = 0 }
 
-// guessEnd returns the end of a lease that has left the list without a release. p is the node of the
-// lease, or nil if that is unknown.
+// guessEnd infers when and why a lease ended that has disappeared from the list without a release. p is the
+// node that held the lease, or nil if that node is unknown.
 func (h *history) guessEnd(last LastLease, p *peer, clk clock) End {
 	at := clk.cluster()
 	switch {
 	case p == nil && last.Stamp <= h.restoredUpTo:
-		// The lease is from the state folder. A later time would override what other nodes have seen
-		// while this node was down.
+		// The lease was restored from the state folder, so date its end at the folder's last write. A later
+		// time would override the end that other nodes may have recorded while this node was down.
 		at = h.restoredUpTo
 	case p != nil && p.presence == gone:
 		at = clk.toCluster(cmp.Or(p.contact.lastMessageAt, p.since))
@@ -108,7 +111,7 @@ func (h *history) guessEnd(last LastLease, p *peer, clk clock) End {
 	return End{Node: last.Node, Won: last.Won, Time: max(at, last.Stamp), Reason: reason, Guessed: true}
 }
 
-// forget marks the reconciled record of a free id as forgotten.
+// forget marks the record of a free id as forgotten. The caller must reconcile the record first.
 func (h *history) forget(id string, clk clock) error {
 	r := h.table.get(id)
 	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
@@ -118,10 +121,10 @@ func (h *history) forget(id string, clk clock) error {
 	return nil
 }
 
-// ends returns the ends of the last leases of an id, the newest first. holder may be nil.
+// ends returns how the last leases of an id ended, newest first. holder is the id's current holder, or nil.
 func (h *history) ends(id string, holder *claim) (ends []highlander.LeaseEnd) {
 	for _, end := range h.table.get(id).Ends {
-		// The other side of a netsplit may have recorded the death of the current holder.
+		// Skip the current lease, which the other side of a netsplit may have recorded as dead.
 		if !holder.is(end.Node, end.Won) {
 			ends = append(ends, end.public())
 		}
@@ -129,10 +132,12 @@ func (h *history) ends(id string, holder *claim) (ends []highlander.LeaseEnd) {
 	return ends
 }
 
-// vacancyFor describes the free id for which next waits. Its record must be reconciled.
+// vacancyFor returns what is known about the previous lease of the free id that the claim next waits for. The
+// caller must reconcile the id's record first.
 func (h *history) vacancyFor(next *claim, m *members, clk clock) vacancy {
 	r := h.table.get(next.ID)
-	// The record may lack the last lease, whose child probably takes as long to stop as the next child.
+	// The previous lease may be missing from the record. Assume that its child takes at least as long to stop
+	// as the child of next.
 	v := vacancy{record: r, since: longAgo, stopWithin: max(r.Last.StopWithin, next.StopWithin)}
 	if len(r.Ends) == 0 {
 		return v
@@ -143,8 +148,8 @@ func (h *history) vacancyFor(next *claim, m *members, clk clock) vacancy {
 	return v
 }
 
-// status returns the status of an id without its checkpoint, and whether Inspect lists the id.
-// e is nil if no node claims the id.
+// status returns the status of an id, except for its checkpoint, and whether Inspect should list the id. e is
+// the id's entry on the list, or nil if no node claims the id.
 func (h *history) status(id string, e *entry, clk clock) (status highlander.IDStatus, listed bool) {
 	r, holder := h.table.get(id), e.holder()
 	status = highlander.IDStatus{ID: id, State: highlander.IDVacant, Failures: r.Last.Condition.Failures, History: h.ends(id, holder)}

@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// SameHost reports whether two nodes count as one host. Nodes without a range of ports each count
-// for themselves.
+// SameHost reports whether two nodes count as one host. Two nodes that are configured without a range of
+// ports have no HostID, and count as separate hosts even on one machine.
 //
-// Neither test is enough alone. The nodes of a host with IPv4 and IPv6 may advertise different
-// addresses, and while a deploy introduces the range, some nodes have no HostID yet.
+// Otherwise either the HostID or the IP address must match, because each comparison alone misses a case. The
+// nodes of a host with IPv4 and IPv6 may advertise different addresses, and during the deploy that introduces
+// the range of ports, the old nodes have no HostID yet.
 func (p Peer) SameHost(q Peer) bool {
 	if p.HostID == "" && q.HostID == "" {
 		return p.Name == q.Name
@@ -26,17 +27,17 @@ func (p Peer) IP() string {
 	return p.Addr
 }
 
-// CountHosts returns on how many hosts some nodes are.
+// CountHosts returns the number of distinct hosts that the nodes run on.
 func CountHosts(nodes []Peer) int {
 	_, count := numberHosts(nodes)
 	return count
 }
 
-// numberHosts returns the host of each node. The hosts are numbered from zero, in the order of their
-// first nodes. SameHost is not transitive, so a host has all nodes that a chain of such pairs connects.
+// numberHosts assigns a host number to each node, counting from zero in order of first appearance. SameHost
+// is not transitive, so two nodes get the same number if any chain of SameHost pairs connects them.
 //
-// A node and its successor at the same address are one host too. Until the end of the first is known,
-// a restart would otherwise count twice for a quorum.
+// Two nodes with the same address and port also get the same number. They are a process and its restarted
+// successor, which would otherwise count twice towards a quorum until the old process is known to have ended.
 func numberHosts(nodes []Peer) (hostOf []int, count int) {
 	sets := newDisjointSets(len(nodes))
 	byName, byID, byIP, byAddr := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
@@ -96,10 +97,10 @@ func (s disjointSets) join(i, j int) {
 	s[max(i, j)] = min(i, j)
 }
 
-// siblings are the peers of one host that are not gone, the oldest first.
+// siblings are the peers that run on one host and are not gone, oldest first.
 type siblings []*peer
 
-// groupByHost returns the hosts of the peers that are not gone.
+// groupByHost groups the peers by host, leaving out those that are gone.
 func groupByHost(peers []*peer) []siblings {
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p *peer) bool { return p.presence == gone })
 	nodes := make([]Peer, len(peers))
@@ -115,12 +116,13 @@ func groupByHost(peers []*peer) []siblings {
 	return hosts
 }
 
-// confirmedAt returns when this node sent the newest ping or check that the host has answered. An
-// accepted connection does not count: a proxy accepts connections during a netsplit, too.
-func (s siblings) confirmedAt() time.Duration {
+// reachedAt returns when this node sent the newest ping or check that any node of the host has answered. A
+// connection that was merely accepted does not count, because a proxy accepts connections during a netsplit
+// too (rule Reach).
+func (s siblings) reachedAt() time.Duration {
 	at := longAgo
 	for _, p := range s {
-		at = max(at, p.contact.confirmedAt)
+		at = max(at, p.contact.reachedAt)
 	}
 	return at
 }

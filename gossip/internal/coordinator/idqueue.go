@@ -1,8 +1,8 @@
 package coordinator
 
-// idQueue is a set of IDs in the order of their arrival. A nil queue stays empty.
+// idQueue is a set of record IDs that remembers their insertion order. Adding to a nil queue does nothing.
 type idQueue struct {
-	order []string // may also have IDs that were removed
+	order []string // may still contain IDs that were removed from the set
 	has   map[string]bool
 }
 
@@ -17,7 +17,7 @@ func (q *idQueue) remove(id string) { delete(q.has, id) }
 
 func (q *idQueue) len() int { return len(q.has) }
 
-// moveTo moves up to limit of the oldest IDs into a set.
+// moveTo removes up to limit IDs from the queue, oldest first, and adds them to set.
 func (q *idQueue) moveTo(set map[string]bool, limit int) {
 	for ; len(q.order) > 0 && limit > 0; q.order = q.order[1:] {
 		if id := q.order[0]; q.has[id] {

@@ -7,26 +7,26 @@ import (
 	"highlander"
 )
 
-// list is the coordinator's copy of the claims of all nodes. Each claim is both in the entry of its
-// id and in peer.claims. A change only marks the entry, because the coordinator cannot choose a
-// holder until all nodes have sent their claims.
+// list is the coordinator's copy of the claims of all nodes. Each claim is indexed twice: in the entry of its
+// id, and in peer.claims. Adding or removing a claim only marks the entry as changed. Node.decide chooses the
+// holder later, because it must wait until all nodes have sent their claims.
 type list struct {
-	entries  map[string]*entry // by id; an entry without claims is always in changed
+	entries  map[string]*entry // by id; an entry with no claims left is in changed until it is dropped
 	changed  []*entry          // the entries whose holder must be chosen again
-	topToken uint64            // no claim on this list has had a higher token
+	topToken uint64            // the highest token that this list has granted or seen in a claim
 
-	deferred  []*entry      // free ids whose grant has had to wait for a netsplit
-	retriedAt time.Duration // when retryDeferred last scanned them
+	deferred  []*entry      // free ids whose grant was postponed because of a possible netsplit
+	retriedAt time.Duration // when retryDeferred last scanned deferred
 }
 
 func newList() list { return list{entries: map[string]*entry{}} }
 
-// entry returns the entry of an id, or nil.
+// entry returns the entry of an id, or nil if the id is not on the list.
 func (l *list) entry(id string) *entry { return l.entries[id] }
 
 func (l *list) has(id string) bool { return l.entries[id] != nil }
 
-// holderOf returns the holder of an id, or nil.
+// holderOf returns the claim that holds an id, or nil if the id is free.
 func (l *list) holderOf(id string) *claim { return l.entries[id].holder() }
 
 // holders returns the lease of an id, or all leases if id is empty.
@@ -40,7 +40,8 @@ func (l *list) holders(id string, clk clock) (holders []Holder) {
 	return holders
 }
 
-// add adds a claim whose number p does not have on the list, and returns its entry.
+// add puts p's claim c on the list, and returns the entry of its id. The list must not already contain a
+// claim of p with the same number.
 func (l *list) add(p *peer, c Claim) *entry {
 	e := l.entries[c.ID]
 	if e == nil {
@@ -70,14 +71,15 @@ func (l *list) removeAll(p *peer) {
 	}
 }
 
-// dropIfUnclaimed removes an entry that has no claims and awaits no decision.
+// dropIfUnclaimed deletes an entry if it has no claims and is not marked as changed.
 func (l *list) dropIfUnclaimed(e *entry) {
 	if len(e.claims) == 0 && !e.changed {
 		delete(l.entries, e.id)
 	}
 }
 
-// setCondition applies an element of Message.Conditions.
+// setCondition copies the Condition and Pinned fields of update, an element of Message.Conditions, to p's
+// claim with the same number.
 func (l *list) setCondition(p *peer, update Claim) {
 	c := p.claims[update.Number]
 	if c == nil {
@@ -91,46 +93,50 @@ func (l *list) setCondition(p *peer, update Claim) {
 	l.markChanged(l.entries[c.ID])
 }
 
-// setFinalCondition sets the condition in which a lease was released, just before its removal. The
-// load does not change, because a holder reports that its child has finished before it releases.
+// setFinalCondition stores the condition that a holder has reported with its release, just before the claim
+// is removed. It need not adjust peer.load: only a finished child changes the load, and a holder reports that
+// before it releases.
 func (l *list) setFinalCondition(c *claim, condition highlander.Condition) { c.Condition = condition }
 
-// grant begins the lease of a claim, or renews its token. The token is above all earlier tokens of
-// the list and above recordedToken, and is at least the cluster time.
+// grant gives a claim a new token, which turns a waiting claim into a lease. The token is higher than every
+// earlier token on the list and than recordedToken, the highest token in the id's records. It is also at
+// least the cluster time (rule Token).
 func (l *list) grant(c *claim, recordedToken uint64, clk clock) {
 	if !c.isLease() {
 		c.Won = clk.cluster()
 		l.entries[c.ID].movesTo = ""
 	}
 	l.topToken = max(l.topToken+1, recordedToken+1, uint64(clk.cluster()))
-	c.update(func() { c.Token, c.renew = l.topToken, false })
+	c.update(func() { c.Token, c.needsNewToken = l.topToken, false })
 }
 
-// markForRenewal marks the leases that need a higher token. When groups meet, or a node has
-// stalled, another coordinator may have granted the same id meanwhile.
-func (l *list) markForRenewal(peers []*peer, groupsMeet bool) {
+// markForNewToken marks the leases that need a higher token because another coordinator may have granted the
+// same id meanwhile. When groups meet, that applies to all leases. Otherwise it applies to the leases of
+// nodes that are in no group because they have stalled.
+func (l *list) markForNewToken(peers []*peer, groupsMeet bool) {
 	for _, p := range peers {
 		if !groupsMeet && p.group != "" {
 			continue
 		}
 		for _, c := range p.sortedClaims() {
 			if c.isLease() {
-				c.renew = true
+				c.needsNewToken = true
 				l.markChanged(l.entries[c.ID])
 			}
 		}
 	}
 }
 
-// noteRecordedToken handles a record of an id that has arrived from another node. If it has a higher
-// token than the holder, the holder needs a new token, or its saves and fenced writes would lose.
+// noteRecordedToken is called when a record of an id has arrived from another node, with the highest token
+// now recorded for the id. If the holder's token is lower, it marks the entry as changed, so that the holder
+// gets a new token. Otherwise the holder's saves and fenced writes would lose against the recorded token.
 func (l *list) noteRecordedToken(id string, token uint64) {
 	if holder := l.holderOf(id); holder != nil && holder.Token < token {
 		l.markChanged(l.entries[id])
 	}
 }
 
-// reconsider marks all ids that p claims as changed.
+// reconsider marks the entries of all ids that p claims as changed.
 func (l *list) reconsider(p *peer) {
 	for _, c := range p.sortedClaims() {
 		l.markChanged(l.entries[c.ID])
@@ -158,7 +164,7 @@ func (l *list) drainChanged(yield func(*entry) bool) {
 	l.changed = slices.Delete(l.changed, 0, done)
 }
 
-// deferGrant leaves a free id to retryDeferred.
+// deferGrant postpones the grant of a free id until retryDeferred finds that it is allowed.
 func (l *list) deferGrant(e *entry) {
 	if !e.deferred {
 		e.deferred = true
@@ -166,8 +172,8 @@ func (l *list) deferGrant(e *entry) {
 	}
 }
 
-// retryDeferred marks the deferred ids that may now be granted as changed. There may be many, so it
-// scans them only about once a tick.
+// retryDeferred marks as changed each deferred id whose next claim mayGrant now accepts. There may be many
+// deferred ids, so it scans them at most twice per TickEvery.
 func (l *list) retryDeferred(clk clock, mayGrant func(next *claim) bool) {
 	if len(l.deferred) == 0 || clk.now-l.retriedAt < TickEvery/2 {
 		return

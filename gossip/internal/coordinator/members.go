@@ -10,38 +10,38 @@ import (
 	"highlander/internal/placement"
 )
 
-// forgetAfter is how long a node that is gone is remembered. Without that, a late message
-// that names it would bring it back.
+// forgetAfter is how long a peer stays in members.peers after it is gone. If it were removed at once, a
+// delayed message that names the peer would add it again as a new node.
 const forgetAfter = time.Minute
 
-// members is the set of known nodes, and the choice of the coordinator among them.
+// members tracks the nodes that this node knows of, and chooses the coordinator among them.
 type members struct {
-	peers       []*peer    // sorted by age, the oldest first
-	self        *peer      // in peers, and never gone
+	peers       []*peer    // sorted by Peer.Born, oldest first
+	self        *peer      // this node; always in peers, and never gone
 	coordinator *peer      // the oldest peer that was not gone at the last call of elect
-	byHost      []siblings // the cache of hosts; nil if it is out of date
+	byHost      []siblings // caches the result of hosts; nil if it must be recomputed
 
-	// The nodes whose description this node cannot parse, with the time until which it waits for
-	// each. Such a node may hold any id.
+	// unreadable holds the nodes whose memberlist metadata this node cannot parse, by name, with the time
+	// until which to wait for each. Such a node may hold any id, so it blocks all grants (rule Bad metadata).
 	unreadable map[string]time.Duration
 
-	// For placement, which moves no ids while nodes come and go.
-	changedAt time.Duration // the last arrival or departure
-	deaths    []death       // within placement.FlapMemory
+	// These are for placement, which does not move ids while nodes come and go.
+	changedAt time.Duration // when a node last arrived or departed
+	deaths    []death       // the deaths within the last placement.FlapMemory
 }
 
-// presence is the evidence that a node is alive.
+// presence says what evidence this node has that a peer is alive.
 type presence int
 
 const (
-	rumored presence = iota // only other nodes have named it
-	met                     // it has sent something to this node
+	rumored presence = iota // known only from the messages of other nodes
+	met                     // has greeted this node or sent it a message, but memberlist has not reported it
 	listed                  // memberlist reports it alive
-	failed                  // memberlist reports it dead
-	gone                    // its process has ended, or does not answer
+	failed                  // memberlist reports it dead, but it has not timed out yet
+	gone                    // its process has ended, or it has timed out
 )
 
-// death is the end of a node that did not shut down cleanly.
+// death records that a node ended or timed out without shutting down cleanly.
 type death struct {
 	host string
 	at   time.Duration
@@ -54,7 +54,7 @@ func newMembers(self Peer, now time.Duration) members {
 	return m
 }
 
-// find returns the peer with a name, or nil.
+// find returns the peer with the given name, or nil.
 func (m *members) find(name string) *peer {
 	if i := slices.IndexFunc(m.peers, func(p *peer) bool { return p.Name == name }); i >= 0 {
 		return m.peers[i]
@@ -62,8 +62,8 @@ func (m *members) find(name string) *peer {
 	return nil
 }
 
-// learn returns the peer for q, and adds it if it is new. A peer that is gone stays gone, because
-// the message that names it may be old.
+// learn returns the peer for q, adding it as rumored if it is unknown. For a known peer it fills in the
+// fields that were empty. A peer that is gone stays gone, because the message that names it may be old.
 func (m *members) learn(q Peer, now time.Duration) *peer {
 	if p := m.find(q.Name); p != nil {
 		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
@@ -100,7 +100,8 @@ func (m *members) setPresence(p *peer, to presence, now time.Duration) {
 	p.contact.resetAnswerTimer(now)
 }
 
-// noteArrival handles a peer that is new, or has returned after being gone.
+// noteArrival records that a peer is new or has returned after being gone, and counts the recent deaths on
+// its host for placement.
 func (m *members) noteArrival(p *peer, now time.Duration) {
 	p.arrivedAt = now
 	m.changedAt, m.byHost = now, nil
@@ -111,10 +112,10 @@ func (m *members) noteArrival(p *peer, now time.Duration) {
 			deaths = append(deaths, d.at)
 		}
 	}
-	p.flaps = placement.CountDeaths(deaths, 0)
+	p.hostDeaths = placement.CountDeaths(deaths, 0)
 }
 
-// markListed notes that memberlist reports a node alive, and returns its peer.
+// markListed records that memberlist reports a node alive, and returns its peer.
 func (m *members) markListed(q Peer, now time.Duration) *peer {
 	delete(m.unreadable, q.Name)
 	p := m.learn(q, now)
@@ -124,9 +125,10 @@ func (m *members) markListed(q Peer, now time.Duration) *peer {
 
 func (m *members) markUnreadable(name string) { m.unreadable[name] = never }
 
-// markFailed notes that memberlist reports a node dead.
+// markFailed records that memberlist reports a node dead.
 func (m *members) markFailed(name string, now time.Duration) {
-	// An unreadable node cannot be checked, so it is assumed to be slow.
+	// This node cannot check a node whose metadata it cannot parse. Assume that the node is only slow, and
+	// wait for a full patience.
 	if m.isUnreadable(name) {
 		m.unreadable[name] = now + m.self.Patience
 	}
@@ -135,15 +137,15 @@ func (m *members) markFailed(name string, now time.Duration) {
 	}
 }
 
-// markLeft notes that a node has shut down cleanly, so that its end does not count as a death.
+// markLeft records that a node has shut down cleanly, so that its end does not count as a death.
 func (m *members) markLeft(name string) {
 	if p := m.find(name); p != nil && p != m.self {
 		p.left = true
 	}
 }
 
-// markEnded notes that the process of a node has ended. It returns the peer if that was present
-// until now, and otherwise nil.
+// markEnded records that the process of a node has ended, and returns its peer. It returns nil and leaves the
+// peer unchanged if the node is unknown, already gone, or this node itself.
 func (m *members) markEnded(name string, now time.Duration) *peer {
 	delete(m.unreadable, name)
 	p := m.find(name)
@@ -155,7 +157,7 @@ func (m *members) markEnded(name string, now time.Duration) *peer {
 	return p
 }
 
-// markGone notes that a peer has ended or timed out.
+// markGone records that a peer has ended or timed out.
 func (m *members) markGone(p *peer, now time.Duration) {
 	m.setPresence(p, gone, now)
 	for _, q := range m.peers { // p may be the only node of its host that this node has pinged
@@ -170,14 +172,15 @@ func (m *members) markGone(p *peer, now time.Duration) {
 	}
 }
 
-// expire forgets the peers that have been gone for forgetAfter, and the unreadable nodes whose
-// wait is over.
+// expire removes the peers that have been gone for forgetAfter, and the unreadable nodes whose wait has
+// ended.
 func (m *members) expire(now time.Duration) {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p.presence == gone && now-p.since > forgetAfter })
 	maps.DeleteFunc(m.unreadable, func(_ string, until time.Duration) bool { return until < now })
 }
 
-// elect makes the oldest node that is present the coordinator, and returns the previous coordinator.
+// elect makes the oldest peer that is not gone the coordinator, and returns the previous coordinator
+// (rule Oldest). No messages are exchanged: each node decides from its own view.
 func (m *members) elect() (previous *peer) {
 	previous = m.coordinator
 	m.coordinator = m.peers[slices.IndexFunc(m.peers, func(p *peer) bool { return p.presence != gone })]
@@ -201,7 +204,7 @@ func (m *members) hasLeft(name string) bool {
 	return p != nil && p.left
 }
 
-// ended returns the names of the nodes that have ended within forgetAfter.
+// ended returns the names of the nodes whose processes are known to have ended within the last forgetAfter.
 func (m *members) ended() (names []string) {
 	for _, p := range m.peers {
 		if p.ended {
@@ -211,7 +214,8 @@ func (m *members) ended() (names []string) {
 	return names
 }
 
-// present implements Node.Members.
+// present returns the nodes that are not gone, including this node. It leaves out a node that is only
+// rumored, unless a check has found that node to be slow.
 func (m *members) present() (all []Peer) {
 	for _, p := range m.peers {
 		if p.presence != gone && (p.presence != rumored || p.contact.slow) {
@@ -221,7 +225,7 @@ func (m *members) present() (all []Peer) {
 	return all
 }
 
-// notGone returns the nodes that are present or rumored.
+// notGone returns all nodes that are not gone. Unlike present, it includes every rumored node.
 func (m *members) notGone() (all []Peer) {
 	for _, p := range m.peers {
 		if p.presence != gone {
@@ -231,8 +235,8 @@ func (m *members) notGone() (all []Peer) {
 	return all
 }
 
-// accountsFor reports whether a node is present, or is known to have ended. Another node at its
-// address proves its end.
+// accountsFor reports whether this node knows what became of the named node: it is still a member, or its
+// process has ended. A different node that is alive at the same address proves that the process has ended.
 func (m *members) accountsFor(name, addr string) bool {
 	return m.hasEnded(name) || slices.ContainsFunc(m.peers, func(p *peer) bool {
 		isConfirmed := p.presence == met || p.presence == listed
@@ -240,22 +244,27 @@ func (m *members) accountsFor(name, addr string) bool {
 	})
 }
 
-// lastContact returns when p may last have been in contact with this node's host. Most nodes of
-// another host never exchange a ping with this node, so their siblings stand in for them until they are
-// found to be silent. A node that has just learnt of p cannot know what happened before.
+// lastContact returns the latest time at which p may have been in contact with this node's host.
+//
+// This node exchanges pings with only a few nodes of p's host, so a contact with any node of that host counts
+// for p, up to the time when this node began to wait for p's answer. The result is never before p.arrivedAt,
+// because this node cannot know what happened before it learnt of p.
 func (m *members) lastContact(p *peer) time.Duration {
 	at := max(p.contact.contactAt, p.arrivedAt)
 	for _, q := range m.peers {
 		if q.SameHost(p.Peer) {
-			at = max(at, min(q.contact.contactAt, p.contact.heardAt))
+			at = max(at, min(q.contact.contactAt, p.contact.answerDueSince))
 		}
 	}
 	return at
 }
 
-// mayHaveLivedUntil returns until when this node must assume that a peer, whose end it learns of now, has
-// answered others. A follower checks a rumored peer only after a time-out, and leaves any later time to
-// the coordinator, which waits for that peer's claims.
+// mayHaveLivedUntil is called when this node learns that a peer has ended. It returns the time until which
+// the peer must be assumed to have answered the pings of other nodes, which is normally now.
+//
+// For a rumored peer, a follower uses the time at which it first heard of the peer. The follower checks such
+// a peer only after a time-out, and so learns of its end late. The coordinator waits for that peer's claims,
+// and accounts for any later time.
 func (m *members) mayHaveLivedUntil(name string, now time.Duration) time.Duration {
 	if p := m.find(name); p != nil && p.presence == rumored && !m.isCoordinator() {
 		return p.arrivedAt
@@ -263,7 +272,7 @@ func (m *members) mayHaveLivedUntil(name string, now time.Duration) time.Duratio
 	return now
 }
 
-// rankOnHost returns how many older siblings this node has.
+// rankOnHost returns how many older nodes run on this node's host.
 func (m *members) rankOnHost() int {
 	for _, host := range m.hosts() {
 		if i := slices.Index(host, m.self); i >= 0 {
@@ -273,7 +282,7 @@ func (m *members) rankOnHost() int {
 	return 0
 }
 
-// hosts returns the peers that are not gone, including this node, by host.
+// hosts returns the peers that are not gone, including this node, grouped by host.
 func (m *members) hosts() []siblings {
 	if m.byHost == nil {
 		m.byHost = groupByHost(m.peers)
@@ -281,7 +290,7 @@ func (m *members) hosts() []siblings {
 	return m.byHost
 }
 
-// withSiblings returns some peers, followed by the other peers of their hosts.
+// withSiblings returns the given peers, followed by all other peers that run on the same hosts.
 func (m *members) withSiblings(peers ...*peer) []*peer {
 	all := slices.Clone(peers)
 	isGiven := func(p *peer) bool { return slices.Contains(peers, p) }
@@ -293,7 +302,7 @@ func (m *members) withSiblings(peers ...*peer) []*peer {
 	return all
 }
 
-// awaitsClaims reports whether this node is the coordinator and lacks the claims of p.
+// awaitsClaims reports whether this node is the coordinator and is still waiting for p's claims.
 func (m *members) awaitsClaims(p *peer) bool {
 	return m.isCoordinator() && p.presence != gone && !p.follower.claimsKnown
 }
@@ -302,7 +311,7 @@ func (m *members) hasFollowers() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.follower.isConnected() })
 }
 
-// replicas returns the followers that can take records now, the oldest first.
+// replicas returns the followers to which records can be sent now, oldest first.
 func (m *members) replicas() (replicas []*peer) {
 	for _, p := range m.peers {
 		if p.isReplica() {

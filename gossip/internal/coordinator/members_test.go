@@ -31,7 +31,7 @@ func TestWhichEndsCountAsDeathsOfAHost(t *testing.T) {
 			m.markEnded(p.Name, now)
 			now += test.apart
 		}
-		if got := m.learn(Peer{Name: "b#new"}, now).flaps; got != test.deaths {
+		if got := m.learn(Peer{Name: "b#new"}, now).hostDeaths; got != test.deaths {
 			t.Errorf("%s: %d deaths, want %d", name, got, test.deaths)
 		}
 	}

@@ -10,24 +10,24 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Peer is a node as the others know it.
+// Peer describes a node to the other nodes.
 type Peer struct {
 	Name string // unique for each start of a process
-	Born int64  // in nanoseconds since 1970, by its own clock; the oldest node is the coordinator
+	Born int64  // its start in nanoseconds since 1970, by its own clock; the oldest node is the coordinator
 	Addr string // host:port
 
-	// These are zero if the node does not announce them, or if a node that does not know these
-	// fields has passed the Peer on.
+	// The remaining fields were added in later releases. A field is zero if the node's release predates it, or
+	// if the Peer was relayed by such a node.
 	Release  string
-	Patience time.Duration // how long others wait for the node when it is slow
-	Quorum   int           // how many hosts it must reach to keep its leases
+	Patience time.Duration // how long other nodes wait for the node when it is slow
+	Quorum   int           // how many hosts the node must reach to keep its leases
 
-	// Of its state folder; empty if it has none, or as above.
+	// These identify the node's state folder, and are empty if it has no folder.
 	Folder     FolderIDs `json:",omitempty"`
-	FolderPath string    `json:",omitempty"` // for people; it may be shortened
+	FolderPath string    `json:",omitempty"` // only for display; may be shortened
 
-	// HostID is the same for all nodes that share a range of ports, until their host reboots. It is
-	// empty if the node has a port of its own, or as above.
+	// HostID is the same for all nodes on a host that share a range of ports, and may change when the host
+	// reboots. It is empty if the node is configured with a single port.
 	HostID string `json:",omitempty"`
 }
 
@@ -35,90 +35,96 @@ func byAge(p, q Peer) int {
 	return cmp.Or(cmp.Compare(p.Born, q.Born), strings.Compare(p.Name, q.Name))
 }
 
-// Claim says that a node waits for an id or has its lease.
+// Claim says that a node waits for an id or holds its lease. The coordinator also uses a Claim to send the
+// node a decision: a new token, a request to move, or the loss of the lease.
 type Claim struct {
 	Number uint64 // unique among the claims of a node
 	ID     string
 	Meta   string
-	Since  int64  // when the node began to wait, by the clock of the cluster
-	Token  uint64 // fencing token of the lease; zero: the node still waits
-	Won    int64  // when it got the lease, by the clock of the cluster
-	Over   bool   // the claim has ended: the lease was released or lost
-	Move   bool   // from the coordinator: the node should release the lease soon
+	Since  int64  // when the node began to wait, in cluster time
+	Token  uint64 // the fencing token of the lease; zero while the node waits
+	Won    int64  // when the node got the lease, in cluster time
+	Over   bool   // the claim has ended: the node has released it, or has lost the lease
+	Move   bool   // from the coordinator: release the lease soon, so that another node gets it
 
-	// A node of the first release neither sends nor reads these.
+	// Added in release 0.2. Older nodes neither send nor read these fields.
 	Placement highlander.Placement
 	Condition highlander.Condition
 
-	// Nor does a node of release 0.2 know these.
+	// Added in release 0.3.
 	Pinned bool // placement must not move the lease now
-	Placed bool // with Move: placement asks for it, not an operator
+	Placed bool // with Move: the request comes from placement, not from an operator
 
-	// Nor does a node of release 0.3 know this.
-	StopWithin time.Duration // highlander.AcquireOptions.StopWithin
+	// Added in release 0.4.
+	StopWithin time.Duration // how long the child may take to stop; see highlander.AcquireOptions
 
-	// Nor does a node of release 0.4 know this.
+	// Added in release 0.5.
 	WasForgotten bool // from the coordinator: this is the first lease since the id was forgotten
 
-	// Only on the claim's own node.
-	askedToMove bool
-	withheld    bool // the coordinator has not been told of it
+	// These are not sent, and are used only by the node that made the claim.
+	askedToMove bool // the node has accepted a request to release the lease
+	withheld    bool // not sent to the coordinator yet, because the node is below its quorum
 }
 
 // Message is sent on a stream between a node and its coordinator.
 type Message struct {
-	Clock  int64   // the cluster's time, as the sender knows it
-	Hello  *Hello  // to the coordinator: the first message, and the answer to Again
-	Claims []Claim // to the coordinator: all with a Hello, then each change; from the coordinator: new tokens and lost leases
-	Peers  []Peer  // nodes that the sender knows to be there
-	Again  bool    // from the coordinator: say Hello again
-	Group  string  // from the coordinator: its name, once all nodes have sent their claims
+	Clock int64  // the cluster time on the sender's clock
+	Hello *Hello // to the coordinator: in the first message of a stream, and in the answer to Again
 
-	// A node of the first release ignores the rest. It takes any of Claims from the coordinator for
-	// a decision, so nothing else may travel there.
-	Extended   bool      // the sender knows these fields; not set in a heartbeat
+	// Claims carries all of a follower's claims in a Hello, and afterwards each new or released claim. From
+	// the coordinator, it carries decisions: new tokens, requests to move, and lost leases.
+	Claims []Claim
+
+	Peers []Peer // other nodes that the sender knows of
+	Again bool   // from the coordinator: send a new Hello with all claims
+	Group string // from the coordinator, once it knows all claims: its name, as the group to join
+
+	// Added in release 0.2. A node of release 0.1 ignores these fields. It also treats every element of
+	// Claims from the coordinator as a decision, so Claims must not be used for anything else.
+	Extended   bool      // the sender's release is 0.2 or later; not set in a heartbeat
 	Records    []Record  // in both directions
-	Conditions []Claim   // to the coordinator: only Number, Condition and Pinned
-	Uploaded   bool      // the sender has sent all checkpoints that the other end needs
+	Conditions []Claim   // to the coordinator: updates of claims; only Number, Condition and Pinned are set
+	Uploaded   bool      // the sender has sent all checkpoints that the receiver needs
 	Requests   []Request // to the coordinator
-	Confirm    []uint64  // from the coordinator with Records, and back once they are stored
+	Confirm    []uint64  // numbers of saves: sent by the coordinator with Records, and echoed once they are stored
 	Replies    []Reply   // from the coordinator
 	Notes      []Note    // from the coordinator
 
-	// A node of release 0.2 ignores the rest. It would apply any of Requests to the main checkpoint,
-	// so those for a job's checkpoint have their own field.
-	ServesJobs  bool      // from the coordinator, in the answer to a Hello: it reads JobRequests
+	// Added in release 0.3. A coordinator of release 0.2 would apply every element of Requests to the id's
+	// main checkpoint, so requests for a job's checkpoint travel in a separate field (rule Job record).
+	ServesJobs  bool      // from the coordinator, in its answer to a Hello: it understands JobRequests
 	JobRequests []Request // to the coordinator
 
-	// A node of release 0.3 ignores these.
-	Awaited       []FolderRef // with Uploaded: the folders that the sender waits for
-	StoppedLastAt int64       // with Uploaded: peer.follower.stoppedLastAt of the sender
-	Resumed       bool        // the cluster uses its checkpoints, so no folder is waited for
-	Hint          *Hint       // to the coordinator: with a Hello, then each change
+	// Added in release 0.4.
+	Awaited       []FolderRef // with Uploaded: the state folders that the sender is waiting for
+	StoppedLastAt int64       // with Uploaded: the sender's follower.stoppedLastAt
+	Resumed       bool        // the sender's cluster already serves loads and saves, and waits for no state folder
+	Hint          *Hint       // to the coordinator: with a Hello, and whenever the hint changes
 
-	// A node of release 0.4 ignores this.
-	Synced *SyncMark // with Uploaded: peer.follower.synced of the sender
+	// Added in release 0.5.
+	Synced *SyncMark // with Uploaded: the mark that the sender's state folder contained at its start
 
-	// A node of release 0.5 ignores these. They are only sent with a quorum.
-	Contacts *Contacts // with a Hello, with Group, and alone from the coordinator
-	Ended    []string  // from the coordinator: nodes whose end is proved
+	// Added in release 0.6, and sent only by nodes with a quorum.
+	Contacts *Contacts // sent with a Hello, with Group, and periodically by the coordinator
+	Ended    []string  // from the coordinator: the nodes whose processes are proved to have ended
 }
 
-// Contacts is what a node knows about the nodes that may hold leases: see outsiders.
+// Contacts reports when the sender was last in contact with other nodes. The coordinator computes from these
+// reports when the leases of a node that has timed out must have lapsed: see outsiders.
 type Contacts struct {
 	Nodes         []Contact
-	CompleteSince int64 // outsiders.completeSince, by the clock of the cluster; zero for never
+	CompleteSince int64 // the sender's outsiders.completeSince in cluster time; zero stands for never
 }
 
-// Contact is the last sign of life of a node.
+// Contact is the last sign of life from one node.
 type Contact struct {
 	Name, Addr string
-	At         int64 // by the clock of the cluster
-	Missing    bool  // the node is an outsider for the sender
-	HasLapsed  bool  // outsider.hasLapsed
+	At         int64 // in cluster time
+	Missing    bool  // the node has timed out on the sender's side, so the sender counts it as an outsider
+	HasLapsed  bool  // the coordinator has confirmed that the node's leases have lapsed
 }
 
-// find returns the contact with a node, or the zero Contact. r may be nil.
+// find returns the Contact for the named node, or the zero Contact. r may be nil.
 func (r *Contacts) find(name string) Contact {
 	if r != nil {
 		if i := slices.IndexFunc(r.Nodes, func(c Contact) bool { return c.Name == name }); i >= 0 {
@@ -128,47 +134,47 @@ func (r *Contacts) find(name string) Contact {
 	return Contact{}
 }
 
-// Hello introduces a node to its coordinator.
+// Hello introduces a node to its coordinator. The Message that carries it contains all of the node's claims.
 type Hello struct {
 	From  Peer
-	Group string // the coordinator whose list the sender was on last; empty: the sender is new or was frozen
+	Group string // the name of the coordinator that the sender has followed so far; empty if it is new or has stalled
 }
 
-// Hint is a highlander.Member.Hint on its way to the coordinator, which alone keeps those of other
-// nodes. It is a struct because gob would not transmit a pointer to an empty string.
+// Hint carries a node's highlander.Member.Hint to the coordinator, the only node that stores the hints of
+// other nodes. It is a struct because gob would not transmit a pointer to an empty string.
 type Hint struct{ Text string }
 
-// Note is a message of highlander.MessageSender on its way to a lease.
+// Note carries a message sent with highlander.MessageSender from the coordinator to the holder of a lease.
 type Note struct {
 	Claim uint64
 	Text  string
-	Nonce uint32 // the same if the sender has repeated its request
+	Nonce uint32 // stays the same when the sender retries, so that duplicates can be recognized
 }
 
-// Request is a Load or a Save on its way to the coordinator. It may be repeated.
+// Request is a Load or a Save that a holder sends to the coordinator. The holder may send it more than once.
 type Request struct {
-	Seq   uint64 // grows with each request of a node
+	Seq   uint64 // increases with each new request of the node
 	Claim uint64
-	Token uint64 // of the lease, as its holder knows it
+	Token uint64 // the token of the lease, as known to its holder
 	Save  bool
-	slot  hooks.Slot // not sent: the field of the Message implies it
+	slot  hooks.Slot // not sent; implied by whether the request is in Message.Requests or Message.JobRequests
 	Data  []byte
 }
 
-// Reply says that a request has succeeded.
+// Reply tells a holder that its Request has succeeded.
 type Reply struct {
 	Seq        uint64
 	Claim      uint64
-	Checkpoint Checkpoint // that was loaded; without Data after a save
+	Checkpoint Checkpoint // the loaded checkpoint; after a save, only Token and Seq are set
 }
 
-// generation says what the other end of a stream understands.
+// generation says which features of the protocol the other end of a stream supports.
 type generation int
 
 const (
-	unknownGeneration generation = iota // it has not said so yet
-	basic                               // only claims and moves
-	extended                            // also records, requests and notes
+	unknownGeneration generation = iota // not known before the Hello or its answer arrives
+	basic                               // release 0.1: only claims and moves
+	extended                            // release 0.2 or later: also records, requests and notes
 )
 
 func generationOf(m Message) generation {

@@ -3,18 +3,19 @@ package coordinator
 import "time"
 
 const (
-	// TickEvery is the longest time between two calls of Advance and Ready.
+	// TickEvery is the longest time that the driver may let pass between two calls of Advance and Ready.
 	TickEvery = 100 * time.Millisecond
 
-	// PeerTimeout is how long a node that memberlist reports alive may take to answer. All
-	// other nodes have a quarter of PeerTimeout.
+	// PeerTimeout is how long a node may take to answer while memberlist reports it alive. Any other node
+	// gets a quarter of PeerTimeout (rule Time-out).
 	PeerTimeout = 4 * time.Second
 
-	// maxRoundDelay is how long a busy node may put off a round.
+	// maxRoundDelay is how long a busy node may postpone a round of background work: see Node.round.
 	maxRoundDelay = 3 * TickEvery
 )
 
-// Stream is this node's number for a connection with another node.
+// Stream identifies a connection between this node and another node. The number is local to this node, and
+// zero means no stream.
 type Stream uint64
 
 // Node is the protocol state of one process. The package comment describes its parts.
@@ -48,13 +49,13 @@ type Node struct {
 	resumption resumption
 
 	outbox     outbox
-	ready      Ready         // the next Ready, except for the messages in outbox
-	lastStream Stream        // the newest stream, whether dialed or accepted
-	roundAt    time.Duration // when the next round is due
+	ready      Ready         // the output collected for the next Ready, except the messages, which are in outbox
+	lastStream Stream        // the number of the newest stream, whether dialed or accepted
+	roundAt    time.Duration // when the next round of background work is due
 }
 
-// New returns a node that knows no other node. now is the time at which self was born, on
-// a clock that goes on while the machine is suspended.
+// New returns a Node that does not know any other node yet. now is the local time that corresponds to
+// self.Born. Local time must come from a monotonic clock that keeps running while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
 	members, table := newMembers(self, now), newTable()
 	n := &Node{
@@ -80,15 +81,16 @@ func New(self Peer, now, peerTimeout time.Duration) *Node {
 	return n
 }
 
-// Clock returns the time of the cluster, in nanoseconds since 1970.
+// Clock returns the cluster time, in nanoseconds since 1970.
 func (n *Node) Clock() int64 { return n.clock.cluster() }
 
-// Advance sets the time. Call it before every other input.
+// Advance sets the local time. Call it before reporting any event to the node.
 func (n *Node) Advance(now time.Duration) { n.clock.advance(now) }
 
-// Ready returns what the driver has to do now.
+// Ready acts on the events reported so far and on the passing of time, and returns what the driver must do
+// now.
 func (n *Node) Ready() Ready {
-	// Find out which nodes are present, before any decision depends on that.
+	// First find out which nodes are present, because the decisions below depend on that.
 	n.checkPeers()
 	n.absences.update(&n.members, n.clock.now)
 	n.outsiders.expire(n.clock.now)
@@ -100,7 +102,7 @@ func (n *Node) Ready() Ready {
 		n.serveRequests()
 	}
 
-	// Replicate and write last, to include the records that the decisions have changed.
+	// Replicate and write to disk last, to include the records that the decisions above have changed.
 	n.round()
 	n.writeFolder()
 
@@ -110,14 +112,15 @@ func (n *Node) Ready() Ready {
 	return r
 }
 
-// round does the background work, once a tick. It is postponed if this turn has other output, which
-// may be part of a hand-over.
+// round does the background work about once per TickEvery: it updates and replicates records, retries saves,
+// and rebalances. If the current Ready already contains messages or grants, they may be part of a hand-over,
+// so round waits for up to maxRoundDelay rather than delay them.
 func (n *Node) round() {
 	busy := len(n.outbox.sends) > 0 || len(n.ready.Granted) > 0
 	if n.clock.now < n.roundAt || busy && n.clock.now < n.roundAt+maxRoundDelay {
 		return
 	}
-	n.roundAt = n.clock.now + TickEvery - 10*time.Millisecond // a tick may come a little early
+	n.roundAt = n.clock.now + TickEvery - 10*time.Millisecond // the driver's next tick may come slightly early
 
 	if n.hasCompleteList() {
 		n.updateRecords()
@@ -132,7 +135,7 @@ func (n *Node) round() {
 	}
 }
 
-// send adds the fields that every message has, and queues the message for the next Ready.
+// send fills in the fields that every message carries, and queues the message for the next Ready.
 func (n *Node) send(s Stream, m Message) {
 	m.Clock = n.Clock()
 	m.Extended = true
@@ -148,7 +151,7 @@ func (n *Node) sendToFollowers(m Message) {
 	}
 }
 
-// close has the driver close a stream, unless s is zero.
+// close asks the driver to close a stream. It does nothing if s is zero.
 func (n *Node) close(s Stream) {
 	if s != 0 {
 		n.ready.Close = append(n.ready.Close, s)

@@ -9,8 +9,9 @@ import (
 	"highlander/internal/hooks"
 )
 
-// This file routes loads and saves. Each goes through the coordinator, which serves only the holder
-// on its list, and only after all followers have uploaded their checkpoints. The steps of a save are:
+// This file routes loads and saves. Every request goes through the coordinator, which serves only the holder
+// on its list (rule Holder only), and only after all followers have uploaded their checkpoints (rule Upload).
+// A save passes through these methods:
 //
 //	holder        request, submit
 //	coordinator   serveRequests, beginSave
@@ -18,17 +19,21 @@ import (
 //	coordinator   noteStored, confirmIfStored
 //	holder        receiveReply, continueSave
 
-// Load asks for a checkpoint of a lease. It returns the Seq of the Result.
+// Load requests the checkpoint in a slot for the lease with the given claim number. The outcome appears in
+// Ready.Results, with the Seq that Load returns.
 func (n *Node) Load(number uint64, slot hooks.Slot) uint64 {
 	return n.request(Request{Claim: number, slot: slot})
 }
 
-// Save replaces a checkpoint of a lease, and keeps data. It returns the Seq of the Result.
+// Save requests that data replace the checkpoint in a slot, for the lease with the given claim number. The
+// outcome appears in Ready.Results, with the Seq that Save returns. The node retains data, so the caller must
+// not modify it.
 func (n *Node) Save(number uint64, slot hooks.Slot, data []byte) uint64 {
 	return n.request(Request{Claim: number, Save: true, slot: slot, Data: data})
 }
 
-// Cancel gives up a request, which then has no Result. A save may still take effect.
+// Cancel abandons a Load or a Save, so that no Result is reported for it. A canceled save may still take
+// effect.
 func (n *Node) Cancel(number, seq uint64) { n.requests.cancel(number, seq) }
 
 func (n *Node) request(r Request) uint64 {
@@ -42,14 +47,15 @@ func (n *Node) request(r Request) uint64 {
 	return r.Seq
 }
 
-// submit sends a pending request to the coordinator. Without a stream, resubmitAll does so later.
+// submit sends a pending request to the coordinator. If the stream is not ready yet, the request stays
+// pending, and resubmitAll sends it later.
 func (n *Node) submit(r Request) {
 	r.Token = n.claims.get(r.Claim).Token
 	if n.members.isCoordinator() {
 		n.queue.add(n.members.self, r)
 		return
 	}
-	if !n.upstream.takesRequests() {
+	if !n.upstream.acceptsRequests() {
 		return
 	}
 
@@ -64,7 +70,7 @@ func (n *Node) submit(r Request) {
 }
 
 func (n *Node) resubmit(requests *leaseRequests) {
-	for _, r := range slices.Clone(requests.pending) { // submit may cancel a request
+	for _, r := range slices.Clone(requests.pending) { // cloned because submit may remove a request
 		n.submit(r)
 	}
 }
@@ -75,9 +81,10 @@ func (n *Node) resubmitAll() {
 	}
 }
 
-// restoreCheckpoint handles a new token for a lease of this node. Another holder may have saved
-// meanwhile, on the other side of a netsplit, so the lease saves its own checkpoints again.
-func (n *Node) restoreCheckpoint(number uint64) {
+// resaveCheckpoints saves a lease's latest checkpoints again after the lease has received a new token. A
+// holder on the other side of a netsplit may have saved meanwhile, and the new token makes this lease's
+// checkpoints win (rule Save again).
+func (n *Node) resaveCheckpoints(number uint64) {
 	requests := n.requests.of(number)
 	if requests == nil {
 		return
@@ -85,23 +92,24 @@ func (n *Node) restoreCheckpoint(number uint64) {
 	requests.saveAgain(number)
 	n.resubmit(requests)
 
-	// A coordinator of release 0.2 cannot serve the save of a job's checkpoint, but it replicates
-	// the record that the save would have produced.
-	isReplicaOnly := n.upstream.takesRecords() && !n.upstream.servesJobs
+	// A coordinator of release 0.2 cannot serve a save of a job's checkpoint, but it does replicate records.
+	// So put the record that the save would have produced directly into the table.
+	isReplicaOnly := n.upstream.acceptsRecords() && !n.upstream.servesJobs
 	if own := requests.latest[hooks.JobSlot]; own.seq != 0 && isReplicaOnly {
 		c := n.claims.get(number)
 		n.table.merge(checkpointRecord(c.ID, hooks.JobSlot, Checkpoint{Token: c.Token, Seq: own.seq, Data: own.data}), 0)
 	}
 }
 
-// failRequests ends the requests of a lease that is over.
+// failRequests fails all pending requests of a lease that has ended or expired.
 func (n *Node) failRequests(number uint64, err error) {
 	for _, r := range n.requests.endLease(number) {
 		n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Err: err})
 	}
 }
 
-// receiveReply keeps a copy of the checkpoint. That completes a load; a save still has to be written.
+// receiveReply handles the coordinator's reply to a request, and stores the checkpoint in this node's table.
+// A load is then complete. A save is complete once this node has written it to its state folder.
 func (n *Node) receiveReply(reply Reply) {
 	r, found := n.requests.find(reply.Claim, reply.Seq)
 	if !found {
@@ -126,12 +134,14 @@ func (n *Node) receiveReply(reply Reply) {
 	n.ready.Results = append(n.ready.Results, Result{Seq: r.Seq, Data: checkpoint.Data})
 }
 
-// serveRequests serves the queued requests, once the coordinator knows all leases and checkpoints.
+// serveRequests serves the queued loads and saves, but only once the coordinator knows all leases and
+// checkpoints.
 func (n *Node) serveRequests() {
 	if n.queue.isEmpty() || !n.hasCompleteList() {
 		return
 	}
-	// A Load could miss a save on the other side of a netsplit, or a save that only a follower has.
+	// Without a quorum, a Load could miss a save made on the other side of a netsplit. Before all uploads are
+	// in, it could miss a save that only a follower stores.
 	if !n.quorum.isReached() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) {
 		return
 	}
@@ -162,7 +172,8 @@ func (n *Node) reply(to *peer, reply Reply) {
 	}
 }
 
-// beginSave stores the save of a holder, and passes it to the standbys of its id.
+// beginSave applies a holder's save to the coordinator's table, and starts to replicate it and write it to
+// disk.
 func (n *Node) beginSave(r queuedRequest, holder *claim) {
 	record := checkpointRecord(holder.ID, r.slot, Checkpoint{Token: r.Token, Seq: r.Seq, Data: r.Data})
 	earlier := n.table.get(record.ID).Checkpoint
@@ -172,8 +183,9 @@ func (n *Node) beginSave(r queuedRequest, holder *claim) {
 	n.awaitWrite(record.ID, coordinatorCopy{number: save.number, earlier: earlier})
 }
 
-// replicate asks the hosts of the holder and the coordinator to store a save. If those are too few,
-// it adds the hosts of the standbys, and then all hosts. The standbys get the save in any case.
+// replicate asks enough followers to store and confirm a save. It starts with the nodes on the holder's and
+// the coordinator's hosts. If those hosts are too few, it adds the hosts of the id's standbys, and then all
+// other hosts. Standbys that need not confirm the save still receive a copy.
 func (n *Node) replicate(save *unconfirmedSave, standbys []*peer) {
 	asked := n.members.withSiblings(save.from, n.members.self)
 	if !n.quorum.areEnoughCopies(asked, &n.members) {
@@ -187,26 +199,27 @@ func (n *Node) replicate(save *unconfirmedSave, standbys []*peer) {
 	n.copyTo(unasked, save.recordID, nil)
 }
 
-// copyTo sends a record to followers, without waiting for the next round.
+// copyTo sends a record to the given followers at once, ahead of the background replication.
 func (n *Node) copyTo(followers []*peer, id string, confirm []uint64) {
 	for _, p := range followers {
 		n.send(p.follower.stream, Message{Records: []Record{n.table.get(id)}, Confirm: confirm})
 	}
 }
 
-// askToStore sends a save to the candidates that lack it. Each answers when it has stored the save.
+// askToStore sends a save to those candidates that still need it. Each of them confirms when it has stored
+// the save.
 func (n *Node) askToStore(save *unconfirmedSave, candidates []*peer) {
 	n.copyTo(save.ask(candidates, n.clock.now), save.recordID, []uint64{save.number})
 }
 
-// noteStored notes that a node has a save.
+// noteStored records that p has stored a save, and replies to the holder if there are now enough copies.
 func (n *Node) noteStored(number uint64, p *peer) {
 	if save := n.confirmations.noteStored(number, p); save != nil {
 		n.confirmIfStored(save)
 	}
 }
 
-// confirmIfStored answers a save if enough nodes have stored it, and reports whether they have.
+// confirmIfStored replies to the holder if enough nodes have stored its save, and reports whether they have.
 func (n *Node) confirmIfStored(save *unconfirmedSave) bool {
 	if !n.quorum.areEnoughCopies(save.storedBy, &n.members) {
 		return false
@@ -218,8 +231,8 @@ func (n *Node) confirmIfStored(save *unconfirmedSave) bool {
 	return true
 }
 
-// retryConfirmations asks all followers to store the overdue saves, unless the cluster has shrunk
-// and their copies are now enough.
+// retryConfirmations asks all followers to store the overdue saves. It first recounts the copies of each
+// save, which may be enough by now if the cluster has shrunk.
 func (n *Node) retryConfirmations() {
 	for _, save := range n.confirmations.overdue(n.clock.now) {
 		if !n.confirmIfStored(save) {

@@ -4,7 +4,8 @@ import "highlander"
 
 // This file routes the claims of this node to the coordinator, and the coordinator's decisions back.
 
-// Acquire makes a claim and returns its number.
+// Acquire makes this node wait for an id, and returns the number of the new claim. The grant appears in
+// Ready.Granted.
 func (n *Node) Acquire(id, meta string) uint64 {
 	return n.AcquireWith(id, highlander.AcquireOptions{Meta: meta})
 }
@@ -13,20 +14,21 @@ func (n *Node) Acquire(id, meta string) uint64 {
 func (n *Node) AcquireWith(id string, opts highlander.AcquireOptions) uint64 {
 	c := n.claims.add(Claim{
 		ID: id, Meta: opts.Meta, Since: n.Clock(), Placement: opts.Placement, StopWithin: opts.StopWithin,
-		// A coordinator with a lower quorum would grant the id again and again, and each lease would lapse.
+		// Below the quorum, do not send the claim yet. A coordinator that is configured with a lower quorum
+		// would grant the id again and again, and each lease would lapse at once.
 		withheld: !n.quorum.isReached(),
 	})
 	n.submitClaim(c)
 	return c.Number
 }
 
-// Release ends a claim.
+// Release ends a claim: this node gives up the lease, or stops waiting for it.
 func (n *Node) Release(number uint64) {
 	if !n.claims.has(number) {
 		return
 	}
 	c := n.claims.release(number)
-	// The coordinator records the release, too, but may die before it has replicated the record.
+	// Record the release here too, because the coordinator may die before it has replicated its own record.
 	if c.Token != 0 && !n.members.isCoordinator() {
 		n.table.mergeQuietly(releaseRecord(n.members.self.Name, c, n.clock), n.upstream.stream)
 	}
@@ -34,8 +36,8 @@ func (n *Node) Release(number uint64) {
 	n.submitClaim(c)
 }
 
-// submitClaim tells the coordinator of a new or released claim. Without a stream, the next Hello
-// does so.
+// submitClaim sends a new or released claim to the coordinator. If there is no stream, it sends nothing,
+// because the Hello on the next stream carries all current claims.
 func (n *Node) submitClaim(c Claim) {
 	if c.withheld {
 		return
@@ -47,14 +49,15 @@ func (n *Node) submitClaim(c Claim) {
 	}
 }
 
-// SetCondition sets how the child of a lease is doing.
+// SetCondition stores the state of a lease's child, such as its failures, and reports it to the coordinator.
 func (n *Node) SetCondition(number uint64, condition highlander.Condition) {
 	if n.claims.setCondition(number, condition) {
 		n.submitCondition(number)
 	}
 }
 
-// Pin implements hooks.Pinner for a lease of this node.
+// Pin keeps placement from moving a lease of this node: see hooks.Pinner. It returns false if the node has
+// already accepted a request to move the lease.
 func (n *Node) Pin(number uint64) bool {
 	if n.claims.get(number).askedToMove {
 		return false
@@ -65,15 +68,15 @@ func (n *Node) Pin(number uint64) bool {
 	return true
 }
 
-// Unpin implements hooks.Pinner for a lease of this node.
+// Unpin lets placement move a lease of this node again: see hooks.Pinner.
 func (n *Node) Unpin(number uint64) {
 	if n.claims.setPinned(number, false) {
 		n.submitCondition(number)
 	}
 }
 
-// submitCondition tells the coordinator the Condition and the pin of a claim. It does not send the
-// whole claim, whose token may be older than the token on the list.
+// submitCondition sends a claim's Condition and Pinned fields to the coordinator. It does not send the whole
+// claim, because that could overwrite a newer token that the coordinator has just granted.
 func (n *Node) submitCondition(number uint64) {
 	c := n.claims.get(number)
 	update := Claim{Number: number, Condition: c.Condition, Pinned: c.Pinned}
@@ -88,7 +91,8 @@ func (n *Node) submitCondition(number uint64) {
 func (n *Node) applyDecision(decision Claim) {
 	switch number := decision.Number; {
 	case !n.claims.has(number):
-		// The decision has crossed a release, which the coordinator will receive.
+		// This node released the claim while the decision was in flight. The coordinator will receive the
+		// release.
 	case decision.Over:
 		n.ready.Lost = append(n.ready.Lost, n.claims.remove(number))
 		n.failRequests(number, highlander.ErrConflict)
@@ -100,11 +104,12 @@ func (n *Node) applyDecision(decision Claim) {
 		c := n.claims.grant(decision)
 		n.ready.Granted = append(n.ready.Granted, c)
 		n.lapseWithoutQuorum(c)
-		n.restoreCheckpoint(number)
+		n.resaveCheckpoints(number)
 	}
 }
 
-// lapseWithoutQuorum tells the child of a lease to stop if this node has lost its quorum.
+// lapseWithoutQuorum lets the lease c lapse if this node has lost its quorum. The driver then stops the
+// lease's child (rule Lapse).
 func (n *Node) lapseWithoutQuorum(c Claim) {
 	if !n.quorum.sustainsLeases() && n.claims.lapse(c, n.quorum.until) {
 		n.ready.Lapsed = append(n.ready.Lapsed, c)

@@ -2,8 +2,8 @@ package coordinator
 
 // This file routes the writes to the state folder, and the saves that wait for them.
 
-// Restore gives a new node the content of its folder, and makes it keep the folder up to date. If the
-// folder is optional, a save succeeds even if it cannot be written there.
+// Restore loads the content of a state folder into a new node. From then on, the node keeps the folder up to
+// date through Ready.Write. If optional is true, a save succeeds even if writing it to the folder fails.
 func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	for _, r := range records {
 		n.table.merge(r, 0)
@@ -15,7 +15,7 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	n.folder = newFolder(n.table, state, optional)
 
 	stoppedAt := state.stoppedAt(records)
-	n.clock.catchUp(stoppedAt + 1) // tokens must not fall if the clock of the host was set back
+	n.clock.catchUp(stoppedAt + 1) // tokens must keep growing even if the host's clock was set back
 	n.history.noteRestored(stoppedAt)
 	for _, ref := range state.Others {
 		ref.ListedAt = stoppedAt
@@ -26,15 +26,17 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	}
 }
 
-// awaitWrite continues a save when its record is on the disk, or at once on a node without a folder.
+// awaitWrite calls continueSave once the record with the given id is on disk. On a node without a state
+// folder, it does so at once.
 func (n *Node) awaitWrite(id string, save waitingSave) {
 	if n.folder == nil || !n.folder.await(id, save, n.clock.now) {
 		n.continueSave(save, nil)
 	}
 }
 
-// continueSave takes the next step of a save after this node has written it, failed, or timed out.
-// Only the holder reports a failure: it writes the save, too, so the other copies count regardless.
+// continueSave takes the next step of a save after this node's write of it has succeeded, failed or timed
+// out. Only the holder reports err. The coordinator and the followers count as having stored the save even if
+// their write failed, because the holder writes the save to its own disk too (rule Bad disk).
 func (n *Node) continueSave(save waitingSave, err error) {
 	switch save := save.(type) {
 	case followerCopy:
@@ -44,14 +46,16 @@ func (n *Node) continueSave(save waitingSave, err error) {
 	case coordinatorCopy:
 		n.noteStored(save.number, n.members.self)
 	case holderCopy:
-		// Meanwhile the lease may have ended, or have repeated the save with a new token.
+		// During the write, the lease may have ended, or may have got a new token and resubmitted the save.
+		// Do not report a result in those cases.
 		if n.claims.get(save.claim).Token == save.token && save.requests.remove(save.seq) {
 			n.ready.Results = append(n.ready.Results, Result{Seq: save.seq, Err: err})
 		}
 	}
 }
 
-// confirmWhenWritten answers the coordinator's request to confirm the save in a message.
+// confirmWhenWritten handles a message in which the coordinator asks this follower to store a save. The
+// confirmation is sent once the save's record is on disk.
 func (n *Node) confirmWhenWritten(m Message) {
 	var id string
 	if len(m.Records) > 0 {
@@ -80,8 +84,9 @@ func (n *Node) state() NodeState {
 	return NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: n.otherFolders(), Synced: n.syncMark()}
 }
 
-// syncMark returns the mark for a folder that has the whole table. It is zero unless this node is part
-// of a cluster that serves loads and saves.
+// syncMark returns the SyncMark to write once all records of the table are on disk. It returns the zero mark
+// unless this node reaches its quorum and has received the checkpoints of a cluster that serves loads and
+// saves.
 func (n *Node) syncMark() SyncMark {
 	if !n.resumption.done || !n.quorum.isReached() || !n.HasCheckpoints() {
 		return SyncMark{}
@@ -89,15 +94,16 @@ func (n *Node) syncMark() SyncMark {
 	return SyncMark{At: n.Clock(), Checkpoints: len(n.table.checkpoints), Quorum: majorityQuorum(&n.members)}
 }
 
-// Written reports the result of the last Write.
+// Written reports the result of the most recent Ready.Write.
 func (n *Node) Written(result WriteResult) {
 	for _, w := range n.folder.endWrite(result, n.clock.now) {
 		n.continueSave(w.save, n.folder.saveError(result.Records[w.id]))
 	}
 }
 
-// LastWrite returns all that the folder of a node that ends still lacks, with the ends of its
-// leases. It follows the Write that is under way. Call it after Leave, on a node with a folder.
+// LastWrite returns the final Write of a node that shuts down: everything that is not on disk yet, and the
+// ends of the node's leases. The driver must perform it after any Write in progress. Call it after Leave, and
+// only on a node with a state folder.
 func (n *Node) LastWrite() Write {
 	for _, c := range n.claims.submitted() {
 		if c.Token != 0 {

@@ -9,9 +9,9 @@ import (
 	"highlander"
 )
 
-// This file routes claims to the coordinator's list, and has the steps of a grant.
+// This file puts the claims of all nodes on the coordinator's list, and contains the steps of a grant.
 
-// setClaims replaces all claims of p.
+// setClaims replaces all of p's claims on the list.
 func (n *Node) setClaims(p *peer, claims []Claim) {
 	n.list.removeAll(p)
 	for _, c := range claims {
@@ -19,7 +19,7 @@ func (n *Node) setClaims(p *peer, claims []Claim) {
 	}
 }
 
-// updateClaim puts a claim of p on the list, or removes it if it is over.
+// updateClaim adds or replaces a claim of p on the list, or removes the claim if it is marked as Over.
 func (n *Node) updateClaim(p *peer, c Claim) {
 	if old := p.claims[c.Number]; old != nil {
 		if c.Over && old.isLease() {
@@ -35,8 +35,8 @@ func (n *Node) updateClaim(p *peer, c Claim) {
 	}
 }
 
-// hasCompleteList reports whether this node is the coordinator, knows all leases, and has decided
-// about all changes.
+// hasCompleteList reports whether this node is the coordinator, knows the leases of all nodes, and has chosen
+// a holder for every changed id.
 func (n *Node) hasCompleteList() bool {
 	if !n.members.isCoordinator() || n.list.hasChanges() {
 		return false
@@ -45,8 +45,8 @@ func (n *Node) hasCompleteList() bool {
 	return complete
 }
 
-// decide chooses the holders of all ids that have changed. It does nothing until the list
-// is complete.
+// decide chooses the holders of all ids whose claims have changed. It does nothing while some node may hold a
+// lease that the coordinator does not know of (rule All claims).
 func (n *Node) decide() {
 	groupSizes, complete := n.groups.sizes(&n.members)
 	if !complete {
@@ -54,9 +54,9 @@ func (n *Node) decide() {
 	}
 	n.confirmContacts()
 	if n.groups.hasNewcomers() {
-		n.list.markForRenewal(n.members.peers, len(groupSizes) > 1)
+		n.list.markForNewToken(n.members.peers, len(groupSizes) > 1)
 	}
-	if !n.grantsNothing() {
+	if !n.areGrantsBlocked() {
 		n.list.retryDeferred(n.clock, n.mayGrant)
 	}
 	for e := range n.list.drainChanged {
@@ -76,13 +76,14 @@ func (n *Node) mergeGroups() {
 
 // chooseHolder resolves a conflict between the holders of an id, or grants the id if it is free.
 func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
-	if e.hasUnsettledHolder() {
-		return // the holder's next Hello marks the id as changed again
+	if e.awaitsHolderClaims() {
+		return // decide later: the holder's next Hello marks the id as changed again
 	}
 
 	holder, losers := e.rankHolders(groupSizes)
 	for _, c := range losers {
-		holder.renew = holder.renew || c.Token > holder.Token // a resource may have seen the loser's token
+		// A fenced resource may have seen the loser's token, and would then reject a lower token.
+		holder.needsNewToken = holder.needsNewToken || c.Token > holder.Token
 		n.history.noteConflict(c, holder, n.clock)
 		n.list.remove(c)
 		n.sendClaim(c.peer, Claim{Number: c.Number, Over: true})
@@ -91,7 +92,7 @@ func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
 	e.applyHistory(&n.history, n.clock)
 	switch next := e.nextIfFree(n.clock); {
 	case holder != nil:
-		if holder.renew || holder.Token < n.table.topToken(e.id) {
+		if holder.needsNewToken || holder.Token < n.table.topToken(e.id) {
 			n.grant(holder)
 		}
 	case next == nil:
@@ -102,21 +103,23 @@ func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
 		n.list.deferGrant(e)
 	}
 	n.updateRecord(e.id)
-	e.applyHistory(&n.history, n.clock) // for the new holder, and a death that has just been recorded
+	e.applyHistory(&n.history, n.clock) // again, because the holder or the id's history may just have changed
 }
 
-// grantsNothing reports whether the side of this node may begin no lease at all.
-func (n *Node) grantsNothing() bool {
+// areGrantsBlocked reports whether this node must not grant any free id, because it is on the smaller side of
+// a netsplit or below its quorum.
+func (n *Node) areGrantsBlocked() bool {
 	return n.absences.isSmallerSide(n.clock.now) || !n.quorum.isReached()
 }
 
-// mayGrant reports whether the claim next may get a free id now.
+// mayGrant reports whether a free id may be granted now to next, the first claim in line for it.
 func (n *Node) mayGrant(next *claim) bool {
-	return !n.grantsNothing() && n.clock.now >= n.stoppedBy(next)
+	return !n.areGrantsBlocked() && n.clock.now >= n.stoppedBy(next)
 }
 
-// stoppedBy returns the time by which all outsiders must have stopped the child of a free id,
-// for which next waits. Without a quorum they never stop, and there is nothing to wait for.
+// stoppedBy returns the time by which any node outside this side of a netsplit must have stopped its child
+// for the free id that next waits for. Without a quorum, such a node never stops its child, so waiting is
+// pointless and the result is longAgo.
 func (n *Node) stoppedBy(next *claim) time.Duration {
 	if !n.quorum.isRequired() {
 		return longAgo
@@ -125,7 +128,8 @@ func (n *Node) stoppedBy(next *claim) time.Duration {
 	return n.outsiders.stoppedBy(n.history.vacancyFor(next, &n.members, n.clock), n.clock.now)
 }
 
-// grant gives a claim a token above all others, and tells its node.
+// grant gives a claim a new token that is higher than all known tokens, and sends the decision to the claim's
+// node.
 func (n *Node) grant(c *claim) {
 	n.list.grant(c, n.table.topToken(c.ID), n.clock)
 	n.groups.lead()
@@ -143,17 +147,18 @@ func (n *Node) sendClaim(p *peer, c Claim) {
 	}
 }
 
-// rebalance asks for the next moves of placement. The list must be complete.
+// rebalance asks holders to release the leases that the rebalancer wants to move. Call it only if
+// hasCompleteList is true.
 func (n *Node) rebalance() {
 	for _, m := range n.rebalancer.step(&n.list, n.members.changedAt, n.clock) {
 		n.sendClaim(m.from, Claim{Number: m.entry.holder().Number, Move: true, Placed: true})
 	}
 }
 
-// AskToMove asks the holder of id to release the lease that began at the time won. It ignores any
-// other lease, so a request may be repeated. The node named to gets the id next or, if to is empty,
-// the node that is next in order. refused says why the lease cannot move, or is empty.
-// Only the coordinator may call AskToMove.
+// AskToMove asks the holder of id to release the lease that began at the cluster time won. If the id now has
+// a different lease, it does nothing, so a request can safely be retried. The id goes to the node named to
+// or, if to is empty, to the node that is next in line. refused explains why the lease cannot move, and is
+// empty on success. Call AskToMove only on the coordinator.
 func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 	e := n.list.entry(id)
 	holder := e.holder()
@@ -176,7 +181,7 @@ func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
 	return ""
 }
 
-// SendNote passes a message to the holder of an id. Call it only when Holders is ok.
+// SendNote forwards a message to the holder of an id. Call it only while Holders returns ok.
 func (n *Node) SendNote(id, text string, nonce uint32) error {
 	holder := n.list.holderOf(id)
 	if holder == nil {
@@ -189,7 +194,7 @@ func (n *Node) SendNote(id, text string, nonce uint32) error {
 		n.ready.Notes = append(n.ready.Notes, note)
 	case p.follower.generation != extended:
 		return fmt.Errorf("%w: the holder %s runs a release without messages", errors.ErrUnsupported, p.Name)
-	case p.follower.isConnected(): // else the holder is slow, and the message is lost
+	case p.follower.isConnected(): // otherwise the holder is slow, and the message is dropped
 		n.send(p.follower.stream, Message{Notes: []Note{note}})
 	}
 	return nil

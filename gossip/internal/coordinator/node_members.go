@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// This file routes news of other nodes, and the passing of time, to members, detector, absences
-// and outsiders.
+// This file handles what the driver learns about other nodes, and the time-outs of those nodes. It updates
+// members, detector, absences and outsiders.
 
 // Listed reports that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
-	// A migration can be over before the news of its start has arrived. If it were a member again,
-	// its second end would count as a death, and its folder would be awaited after a power failure.
+	// A short-lived process, such as a database migration, can shut down before memberlist reports its start.
+	// Do not make it a member again: it would then seem to die, which would count against its host, and the
+	// cluster would wait for its state folder after a power failure.
 	if n.members.hasLeft(q.Name) {
 		return
 	}
@@ -20,11 +21,12 @@ func (n *Node) Listed(q Peer) {
 	n.setAddr(p, q.Addr)
 }
 
-// ListedUnreadable reports that memberlist considers a node alive whose description this node
-// cannot parse. That node may hold any id, so no id is granted while it is listed.
+// ListedUnreadable reports that memberlist considers a node alive, but this node cannot parse its metadata.
+// That node may hold any id, so no id is granted while it is listed (rule Bad metadata).
 func (n *Node) ListedUnreadable(name string) { n.members.markUnreadable(name) }
 
-// AddrChanged reports the address of a node, which may have changed.
+// AddrChanged reports a node's current address, which may differ from its known address. If the node's
+// metadata was unreadable until now, the node also becomes a member.
 func (n *Node) AddrChanged(q Peer) {
 	if n.members.isUnreadable(q.Name) {
 		n.Listed(q)
@@ -34,14 +36,15 @@ func (n *Node) AddrChanged(q Peer) {
 	}
 }
 
-// setAddr notes the address of a peer. A stream to its old address is dead.
+// setAddr stores a peer's address. If the coordinator's address has changed, it closes the stream to the old
+// address.
 func (n *Node) setAddr(p *peer, addr string) {
 	if changed := n.members.setAddr(p, addr); changed && p == n.members.coordinator {
 		n.disconnect()
 	}
 }
 
-// SetAddr changes the address at which others reach this node.
+// SetAddr changes the address at which other nodes reach this node.
 func (n *Node) SetAddr(addr string) {
 	n.members.setAddr(n.members.self, addr)
 	n.disconnect()
@@ -59,24 +62,27 @@ func (n *Node) Ended(name string) {
 	if p != nil {
 		n.dropPeer(p, aliveAt)
 
-		// The next process of that host may give an outsider a quorum, which this node would not learn of.
+		// Too few hosts are left for a quorum. The process that replaces p may join the other side of a
+		// netsplit and give that side a quorum, without this node learning of it (rule Assume the worst).
 		if !n.quorum.isPossibleAmong(&n.members) && !n.outsiders.haveAllLapsed(n.clock.now) {
 			n.outsiders.noteCutOff()
 		}
 	}
 
-	// The followers have had no stream with that node, so a refusal would not convince them.
+	// Tell the followers. With a quorum, a refused connection proves an end only to a node that also saw the
+	// stream close, and followers have no streams with each other (rule Refusal).
 	if (p != nil || wasOutsider) && n.quorum.isRequired() && n.members.isCoordinator() {
 		n.sendToFollowers(Message{Ended: []string{name}})
 	}
 }
 
-// Refused reports that the port of a node refuses connections and packets. bySibling says that it
-// refuses another node of its own host, too.
+// Refused reports that a node's port refuses both TCP connections and UDP packets. bySibling is true if the
+// port also refuses another node on the same host.
 //
-// A firewall can do that to a node that runs on. So a refusal means nothing while the node's stream is
-// open, and with a quorum it proves an end only if that stream has ended with its process, or if no
-// firewall between the hosts can be the cause.
+// A firewall can cause a refusal while the node keeps running. So a refusal is ignored while a stream with
+// the node is open. With a quorum, it proves that the node has ended only if the node's kernel has also
+// closed its stream, or if the refusal was seen on the node's own host, where no firewall between hosts can
+// be the cause (rule Refusal).
 func (n *Node) Refused(name string, bySibling bool) {
 	p := n.members.find(name)
 	isProof := bySibling || (p != nil && (p.contact.hungUp || p.SameHost(n.members.self.Peer)))
@@ -85,12 +91,13 @@ func (n *Node) Refused(name string, bySibling bool) {
 	case isProof || !n.quorum.isRequired():
 		n.Ended(name)
 	default:
-		n.absences.noteEnded(name) // it is not reported as missing any more, but stays an outsider
+		n.absences.noteEnded(name) // status stops listing the node as missing, but grants still wait for it
 	}
 }
 
-// Leaving reports that a node has said in a packet that it shuts down. If there is a stream, the node's
-// last messages may still be on their way, and end with the same news.
+// Leaving reports a UDP packet in which a node announces its shutdown. The packet is ignored while a stream
+// with that node is open, because the node's last messages may still be in flight there. The stream itself
+// ends with the same announcement.
 func (n *Node) Leaving(name string) {
 	if p := n.members.find(name); p != nil && !n.hasStreamWith(p) {
 		n.Left(name)
@@ -103,7 +110,7 @@ func (n *Node) Left(name string) {
 	n.Ended(name)
 }
 
-// Heard reports a greeting or an answer from node q.
+// Heard reports that node q has greeted this node or answered its greeting. clock is q's cluster time.
 func (n *Node) Heard(q Peer, clock int64) {
 	n.clock.catchUp(clock)
 	p := n.members.learn(q, n.clock.now)
@@ -111,8 +118,9 @@ func (n *Node) Heard(q Peer, clock int64) {
 	n.heardFrom(p)
 }
 
-// Referred reports the coordinator of a node that this node joins. If that coordinator is new, memberlist
-// may not report it yet, and this node could become a second coordinator when the joined node ends.
+// Referred reports which coordinator a node follows through which this node joins the cluster. If that
+// coordinator has started recently, memberlist may not report it yet. Without this call, this node could
+// become a second coordinator when the node that it joined through ends (rule Announce).
 func (n *Node) Referred(coordinator Peer) { n.members.learn(coordinator, n.clock.now) }
 
 func (n *Node) heardFrom(p *peer) {
@@ -128,42 +136,46 @@ func (n *Node) notePresent(p *peer) {
 	n.outsiders.notePresent(p.Peer)
 }
 
-// Accepted reports that the machine of a node has accepted a check, which the node has not
-// answered yet. The driver repeats the report for as long as that connection is open.
+// Accepted reports that a node's machine has accepted the connection of a check, but the node has not
+// answered yet. The driver repeats the call for as long as that connection stays open.
 func (n *Node) Accepted(name string) {
 	if p := n.members.find(name); p != nil {
 		p.contact.noteAccepted(n.clock.now)
 	}
 }
 
-// Starved reports that this process lacks CPU time or file descriptors, so that the silence
-// of other nodes proves little. The driver repeats the report while that lasts.
+// Starved reports that this process is short of CPU time or file descriptors, so that other nodes may seem
+// silent through no fault of theirs (rule Starved). The driver repeats the call while the shortage lasts.
 func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
 
-// Idled reports how long the driver has not run. During a stall, other nodes may have taken over this
-// node's leases, so this node belongs to no group until a stream shows that it has not timed out.
+// Idled reports that the driver has not run for the given time. A pause of over a second is a stall, during
+// which other nodes may have taken over this node's leases. So this node leaves its group until a message on
+// one of its streams shows that it has not been timed out (rule Stall).
 func (n *Node) Idled(pause time.Duration) {
 	if pause > n.detector.timeout {
 		n.outsiders.noteCutOff()
 	}
 	switch n.detector.notePause(pause, n.members.peers, n.clock.now) {
 	case shortStall:
-		// The streams stay open, and the other ends have to show that they have kept them, too.
+		// Keep the streams open, but trust each only after a new message shows that its other end has kept it
+		// open too.
 		n.upstream.startBacklog(n.Clock(), n.groups.own())
 		n.groups.remove(n.members.self)
-		// A coordinator that keeps stalling would never decide if it asked again before all answers.
+		// Do not ask while answers to an earlier request are outstanding. Otherwise a coordinator that keeps
+		// stalling would never know all claims at once, and could never grant an id.
 		if !slices.ContainsFunc(n.members.peers, (*peer).owesHello) {
 			n.askAllForClaims()
 		}
 	case longStall:
-		// The other nodes have timed this node out, so all claims are sent again.
+		// The other nodes have timed this node out. Reconnect, and have all claims sent again.
 		n.groups.remove(n.members.self)
 		n.disconnect()
 		n.askAllForClaims()
 	}
 }
 
-// checkPeers starts the checks that are due, and acts on the verdicts of the detector.
+// checkPeers applies the failure detector to each peer: it updates whether the peer is slow, and then either
+// times the peer out or starts a check if one is due.
 func (n *Node) checkPeers() {
 	now := n.clock.now
 	for _, p := range n.members.peers {
@@ -177,7 +189,7 @@ func (n *Node) checkPeers() {
 			n.ready.Slow = append(n.ready.Slow, p.Peer)
 		}
 		if recovered {
-			n.list.reconsider(p) // its claims were skipped while it was slow
+			n.list.reconsider(p) // p could not be granted any id while it was slow
 		}
 
 		switch {
@@ -185,7 +197,7 @@ func (n *Node) checkPeers() {
 			p.contact.resetAnswerTimer(now)
 		case n.detector.hasTimedOut(p, &n.members, now):
 			n.timeOut(p)
-			n.askAllForClaims() // a netsplit may have cut off other peers, too
+			n.askAllForClaims() // a netsplit may have cut off other peers too (rule Resend)
 		default:
 			n.check(p)
 		}
@@ -193,14 +205,14 @@ func (n *Node) checkPeers() {
 	n.members.expire(now)
 }
 
-// check has the driver greet p, once a tick at most.
+// check asks the driver to connect to p and greet it, at most once per TickEvery.
 func (n *Node) check(p *peer) {
 	if p.contact.tryCheck(n.clock.now) {
 		n.ready.Check = append(n.ready.Check, p.Peer)
 	}
 }
 
-// timeOut makes a peer that has not answered in time a missing node.
+// timeOut marks a peer that has not answered in time as gone, and remembers it as missing.
 func (n *Node) timeOut(p *peer) {
 	contactAt := n.members.lastContact(p)
 	n.outsiders.add(p, contactAt, n.members.isCoordinator() && n.groups.leads(p), n.clock.now)
@@ -212,7 +224,8 @@ func (n *Node) timeOut(p *peer) {
 	n.dropPeer(p, contactAt)
 }
 
-// dropPeer removes the group, the stream and the claims of a peer that is gone.
+// dropPeer takes a peer that is gone out of its group, closes its stream, and removes its claims. contactAt
+// is the time until which the peer may have answered the pings of other nodes.
 func (n *Node) dropPeer(p *peer, contactAt time.Duration) {
 	n.outsiders.noteLost(p, contactAt, !slices.ContainsFunc(n.members.present(), p.SameHost))
 	n.groups.remove(p)

@@ -7,10 +7,12 @@ import (
 	"highlander"
 )
 
-// This file routes pings and contacts to quorum and outsiders.
+// This file handles the pings and contact reports of a cluster with a quorum. It updates quorum and
+// outsiders.
 
-// Pinged reports a ping from a node, and returns whether to answer it. An answer extends the leases of
-// that node, so this node must remember the contact.
+// Pinged reports a ping from a node, and returns whether the driver should answer it. An answer extends the
+// sender's leases, so the contact is recorded: if the sender times out later, the wait for its ids counts
+// from here (rule Last contact).
 func (n *Node) Pinged(name string) (sender Peer, answer bool) {
 	p := n.members.find(name)
 	if p == nil || p.presence == gone {
@@ -20,14 +22,14 @@ func (n *Node) Pinged(name string) (sender Peer, answer bool) {
 	return p.Peer, true
 }
 
-// Answered reports that a node has answered a ping or a check that was sent at a time.
+// Answered reports that a node has answered a ping or a check that this node sent at the local time askedAt.
 func (n *Node) Answered(name string, askedAt time.Duration) {
 	if p := n.members.find(name); p != nil {
 		p.contact.noteAnswer(n.detector.answerTime(askedAt, n.clock.now), n.clock.now)
 	}
 }
 
-// checkQuorum lets the leases lapse if the quorum has been out of reach for too long. Then it pings
+// checkQuorum lets this node's leases lapse if it has not reached a quorum for one time-out. It then pings
 // the other hosts, and counts those that have answered.
 func (n *Node) checkQuorum() {
 	if !n.quorum.isRequired() {
@@ -71,8 +73,9 @@ func (n *Node) probeHosts() {
 	}
 }
 
-// refreshContacts asks the followers for a new Hello when the leases of an outsider should have lapsed.
-// Grants wait for the answers, which show whether a follower has kept those leases alive.
+// refreshContacts asks each follower for a new Hello once the leases of a timed-out node should have lapsed.
+// The Hello reports the follower's last contact with that node, and so shows whether the follower has
+// extended those leases by answering a ping. Grants wait for these Hellos (rule Last contact).
 func (n *Node) refreshContacts() {
 	lapse := n.outsiders.lastLapse(n.clock.now)
 	for _, p := range n.members.peers {
@@ -82,15 +85,16 @@ func (n *Node) refreshContacts() {
 	}
 }
 
-// confirmContacts draws the conclusions from a complete list, and tells the followers. They cannot draw
-// them from their pings, because a peer that answers may be extending the leases of a holder that only
-// this peer knows.
+// confirmContacts runs on a coordinator that knows the claims of all nodes. It determines whose leases have
+// lapsed, and since when no unknown node can have had a quorum, and sends both results to the followers. A
+// follower cannot determine this from its own pings, because a peer that answers them may also be extending
+// the leases of a holder that only this peer knows.
 func (n *Node) confirmContacts() {
 	if !n.quorum.isRequired() {
 		return
 	}
 	for _, p := range n.members.peers {
-		if n.members.awaitsClaims(p) { // the list is complete without a slow peer, but the contacts are not
+		if n.members.awaitsClaims(p) { // p is slow: grants may proceed without its claims, but its contacts are unknown
 			n.outsiders.noteSlow(n.members.lastContact(p))
 		}
 	}
@@ -108,7 +112,8 @@ func (n *Node) confirmContacts() {
 	}
 }
 
-// contacts returns Message.Contacts, with the last contacts with some peers. It is nil without a quorum.
+// contacts returns the value for Message.Contacts: this node's last contact with each outsider, and with each
+// of the given peers. It returns nil if no quorum is configured.
 func (n *Node) contacts(peers []*peer) *Contacts {
 	if !n.quorum.isRequired() {
 		return nil
@@ -122,28 +127,30 @@ func (n *Node) contacts(peers []*peer) *Contacts {
 	return r
 }
 
-// adoptContacts takes over the conclusions of the coordinator.
+// adoptContacts applies the results of the coordinator's confirmContacts, if m carries any.
 func (n *Node) adoptContacts(m Message) {
 	switch {
 	case m.Contacts != nil:
 		n.receiveContacts(m.Contacts, false)
 		n.outsiders.adoptLapses(m.Contacts)
 	case m.Group != "" && n.quorum.isPossibleAmong(&n.members):
-		// Release 0.5 sends no contacts, but it too announces its group only when its list is complete.
+		// A coordinator of release 0.5 does not send Contacts. But it announces its group only once it knows
+		// the claims of all nodes, so treat the announcement as the confirmation.
 		n.outsiders.noteComplete(n.clock.now)
 	}
 }
 
-// receiveContacts merges what another node knows of the outsiders. isOwnGroup says that this node has
-// been its coordinator.
+// receiveContacts merges another node's report of its last contacts into the outsiders. isOwnGroup is true if
+// the sender has been a follower of this node.
 func (n *Node) receiveContacts(r *Contacts, isOwnGroup bool) {
 	for _, c := range r.Nodes {
 		if !n.members.accountsFor(c.Name, c.Addr) {
-			n.outsiders.entry(c.Name, c.Addr, n.clock.now).noteContact(n.clock.toLocal(c.At), isOwnGroup)
+			n.outsiders.getOrAdd(c.Name, c.Addr, n.clock.now).noteContact(n.clock.toLocal(c.At), isOwnGroup)
 		}
 	}
 
-	// On a side that is too small, the sender may just not have noticed the netsplit yet.
+	// Do not trust CompleteSince while too few hosts are present for a quorum: the sender may simply not have
+	// noticed the netsplit yet.
 	if r.CompleteSince != 0 && n.quorum.isPossibleAmong(&n.members) {
 		n.outsiders.noteComplete(n.clock.toLocal(r.CompleteSince))
 	}

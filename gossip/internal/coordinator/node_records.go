@@ -8,22 +8,25 @@ import (
 
 // This file routes records between the list, the table and the streams.
 
-// updateRecord makes the record of an id agree with the list, which must be complete.
+// updateRecord updates the record of an id to match the list. The coordinator must know the claims of all
+// nodes.
 func (n *Node) updateRecord(id string) {
 	n.history.reconcile(id, n.list.holderOf(id), &n.members, n.clock)
 }
 
-// updateRecords makes the next page of records agree with the list, which must be complete.
+// updateRecords updates the next page of records to match the list. The coordinator must know the claims of
+// all nodes.
 func (n *Node) updateRecords() {
-	// A node that knows nothing but its folder may still be looking for its cluster, in which the
-	// leases in the folder continue.
+	// A node that has only loaded its state folder may still be looking for its cluster, where the leases
+	// recorded in the folder may still be running. Do not record them as ended yet (rule Restored lease).
 	isOnlyRestored := n.folder != nil && n.claims.last == 0 && !n.members.hasFollowers()
 	if !isOnlyRestored {
 		n.history.reconcilePage(&n.list, &n.members, n.clock)
 	}
 }
 
-// Forget retires an id that has no holder. Call it only when Holders is ok.
+// Forget marks an id as forgotten, which drops its history. It fails if the id has a holder. Call it only
+// while Holders returns ok.
 func (n *Node) Forget(id string) error {
 	if holder := n.list.holderOf(id); holder != nil {
 		return fmt.Errorf("%w by %s", highlander.ErrHeld, holder.peer.Name)
@@ -36,10 +39,10 @@ func (n *Node) Forget(id string) error {
 	return nil
 }
 
-// sendRecords sends the next records on all streams.
+// sendRecords sends the next batch of records to the coordinator or, on the coordinator, to each follower.
 func (n *Node) sendRecords() {
 	if !n.members.isCoordinator() {
-		if n.upstream.takesRecords() {
+		if n.upstream.acceptsRecords() {
 			n.sendFeed(n.upstream.stream, &n.upstream.feed, max(sendBudget/len(n.members.peers), minSendBudget))
 		}
 		return
@@ -57,7 +60,9 @@ func (n *Node) sendFeed(s Stream, f *feed, budget int) {
 	}
 }
 
-// uploadCheckpoints sends all checkpoints that this node has to a new coordinator, or to a new node.
+// uploadCheckpoints sends all checkpoints in this node's table on stream s, and then a message with Uploaded.
+// A follower does this on each new stream (rule Upload), and the coordinator does it for a new node
+// (rule Copy on join).
 func (n *Node) uploadCheckpoints(s Stream) {
 	for records := range n.table.checkpointBatches {
 		n.send(s, Message{Records: records})
@@ -66,7 +71,7 @@ func (n *Node) uploadCheckpoints(s Stream) {
 	n.send(s, Message{Uploaded: true, Awaited: n.resumption.pending(n.clock.now), StoppedLastAt: own.stoppedLastAt, Synced: new(own.synced)})
 }
 
-// receiveRecords merges records that have arrived on a stream.
+// receiveRecords merges records that have arrived on stream s into the table.
 func (n *Node) receiveRecords(s Stream, records []Record) {
 	for _, r := range records {
 		n.table.merge(r, s)
@@ -75,9 +80,10 @@ func (n *Node) receiveRecords(s Stream, records []Record) {
 	}
 }
 
-// reloadOutdated is called before the records of a follower are merged. A folder that returns after
-// the wait may have a newer checkpoint than a holder has loaded. That holder is asked to release its
-// lease, so that the next holder loads the newer checkpoint before any save replaces it.
+// reloadOutdated handles a follower whose state folder returns after the cluster has stopped waiting for it.
+// That folder may contain a newer checkpoint than the id's holder has loaded. The holder is then asked to
+// release its lease, so that the next holder loads the newer checkpoint before a save replaces it
+// (rule Late folder). Call reloadOutdated before merging the records in m.
 func (n *Node) reloadOutdated(from *peer, m Message) {
 	if !n.resumption.isLate(from, m) {
 		return
@@ -85,16 +91,19 @@ func (n *Node) reloadOutdated(from *peer, m Message) {
 	for _, r := range m.Records {
 		id, _ := parseRecordID(r.ID)
 		holder, isNewer := n.list.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
-		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token { // a higher token is from a netsplit
+		// A checkpoint with a higher token than the holder's comes from the other side of a netsplit. In that
+		// case the holder gets a new token instead, and saves its own checkpoint again.
+		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token {
 			n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
 		}
 	}
 }
 
-// Leave returns the last messages of a node that ends: the records that the next coordinator
-// lacks. Do not use the node afterwards.
+// Leave returns the last messages of a node that shuts down. They carry unsent records to the coordinator or,
+// from the coordinator, to the oldest follower, which is likely to succeed it. Do not use the node
+// afterwards, except to call LastWrite.
 func (n *Node) Leave() []Send {
-	if !n.members.isCoordinator() && n.upstream.takesRecords() {
+	if !n.members.isCoordinator() && n.upstream.acceptsRecords() {
 		n.sendFeed(n.upstream.stream, &n.upstream.feed, leaveBudget)
 	}
 	if followers := n.members.replicas(); n.members.isCoordinator() && len(followers) > 0 {

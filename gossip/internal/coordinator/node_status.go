@@ -7,29 +7,30 @@ import (
 	"highlander"
 )
 
-// This file answers the queries of the driver. The waits at its end are only shown to people: no rule
-// depends on them.
+// This file answers the driver's queries. The methods from SideWait on only explain why something waits; the
+// protocol's decisions do not depend on them.
 
-// Coordinator returns the oldest node that is present.
+// Coordinator returns the node that this node considers the coordinator: the oldest node that is not gone.
 func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
 
 // Upstream returns the stream to the coordinator, or zero if there is none.
 func (n *Node) Upstream() Stream { return n.upstream.stream }
 
-// Members returns the nodes that are present, including this node. A node that is only known from
-// the messages of other nodes is left out, unless it has turned out to be slow.
+// Members returns the nodes that are present, including this node. A node that is known only from the
+// messages of other nodes is left out, unless a check has found it to be slow.
 func (n *Node) Members() []Peer { return n.members.present() }
 
-// HasStreamWith reports whether a stream on which a node has spoken is still open.
+// HasStreamWith reports whether a stream with the named node is open, and that node has sent a message on it.
 func (n *Node) HasStreamWith(name string) bool {
 	p := n.members.find(name)
 	return p != nil && n.hasStreamWith(p)
 }
 
-// HasEnded says whether a node is gone because its process has ended.
+// HasEnded reports whether a node is gone because its process has ended, as opposed to having timed out.
 func (n *Node) HasEnded(name string) bool { return n.members.hasEnded(name) }
 
-// Hints returns the hints that the coordinator knows to be current, by the name of the node.
+// Hints returns each node's highlander.Member.Hint by node name. It leaves out the nodes whose claims the
+// coordinator is waiting for, because their hints may be out of date.
 func (n *Node) Hints() map[string]string {
 	hints := map[string]string{}
 	for _, p := range n.members.peers {
@@ -40,14 +41,15 @@ func (n *Node) Hints() map[string]string {
 	return hints
 }
 
-// IsStarved says whether this node has been starved or has stalled in the last few seconds.
+// IsStarved reports whether this node has been short of CPU time or file descriptors, or has stalled, in the
+// last few seconds.
 func (n *Node) IsStarved() bool { return n.detector.isStarved(n.clock.now) }
 
-// PatienceWith returns how long this node waits for q when q is slow. A node that announces no
-// patience most likely runs an earlier release of the same program, and gets this node's patience.
+// PatienceWith returns how long this node waits for q when q is slow. If q does not announce a patience, it
+// most likely runs an earlier release of the same program, so this node's own patience is used.
 func (n *Node) PatienceWith(q Peer) time.Duration { return n.detector.patienceWith(q) }
 
-// SlowPeers returns the names of the nodes that are slow, or have been within their patience.
+// SlowPeers returns the names of the nodes that are slow, or were slow no longer ago than their patience.
 func (n *Node) SlowPeers() (names []string) {
 	for _, p := range n.members.peers {
 		if n.detector.wasSlow(p, n.clock.now) {
@@ -57,24 +59,26 @@ func (n *Node) SlowPeers() (names []string) {
 	return names
 }
 
-// StreamGrace returns for how much longer than usual a stream may be silent. It is zero unless one
-// of its ends is slow: a slow node takes very long to open another stream.
+// StreamGrace returns how much longer than usual the driver should let a stream stay silent before closing
+// it. The result is zero unless this node is starved or the other end has recently been slow. Such a node
+// would take very long to open a new stream.
 func (n *Node) StreamGrace(s Stream) time.Duration {
 	return n.detector.streamGrace(n.peerOn(s), n.clock.now)
 }
 
-// LeasesLapseAt returns when the leases of this node lapse, unless it reaches its quorum again
-// before. It is only valid for a node with a quorum above 1.
+// LeasesLapseAt returns when this node's leases lapse unless a quorum answers it again before then. The
+// result is valid only if the node's quorum is above 1.
 func (n *Node) LeasesLapseAt() time.Duration { return n.quorum.until }
 
-// HasCheckpoints reports whether a new node has copied the checkpoints of its coordinator, so that
-// the other nodes may stop. It is true if there is no node to copy them from.
+// HasCheckpoints reports whether a new node has received the checkpoints of its coordinator, so that the
+// other nodes can stop without losing them. It is also true if there is nothing to receive, because this node
+// is the coordinator or the coordinator runs release 0.1.
 func (n *Node) HasCheckpoints() bool {
 	return n.members.isCoordinator() || n.upstream.generation == basic || n.upstream.uploaded
 }
 
-// IsDurable reports whether a member has a state folder. This node's folder counts only while it
-// can be written.
+// IsDurable reports whether any member has a state folder. This node's own folder does not count while writes
+// to it fail.
 func (n *Node) IsDurable() bool {
 	return slices.ContainsFunc(n.members.peers, func(p *peer) bool {
 		if p == n.members.self {
@@ -88,11 +92,11 @@ func (n *Node) IsDurable() bool {
 type Holder struct {
 	Claim
 	Node string
-	Next string // the node that gets the id next; empty: none waits
+	Next string // the node that gets the id next; empty if no node waits
 }
 
-// Holders returns the lease of an id, or all leases if id is empty. ok is false if this node
-// is not the coordinator, or if some peers have not sent their claims yet.
+// Holders returns the lease of an id, or all leases if id is empty. ok is false if this node is not the
+// coordinator, is still waiting for the claims of some peers, or has changes left to decide.
 func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 	if !n.hasCompleteList() {
 		return nil, false
@@ -100,12 +104,12 @@ func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 	return n.list.holders(id, n.clock), true
 }
 
-// PageSize is how many ids one call of Inspect looks at, so that it does not hold up a hand-over.
+// PageSize limits how many ids one call of Inspect examines, so that the call does not delay a hand-over.
 const PageSize = 1000
 
-// Inspect returns a page of the ids, in the order of their last change. after is zero for the first
-// page, and next is zero after the last one. An id that changes meanwhile is on a later page, too.
-// ok is as for Holders.
+// Inspect returns the status of one page of ids, in the order of their last change. Pass zero as after for
+// the first page, and then the returned next, which is zero after the last page. An id that changes between
+// two calls appears again on a later page. ok means the same as for Holders.
 func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok bool) {
 	if !n.hasCompleteList() {
 		return nil, 0, false
@@ -128,30 +132,30 @@ func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok
 		}
 	}
 	if next == 0 {
-		n.sendRecords() // what has been reported should outlive this node
+		n.sendRecords() // replicate now, so that what was reported is not lost if this node dies
 	}
 	return ids, next, true
 }
 
-// WaitCause says why a node begins no new lease.
+// WaitCause says why free ids are not being granted.
 type WaitCause int
 
 // The causes of a Wait.
 const (
 	NoWait         WaitCause = iota
-	BelowQuorum              // it reaches fewer hosts than its quorum
-	SmallerSide              // it has lost more hosts than it still has
-	HolderStopping           // an outsider may still run the child of a free id; other ids are granted
+	BelowQuorum              // this node reaches fewer hosts than its quorum
+	SmallerSide              // this node has recently lost more hosts than are still present
+	HolderStopping           // a timed-out node may still run the child of a free id; other ids are granted
 )
 
-// Wait is the reason why free ids are not granted.
+// Wait describes why free ids are not being granted, and until when.
 type Wait struct {
 	Cause   WaitCause
-	Until   time.Time // when it ends at the latest; zero with BelowQuorum
-	Reached int       // with BelowQuorum, how many hosts this node reaches, its own included
+	Until   time.Time // when the wait ends at the latest; zero with BelowQuorum
+	Reached int       // with BelowQuorum: how many hosts this node reaches, including its own
 }
 
-// SideWait returns why the side of this node may begin no lease at all.
+// SideWait returns why this node's side of a netsplit must not grant any lease, or the zero Wait if it may.
 func (n *Node) SideWait() Wait {
 	switch {
 	case !n.quorum.isReached():
@@ -162,7 +166,8 @@ func (n *Node) SideWait() Wait {
 	return Wait{}
 }
 
-// Wait returns why the coordinator does not grant some free ids. It scans all deferred ids.
+// Wait returns why the coordinator is not granting some or all free ids. Unlike SideWait, it scans all
+// deferred ids.
 func (n *Node) Wait() Wait {
 	if wait := n.SideWait(); wait.Cause != NoWait {
 		return wait
@@ -180,15 +185,16 @@ func (n *Node) Wait() Wait {
 	return Wait{Cause: HolderStopping, Until: n.clock.display(until)}
 }
 
-// SilentPeer is a node that is slow, or missing and not replaced.
+// SilentPeer is a node that is slow, or that has timed out and has not been replaced by a new host.
 type SilentPeer struct {
 	Peer
 	Since time.Time
 }
 
-// SilentPeers returns the nodes that do not answer, and have not ended as far as this node knows.
+// SilentPeers returns the nodes that do not answer, but whose processes are not known to have ended.
 func (n *Node) SilentPeers() (silent []SilentPeer) {
-	// Two followers may have had no contact for long, while memberlist has watched them.
+	// Two followers may go without direct contact for a long time while memberlist watches them. So date the
+	// silence at most one time-out before this node noticed it.
 	since := func(contactAt, noticedAt time.Duration) time.Time {
 		return n.clock.display(max(contactAt, noticedAt-n.detector.timeout))
 	}
@@ -197,13 +203,14 @@ func (n *Node) SilentPeers() (silent []SilentPeer) {
 	}
 	for _, p := range n.members.peers {
 		if p.contact.slowReported {
-			silent = append(silent, SilentPeer{p.Peer, since(p.contact.lastMessageAt, p.contact.heardAt)})
+			silent = append(silent, SilentPeer{p.Peer, since(p.contact.lastMessageAt, p.contact.answerDueSince)})
 		}
 	}
 	return silent
 }
 
-// Awaited returns the names of the nodes whose silence may keep a lookup from being answered.
+// Awaited returns the names of the nodes that a lookup may be waiting for: the slow nodes and those whose
+// claims are outstanding. On a follower that knows of no such node, it returns the coordinator.
 func (n *Node) Awaited() (names []string) {
 	for _, p := range n.members.peers {
 		if n.members.awaitsClaims(p) || p.contact.slow {
@@ -216,8 +223,8 @@ func (n *Node) Awaited() (names []string) {
 	return names
 }
 
-// MissingFolders returns the names of the state folders that a Load or Save is waiting for, and until
-// when at the latest.
+// MissingFolders returns the names of the state folders that a Load or Save is waiting for, and when that
+// wait ends at the latest.
 func (n *Node) MissingFolders() (names []string, until time.Time) {
 	names, timeout := n.resumption.describeMissing(&n.members, n.clock.now)
 	if n.queue.isEmpty() || len(names) == 0 {

@@ -1,8 +1,8 @@
 package coordinator
 
-// This file routes the events of streams: first as a follower, and then as the coordinator.
+// This file handles the events of streams: first those on a follower, and then those on the coordinator.
 
-// Accept returns the number of a stream that another node has opened.
+// Accept registers a stream that another node has opened to this node, and returns its number.
 func (n *Node) Accept() Stream {
 	n.lastStream++
 	n.followers.accept(n.lastStream)
@@ -14,19 +14,20 @@ func (n *Node) Closed(s Stream) {
 	if s == n.upstream.stream {
 		n.upstream.noteClosed()
 	} else {
-		n.followers.noteClosed(s) // the follower may only be slow, so its claims stay on the list
+		n.followers.noteClosed(s) // the follower may still be running, so its claims stay on the list
 	}
 }
 
-// HungUp reports, before Closed, that the machine at the other end has closed a stream while its node
-// has not. That happens when a process ends. A firewall can reset a stream, but does not close it.
+// HungUp reports that a direct stream has reached EOF although the node at the other end had not ended it.
+// The kernel closes a stream in this way when its process exits, whereas a firewall can only reset it. So a
+// hang-up is evidence of a death (rule Refusal). Call HungUp before Closed.
 func (n *Node) HungUp(s Stream) {
 	if p := n.peerOn(s); p != nil {
 		p.contact.noteHungUp()
 	}
 }
 
-// peerOn returns the other end of a stream, or nil if that is unknown.
+// peerOn returns the peer at the other end of a stream, or nil if that peer is unknown.
 func (n *Node) peerOn(s Stream) *peer {
 	if s == n.upstream.stream {
 		return n.members.coordinator
@@ -34,12 +35,13 @@ func (n *Node) peerOn(s Stream) *peer {
 	return n.followers.byStream[s]
 }
 
-// hasStreamWith reports whether a stream on which p has spoken is still open.
+// hasStreamWith reports whether a stream with p is open, and p has sent a message on it.
 func (n *Node) hasStreamWith(p *peer) bool {
 	return p.follower.isConnected() || (p == n.members.coordinator && n.upstream.isOpen() && n.upstream.answered)
 }
 
-// Receive handles a message. It ignores messages on a stream that this node has closed.
+// Receive handles a message that has arrived on stream s. It ignores messages on a stream that this node has
+// closed (rule One coordinator).
 func (n *Node) Receive(s Stream, m Message) {
 	from, isAccepted := n.followers.byStream[s]
 	isUpstream := n.upstream.isOpen() && s == n.upstream.stream
@@ -50,11 +52,11 @@ func (n *Node) Receive(s Stream, m Message) {
 	n.clock.catchUp(m.Clock)
 	for _, q := range m.Peers {
 		if m.Contacts.find(q.Name).Missing {
-			continue // see possibleHolders
+			continue // the node has timed out, and is named only for older coordinators: see possibleHolders
 		}
 		p := n.members.learn(q, n.clock.now)
 		if n.groups.isForeign(m.Hello) {
-			n.mayHaveLeft(p, from != nil && from.follower.hasNamed(p))
+			n.recheckNamedPeer(p, from != nil && from.follower.hasNamed(p))
 		}
 	}
 	switch {
@@ -70,7 +72,8 @@ func (n *Node) Receive(s Stream, m Message) {
 	}
 }
 
-// followOldest makes the oldest node the coordinator, and dials it if there is no stream.
+// followOldest makes the oldest node the coordinator. If that is another node and no stream to it is open,
+// followOldest dials it and sends a Hello.
 func (n *Node) followOldest() {
 	if previous := n.members.elect(); previous != n.members.coordinator {
 		n.disconnect()
@@ -89,7 +92,7 @@ func (n *Node) followOldest() {
 	}
 }
 
-// startCoordinating puts this node on its own list, as a Hello does for a follower.
+// startCoordinating puts this node's own claims on its list, as receiveHello does for a follower.
 func (n *Node) startCoordinating() {
 	self := n.members.self
 	n.groups.addNewcomer(self)
@@ -99,7 +102,8 @@ func (n *Node) startCoordinating() {
 	n.resubmitAll()
 }
 
-// stopCoordinating takes this node off its own list. The claims of the other nodes stay there.
+// stopCoordinating removes this node's own claims and requests from its coordinator state. The claims of the
+// other nodes stay on the list.
 func (n *Node) stopCoordinating() {
 	n.followers.detach(n.members.self)
 	n.list.removeAll(n.members.self)
@@ -107,7 +111,8 @@ func (n *Node) stopCoordinating() {
 	n.confirmations.removeAll(n.members.self)
 }
 
-// disconnect closes the stream to the coordinator, which then waits for the claims of this node.
+// disconnect closes the stream to the coordinator. The next stream begins with a Hello that resends all
+// claims.
 func (n *Node) disconnect() {
 	n.close(n.upstream.stream)
 	n.upstream.noteClosed()
@@ -124,11 +129,12 @@ func (n *Node) sayHello() {
 	})
 }
 
-// possibleHolders returns the nodes that are not gone. That includes rumored nodes, because a coordinator
-// that has just joined has missed their announcement.
+// possibleHolders returns the nodes to name in a Hello, so that the coordinator waits for their claims. These
+// are all nodes that are not gone, even those that are only rumored, because a coordinator that has just
+// joined has missed their announcement (rule Announce).
 //
-// With a quorum, it adds the nodes that have just timed out. Those are for a coordinator of release 0.5
-// or earlier, which ignores Message.Contacts.
+// With a quorum, it adds the nodes that have recently timed out. A coordinator of release 0.5 or earlier
+// ignores Message.Contacts, and would not learn of them otherwise.
 func (n *Node) possibleHolders() []Peer {
 	if !n.quorum.isRequired() {
 		return n.members.notGone()
@@ -136,7 +142,7 @@ func (n *Node) possibleHolders() []Peer {
 	return append(n.members.notGone(), n.absences.recent(n.clock.now)...)
 }
 
-// SetHint replaces the hint of this node.
+// SetHint sets this node's highlander.Member.Hint, and sends it to the coordinator.
 func (n *Node) SetHint(text string) {
 	changed := n.members.self.follower.setHint(text)
 	if changed && n.upstream.isOpen() { // without a stream, the next Hello carries the hint
@@ -144,7 +150,8 @@ func (n *Node) SetHint(text string) {
 	}
 }
 
-// receiveUpstream passes a message from the coordinator through the backlog, if there is one.
+// receiveUpstream handles a message from the coordinator. After a stall of this node, it holds the messages
+// back until one arrives that was sent after the stall: see backlog.
 func (n *Node) receiveUpstream(m Message) {
 	n.upstream.noteAnswer()
 	n.heardFrom(n.members.coordinator)
@@ -160,7 +167,7 @@ func (n *Node) receiveUpstream(m Message) {
 	}
 }
 
-// receiveFromCoordinator handles a message from the coordinator.
+// receiveFromCoordinator applies the content of a message from the coordinator.
 func (n *Node) receiveFromCoordinator(m Message) {
 	if m.Group != "" {
 		n.groups.join(m.Group)
@@ -196,7 +203,7 @@ func (n *Node) receiveFromCoordinator(m Message) {
 	n.ready.Notes = append(n.ready.Notes, m.Notes...)
 }
 
-// receiveHello makes the sender a follower, and replaces its claims.
+// receiveHello makes the sender of a Hello a follower, and replaces its claims on the list.
 func (n *Node) receiveHello(s Stream, m Message) {
 	p := n.members.learn(m.Hello.From, n.clock.now)
 	n.heardFrom(p)
@@ -214,13 +221,15 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	}
 	n.setClaims(p, m.Claims)
 
-	// A new node may already be in a group, with the other new nodes of its host.
+	// A new node normally has neither a group nor claims. But with shared ports, it may already have formed a
+	// group with the other new nodes of its host, so there it counts as new until it sets Resumed.
 	isNewNode := m.Hello.Group == "" && len(m.Claims) == 0 || p.HostID != "" && !m.Resumed
 	n.answerHello(p, isNewStream && isNewNode)
 }
 
-// answerHello tells p the members. A new node also gets all checkpoints at once: in a rolling
-// deploy, it may soon be the only node.
+// answerHello replies to p's Hello with the list of members or, if this node is not the coordinator, with the
+// node that is. A new node also gets all checkpoints at once, because in a rolling deploy it may soon be the
+// only node left (rule Copy on join).
 func (n *Node) answerHello(p *peer, isNew bool) {
 	peers := []Peer{n.members.coordinator.Peer}
 	if n.members.isCoordinator() {
@@ -228,7 +237,7 @@ func (n *Node) answerHello(p *peer, isNew bool) {
 	}
 
 	var ended []string
-	if n.quorum.isRequired() { // memberlist may still have listed them to p
+	if n.quorum.isRequired() { // memberlist on p may still report these ended nodes as alive
 		ended = n.members.ended()
 	}
 
@@ -239,7 +248,7 @@ func (n *Node) answerHello(p *peer, isNew bool) {
 	}
 }
 
-// receiveFromFollower handles a message, other than a Hello, on the stream of p.
+// receiveFromFollower handles any message other than a Hello from the follower p.
 func (n *Node) receiveFromFollower(p *peer, m Message) {
 	p.contact.noteMessage(n.clock.now)
 	for _, c := range m.Claims {
@@ -265,12 +274,14 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 	}
 }
 
-// mayHaveLeft handles a peer that a node of another group has named. The peer may have joined that
-// group, even in a netsplit too short to be noticed here, so the coordinator waits for its claims.
+// recheckNamedPeer handles a peer p that a Hello from another group has named. p may have joined that group,
+// even during a netsplit too short to be noticed here, so the coordinator waits for p to send its claims
+// again (rule Conflict).
 //
-// A repetition does not revive a peer that is gone. Each time-out asks for new Hellos, so a dead peer
-// would return for as long as they name it, and the groups could not merge.
-func (n *Node) mayHaveLeft(p *peer, isRepetition bool) {
+// isRepetition is true if the sender's previous Hello named p too. A peer that is gone then stays gone. Each
+// time-out triggers new Hellos, so a dead peer would otherwise be revived and timed out for as long as the
+// Hellos name it, and the groups could not merge.
+func (n *Node) recheckNamedPeer(p *peer, isRepetition bool) {
 	switch {
 	case p.presence == gone && !isRepetition:
 		n.members.setPresence(p, rumored, n.clock.now)
@@ -279,7 +290,7 @@ func (n *Node) mayHaveLeft(p *peer, isRepetition bool) {
 	}
 }
 
-// askAllForClaims makes all nodes that follow this one send their claims again.
+// askAllForClaims asks all connected followers to resend their claims.
 func (n *Node) askAllForClaims() {
 	for _, p := range n.members.peers {
 		if p.follower.isConnected() {
@@ -289,7 +300,7 @@ func (n *Node) askAllForClaims() {
 }
 
 func (n *Node) askForClaims(p *peer) {
-	if !p.contact.slow { // the patience with a slow peer must not start again
+	if !p.contact.slow { // restarting a slow peer's timer would extend its patience
 		p.contact.resetAnswerTimer(n.clock.now)
 	}
 	p.follower.expectHello()

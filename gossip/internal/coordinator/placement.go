@@ -12,7 +12,7 @@ import (
 
 // This file applies the policy of package placement to an entry of the list.
 
-// next returns the claim that gets the id next, or nil.
+// next returns the waiting claim that is first in line for the id, or nil.
 func (e *entry) next(clk clock) *claim { return e.best(clk, func(*claim) bool { return true }) }
 
 // nextIfFree is like next, but returns nil if the id has a holder.
@@ -23,13 +23,14 @@ func (e *entry) nextIfFree(clk clock) *claim {
 	return e.next(clk)
 }
 
-// nextElsewhere is like next, but skips the holder's node. If to is not empty, it considers only the
-// node of that name.
+// nextElsewhere is like next, but skips claims made by the holder's node. If to is not empty, it considers
+// only the node with that name.
 func (e *entry) nextElsewhere(holder *claim, to string, clk clock) *claim {
 	return e.best(clk, func(c *claim) bool { return c.peer != holder.peer && (to == "" || nodename.Is(c.peer.Name, to)) })
 }
 
-// best returns the first of the eligible claims that wait, or nil. It skips slow peers.
+// best returns the waiting claim that is first in line among those that eligible accepts, or nil. It skips
+// the claims of slow peers.
 func (e *entry) best(clk clock, eligible func(*claim) bool) (best *claim) {
 	for _, c := range e.claims {
 		if c.isLease() || c.peer.contact.slow || !eligible(c) {
@@ -42,7 +43,7 @@ func (e *entry) best(clk clock, eligible func(*claim) bool) (best *claim) {
 	return best
 }
 
-// isBefore reports whether claim a gets the id before b.
+// isBefore reports whether claim a is ahead of claim b in the line for the id.
 func (e *entry) isBefore(a, b *claim, clk clock) bool {
 	if moves := a.peer.Name == e.movesTo; moves != (b.peer.Name == e.movesTo) {
 		return moves
@@ -51,7 +52,9 @@ func (e *entry) isBefore(a, b *claim, clk clock) bool {
 	return order < 0 || order == 0 && compareAge(a, b) < 0
 }
 
-// applyHistory applies the rules that depend on how the last leases of the id have ended.
+// applyHistory updates the id's claims from how its last leases ended. After a failure, the current lease is
+// put on probation (see placement.Probation), and waiting claims from the failing host rank last for a while
+// (see placement.InheritedDemotion).
 func (e *entry) applyHistory(h *history, clk clock) {
 	if !slices.ContainsFunc(e.claims, func(c *claim) bool { return c.Placement != highlander.Placement{} }) {
 		return
@@ -67,8 +70,8 @@ func (e *entry) applyHistory(h *history, clk clock) {
 	}
 }
 
-// setProbation puts a lease on probation until a cluster time, or ends its probation if that time
-// has passed.
+// setProbation puts a lease on probation until the given cluster time, or ends its probation if that time has
+// passed.
 func (c *claim) setProbation(until int64, clk clock) {
 	if until <= clk.cluster() {
 		until = 0
@@ -76,7 +79,7 @@ func (c *claim) setProbation(until int64, clk clock) {
 	c.update(func() { c.probationEnd = until })
 }
 
-// candidate returns a waiting claim as the policy sees it.
+// candidate converts a waiting claim to the type that package placement ranks.
 func (c *claim) candidate(clk clock) placement.Candidate[time.Duration] {
 	return placement.Candidate[time.Duration]{
 		Placement:    c.Placement,
@@ -95,7 +98,7 @@ func (c *claim) holderRank() placement.Rank {
 // isMovable reports whether placement may ask the holder c to release its lease.
 func (c *claim) isMovable() bool { return !c.isFinished() && !c.Pinned && c.peer.follower.claimsKnown }
 
-// load returns what the claim adds to the load of its peer.
+// load returns how much the claim adds to its peer's load. Only a lease whose child has not finished counts.
 func (c *claim) load() placement.Load {
 	if c.Token == 0 || c.isFinished() {
 		return placement.Load{}
@@ -103,7 +106,7 @@ func (c *claim) load() placement.Load {
 	return placement.LoadOf(c.holderRank())
 }
 
-// expectedLoad returns the load of a peer once the moves under way are done.
+// expectedLoad returns the load that the peer will carry once the moves in progress are done.
 func (p *peer) expectedLoad() placement.Load {
 	load := p.load
 	load.Add(p.movingLoad)

@@ -248,7 +248,7 @@ func TestPlacementComesToRest(t *testing.T) {
 				for _, c := range p.claims {
 					goesLastFor = max(goesLastFor, c.candidate(n.clock).LastUntil()-n.clock.now)
 				}
-				longest = max(longest, goesLastFor+placement.QuietTime<<p.flaps)
+				longest = max(longest, goesLastFor+placement.QuietTime<<p.hostDeaths)
 			}
 		})
 		f.pass(longest + 20*sec)

@@ -5,24 +5,26 @@ import (
 	"time"
 )
 
-// quorum decides whether this node reaches enough hosts to keep its leases. There are no votes: each
-// node pings the other hosts, and counts for itself.
+// quorum decides whether this node reaches enough hosts to keep its leases (rule Lapse). There are no votes:
+// each node pings the other hosts, and counts the answers for itself. When a node is cut off, the timeline
+// is:
 //
 //	last ping       + timeout              + StopWithin          + margin
 //	that a quorum   the leases lapse:      they expire:          the other side
 //	has answered    the children are       the children          grants the ids
 //	                told to stop           must have stopped
 //
-// The other side's wait is in outsiders.stoppedBy.
+// outsiders.stoppedBy computes the other side's wait.
 type quorum struct {
 	size    int           // Peer.Quorum of this node
 	timeout time.Duration // see PeerTimeout
 
-	reached int // how many hosts were within reach at the last count, including this node's
+	reached int // how many hosts this node reached at the last count, including its own
 
-	// The newest period in which this node has had its quorum without a gap. until never decreases.
+	// A period is a stretch of time during which this node reaches its quorum without a gap. Leases last only
+	// as long as the period. until is when the latest period ends unless it is extended, and never decreases.
 	until    time.Duration
-	inPeriod bool // the period has begun, and endPeriod has not ended it
+	inPeriod bool // a period has begun, and endPeriod has not ended it yet
 }
 
 func newQuorum(size int, timeout time.Duration) quorum {
@@ -33,18 +35,19 @@ func (q *quorum) isRequired() bool { return q.size > 1 }
 
 func (q *quorum) isReached() bool { return !q.isRequired() || q.reached >= q.size }
 
-// isPossibleAmong reports whether enough hosts are present, whether or not they answer.
+// isPossibleAmong reports whether the members span enough hosts for a quorum, whether or not they answer.
 func (q *quorum) isPossibleAmong(m *members) bool { return len(m.hosts()) >= q.size }
 
-// hasAllHosts reports whether the quorum would be no majority with one more host than are present.
-// Nothing else says how many hosts a cluster has.
+// hasAllHosts reports whether all hosts of the cluster are present. The size of the cluster is not
+// configured, so a quorum of N is taken to mean 2N-1 hosts, the most of which N is a majority.
 func (q *quorum) hasAllHosts(m *members) bool { return len(m.hosts()) >= 2*q.size-1 }
 
-// sustainsLeases reports whether the leases of this node may continue.
+// sustainsLeases reports whether this node's leases may continue: either no quorum is configured, or a
+// quorum has answered within the last time-out.
 func (q *quorum) sustainsLeases() bool { return !q.isRequired() || q.inPeriod }
 
-// endPeriod ends the period if its time is up, and reports whether it did. Call it before count: a
-// node that was frozen may reach its quorum on waking, but its leases must lapse anyway.
+// endPeriod ends the current period if its time is up, and reports whether it did. Call it before count: a
+// node that was frozen may reach its quorum again on waking, but its leases must lapse anyway.
 func (q *quorum) endPeriod(now time.Duration) bool {
 	if !q.inPeriod || now < q.until {
 		return false
@@ -53,12 +56,12 @@ func (q *quorum) endPeriod(now time.Duration) bool {
 	return true
 }
 
-// count counts the hosts within reach. If they are enough, it begins or extends the period.
-// Call it only if a quorum is required.
+// count counts the hosts that have answered a ping or check sent within the last time-out (rule Reach). If
+// they form a quorum, it begins or extends the period. Call it only if isRequired is true.
 func (q *quorum) count(m *members, now time.Duration) {
 	var reachedAt []time.Duration
 	for _, host := range m.hosts() {
-		if at := host.confirmedAt(); now-at < q.timeout && !slices.Contains(host, m.self) {
+		if at := host.reachedAt(); now-at < q.timeout && !slices.Contains(host, m.self) {
 			reachedAt = append(reachedAt, at)
 		}
 	}
@@ -72,13 +75,13 @@ func (q *quorum) count(m *members, now time.Duration) {
 	q.inPeriod = true
 }
 
-// areEnoughCopies reports whether a save may be confirmed once some nodes have stored it. It must be
-// on two hosts, so that it survives either of them, or on the quorum, so that every side that has the
-// quorum has the save.
+// areEnoughCopies reports whether a save may be confirmed once the nodes in storedBy have stored it. The save
+// must be on two hosts, so that it survives the loss of either. With a quorum it must be on a quorum of
+// hosts, so that every side that reaches a quorum includes a copy (rule Enough copies).
 //
-// A host has a save when all its nodes have it, except the slow ones. Any single node may be a
-// short-lived process, which takes its copy with it. A host without a state folder counts only if too
-// few hosts have one.
+// A host counts only when all its nodes, except slow nodes, have stored the save, because any single node may
+// be a short-lived process whose copy disappears with it (rule Host copy). A host without a state folder
+// counts only if too few hosts have a folder.
 func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 	has := func(p *peer) bool { return slices.Contains(storedBy, p) }
 	canStore := func(p *peer) bool { return p == m.self || p.storesRecords() }
@@ -103,8 +106,8 @@ func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 		}
 	}
 
-	// A save must not wait for hosts that the cluster lacks: without a quorum this host may be alone,
-	// and nodes of release 0.1 count for a quorum but store nothing.
+	// Do not wait for more hosts than can store the save. Without a quorum, this host may be the only host.
+	// With a quorum, nodes of release 0.1 count towards it but do not store records.
 	needed := max(2, q.size)
 	storesNothing := func(p *peer) bool { return p.presence != gone && p.follower.generation == basic }
 	if !q.isRequired() || q.isReached() && slices.ContainsFunc(m.peers, storesNothing) {

@@ -1,31 +1,31 @@
 package coordinator
 
-// Ready is what the driver has to do. Messages of one stream keep their order.
+// Ready lists what the driver must do. The driver must send the messages for each stream in order.
 type Ready struct {
 	Dial    []Dial
 	Send    []Send
 	Close   []Stream
-	Check   []Peer   // nodes that may be gone: greet them, and call Heard and Answered, or Ended, or Refused
-	Ping    []Peer   // report an answer with Answered
-	Slow    []Peer   // nodes that have stopped answering, and that this node now waits for
-	Granted []Claim  // leases of this node that are new or have a new token
+	Check   []Peer   // nodes to connect to and greet; report the outcome with Heard and Answered, Ended, or Refused
+	Ping    []Peer   // nodes to ping; report each answer with Answered
+	Slow    []Peer   // nodes that have just become slow: their machines accept connections, but they do not answer
+	Granted []Claim  // this node's leases that are new or have received a new token
 	Lost    []Claim  // leases that this node has lost to another node
-	Lapsed  []Claim  // leases whose children must stop, as this node has lost its quorum; release them afterwards
+	Lapsed  []Claim  // leases whose children must stop because this node has lost its quorum; release them afterwards
 	Moved   []Claim  // leases that this node is asked to release, so that another node gets them
-	Results []Result // of Load and Save
-	Notes   []Note   // for leases of this node
+	Results []Result // the outcomes of Load and Save
+	Notes   []Note   // messages for this node's leases
 
-	Write          *Write   // to the state folder
-	MissingFolders []string // the state folders that Load and Save now wait for
+	Write          *Write   // what to write to the state folder, or nil
+	MissingFolders []string // the state folders that Load and Save have begun to wait for; reported once
 }
 
-// Dial is a stream to be opened. Call Closed when it ends or cannot be opened.
+// Dial asks the driver to open a stream. The driver calls Closed when the stream ends or cannot be opened.
 type Dial struct {
 	Stream Stream
 	To     Peer
 }
 
-// Send is a message to be sent, when the stream is open.
+// Send asks the driver to send a message, as soon as the stream is open.
 type Send struct {
 	Stream  Stream
 	Message Message
@@ -34,7 +34,7 @@ type Send struct {
 // Result is the outcome of a Load or a Save.
 type Result struct {
 	Seq  uint64
-	Data []byte // that was loaded; it must not be modified
+	Data []byte // the loaded checkpoint, which must not be modified
 	Err  error
 }
 
@@ -46,7 +46,8 @@ type outbox struct {
 
 func newOutbox() outbox { return outbox{last: map[Stream]int{}} }
 
-// add queues a message. Consecutive claims for one stream are joined into one message.
+// add queues a message. If both this message and the previous message for the stream carry only claims, add
+// joins them into one.
 func (o *outbox) add(s Stream, m Message) {
 	if i, ok := o.last[s]; ok && m.hasOnlyClaims() && o.sends[i].Message.hasOnlyClaims() {
 		last := &o.sends[i].Message
@@ -65,5 +66,6 @@ func (o *outbox) take() []Send {
 	return sends
 }
 
-// hasOnlyClaims relies on the fact that only a Hello carries claims beside something else.
+// hasOnlyClaims reports whether claims are the only payload of m. It need not test the other fields, because
+// only a Hello combines claims with another payload.
 func (m Message) hasOnlyClaims() bool { return len(m.Claims) > 0 && m.Hello == nil }

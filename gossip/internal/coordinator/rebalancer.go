@@ -10,37 +10,40 @@ import (
 )
 
 const (
-	// scanBudget is how many claims one round looks at.
+	// scanBudget limits how many claims the rebalancer examines in one round of background work.
 	scanBudget = 5000
 
-	// movesPerRound and maxMoves, the number under way at one time, limit the rate of moves.
+	// movesPerRound limits how many moves start in one round, and maxMoves how many are in progress at once.
 	movesPerRound = 25
 	maxMoves      = 250
 
-	// moveTimeout is how long the coordinator counts on a move. Then it may ask again.
+	// moveTimeout is how long the coordinator waits for a holder to carry out a move. After that it cancels
+	// the move, and may ask again.
 	moveTimeout = time.Minute
 )
 
-// rebalancer decides which leases the coordinator asks to move, for Spread and PreemptAfter.
+// rebalancer decides which leases the coordinator asks to move, to implement the placement options Spread and
+// PreemptAfter.
 //
-// It works in passes, and only after a change. A pass first scans the ids that ask for placement,
-// and then moves those that qualify, from the node with the highest load first. Both steps are
-// spread over rounds, so that they never delay a hand-over.
+// It works in passes, which start only after something has changed or a wait has ended. A pass first scans
+// the ids that use these options, and then moves those that qualify: preemptions first, and then ids from the
+// node with the highest load. Both steps are split over several rounds of background work, so that they do
+// not delay a hand-over.
 type rebalancer struct {
-	watched []*entry      // the ids for the next pass; each watched entry on the list is here or in unscanned
+	watched []*entry      // the ids for the next pass; each entry with watched set is here or in unscanned
 	passAt  time.Duration // when the next pass is due
-	moves   []move        // under way; they add up to peer.movingLoad
+	moves   []move        // the moves in progress, whose loads add up to peer.movingLoad
 
-	// The current pass. All are empty between passes.
+	// The state of the current pass. All three are empty between passes.
 	unscanned []*entry
-	preempted []*entry           // ids that may have to go to a higher priority
-	surplus   map[*peer][]*entry // by holder, ids that may have to go to a lower load; no slice is empty
+	preempted []*entry           // ids that may have to move to a node with a higher priority
+	surplus   map[*peer][]*entry // by holder, ids that may have to move to a less loaded node; no slice is empty
 }
 
-// move is a request of placement that a holder has not carried out yet.
+// move is a request to release a lease, made by the rebalancer, that the holder has not carried out yet.
 type move struct {
 	entry    *entry
-	won      int64 // identifies the lease
+	won      int64 // Claim.Won, which identifies the lease
 	pins     int   // claim.pins at the time of the request
 	from, to *peer
 	load     placement.Load
@@ -49,7 +52,7 @@ type move struct {
 
 func newRebalancer() rebalancer { return rebalancer{surplus: map[*peer][]*entry{}} }
 
-// watch includes an id in the passes, if the placement of a new claim may cause a move.
+// watch includes an id in future passes if p, the placement options of a new claim for it, can cause a move.
 func (r *rebalancer) watch(e *entry, p highlander.Placement) {
 	if !e.watched && (p.Spread || p.PreemptAfter > 0) {
 		e.watched = true
@@ -64,18 +67,18 @@ func (r *rebalancer) noteChange(e *entry) {
 	}
 }
 
-// noteRelease counts a lease that has failed soon after a move against its node. Call it before
-// the release is in the history.
+// noteRelease passes the release of the lease c to its node's placement.FailedMoves, which counts the leases
+// that fail soon after moving to that node. Call it before the release is recorded in the history.
 func (r *rebalancer) noteRelease(c *claim, l *list, h *history, clk clock) {
 	end := highlander.LeaseEnd{Time: time.Unix(0, clk.cluster()), Reason: c.Condition.Reason}
 	earlier := func() []highlander.LeaseEnd { return h.ends(c.ID, l.holderOf(c.ID)) }
 	c.peer.failedMoves.NoteEnd(c.Placement, end, earlier, clk.now)
 }
 
-// step does one round's share of a pass. It returns the moves to ask for, which are valid until the
-// next call. The list must be complete.
+// step does one round's share of a pass, and returns the moves that it has started. The slice is valid until
+// the next call. The coordinator must know the claims of all nodes.
 func (r *rebalancer) step(l *list, nodesChangedAt time.Duration, clk clock) []move {
-	r.moves = slices.DeleteFunc(r.moves, func(m move) bool { return r.settle(m, clk.now) })
+	r.moves = slices.DeleteFunc(r.moves, func(m move) bool { return r.tryEndMove(m, clk.now) })
 
 	isIdle := len(r.unscanned) == 0 && len(r.preempted) == 0 && len(r.surplus) == 0
 	if isIdle && clk.now >= r.passAt {
@@ -109,7 +112,8 @@ func (r *rebalancer) step(l *list, nodesChangedAt time.Duration, clk clock) []mo
 	return r.moves[earlier:]
 }
 
-// scan notes whether an id should move now, or when it may.
+// scan adds an id to preempted or surplus if it should move now. If it may have to move later, scan schedules
+// a pass for that time.
 func (r *rebalancer) scan(e *entry, nodesChangedAt time.Duration, clk clock) {
 	r.watched = append(r.watched, e)
 
@@ -117,7 +121,7 @@ func (r *rebalancer) scan(e *entry, nodesChangedAt time.Duration, clk clock) {
 	isOnProbation := holder != nil && holder.probationEnd != 0
 	if isOnProbation && r.isDue(clk.toLocal(holder.probationEnd), clk.now) {
 		holder.setProbation(0, clk)
-		r.passAt = 0 // this changes the load by which the earlier ids of the pass were judged
+		r.passAt = 0 // the holder's load has changed, so the ids scanned earlier need another pass
 	}
 
 	switch to, preempts := r.target(e, nodesChangedAt, clk); {
@@ -129,7 +133,7 @@ func (r *rebalancer) scan(e *entry, nodesChangedAt time.Duration, clk clock) {
 	}
 }
 
-// takeCandidate returns the next id of the pass that may have to move, or nil.
+// takeCandidate removes and returns the next id of the pass that may have to move, or nil.
 func (r *rebalancer) takeCandidate() *entry {
 	if len(r.preempted) > 0 {
 		e := r.preempted[0]
@@ -153,8 +157,9 @@ func (r *rebalancer) takeCandidate() *entry {
 	return e
 }
 
-// target returns the claim to which an id should move now, or nil. It schedules a pass for the
-// claims that have not waited long enough.
+// target returns the waiting claim to which an id should move now, or nil. preempts is true if the reason is
+// that claim's priority rather than the load. If a claim has not waited long enough yet, target schedules a
+// pass for when it has.
 func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (to *claim, preempts bool) {
 	holder := e.holder()
 	if holder == nil || !holder.isMovable() || e.movesTo != "" {
@@ -165,7 +170,8 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 		return nil, false
 	}
 
-	// The order of the waiting claims may change when one of them no longer goes last.
+	// A claim may rank last for a limited time, for example after a failure. Schedule a pass for the end of
+	// that time, when the order of the claims may change.
 	for _, c := range e.claims {
 		if !c.isLease() && c.rank(clk).Last {
 			r.schedulePass(c.candidate(clk).LastUntil(), clk.now)
@@ -178,12 +184,13 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 	return e.best(clk, func(c *claim) bool {
 		candidate := c.candidate(clk)
 		mayShare := c.peer != holder.peer && candidate.MayShare(holder.holderRank(), next.rank(clk))
-		return mayShare && r.isDue(candidate.SharesAt(nodesChangedAt, c.peer.flaps), clk.now) && r.hasRoom(c.peer, holder, clk.now)
+		return mayShare && r.isDue(candidate.SharesAt(nodesChangedAt, c.peer.hostDeaths), clk.now) && r.improvesBalance(c.peer, holder, clk.now)
 	}), false
 }
 
-// hasRoom reports whether the loads call for the move of a lease to a peer.
-func (r *rebalancer) hasRoom(to *peer, holder *claim, now time.Duration) bool {
+// improvesBalance reports whether the holder's node carries so much more load than the peer to that the lease
+// should move there. Recent failed moves to that peer count as extra load.
+func (r *rebalancer) improvesBalance(to *peer, holder *claim, now time.Duration) bool {
 	failed, fallsAt := to.failedMoves.Load(now)
 	if failed > 0 {
 		r.schedulePass(fallsAt, now)
@@ -191,13 +198,13 @@ func (r *rebalancer) hasRoom(to *peer, holder *claim, now time.Duration) bool {
 	return placement.IsUneven(placement.Surplus(holder.holderRank(), holder.peer.expectedLoad(), to.expectedLoad(), failed))
 }
 
-// isDue reports whether a time has come, and otherwise schedules a pass for it.
+// isDue reports whether the time at has come. If not, it schedules a pass for that time.
 func (r *rebalancer) isDue(at, now time.Duration) bool {
 	r.schedulePass(at, now)
 	return at <= now
 }
 
-// schedulePass schedules a pass for a time, if that is in the future.
+// schedulePass makes the next pass start no later than at. It ignores a time that is not in the future.
 func (r *rebalancer) schedulePass(at, now time.Duration) {
 	if at > now {
 		r.passAt = min(r.passAt, at)
@@ -213,8 +220,9 @@ func (r *rebalancer) start(e *entry, to *peer, now time.Duration) {
 	e.planMove(to)
 }
 
-// settle ends a move that is done, has timed out, or has crossed a pin, and reports whether it did.
-func (r *rebalancer) settle(m move, now time.Duration) bool {
+// tryEndMove ends a move if the lease is no longer with its old holder, the request has timed out, or the
+// holder has pinned the lease since the request. It reports whether the move has ended.
+func (r *rebalancer) tryEndMove(m move, now time.Duration) bool {
 	holder := m.entry.holder()
 	if isUnmoved := holder != nil && holder.peer == m.from && holder.Won == m.won; isUnmoved {
 		if holder.pins == m.pins && now-m.askedAt < moveTimeout {

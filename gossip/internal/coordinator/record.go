@@ -9,45 +9,51 @@ import (
 	"highlander"
 )
 
-// Record is what the cluster remembers of an id beyond its claims. Every node has a copy, and
-// copies may be merged in any order. Its slices are shared, and never modified. State folders keep
-// it as JSON, so the names of its fields, and of those within them, must not change.
+// Record is what the cluster remembers about an id apart from its claims. Every node stores a copy, and
+// copies can be merged in any order with the same result. Its slices are shared, and must not be modified.
+// State folders store it as JSON, so the names of its fields and of all nested fields must not change.
 type Record struct {
 	ID          string
 	Last        LastLease
-	Ends        []End // the newest first, at most highlander.MaxHistory
-	ForgottenAt int64 // Last and Ends up to this time are dropped
+	Ends        []End // how the last leases ended, newest first; at most highlander.MaxHistory
+	ForgottenAt int64 // the cluster time of the last Forget; merge drops Last and Ends up to this time
 	Checkpoint  Checkpoint
 }
 
-// LastLease is the newest lease of an id. It may have ended.
+// LastLease describes the newest lease of an id, which may have ended.
 type LastLease struct {
 	Node      string
 	Won       int64
 	Condition highlander.Condition
-	Stamp     int64 // when the coordinator noted it; the later one wins
-	Survived  int64 // the lease has outlasted an End of this time, which was guessed in a netsplit
+	Stamp     int64 // when the coordinator recorded this version, in cluster time; the later version wins a merge
 
-	StopWithin time.Duration // of its claim; zero if a node of release 0.3 or earlier has passed it on
+	// Survived is the Time of a guessed End of this lease that proved wrong: the other side of a netsplit
+	// took the holder for dead, but the lease continued. It is zero if there was no such End.
+	Survived int64
+
+	StopWithin time.Duration // Claim.StopWithin; zero if a node of release 0.3 or earlier has relayed the record
 }
 
-// End is the end of the lease that Node won at the time Won.
+// End records the end of a lease, which is identified by Node and by Won, the cluster time at which it began.
 type End struct {
 	Node    string
 	Won     int64
 	Time    int64
 	Reason  highlander.Reason
-	Guessed bool // the holder has not reported it
+	Guessed bool // the coordinator inferred the end; the holder did not report it
 
-	OverlapSince int64 // from then to Time, another node ran the id, too; zero if none did
+	OverlapSince int64 // from this time until Time, another node held the id too; zero if none did
 
-	Token uint64 `json:",omitempty"` // of a released lease; zero if a node of release 0.5 or earlier has passed it on
+	// Token is the token of a lease that was released. It is zero for any other end, and if a node of release
+	// 0.5 or earlier has relayed the record.
+	Token uint64 `json:",omitempty"`
 }
 
-// Checkpoint is saved data. The one with the higher Token wins, then the one with the higher Seq.
+// Checkpoint is the data that a holder has saved. Of two checkpoints, the higher Token wins, and then the
+// higher Seq (rule Save order).
 type Checkpoint struct {
-	Token uint64 // of the lease that saved it; zero if there is no checkpoint
-	Seq   uint64 // of the Request
+	Token uint64 // the token of the lease that saved the data; zero if there is no checkpoint
+	Seq   uint64 // Request.Seq of the save
 	Data  []byte
 }
 
@@ -61,7 +67,9 @@ func (l LastLease) compare(other LastLease) int {
 
 func (e End) isOf(node string, won int64) bool { return e.Node == node && e.Won == won }
 
-// supersedes reports whether e is a better account of a lease's end than other.
+// supersedes reports whether e should replace other, which describes the end of the same lease. A reported
+// end wins over a guessed end, and then the later end wins. The remaining comparisons only make all nodes
+// choose alike.
 func (e End) supersedes(other End) bool {
 	if e.Guessed != other.Guessed {
 		return other.Guessed
@@ -72,7 +80,7 @@ func (e End) supersedes(other End) bool {
 	) > 0
 }
 
-// merge returns the record that has the newer parts of both.
+// merge combines two copies of a record, taking the newer version of each part.
 func (r Record) merge(other Record) Record {
 	r.ForgottenAt = max(r.ForgottenAt, other.ForgottenAt)
 	if other.Last.compare(r.Last) > 0 {
@@ -120,10 +128,10 @@ func (r Record) isOpen() bool {
 	})
 }
 
-// isForgotten reports whether the id was forgotten, and has had no lease since.
+// isForgotten reports whether the id was forgotten, and has not been granted since.
 func (r Record) isForgotten() bool { return r.ForgottenAt != 0 && r.changedAt() == r.ForgottenAt }
 
-// changedAt returns the time of the last change of holder or condition, or of Forget.
+// changedAt returns the cluster time of the latest grant, change of condition, end of a lease, or Forget.
 func (r Record) changedAt() int64 {
 	at := max(r.Last.Stamp, r.ForgottenAt)
 	if len(r.Ends) > 0 {
@@ -135,8 +143,9 @@ func (r Record) changedAt() int64 {
 // weight is the cost of sending the record, in units of about 256 bytes.
 func (r Record) weight() int { return 1 + len(r.Checkpoint.Data)/256 }
 
-// isUnreleasedBy reports whether node has had a lease whose end it has not reported. That need not be the
-// last lease: a frozen holder can return with an older one.
+// isUnreleasedBy reports whether the record shows a lease of the named node whose end that node has not
+// reported. Earlier leases count too, because a frozen holder can wake up still holding a lease that others
+// have replaced.
 func (r Record) isUnreleasedBy(node string) bool {
 	isGuessed := func(e End) bool { return e.Node == node && e.Guessed }
 	isOfLast := func(e End) bool { return e.isOf(node, r.Last.Won) }

@@ -7,22 +7,23 @@ import (
 	"highlander/internal/hooks"
 )
 
-// ownRequests has the loads and saves of this node's leases. A request stays pending until it has a
-// Result, and is repeated for each new stream, coordinator or token.
+// ownRequests tracks the loads and saves of this node's leases. A request stays pending until its Result is
+// reported, and is resent whenever the stream, the coordinator or the lease's token changes.
 type ownRequests struct {
-	byClaim map[uint64]*leaseRequests // the leases that have made a request and are not over
-	lastSeq uint64                    // of the newest request
+	byClaim map[uint64]*leaseRequests // by claim number; only leases that have made a request and have not ended
+	lastSeq uint64                    // the Seq of the newest request
 }
 
-// leaseRequests is the state of one lease.
+// leaseRequests holds the pending requests of one lease, and its latest checkpoint in each slot.
 type leaseRequests struct {
 	pending []Request // in the order in which to submit them
 	latest  [hooks.NumSlots]ownCheckpoint
 }
 
-// ownCheckpoint is what a lease saved last in a slot, or else loaded first.
+// ownCheckpoint is the data that a lease last saved in a slot or, if it has not saved yet, first loaded from
+// it. The lease saves this data again when it gets a new token.
 type ownCheckpoint struct {
-	seq  uint64 // of that request; zero if there was none
+	seq  uint64 // the Seq of that save or load; zero if the lease has not used the slot
 	data []byte
 }
 
@@ -33,10 +34,10 @@ func (o *ownRequests) nextSeq() uint64 {
 	return o.lastSeq
 }
 
-// of returns the state of a lease, or nil.
+// of returns the requests of the lease with the given claim number, or nil if it has made none.
 func (o *ownRequests) of(number uint64) *leaseRequests { return o.byClaim[number] }
 
-// claimNumbers returns the leases that have a state, in ascending order.
+// claimNumbers returns the claim numbers of the leases that have made a request, in ascending order.
 func (o *ownRequests) claimNumbers() []uint64 { return slices.Sorted(maps.Keys(o.byClaim)) }
 
 func (o *ownRequests) add(r Request) {
@@ -51,7 +52,7 @@ func (o *ownRequests) add(r Request) {
 	l.pending = append(l.pending, r)
 }
 
-// find returns a pending request.
+// find returns the pending request with the given claim number and Seq.
 func (o *ownRequests) find(number, seq uint64) (r Request, found bool) {
 	if l := o.byClaim[number]; l != nil {
 		if i := slices.IndexFunc(l.pending, func(r Request) bool { return r.Seq == seq }); i >= 0 {
@@ -67,7 +68,7 @@ func (o *ownRequests) cancel(number, seq uint64) {
 	}
 }
 
-// endLease forgets a lease, and returns its pending requests.
+// endLease deletes the state of a lease, and returns the requests that were still pending.
 func (o *ownRequests) endLease(number uint64) []Request {
 	l := o.byClaim[number]
 	if l == nil {
@@ -91,7 +92,7 @@ func (l *leaseRequests) completeLoad(r Request, data []byte) {
 	l.remove(r.Seq)
 }
 
-// saveAgain puts a save of each latest checkpoint in front of the pending requests.
+// saveAgain queues a save of the lease's latest checkpoint in each slot, ahead of the pending requests.
 func (l *leaseRequests) saveAgain(number uint64) {
 	for slot := range hooks.NumSlots {
 		if own := l.latest[slot]; own.seq != 0 {

@@ -9,19 +9,24 @@ import (
 	"highlander/internal/base/nodename"
 )
 
-// FolderWait is how long after a node's start Load and Save wait for the folders that it lists.
+// FolderWait is how long, after a node's start, Load and Save wait for the other state folders that the
+// node's own folder lists.
 const FolderWait = 30 * time.Second
 
-// resumption decides when a restarted cluster may use its checkpoints.
+// resumption decides when a restarted cluster may resume serving loads and saves.
 //
-// After a restart of all nodes, the first node to return may have an old folder. A save on top of
-// its old checkpoint would win over newer checkpoints, because its token is higher. So each folder
-// lists the folders that were in the cluster with it, and Load and Save wait for those. The node that
-// stopped last lists none, so its return ends the wait. So does a quorum of up-to-date folders.
+// After a restart of all nodes, the first node to return may have an outdated state folder. A save based on
+// its outdated checkpoint would overwrite newer checkpoints, because the new lease has a higher token. So
+// each folder lists the folders of the other members, and Load and Save wait for those to return
+// (rule Folder wait). The folder of the node that stopped last lists no others, so its return ends the wait
+// (rule Last to stop). A quorum of up-to-date folders ends the wait too (rule Folder quorum).
 type resumption struct {
-	awaited  map[string]awaitedFolder // by ID; empty once done
-	reported bool                     // the wait has been in a Ready
-	done     bool                     // this node, or a node whose checkpoints it has, has served a request; never reset
+	awaited  map[string]awaitedFolder // by folder ID; empty once done is true
+	reported bool                     // Ready.MissingFolders has reported the wait
+
+	// done is true once this node has begun to serve requests, or has received the checkpoints of a node that
+	// has. It is never reset.
+	done bool
 }
 
 type awaitedFolder struct {
@@ -44,8 +49,9 @@ func (r *resumption) await(ref FolderRef, now time.Duration) {
 	r.awaited[ref.ID] = a
 }
 
-// receive adopts the waits of the sender of a message. A sender that has resumed ends the wait only
-// after it has uploaded its checkpoints, because it may die before that.
+// receive makes this node wait for the folders that the sender of m waits for. If the sender has already
+// resumed, this node stops waiting, but only after the sender has uploaded its checkpoints, because the
+// sender could die before the upload is complete.
 func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) {
 	if m.Resumed && senderUploaded {
 		r.finish()
@@ -55,8 +61,8 @@ func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) 
 	}
 }
 
-// tryFinish ends the wait if no folder is missing. report is true the first time that one is missing.
-// All members must have uploaded their checkpoints.
+// tryFinish ends the wait if no folder is missing, and returns whether it did. report is true on the first
+// call that finds a folder missing. Call it only after all members have uploaded their checkpoints.
 func (r *resumption) tryFinish(m *members, now time.Duration) (done, report bool) {
 	if len(r.missing(m, now)) == 0 {
 		r.finish()
@@ -72,13 +78,14 @@ func (r *resumption) finish() {
 	clear(r.awaited)
 }
 
-// isLate reports whether a message is from a node whose folder has returned after the wait.
+// isLate reports whether m comes from a node with a state folder that has not resumed yet, although this node
+// has. That folder has returned after the wait ended.
 func (r *resumption) isLate(from *peer, m Message) bool {
 	return r.done && from.Folder != "" && !m.Resumed
 }
 
-// pending drops the waits that have timed out. It returns the other awaited folders, including those
-// that have returned.
+// pending drops the waits that have timed out, and returns the remaining awaited folders, whether or not they
+// have returned.
 func (r *resumption) pending(now time.Duration) (folders []FolderRef) {
 	maps.DeleteFunc(r.awaited, func(_ string, a awaitedFolder) bool { return now >= a.until })
 	for _, a := range r.awaited {
@@ -87,7 +94,8 @@ func (r *resumption) pending(now time.Duration) (folders []FolderRef) {
 	return sortedFolders(folders)
 }
 
-// missing returns the awaited folders that no member has, and that may have newer checkpoints.
+// missing returns the awaited folders that have not returned, and that may contain newer checkpoints than the
+// folders of the present nodes.
 func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	awaited := r.pending(now)
 	if len(awaited) == 0 {
@@ -104,7 +112,8 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	}
 	staleBefore := syncedAt - staleAfter
 
-	// A list adds nothing if a folder is back that was up to date later, or whose node stopped last.
+	// Ignore a folder that only outdated folders list. A listing folder is outdated if it was last written
+	// well before the newest mark of a present node, or before the stop of the node that stopped last.
 	awaited = slices.DeleteFunc(awaited, func(ref FolderRef) bool { return ref.ListedAt < max(staleBefore, stoppedLastAt) })
 	if hasQuorumOfFolders(m, awaited, staleBefore) {
 		return nil
@@ -112,9 +121,10 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	return withoutFoldersOf(present, awaited)
 }
 
-// hasQuorumOfFolders reports whether the folders that are back must have every confirmed save. Each
-// save was on a quorum of hosts. So a quorum of hosts must have an up-to-date folder, and the hosts of
-// all other awaited folders must be too few for a quorum. A host with several folders may be among both.
+// hasQuorumOfFolders reports whether the folders that have returned are sure to contain every confirmed save
+// (rule Folder quorum). Each save was stored on a quorum of hosts. So it is enough that a quorum of hosts has
+// returned with up-to-date folders, while the hosts of the other awaited folders are too few to form a
+// quorum. A host with several folders may be counted in both sets.
 func hasQuorumOfFolders(m *members, awaited []FolderRef, staleBefore int64) bool {
 	size := m.self.Quorum
 	if size < 2 {
@@ -134,7 +144,7 @@ func hasQuorumOfFolders(m *members, awaited []FolderRef, staleBefore int64) bool
 	return CountHosts(back) >= size && CountHosts(lacking) < size
 }
 
-// withoutFoldersOf returns the folders that none of the peers has.
+// withoutFoldersOf returns the given folders, except those that belong to one of the peers.
 func withoutFoldersOf(peers []*peer, folders []FolderRef) []FolderRef {
 	return slices.DeleteFunc(slices.Clone(folders), func(ref FolderRef) bool {
 		return slices.ContainsFunc(peers, func(p *peer) bool { return p.Folder.Has(ref.ID) })
@@ -152,12 +162,13 @@ func (r *resumption) describeMissing(m *members, now time.Duration) (names []str
 	return slices.Compact(names), until
 }
 
-// otherFolders returns the folders to wait for after the next start, because they may have a
-// checkpoint that this node lacks. A node that has shut down cleanly has passed its checkpoints on.
-// A node that has died counts until it is forgotten, since this node may be about to die of the
-// same cause.
+// otherFolders returns the value for NodeState.Others: the folders to wait for after the next start, because
+// they may contain a checkpoint that this node lacks (rule Folder list). It leaves out a node that has shut
+// down cleanly, since that node has passed its checkpoints on. It includes a node that has died, until
+// forgetAfter has passed, since this node may be about to die of the same cause, such as a power failure.
 func (r *resumption) otherFolders(m *members, now time.Duration) []FolderRef {
-	// A folder that is back is listed under its new ID, as it will forget the old one.
+	// Keep the folders that are still awaited. A folder that has returned is added below under its current ID
+	// instead, because it will eventually forget the old ID.
 	folders := withoutFoldersOf(m.peers, r.pending(now))
 	for _, p := range m.peers {
 		if p.left {

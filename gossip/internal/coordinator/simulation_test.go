@@ -13,6 +13,16 @@ import (
 	"highlander/internal/test/suite"
 )
 
+// The simulation runs nodes in virtual time on a simulated network (see world), injects random faults until
+// calmAt, and then lets the cluster settle until endAt. Each run checks that
+//
+//   - an id is not granted while another node holds it, unless the profile's faults make that unavoidable;
+//   - tokens grow;
+//   - in the end, each id that a node wants has exactly one holder.
+//
+// Over all seeds of a profile, it also limits how often an avoidable second holder appears, and how often the
+// holder from the smaller side of a netsplit wins.
+
 var (
 	seeds     = flag.Uint64("seeds", suite.Seeds(), "how many runs the simulation takes for every dozen profiles")
 	oneSeed   = flag.Uint64("seed", 0, "print the trace of this seed; choose the profile with -run")
@@ -35,7 +45,8 @@ const (
 	endAt  = 50 * time.Second
 )
 
-// profile is the mean time between two faults of each kind, and the limits that the run must keep.
+// profile gives the mean time between two faults of each kind, where zero means no such faults, and the limits
+// that its runs must stay within.
 type profile struct {
 	name                                             string
 	kill, killMany, stop, freeze, split, link, stall time.Duration
@@ -48,7 +59,7 @@ type profile struct {
 	together                                         bool    // all start at once and join the first
 	lasting                                          bool    // one link is broken for good
 	never                                            bool    // there must never be a second holder
-	quorum                                           bool    // all nodes have one above half of the hosts, so no second holder may run beside one that is awake
+	quorum                                           bool    // the quorum is a majority of the hosts, so only a frozen holder excuses a second holder
 	avoidable                                        float64 // limit: second holders per 100 runs that could have been avoided
 	smaller                                          float64 // limit: share of splits after which the smaller side's holder stays
 }
@@ -357,7 +368,7 @@ func (r *run) lost(p *process, c Claim) {
 	r.after(50*ms+r.upTo(400*ms), func() { p.run(func() { r.want(p, c.ID) }) })
 }
 
-// checkHeal checks that the holder on the larger side of a split has kept the id.
+// checkHeal checks that the holder on the larger side of a split has kept the id (rule Conflict).
 func (r *run) checkHeal(loser *process, lost *simLease, id string, left []*process) {
 	if len(left) != 1 || r.sides == nil || r.now-r.healed > 8*sec || lost.granted > r.healed || left[0].wants[id].granted > r.healed {
 		return

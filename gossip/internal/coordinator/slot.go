@@ -7,13 +7,15 @@ import (
 	"highlander/internal/hooks"
 )
 
-// The checkpoint in hooks.JobSlot is a Record of its own, so that nodes of release 0.2 store and
-// replicate it. It has no lease and no history, so no release lists it.
+// The checkpoint in hooks.JobSlot is stored in a separate Record, so that nodes of release 0.2, which do not
+// know slots, still store and replicate it (rule Job record). That Record contains no lease and no history,
+// so Inspect does not list it as an id, whichever release the coordinator runs.
 
-// jobSuffix ends the Record.ID of a job's checkpoint. No valid id has a control character.
+// jobSuffix is appended to an id to form the Record.ID of its job checkpoint. The result cannot collide with
+// an id, because valid ids contain no control characters.
 const jobSuffix = "\x00job"
 
-// recordID returns the ID of the record that has a checkpoint of id.
+// recordID returns the ID of the record that stores an id's checkpoint in the given slot.
 func recordID(id string, slot hooks.Slot) string {
 	if slot == hooks.JobSlot {
 		return id + jobSuffix
@@ -29,12 +31,12 @@ func parseRecordID(recordID string) (id string, slot hooks.Slot) {
 	return recordID, hooks.MainSlot
 }
 
-// checkpointRecord returns the record that stores a checkpoint of id.
+// checkpointRecord returns a Record that contains only an id's checkpoint in the given slot.
 func checkpointRecord(id string, slot hooks.Slot, checkpoint Checkpoint) Record {
 	r := Record{ID: recordID(id, slot), Checkpoint: checkpoint}
 	if slot == hooks.JobSlot {
-		// Release 0.2 takes the record for that of an idle id, and evicts the oldest of those first.
-		// This time makes it the newest.
+		// A node of release 0.2 treats this record as an idle id, and evicts the idle ids that changed
+		// longest ago first. The maximum time makes it evict this record last.
 		r.ForgottenAt = math.MaxInt64
 	}
 	return r

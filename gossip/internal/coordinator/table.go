@@ -9,24 +9,25 @@ import (
 	"highlander/internal/hooks"
 )
 
-// MaxIdleIDs is how many ids without a holder a node remembers. Beyond that it drops those that
-// have been idle for longest, with their checkpoints.
+// MaxIdleIDs is how many ids without a holder a node remembers. Beyond that, the node drops the ids that have
+// been idle longest, together with their checkpoints.
 const MaxIdleIDs = 25_000
 
-// table has the records of a node, and a log of the order in which they changed.
+// table stores this node's copy of all records. It also logs the order in which they changed, so that
+// replication and Inspect can continue from a sequence number.
 type table struct {
 	rows        map[string]*row
-	checkpoints map[string]*row // the rows that have a checkpoint
+	checkpoints map[string]*row // the subset of rows that contain a checkpoint
 	log         []change        // sorted by seq
-	seq         uint64          // of the newest change
-	evictAt     int             // the number of rows at which evict next looks at them
-	unwritten   *idQueue        // the records that have changed since they went to the state folder, if there is one
+	seq         uint64          // the sequence number of the newest change
+	evictAt     int             // the number of rows at which evict next scans the table
+	unwritten   *idQueue        // the records changed since they were last put into a Write; nil without a state folder
 }
 
 type row struct {
 	Record
-	seq  uint64 // of its last change; zero once it is evicted
-	from Stream // the other end of this stream has the same record
+	seq  uint64 // the sequence number of the row's last change; zero once the row is evicted
+	from Stream // the stream that delivered this version, on which it need not be sent back; or zero
 }
 
 type change struct {
@@ -40,13 +41,13 @@ func newTable() *table {
 	return &table{rows: map[string]*row{}, checkpoints: map[string]*row{}, evictAt: MaxIdleIDs + 1}
 }
 
-// trackUnwritten returns a queue that gets the ID of each record that changes from now on.
+// trackUnwritten returns a queue to which the table adds the ID of each record that changes from now on.
 func (t *table) trackUnwritten() *idQueue {
 	t.unwritten = &idQueue{has: map[string]bool{}}
 	return t.unwritten
 }
 
-// get returns the record of an id, which is empty if there is none.
+// get returns the record with the given ID, or an empty record if the table does not contain it.
 func (t *table) get(id string) Record {
 	if r := t.rows[id]; r != nil {
 		return r.Record
@@ -54,7 +55,8 @@ func (t *table) get(id string) Record {
 	return Record{ID: id}
 }
 
-// topToken returns the highest token that has saved a checkpoint of an id or has been released, or zero.
+// topToken returns the highest token recorded for an id, in its checkpoints or in the ends of its released
+// leases. It returns zero if there is none.
 func (t *table) topToken(id string) (token uint64) {
 	for _, end := range t.get(id).Ends {
 		token = max(token, end.Token)
@@ -67,8 +69,8 @@ func (t *table) topToken(id string) (token uint64) {
 	return token
 }
 
-// checkpointBatches iterates over all checkpoints, as records without a history, in batches that fit
-// into a message.
+// checkpointBatches iterates over all checkpoints in batches that fit into one message. The records that it
+// yields contain only the checkpoint, without the history.
 func (t *table) checkpointBatches(yield func([]Record) bool) {
 	const batchSize = 256
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(t.checkpoints)), batchSize) {
@@ -83,7 +85,8 @@ func (t *table) checkpointBatches(yield func([]Record) bool) {
 	}
 }
 
-// merge merges a record into the table. from is the stream on which it arrived, or zero.
+// merge merges a record into the table. from is the stream on which the record arrived, or zero if this node
+// has created it.
 func (t *table) merge(record Record, from Stream) {
 	old := t.get(record.ID)
 	merged := old.merge(record)
@@ -108,8 +111,8 @@ func (t *table) merge(record Record, from Stream) {
 	t.unwritten.add(r.ID)
 }
 
-// mergeQuietly merges a record that the other end of the stream learns in another way, so the
-// change need not be sent there.
+// mergeQuietly is like merge, for a change that the other end of stream s learns of anyway. It does not log
+// the change of an existing row, so that the change is not replicated needlessly.
 func (t *table) mergeQuietly(record Record, s Stream) {
 	r := t.rows[record.ID]
 	if r == nil {
@@ -125,14 +128,14 @@ func (t *table) mergeQuietly(record Record, s Stream) {
 	}
 }
 
-// split returns the changes up to and including seq, and those after it.
+// split divides the log into the changes up to and including seq, and the changes after seq.
 func (t *table) split(seq uint64) (upTo, after []change) {
 	i, _ := slices.BinarySearchFunc(t.log, seq+1, func(c change, seq uint64) int { return cmp.Compare(c.seq, seq) })
 	return t.log[:i], t.log[i:]
 }
 
-// page returns up to PageSize changes after seq. next continues with the following page, and is zero
-// if there is none.
+// page returns up to PageSize changes after seq. next is the seq to pass for the following page, or zero if
+// this page is the last.
 func (t *table) page(seq uint64) (changes []change, next uint64) {
 	_, changes = t.split(seq)
 	if len(changes) <= PageSize {
@@ -141,15 +144,16 @@ func (t *table) page(seq uint64) (changes []change, next uint64) {
 	return changes[:PageSize], changes[PageSize-1].seq
 }
 
-// compact drops the changes that later ones have replaced, if there are many.
+// compact removes the changes that later changes have replaced from the log, once they make up most of it.
 func (t *table) compact() {
 	if len(t.log) > 2*len(t.rows)+1000 {
 		t.log = slices.DeleteFunc(t.log, func(c change) bool { return !c.isCurrent() })
 	}
 }
 
-// evict drops the idle records beyond MaxIdleIDs. It looks at all records, so it waits until the
-// table has grown by a tenth. A job's checkpoint is dropped together with the record of its id.
+// evict drops the longest-idle ids until at most MaxIdleIDs idle ids remain. A job's checkpoint is dropped
+// together with the record of its id. evict scans the whole table, so after each scan it waits until the
+// table has grown by a tenth.
 func (t *table) evict(isClaimed func(id string) bool) {
 	if len(t.rows) < t.evictAt {
 		return
@@ -165,7 +169,7 @@ func (t *table) evict(isClaimed func(id string) bool) {
 		case r.isOpen() || isClaimed(id):
 		case slot == hooks.MainSlot:
 			idle = append(idle, idleID{id, r.changedAt()})
-		case t.rows[id] == nil: // only the job's checkpoint is known, so the id counts as the oldest
+		case t.rows[id] == nil: // a job's checkpoint without a main record is evicted first
 			idle = append(idle, idleID{id: id})
 		}
 	}
@@ -180,7 +184,7 @@ func (t *table) evict(isClaimed func(id string) bool) {
 	t.evictAt = len(t.rows) + len(t.rows)/10
 }
 
-// drop removes the records of an id.
+// drop removes the records of an id in all slots.
 func (t *table) drop(id string) {
 	for slot := range hooks.NumSlots {
 		if r := t.rows[recordID(id, slot)]; r != nil {

@@ -6,35 +6,36 @@ import (
 	"highlander/internal/hooks"
 )
 
-// upstream is the stream from this node to its coordinator.
+// upstream is the state of the stream from this node to its coordinator.
 type upstream struct {
-	stream  Stream   // zero if there is none, as on the coordinator itself
+	stream  Stream   // zero if no stream is open, and always on the coordinator itself
 	backlog *backlog // nil, except on an open stream right after a stall
 
-	// Of the newest stream, even if it has ended.
-	dialedAt   time.Duration // zero if the coordinator has changed since
-	answered   bool          // the coordinator has sent a message
-	generation generation    // known from the answer to the first Hello
+	// These describe the newest stream, even if that stream has ended.
+	dialedAt   time.Duration // when the stream was dialed; zero if the coordinator has changed since
+	answered   bool          // the coordinator has sent a message on the stream
+	generation generation    // known once the coordinator has answered the first Hello
 	servesJobs bool          // Message.ServesJobs; valid once generation is known
-	uploaded   bool          // the coordinator has sent the checkpoints that a new node needs
+	uploaded   bool          // the coordinator has sent all checkpoints that this node needs
 	feed       feed
 }
 
-// backlog is what the coordinator sent before the end of a stall of this node. The coordinator may
-// have timed this node out since, as when its whole machine was paused. So the messages count only
-// when a later message arrives on the same stream, if only a heartbeat.
+// backlog holds back the messages that the coordinator sent before a stall of this node ended. The
+// coordinator may have timed this node out since, for example if this node's whole machine was paused, so a
+// grant among them may be stale. The messages are applied only when a message sent after the stall, even a
+// heartbeat, arrives on the same stream (rule Stall).
 type backlog struct {
 	until    int64  // the end of the stall, in cluster time
-	group    string // of this node before the stall
+	group    string // this node's group before the stall
 	messages []Message
 }
 
 func (u *upstream) isOpen() bool { return u.stream != 0 }
 
-func (u *upstream) takesRecords() bool { return u.isOpen() && u.generation == extended }
+func (u *upstream) acceptsRecords() bool { return u.isOpen() && u.generation == extended }
 
-// shouldDial reports whether a follower should open a stream now. A coordinator that does not
-// answer is dialed only once a tick.
+// shouldDial reports whether a follower should open a stream now. It redials at once if the coordinator
+// answered on the previous stream, and otherwise once per TickEvery.
 func (u *upstream) shouldDial(now time.Duration) bool {
 	return !u.isOpen() && (u.answered || now-u.dialedAt >= TickEvery)
 }
@@ -49,8 +50,8 @@ func (u *upstream) noteAnswer() { u.answered = true }
 
 func (u *upstream) noteUploaded() { u.uploaded = true }
 
-// completeHandshake reports whether m is the answer to the first Hello, and if so notes what the
-// coordinator supports.
+// completeHandshake reports whether m is the coordinator's answer to the first Hello on the stream. If so, it
+// records which features the coordinator supports.
 func (u *upstream) completeHandshake(m Message) bool {
 	if len(m.Peers) == 0 || u.generation != unknownGeneration {
 		return false
@@ -59,10 +60,12 @@ func (u *upstream) completeHandshake(m Message) bool {
 	return true
 }
 
-// takesRequests reports whether the stream is open, and the coordinator has said what it supports.
-func (u *upstream) takesRequests() bool { return u.isOpen() && u.generation != unknownGeneration }
+// acceptsRequests reports whether loads and saves can be submitted: the stream is open, and the coordinator
+// has said which features it supports.
+func (u *upstream) acceptsRequests() bool { return u.isOpen() && u.generation != unknownGeneration }
 
-// messageFor returns the message that carries a request, or the feature that the coordinator lacks.
+// messageFor returns the message that carries a request. If the coordinator's release cannot serve the
+// request, it returns the name of the missing feature instead.
 func (u *upstream) messageFor(r Request) (m Message, missingFeature string) {
 	switch {
 	case u.generation == basic:
@@ -75,15 +78,16 @@ func (u *upstream) messageFor(r Request) (m Message, missingFeature string) {
 	return Message{}, "checkpoints for scheduled jobs"
 }
 
-// startBacklog holds back the messages that were sent before a cluster time.
+// startBacklog starts to hold back the coordinator's messages, until one arrives that was sent at or after
+// the cluster time until.
 func (u *upstream) startBacklog(until int64, group string) {
 	if u.isOpen() && u.backlog == nil {
 		u.backlog = &backlog{until: until, group: group}
 	}
 }
 
-// addToBacklog adds a message to the backlog. If the message was sent after the stall, it ends the
-// backlog and returns it. Otherwise it returns nil.
+// addToBacklog appends a message to the backlog. If the message was sent after the stall, it ends the backlog
+// and returns it, so that the caller can apply the messages. Otherwise it returns nil.
 func (u *upstream) addToBacklog(m Message) *backlog {
 	b := u.backlog
 	b.messages = append(b.messages, m)

@@ -10,7 +10,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// The rules of the simulations.
+// The properties that the simulations check. Every violation names the property that it breaks.
 var (
 	ruleOneHolder = suite.Rule{Kind: suite.Safety, Name: "one holder"}
 	ruleTokens    = suite.Rule{Kind: suite.Safety, Name: "tokens grow"}
