@@ -150,10 +150,3 @@ func (n *Node) sendToFollowers(m Message) {
 		}
 	}
 }
-
-// close asks the driver to close a stream. It does nothing if s is zero.
-func (n *Node) close(s Stream) {
-	if s != 0 {
-		n.ready.Close = append(n.ready.Close, s)
-	}
-}

@@ -229,6 +229,6 @@ func (n *Node) timeOut(p *peer) {
 func (n *Node) dropPeer(p *peer, contactAt time.Duration) {
 	n.outsiders.noteLost(p, contactAt, !slices.ContainsFunc(n.members.present(), p.SameHost))
 	n.groups.remove(p)
-	n.close(n.followers.detach(p))
+	n.ready.closeStream(n.followers.detach(p))
 	n.list.removeAll(p)
 }

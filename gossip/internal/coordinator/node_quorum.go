@@ -126,32 +126,3 @@ func (n *Node) contacts(peers []*peer) *Contacts {
 	}
 	return r
 }
-
-// adoptContacts applies the results of the coordinator's confirmContacts, if m carries any.
-func (n *Node) adoptContacts(m Message) {
-	switch {
-	case m.Contacts != nil:
-		n.receiveContacts(m.Contacts, false)
-		n.outsiders.adoptLapses(m.Contacts)
-	case m.Group != "" && n.quorum.isPossibleAmong(&n.members):
-		// A coordinator of release 0.5 does not send Contacts. But it announces its group only once it knows
-		// the claims of all nodes, so treat the announcement as the confirmation.
-		n.outsiders.noteComplete(n.clock.now)
-	}
-}
-
-// receiveContacts merges another node's report of its last contacts into the outsiders. isOwnGroup is true if
-// the sender has been a follower of this node.
-func (n *Node) receiveContacts(r *Contacts, isOwnGroup bool) {
-	for _, c := range r.Nodes {
-		if !n.members.accountsFor(c.Name, c.Addr) {
-			n.outsiders.getOrAdd(c.Name, c.Addr, n.clock.now).noteContact(n.clock.toLocal(c.At), isOwnGroup)
-		}
-	}
-
-	// Do not trust CompleteSince while too few hosts are present for a quorum: the sender may simply not have
-	// noticed the netsplit yet.
-	if r.CompleteSince != 0 && n.quorum.isPossibleAmong(&n.members) {
-		n.outsiders.noteComplete(n.clock.toLocal(r.CompleteSince))
-	}
-}

@@ -114,7 +114,7 @@ func (n *Node) stopCoordinating() {
 // disconnect closes the stream to the coordinator. The next stream begins with a Hello that resends all
 // claims.
 func (n *Node) disconnect() {
-	n.close(n.upstream.stream)
+	n.ready.closeStream(n.upstream.stream)
 	n.upstream.noteClosed()
 }
 
@@ -175,7 +175,7 @@ func (n *Node) receiveFromCoordinator(m Message) {
 	for _, name := range m.Ended {
 		n.Ended(name)
 	}
-	n.adoptContacts(m)
+	n.outsiders.receiveFromCoordinator(m, &n.members, &n.quorum, n.clock)
 	for _, c := range m.Claims {
 		n.applyDecision(c)
 	}
@@ -212,12 +212,12 @@ func (n *Node) receiveHello(s Stream, m Message) {
 
 	isNewStream := p.follower.stream != s
 	if isNewStream {
-		n.close(n.followers.detach(p))
+		n.ready.closeStream(n.followers.detach(p))
 	}
 	n.followers.attach(p, s, generationOf(m))
 	p.follower.noteHello(m.Peers, n.clock.toLocal(m.Clock))
 	if m.Contacts != nil {
-		n.receiveContacts(m.Contacts, n.groups.leads(p))
+		n.outsiders.mergeReport(m.Contacts, n.groups.leads(p), &n.members, &n.quorum, n.clock)
 	}
 	n.setClaims(p, m.Claims)
 

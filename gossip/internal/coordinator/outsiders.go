@@ -182,6 +182,35 @@ func (out *outsiders) report(clk clock) *Contacts {
 	return r
 }
 
+// mergeReport merges another node's report of its last contacts. isOwnGroup is true if the sender has been a
+// follower of this node.
+func (out *outsiders) mergeReport(r *Contacts, isOwnGroup bool, m *members, q *quorum, clk clock) {
+	for _, c := range r.Nodes {
+		if !m.accountsFor(c.Name, c.Addr) {
+			out.getOrAdd(c.Name, c.Addr, clk.now).noteContact(clk.toLocal(c.At), isOwnGroup)
+		}
+	}
+
+	// Do not trust CompleteSince while too few hosts are present for a quorum: the sender may simply not have
+	// noticed the netsplit yet.
+	if r.CompleteSince != 0 && q.isPossibleAmong(m) {
+		out.noteComplete(clk.toLocal(r.CompleteSince))
+	}
+}
+
+// receiveFromCoordinator applies the results of the coordinator's Node.confirmContacts, if msg carries any.
+func (out *outsiders) receiveFromCoordinator(msg Message, m *members, q *quorum, clk clock) {
+	switch {
+	case msg.Contacts != nil:
+		out.mergeReport(msg.Contacts, false, m, q, clk)
+		out.adoptLapses(msg.Contacts)
+	case msg.Group != "" && q.isPossibleAmong(m):
+		// A coordinator of release 0.5 does not send Contacts. But it announces its group only once it knows
+		// the claims of all nodes, so treat the announcement as the confirmation.
+		out.noteComplete(clk.now)
+	}
+}
+
 // lastLapse returns the most recent time, not after now, at which the leases of some outsider should have
 // lapsed. Only a Hello sent after that time proves that its sender has not extended those leases.
 func (out *outsiders) lastLapse(now time.Duration) time.Duration {

@@ -392,7 +392,8 @@ func TestSmallerSideBelievesNoNodeThatHasNotNoticedTheNetsplit(t *testing.T) {
 	s.cutOff([]int{0, 1})
 	s.pass(10 * sec)
 	coordinator := s.nodes[0].node
-	if coordinator.receiveContacts(stale, true); coordinator.outsiders.completeSince != never {
+	coordinator.outsiders.mergeReport(stale, true, &coordinator.members, &coordinator.quorum, coordinator.clock)
+	if coordinator.outsiders.completeSince != never {
 		t.Error("the coordinator takes its outsiders for complete")
 	}
 }

@@ -19,6 +19,13 @@ type Ready struct {
 	MissingFolders []string // the state folders that Load and Save have begun to wait for; reported once
 }
 
+// closeStream asks the driver to close a stream. It does nothing if s is zero.
+func (r *Ready) closeStream(s Stream) {
+	if s != 0 {
+		r.Close = append(r.Close, s)
+	}
+}
+
 // Dial asks the driver to open a stream. The driver calls Closed when the stream ends or cannot be opened.
 type Dial struct {
 	Stream Stream
