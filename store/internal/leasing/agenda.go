@@ -2,24 +2,26 @@ package leasing
 
 import "container/heap"
 
-// agenda holds the ids that need a decision, now or later, so that an event costs no more for
-// all the ids that it does not concern. For sessions, see sessionTable.relevant.
+// agenda tracks which ids need a decision, now or at a deadline. It lets Ready visit only those ids, so the
+// cost of an event does not grow with the total number of ids. sessionTable.relevant serves the same purpose
+// for sessions.
 type agenda struct {
-	changed   []*idState   // decide now
-	deadlines deadlineHeap // decide at idState.deadline
+	changed   []*idState   // the marked ids, which the next Ready decides
+	deadlines deadlineHeap // the ids to decide later, ordered by agendaEntry.deadline
 
-	// afterRenewal has the ids that wait for a confirmed renewal, to begin, release or move a lease.
+	// afterRenewal lists the ids whose lease cannot begin, be released or move until the next renewal is
+	// confirmed.
 	afterRenewal []*idState
 }
 
-// agendaEntry is the place of one id on the agenda. Only the agenda changes it.
+// agendaEntry is the agenda's bookkeeping for one id, embedded in idState. Only the agenda changes it.
 type agendaEntry struct {
-	changed   bool // the id is in agenda.changed, exactly once
+	changed   bool // the id is already in agenda.changed, so mark does not add it twice
 	deadline  Instant
-	heapIndex int // in agenda.deadlines, or notScheduled
+	heapIndex int // the id's index in agenda.deadlines, or notScheduled
 }
 
-// mark has the next Ready decide about an id.
+// mark queues an id for a decision in the next call of Ready.
 func (a *agenda) mark(id *idState) {
 	if !id.changed {
 		id.changed = true
@@ -27,22 +29,22 @@ func (a *agenda) mark(id *idState) {
 	}
 }
 
-// markAll is for rare events that concern every id.
+// markAll marks every id. Its cost grows with the number of ids, so it is only for rare events.
 func (a *agenda) markAll(ids idTable) {
 	for _, id := range ids {
 		a.mark(id)
 	}
 }
 
-// markScheduled marks all ids that have a deadline. It may be a turn to write, and turns change with
-// the set of nodes.
+// markScheduled marks all ids that have a deadline. It is called when the set of nodes changes, because a
+// deadline may be this node's turn to write, and turns depend on that set.
 func (a *agenda) markScheduled() {
 	for _, id := range a.deadlines {
 		a.mark(id)
 	}
 }
 
-// markNaming marks the ids that name a session as their holder or heir.
+// markNaming marks the ids whose record names s as holder or heir.
 func (a *agenda) markNaming(s *session) {
 	for id := range s.namedBy {
 		a.mark(id)
@@ -56,7 +58,7 @@ func (a *agenda) markDue(now Instant) {
 	}
 }
 
-// awaitRenewal has an id marked when the next renewal is confirmed.
+// awaitRenewal arranges for an id to be marked when this node's next renewal is confirmed.
 func (a *agenda) awaitRenewal(id *idState) { a.afterRenewal = append(a.afterRenewal, id) }
 
 func (a *agenda) noteRenewal() {
@@ -83,7 +85,8 @@ func (a *agenda) nextDeadline() Instant {
 	return a.deadlines[0].deadline
 }
 
-// schedule replaces the deadline of an id.
+// schedule sets when an id needs its next decision, replacing any earlier deadline. Never removes the
+// deadline.
 func (a *agenda) schedule(id *idState, deadline Instant) {
 	if id.heapIndex != notScheduled {
 		heap.Remove(&a.deadlines, id.heapIndex)

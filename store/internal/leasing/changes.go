@@ -5,19 +5,25 @@ import (
 	"time"
 )
 
-// Changes is what the watch has reported: see store.Changes.
+// Changes is one report of the watch. It is the decoded form of store.Changes.
 type Changes struct {
-	All     bool
-	Forgot  bool
+	// All means that Records is a snapshot of all stored records, and not a list of changes.
+	All bool
+
+	// Forgot means that the server may have lost its latest writes, as in a fail-over.
+	Forgot bool
+
+	// Records lists the reported records. A deleted record has an empty revision.
 	Records []Record
 
-	// These are read only together with All.
+	// The following fields are ignored unless All is true.
 	Delay      time.Duration
-	Process    string // store.DeathProver.Process
-	TokenFloor uint64 // store.TokenFloor
+	Process    string // this process's name for proofs of death, from store.DeathProver
+	TokenFloor uint64 // new tokens must exceed this value, from store.TokenFloor
 }
 
-// withMissing adds the records that this node knows and that are not stored any more.
+// withMissing extends a snapshot with an empty record for each key that this node knows but the snapshot
+// lacks. The caller then handles those keys like any other deletion.
 func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record {
 	present := make(map[string]bool, len(records))
 	for _, r := range records {
@@ -41,23 +47,26 @@ func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record
 	return records
 }
 
-// revealLostWrites reports whether records show that the server has gone back in time. Among ordinary
-// changes only sessions count: an id may have been set back by hand, and then its holder restores it.
+// revealLostWrites reports whether any of the records is older than the version that this node has already
+// seen, which means that the server has lost writes. In a snapshot (all is true), ids and sessions both
+// count. In a list of changes only sessions count, because an older id record may be a manual edit, which
+// rule Doubt handles.
 func revealLostWrites(records []Record, all bool, sessions *sessionTable, ids idTable) bool {
 	return slices.ContainsFunc(records, func(r Record) bool {
-		isNodesSession := r.isSession() && r.session.Node != "" // a session that the rule Missing has created has no node
+		isNodesSession := r.isSession() && r.session.Node != "" // excludes placeholders from rule Missing, whose Beat restarts at 1
 		return (all || isNodesSession) && r.isOutdated(sessions, ids)
 	})
 }
 
-// isOutdated reports whether a record is older than the one that this node knows: the server
-// has lost writes, as after a restore from a backup.
+// isOutdated reports whether r is older than the version of the record that this node has already seen, as
+// happens when a backup is restored.
 func (r Record) isOutdated(sessions *sessionTable, ids idTable) bool {
-	if r.revision == "" || r.unreadable != nil { // perhaps deleted or edited, and not lost
+	if r.revision == "" || r.unreadable != nil { // a deletion or a manual edit does not imply lost writes
 		return false
 	}
 	if s := sessions.byKey[r.key]; s != nil {
-		// A store may keep the beat of a live session elsewhere, and so lose it when the session ends.
+		// A Beat of zero proves nothing. The Kubernetes store keeps the Beat of a live session in an
+		// annotation, which can be lost when the session ends.
 		return r.session.Beat != 0 && r.session.Beat < s.Beat
 	}
 	id := ids[r.key]

@@ -1,40 +1,85 @@
-// Package leasing is the lease protocol on a server. Each node renews one record, its session,
-// and each id has a record that names the session of its holder. Any node may expire a session
-// that it has not seen renewed for one TTL.
+// Package leasing implements the lease protocol for clusters that share a server, such as PostgreSQL or etcd.
+// It needs only a compare-and-swap on single records and a watch that reports changes in order.
 //
-// A Node is a state machine without goroutines, clocks and I/O. Its driver, package store,
-// reports events to it, calls Ready, and does what Ready returns. docs/design/server-protocol.md
-// explains the rules and why they are safe.
+// Each node renews one record, its session. Each id (the name of a lease) has a record that names the session
+// of its holder. Any node may expire a session that it has not seen renewed for one TTL, which frees the ids
+// of that session. A node acts only on what its watch reports, never on the reply to a write.
+//
+// A [Node] is a state machine without goroutines, clocks or I/O. Its driver, package store, passes events to
+// it, calls [Node.Ready], and carries out the result. Start reading at Node.Ready and Node.decide. A method
+// that applies a rule and returns an [Instant] returns when it must run again if no event arrives first.
+//
+// docs/design/server-protocol.md states the rules and explains why they are safe. Comments cite the rules by
+// name, as in "rule Expire".
+//
+// # Terms
+//
+//   - child: the user's work, which may run only while its node holds the lease.
+//   - claim: one call of [Node.Acquire]. It waits for a lease and then holds it.
+//   - token: the fencing token of a lease. It grows with each change of holder.
+//   - heir: the waiting node that an id's record names as the next holder.
+//   - named session: a session that some id's record names as holder or heir.
+//   - confirmed write: a write that this node's own watch has reported.
+//   - snapshot: a report of all records, with which each watch begins.
+//   - turn: a short delay, different on each node, that avoids conflicts when several nodes could make the
+//     same write.
+//   - pause: a period in which no lease begins, so that holders can restore lost records.
+//   - roll call: a pause after the server may have lost writes. It ends early once every node has answered
+//     that its records are intact.
+//   - ride out: to keep leases during an outage without confirmed renewals. This is opt-in.
+//   - crowd: a cluster of more than 30 nodes. Its nodes rest, which means that they renew rarely, while they
+//     are neither holder nor heir.
+//   - move: a request that the holder release an id to its heir. It comes from an operator or from placement.
+//   - placement: the policy that ranks the nodes for an id (package placement). It includes spreading, which
+//     balances the number of ids per node.
+//   - status: the report of [Node.Inspect], as "highlander status" prints it.
+//
+// # States of a claim
+//
+//	Acquire
+//	   |
+//	   v
+//	waiting    becomes the heir, or takes a free id (rules Heir and Take)
+//	   |
+//	   | Ready.Granted (rule Begin)
+//	   v
+//	holding ---- Ready.Lost ----> stopping
+//	   |                             |
+//	   | Release                     | Release
+//	   v                             |
+//	releasing <----------------------+
+//	   |
+//	   | Ready.Released: the record no longer shows the lease (rule Release)
+//	   v
+//	 done
 //
 // # Parts
 //
-// The state is divided into parts. Any code may read a part's fields, but only its methods change
-// them, and no part refers to the Node. The claimTable includes each claim, and the idClaims that are
-// kept within each idState.
+// The state is divided into parts. Any code may read a part's fields, but only the part's methods change
+// them, and no part refers to the Node. Each claim, and the idClaims within each idState, count as part of
+// the claimTable.
 //
 //   - ownSession: the key of this node's session, and the content of its renewals
-//   - validity: when the leases end, also while the node rides out an outage
-//   - pace: how often to renew and to repeat a write
-//   - recovery: when the last outage ended, and how long other nodes may need to return
-//   - watch: when to replace a silent watch
-//   - sessionTable: each session, their census, the longest TTL, and the crowd in which standbys rest
-//   - provedDeaths: the deaths that this host has proved
-//   - idTable: each idState, with its checkpoints
-//   - pause: when no lease may begin, and the rollCall
+//   - validity: when this node's leases end
+//   - pace: how often to renew, and when to retry a write
+//   - recovery: when the last outage ended, and how long other nodes may need to reconnect
+//   - watch: when to restart a silent watch
+//   - sessionTable: all known sessions, and totals such as the longest TTL and the size of the cluster
+//   - provedDeaths: the other nodes on this host that are proved to be dead
+//   - idTable: an idState for each known id, with its checkpoints
+//   - pause: until when no lease may begin, and the current rollCall
 //   - claimTable: each claim, from Acquire to the confirmed release
-//   - spreading: when to run a round, which evens out the ids
-//   - agenda: which ids need a decision
+//   - spreading: when to run the next round of spreading
+//   - agenda: which ids need a decision, and when
 //
-// Four more types have rules, and no state of their own. Node makes one for a decision, from the
-// values that its rules depend on:
+// Four more types contain rules but keep no state. Node builds them for a single decision:
 //
 //   - holding: what to write to take, keep and release an id
-//   - contender: when to become the heir of an id, or to take it
+//   - contender: when to become the heir of an id, or to take the id
 //   - reaper: when to expire and delete other sessions
-//   - liveness: which nodes a report shows as alive
+//   - liveness: which nodes status shows as alive
 //
-// The methods of Node, in node*.go, route events and set the order in which the parts act. Start
-// reading at Node.Ready and Node.decide.
+// The methods of Node, in node*.go, route events and set the order in which the parts act.
 package leasing
 
 import (
@@ -44,42 +89,42 @@ import (
 
 // Config describes a node.
 type Config struct {
-	Name          string        // highlander.Cluster.Node
-	Key           string        // unique word with which the keys of its sessions begin
-	TTL           time.Duration // of its sessions
-	RenewInterval time.Duration // DefaultRenewInterval if zero
-	RideOut       time.Duration // how long its leases outlast an outage; zero for as long as the TTL allows
-	CrowdSize     int           // DefaultCrowdSize if zero; only tests change it
+	Name          string        // the node's name, as highlander.Cluster.Node returns it
+	Key           string        // unique to this node; the keys of its sessions are built from it
+	TTL           time.Duration // how long its session lasts without a renewal
+	RenewInterval time.Duration // time between a holder's renewals; DefaultRenewInterval if zero
+	RideOut       time.Duration // how long leases may last without a confirmed renewal; zero disables rule Ride out
+	CrowdSize     int           // cluster size above which nodes rest; DefaultCrowdSize if zero; only tests set it
 }
 
-// Node is the protocol state of one process. It passes each event to the parts that it concerns, and
-// collects their decisions in a Ready.
+// Node is the protocol state of one process. It passes each event to the parts that the event concerns, and
+// collects their decisions in a [Ready]. It is not safe for concurrent use.
 type Node struct {
 	clock
 	config    Config
-	startedAt time.Time // of this node, by the time of day
+	startedAt time.Time // the wall-clock time at which this node was created
 	closing   bool
 
-	// The session of this node, and its connection.
+	// This node's session, and its connection to the server.
 	own      ownSession
 	validity validity
 	pace     pace
 	recovery recovery
 	watch    watch
 
-	// What it knows of the cluster.
+	// This node's view of the cluster.
 	sessions   sessionTable
 	deaths     provedDeaths
 	ids        idTable
 	pause      pause
-	tokenFloor uint64 // every new lease has a higher token; never falls
+	tokenFloor uint64 // every new lease must get a token above this value, which never decreases
 
-	// What its users want.
+	// The requests of this node's callers.
 	claims        claimTable
 	spreading     spreading
 	lastOperation OperationID
 
-	// What is to be done.
+	// Pending decisions, and the output for the next call of Ready.
 	agenda agenda
 	ready  Ready
 }
@@ -106,10 +151,11 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	}
 }
 
-// Advance sets the time. Call it before every other input, and before Ready.
+// Advance sets the node's current time. Call it before every other input, and before Ready.
 func (n *Node) Advance(now Instant) { n.now = now }
 
-// Close releases all leases and ends the session. The caller has stopped all children.
+// Close starts to release all leases and to end the session. Ready.Closed reports completion. The caller must
+// have stopped all children.
 func (n *Node) Close() {
 	n.closing = true
 	for _, id := range n.ids {
@@ -119,7 +165,8 @@ func (n *Node) Close() {
 	n.agenda.markAll(n.ids)
 }
 
-// Ready applies the rules to whatever has changed or fallen due, and returns what to do.
+// Ready applies the rules to everything that has changed or become due since the last call, and returns the
+// work for the driver.
 func (n *Node) Ready() Ready {
 	next := n.finishRollCall()
 
@@ -132,7 +179,7 @@ func (n *Node) Ready() Ready {
 		}
 		next = min(next, n.answerForDead(), n.reapSessions(), n.decideIDs())
 		next = min(next, n.spread())
-		next = min(next, n.writeOwnSession()) // last: a new lease makes a renewal due sooner
+		next = min(next, n.writeOwnSession()) // runs last, because a lease granted above shortens the renewal interval
 	} else {
 		n.forgetDeletedSessions()
 		n.ready.Closed = n.closing
@@ -146,8 +193,8 @@ func (n *Node) Ready() Ready {
 	return ready
 }
 
-// write replaces the stored record by r, but not before the instant at, nor while the last
-// write may still be reported. It returns when to decide again.
+// write queues a compare-and-swap that replaces the record s with r. It does nothing before the instant at,
+// or while an earlier write of the record awaits confirmation. next is when the caller should try again.
 func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written bool) {
 	if s.isBeingWritten(n.now) {
 		return s.retryAt, false
@@ -163,13 +210,15 @@ func (n *Node) write(s *stored, at Instant, r Record) (next Instant, written boo
 	return s.retryAt, true
 }
 
-// writeSession writes a session now, and returns when to decide again.
+// writeSession queues a write of a session's record, unless an earlier write awaits confirmation. It returns
+// when the write may be retried.
 func (n *Node) writeSession(s *session, value sessionValue) Instant {
 	next, _ := n.write(&s.stored, n.now, Record{session: value})
 	return next
 }
 
-// writeID carries out a plan for an id, and returns when to decide again.
+// writeID queues the write that a plan asks for, if that write is due. It returns when the id needs its next
+// decision.
 func (n *Node) writeID(id *idState, p plan) Instant {
 	if p.at == Never {
 		return p.recheckAt

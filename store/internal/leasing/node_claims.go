@@ -7,7 +7,7 @@ import (
 	"highlander/internal/hooks"
 )
 
-// Acquire makes a claim, which waits until Ready grants it.
+// Acquire creates a claim for an id. The claim waits until Ready.Granted reports its lease.
 func (n *Node) Acquire(want Want) ClaimID {
 	n.Join()
 	if want.Placement.Spread {
@@ -19,8 +19,8 @@ func (n *Node) Acquire(want Want) ClaimID {
 	return n.claims.add(want, id, n.now)
 }
 
-// Release ends a claim. If it was granted, its child must have returned, and Ready.Released
-// will confirm the release.
+// Release ends a claim. If the claim was granted, its child must have returned, and Ready.Released will
+// report when the release is stored.
 func (n *Node) Release(number ClaimID) {
 	c := n.claims.byNumber[number]
 	if c == nil {
@@ -35,7 +35,8 @@ func (n *Node) Release(number ClaimID) {
 	n.agenda.mark(c.id)
 }
 
-// SetCondition sets how the child of a lease is doing.
+// SetCondition records the condition of a lease's child, such as failed or finished. The node later copies it
+// to the id's record.
 func (n *Node) SetCondition(number ClaimID, condition highlander.Condition) {
 	if c := n.claims.byNumber[number]; c != nil && c.condition != condition {
 		c.setCondition(condition, n.now)
@@ -43,19 +44,22 @@ func (n *Node) SetCondition(number ClaimID, condition highlander.Condition) {
 	}
 }
 
-// Pin implements hooks.Pinner for a granted claim.
+// Pin keeps placement from moving the lease of a granted claim until Unpin. It returns false if the child has
+// already been asked to move. See [hooks.Pinner].
 func (n *Node) Pin(number ClaimID) bool {
 	c := n.claims.byNumber[number]
 	if c == nil || c.id.lease != c {
-		return true // there is nothing left to move
+		return true // the lease has ended, so it cannot move
 	}
 	if c.id.namesHolder(n.own.current) {
-		n.deliverMove(c.id) // otherwise one run after another could postpone a move for ever
+		// Deliver a pending move first. Otherwise a job that pins its lease for one run after another could
+		// postpone the move forever.
+		n.deliverMove(c.id)
 	}
 	return c.pin()
 }
 
-// Unpin implements hooks.Pinner for a granted claim.
+// Unpin lets placement move the lease of a granted claim again.
 func (n *Node) Unpin(number ClaimID) {
 	if c := n.claims.byNumber[number]; c != nil {
 		c.unpin()
@@ -89,8 +93,8 @@ func (n *Node) startOperation(number ClaimID, slot hooks.Slot, op *operation) Op
 	return op.number
 }
 
-// Abandon drops an operation whose caller has given up. A Save may still take effect, but not
-// after a later one.
+// Abandon cancels a Save or Load whose caller no longer waits for it. An abandoned Save may still be stored,
+// but never overwrites a later Save.
 func (n *Node) Abandon(number ClaimID, abandoned OperationID) {
 	holder := n.claims.byNumber[number]
 	if holder == nil {
@@ -104,8 +108,9 @@ func (n *Node) Abandon(number ClaimID, abandoned OperationID) {
 	n.agenda.mark(holder.id)
 }
 
-// updateLease renews the lease of an id while the record names this node, and tells the child to
-// stop when the lease is lost.
+// updateLease compares this node's lease of an id with the id's record. It keeps the lease renewed while the
+// record names this node as the holder, and tells the child to stop when the lease is lost. It returns when
+// to check again.
 func (n *Node) updateLease(id *idState) Instant {
 	c, self := id.lease, n.own.current
 	switch {
@@ -120,7 +125,8 @@ func (n *Node) updateLease(id *idState) Instant {
 		return n.awaitStop(id)
 	}
 
-	// Valid: the record was deleted, damaged or set back. Until it is restored, the lease is not renewed.
+	// The record was deleted, damaged or reverted to an older value. Until it is restored, renewals of the
+	// session do not extend the lease, which keeps the end that rule Valid last gave it.
 	if c.ownEnd == 0 {
 		n.ready.Updated = append(n.ready.Updated, n.claims.detach(c))
 	}
@@ -131,7 +137,9 @@ func (n *Node) updateLease(id *idState) Instant {
 	return n.awaitStop(id)
 }
 
-// renewLease ties a lease to the session, and passes on a new token, a message or a request to move.
+// renewLease handles a lease whose record names this node as the holder. It lets renewals of the session
+// extend the lease, and reports any new token, message or move request to the driver. If the session is about
+// to run out, it tells the child to stop.
 func (n *Node) renewLease(id *idState) Instant {
 	c := id.lease
 	if c.ownEnd != 0 || id.Token > c.token {
@@ -148,16 +156,17 @@ func (n *Node) renewLease(id *idState) Instant {
 	return next
 }
 
-// deliverMove passes a request to move on to the holder, once. It holds the request back while the
-// next lease could not begin, as no child would run meanwhile.
+// deliverMove reports a move request in the id's record to the driver, once per request. It delays the
+// request while the next lease could not begin, because stopping the child then would leave the id without a
+// running child.
 func (n *Node) deliverMove(id *idState) Instant {
 	c := id.lease
 	switch pausedUntil := max(n.pause.until, id.pausedUntil); {
 	case !c.hasMoveDue():
 	case n.now < pausedUntil:
 		return pausedUntil
-	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // the heir is paused by a loss that only it has noticed
-	case !isGone(id.heir) && id.heir.announcesRest(): // it may have died long ago; if not, it renews at once
+	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // the heir is in a roll call, so it cannot begin a lease yet
+	case !isGone(id.heir) && id.heir.announcesRest(): // a resting heir may be dead; a live heir soon renews without a rest
 	case n.validity.isServerUnreachable(n.now):
 		n.agenda.awaitRenewal(id)
 	default:
@@ -167,8 +176,9 @@ func (n *Node) deliverMove(id *idState) Instant {
 	return Never
 }
 
-// awaitStop lets a child that was told to stop keep the id until it has returned, unless its
-// lease has run out and the record names another holder.
+// awaitStop handles a lease whose child was told to stop. The lease normally remains until the child returns
+// and the driver calls Release. awaitStop ends it earlier only if it has run out and the record no longer
+// names this node as the holder.
 func (n *Node) awaitStop(id *idState) Instant {
 	if id.holder == n.own.current {
 		return Never
@@ -180,7 +190,7 @@ func (n *Node) awaitStop(id *idState) Instant {
 	return Never
 }
 
-// endLease ends the lease of an id, if there is one.
+// endLease ends this node's lease of an id, if it holds one.
 func (n *Node) endLease(id *idState) {
 	if c := id.lease; c != nil {
 		end := n.claims.end(c, &n.validity, n.clock)
@@ -188,7 +198,8 @@ func (n *Node) endLease(id *idState) {
 	}
 }
 
-// confirmReleases reports the released claims whose lease the record no longer shows.
+// confirmReleases adds a released claim to Ready.Released once the id's record no longer shows the claim's
+// lease.
 func (n *Node) confirmReleases(id *idState) {
 	id.dropReleasing(func(c *claim) bool {
 		if n.own.includes(id.holder) && id.Token <= c.token {
@@ -200,7 +211,9 @@ func (n *Node) confirmReleases(id *idState) {
 	})
 }
 
-// updateCheckpoints completes, continues or restores each checkpoint of an id.
+// updateCheckpoints reports the finished Saves and Loads of an id, and queues the write that the next one
+// needs. If none is pending, it restores any checkpoint that the server has lost. It returns when to check
+// again.
 func (n *Node) updateCheckpoints(id *idState) Instant {
 	next := Never
 	for _, c := range id.checkpoints {

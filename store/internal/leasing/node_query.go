@@ -6,22 +6,26 @@ import (
 	"highlander"
 )
 
-// HasSession reports whether Join, Acquire or SetHint was ever called. Until then the node writes nothing.
+// HasSession reports whether Join, Acquire or SetHint was ever called. Until then, the node only observes and
+// Ready returns no writes.
 func (n *Node) HasSession() bool { return n.own.current != nil }
 
-// IsStored reports whether the watch shows the current session of this node.
+// IsStored reports whether the server stores this node's current session, according to the watch.
 func (n *Node) IsStored() bool { return n.HasSession() && n.own.current.revision != "" }
 
-// IsHolding reports whether a child runs on this node that has to stop unless the session is renewed.
+// IsHolding reports whether this node holds a lease that depends on the renewal of its session.
 func (n *Node) IsHolding() bool { return n.claims.isHolding() }
 
-// IsRidingOut reports whether a child runs here that would have been stopped without Config.RideOut.
+// IsRidingOut reports whether a child on this node is still running only because Config.RideOut has extended
+// its lease.
 func (n *Node) IsRidingOut() bool { return n.IsHolding() && n.validity.isRidingOut(n.now) }
 
-// RidesOutUntil returns when the children are told to stop, unless a renewal is confirmed before.
+// RidesOutUntil returns when this node stops riding out an outage and tells its children to stop, unless a
+// renewal is confirmed first.
 func (n *Node) RidesOutUntil() Instant { return n.validity.ridesOutUntil() }
 
-// SwapTimeout returns how long the driver waits for the result of a write.
+// SwapTimeout returns how long the driver should wait for the result of a write. A resting node waits a whole
+// TTL (rule Patience).
 func (n *Node) SwapTimeout() time.Duration {
 	if n.IsResting() {
 		return n.config.TTL
@@ -29,7 +33,7 @@ func (n *Node) SwapTimeout() time.Duration {
 	return n.pace.swapTimeout()
 }
 
-// Holder returns the holder of an id, if it has one.
+// Holder returns the holder of an id, and false if the id is not held.
 func (n *Node) Holder(id string) (highlander.Holder, bool) {
 	if state := n.ids.find(id); state != nil {
 		return state.reportedHolder()
@@ -37,10 +41,10 @@ func (n *Node) Holder(id string) (highlander.Holder, bool) {
 	return highlander.Holder{}, false
 }
 
-// Holders returns the holders of all ids, sorted by id.
+// Holders returns the holders of all ids except the hidden, internal ids, sorted by id.
 func (n *Node) Holders() []highlander.Holder { return n.ids.holders() }
 
-// IsForgotten reports whether the record of an id says that it was retired.
+// IsForgotten reports whether an operator has retired an id: see RequestForget.
 func (n *Node) IsForgotten(name string) bool {
 	id := n.ids.find(name)
 	return id != nil && id.Forgotten
@@ -49,14 +53,15 @@ func (n *Node) IsForgotten(name string) bool {
 // Members returns the nodes that have a live session, sorted by name.
 func (n *Node) Members() []highlander.Member { return n.sessions.members() }
 
-// TakePeerChanges returns the nodes that have become peers (true) or stopped being peers (false) since
-// the last call. A peer is another node that has a live session, or that a roll call awaits.
+// TakePeerChanges returns the nodes that have become peers (true) or stopped being peers (false) since the
+// last call. A peer is another node that has a live session, or whose answer a roll call is waiting for.
 func (n *Node) TakePeerChanges() map[string]bool { return n.sessions.census.takePeerChanges() }
 
-// HasEnded reports whether the server shows an ended session of a node.
+// HasEnded reports whether the server stores a session of the named node that is marked as ended.
 func (n *Node) HasEnded(node string) bool { return n.sessions.hasEnded(node) }
 
-// Neighbour returns the process whose death this node waits for, or "" if there is none.
+// Neighbour returns the process that the driver should monitor with store.DeathProver.AwaitDeath, or "" if
+// there is none. It is this node's successor in the [ring].
 func (n *Node) Neighbour() string {
 	if !n.HasSession() || n.watch.process == "" {
 		return ""
@@ -64,18 +69,20 @@ func (n *Node) Neighbour() string {
 	return ringOf(&n.sessions, n.own.current).after(n.own.current, n.watch.process)
 }
 
-// Inspect returns the members, and the ids that highlander.Inspector lists.
+// Inspect returns a copy of this node's view of the members and ids, for [highlander.Inspector].
 func (n *Node) Inspect(last LastWrite) Inspection { return inspect(n.ids, n.liveness(), last) }
 
-// CanInspectIn returns how long this node has to go on watching before Inspect can tell a silent
-// node from a node whose clock is behind.
+// CanInspectIn returns how much longer the caller should wait before Inspect. A session with an old timestamp
+// may belong to a dead node or to a node whose clock is behind, and only waiting for its next renewal
+// distinguishes the two.
 func (n *Node) CanInspectIn() time.Duration { return n.liveness().probeTimeLeft() }
 
-// AreAllSilent reports whether there are sessions, and none is being renewed. Either all nodes have
-// died, or the server refuses writes.
+// AreAllSilent reports whether live sessions exist but none of them is being renewed. In that case either all
+// nodes have died, or the server refuses writes.
 func (n *Node) AreAllSilent() bool { return n.liveness().areAllSilent() }
 
-// TestWrite returns a write that changes nothing, to find out whether the server accepts any.
+// TestWrite returns a write that stores an id's current value again. The driver uses it to test whether the
+// server accepts writes. found is false if there is no readable id record.
 func (n *Node) TestWrite() (_ Record, found bool) { return n.ids.anyRecord() }
 
 func (n *Node) liveness() liveness {

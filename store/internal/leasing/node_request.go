@@ -9,15 +9,16 @@ import (
 	"highlander/internal/placement"
 )
 
-// Request is a change of an id's record that an operator asks for. The driver writes it, and asks
-// again until it is Stored. Where the answer depends on the previous attempt, it passes that too:
-// the zero value at first.
+// Request is a change to an id's record that an operator asks for: a move, a message, or forgetting the id.
+// The driver calls a Request method of Node and writes the resulting Record, and repeats both until Stored is
+// true. RequestMessage and RequestForget also take the result of the previous attempt, which is the zero
+// value at first.
 type Request struct {
-	Token  uint64 // of the id's current lease
-	Record Record // to be written, unless Stored
-	Stored bool   // the record has the change already
+	Token  uint64 // the token of the id's current lease
+	Record Record // the record to write, unless Stored is true
+	Stored bool   // the server already stores the change
 
-	replaces message // that the record had
+	replaces message // the message that was in the record when this attempt was prepared
 }
 
 func (r Request) isAttempt() bool { return r.Token != 0 }
@@ -30,15 +31,17 @@ func (id *idState) request(value idValue) (Request, error) {
 	return Request{Token: id.Token, Record: record, Stored: value == id.idValue, replaces: id.Message}, nil
 }
 
-// RequestMove returns the request that moves an id to the node named to, or to its heir if to
-// is empty. The Token is set even with an error, if the id has a holder.
+// RequestMove returns the request that moves an id to the node named by the argument to, or to the id's heir
+// if that argument is empty. If the id has a holder, the result's Token is set even when the error is not
+// nil.
 func (n *Node) RequestMove(name, to string) (Request, error) {
 	id := n.ids.find(name)
 	if id == nil || isGone(id.holder) {
 		return Request{}, fmt.Errorf("move %q: %w", name, highlander.ErrNotHeld)
 	}
 
-	// A request that is stored already waits for the end of the pause.
+	// Refuse a new move while no node could take over. A move that is already stored is not refused: it takes
+	// effect when the pause or outage ends.
 	if err := n.CheckMove(); err != nil && !id.isMovingByOperator() {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: %w", name, err)
 	}
@@ -61,9 +64,10 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 	return id.request(value)
 }
 
-// message is the last message for the holder of an id. It is dropped when the holder changes.
+// message is the latest message sent to the holder of an id. It is stored in the id's record, and dropped
+// when the holder changes.
 type message struct {
-	Nonce uint32 `json:"nonce"` // tells it from an earlier message with the same text
+	Nonce uint32 `json:"nonce"` // distinguishes two messages with the same text
 	Text  string `json:"text"`
 }
 
@@ -79,16 +83,18 @@ func (n *Node) CheckMove() error {
 	return nil
 }
 
-// RequestMessage returns the request that passes a message to the holder of an id. The nonce is
-// random, and the same in each attempt.
+// RequestMessage returns the request that sends a message to the holder of an id. The caller picks a random
+// nonce, and passes the same nonce in each attempt.
 func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request) (Request, error) {
 	id := n.ids.find(name)
 	if id == nil || isGone(id.holder) {
 		return Request{}, fmt.Errorf("send to %q: %w", name, highlander.ErrNotHeld)
 	}
 
-	// The message was stored, or another one has followed at once. If it were written again, two
-	// senders would go on replacing each other's, and the holder would get both many times.
+	// The record's message has changed since the previous attempt. Either this message was stored, or a
+	// concurrent sender's message was, perhaps right after this one. Count both cases as success. With a
+	// retry, two senders could keep overwriting each other, and the holder would receive both messages many
+	// times.
 	if previous.isAttempt() && id.Message != previous.replaces && id.Message.Text != "" {
 		return Request{Token: id.Token, Stored: true}, nil
 	}
@@ -98,7 +104,8 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 	return id.request(value)
 }
 
-// RequestForget returns the request that retires an id. Its record stays, for the token.
+// RequestForget returns the request that retires an id, so that status no longer lists it. The record is not
+// deleted, because later tokens must still exceed its token.
 func (n *Node) RequestForget(name string, previous Request) (Request, error) {
 	id := n.ids.find(name)
 	if id == nil {

@@ -2,15 +2,17 @@ package leasing
 
 import "time"
 
-// IsResting is the rule Rest: in a crowd, a node that is neither holder nor heir renews seldom.
+// IsResting reports whether this node rests, which it does while the cluster is a crowd and no id names the
+// node as holder or heir. A resting node renews its session rarely (rule Rest).
 //
-// Such a node is also patient. Nothing depends on its writes, and if hundreds of nodes gave theirs up
-// and reconnected, they would keep a slow server overloaded.
+// It also uses longer timeouts (rule Patience). No lease depends on its writes, and hundreds of nodes that
+// timed out and reconnected would keep a slow server overloaded.
 func (n *Node) IsResting() bool {
 	return n.HasSession() && n.sessions.crowd.exists() && !n.own.isNamed()
 }
 
-// restingCrowd returns the crowd if this node rests, and otherwise the zero value.
+// restingCrowd returns the crowd if this node rests. Otherwise it returns the zero crowd, which adds no
+// delays.
 func (n *Node) restingCrowd() crowd {
 	if !n.IsResting() {
 		return crowd{}
@@ -18,14 +20,17 @@ func (n *Node) restingCrowd() crowd {
 	return n.sessions.crowd
 }
 
-// ReconnectWindow returns how long this node may put off a login after an error, so that the holders reach
-// a restarted server first. It is zero unless this node rests.
+// ReconnectWindow returns how long the driver may delay reconnecting after an error, so that the holders
+// reach a restarted server first (rule Take turns). It is zero unless this node rests.
 func (n *Node) ReconnectWindow() time.Duration { return n.restingCrowd().loginWindow() }
 
-// restEndsAt returns when to renew a session that states a rest.
+// restEndsAt returns when this node's next renewal is due, given that its stored session announces a rest.
 func (n *Node) restEndsAt() Instant {
 	self, crowd := n.own.current, n.sessions.crowd
-	if !n.IsResting() || self.Hint != n.own.hint { // a repeated renewal with a newer hint may have been refused
+
+	// Renew at once if the rest is over or the stored hint is out of date. The hint can be out of date even
+	// though it was sent: a retry with a newer hint fails if the first attempt was stored after all.
+	if !n.IsResting() || self.Hint != n.own.hint {
 		return n.now
 	}
 
@@ -36,19 +41,22 @@ func (n *Node) restEndsAt() Instant {
 		at = min(at, max(first, next))
 	}
 
-	// A watch reports all records even if the server refuses writes. Only a renewal shows that it accepts
-	// them, so this node sends one if no other node has since the watch began.
+	// Retry an unconfirmed renewal without waiting for the rest to end. Also renew if no node has renewed
+	// since the watch started: a watch works even while the server refuses writes, so only a renewal proves
+	// that an outage is over.
 	_, isUnconfirmed := n.validity.awaitsRenewal()
 	if isUnconfirmed || n.recovery.confirmedAt < n.watch.syncedAt {
 		at = min(at, n.now)
 	}
 
-	// After an outage all nodes reconnect at once, and the renewal of a holder must not queue behind theirs.
+	// After an outage all nodes reconnect at once. Wait for this node's turn, so that the renewals of holders
+	// do not queue behind the renewals of resting nodes (rule Take turns).
 	return max(at, n.watch.syncedAt.Add(crowd.turn(self.hash)))
 }
 
-// noteRenewalOfOther lets a resting node tell from the renewals of other nodes that the server works.
-// While its own renewal is overdue, they prove nothing.
+// noteRenewalOfOther is called when the watch reports another node's renewal. A resting node rarely renews,
+// so it takes such a renewal as evidence that the server works, except while a renewal of its own is
+// unconfirmed.
 func (n *Node) noteRenewalOfOther() {
 	if _, isUnconfirmed := n.validity.awaitsRenewal(); n.IsResting() && !isUnconfirmed {
 		n.recovery.noteRenewal(n.now)

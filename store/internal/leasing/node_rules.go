@@ -1,13 +1,14 @@
 package leasing
 
-// These methods choose the rule that applies to an id. The choice depends on the session, the pause
-// and the claims at once, and its order is what makes the protocol safe, so it belongs to Node and to
-// no single part. The same holds for updateLease.
+// The methods in this file choose which rule applies to an id. The choice depends on the session, the pause
+// and the claims together, and the order of the checks is what makes the protocol safe. That is why these
+// methods, like updateLease, belong to Node and not to one of its parts.
 //
-// The rules are named as in docs/design/server-protocol.md. An Instant that a method returns is when
-// the id has to be looked at again, if nothing changes before.
+// The rules are named as in docs/design/server-protocol.md. A method that returns an Instant returns when the
+// id needs its next decision, if no event arrives first.
 
-// decideIDs decides about the ids that have changed or fallen due, and returns the next deadline.
+// decideIDs calls decide for each id that has changed or whose deadline has passed. It returns the next
+// deadline.
 func (n *Node) decideIDs() Instant {
 	n.agenda.markDue(n.now)
 	if n.claims.firstStopAt(n.validity.end()) <= n.now {
@@ -21,18 +22,19 @@ func (n *Node) decideIDs() Instant {
 	return min(n.claims.firstStopAt(n.validity.end()), n.agenda.nextDeadline())
 }
 
-// decide applies all rules to an id.
+// decide applies all rules to an id, and returns when the id needs its next decision.
 func (n *Node) decide(id *idState) Instant {
 	n.confirmReleases(id)
 	if len(id.waiting) > 0 {
 		id.waiting[0].inheritDemotion(n.config.Name, n.startedAt, n.clock)
 	}
 	next := n.updateLease(id)
-	n.reportWait(id) // a claim only begins to wait when this node's last lease has ended
+	n.reportWait(id) // after updateLease, which may end the lease that a claim is queued behind
 	return min(next, n.updateRecord(id), n.amendHistory(id), n.updateCheckpoints(id))
 }
 
-// updateRecord makes the record of an id agree with the claims of this node.
+// updateRecord applies the rule that fits an id's record and this node's claims: it keeps, creates, takes or
+// releases the id, begins a lease, or competes to be the heir.
 func (n *Node) updateRecord(id *idState) Instant {
 	self := n.own.current
 	if id.isBeingWritten(n.now) {
@@ -42,7 +44,8 @@ func (n *Node) updateRecord(id *idState) Instant {
 		return n.writeID(id, n.holding().keep(id))
 	}
 
-	// Other nodes would not know the session that the record names.
+	// Wait until this node's session is stored. Otherwise the id's record would name a session that other
+	// nodes cannot find.
 	if self.revision == "" {
 		return Never
 	}
@@ -50,12 +53,12 @@ func (n *Node) updateRecord(id *idState) Instant {
 		return n.writeID(id, n.contender().create(id))
 	}
 
-	// Release: not before the child has returned.
+	// The child is still stopping, and rule Release requires that it has returned.
 	if id.lease != nil {
 		return Never
 	}
 	if id.holder != self && len(id.waiting) == 0 {
-		if n.closing { // the end of the session resigns from all ids in one write
+		if n.closing { // no need to resign: ending the session gives up all ids in one write
 			return Never
 		}
 		return n.writeID(id, n.contender().resign(id))
@@ -63,7 +66,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 
 	pausedUntil := max(n.pause.until, id.pausedUntil)
 	switch {
-	case n.now < pausedUntil: // Pause and Doubt: the last holder may still restore its record
+	case n.now < pausedUntil: // rules Pause and Doubt: the last holder may still restore its record
 		return min(pausedUntil, n.recordPause(id))
 	case id.unreadable != nil:
 		return n.repair(id, pausedUntil)
@@ -76,7 +79,8 @@ func (n *Node) updateRecord(id *idState) Instant {
 	}
 }
 
-// take is the rule Take: the id has no holder, or its session has ended.
+// take implements rule Take for an id that has no holder, or whose holder's session has ended. When this
+// node's turn has come, it writes this node into the record as the holder.
 func (n *Node) take(id *idState, notBefore Instant) Instant {
 	c := n.contender()
 	at := c.takesAt(id, notBefore, n.recovery.reconnectDeadline(id, notBefore, n.now))
@@ -86,7 +90,8 @@ func (n *Node) take(id *idState, notBefore Instant) Instant {
 	return n.writeID(id, writeAt(at, n.holding().taken(id, n.liveness())))
 }
 
-// beginOrRelease decides about an id whose record names this node while no child runs here.
+// beginOrRelease handles an id whose record names this node as the holder although no child of the id runs
+// here. It begins a lease if a claim is waiting and the token is unused, and otherwise releases the id.
 func (n *Node) beginOrRelease(id *idState) Instant {
 	if n.recovery.defersRelease(id, n.validity.renewedAt) {
 		n.agenda.awaitRenewal(id)
@@ -96,8 +101,9 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 		return n.release(id)
 	}
 
-	// The token is too low: a node that knows no floor has passed the id on, or the server has lost a
-	// later token.
+	// The token is not above the floor, so write a higher token before the lease begins. This happens if the
+	// previous holder did not know the floor when it handed the id over, or if the server has lost a later
+	// token.
 	if id.Token <= n.tokenFloor {
 		value := id.idValue
 		value.Token = n.holding().nextToken(id)
@@ -106,7 +112,8 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 	return n.begin(id)
 }
 
-// begin is the rule Begin.
+// begin implements rule Begin. It grants the lease to the first waiting claim, or waits for a renewal if too
+// little of the session is left.
 func (n *Node) begin(id *idState) Instant {
 	if !n.validity.mayBegin(id.waiting[0].StopWithin, n.now) {
 		n.agenda.awaitRenewal(id)
@@ -116,8 +123,9 @@ func (n *Node) begin(id *idState) Instant {
 	return n.decide(id)
 }
 
-// release is the rule Release: the id goes to its heir. This node never uses its token again,
-// though the record may still show it.
+// release implements rule Release. It hands the id to its heir, unless the heir is unresponsive or this node
+// may regain a lease that it lost. This node never begins another lease with the old token, even if the
+// record still shows that token.
 func (n *Node) release(id *idState) Instant {
 	id.useToken(id.topToken)
 
@@ -126,28 +134,31 @@ func (n *Node) release(id *idState) Instant {
 	return n.writeID(id, writeAt(n.now, n.holding().released(id, toHeir)))
 }
 
-// repair is the rule Unreadable. A record that cannot be parsed never means that the id is free: a
-// later release may have written it, for a holder that is alive. So the record is replaced only when
-// nobody can hold a lease by it.
+// repair implements rule Unreadable. A record that cannot be parsed does not mean that the id is free,
+// because a later release may have written it for a live holder. So repair replaces the record only when no
+// node can still hold a lease under it.
 func (n *Node) repair(id *idState, notBefore Instant) Instant {
 	if isNewerFormat(id.unreadable) {
 		return Never
 	}
 
-	// A holder of this format restores its record at once, and stops its child within a TTL if
-	// it cannot. Only a node that is named, or that has a newer format, may go on beyond that.
+	// A holder that uses this release's record format restores its record at once, or else stops its child
+	// within a TTL. Waiting a TTL is therefore enough, with two exceptions: a live session that the damaged
+	// record still names as the holder, and a live node that uses a newer format.
 	if id.holder != n.own.current && !isGone(id.holder) {
 		return Never
 	}
 	if n.sessions.hasNewerFormat(n.now) {
-		return n.now.Add(n.config.TTL) // no event reports that such a node has gone silent
+		return n.now.Add(n.config.TTL) // poll, because no event occurs when that node stops renewing
 	}
 
 	notBefore = max(notBefore, id.changedAt.Add(n.sessions.longestTTL()))
 	return n.writeID(id, writeAt(n.contender().turnFor(id, notBefore), n.holding().vacated(id)))
 }
 
-// recordPause keeps status true during a long pause. Most pauses end before that is worth a write.
+// recordPause updates the record of an id during a long pause, so that status stays accurate: it marks this
+// node as an idle holder, or makes it the heir. It first waits for idleDelay, because most pauses are too
+// short to be worth a write.
 func (n *Node) recordPause(id *idState) Instant {
 	at := max(id.changedAt, n.watch.startedAt).Add(idleDelay)
 	switch {
@@ -155,13 +166,14 @@ func (n *Node) recordPause(id *idState) Instant {
 		return Never
 	case id.holder == n.own.current:
 		return n.writeID(id, n.holding().markIdle(id, at))
-	case !isGone(id.holder) && isGone(id.heir): // status would say that no node stands by
+	case !isGone(id.holder) && isGone(id.heir): // without an heir, status would report that there is no standby
 		return n.writeID(id, n.contender().becomeHeir(id, at))
 	}
 	return Never
 }
 
-// reportWait tells the driver, once, why an id that is wanted here has to wait.
+// reportWait tells the driver, for its log, that a claim is blocked because the id's record is unreadable or
+// rule Doubt has paused the id. It reports each such wait once.
 func (n *Node) reportWait(id *idState) {
 	if !id.isWaiting() || id.waitReported {
 		return
@@ -178,8 +190,9 @@ func (n *Node) reportWait(id *idState) {
 	id.noteWaitReported()
 }
 
-// amendHistory stores this node's account of a lease that it has lost. It waits for a quiet moment,
-// so as not to hold up the next holder.
+// amendHistory corrects the id's history after this node has lost a lease, since only this node knows when
+// and why its child stopped. It waits until the record has been unchanged for conditionDelay, so that the
+// write does not delay the next holder.
 func (n *Node) amendHistory(id *idState) Instant {
 	amended, isDue := id.amendedHistory()
 	if !isDue {
@@ -191,7 +204,8 @@ func (n *Node) amendHistory(id *idState) Instant {
 	return next
 }
 
-// spread runs a round if one is due, and returns when the next round may be due.
+// spread runs a round of spreading if a round is due, and queues the resulting writes. It returns when to
+// check again.
 func (n *Node) spread() Instant {
 	if n.closing || n.own.current.revision == "" {
 		return Never

@@ -2,24 +2,25 @@ package leasing
 
 import "slices"
 
-// Join begins a session if there is none.
+// Join begins this node's first session. Later calls do nothing.
 func (n *Node) Join() {
 	if !n.HasSession() {
 		n.beginSession()
 	}
 }
 
-// SetHint replaces the hint that the renewals carry. It calls Join, as a node that is ineligible from
-// its start does not call Acquire.
+// SetHint sets the text that this node publishes in its session as highlander.Member.Hint. It also calls
+// Join, because a node that is ineligible to run a child from the start never calls Acquire, and would
+// otherwise have no session to publish the hint in.
 func (n *Node) SetHint(hint string) {
 	n.own.setHint(hint)
 	n.Join()
 }
 
-// beginSession begins a new session. The first renewal writes its record.
+// beginSession begins a new session for this node. The first renewal creates the session's record.
 func (n *Node) beginSession() {
 	if n.HasSession() {
-		n.sessions.markDefunct(n.own.current) // all its leases have run out, so nobody has to wait for its TTL
+		n.sessions.markDefunct(n.own.current) // the old session's leases are over, so it can be expired at once
 	}
 	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
 	n.validity.restart(n.now)
@@ -28,15 +29,18 @@ func (n *Node) beginSession() {
 	n.ready.PeersChanged = true
 }
 
-// replaceOwnSession begins a new session if the last one has ended or run out.
+// replaceOwnSession begins a new session if the current session was marked as ended or was not renewed in
+// time.
 func (n *Node) replaceOwnSession() {
 	if !n.closing && (n.own.current.Ended || n.now >= n.ownSessionEnd()) {
 		n.beginSession()
 	}
 }
 
-// ownSessionEnd returns when this node gives its session up. A rest extends the session, but no lease.
-// Only a stored rest counts: a missing session may have been ended, and must not come back.
+// ownSessionEnd returns when this node abandons its session, unless a renewal is confirmed first. A rest
+// extends the session, but not its leases. The rest is read from the stored record, so it does not count
+// while that record is missing: another node may have ended and deleted the session, and a renewal must not
+// recreate it.
 func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
 
 func (n *Node) writeOwnSession() Instant {
@@ -46,7 +50,7 @@ func (n *Node) writeOwnSession() Instant {
 	return min(n.renew(), n.ownSessionEnd())
 }
 
-// renew sends a renewal if one is due, and returns when to look again.
+// renew queues a renewal of this node's session if a renewal is due. It returns when to check again.
 func (n *Node) renew() Instant {
 	self := n.own.current
 	if self.isBeingWritten(n.now) {
@@ -60,7 +64,10 @@ func (n *Node) renew() Instant {
 	if n.pause.isRollCallActive(&n.sessions, n.now) {
 		value.Answer = n.rollCallAnswer()
 	}
-	if !n.IsResting() { // each call makes the whole crowd answer, and a resting node can wait out its pause
+
+	// A resting node does not announce its roll call. Each announcement makes the whole crowd answer, and a
+	// resting node can afford to wait until its pause times out.
+	if !n.IsResting() {
 		value.RollCall = n.pause.announcedRollCall(n.clock)
 	}
 	value.announceRest(n.restingCrowd().rest())
@@ -71,7 +78,7 @@ func (n *Node) renew() Instant {
 
 // renewalDueAt returns when to send the next renewal.
 func (n *Node) renewalDueAt() Instant {
-	if n.own.hasUnsentHint() { // with a long TTL, status would be out of date for minutes
+	if n.own.hasUnsentHint() { // publish it now: with a long TTL, status would be out of date for minutes
 		return n.now
 	}
 	if n.own.current.announcesRest() {
@@ -79,7 +86,7 @@ func (n *Node) renewalDueAt() Instant {
 	}
 
 	interval := n.pace.renewInterval(n.renewsAsHolder())
-	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status relies on what the last renewal has stated
+	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status expects the interval that the last renewal announced
 		interval = min(interval, n.config.RenewInterval)
 	}
 	if n.pause.isRollCallActive(&n.sessions, n.now) {
@@ -88,11 +95,13 @@ func (n *Node) renewalDueAt() Instant {
 	return n.validity.renewedAt.Add(interval)
 }
 
-// renewsAsHolder reports whether a child runs here, or a record names this node as its holder.
+// renewsAsHolder reports whether this node should renew at a holder's shorter interval: it holds a lease, or
+// an id's record names it as the holder.
 func (n *Node) renewsAsHolder() bool { return n.IsHolding() || n.own.current.holdsAny() }
 
-// rollCallAnswer returns the answer of this node to a roll call: the highest token that it knows, as the
-// server may have lost that too. It is zero while a lease or a checkpoint has yet to be restored.
+// rollCallAnswer returns the value for sessionValue.Answer (rule Roll call). The answer is the highest token
+// that this node knows, because the server may have lost that token too. The result is zero, which means no
+// answer yet, while the record of one of this node's leases or a lost checkpoint still has to be restored.
 func (n *Node) rollCallAnswer() uint64 {
 	top := max(firstToken, n.tokenFloor)
 	for _, id := range n.ids {
@@ -107,8 +116,8 @@ func (n *Node) rollCallAnswer() uint64 {
 	return top
 }
 
-// HandleWriteError reports that a write has failed. While leases are running out, the node
-// retries its renewal soon.
+// HandleWriteError tells the node that a write has failed. A node that holds leases then retries an
+// unconfirmed renewal early, because the leases are running out.
 func (n *Node) HandleWriteError() {
 	n.recovery.noteFailure(n.now)
 	if n.IsHolding() {
@@ -116,9 +125,10 @@ func (n *Node) HandleWriteError() {
 	}
 }
 
-// endOwnSession ends the session of a closing node, which would otherwise stay the heir of ids
-// for a TTL. It does so even if the server lacks the session: others may know this node all the same,
-// and wait for its answer to a roll call.
+// endOwnSession marks the session of a closing node as ended. Otherwise the node would remain the heir of its
+// ids for a TTL. It writes the record even if the server has lost it, because other nodes may remember the
+// session and wait for it in a roll call. It skips the write if the session was never stored and no renewal
+// was ever confirmed.
 func (n *Node) endOwnSession() Instant {
 	isUnknown := n.own.current.revision == "" && n.recovery.confirmedAt == 0
 	if n.own.current.Ended || isUnknown {
@@ -135,7 +145,7 @@ func (n *Node) endOwnSession() Instant {
 	return n.writeSession(n.own.current, ended)
 }
 
-// rideOut extends the leases during an outage. It returns when to look again.
+// rideOut extends this node's leases during an outage (rule Ride out). It returns when to check again.
 func (n *Node) rideOut() Instant {
 	if !n.validity.mayExtend(n.IsHolding()) {
 		return Never
@@ -147,7 +157,8 @@ func (n *Node) rideOut() Instant {
 	return n.validity.extend(n.claims.firstStopAt(n.validity.end()), n.now)
 }
 
-// abortRideOut stops all children, as another node has expired the session under which they run.
+// abortRideOut tells all children to stop. It is called when a node that rides out an outage learns that
+// another node has expired its session.
 func (n *Node) abortRideOut() {
 	for _, id := range n.ids {
 		if c := id.lease; c != nil && !c.stopping {
@@ -157,19 +168,23 @@ func (n *Node) abortRideOut() {
 	}
 }
 
-// HandleDeathProof reports the result of waiting for the death of a process.
+// HandleDeathProof passes the node the result of store.DeathProver.AwaitDeath for a process that Neighbour
+// returned.
 func (n *Node) HandleDeathProof(process string, proved bool) {
 	n.sessions.noteProof(process, proved, n.timeOfDay())
 }
 
-// HandleNodeDeath reports that the host of this node has proved the death of a peer. To avoid
-// conflicts, this node lets so many other witnesses end its sessions first, unless it is an heir.
+// HandleNodeDeath tells this node that a peer on the same host is proved to be dead, so that it ends the
+// peer's sessions. Other nodes on the host have the same proof, and ahead is the number of them that go
+// first. To avoid conflicting writes, this node waits one turn for each, unless it is the heir of one of the
+// peer's ids.
 func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
 	n.deaths.add(node, death, n.sessions.census.peers)
 	n.sessions.noteDeath(node, death, ahead, n.own.current, n.now)
 }
 
-// answerForDead ends the sessions of dead nodes that a roll call awaits. It returns when to look again.
+// answerForDead writes an ended session for each dead node that a roll call is waiting for, if the server has
+// lost that node's session (rule Roll call). It returns when to check again.
 func (n *Node) answerForDead() Instant {
 	next := Never
 	for _, answer := range n.deaths.answers(&n.sessions, n.clock) {
@@ -179,8 +194,8 @@ func (n *Node) answerForDead() Instant {
 	return next
 }
 
-// reapSessions applies the rules to the sessions other than this node's current session. It returns when to
-// look again.
+// reapSessions expires, deletes or recreates the records of all sessions except this node's current session,
+// as the [reaper] decides. It returns when to check again.
 func (n *Node) reapSessions() Instant {
 	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, restingCrowd: n.restingCrowd(), pausedUntil: n.pause.until}
 	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)

@@ -1,6 +1,7 @@
 package leasing
 
-// HandleChanges applies what the watch has reported.
+// HandleChanges applies the records that the watch has reported. If they reveal that the server has lost
+// writes, it begins a roll call.
 func (n *Node) HandleChanges(changes Changes) {
 	n.watch.noteEvent(n.now, n.pace.firstWatchTimeout())
 
@@ -9,15 +10,15 @@ func (n *Node) HandleChanges(changes Changes) {
 	if changes.All {
 		records = withMissing(records, &n.sessions, n.ids)
 	}
-	if changes.All || n.watch.delay > 0 { // a watch that polls reports a restore as ordinary changes
+	if changes.All || n.watch.delay > 0 { // a polling watch reports a restored backup as ordinary changes
 		lostWrites = lostWrites || revealLostWrites(records, changes.All, &n.sessions, n.ids)
 	}
 	if lostWrites {
 		n.pause.beginRollCall(&n.sessions, n.now)
 	}
 
-	// Sessions come first: their TTLs decide how long an id is paused. Records under other
-	// prefixes belong to other releases.
+	// Apply sessions before ids, because their TTLs determine how long rule Doubt pauses an id. Records with
+	// an unknown key prefix belong to other releases and are ignored.
 	for _, r := range records {
 		if r.isSession() {
 			n.handleSessionChange(n.sessions.get(r.key, n.now), r)
@@ -42,11 +43,11 @@ func (n *Node) HandleChanges(changes Changes) {
 	}
 }
 
-// HandleWatchError reports that the watch has failed.
+// HandleWatchError tells the node that the watch has failed.
 func (n *Node) HandleWatchError() {
 	n.recovery.noteFailure(n.now)
 	if n.IsResting() {
-		n.watch.useMaxTimeout() // all nodes are about to log in at once
+		n.watch.useMaxTimeout() // rule Patience: the whole crowd is about to reconnect, so the server will be slow
 	}
 }
 
@@ -70,7 +71,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	if s.Ended != before.Ended || s.Delay != before.Delay {
 		n.agenda.markScheduled()
 	}
-	if isOwn && before.revision == "" { // no id is taken until the session is stored
+	if isOwn && before.revision == "" { // updateRecord was waiting for this node's session to be stored
 		n.agenda.markAll(n.ids)
 	}
 	if s.isLive() != before.isLive() {
@@ -90,7 +91,8 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	}
 }
 
-// confirmRenewal is called when the watch has reported the session of this node.
+// confirmRenewal is called when the watch reports this node's session. If beat identifies an unconfirmed
+// renewal, that renewal now extends the leases (rule Valid).
 func (n *Node) confirmRenewal(beat uint64) {
 	latency, ok := n.validity.confirm(beat, n.now)
 	if !ok {
@@ -102,14 +104,15 @@ func (n *Node) confirmRenewal(beat uint64) {
 	n.ready.Renewed = true
 
 	if n.own.current.announcesRest() {
-		n.validity.forgetSent() // otherwise a repeated renewal would look overdue for the whole rest
+		n.validity.forgetSent() // a retry that can no longer succeed would look overdue for the whole rest
 	}
-	if !n.recovery.isRecent(n.now) { // after an outage, most silent nodes are about to renew
+	if !n.recovery.isRecent(n.now) { // do not sweep soon after an outage: most silent nodes are about to renew
 		n.sessions.requestSweep()
 	}
 }
 
-// handleIDChange applies the record of an id. lostWrites says that it comes with a loss of writes.
+// handleIDChange applies the reported record of an id. lostWrites is true if the same report revealed that
+// the server may have lost writes.
 func (n *Node) handleIDChange(id *idState, r Record, lostWrites bool) {
 	if r.revision == id.revision {
 		return
@@ -135,12 +138,12 @@ func (n *Node) handleWatchStart(changes Changes) {
 	n.watch.noteStart(n.now, changes.Delay, changes.Process)
 	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
 	n.pause.extend(n.watchPauseEnd())
-	n.own.retryBy(n.now) // the server is back
+	n.own.retryBy(n.now) // the server is reachable again, so retry an unconfirmed renewal now
 	n.agenda.markAll(n.ids)
 }
 
-// watchPauseEnd is the rule Pause. It returns by when every holder can have noticed that its record
-// is missing now, and restored it.
+// watchPauseEnd returns the end of a pause that begins now (rule Pause). The pause is long enough for any
+// holder, even a holder that polls, to notice that its record is missing and to restore it.
 func (n *Node) watchPauseEnd() Instant {
 	return n.now.Add(watchPause + max(n.watch.delay, n.sessions.longestDelay()))
 }
@@ -151,8 +154,8 @@ func (n *Node) pauseForRollCall() {
 	n.agenda.markAll(n.ids)
 }
 
-// finishRollCall ends the roll call when all have answered or its time is up. It returns when to
-// look again.
+// finishRollCall ends this node's roll call once all nodes have answered or the roll call has timed out. It
+// returns when to check again.
 func (n *Node) finishRollCall() Instant {
 	switch call := n.pause.rollCall; {
 	case call == nil:
@@ -169,17 +172,24 @@ func (n *Node) finishRollCall() Instant {
 	return Never
 }
 
-// checkWatch has a silent watch replaced, and returns when to check again.
+// checkWatch asks the driver to restart the watch if it has been silent for too long. It returns when to
+// check again.
 func (n *Node) checkWatch() (next Instant) {
 	since, awaits := n.validity.awaitsRenewal()
-	if awaits && n.IsResting() { // on PostgreSQL, a watch is silent while its connection waits to write
+
+	// Rule Patience. A resting node does not open a spare connection, so on PostgreSQL a slow renewal also
+	// blocks its watch.
+	if awaits && n.IsResting() {
 		n.watch.useMaxTimeout()
 	}
 	if !awaits || n.own.current.revision == "" {
 		since = Never
 	}
 	next, n.ready.WatchTimedOut = n.watch.check(since, n.now)
-	if n.ready.WatchTimedOut > 0 && !n.watch.synced { // a watch that has reported all records may only be idle
+
+	// A timeout counts as a failed request only before the first snapshot. Later, the watch may simply have
+	// had no changes to report.
+	if n.ready.WatchTimedOut > 0 && !n.watch.synced {
 		n.recovery.noteFailure(n.now)
 	}
 	return next

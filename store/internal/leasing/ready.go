@@ -6,74 +6,77 @@ import (
 	"highlander"
 )
 
-// Ready is what the driver has to do. It applies Updated and Lost before LeasesEnd, which must
-// not extend those leases, and Granted after it.
+// Ready is the work that the driver must do after a call of [Node.Ready].
+//
+// The driver must apply Updated and Lost first, so that LeasesEnd does not extend the leases that they give a
+// fixed end. It then applies LeasesEnd, and then Granted.
 type Ready struct {
-	Writes []Record // write each, if the stored one has its revision
+	Writes []Record // records to compare and swap: each is written only if the stored revision matches
 
 	Updated   []Lease   // leases whose token or end has changed
 	Lost      []Loss    // leases whose child must stop
-	LeasesEnd Instant   // the end of every lease that has none of its own
+	LeasesEnd Instant   // the end of all leases that are renewed with the session
 	Granted   []Lease   // new leases
 	Moved     []ClaimID // leases whose holder is asked to release them
-	Released  []ClaimID // claims that are over, and that no record shows as the holder any more
+	Released  []ClaimID // released claims whose lease the id's record no longer shows
 	Messages  []Message
 	Completed []Completion // results of Save and Load
 
-	Renewed    bool     // the watch has reported a renewal of this node, or of any node while this node rests
+	Renewed    bool     // a renewal of this node was confirmed; while it rests, any node's renewal counts
 	Expired    []Expiry // sessions of other nodes that this node has ended
 	Paused     []Pause
-	Resumed    bool // the pause for all ids is over
+	Resumed    bool // this node's roll call has ended
 	Unreadable []Unreadable
 
-	// PeersChanged says that TakePeerChanges may have a result, or that this node has begun a session.
+	// PeersChanged is true if TakePeerChanges may have new results, or if this node has begun a session.
 	PeersChanged bool
 
-	// WatchTimedOut is not zero if the watch has been silent for so long. Start a new one.
+	// WatchTimedOut, if not zero, is the timeout that the watch has exceeded. The driver must restart the
+	// watch.
 	WatchTimedOut time.Duration
 
 	Closed bool    // Close has completed
-	Next   Instant // call Ready again then, if nothing happens before
+	Next   Instant // when to call Node.Ready again, unless an event arrives first
 }
 
-// Lease is the state of a claim that holds its id.
+// Lease describes a new or changed lease to the driver.
 type Lease struct {
 	Claim ClaimID
 	Token uint64
-	End   Instant // zero while the lease is renewed with the session: see Ready.LeasesEnd
+	End   Instant // the lease's fixed end; zero if Ready.LeasesEnd applies
 
-	Failure      *highlander.Failure // of a new lease: what it inherits
-	WasForgotten bool                // of a new lease: it is the first since the id was forgotten
+	Failure      *highlander.Failure // only in Ready.Granted: the last failure recorded for the id, if any
+	WasForgotten bool                // only in Ready.Granted: this is the first lease since the id was forgotten
 }
 
-// Loss tells a holder to stop.
+// Loss reports that a lease is lost, so its child must stop.
 type Loss struct {
 	Claim    ClaimID
-	End      Instant // from then on, another child may run
-	Conflict bool    // another node holds the id already
+	End      Instant // the child must have stopped by then, because another child may start
+	Conflict bool    // another node has taken the id or expired this node's session
 }
 
 // Expiry describes the end of another node's session, for the log.
 type Expiry struct {
 	Node      string
-	Dead      bool // its death was proved
+	Dead      bool // the node's death was proved, so the TTL was not awaited
 	SilentFor time.Duration
 }
 
-// Pause describes a time in which no lease begins, for the log.
+// Pause describes a period in which leases cannot begin, for the log.
 type Pause struct {
-	ID    string  // its record was deleted or set back; "" for all ids, as the server may have lost writes
-	Until Instant // at the latest
+	ID    string  // the id that rule Doubt has paused; "" for a roll call, which pauses all ids
+	Until Instant // when the pause ends at the latest
 }
 
 // Unreadable describes a record that this node cannot parse, for the log.
 type Unreadable struct {
 	Key     string
-	Release string // of the node that wrote it, if known
+	Release string // the release of the node that wrote the record, if known
 	Err     error
 }
 
-// Message is a message for a lease of this node.
+// Message is a text that an operator has sent to one of this node's leases: see [Node.RequestMessage].
 type Message struct {
 	Claim ClaimID
 	Text  string
@@ -82,6 +85,6 @@ type Message struct {
 // Completion is the result of a Save or Load.
 type Completion struct {
 	Operation OperationID
-	Data      []byte // of a Load
+	Data      []byte // the loaded checkpoint; nil for a Save
 	Err       error
 }
