@@ -12,21 +12,26 @@ import (
 	"highlander/internal/hooks"
 )
 
-// A checkpoint is a record of its own, with the data and the token of its last writer. Before a
-// holder loads or saves, it writes its own token with the data unchanged. Any delayed write of
-// an earlier holder then fails on the revision, and a holder that sees a higher token gives up.
-// Each slot of an id has its own record, and is fenced separately.
+// A checkpoint is data that the holder of an id saves for later holders. It is stored in a separate record,
+// together with the token of its last writer. An id has one such record per hooks.Slot.
 //
-// A holder that finds no save starts from nothing, and notes its token as the origin, which all
-// later writers keep. If the server had lost the record, another node may still have data of an
-// earlier origin. It puts that back, and the holder has to load again before it can save.
+// Each record is fenced separately. Before a holder loads or saves, it writes its own token to the record and
+// leaves the data unchanged. That changes the revision, so any delayed write of an earlier holder fails. A
+// holder that finds a higher token in the record gives up.
+//
+// A holder that finds no saved data starts from nothing and stores its token as the Origin, which later
+// writers preserve. If the data was missing only because the server had lost it, another node may still
+// remember data with a lower Origin. That node restores the data, and the holder must load again before it
+// can save.
 
-// errRestored is the error of a Save whose data descends from a Load that found the record lost.
+// errRestored fails a Save if another node has restored lost data since the holder's last Load. The Save
+// would overwrite the restored data with state that was not derived from it.
 var errRestored = errors.New("the server had lost the checkpoint, and another node has restored it since it was loaded; load it again")
 
-// jobSuffix ends the key of the checkpoint in [hooks.JobSlot]. The second word of an id's key is a
-// hash, so this is never the key of another id's checkpoint. Release 0.2 keeps and restores the
-// record as the checkpoint of an id that has no record, and that it therefore does not list.
+// jobSuffix ends the key of the checkpoint in [hooks.JobSlot]. The key cannot collide with another id's
+// checkpoint, because idKey only ever puts a hash after a slash. Release 0.2 does not know the suffix. It
+// treats the record as the checkpoint of an id without a record, so it preserves and restores the checkpoint
+// but does not list that id.
 const jobSuffix = "/job"
 
 // checkpointKey returns the key of a checkpoint, given the key of its id.
@@ -47,19 +52,20 @@ func parseCheckpointKey(key string) (idKey string, slot hooks.Slot) {
 	return idPrefix + name, hooks.MainSlot
 }
 
-// checkpointValue is what is stored of a checkpoint. The first release parses every record that
-// is no session as an id, so no field has the name of one of idValue.
+// checkpointValue is the JSON value of a checkpoint's record. Release 0.1 parses every record other than a
+// session as an idValue, so apart from "format" the two types must not share a JSON name.
 type checkpointValue struct {
-	Writer uint64 `json:"writer"`           // the token of the lease
-	Number uint64 `json:"number"`           // of the save, within that lease; 0 before the first
-	Origin uint64 `json:"origin,omitempty"` // the token of the lease that found no save; 0 if that was of release 0.2
+	Writer uint64 `json:"writer"`           // the token of the lease that last wrote the record
+	Number uint64 `json:"number"`           // counts the writer's saves; 0 until its first save
+	Origin uint64 `json:"origin,omitempty"` // the token of the lease that started without data; 0 if release 0.2 held it
 	Data   string `json:"data,omitempty"`   // base64
-	Format int    `json:"format,omitempty"` // release.Format; 0 means 1
+	Format int    `json:"format,omitempty"` // the version of the record format (release.Format); 0 means 1
 
 	unknown unknownFields
 }
 
-// isBlank reports whether nothing was ever saved, as far as the value shows.
+// isBlank reports whether the value contains no trace of a save: no data, and no writer other than the lease
+// that started without data.
 func (v checkpointValue) isBlank() bool { return v.Writer == v.Origin && v.Number == 0 && v.Data == "" }
 
 func (v checkpointValue) isOlderThan(other checkpointValue) bool {
@@ -69,26 +75,29 @@ func (v checkpointValue) isOlderThan(other checkpointValue) bool {
 	return v.Number < other.Number
 }
 
-// checkpoint is what a node knows of one checkpoint of an id.
+// checkpoint is this node's view of one checkpoint record, with its pending Saves and Loads. The embedded
+// checkpointValue is what the server stores now.
 type checkpoint struct {
 	stored
 	checkpointValue
-	newest     checkpointValue // that this node has seen; its Writer and Number never go back
-	operations []*operation    // in the order of their calls; only the first is under way
+	newest     checkpointValue // the value that should be stored; its Writer and Number never go back
+	operations []*operation    // pending, in call order; only the first is in progress
 
-	loadedBy     *claim // made the last Load
-	loadedOrigin uint64 // of the data that it got
+	loadedBy     *claim // the claim that completed the last Load
+	loadedOrigin uint64 // the Origin of the data which that Load returned
 }
 
-// observe updates newest with a value that the watch has reported.
+// observe merges a value that the watch has reported into c.newest. The value with the later Writer and
+// Number wins. If mayRestore is true and the other value contains data with a lower Origin, that data is
+// kept, because the later writer started from nothing after the server had lost it.
 func (c *checkpoint) observe(v checkpointValue, mayRestore bool) {
 	older, newer := c.newest, v
 	if v.isOlderThan(c.newest) {
 		older, newer = v, c.newest
 	}
 	if mayRestore && older.Data != "" && older.Origin < newer.Origin {
-		// Keep the data, but take the writer and the number. Earlier holders stay shut out, and
-		// release 0.2, which compares only these, accepts the restored record.
+		// Combine the older data with the newer Writer and Number. Earlier holders then stay fenced out, and
+		// release 0.2, which compares only those two fields, accepts the restored record.
 		older.Writer, older.Number = newer.Writer, newer.Number
 		newer = older
 	}
@@ -99,7 +108,7 @@ func (v checkpointValue) bytes() []byte {
 	if v.Data == "" {
 		return nil
 	}
-	data, _ := base64.StdEncoding.DecodeString(v.Data) // Decode has checked it
+	data, _ := base64.StdEncoding.DecodeString(v.Data) // Decode has already validated the base64
 	return data
 }
 
@@ -112,14 +121,16 @@ type operation struct {
 	claim  *claim
 	isSave bool
 	data   string // base64
-	save   uint64 // checkpointValue.Number, once it was written
+	save   uint64 // the checkpointValue.Number assigned to this save; 0 until its first write
 
-	// mayBeStale says that the lease was extended by the rule Ride out, so a successor may have saved
-	// unseen. A Load then saves the data unchanged, which succeeds only if the record is still the same.
+	// mayBeStale is true if rule Ride out had extended the lease, so another holder may have saved without
+	// this node seeing it. A Load then also writes the data back unchanged. That compare-and-swap succeeds
+	// only if this node's copy is current.
 	mayBeStale bool
 }
 
-// apply updates a checkpoint from its record. mayRestore is false on a node that writes nothing.
+// apply updates a checkpoint from its reported record. mayRestore is false on a node without a session,
+// because such a node never writes.
 func (c *checkpoint) apply(r Record, mayRestore bool, now Instant) {
 	c.update(r, now)
 	c.checkpointValue = r.checkpoint
@@ -134,8 +145,8 @@ func (c *checkpoint) abandon(number OperationID) {
 	c.operations = slices.DeleteFunc(c.operations, func(op *operation) bool { return op.number == number })
 }
 
-// complete removes the operations that have failed or that the watch has confirmed, in order, and
-// appends their results to done. If any remain, the first belongs to the id's lease and needs a write.
+// complete removes the leading operations that have failed or that the watch has confirmed, and appends their
+// results to done. If operations remain, the first belongs to the current lease of the id and needs a write.
 func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	for len(c.operations) > 0 {
 		op := c.operations[0]
@@ -154,7 +165,7 @@ func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	return done
 }
 
-// operationError returns why an operation has to fail, or nil.
+// operationError returns the error with which op must fail, or nil if op may proceed.
 func (c *checkpoint) operationError(op *operation, now Instant) error {
 	switch holder := op.claim; {
 	case holder.id.lease != holder, now >= holder.expiry():
@@ -169,22 +180,25 @@ func (c *checkpoint) operationError(op *operation, now Instant) error {
 	return nil
 }
 
-// confirms reports whether the stored record has all that an operation has to write.
+// confirms reports whether op is complete: the stored record contains the token of op's lease and, if op
+// saves, its data.
 func (c *checkpoint) confirms(op *operation) bool {
 	return c.newest.Writer == op.claim.token && !c.lacksSave(op) && c.checkpointValue == c.newest
 }
 
+// lacksSave reports whether op has to write data, and the watch has not yet reported that write.
 func (c *checkpoint) lacksSave(op *operation) bool {
 	return (op.isSave || op.mayBeStale) && (op.save == 0 || c.newest.Number < op.save)
 }
 
-// nextValue returns what the first operation has to write next: the holder's token, then the data of
-// a save. If the server has lost either, it is the newest value again.
+// nextValue returns the value that the first pending operation writes next. The first write stores the
+// holder's token, and for a save a second write stores the data. If the watch has reported both but the
+// server has since lost them, the result is c.newest again.
 func (c *checkpoint) nextValue() checkpointValue {
 	op, value := c.operations[0], c.newest
 	switch holder := op.claim; {
-	case value.Writer != holder.token: // shut out earlier holders
-		if value.isBlank() { // start from nothing
+	case value.Writer != holder.token: // fence out earlier holders first
+		if value.isBlank() { // no saved data exists, so this lease is the origin
 			value.Origin = holder.token
 		}
 		value.Writer = holder.token
@@ -201,8 +215,8 @@ func (c *checkpoint) nextValue() checkpointValue {
 	return value
 }
 
-// isLost reports whether this node has seen data that the server no longer has, after a fail-over or
-// a manual edit. c may be nil.
+// isLost reports whether the stored record lacks a write that this node has seen, as after a fail-over or a
+// manual edit. c may be nil.
 func (c *checkpoint) isLost() bool {
 	if c == nil || isNewerFormat(c.unreadable) {
 		return false
@@ -210,8 +224,9 @@ func (c *checkpoint) isLost() bool {
 	return c.isOlderThan(c.newest) || c.Origin > c.newest.Origin
 }
 
-// restoreAt returns when this node writes a lost checkpoint back. Against a record of a later origin
-// it does not wait for its turn, which each save of that record's holder would postpone.
+// restoreAt returns when this node should write a lost checkpoint back. Normally it waits for its turn,
+// counted from the last change of the record. It does not wait if a new holder has started from nothing and
+// is overwriting the record, because each of that holder's saves would restart the wait.
 func (c *checkpoint) restoreAt(turn time.Duration, now Instant) Instant {
 	if c.isOlderThan(c.newest) {
 		return c.changedAt.Add(turn)

@@ -11,7 +11,8 @@ import (
 // ClaimID identifies a call of Acquire on one node.
 type ClaimID uint64
 
-// Want is what a claim asks for.
+// Want contains the arguments of [Node.Acquire]: the id, the placement options, the metadata to publish with
+// the lease, and how long the child needs to stop.
 type Want struct {
 	Placement  highlander.Placement
 	ID         string
@@ -19,34 +20,37 @@ type Want struct {
 	StopWithin time.Duration
 }
 
-// claim waits for the lease of an id, and then holds it. The claimTable makes these transitions.
+// claim is the state of one call of Acquire. It waits for the lease of an id and then holds that lease. The
+// claimTable moves it between these states.
 type claim struct {
 	Want
 	number    ClaimID
 	id        *idState
 	since     Instant
-	inherited Instant // placement.Candidate.Inherited
+	inherited Instant // until then, the claim ranks last: see inheritDemotion
 
-	// Once it is granted.
-	token        uint64    // never falls
-	ownEnd       Instant   // zero while the lease is renewed with the session; see claimTable.setOwnEnd
-	began        time.Time // idValue.Since
+	// These fields are set once the claim is granted.
+	token        uint64    // the fencing token; never decreases
+	ownEnd       Instant   // the lease's fixed end; zero while renewals of the session extend it
+	began        time.Time // idValue.Since when the lease was granted
 	probationEnd Instant
-	pinned       bool   // placement has to wait
-	movedToken   uint64 // the token for which the child was last asked to move
+	pinned       bool   // placement must not move the lease until Unpin
+	movedToken   uint64 // the idValue.Move that was last delivered to the child; 0 if none
 	condition    highlander.Condition
 	conditionAt  Instant // when the condition last changed
 	lastMessage  message
-	saves        uint64 // the number of its last checkpoint
+	saves        uint64 // the checkpointValue.Number of the lease's latest save
 
-	// Once it is lost. A lost lease has an end of its own, and is never renewed again.
+	// These fields are set once the lease is lost. A lost lease gets a fixed ownEnd and is never renewed
+	// again.
 	stopping     bool // the child was told to stop
 	lostAt       Instant
-	disconnected bool // the cause was that the server did not confirm a renewal
-	extended     bool // when it was lost or released, it lasted only because this node rode out an outage
+	disconnected bool // the lease was lost because the server did not confirm a renewal
+	extended     bool // rule Ride out was extending the lease when it was lost or released
 }
 
-// pin fails if the child has been asked to move.
+// pin keeps placement from moving the lease. It returns false, and does not pin, if the child has already
+// been asked to move.
 func (c *claim) pin() bool {
 	c.pinned = c.movedToken == 0
 	return c.pinned
@@ -54,8 +58,9 @@ func (c *claim) pin() bool {
 
 func (c *claim) unpin() { c.pinned = false }
 
-// hasMoveDue reports whether the record asks for a move that the child has yet to hear of. A move by
-// placement needs an heir, and waits while the lease is pinned.
+// hasMoveDue reports whether the id's record contains a move request that should now be delivered to the
+// child. An operator's request is always due. A request from placement is due only if the id has an heir and
+// the lease is not pinned.
 func (c *claim) hasMoveDue() bool {
 	id := c.id
 	if !id.isMoving() || id.Move == c.movedToken {
@@ -71,7 +76,7 @@ func (c *claim) nextSave() uint64 {
 	return c.saves
 }
 
-// takeMessage returns the message in the record, if the child has not seen it yet.
+// takeMessage returns the message in the id's record, unless that message was already delivered to the child.
 func (c *claim) takeMessage() (_ Message, isNew bool) {
 	m := c.id.Message
 	if m.Text == "" || m == c.lastMessage {
@@ -85,8 +90,9 @@ func (c *claim) setCondition(condition highlander.Condition, now Instant) {
 	c.condition, c.conditionAt = condition, now
 }
 
-// inheritDemotion has a waiting claim go last if the history shows failures of this host's earlier
-// processes. The claim remembers the demotion, because later ends push those failures out of the history.
+// inheritDemotion makes a waiting claim rank last for a while if the id's history shows that earlier
+// processes on this host failed with the id. The deadline is stored in the claim, because the history is
+// short and newer entries push those failures out.
 func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
 	if c.Placement == (highlander.Placement{}) || !c.id.History.mentionsHostOf(node) {
 		return
@@ -98,7 +104,7 @@ func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
 	}
 }
 
-// expiry returns the end of a lease, or Never while it is renewed with the session.
+// expiry returns the fixed end of the lease, or Never while renewals of the session extend the lease.
 func (c *claim) expiry() Instant { return cmp.Or(c.ownEnd, Never) }
 
 // endReason returns why the lease has ended, for the history.
@@ -108,7 +114,7 @@ func (c *claim) endReason() highlander.Reason {
 		return c.condition.Reason
 	case c.disconnected:
 		return highlander.ReasonDisconnected
-	case c.stopping: // this node was frozen, or another node has taken it for dead
+	case c.stopping: // this node was frozen, or another node considered it dead and took over
 		return highlander.ReasonDied
 	default:
 		return highlander.ReasonStopped

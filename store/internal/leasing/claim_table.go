@@ -8,45 +8,52 @@ import (
 	"highlander"
 )
 
-// claimTable has the claims of this node, and takes each from waiting through its lease to its release.
+// claimTable holds this node's claims, and moves each from waiting to holding to released.
 //
-// Most leases end with the session. They share one end, so that a renewal costs the same for any
-// number of leases. A lease gets an end of its own when it is lost, or while its record is damaged.
+// Normally a lease ends when the session does. All such leases share one end time, so the cost of a renewal
+// does not depend on the number of leases. A lease gets a fixed end of its own (claim.ownEnd) when it is
+// lost, or while its record is damaged.
 type claimTable struct {
 	node     string             // Config.Name
-	byNumber map[ClaimID]*claim // from Acquire to Release
+	byNumber map[ClaimID]*claim // the claims for which Release has not been called yet
 	last     ClaimID
 
-	sharedEnd Instant // the last Ready.LeasesEnd
+	sharedEnd Instant // the end of all leases without an ownEnd, as last reported in Ready.LeasesEnd
 
-	// renewing counts the leases whose claim.ownEnd is zero, by how long their child takes to stop. It has
-	// no entry with a count of zero.
+	// renewing counts the leases that share sharedEnd, grouped by Want.StopWithin. It never contains a count
+	// of zero.
 	renewing map[time.Duration]int
 }
 
-// idClaims is the share of the claimTable that is kept with one id. A claim is in at most one of
-// waiting, lease and releasing, and passes through them in that order.
+// idClaims holds this node's claims for one id. It is embedded in idState, but belongs to the claimTable. A
+// claim is in at most one of waiting, lease and releasing, and passes through them in that order.
 type idClaims struct {
-	waiting   []*claim // the first is next
-	lease     *claim   // holds the id, or is stopping; nil if there is none
-	releasing []*claim // their children have returned, and the record may still show their lease
+	waiting   []*claim // in call order; the first gets the next lease
+	lease     *claim   // the claim whose child is running or stopping; nil if there is none
+	releasing []*claim // released claims whose lease the record may still show
 
-	ended *endedLease // the last lease, until the record has a higher token
-	lost  *endedLease // the last lease that was lost, or ended in an outage, until the history has its end
+	// ended is this node's last lease of the id. It is kept until the record shows a higher token.
+	ended *endedLease
+
+	// lost is the last lease that was lost, or that ended during an outage. It is kept until
+	// Node.amendHistory has written its end to the id's history.
+	lost *endedLease
 }
 
-// endedLease is what the release of a lease adds to the record.
+// endedLease describes a lease that has ended on this node. The node keeps it in order to write the outcome
+// to the id's record.
 type endedLease struct {
 	token     uint64
 	at        Instant
-	lostAt    Instant   // zero unless it was lost
+	lostAt    Instant   // when the lease was lost; zero if it was released normally
 	began     time.Time // idValue.Since of the lease
 	end       highlander.LeaseEnd
 	condition highlander.Condition
-	extended  bool // claim.extended
+	extended  bool // rule Ride out was extending the lease when it was lost or released
 }
 
-// noteSuccessor notes the overlap if another lease began while this lease rode out an outage.
+// noteSuccessor takes the time at which another node's lease of the id began. If this lease was still riding
+// out an outage then, two children ran at once, and noteSuccessor records that overlap for the history.
 func (e *endedLease) noteSuccessor(since time.Time) {
 	if e.extended && since.Before(e.end.Time) && e.end.OverlapSince.IsZero() {
 		e.end.OverlapSince = since
@@ -57,7 +64,7 @@ func newClaimTable(node string) claimTable {
 	return claimTable{node: node, byNumber: map[ClaimID]*claim{}, renewing: map[time.Duration]int{}}
 }
 
-// add makes a claim that waits for an id.
+// add creates a claim and appends it to the claims that wait for the id.
 func (t *claimTable) add(want Want, id *idState, now Instant) ClaimID {
 	t.last++
 	c := &claim{Want: want, since: now, number: t.last, id: id}
@@ -79,13 +86,15 @@ func (t *claimTable) grant(id *idState, now Instant) Lease {
 	return Lease{Claim: c.number, Token: c.token, Failure: id.Failure.parse(), WasForgotten: c.token == id.tokenAfterForget}
 }
 
-// detach keeps further renewals from extending a lease.
+// detach fixes the end of a lease at its current value, so that further renewals of the session do not extend
+// it.
 func (t *claimTable) detach(c *claim) Lease {
 	t.setOwnEnd(c, t.sharedEnd)
 	return Lease{Claim: c.number, Token: c.token, End: c.ownEnd}
 }
 
-// attach lets renewals extend a lease whose record was restored, and adopts the record's new token.
+// attach undoes detach once the id's record is restored: renewals of the session extend the lease again. The
+// lease also adopts the record's token, which a restore raises.
 func (t *claimTable) attach(c *claim) Lease {
 	t.setOwnEnd(c, 0)
 	c.token = max(c.token, c.id.usedToken, c.id.Token)
@@ -93,19 +102,20 @@ func (t *claimTable) attach(c *claim) Lease {
 	return Lease{Claim: c.number, Token: c.token}
 }
 
-// expire gives up a lease that was not renewed in time.
+// expire marks a lease as lost because it was not renewed in time.
 func (t *claimTable) expire(c *claim, v *validity, now Instant) Loss {
 	t.lose(c, cmp.Or(c.ownEnd, v.end()), v, now)
 
-	// A node that notices the loss late was frozen, so the history must not blame the server.
+	// A running node gets here as soon as the child's stop is due. If it is more than maxDelay late, the
+	// process was frozen, and the history must not blame the connection to the server.
 	const maxDelay = time.Second
 	c.disconnected = now.Sub(stopAt(c.ownEnd, c.StopWithin)) < maxDelay
 	return Loss{Claim: c.number, End: c.ownEnd}
 }
 
-// concede gives up a lease that another node has ended. The next child may be running already, so
-// this child has to stop at once. After riding out an outage the overlap is expected, and the child
-// gets its time to stop.
+// concede marks a lease as lost because another node has taken the id or expired this node's session. The
+// next child may already be running, so the returned Loss stops this child at once. The exception is a lease
+// that was riding out an outage: there the overlap is expected, and the child gets its normal time to stop.
 func (t *claimTable) concede(c *claim, v *validity, now Instant) Loss {
 	t.lose(c, t.leaseEnd(c), v, now)
 	if c.extended {
@@ -120,7 +130,7 @@ func (t *claimTable) lose(c *claim, end Instant, v *validity, now Instant) {
 	c.stopping, c.lostAt, c.extended = true, now, v.isExtended()
 }
 
-// end ends a lease, and keeps with its id what the record has to say of it.
+// end ends a lease, and saves its outcome in idClaims.ended for a later write to the id's record.
 func (t *claimTable) end(c *claim, v *validity, clock clock) highlander.LeaseEnd {
 	t.setOwnEnd(c, t.leaseEnd(c))
 	if !c.stopping {
@@ -130,14 +140,14 @@ func (t *claimTable) end(c *claim, v *validity, clock clock) highlander.LeaseEnd
 	id, end := c.id, highlander.LeaseEnd{Time: clock.timeOfDay(), Node: t.node, Reason: c.endReason()}
 	id.lease = nil
 	id.ended = &endedLease{token: c.token, at: clock.now, lostAt: c.lostAt, began: c.began, end: end, condition: c.condition, extended: c.extended}
-	if c.stopping || v.isServerUnreachable(clock.now) { // another node may have recorded a guess at this end
+	if c.stopping || v.isServerUnreachable(clock.now) { // another node may have written a guessed end to the history
 		id.lost = id.ended
 	}
 	return end
 }
 
-// remove removes a claim that has no lease, or whose lease has ended. If it was granted, it stays with
-// its id until the release is confirmed.
+// remove removes a claim that is still waiting or whose lease has ended. A claim that was granted moves to
+// idClaims.releasing until its release is confirmed.
 func (t *claimTable) remove(c *claim) (wasGranted bool) {
 	delete(t.byNumber, c.number)
 	id := c.id
@@ -151,10 +161,11 @@ func (t *claimTable) remove(c *claim) (wasGranted bool) {
 
 func (t *claimTable) isHolding() bool { return len(t.renewing) > 0 }
 
-// leaseEnd returns the end of a lease as the driver knows it.
+// leaseEnd returns the end of a lease as it was last reported to the driver.
 func (t *claimTable) leaseEnd(c *claim) Instant { return cmp.Or(c.ownEnd, t.sharedEnd) }
 
-// firstStopAt returns when the first child has to be told to stop, if the session ends at end.
+// firstStopAt returns the earliest time at which a child must be told to stop, if the leases that are renewed
+// with the session end at the given instant.
 func (t *claimTable) firstStopAt(end Instant) Instant {
 	first := Never
 	for stopWithin := range t.renewing {
@@ -163,14 +174,16 @@ func (t *claimTable) firstStopAt(end Instant) Instant {
 	return first
 }
 
-// stopAt returns when a child has to be told to stop, if its lease ends at end.
+// stopAt returns when a child that needs stopWithin to stop must be told to stop, so that it returns before
+// its lease ends.
 func stopAt(end Instant, stopWithin time.Duration) Instant {
 	return end.Add(-stopWithin - StopMargin)
 }
 
 func (t *claimTable) setSharedEnd(end Instant) { t.sharedEnd = end }
 
-// setOwnEnd gives a lease an end of its own, or with zero the shared end.
+// setOwnEnd gives a lease a fixed end, or makes it use sharedEnd again if end is zero. It keeps t.renewing up
+// to date.
 func (t *claimTable) setOwnEnd(c *claim, end Instant) {
 	if c.ownEnd == 0 {
 		t.countRenewing(c.StopWithin, -1)
@@ -185,10 +198,11 @@ func (t *claimTable) countRenewing(stopWithin time.Duration, delta int) {
 	addCount(t.renewing, stopWithin, delta)
 }
 
-// isWaiting reports whether a claim waits, and no child of the id runs here.
+// isWaiting reports whether a claim waits for the id while this node does not hold a lease of it.
 func (q *idClaims) isWaiting() bool { return len(q.waiting) > 0 && q.lease == nil }
 
-// forgetEndedBefore drops the ended lease once the record has a higher token.
+// forgetEndedBefore clears q.ended if token, which comes from the id's record, is higher than the token of
+// the ended lease.
 func (q *idClaims) forgetEndedBefore(token uint64) {
 	if q.ended != nil && q.ended.token < token {
 		q.ended = nil

@@ -7,29 +7,32 @@ import (
 )
 
 const (
-	// heirHeadStart is how long other nodes leave a free id to an heir that placement has chosen.
+	// heirHeadStart is how long other nodes wait before they take a free id whose heir is the better
+	// candidate.
 	heirHeadStart = time.Second
 
-	// rankSettleTime is how long a record must be unchanged before its ranks justify a move. A node
-	// of the first release drops them, and their owners put them back.
+	// rankSettleTime is how long an id's record must be unchanged before the heir trusts the ranks in it
+	// enough to preempt the holder. A node of release 0.1 drops the ranks when it rewrites the record, and
+	// the holder and heir need time to write them back.
 	rankSettleTime = time.Second
 )
 
-// contender decides, at one moment, how this node competes for the ids that it waits for: whether to
-// become the heir, to ask for a move, and how long to leave a free id to others. It speaks for the
-// first waiting claim of an id, and compares its rank with the rank that the record shows for the heir.
+// contender decides how this node competes for an id that it waits for: whether to become the heir, whether
+// to ask the holder to move, and how long to leave a free id to other nodes. It acts for the id's first
+// waiting claim, and compares that claim's rank with the heir's rank in the record. A contender is built for
+// a single decision.
 //
-// A contender never changes the holder in a record, so placement cannot cause two holders.
+// A contender never writes a new holder to a record, so placement cannot cause two holders.
 type contender struct {
 	now          Instant
 	node         string // Config.Name
 	self         *session
-	arrivedAt    Instant // when self began
+	arrivedAt    Instant // when this node's current session began
 	sessions     *sessionTable
-	restingCrowd crowd // Node.restingCrowd
+	restingCrowd crowd // the zero value unless this node rests
 }
 
-// candidate returns the first waiting claim of an id as the policy sees it.
+// candidate describes the first waiting claim of an id in the form that package placement needs.
 func (c contender) candidate(id *idState) placement.Candidate[Instant] {
 	next := id.waiting[0]
 	return placement.Candidate[Instant]{Placement: next.Placement, WaitingSince: next.since, ArrivedAt: c.arrivedAt, Inherited: next.inherited}
@@ -44,11 +47,14 @@ func (c contender) rankChangesAt(id *idState) Instant {
 	return Never
 }
 
-// turnFor returns when this node may write an id that other nodes may want to write, too.
+// turnFor returns when this node's turn comes to write an id's record. Nodes take turns because several of
+// them may want to make the same write, and only one can succeed.
 func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 	from, turn := max(notBefore, id.changedAt), c.sessions.turn(&id.stored, c.self, id.heir, id.Token)
 
-	// A turn in a crowd must not begin anew with each renewal of the holder, which may come sooner.
+	// A resting node counts its turn from the end of the holder's or heir's session, and not from the
+	// holder's last renewal. Its wait can be longer than the holder's renewal interval, so restarting the
+	// wait at each renewal could postpone the write forever.
 	if c.restingCrowd.exists() {
 		wait := c.restingCrowd.turn(id.hash ^ c.self.hash ^ id.Token)
 		return max(from, endedAt(id.holder), endedAt(id.heir)).Add(turn + wait)
@@ -59,13 +65,16 @@ func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 	return from.Add(turn)
 }
 
-// create is the rule Missing. A missing record does not mean that the id is free: it is written
-// first, which gives a holder the chance to object.
+// create implements rule Missing. A missing record does not prove that the id is free, because the record of
+// a running lease may have been deleted. So the node first creates the record without a holder, which gives a
+// real holder the chance to restore its own record.
 func (c contender) create(id *idState) plan {
 	return writeAt(c.turnFor(id, id.changedAt), idValue{Token: firstToken})
 }
 
-// compete applies the rules for an id that another node holds.
+// compete plans the next write for an id that another node holds. This node becomes the heir if there is none
+// or if it outranks the heir (rule Heir). As the heir, it keeps its rank up to date and may preempt the
+// holder.
 func (c contender) compete(id *idState, notBefore Instant) plan {
 	switch {
 	case isGone(id.heir):
@@ -82,7 +91,7 @@ func (c contender) compete(id *idState, notBefore Instant) plan {
 	return c.preempt(id)
 }
 
-// becomeHeir is the rule Heir.
+// becomeHeir plans to write this node into an id's record as the heir, when its turn comes (rule Heir).
 func (c contender) becomeHeir(id *idState, notBefore Instant) plan {
 	return plan{value: c.asHeir(id), at: c.turnFor(id, notBefore), recheckAt: c.rankChangesAt(id)}
 }
@@ -94,8 +103,9 @@ func (c contender) asHeir(id *idState) idValue {
 	return value
 }
 
-// resign makes room for another heir when no claim waits here any more. If an operator has ordered a
-// move, the holder is about to write the record, and this node will pass the id on.
+// resign plans to remove this node as the heir of an id that it no longer waits for, so that another node can
+// become the heir. It does nothing during an operator's move: the holder is about to hand the id to this
+// node, which will then pass it on.
 func (c contender) resign(id *idState) plan {
 	if id.heir != c.self || id.isMovingByOperator() {
 		return waitUntil(Never)
@@ -105,7 +115,8 @@ func (c contender) resign(id *idState) plan {
 	return writeAt(c.now, value)
 }
 
-// preempt asks a holder with a lower priority to move, once the heir has waited long enough.
+// preempt plans to ask a holder with a lower priority to move, once this node has waited for
+// Placement.PreemptAfter. It is called only on the heir.
 func (c contender) preempt(id *idState) plan {
 	p := waitUntil(c.rankChangesAt(id))
 	if own := c.candidate(id); own.MayPreempt(id.HolderRank) && !id.Finished && !id.isMoving() {
@@ -116,13 +127,15 @@ func (c contender) preempt(id *idState) plan {
 	return p
 }
 
-// takesAt returns when this node takes a free id, unless a better candidate has done so.
-// reconnectDeadline is from recovery.reconnectDeadline.
+// takesAt returns when this node may take a free id. Worse candidates wait longer, so that a better candidate
+// takes the id first. reconnectDeadline is the result of recovery.reconnectDeadline, and is zero unless an
+// outage has just ended.
 func (c contender) takesAt(id *idState, notBefore, reconnectDeadline Instant) Instant {
 	isSpread, followsOutage := id.waiting[0].Placement.Spread, reconnectDeadline != 0
 	at := c.turnFor(id, notBefore)
 
-	// After an outage, the heir of a spread id waits for the last holder, so it needs no head start.
+	// After an outage, the last holder of a spread id takes it back without giving the heir a head start. The
+	// heir is waiting for the last holder anyway: see awaitsBetterNode.
 	if takesBack := isSpread && followsOutage && id.wasLastHeldBy(c.node); !takesBack {
 		at = at.Add(c.headStart(id))
 	}
@@ -135,7 +148,8 @@ func (c contender) takesAt(id *idState, notBefore, reconnectDeadline Instant) In
 	return at
 }
 
-// headStart returns how long this node leaves a free id to better candidates, beyond its turn.
+// headStart returns how long this node waits, in addition to its turn, so that a better candidate can take a
+// free id first.
 func (c contender) headStart(id *idState) time.Duration {
 	if id.heir == c.self {
 		return 0
@@ -151,16 +165,17 @@ func (c contender) headStart(id *idState) time.Duration {
 	return 0
 }
 
-// awaitsBetterNode reports whether, after an outage, this node leaves a free id to a better holder or
-// heir, which may only be slower to reconnect.
+// awaitsBetterNode reports whether, after an outage, this node should leave a free id to its last holder or
+// its heir. It should if that node is the better candidate, because the node may just be slower to reconnect.
 func (c contender) awaitsBetterNode(id *idState) bool {
 	mayReturn := func(s *session) bool { return s != nil && !s.Closed && s.Node != c.node }
 	own := c.rank(id)
 	betterHolder := mayReturn(id.holder) && id.HolderRank.Regains(own)
 	switch {
 	case id.wasLastHeldBy(c.node):
-		// The other nodes cannot know that the child has failed during the outage, and wait for this
-		// node. If it waited for them in turn, the first node to reconnect would get all ids.
+		// This node was the last holder, so ignore any demotion for a child that failed during the outage.
+		// The other nodes cannot know of that failure, and are waiting for this node. If this node also
+		// waited for them, all waits would time out and the first node to reconnect would get all ids.
 		own.Last, own.Failed = false, false
 	case id.holder == nil:
 		betterHolder = own.Spread
@@ -168,7 +183,8 @@ func (c contender) awaitsBetterNode(id *idState) bool {
 	return betterHolder || (mayReturn(id.heir) && id.HeirRank.Outranks(own))
 }
 
-// regains reports whether this node keeps an id whose lease it has lost.
+// regains reports whether this node, after losing its lease of an id, should take the id again instead of
+// handing it to the heir.
 func (c contender) regains(id *idState) bool {
 	return id.wasLost() && !id.isMoving() && c.rank(id).Regains(id.HeirRank)
 }

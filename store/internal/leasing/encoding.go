@@ -16,7 +16,8 @@ import (
 	"highlander/internal/base/release"
 )
 
-// Encode returns what is to be stored.
+// Encode converts the record to the form that the server stores. An empty Value in the result deletes the
+// record.
 func (r Record) Encode() Encoded {
 	encoded := Encoded{Key: r.key, Revision: r.revision}
 	switch {
@@ -34,8 +35,9 @@ func (r Record) Encode() Encoded {
 	return encoded
 }
 
-// trimmedToFit returns the value without the hints that a record has no room for, as beside an id and
-// metas of the greatest length.
+// trimmedToFit drops optional fields until the encoded value fits into maxValueLen: first the failure's
+// output, then the history, then the failure. That can be necessary when the id, Meta and HeirMeta are all
+// very long.
 func (v idValue) trimmedToFit() idValue {
 	isTooLong := func() bool { return len(encodeJSON(v)) > maxValueLen }
 	if isTooLong() {
@@ -51,8 +53,9 @@ func (v idValue) trimmedToFit() idValue {
 	return v
 }
 
-// encodeJSON is json.Marshal without the escapes for HTML, which take six bytes each. It returns ""
-// for an impossible time, which no node writes: beyond the year 9999, or 24 hours or more from UTC.
+// encodeJSON is like json.Marshal, but does not escape HTML characters, because each escape takes six bytes.
+// It returns "" if the value contains a time that JSON cannot encode (after the year 9999, or with a zone
+// offset of 24 hours or more). No node writes such a time.
 func encodeJSON[T recordValue | *highlander.Failure](value T) string {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
@@ -64,7 +67,8 @@ func encodeJSON[T recordValue | *highlander.Failure](value T) string {
 func encodeObject[T recordValue](value T, unknown unknownFields) string {
 	text := encodeJSON(value)
 
-	// A record that is too long could never be written, and the id would be stuck.
+	// Drop the unknown fields if they do not fit. A record that is too long could never be written, which
+	// would block its id forever.
 	if unknown == "" || len(text)+len(unknown) > maxValueLen {
 		return text
 	}
@@ -77,8 +81,8 @@ func Decode(stored Encoded) Record {
 	switch {
 	case !r.isDecoded:
 	case len(stored.Value) > maxReadLen:
-		// Salvage nothing, since a node would write it back. That write could exceed a limit of the
-		// server: Redis then disconnects all subscribers.
+		// Do not salvage any field of an oversized record, because a node would write the field back. That
+		// write could exceed a limit of the server, and Redis, for example, then disconnects all subscribers.
 		r.unreadable = fmt.Errorf("it has more than %d bytes", maxReadLen)
 		return r
 	case r.isSession():
@@ -117,8 +121,9 @@ func fieldNames[T recordValue]() []string {
 	return names
 }
 
+// decodeObject parses text into value, and returns the JSON members whose names are not in known.
 func decodeObject[T recordValue](text string, value *T, known []string) (unknownFields, error) {
-	// Most records have no unknown fields, and are parsed once.
+	// Fast path: a record without unknown fields needs to be parsed only once.
 	strict := json.NewDecoder(strings.NewReader(text))
 	strict.DisallowUnknownFields()
 	if strict.Decode(value) == nil && strict.InputOffset() == int64(len(text)) {
@@ -140,16 +145,17 @@ func decodeObject[T recordValue](text string, value *T, known []string) (unknown
 		}
 		quoted, _ := json.Marshal(name)
 		fmt.Fprintf(&unknown, ",%s:", quoted)
-		_ = json.Compact(&unknown, members[name]) // it was just parsed
+		_ = json.Compact(&unknown, members[name]) // cannot fail: Unmarshal has validated the text
 	}
 	return unknownFields(strings.ToValidUTF8(unknown.String(), "\ufffd")), nil
 }
 
-// salvage replaces the value of an unreadable record by those fields that make a node more
-// careful: who may hold the id, its token, and how long a session may be silent.
+// salvage replaces the value of an unreadable record with the few fields that can still be extracted and that
+// make a node more cautious: an id's holder and token, and a session's node and TTL. It also detects a record
+// in a newer format.
 func (r *Record) salvage(text string) {
 	var members map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(text), &members) // if it is no object, nothing is salvaged
+	_ = json.Unmarshal([]byte(text), &members) // if text is not a JSON object, all fields stay zero
 	str := func(name string) (s string) {
 		_ = json.Unmarshal(members[name], &s)
 		return s

@@ -6,8 +6,8 @@ import (
 	"highlander"
 )
 
-// failure is the JSON text of a [highlander.Failure], or empty. Like history, it is parsed only when
-// it is needed, and keeps idValue comparable.
+// failure is a [highlander.Failure] as JSON text, or "" for none. Keeping it as text avoids parsing it until
+// it is needed, and keeps idValue comparable with ==.
 type failure string
 
 func (f failure) MarshalJSON() ([]byte, error) { return []byte(f), nil }
@@ -25,7 +25,8 @@ func (f failure) parse() *highlander.Failure {
 	return parsed
 }
 
-// updated returns the failure that a record has after its holder has reported a condition.
+// updated returns the failure to store after the holder has reported a condition. A condition without a
+// Failure keeps f, a Failure with a zero Time clears f, and any other Failure replaces f.
 func (f failure) updated(condition highlander.Condition) failure {
 	switch {
 	case condition.Failure == nil:
@@ -36,7 +37,7 @@ func (f failure) updated(condition highlander.Condition) failure {
 	return failure(encodeJSON(condition.Failure))
 }
 
-// withoutOutput returns the failure in fewer bytes.
+// withoutOutput returns the failure without the child's captured output, to save space in the record.
 func (f failure) withoutOutput() failure {
 	parsed := f.parse()
 	if parsed == nil {

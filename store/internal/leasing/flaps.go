@@ -9,8 +9,9 @@ import (
 	"highlander/internal/placement"
 )
 
-// flaps counts how often this node's host has died shortly before the current session began. Counting
-// parses the histories of all ids, so it happens once in a session, when a move first depends on it.
+// flaps counts how often nodes on this host died shortly before the current session began. Spreading waits
+// longer before it moves ids to a host that keeps crashing. Counting parses the histories of all ids, so it
+// is done at most once per session, when a move first depends on the result.
 type flaps struct {
 	host  string
 	ttl   time.Duration
@@ -28,7 +29,7 @@ func (f *flaps) count(ids idTable) int {
 	}
 
 	var times []int64
-	parsed := map[history]bool{} // ids that have moved together have the same history
+	parsed := map[history]bool{} // skips duplicates: ids that moved together have identical histories
 	for _, id := range ids {
 		if !strings.Contains(string(id.History), string(highlander.ReasonDied)) || parsed[id.History] {
 			continue
@@ -40,7 +41,7 @@ func (f *flaps) count(ids idTable) int {
 		}
 		for _, end := range id.History.ends() {
 			isDeathHere := end.Reason == highlander.ReasonDied && nodename.Host(end.Node) == f.host
-			causedMove := end.Node != successor // a node may lose a lease and get it back
+			causedMove := end.Node != successor // ignore a lease that the same node got back
 			isRecent := f.since.Sub(end.Time) < placement.FlapMemory
 			if isDeathHere && causedMove && isRecent {
 				times = append(times, end.Time.UnixNano())

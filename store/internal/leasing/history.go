@@ -11,16 +11,16 @@ import (
 	"highlander/internal/placement"
 )
 
-// An id's record carries how its child is doing and how its last leases ended. Both ride on
-// writes that happen anyway, or follow them, so they delay no hand-over. They are only hints: a
-// node of the first release drops them when it rewrites the record.
+// An id's record includes the condition of its child and a history of how its last leases ended. Both are
+// stored as part of writes that happen anyway, or after those writes, so they never delay a hand-over. Safety
+// does not depend on them: a node of release 0.1 drops both when it rewrites the record.
 
-// conditionDelay is how long a holder waits before it stores a new condition. A release often
-// follows at once, and must not wait for that write.
+// conditionDelay is how long a holder waits before it writes a change of its child's condition. A release
+// often follows such a change immediately, and would otherwise have to wait until that write is confirmed.
 const conditionDelay = 100 * time.Millisecond
 
-// history is the JSON text of a []highlander.LeaseEnd, the newest first. It is parsed only when
-// it is needed, and keeps idValue comparable.
+// history is a []highlander.LeaseEnd as JSON text, newest first. Keeping it as text avoids parsing it until
+// it is needed, and keeps idValue comparable with ==.
 type history string
 
 func (h history) MarshalJSON() ([]byte, error) { return []byte(h), nil }
@@ -38,36 +38,38 @@ func (h history) ends() []highlander.LeaseEnd {
 	return ends
 }
 
-// mentionsHostOf reports, without parsing, whether the history may have a node of the same host.
+// mentionsHostOf reports whether the history may mention a node on the same host as node. It searches the
+// text without parsing it, so it can return false positives.
 func (h history) mentionsHostOf(node string) bool {
-	return strings.Contains(string(h), nodename.Host(node)+"#") || strings.Contains(string(h), `\`) // a name may be escaped
+	return strings.Contains(string(h), nodename.Host(node)+"#") || strings.Contains(string(h), `\`) // a JSON escape could hide the name
 }
 
-// probation returns for how long a lease that follows this history is on probation.
+// probation returns how long the next lease of the id is on probation because earlier leases failed.
+// Spreading counts such leases separately from healthy leases: see placement.Probation.
 func (h history) probation() time.Duration {
 	if !strings.Contains(string(h), string(highlander.ReasonFailed)) && !strings.Contains(string(h), string(highlander.ReasonUnhealthy)) {
-		return 0 // as for most ids, whose hand-overs need not wait for the parser
+		return 0 // fast path: most ids have no failures, and parsing would delay their hand-over
 	}
 	return placement.Probation(h.ends())
 }
 
-// with returns the history with one more end.
+// with returns the history with end added as its newest entry.
 func (h history) with(end highlander.LeaseEnd) history {
 	return h.replacedBy(append([]highlander.LeaseEnd{end}, h.ends()...))
 }
 
-// amended returns the history with a node's own account of a lease that it has lost. That replaces
-// the guess of another node, which knows neither why nor when the child has stopped.
+// amended returns the history with this node's own entry for a lease that it has lost. That entry replaces
+// the guess written by the node that took over, which could not know when or why the child stopped.
 func (h history) amended(lost *endedLease) history {
 	ends := h.ends()
 	i := slices.IndexFunc(ends, func(e highlander.LeaseEnd) bool {
 		return e.Node == lost.end.Node && !e.Time.Before(lost.began) && !e.Time.After(lost.end.Time)
 	})
 	switch {
-	case len(ends) == 0: // the server has lost its data
+	case len(ends) == 0: // the server has lost the history
 		ends = append(ends, lost.end)
 	case i < 0:
-	case lost.end.Reason == highlander.ReasonDied: // a node that was frozen knows only when it woke
+	case lost.end.Reason == highlander.ReasonDied: // keep the guessed time: a frozen node knows only when it woke
 		ends[i].Reason = highlander.ReasonDied
 	default:
 		ends[i] = lost.end
@@ -77,7 +79,7 @@ func (h history) amended(lost *endedLease) history {
 
 func (h history) replacedBy(ends []highlander.LeaseEnd) history {
 	text, err := json.Marshal(ends[:min(len(ends), highlander.MaxHistory)])
-	if err != nil { // a time from a damaged record
+	if err != nil { // a damaged record contained a time that JSON cannot encode
 		return h
 	}
 	return history(text)
@@ -87,14 +89,15 @@ func isLoss(end highlander.LeaseEnd) bool {
 	return end.Reason == highlander.ReasonDied || end.Reason == highlander.ReasonDisconnected
 }
 
-// amendedHistory returns the history with this node's account of its lost lease, once the record no
-// longer shows that lease. It drops the account when it is stored, or cannot be.
+// amendedHistory returns the id's history, corrected with this node's entry for its lost lease (id.lost), and
+// whether that correction should be written now. It clears id.lost once the stored history needs no
+// correction, the id is forgotten, or the entry does not fit into the record.
 func (id *idState) amendedHistory() (_ history, isDue bool) {
 	lost := id.lost
 	switch {
 	case lost == nil || id.revision == "" || id.unreadable != nil:
 		return "", false
-	case id.holder != nil && (id.Token == lost.token || id.holder.Ended): // the next holder adds an end
+	case id.holder != nil && (id.Token == lost.token || id.holder.Ended): // wait: the next holder will add the entry to correct
 		return "", false
 	}
 
@@ -110,9 +113,9 @@ func (id *idState) amendedHistory() (_ history, isDue bool) {
 	return value.History, true
 }
 
-// inferredEnd returns the end of a lease whose holder is gone and has not released it. That
-// also happens in a clean shutdown: a session may end before a release is stored, or just as the
-// id is handed to it.
+// inferredEnd returns a best guess at when and why the lease in the record ended, for a holder that is gone
+// without having released the id. The holder has not necessarily died. In a clean shutdown, a session can end
+// before its release is stored, or just as the id is handed to it.
 func (id *idState) inferredEnd(l liveness) highlander.LeaseEnd {
 	if id.isIdle() && id.Idle.End.Node != "" {
 		return id.Idle.End
@@ -132,7 +135,7 @@ func (id *idState) inferredEnd(l liveness) highlander.LeaseEnd {
 	return end
 }
 
-// addEnd adds the end of a lease of this node.
+// addEnd records the outcome of one of this node's leases in the value's History and Failure.
 func (v *idValue) addEnd(ended *endedLease) {
 	v.History = v.History.with(ended.end)
 	v.Failure = v.Failure.updated(ended.condition)

@@ -5,23 +5,24 @@ import (
 	"highlander/internal/placement"
 )
 
-// holding decides, at one moment, what this node writes to take, keep and release an id. Every new
-// token comes from here. It changes nothing.
+// holding computes the values that this node writes to take, keep and release an id. Every token for a new
+// lease comes from its method nextToken. A holding is built for a single decision and does not change any
+// state.
 type holding struct {
 	clock
 	self       *session
 	tokenFloor uint64
 }
 
-// firstToken is in the record of an id that was never held.
+// firstToken is the token in a newly created record, before the id has had a holder.
 const firstToken = 1
 
-// taken returns the value with which this node takes a free id. If the last lease was not released,
-// its end is added to the history.
+// taken returns the value that makes this node the holder of a free id. If the previous holder did not
+// release the id, taken adds the end of that holder's lease to the history.
 func (h holding) taken(id *idState, l liveness) idValue {
 	value := h.heldFor(id.waiting[0])
 	switch {
-	case id.showsEndedLease(): // an earlier session of this node held it
+	case id.showsEndedLease(): // this node held the id under an earlier session
 		value.addEnd(id.ended)
 	case id.holder != nil && !id.Forgotten:
 		value.History = value.History.with(id.inferredEnd(l))
@@ -29,19 +30,21 @@ func (h holding) taken(id *idState, l liveness) idValue {
 	return value
 }
 
-// keep keeps the record of a running lease up to date.
+// keep plans the write that brings an id's record up to date while this node's child is running.
 func (h holding) keep(id *idState) plan {
 	c := id.lease
 	if isNewerFormat(id.unreadable) {
 		return waitUntil(Never)
 	}
 
-	// Doubt: somebody has deleted or damaged the record, or set it back.
+	// The record was deleted, damaged or reverted to an older value. Restore it at once, with a new token
+	// (rule Doubt).
 	if !id.namesHolder(h.self) {
 		return writeAt(h.now, h.heldFor(c))
 	}
 
-	// The record may describe another claim of this node, which was the heir.
+	// Refresh Meta and HolderRank. A hand-over copies them from the heir's fields, which may have described a
+	// different claim of this node.
 	isOnProbation := h.now < c.probationEnd
 	value := id.idValue
 	value.Idle = idleValue{}
@@ -51,7 +54,7 @@ func (h holding) keep(id *idState) plan {
 		value.Busy = id.Token
 	}
 
-	// A new condition alone is not urgent.
+	// If only the child's condition has changed, delay the write: see conditionDelay.
 	at := h.now
 	if value == id.idValue {
 		at = max(c.conditionAt, id.changedAt).Add(conditionDelay)
@@ -60,7 +63,7 @@ func (h holding) keep(id *idState) plan {
 	value.Failures = c.condition.Failures
 	value.Forgotten = false
 	if value.Failure = value.Failure.updated(c.condition); value.Failure != id.Failure {
-		value = value.trimmedToFit() // a value that Encode shortens would never equal the stored value
+		value = value.trimmedToFit() // trim as Encode will, or the comparison below would never find a match
 	}
 
 	switch {
@@ -72,7 +75,8 @@ func (h holding) keep(id *idState) plan {
 	return waitUntil(Never)
 }
 
-// markIdle tells status that this node runs no child, although the record names it until a pause is over.
+// markIdle plans a write that tells status that no child of the id runs on this node. During a pause, the
+// record can name this node as the holder although it may neither begin a lease nor release the id.
 func (h holding) markIdle(id *idState, at Instant) plan {
 	if id.isIdle() {
 		return waitUntil(Never)
@@ -86,8 +90,8 @@ func (h holding) markIdle(id *idState, at Instant) plan {
 	return writeAt(at, value)
 }
 
-// released returns the value that hands an id to its heir, or else to the next claim of this node, or
-// else to nobody.
+// released returns the value that releases an id. The new holder is the heir if toHeir is true. Otherwise it
+// is this node again if another claim is waiting here, or else nobody.
 func (h holding) released(id *idState, toHeir bool) idValue {
 	value := h.vacated(id)
 	switch {
@@ -100,7 +104,8 @@ func (h holding) released(id *idState, toHeir bool) idValue {
 		value = h.heldFor(id.waiting[0])
 	}
 
-	// A node that only passes the id on has had no lease, and adds nothing to the history.
+	// Add a history entry only if this node had a lease. It may instead be passing on an id that it received
+	// and no longer wants.
 	if id.showsEndedLease() {
 		value.addEnd(id.ended)
 		if value.Holder == "" {
@@ -115,7 +120,7 @@ func (h holding) vacated(id *idState) idValue {
 	return idValue{Token: h.nextToken(id), History: id.History, Failure: id.Failure}
 }
 
-// heldFor returns the value of a claim's id with a new token, and this node as its holder.
+// heldFor returns the value that makes this node the holder of c's id, with a new token.
 func (h holding) heldFor(c *claim) idValue {
 	value := h.vacated(c.id)
 	value.Holder = h.self.key
@@ -124,9 +129,10 @@ func (h holding) heldFor(c *claim) idValue {
 	return value
 }
 
-// nextToken returns a token above all others. The time of day keeps tokens growing when no node has
-// seen the last token.
+// nextToken returns a token that is higher than every token this node knows for the id. The token is also at
+// least the current Unix time in milliseconds, so that tokens keep growing even if the record was lost and no
+// node remembers the last token.
 func (h holding) nextToken(id *idState) uint64 {
-	top := max(id.topToken, h.tokenFloor, id.topWriter()) // a checkpoint may outlive the record of its id
+	top := max(id.topToken, h.tokenFloor, id.topWriter()) // a checkpoint's token may survive the loss of the id's record
 	return max(top+1, uint64(max(0, h.timeOfDay().UnixMilli())))
 }

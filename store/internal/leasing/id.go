@@ -7,33 +7,35 @@ import (
 	"highlander/internal/hooks"
 )
 
-// idState is what a node knows of an id, with its own claims for it.
+// idState is this node's view of an id: the id's record, what the node remembers of earlier versions of that
+// record, and the node's own claims for the id.
 type idState struct {
 	stored
 	idValue
 	name   string   // the id as users write it
 	holder *session // the session that idValue.Holder names; nil for nobody
-	heir   *session // the same for idValue.Heir
+	heir   *session // the session that idValue.Heir names; nil for nobody
 
-	topToken         uint64 // the highest token seen; above Token if the record was set back
-	usedToken        uint64 // no lease of this node begins with a token up to this; never above topToken
-	tokenAfterForget uint64 // the first token after the id was forgotten, if this node has seen that
+	topToken         uint64 // the highest token seen; exceeds Token if the record was deleted or reverted
+	usedToken        uint64 // this node begins a lease only with a higher token; never exceeds topToken
+	tokenAfterForget uint64 // the first token after the id was forgotten; 0 unless this node saw that change
 
-	pausedUntil  Instant // Doubt: until then, this node neither takes nor releases the id
-	waitReported bool    // the driver knows why the id is paused or unreadable
+	pausedUntil  Instant // until then, rule Doubt keeps this node from taking or releasing the id
+	waitReported bool    // Node.reportWait has already told the driver why the id is blocked
 
-	loadTurn      time.Duration // caches turnByLoad for this revision
+	loadTurn      time.Duration // the result of turnByLoad, cached until the record changes
 	loadTurnKnown bool
-	askedToMove   bool // the last write of this node asks the holder to move
+	askedToMove   bool // this node's last write of the record contained a move request
 
-	checkpoints [hooks.NumSlots]*checkpoint // nil if there is none, and nobody here has asked for it
+	checkpoints [hooks.NumSlots]*checkpoint // by slot; nil until the watch reports the record or a child uses it
 
 	idClaims
 	agendaEntry
 }
 
-// doubt is the rule Doubt. If the next value shows another lease without a higher token, the last
-// holder may still run its child, so the id is paused.
+// doubt implements rule Doubt, and is called before the value next is applied. If next shows a different
+// lease without a higher token, the record was deleted or reverted, and the real holder may still be running
+// its child. doubt then pauses the id until the given instant.
 func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	isSameLease := next.Holder == id.Holder && next.Token == id.Token
 	if isSameLease || next.Token > id.topToken {
@@ -41,20 +43,23 @@ func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	}
 	id.useToken(id.topToken)
 
-	// After a loss of writes, the roll call finds the holder sooner. And if a missing record is created
-	// again, its deletion has paused the id already.
+	// Two cases do not need this pause. If the server has lost writes, a roll call protects the holder and
+	// usually ends sooner. If a missing record is being recreated (rule Missing), its deletion has already
+	// paused the id.
 	if isCreated := id.revision == "" && next.Token == firstToken; !lostWrites && !isCreated {
 		id.pausedUntil = until
 	}
 }
 
-// useToken keeps this node from beginning a lease with any token up to the given token.
+// useToken marks all tokens up to the given token as used, so that this node does not begin a lease with any
+// of them.
 func (id *idState) useToken(token uint64) { id.usedToken = token }
 
-// apply updates an id from its record, and the sessions that the old and the new record name. synced
-// is false for the first records that this node reads.
+// apply updates an id from its reported record, and updates the sessions that the old and the new value name.
+// synced is false while this node applies its first snapshot.
 func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Instant) {
-	// A newer release may rewrite its record often, which must not fill the log.
+	// Report an unreadable record only once, even if it keeps changing. A newer release may rewrite it often,
+	// which would flood the log.
 	staysUnreadable := id.unreadable != nil && r.unreadable != nil
 	id.waitReported = id.waitReported && staysUnreadable
 	if id.Forgotten {
@@ -80,7 +85,7 @@ func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Inst
 	id.loadTurnKnown = false
 }
 
-// link sets the holder and the heir, and adds the id to both sessions.
+// link sets the id's holder and heir, and registers the id with both sessions. Either session may be nil.
 func (id *idState) link(holder, heir *session) {
 	id.holder, id.heir = holder, heir
 	if holder != nil {
@@ -92,7 +97,7 @@ func (id *idState) link(holder, heir *session) {
 	}
 }
 
-// unlink removes the id from the sessions to which link has added it.
+// unlink undoes the registration that link made with the id's holder and heir.
 func (id *idState) unlink() {
 	if id.holder != nil {
 		id.holder.removeID(id)
@@ -106,29 +111,32 @@ func (id *idState) unlink() {
 // namesHolder reports whether the record of an id is intact and names s as its holder.
 func (id *idState) namesHolder(s *session) bool { return id.holder == s && id.unreadable == nil }
 
-// isIdle reports whether the record says that its holder runs no child.
+// isIdle reports whether the record says that its holder is not running a child: see idleValue.
 func (id *idState) isIdle() bool { return id.Idle.Token != 0 && id.Idle.Token == id.Token }
 
 // isMoving reports whether the holder has been asked to release the id to its heir.
 func (id *idState) isMoving() bool { return id.Move == id.Token }
 
-// isMovingByOperator reports whether an operator has asked for a move, and so has chosen the heir.
+// isMovingByOperator reports whether an operator has requested a move. Placement must not replace the heir
+// during such a move.
 func (id *idState) isMovingByOperator() bool { return id.isMoving() && id.Placed != id.Token }
 
-// isMovingByPlacement reports whether placement has asked for a move. Such a request may have to wait
-// for a pinned lease, and ends when the heir changes.
+// isMovingByPlacement reports whether placement has requested a move. Unlike an operator's request, it waits
+// while the lease is pinned, and is withdrawn when the heir changes.
 func (id *idState) isMovingByPlacement() bool { return id.isMoving() && id.Placed == id.Token }
 
-// wasBusy reports whether the lease was pinned when spreading asked for the id.
+// wasBusy reports whether the holder has noted in the record that its lease was pinned when spreading
+// requested a move.
 func (id *idState) wasBusy() bool { return id.Busy == id.Token }
 
 // showsEndedLease reports whether the record still shows a lease that has ended on this node.
 func (id *idState) showsEndedLease() bool { return id.ended != nil && id.ended.token == id.Token }
 
-// wasLost reports whether the record still shows a lease that this node could not renew in time.
+// wasLost reports whether the record still shows a lease that this node has lost, as opposed to a lease that
+// it ended voluntarily.
 func (id *idState) wasLost() bool { return id.showsEndedLease() && isLoss(id.ended.end) }
 
-// wasLastHeldBy reports whether this node, given its name, was the last holder of a free id.
+// wasLastHeldBy reports whether this node was the last holder of a free id. ownNode must be this node's name.
 func (id *idState) wasLastHeldBy(ownNode string) bool {
 	if id.holder != nil {
 		return id.holder.Node == ownNode
@@ -136,10 +144,10 @@ func (id *idState) wasLastHeldBy(ownNode string) bool {
 	if ends := id.History.ends(); len(ends) > 0 {
 		return ends[0].Node == ownNode
 	}
-	return id.ended != nil // the server has lost the record
+	return id.ended != nil // without a history, as after a loss of the record, rely on this node's memory
 }
 
-// checkpoint returns the checkpoint in a slot, and adds it if it is unknown.
+// checkpoint returns the id's checkpoint in a slot, and creates its state on first use.
 func (id *idState) checkpoint(slot hooks.Slot, now Instant) *checkpoint {
 	if id.checkpoints[slot] == nil {
 		id.checkpoints[slot] = &checkpoint{stored: newStored(checkpointKey(id.key, slot), now)}
@@ -157,9 +165,10 @@ func (id *idState) topWriter() (token uint64) {
 	return token
 }
 
-// turnByLoad returns how long this node leaves a free spread id without an heir to nodes that hold
-// clearly fewer ids. Among nodes with about the same count the usual turns decide, which spreads a
-// burst of new ids at once. The counts are taken once, when the id has become free.
+// turnByLoad returns an extra delay before this node takes a spread id that has neither holder nor heir. The
+// delay grows with the number of nodes that hold clearly fewer spread ids (this node holds over 10 % more),
+// so those nodes go first. Nodes with similar counts are ordered by their usual turns, which differ per id
+// and so distribute a burst of new ids immediately. The result is cached until the record changes.
 func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Duration {
 	if id.loadTurnKnown {
 		return id.loadTurn
@@ -175,7 +184,8 @@ func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Durati
 	return id.loadTurn
 }
 
-// fillIn sets the fields of the id's next value that do not depend on the rule that writes it.
+// fillIn completes a value that is about to be written to the id's record. It sets the fields that are the
+// same whichever rule produced the value.
 func (id *idState) fillIn(value *idValue, clock clock) {
 	value.ID = id.name
 	value.unknown = id.unknown

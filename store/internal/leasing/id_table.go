@@ -8,11 +8,11 @@ import (
 	"highlander/internal/hooks"
 )
 
-// idTable has every id that this node has seen or wanted, by its key. No id is ever removed, so its
-// highest token outlasts the loss of its record.
+// idTable maps record keys to all ids that this node has seen or claimed. Entries are never removed, so the
+// node remembers an id's highest token even if the server loses the record.
 type idTable map[string]*idState
 
-// get returns the id of a key, and adds it if it is unknown.
+// get returns the id with the given record key, and adds an entry if the id is unknown.
 func (t idTable) get(key string, now Instant) *idState {
 	id := t[key]
 	if id == nil {
@@ -22,14 +22,14 @@ func (t idTable) get(key string, now Instant) *idState {
 	return id
 }
 
-// getByName is like get, for an id as users write it.
+// getByName is like get, but takes the id's name instead of its record key.
 func (t idTable) getByName(name string, now Instant) *idState {
 	id := t.get(idKey(name), now)
 	id.name = name
 	return id
 }
 
-// find returns the id of a name, or nil.
+// find returns the id with the given name, or nil if it is unknown.
 func (t idTable) find(name string) *idState { return t[idKey(name)] }
 
 func (t idTable) holders() []highlander.Holder {

@@ -9,20 +9,22 @@ import (
 	"highlander/internal/hooks"
 )
 
-// firstLeaseTime is longer than it takes to acquire an id whose record has just been created.
+// firstLeaseTime is how long status hides a newly created id that has not had a holder yet. Its first lease
+// normally begins well within this time.
 const firstLeaseTime = time.Second
 
-// Inspection is a copy of what a node knows. With many ids it takes long to make a report of it,
-// which must not hold up the goroutine that renews the leases.
+// Inspection is a copy of a node's view of the cluster. Building a report from it is slow if there are many
+// ids, so that is a separate step, [Inspection.Report], which can run outside the goroutine that renews the
+// leases.
 type Inspection struct {
 	members, missing []highlander.Member
 	ids              []inspectedID
 	pause            highlander.Pause
 }
 
-// inspectedID is an IDStatus whose history and checkpoint are not parsed yet.
+// inspectedID is a highlander.IDStatus whose history, failure and checkpoint are not parsed yet.
 type inspectedID struct {
-	status     highlander.IDStatus // its History has only an end that is not stored
+	status     highlander.IDStatus // its History contains at most one entry, which the stored history lacks
 	since      time.Time
 	neverHeld  bool
 	history    history
@@ -30,10 +32,11 @@ type inspectedID struct {
 	checkpoint checkpointValue
 }
 
-// LastWrite is what the last write of the driver says about the server.
+// LastWrite is the result of the driver's latest write. If no session is being renewed, Inspect uses it to
+// distinguish dead nodes from a server that refuses writes.
 type LastWrite struct {
-	Refusal string // its error; empty if it has succeeded
-	Denied  bool   // this client may not write, so the error says nothing about the nodes
+	Refusal string // the error text; empty if the write succeeded
+	Denied  bool   // this client lacks write permission, so the error says nothing about other nodes
 }
 
 func inspect(ids idTable, l liveness, last LastWrite) Inspection {
@@ -55,6 +58,7 @@ func inspect(ids idTable, l liveness, last LastWrite) Inspection {
 	return inspection
 }
 
+// isListed reports whether status should list the id.
 func (id *idState) isListed(l liveness) bool {
 	switch {
 	case id.revision == "" || id.name == "":
@@ -65,12 +69,12 @@ func (id *idState) isListed(l liveness) bool {
 		return true
 	}
 
-	// The id was never held. Normally its first lease is about to begin, but after the server has lost
-	// its data, the id may wait through a long pause.
+	// The id was never held. Hide it at first, because its first lease is normally about to begin. List it if
+	// that takes longer, as during the long pause after the server has lost its data.
 	return l.timeOfDay().Sub(id.Since) > firstLeaseTime
 }
 
-// wasNeverHeld reports whether the record is still as the rule Missing has created it.
+// wasNeverHeld reports whether the record still has the initial value with which rule Missing creates it.
 func (id *idState) wasNeverHeld() bool {
 	return id.holder == nil && id.Token == firstToken && id.History == ""
 }
@@ -96,7 +100,7 @@ func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
 		id.describeHolder(l, &inspected.status)
 	default:
 		end := id.inferredEnd(l)
-		if isRefused && end.Reason == highlander.ReasonDied { // the server is why it has stopped renewing
+		if isRefused && end.Reason == highlander.ReasonDied { // the holder stopped renewing because the server refuses writes
 			end.Reason = highlander.ReasonDisconnected
 		}
 		inspected.status.History = []highlander.LeaseEnd{end}
@@ -104,7 +108,7 @@ func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
 	return inspected
 }
 
-// Report may be called in any goroutine.
+// Report parses the inspection into a report. It may be called from any goroutine.
 func (i Inspection) Report() highlander.Report {
 	report := highlander.Report{Members: i.members, Missing: i.missing, Pause: i.pause}
 	for _, id := range i.ids {
@@ -124,7 +128,8 @@ func (id inspectedID) parse() highlander.IDStatus {
 		return status
 	}
 
-	// A node of release 0.1 has released the id, or a node has released it before its first lease began.
+	// A vacant id can lack a history if a node of release 0.1 gave it up, or if a node gave it up before its
+	// first lease began. Report either case as a normal stop.
 	if len(status.History) == 0 {
 		status.History = []highlander.LeaseEnd{{Time: id.since, Reason: highlander.ReasonStopped}}
 	}

@@ -14,79 +14,80 @@ import (
 )
 
 const (
-	// SessionPrefix begins the keys of sessions.
+	// SessionPrefix is the key prefix of session records.
 	SessionPrefix    = "node/"
 	checkpointPrefix = "checkpoint/"
 	idPrefix         = "id/"
 
-	// maxValueLen is the longest Record.Value.
+	// maxValueLen is the maximum length of a stored value in bytes: see store.Record.
 	maxValueLen = 4000
 
-	// maxReadLen is the longest value that is parsed. It is far above maxValueLen, so that no value
-	// which a node has written counts as damaged.
+	// maxReadLen is the length above which Decode treats a value as damaged without parsing it. It is far
+	// above maxValueLen, so it never rejects a value that a node has written.
 	maxReadLen = 64 << 10
 )
 
-// Record is a decoded store.Record: a session, an id or a checkpoint, as its key says.
+// Record is a decoded store.Record. The prefix of its key determines whether it is a session, an id or a
+// checkpoint.
 type Record struct {
 	key, revision string
 	session       sessionValue
 	id            idValue
 	checkpoint    checkpointValue
-	isDecoded     bool // the value was read from the store, so it exists even if all its fields are zero
+	isDecoded     bool // the value came from the server, so the record exists even if all its fields are zero
 
-	// unreadable says why the value could not be parsed. The value then has only the fields
-	// that decode could salvage.
+	// unreadable is the reason why the value could not be parsed, or nil. If it is set, the value contains
+	// only the fields that salvage could extract.
 	unreadable error
 }
 
-// sessionValue is what is stored of a session. A node begins a new session when the last one
-// has ended or expired.
+// sessionValue is the JSON value of a session's record. An ended session is never renewed again; its node
+// begins a new session under a new key.
 type sessionValue struct {
-	Node    string    `json:"node"`              // Cluster.Node
-	Process string    `json:"process,omitempty"` // DeathProver.Process
+	Node    string    `json:"node"`              // the owner's Config.Name
+	Process string    `json:"process,omitempty"` // the owner's name for store.DeathProver
 	Since   time.Time `json:"since"`
 	TTL     int64     `json:"ttl_ms"`
-	Beat    uint64    `json:"beat"`               // grows with each renewal: see lastRenewal
-	Ended   bool      `json:"ended,omitempty"`    // for good
-	Closed  bool      `json:"closed,omitempty"`   // it was ended by Close, so its node has not died
-	Format  int       `json:"format,omitempty"`   // release.Format; 0 means 1
-	Release string    `json:"release,omitempty"`  // release.Name
-	Delay   int64     `json:"delay_ms,omitempty"` // Changes.Delay of the node's watch
+	Beat    uint64    `json:"beat"`               // grows with each renewal; normally a timestamp: see lastRenewal
+	Ended   bool      `json:"ended,omitempty"`    // the session was expired or closed; this is final
+	Closed  bool      `json:"closed,omitempty"`   // the node shut down cleanly, as opposed to dying
+	Format  int       `json:"format,omitempty"`   // the version of the record format (release.Format); 0 means 1
+	Release string    `json:"release,omitempty"`  // the owner's release of Highlander
+	Delay   int64     `json:"delay_ms,omitempty"` // the poll interval of the owner's watch; 0 if it does not poll
 
-	// Releases up to 0.3 neither write nor read these.
-	Interval int64         `json:"interval_ms,omitempty"` // between renewals while an id names it as its holder; zero on a slow server
-	RideOut  int64         `json:"ride_out_ms,omitempty"` // Config.RideOut; in an ended session, only if its children may go on
+	// Releases up to 0.3 neither write nor read the following fields.
+	Interval int64         `json:"interval_ms,omitempty"` // the renewal interval while it holds an id; 0 on a slow server
+	RideOut  int64         `json:"ride_out_ms,omitempty"` // Config.RideOut; an ended session keeps it only if children may still run
 	RollCall rollCallValue `json:"roll_call,omitzero"`
-	Answer   uint64        `json:"answer,omitempty"` // to a roll call: see Node.rollCallAnswer
-	Hint     string        `json:"hint,omitempty"`   // highlander.Member.Hint
+	Answer   uint64        `json:"answer,omitempty"` // the answer to a roll call, or 0: see Node.rollCallAnswer
+	Hint     string        `json:"hint,omitempty"`   // a note about the node for status: see highlander.Member.Hint
 
-	// Releases up to 0.6 neither write nor read this.
+	// Crowd announces the session's rest. Releases up to 0.6 neither write nor read it.
 	Crowd crowdValue `json:"crowd,omitzero"`
 
 	unknown unknownFields
 }
 
-// idValue is what is stored of an id.
+// idValue is the JSON value of an id's record.
 type idValue struct {
 	ID       string    `json:"id"`
-	Token    uint64    `json:"token"`               // grows with each change of the holder
-	Since    time.Time `json:"since"`               // when the holder changed
-	Holder   string    `json:"holder,omitempty"`    // key of a session, or "" for nobody
+	Token    uint64    `json:"token"`               // the fencing token; grows with each change of holder
+	Since    time.Time `json:"since"`               // when the holder or the token last changed
+	Holder   string    `json:"holder,omitempty"`    // the key of the holder's session, or "" for nobody
 	Meta     string    `json:"meta,omitempty"`      // AcquireOptions.Meta of the holder
-	Heir     string    `json:"heir,omitempty"`      // key of the session that is next, or ""
+	Heir     string    `json:"heir,omitempty"`      // the key of the next holder's session, or "" for nobody
 	HeirMeta string    `json:"heir_meta,omitempty"` // AcquireOptions.Meta of the heir
-	Move     uint64    `json:"move,omitempty"`      // the token of a lease that somebody wants to be released
-	Format   int       `json:"format,omitempty"`    // release.Format; 0 means 1
+	Move     uint64    `json:"move,omitempty"`      // equals Token if the holder is asked to release the id
+	Format   int       `json:"format,omitempty"`    // the version of the record format (release.Format); 0 means 1
 
-	// Hints, which the first release drops when it rewrites the record.
+	// Safety does not depend on the following fields. Release 0.1 drops them when it rewrites the record.
 	HolderRank placement.Rank `json:"holder_rank,omitzero"`
 	HeirRank   placement.Rank `json:"heir_rank,omitzero"`
-	Placed     uint64         `json:"placed,omitempty"` // equals Move if placement has asked for that, not an operator
-	Busy       uint64         `json:"busy,omitempty"`   // the token of a lease that was pinned when spreading asked for it
+	Placed     uint64         `json:"placed,omitempty"` // equals Move if placement requested the move, not an operator
+	Busy       uint64         `json:"busy,omitempty"`   // equals Token if the lease was pinned when spreading requested a move
 	Idle       idleValue      `json:"idle,omitzero"`
-	Finished   bool           `json:"finished,omitempty"`  // the holder's child is done
-	Failures   int            `json:"failures,omitempty"`  // highlander.IDStatus.Failures
+	Finished   bool           `json:"finished,omitempty"`  // the holder's child has finished its work
+	Failures   int            `json:"failures,omitempty"`  // the child's failure count: see highlander.IDStatus.Failures
 	Forgotten  bool           `json:"forgotten,omitempty"` // an operator has retired the id
 	Message    message        `json:"message,omitzero"`
 	History    history        `json:"history,omitempty"`
@@ -95,13 +96,15 @@ type idValue struct {
 	unknown unknownFields
 }
 
-// idleValue says that the holder which a record names runs no child, as it waits for the end of a pause.
+// idleValue tells status that the holder named in an id's record is not running a child, because it is
+// waiting for a pause to end.
 type idleValue struct {
-	Token uint64              `json:"token"`        // the value is void in a record with another token
-	End   highlander.LeaseEnd `json:"end,omitzero"` // of the holder's lease; zero if that has not begun
+	Token uint64              `json:"token"`        // the idleValue applies only while this equals idValue.Token
+	End   highlander.LeaseEnd `json:"end,omitzero"` // how the holder's lease ended; zero if the lease never began
 }
 
-// setHeir replaces the heir, and withdraws a move that placement has asked for on its behalf.
+// setHeir replaces the heir. It also withdraws any move that placement requested for the previous heir, but
+// keeps an operator's move.
 func (v *idValue) setHeir(key, meta string, r placement.Rank) {
 	v.Heir = key
 	v.HeirMeta = meta
@@ -122,9 +125,8 @@ type recordValue interface {
 	sessionValue | idValue | checkpointValue
 }
 
-// unknownFields are the members of a stored JSON object that this release does not know, as
-// JSON text with a comma before each. They are written back with the record, as a later release
-// may depend on them.
+// unknownFields holds the members of a stored JSON object that this release does not know, as JSON text with
+// a comma before each member. Encode writes them back, because a later release may depend on them.
 type unknownFields string
 
 // newerFormatError is the error for a record that only a later release can read.
@@ -147,7 +149,8 @@ func (r Record) isEmpty() bool {
 	return !r.isDecoded && r.session == sessionValue{} && r.id == idValue{} && r.checkpoint == checkpointValue{}
 }
 
-// Encoded is a record as it is stored. It converts to and from store.Record.
+// Encoded is a record in its stored form. It has the same fields as store.Record, so the two types are
+// convertible.
 type Encoded struct{ Key, Revision, Value string }
 
 // Key returns the key of the record.
@@ -156,8 +159,8 @@ func (r Record) Key() string { return r.key }
 // Revision returns the revision that was read, or that a write expects.
 func (r Record) Revision() string { return r.revision }
 
-// Urgency orders writes: renewals come first, and the end of a session after the releases of
-// its leases.
+// Urgency is the priority with which the driver sends a write. Renewals go first, because leases depend on
+// them. The end of a session goes last, so that it follows the releases of the session's leases.
 type Urgency int
 
 // The urgencies, the highest first.
@@ -179,8 +182,9 @@ func (r Record) Urgency() Urgency {
 	}
 }
 
-// idKey returns the key of an id: the id itself if it is valid in a key, so that people
-// find it; otherwise a readable part of it, and its hash.
+// idKey returns the record key for an id. If the id is valid as part of a key, it is used unchanged, so that
+// people can find the record. Otherwise the key consists of a readable approximation of the id and a hash of
+// the id.
 func idKey(id string) string {
 	readable := Slug(id, 60)
 	if readable == id {
@@ -190,7 +194,8 @@ func idKey(id string) string {
 	return idPrefix + readable + "/" + hex.EncodeToString(hash[:16])
 }
 
-// Slug turns a text into a word of a key, with at most so many bytes.
+// Slug converts text to a valid segment of a key: lowercase letters, digits and hyphens. The result is cut to
+// the length most, and is never empty.
 func Slug(text string, most int) string {
 	word := strings.Map(func(r rune) rune {
 		switch {

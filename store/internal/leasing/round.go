@@ -9,47 +9,51 @@ import (
 )
 
 const (
-	// lateHolderWait is how soon a node looks again at a holder that has missed a renewal, or at an
-	// id without a holder.
+	// lateHolderWait is how soon a round is repeated if it had to skip moves because a holder had missed a
+	// renewal, or because an id had no holder.
 	lateHolderWait = time.Second
 
-	// maxMoves is how many moves to one node are under way at most.
+	// maxMoves limits the number of moves to one node that are in progress at the same time.
 	maxMoves = 100
 
-	// maxNewHeirs is of how many ids a node becomes the heir in one round.
+	// maxNewHeirs limits the number of ids for which a node makes itself the heir in one round.
 	maxNewHeirs = 1000
 )
 
-// round is one round of spreading, in which a node looks at the ids that it waits for. It becomes the
-// heir of some, so that the ids of any node would spread evenly if that node died. After a quiet time it
-// also asks for moves from nodes that hold at least two more than it does. Each move makes the counts
-// more even, so the moves come to an end.
+// round is one pass of spreading over the ids that this node waits for. It has two goals:
+//
+//   - Balance the heirs. This node becomes the heir of some ids, so that the ids of any holder would be
+//     distributed evenly if that holder died.
+//   - Balance the holders. Once the set of nodes has been stable for a while, this node requests moves from
+//     nodes that hold at least two more ids than it does. Each move makes the counts more even, so the moves
+//     eventually stop.
 type round struct {
 	own contender
 
-	// sharesAt returns from when a claim of this node may get an id by a move.
+	// sharesAt returns the earliest time at which a claim of this node may request a move.
 	sharesAt func(placement.Candidate[Instant]) Instant
 
-	// The counts of all spread ids. The round updates them as it decides.
-	load     map[*session]placement.Load // ids held, once the moves under way are done
+	// These counts cover all spread ids. The round updates them with each decision that it makes.
+	load     map[*session]placement.Load // the ids that each session will hold once the pending moves are done
 	heirs    map[succession]int
-	incoming int // moves to this node that are under way
+	incoming int // the number of pending moves to this node
 
-	candidates map[*session][]*idState // by holder, the ids that this node waits for with an equal rank
-	stalled    []*idState              // the incoming ids that wait for a pinned lease
+	candidates map[*session][]*idState // by holder, the ids that this node waits for and whose heir does not outrank it
+	stalled    []*idState              // the ids whose move to this node is blocked by a pinned lease
 	awaitsFree bool                    // this node waits for an id that has no holder
 
-	// The result.
+	// The result of the round.
 	bids    []bid   // at most one for each id
-	retryAt Instant // when another round may decide more, though no record has changed
+	retryAt Instant // when to run another round even if no record changes
 }
 
+// succession is a pair of a holder and an heir. round.heirs counts the ids that each pair has in common.
 type succession struct{ holder, heir *session }
 
-// bid is the decision to write this node as the heir of an id.
+// bid is a round's decision to write this node into an id's record as the heir.
 type bid struct {
 	id   *idState
-	move bool // also ask the holder to move
+	move bool // also request a move; if false, the write withdraws a move that placement had requested
 }
 
 func newRound(own contender, sharesAt func(placement.Candidate[Instant]) Instant) *round {
@@ -65,7 +69,7 @@ func newRound(own contender, sharesAt func(placement.Candidate[Instant]) Instant
 
 func (r *round) retryBy(at Instant) { r.retryAt = min(r.retryAt, at) }
 
-// add counts an id. All ids are added before the round decides anything.
+// add includes an id in the round's counts. All ids must be added before the round makes any decision.
 func (r *round) add(id *idState) {
 	if isGone(id.holder) {
 		if id.unreadable == nil && len(id.waiting) > 0 && id.waiting[0].Placement.Spread {
@@ -77,7 +81,8 @@ func (r *round) add(id *idState) {
 		return
 	}
 
-	// A write of this node that the watch has not reported yet counts as done.
+	// Count this node's unconfirmed write as if it had succeeded, so that the round does not request more
+	// than it needs.
 	self := r.own.self
 	heir, moving := id.heir, id.isMoving()
 	writing := id.isBeingWritten(r.own.now) && id.holder != self
@@ -118,7 +123,8 @@ func (r *round) addCandidate(id *idState) {
 	}
 }
 
-// count adds an id to the load of one node, and removes it from the load of another unless that is nil.
+// count adds an id to the load of the session to. If from is not nil, it also subtracts the id from the load
+// of from.
 func (r *round) count(id *idState, from, to *session) {
 	load := r.load[to]
 	load.Add(placement.LoadOf(id.HolderRank))
@@ -131,9 +137,9 @@ func (r *round) count(id *idState, from, to *session) {
 	}
 }
 
-// withdrawNeedlessMoves withdraws the stalled requests that this node would no longer make. Such a
-// request can wait for as long as a run takes, and the counts may change in that time. failed is the
-// count of placement.FailedMoves.Load.
+// withdrawNeedlessMoves withdraws the stalled move requests that the current loads no longer justify. A
+// request can stall for as long as a job's run pins the lease, and the loads may change in that time. failed
+// is the number of ids that recently failed after moving to this node: see placement.FailedMoves.
 func (r *round) withdrawNeedlessMoves(failed int) {
 	self := r.own.self
 	r.shuffle(r.stalled)
@@ -152,8 +158,9 @@ func (r *round) withdrawNeedlessMoves(failed int) {
 	})
 }
 
-// replaceStalledMoves asks for other ids in place of those whose holder is busy with a run. If the
-// holder was busy with all its ids, the request stands, and the id moves when the run has ended.
+// replaceStalledMoves withdraws each move request that a pinned lease blocks, and requests another id from
+// the same holder instead. If the holder has no suitable id that is not known to be busy, the request stays,
+// and the id moves when it is unpinned.
 func (r *round) replaceStalledMoves() {
 	r.shuffle(r.stalled)
 	for _, busy := range r.stalled {
@@ -172,12 +179,14 @@ func (r *round) replaceStalledMoves() {
 	}
 }
 
-// requestMoves asks the nodes with the most ids for some of them. Its arguments are the results of
-// placement.FailedMoves.Load.
+// requestMoves requests moves to this node from the holders with the most ids. failed is the number of ids
+// that recently failed after moving to this node, which count toward its load, and fallsAt is when that
+// number next decreases.
 func (r *round) requestMoves(failed int, fallsAt Instant) {
 	self, now := r.own.self, r.own.now
 
-	// After an outage, this node may have fewer ids only because it is the last to get them back.
+	// Do not request moves while an id that this node waits for is free. After an outage, this node may hold
+	// fewer ids only because it has not taken its own ids back yet.
 	if r.awaitsFree {
 		r.retryBy(now.Add(lateHolderWait))
 		return
@@ -227,19 +236,20 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 	}
 }
 
-// movableAt returns from when this node may ask for a candidate, or Never.
+// movableAt returns the earliest time at which this node may request the move of an id in r.candidates, or
+// Never.
 func (r *round) movableAt(id *idState) Instant {
 	c := r.own.candidate(id)
-	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) { // addCandidate has compared the claim with the heir
+	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) { // passes its own rank as the heir's: addCandidate checked the real heir
 		return Never
 	}
 	return r.sharesAt(c)
 }
 
-// balanceHeirs replaces heirs that would end up with at least two more ids than this node, if the
-// holder died.
+// balanceHeirs makes this node the heir of ids whose current heir would hold at least two more ids than this
+// node if their holder died.
 func (r *round) balanceHeirs() {
-	moves := r.bids // few: see maxMoves
+	moves := r.bids // at most a few hundred (see maxMoves), so the linear search below is cheap
 	left := maxNewHeirs
 	for _, holder := range r.holders() {
 		if left == 0 || !r.hasUnevenHeirs(holder) {
@@ -279,19 +289,20 @@ func (r *round) hasUnevenHeirs(holder *session) bool {
 	return false
 }
 
-// heirSurplus returns how many more ids than this node an heir would hold if the holder died.
+// heirSurplus returns how many more ids heir would hold than this node if holder died.
 func (r *round) heirSurplus(holder, heir *session) int {
 	after := func(s *session) int { return r.load[s].Total + r.heirs[succession{holder, s}] }
 	return after(heir) - after(r.own.self)
 }
 
-// fairShare returns how much of a difference this node evens out in one round. Other nodes act on
-// the same counts, so it leaves the rest for later rounds.
+// fairShare returns how many ids this node bids for in one round, given a difference in load. It is only a
+// fraction of the difference, because other nodes act on the same counts at the same time and would together
+// overshoot. Later rounds even out the remainder.
 func (r *round) fairShare(difference int) int {
 	return max(1, difference/(2*len(r.own.sessions.byKey)))
 }
 
-// holders returns the nodes that hold candidates, in a fixed order.
+// holders returns the sessions that hold the ids in r.candidates, sorted by key.
 func (r *round) holders() []*session {
 	var holders []*session
 	for holder := range r.candidates {
@@ -301,8 +312,9 @@ func (r *round) holders() []*session {
 	return holders
 }
 
-// shuffle puts ids into an order that differs for each node, so that nodes rarely write the same
-// record. It is the costly part of a round, and most rounds do not need it.
+// shuffle sorts ids into a pseudo-random order that differs for each node, so that two nodes rarely bid for
+// the same id. Sorting is the expensive part of a round, so callers shuffle only the lists that they are
+// about to pick from.
 func (r *round) shuffle(ids []*idState) {
 	seed := r.own.self.hash
 	slices.SortFunc(ids, func(a, b *idState) int { return cmp.Compare(mix(a.hash^seed), mix(b.hash^seed)) })

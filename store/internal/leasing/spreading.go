@@ -9,25 +9,28 @@ import (
 )
 
 const (
-	// roundInterval is the mean time between two rounds of a node.
+	// roundInterval is the mean time between two rounds of spreading on one node, while records keep
+	// changing.
 	roundInterval = 250 * time.Millisecond
 
-	// roundDelay is how long a round waits after a change, so that it does not hold up the
-	// hand-over that has caused it.
+	// roundDelay is how long a round waits after a record has changed, so that the round does not delay the
+	// hand-over that caused the change.
 	roundDelay = 100 * time.Millisecond
 )
 
-// spreading decides when a round runs, and keeps what outlasts a round. Spreading needs to compare all
-// ids, which is too costly for each event. So it runs in rounds, and only after something has changed.
+// spreading schedules the rounds that balance ids across nodes (see [round]), and keeps the state that lasts
+// from one round to the next. Balancing has to compare all ids, which is too expensive to do on every event.
+// So rounds are rate-limited, and run only after a relevant change or when the last round asked for a retry.
 type spreading struct {
 	ttl time.Duration
 
 	enabled       bool    // a claim of this node has asked for Placement.Spread; never reset
-	changed       bool    // since the last round
-	earliestRound Instant // limits the rate
+	changed       bool    // a relevant change has occurred since the last round
+	earliestRound Instant // no round runs before this time, which limits the rate of rounds
 	retryAt       Instant // a round is due then, even if nothing has changed; may be Never
 
-	// Reasons for this node to ask for ids later, or for fewer.
+	// Recent changes of membership, crashes of this host and failed moves make this node request moves later,
+	// or request fewer.
 	nodesChangedAt Instant
 	flaps          flaps
 	failedMoves    placement.FailedMoves[Instant]
@@ -42,7 +45,7 @@ func (s *spreading) enable(now Instant) {
 	s.noteChange(now)
 }
 
-// noteChange has a round run soon.
+// noteChange schedules a round, after at least roundDelay.
 func (s *spreading) noteChange(now Instant) {
 	if !s.changed {
 		s.changed = true
@@ -61,14 +64,14 @@ func (s *spreading) noteLeaseEnd(c *claim, end highlander.LeaseEnd, now Instant)
 	s.failedMoves.NoteEnd(c.Placement, end, c.id.History.ends, now)
 }
 
-// concernsSpread reports whether a change of an id's record matters to a round.
+// concernsSpread reports whether a change of an id's record could affect the decisions of a round.
 func concernsSpread(before, after idValue) bool {
 	if !before.HolderRank.IsSpread() && !after.HolderRank.IsSpread() {
 		return false
 	}
 	before.Failures = after.Failures
 	before.Message = after.Message
-	before.Since = after.Since // it changes only with the token, and equal times may differ for ==
+	before.Since = after.Since // ignore Since: it changes only with the token, and == is unreliable for times
 	return before != after
 }
 
@@ -84,7 +87,7 @@ func (s *spreading) dueAt() Instant {
 	}
 }
 
-// run runs a round. It returns what to write, and when to run another if nothing changes.
+// run runs one round. It returns the bids to write, and when to run another round even if nothing changes.
 func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
 	r := newRound(own, func(c placement.Candidate[Instant]) Instant {
 		return c.SharesAt(s.nodesChangedAt, s.flaps.count(ids))
@@ -97,7 +100,7 @@ func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
 	r.replaceStalledMoves()
 	r.requestMoves(failed, fallsAt)
 	r.balanceHeirs()
-	if len(r.bids) > 0 { // the writes may be lost
+	if len(r.bids) > 0 { // check again later, in case the writes are lost
 		r.retryBy(own.now.Add(writeTimeout(s.ttl)))
 	}
 

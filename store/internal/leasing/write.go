@@ -5,13 +5,14 @@ import (
 	"io"
 )
 
-// stored is what a node knows of any record.
+// stored is the state that a node keeps for every record, whether a session, an id or a checkpoint. An empty
+// revision means that the server does not store the record.
 type stored struct {
 	key, revision string
-	unreadable    error   // Record.unreadable
-	hash          uint64  // of the key
+	unreadable    error   // why the value could not be parsed, or nil
+	hash          uint64  // a hash of the key, from which turns and other pseudo-random orders are derived
 	changedAt     Instant // when the watch reported the last change
-	retryAt       Instant // when this node may repeat a write that the watch has not reported; 0 if there is none
+	retryAt       Instant // when this node may retry its unconfirmed write; 0 if there is no such write
 }
 
 func newStored(key string, now Instant) stored {
@@ -29,10 +30,12 @@ func (s *stored) update(r Record, now Instant) {
 
 func (s *stored) noteWrite(retryAt Instant) { s.retryAt = retryAt }
 
-// isBeingWritten reports whether the watch may still report this node's last write.
+// isBeingWritten reports whether this node's last write of the record is unconfirmed and not yet due for a
+// retry.
 func (s *stored) isBeingWritten(now Instant) bool { return now < s.retryAt }
 
-// retryBy lets an unconfirmed write be repeated no later than at.
+// retryBy brings the retry of an unconfirmed write forward, so that it is due no later than the given
+// instant.
 func (s *stored) retryBy(at Instant) {
 	if s.retryAt != 0 {
 		s.retryAt = min(s.retryAt, at)
@@ -45,12 +48,13 @@ func mix(h uint64) uint64 {
 	return h ^ h>>29
 }
 
-// plan is what a rule has decided about the record of an id. Rules return plans, and Node carries them
-// out. A plan for later is not kept: the rule is asked again then, and whenever the id changes.
+// plan is a rule's decision about an id's record: what to write, and when. Rules return plans, and
+// Node.writeID carries them out. A plan that is not due yet is discarded. The rule is evaluated again at the
+// planned time, and whenever the id changes.
 type plan struct {
 	value     idValue
 	at        Instant // when to write the value; Never if there is nothing to write
-	recheckAt Instant // when the passing of time may change the decision
+	recheckAt Instant // when to evaluate the rule again, because its result may change with time alone
 }
 
 func writeAt(at Instant, value idValue) plan { return plan{value: value, at: at, recheckAt: Never} }
