@@ -1,15 +1,22 @@
 package leasing
 
-// census counts what the live sessions state, so that no event needs to look at all of them.
+// census keeps running counts over the live sessions, so that handling an event does not require a scan of
+// all sessions.
 type census struct {
 	ownNode string // Config.Name
 
-	peers       map[string]int // the other nodes, with the number of sessions that belong to each or await it
-	rollCalls   int            // sessions that show a roll call
-	withoutRest int            // sessions of releases that do not know the rule Rest
+	// peers counts, for each other node, the live sessions that belong to the node or that announce a roll
+	// call waiting for it.
+	peers map[string]int
 
-	// peerChanges has the nodes that have become peers (true) or stopped being peers (false) since the
-	// last takePeerChanges. Opposite changes cancel out.
+	// rollCalls is the number of live sessions that announce a roll call.
+	rollCalls int
+
+	// withoutRest is the number of live sessions from releases that do not implement rule Rest.
+	withoutRest int
+
+	// peerChanges lists the nodes that have become peers (true) or stopped being peers (false) since the last
+	// takePeerChanges. A node that has done both is omitted.
 	peerChanges map[string]bool
 }
 
@@ -17,9 +24,9 @@ func newCensus(ownNode string) census {
 	return census{ownNode: ownNode, peers: map[string]int{}, peerChanges: map[string]bool{}}
 }
 
-// noteChange replaces one value of a session by the next.
+// noteChange updates the counts when a session's value changes from before to after.
 func (c *census) noteChange(before, after sessionValue) {
-	c.count(after, +1) // first, so that a renewal does not remove its node for a moment
+	c.count(after, +1) // add before subtracting, so that a renewal never drops its node's count to zero
 	c.count(before, -1)
 }
 
@@ -37,7 +44,7 @@ func (c *census) count(value sessionValue, delta int) {
 	}
 }
 
-// nodes returns the size of the cluster, with this node.
+// nodes returns the number of nodes in the cluster, including this node.
 func (c *census) nodes() int { return len(c.peers) + 1 }
 
 func (c *census) countPeer(node string, delta int) {
@@ -61,7 +68,8 @@ func (c *census) takePeerChanges() map[string]bool {
 	return changes
 }
 
-// addCount adds to the count of a key, and returns the result. It leaves no entry with a count of zero.
+// addCount adds delta to counts[key] and returns the new count. It deletes the entry if the count becomes
+// zero.
 func addCount[K comparable](counts map[K]int, key K, delta int) int {
 	count := counts[key] + delta
 	if counts[key] = count; count == 0 {

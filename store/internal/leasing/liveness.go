@@ -9,21 +9,23 @@ import (
 )
 
 const (
-	// A node is silent once it has missed so many renewals, but not before minSilence.
+	// Status reports a node as silent once it has missed missedRenewals renewals, but normally not before
+	// minSilence has passed: see silenceLimit.
 	missedRenewals = 3
 	minSilence     = 3 * time.Second
 
-	// maxProbeTime limits how long a node watches a session that looks silent before it says so.
+	// maxProbeTime limits how long an inspection waits for a renewal of a session that looks silent, before
+	// it reports the session as silent.
 	maxProbeTime = 3500 * time.Millisecond
 )
 
-// liveness judges, at one moment, which nodes are alive. It is for reports and the history, and
-// changes nothing.
+// liveness estimates which nodes are alive, for status, the history and operators' requests. It is built for
+// a single query and does not change any state.
 //
-// A report must show a node that has gone silent before its session expires, and when all nodes have
-// died, nobody expires their sessions at all. So liveness also judges by the time of the last
-// renewal. That compares two clocks, so it is never used for a lease, and a node first watches the
-// session for as long as a renewal takes.
+// Expiry alone is not enough for that. Status must show a silent node before its session expires, and if all
+// nodes have died, no node is left to expire their sessions. So liveness also looks at the timestamp of a
+// session's last renewal. That compares the clocks of two hosts, so no lease ever depends on the result, and
+// an inspection first waits to see whether a renewal arrives (see probeTimeLeft).
 type liveness struct {
 	clock
 	sessions   *sessionTable
@@ -31,11 +33,12 @@ type liveness struct {
 	watchDelay time.Duration
 }
 
-// intervalOf returns how soon a session will be renewed. The interval that it states applies only
-// while it holds an id, and a new holder gets a moment for its first renewal.
+// intervalOf returns the longest expected time between two renewals of s. The shorter interval that s
+// announces applies only while s holds an id, and not in the first minSilence after it became a holder, when
+// it may not have sped up yet.
 func (l liveness) intervalOf(s *session) time.Duration {
 	longest := slowestRenewInterval(l.sessions.timeout(s))
-	isAnnounced := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 state none
+	isAnnounced := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 do not announce an interval
 	isNewHolder := s.holdingSince != 0 && l.now.Sub(s.holdingSince) < minSilence
 	if !isAnnounced || !s.holdsAny() || isNewHolder {
 		return longest
@@ -43,7 +46,8 @@ func (l liveness) intervalOf(s *session) time.Duration {
 	return time.Duration(s.Interval) * time.Millisecond
 }
 
-// sinceRenewal returns for how long a stored session has not been renewed.
+// sinceRenewal returns the time since the last renewal of a stored session. It uses this node's own clock if
+// the node has seen the record change. Otherwise it also uses the timestamp in the record.
 func (l liveness) sinceRenewal(s *session) time.Duration {
 	watched := l.now.Sub(s.changedAt)
 	if s.seenRenewed || s.unreadable != nil {
@@ -52,7 +56,7 @@ func (l liveness) sinceRenewal(s *session) time.Duration {
 	return max(watched, l.timeOfDay().Sub(s.lastRenewal()))
 }
 
-// silence is sinceRenewal without the time of a rest.
+// silence is like sinceRenewal, but does not count the time during which the session was allowed to rest.
 func (l liveness) silence(s *session) time.Duration {
 	return l.now.Sub(s.silentFrom(l.now.Add(-l.sinceRenewal(s))))
 }
@@ -66,7 +70,8 @@ func (l liveness) silenceLimit(s *session) time.Duration {
 	return min(limit, ttl)
 }
 
-// looksDead reports whether a session that has not ended can no longer have a child.
+// looksDead reports whether a session that is not marked as ended appears to be dead: its record is missing,
+// or it has been silent for longer than both its TTL and its ride-out time.
 func (l liveness) looksDead(s *session) bool {
 	if s.revision == "" || s == l.self {
 		return s.revision == ""
@@ -76,12 +81,13 @@ func (l liveness) looksDead(s *session) bool {
 
 func (l liveness) isAlive(s *session) bool { return !isGone(s) && !l.looksDead(s) }
 
-// isRenewing reports whether the node of a session renews it.
+// isRenewing reports whether a session is alive and has been renewed recently.
 func (l liveness) isRenewing(s *session) bool { return l.isAlive(s) && !l.isSilent(s) }
 
-// probeTimeLeft returns how much longer this node has to watch the sessions that look silent.
+// probeTimeLeft returns how much longer this node must watch before every session that looks silent has had
+// the time for another renewal.
 func (l liveness) probeTimeLeft() time.Duration {
-	const margin = 500 * time.Millisecond // for a renewal that is on its way
+	const margin = 500 * time.Millisecond // allows for a renewal in transit
 	var wait time.Duration
 	for _, s := range l.sessions.byKey {
 		if s.isLive() && l.isSilent(s) {
@@ -92,8 +98,8 @@ func (l liveness) probeTimeLeft() time.Duration {
 	return wait
 }
 
-// areAllSilent reports whether there are live sessions, and none has been renewed lately. A rest is no
-// excuse here: in a crowd, some node renews every second or so.
+// areAllSilent reports whether live sessions exist but none has been renewed recently. Unlike isSilent, it
+// makes no allowance for rests, because even in a crowd some node renews about every second.
 func (l liveness) areAllSilent() bool {
 	found := false
 	for _, s := range l.sessions.byKey {
@@ -105,8 +111,9 @@ func (l liveness) areAllSilent() bool {
 	return found
 }
 
-// reportedMembers returns the nodes that may run a child, each by its latest session. Those whose
-// session was expired while they ride out an outage are missing.
+// reportedMembers returns the nodes that may be running a child, judging each node by its latest session. A
+// node whose session was expired, but which may still be riding out an outage, is returned in missing instead
+// of members.
 func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	latest := map[string]*session{}
 	for _, s := range l.sessions.byKey {
@@ -116,7 +123,7 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	}
 
 	for node, s := range latest {
-		mayHaveChild := s.Ended || s.holdsAny() // the ids of an expired session have other holders by now
+		mayHaveChild := s.Ended || s.holdsAny() // an expired session may have held ids that other nodes have since taken
 		ridesOut := mayHaveChild && !l.isRenewing(s) && s.rideOutLeft(l.clock) > 0
 		if node == "" || (!l.isAlive(s) && !ridesOut) {
 			continue
@@ -138,7 +145,8 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	return sortedByName(members), sortedByName(missing)
 }
 
-// reportedPause returns the pause that lasts longest among those that the sessions show.
+// reportedPause returns the pause for status to show: the roll call with the latest deadline among those that
+// renewing sessions announce. It returns the zero value if there is none.
 func (l liveness) reportedPause() highlander.Pause {
 	var call rollCallValue
 	for _, s := range l.sessions.byKey {
@@ -153,7 +161,7 @@ func (l liveness) reportedPause() highlander.Pause {
 	return highlander.Pause{Cause: cause, Until: time.UnixMilli(call.Until).UTC()}
 }
 
-// hasLiveSession reports whether a node is known to be running.
+// hasLiveSession reports whether the named node has a session that appears to be alive.
 func (l liveness) hasLiveSession(node string) bool {
 	for _, s := range l.sessions.byKey {
 		if s.Node == node && !s.defunct && l.isAlive(s) {

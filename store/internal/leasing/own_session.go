@@ -8,31 +8,31 @@ import (
 	"highlander/internal/base/release"
 )
 
-// ownSession is the identity of this node's session, and the content of its renewals.
+// ownSession tracks which session is this node's current session, and builds the values that renew it.
 type ownSession struct {
 	config Config
 
-	current   *session  // nil before the node has joined, and never afterwards
-	lastNamed *session  // the last earlier session that an id named when it was replaced; may be nil
-	count     int       // of sessions so far; it ends the key, so no key is used twice
-	since     time.Time // when current began
-	beganAt   Instant   // the same as an instant
+	current   *session  // nil until Node.Join, and never nil afterwards
+	lastNamed *session  // the latest earlier session that was a holder or heir when it was replaced; may be nil
+	count     int       // the number of sessions begun; used as a key suffix, so that keys are never reused
+	since     time.Time // the wall-clock time at which current began
+	beganAt   Instant   // when current began, on the monotonic clock
 
-	beat     uint64 // of the last renewal sent; it grows within a session
-	hint     string // highlander.Member.Hint
-	sentHint string // in the last renewal sent
+	beat     uint64 // sessionValue.Beat of the last renewal sent; grows within a session
+	hint     string // the text to publish as highlander.Member.Hint
+	sentHint string // the hint in the last renewal sent
 }
 
 // nextKey returns the key for the next session.
 func (o *ownSession) nextKey() string { return fmt.Sprint(SessionPrefix, o.config.Key, "-", o.count+1) }
 
-// nodeKey returns the Config.Key of the node that has begun a session.
+// nodeKey extracts the owner's Config.Key from the key of a session.
 func nodeKey(sessionKey string) string {
 	key := strings.TrimPrefix(sessionKey, SessionPrefix)
 	return key[:max(0, strings.LastIndex(key, "-"))]
 }
 
-// begin replaces the current session by s, whose key is from nextKey.
+// begin makes s the current session. The key of s must come from nextKey.
 func (o *ownSession) begin(s *session, clock clock) {
 	if o.current != nil && o.current.isNamed() {
 		o.lastNamed = o.current
@@ -43,14 +43,14 @@ func (o *ownSession) begin(s *session, clock clock) {
 	o.beat = 0
 }
 
-// includes reports whether a session is the current session of this node, or an earlier session that
-// other nodes still consider live.
+// includes reports whether s is this node's current session, or one of its earlier sessions that is not yet
+// marked as ended.
 func (o *ownSession) includes(s *session) bool {
 	return s == o.current || (!isGone(s) && nodeKey(s.key) == o.config.Key)
 }
 
-// isNamed reports whether an id names this node as its holder or heir. After an outage, it still does so
-// by an earlier session.
+// isNamed reports whether any id's record names this node as holder or heir. It also checks lastNamed,
+// because after an outage the records still name the node's earlier session.
 func (o *ownSession) isNamed() bool {
 	return o.current.isNamed() || (o.lastNamed != nil && o.lastNamed.isNamed())
 }
@@ -59,7 +59,8 @@ func (o *ownSession) setHint(hint string) { o.hint = hint }
 
 func (o *ownSession) hasUnsentHint() bool { return o.hint != o.sentHint }
 
-// nextRenewal returns the next value of the session's record, without its part in a roll call.
+// nextRenewal returns the session value for the next renewal. The caller adds the fields for roll calls and
+// rests.
 func (o *ownSession) nextRenewal(clock clock, w *watch, interval time.Duration) sessionValue {
 	return sessionValue{
 		Node:     o.config.Name,
@@ -78,7 +79,7 @@ func (o *ownSession) nextRenewal(clock clock, w *watch, interval time.Duration) 
 
 func (o *ownSession) noteSent(renewal sessionValue) { o.beat, o.sentHint = renewal.Beat, renewal.Hint }
 
-// retryBy has an unconfirmed renewal repeated no later than at.
+// retryBy makes sure that an unconfirmed renewal is retried no later than the given instant.
 func (o *ownSession) retryBy(at Instant) {
 	if o.current != nil {
 		o.current.retryBy(at)

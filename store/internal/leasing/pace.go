@@ -3,7 +3,7 @@ package leasing
 import "time"
 
 const (
-	// fastLatency is the longest time that a renewal takes on a server that counts as fast.
+	// fastLatency is the renewal latency up to which the server counts as fast.
 	fastLatency = 100 * time.Millisecond
 
 	// intervalPerLatency is the renewal interval on a slow server, as a multiple of its latency.
@@ -12,25 +12,28 @@ const (
 
 // pace decides how often this node writes, and how long it waits for the server.
 //
-// Some servers commit one write after the other. If that takes 100 ms, a few holders are enough to
-// build a queue, in which renewals are repeated and finally come too late. So a node measures how
-// long its renewals take, and writes less often while they are slow.
+// Some servers commit writes one at a time. If each commit takes 100 ms, a few holders are enough to build up
+// a queue. Renewals in that queue time out and are retried, which lengthens the queue until leases expire. So
+// a node measures the latency of its renewals, and writes less often while that latency is high.
 type pace struct {
 	ttl            time.Duration
 	holderInterval time.Duration // Config.RenewInterval
 
-	// How long the watch took to report the last two renewals, of this session or an earlier one.
+	// The latencies of this node's last two renewals, from sending to confirmation. They carry over to a new
+	// session.
 	last, previous time.Duration
 }
 
 func (p *pace) noteRenewal(latency time.Duration) { p.last, p.previous = latency, p.last }
 
-// noteNewServer forgets the latencies after a fail-over or a restart. The outages that came with it
-// would make the new server look slow, and delay the answers to the roll call.
+// noteNewServer discards the measured latencies after a fail-over or a restart of the server. They may
+// include the outage, which would make the new server look slow and delay this node's answers to the roll
+// call.
 func (p *pace) noteNewServer() { p.last, p.previous = 0, 0 }
 
-// slowLatency returns the latency of a slow server, and zero for a fast server. A single slow renewal
-// does not count: it may have met an outage, and the child must survive the next outage as well.
+// slowLatency returns the server's latency if the last two renewals were both slow, and otherwise zero. A
+// single slow renewal may just have spanned an outage. Slowing down because of it would leave less of the
+// lease for surviving the next outage.
 func (p *pace) slowLatency() time.Duration {
 	if d := min(p.last, p.previous); d > fastLatency {
 		return d
@@ -38,7 +41,8 @@ func (p *pace) slowLatency() time.Duration {
 	return 0
 }
 
-// renewInterval returns the time between two renewals. Only a holder gains from a short interval.
+// renewInterval returns the time between two renewals. A holder renews more often than a standby, so that
+// more of its lease is left when an outage begins.
 func (p *pace) renewInterval(isHolder bool) time.Duration {
 	if isHolder {
 		return p.slowedDown(p.holderInterval)
@@ -46,13 +50,15 @@ func (p *pace) renewInterval(isHolder bool) time.Duration {
 	return p.slowedDown(MaxRenewInterval(p.ttl))
 }
 
-// slowedDown lengthens the time between two renewals while the server is slow.
+// slowedDown returns a renewal interval, lengthened if the server is slow, but not beyond
+// slowestRenewInterval.
 func (p *pace) slowedDown(interval time.Duration) time.Duration {
 	return max(interval, min(intervalPerLatency*p.slowLatency(), slowestRenewInterval(p.ttl)))
 }
 
-// announcedInterval returns sessionValue.Interval. It has only two values, since on Kubernetes each value
-// of a session becomes a time series.
+// announcedInterval returns the interval to publish in sessionValue.Interval: the holder's normal interval,
+// or zero while the node has slowed down. It does not publish the exact slowed interval, because on
+// Kubernetes every distinct session value creates a time series in kube-state-metrics.
 func (p *pace) announcedInterval() time.Duration {
 	if p.slowedDown(p.holderInterval) > p.holderInterval {
 		return 0
@@ -60,24 +66,28 @@ func (p *pace) announcedInterval() time.Duration {
 	return p.holderInterval
 }
 
-// slowestRenewInterval is a little above MaxRenewInterval, which lets a full queue drain. It stays
-// below the third of a TTL after which a watch counts as silent, and a session as overdue.
+// slowestRenewInterval returns the longest time between two renewals on a slow server. It is a little longer
+// than MaxRenewInterval, which lets the server's queue drain. It must stay below TTL/3, or watches would time
+// out between renewals (see idleWatchTimeout) and status of older releases would consider the renewal
+// overdue.
 func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24 }
 
-// repeatInterval returns how long the watch may take to report a write before it is repeated.
+// repeatInterval returns how long this node waits for the watch to confirm a write before it retries the
+// write.
 func (p *pace) repeatInterval(isHolder bool) time.Duration {
 	expected := p.slowLatency()
 
-	// After a renewal that took longer than the interval, the next is sent at once. A fast server
-	// confirms it before another outage can begin, so one measurement is enough here.
+	// Unlike slowLatency, trust a single measurement if it exceeds the renewal interval. The next renewal is
+	// then sent immediately, so if the server is in fact fast, a new measurement replaces this one before
+	// another outage is likely to begin.
 	if p.last >= max(p.renewInterval(isHolder), writeTimeout(p.ttl)) {
 		expected = p.last
 	}
 	return min(writeTimeout(p.ttl)+2*expected, idleWatchTimeout(p.ttl))
 }
 
-// swapTimeout grows on a slow server, because a write that times out loses its place in the server's
-// queue, and often its connection.
+// swapTimeout returns how long the driver waits for the result of a write. The timeout is longer on a slow
+// server, because a write that times out loses its place in the server's queue, and often its connection.
 func (p *pace) swapTimeout() time.Duration {
 	timeout := min(p.ttl/4, 5*time.Second)
 	if p.last > fastLatency {
@@ -86,8 +96,9 @@ func (p *pace) swapTimeout() time.Duration {
 	return timeout
 }
 
-// firstWatchTimeout returns how long a working watch may take to report a renewal. It does not grow
-// with a long TTL, which would keep a node on a dead connection long after the server is back.
+// firstWatchTimeout returns how long the watch may take to confirm a renewal before it is restarted. It is
+// the initial value of watch.timeout, which doubles with each restart. It is capped even if the TTL is long,
+// or a node would stay on a dead connection long after the server is back.
 func (p *pace) firstWatchTimeout() time.Duration {
 	return min(idleWatchTimeout(p.ttl), maxFirstWatchTimeout+4*p.last)
 }

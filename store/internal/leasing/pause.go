@@ -2,24 +2,27 @@ package leasing
 
 import "time"
 
-// firstAnswerInterval is the time between two renewals at the start of a roll call.
+// firstAnswerInterval is the renewal interval at the start of a roll call. It is short because nodes answer
+// in their renewals.
 const firstAnswerInterval = 200 * time.Millisecond
 
-// pause is the time in which no lease begins and no silent session expires: the rules Pause and
-// Roll call.
+// pause tracks the period in which this node does not begin leases or expire silent sessions. It implements
+// rules Pause and Roll call.
 type pause struct {
 	ownKey string // Config.Key
 
-	// until is never before rollCall.until. Only a roll call that all have answered brings it forward.
+	// until is the end of the pause, and is never before rollCall.until. It moves to an earlier time only
+	// when all nodes have answered a roll call.
 	until          Instant
-	rollCall       *rollCall // nil unless this node waits for answers
-	rollCallSeenAt Instant   // when this node last saw a roll call begin, on any node
+	rollCall       *rollCall // this node's own roll call; nil if it is not waiting for answers
+	rollCallSeenAt Instant   // when this node last began a roll call or saw another node announce one
 }
 
 func (p *pause) extend(until Instant) { p.until = max(p.until, until) }
 
-// beginRollCall is called before this node applies the records that show a loss, because they may lack
-// sessions that it knows. Answers to an earlier call no longer count.
+// beginRollCall starts a roll call, and discards the answers to any earlier roll call. It must be called
+// before this node applies the records that revealed the lost writes, because applying them may erase
+// sessions that have to answer.
 func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 	call := &rollCall{renewals: map[string]int{}, answered: map[string]bool{p.ownKey: true}}
 	if p.rollCall != nil {
@@ -29,18 +32,20 @@ func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 	p.rollCall, p.rollCallSeenAt = call, now
 }
 
-// awaitAnswers is called after this node has applied the records that show a loss. They may add
-// sessions, and with them a longer TTL.
+// awaitAnswers sets the deadline of the roll call that beginRollCall started. It must be called after this
+// node has applied the records that revealed the lost writes, because they may add sessions that have to
+// answer, possibly with a longer TTL.
 func (p *pause) awaitAnswers(sessions *sessionTable, now Instant) {
 	call := p.rollCall
 	call.awaitAll(sessions)
-	clear(call.renewals) // the renewals among these records may have been sent before the loss
+	clear(call.renewals) // do not count the renewals in those records: they may predate the loss
 	call.until = max(call.until, now.Add(sessions.longestTTL()))
 	p.extend(call.until)
 }
 
-// observe is called when the watch has reported a session, whose last value was before. During this
-// node's roll call, it returns the highest token that the session states, and otherwise zero.
+// observe is called when the watch reports a change of session s, whose previous value was before. It notes a
+// roll call that s announces, and counts a renewal of s toward this node's own roll call. While this node's
+// roll call lasts, it returns the token in the session's answer, and otherwise zero.
 func (p *pause) observe(s *session, before sessionValue, isOwn bool, now Instant) (token uint64) {
 	if !isOwn && s.RollCall.Until != 0 && s.RollCall.Until != before.RollCall.Until {
 		p.rollCallSeenAt = now
@@ -56,10 +61,11 @@ func (p *pause) observe(s *session, before sessionValue, isOwn bool, now Instant
 	return s.Answer
 }
 
-// endRollCall ends the roll call, and has the pause end at until.
+// endRollCall ends this node's roll call, and sets the end of the pause to until.
 func (p *pause) endRollCall(until Instant) { p.rollCall, p.until = nil, until }
 
-// announcedRollCall returns what the session of this node has to show of its roll call.
+// announcedRollCall returns the description of this node's roll call to publish in its session, or the zero
+// value if it has no roll call.
 func (p *pause) announcedRollCall(clock clock) rollCallValue {
 	call := p.rollCall
 	if call == nil {
@@ -72,22 +78,25 @@ func (p *pause) announcedRollCall(clock clock) rollCallValue {
 	return value
 }
 
-// isRollCallActive reports whether any node calls the roll, or the session of this node still says that it does.
+// isRollCallActive reports whether this node should answer a roll call in its renewals. It should while it
+// runs a roll call itself, or any live session (including its own) announces one. In a crowd it also answers
+// for crowd.answerTime after a roll call began, because resting nodes do not announce theirs.
 func (p *pause) isRollCallActive(sessions *sessionTable, now Instant) bool {
 	restingMayCall := p.rollCallSeenAt != 0 && now.Sub(p.rollCallSeenAt) < sessions.crowd.answerTime()
 	return sessions.census.rollCalls > 0 || p.rollCall != nil || restingMayCall
 }
 
-// answerInterval returns the time between two renewals during a roll call, on a node that is awake.
+// answerInterval returns the renewal interval during a roll call, for a node that is not resting.
 func (p *pause) answerInterval(self *session, renewedAt Instant, clock clock) time.Duration {
-	if self.RollCall != p.announcedRollCall(clock) { // status is out of date until the next renewal
+	if self.RollCall != p.announcedRollCall(clock) { // the stored announcement is out of date, and status shows it
 		return firstAnswerInterval
 	}
 	return p.backoffInterval(renewedAt)
 }
 
-// backoffInterval returns the time from a renewal to the next one during a roll call. It grows, as a dead
-// node keeps a call open for a TTL.
+// backoffInterval returns how long after the renewal sent at renewedAt the next renewal is due during a roll
+// call. The interval grows with the age of the roll call, because a dead node keeps a roll call open for a
+// whole TTL, and fast renewals for that long would load the server.
 func (p *pause) backoffInterval(renewedAt Instant) time.Duration {
 	return max(firstAnswerInterval, renewedAt.Sub(p.rollCallSeenAt)/4)
 }

@@ -9,30 +9,32 @@ import (
 	"highlander/internal/base/release"
 )
 
-// Death is what a host knows of the end of a node.
+// Death describes the end of another node's process, as observed on the same host. See
+// docs/design/proof-of-death.md.
 type Death struct {
-	At     time.Time // for the history; the proof may be found, and stored, long after that
-	Closed bool      // the node had stopped in good order, but could not end its session
+	At     time.Time // when the process ended, for the history; it may be noticed and stored much later
+	Closed bool      // the node shut down cleanly, but could not mark its session as ended
 }
 
-// provedDeaths has the peers whose death this node's host has proved, by name. It is kept apart from
-// the sessions, because a roll call may await a node whose session the server has lost.
+// provedDeaths maps node names to the deaths that were proved on this host. It is separate from the
+// sessionTable, because a roll call may be waiting for a dead node whose session the server has lost.
 type provedDeaths map[string]Death
 
-// add adds a death, and drops the nodes that are no longer peers.
+// add records the death of a node, and removes the entries of nodes that are no longer peers.
 func (d provedDeaths) add(node string, death Death, peers map[string]int) {
 	maps.DeleteFunc(d, func(node string, _ Death) bool { return peers[node] == 0 })
 	d[node] = death
 }
 
-// proxyAnswer is the record with which a witness answers a roll call for a dead node.
+// proxyAnswer is a write that answers a roll call on behalf of a dead node, by storing the dead node's
+// session as ended.
 type proxyAnswer struct {
 	session *session
 	ended   sessionValue
 }
 
-// answers returns an answer for each dead node that a roll call awaits, and whose session the server
-// has lost. The rule Expire ends the sessions that are still stored.
+// answers returns a proxyAnswer for each dead node that a roll call is waiting for and whose session the
+// server has lost. A session that is still stored does not need one, because rule Expire ends it.
 func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []proxyAnswer) {
 	if len(d) == 0 || sessions.census.rollCalls == 0 {
 		return nil
@@ -55,19 +57,22 @@ func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []pr
 	return answers
 }
 
-// minRing is the number of nodes that watch each other even if they hold nothing, so that
-// somebody is left to notice when a holder and its heir die together.
+// minRing is the minimum size of the ring. Nodes that are neither holder nor heir join the ring to reach this
+// size, so that some node is left to notice when a holder and its heir die together.
 const minRing = 4
 
-// ring is the sessions whose nodes wait for each other's deaths, in no order. Each waits for the session
-// with the next higher key, and the highest for the lowest.
+// ring is the set of sessions whose nodes monitor each other through store.DeathProver. Each node waits for
+// the death of the session with the next higher key, and the highest wraps around to the lowest. The slice is
+// not sorted.
 type ring []*session
 
-// ringOf returns the ring. Waiting costs a connection, and the death of a node that is neither holder
-// nor heir blocks nothing, so most such nodes stay out.
+// ringOf returns the ring: all holders and heirs whose death can be proved, plus enough other nodes to reach
+// minRing. The remaining nodes stay out, because monitoring costs a connection and their deaths do not block
+// any id.
 //
-// The ring follows from the records alone. If it depended on what a node has found out, one node
-// could leave the holder to another that does not count itself in.
+// Membership depends only on the stored records, so that all nodes compute the same ring. If it used local
+// knowledge, a node could rely on another node to monitor the holder while that node did not consider itself
+// a member.
 func ringOf(sessions *sessionTable, self *session) ring {
 	mayJoin := func(s *session) bool { return s == self || (!s.Ended && s.Process != "") }
 	members := make(ring, 0, minRing)
@@ -87,7 +92,8 @@ func ringOf(sessions *sessionTable, self *session) ring {
 	return members
 }
 
-// after returns the next process after self whose death can still be proved, or "" if there is none.
+// after returns the process that self should monitor: the next process in the ring that is not known to be
+// dead and whose last proof has not failed. It returns "" if there is none, or if self is not in the ring.
 func (r ring) after(self *session, ownProcess string) string {
 	if !slices.Contains(r, self) {
 		return ""

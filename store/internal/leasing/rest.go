@@ -3,44 +3,49 @@ package leasing
 import "time"
 
 const (
-	// DefaultCrowdSize is the number of nodes above which they rest.
+	// DefaultCrowdSize is the number of nodes above which a cluster is a crowd, in which nodes that are
+	// neither holder nor heir renew rarely (rule Rest).
 	DefaultCrowdSize = 30
 
-	// maxSweepWrites limits a sweep. Kubernetes takes seconds for the sessions that a deploy leaves, and
-	// a holder's renewals would queue behind a few such batches.
+	// maxSweepWrites limits how many sessions one sweep expires or deletes (see sessionTable.takeSweep).
+	// Kubernetes takes seconds to process all the sessions that a deploy leaves behind, and a holder's
+	// renewals would queue behind those writes.
 	maxSweepWrites = 16
 
-	// writesPerLogin is roughly what a new connection and its first read cost PostgreSQL.
+	// writesPerLogin is the approximate cost to PostgreSQL of a new connection and its first read, measured
+	// in writes.
 	writesPerLogin = 4
 )
 
-// crowdValue shows that a node knows the rule Rest, which releases up to 0.6 do not. A small cluster
-// states it too: nodes that start together must be able to rest from their second write on.
+// crowdValue is the part of a session that announces a rest. Its presence also shows that the node implements
+// rule Rest, which releases up to 0.6 do not. Nodes write it even in a small cluster, so that many nodes that
+// start together can rest from their second renewal on.
 type crowdValue struct {
-	TTL  int64 `json:"ttl_ms"`            // replaces sessionValue.TTL: see announceRest
-	Rest int64 `json:"rest_ms,omitempty"` // until the next renewal at most, unless an id names the session
+	TTL  int64 `json:"ttl_ms"`            // the true TTL, which overrides sessionValue.TTL: see announceRest
+	Rest int64 `json:"rest_ms,omitempty"` // the longest time to the next renewal, unless an id names the session
 }
 
 // announceRest adds a rest, which may be zero, to a renewal.
 //
-// The status of an older release has no session, so nodes rest beside it. It reads only the outer TTL,
-// and takes a session for silent after half of that. So the outer TTL covers the rest twice.
+// It moves the true TTL to Crowd.TTL, and adds twice the rest to sessionValue.TTL. That is for "highlander
+// status" of releases up to 0.6, which has no session and therefore does not keep nodes from resting. It
+// reads only sessionValue.TTL, and reports a session as silent after half of that time.
 func (v *sessionValue) announceRest(rest time.Duration) {
 	v.Crowd = crowdValue{TTL: v.TTL, Rest: rest.Milliseconds()}
 	v.TTL = min(v.TTL+2*v.Crowd.Rest, MaxTTL.Milliseconds())
 }
 
-// restOf returns the rest that a session states, or zero.
+// restOf returns the length of the rest that a session announces, or zero.
 func restOf(s *session) time.Duration {
 	return time.Duration(min(max(s.Crowd.Rest, 0), MaxTTL.Milliseconds())) * time.Millisecond
 }
 
-// announcesRest reports whether the last stored renewal of a session has announced a rest.
+// announcesRest reports whether the stored record of a session announces a rest.
 func (s *session) announcesRest() bool { return s.Crowd.Rest > 0 }
 
-// silentFrom returns from when the silence of a session counts, given its last renewal: from the end of
-// its rest, or from when an id has named it. It is never before renewedAt, so the rule Expire only
-// comes later for a rest.
+// silentFrom returns the instant from which a session's TTL is counted, given the time of its last renewal.
+// That is the end of the session's rest, or the moment at which an id named the session if that is earlier.
+// The result is never before renewedAt, so a rest can only postpone rule Expire.
 func (s *session) silentFrom(renewedAt Instant) Instant {
 	restEnd := renewedAt.Add(restOf(s))
 	if s.isNamed() {
@@ -49,26 +54,29 @@ func (s *session) silentFrom(renewedAt Instant) Instant {
 	return restEnd
 }
 
-// wakesAt returns when a node ends the rest of its session. Each session has its own phase, so that
-// nodes which have started together do not renew together and then leave every watch silent.
+// wakesAt returns when a resting session is next renewed, which is at most one rest after renewedAt. Each
+// session renews at its own offset within the rest period. Otherwise nodes that started together would renew
+// together, and all watches would time out in the silence between those bursts.
 func (s *session) wakesAt(renewedAt Instant) Instant {
 	rest := restOf(s)
 	return renewedAt.Add(rest - time.Duration((uint64(renewedAt)+mix(s.hash)>>1)%uint64(rest)))
 }
 
-// crowd is the size of the cluster, as far as the rule Rest depends on it. The zero value means that
-// there is no crowd, or that a node of an older release is in it. Its rest and turn are zero.
+// crowd computes the intervals and delays of resting nodes from the size of the cluster (rule Rest). The zero
+// value means that nodes do not rest, because the cluster is small or contains a node of an older release.
+// Its method turn then returns zero, and so does its method rest.
 type crowd struct {
 	nodes int
-	limit int           // Config.CrowdSize; nodes is above it
-	ttl   time.Duration // of this node
+	limit int           // Config.CrowdSize, which nodes exceeds
+	ttl   time.Duration // this node's TTL
 }
 
 func (c crowd) exists() bool { return c.nodes > 0 }
 
 // rest returns the time between two renewals of a resting node. With the default limit, all resting nodes
-// together renew at most as often as twelve standbys. It grows in powers of two, because on Kubernetes
-// each stated value becomes a time series.
+// together renew at most as often as twelve ordinary standbys would. The rest grows in powers of two so that
+// it rarely changes, because on Kubernetes every distinct session value creates a time series in
+// kube-state-metrics.
 func (c crowd) rest() time.Duration {
 	rest := MaxRenewInterval(c.ttl)
 	for nodes := max(1, c.limit*2/5); nodes < c.nodes; nodes *= 2 {
@@ -77,14 +85,15 @@ func (c crowd) rest() time.Duration {
 	return min(rest, MaxTTL)
 }
 
-// window returns the time over which resting nodes spread the writes that one event asks of them all.
-// It is short enough for a renewal to follow a watch that has timed out before the silence counts as
-// an outage: see recovery.steadySince.
+// window returns the period over which resting nodes spread their writes when one event prompts all of them
+// to write. The cap of TTL/8 lets a node whose watch timed out after TTL/3 renew within TTL/2, beyond which
+// recovery.steadySince would count the silence as an outage.
 func (c crowd) window() time.Duration { return min(time.Duration(c.nodes)*turnTime, c.ttl/8) }
 
-// turn returns how long a resting node waits before a write that others may make first, given a hash.
-// The usual turns end at maxTurnWait, so most of a crowd would write at that moment. The nodes that are
-// awake keep those turns and go first, which also keeps the ids on few nodes.
+// turn returns the extra time that a resting node waits before a write that other nodes could make too (rule
+// Take turns). draw is a hash that selects a point in the window. The turns of sessionTable.turn are not
+// enough here: they are capped at maxTurnWait, so most of a crowd would write at that same moment. Nodes that
+// are not resting use only those shorter turns and go first, which also keeps the ids on few nodes.
 func (c crowd) turn(draw uint64) time.Duration {
 	if !c.exists() {
 		return 0
@@ -92,11 +101,12 @@ func (c crowd) turn(draw uint64) time.Duration {
 	return maxTurnWait + time.Duration(mix(draw)%uint64(c.window()))
 }
 
-// loginWindow returns the time over which resting nodes spread their logins after an error.
+// loginWindow returns the period over which resting nodes spread their reconnections after an error.
 func (c crowd) loginWindow() time.Duration { return writesPerLogin * c.window() }
 
-// answerTime returns for how long all nodes answer after a roll call has begun, even if no node shows a call
-// any more. Resting nodes show none, and the last of them to reconnect needs two answers from each node too.
+// answerTime returns how long all nodes keep answering after a roll call has begun, even if no session
+// announces a roll call any more. Resting nodes do not announce their roll calls, and the last of them to
+// reconnect still needs to see two renewals from every node.
 func (c crowd) answerTime() time.Duration {
 	if !c.exists() || c.answerInterval() == 0 {
 		return 0
@@ -104,10 +114,10 @@ func (c crowd) answerTime() time.Duration {
 	return MaxWatchRetry(c.ttl) + c.loginWindow() + 3*c.answerInterval()
 }
 
-// answerInterval returns the time between two answers of a resting node to a roll call. Each answer is
-// sent to every node. So the interval grows with the square of the crowd, which keeps the server's load
-// at that of the largest cluster without rests. It is zero if two answers would take longer than a TTL,
-// after which the call ends without them.
+// answerInterval returns the renewal interval of a resting node during a roll call. Every node answers, and
+// the server sends every answer to every node. So the interval grows with the square of the cluster size,
+// which keeps the load the same as in the largest cluster without rests. The result is zero if two renewals
+// would take longer than a TTL. Resting nodes then do not speed up, and the roll call times out.
 func (c crowd) answerInterval() time.Duration {
 	interval := firstAnswerInterval * time.Duration(c.nodes*c.nodes) / time.Duration(c.limit*c.limit)
 	if 2*interval > c.ttl {

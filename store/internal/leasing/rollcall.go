@@ -5,33 +5,34 @@ import (
 	"slices"
 )
 
-// rollCall is the wait of this node for the answers of the others.
+// rollCall tracks which nodes have yet to answer this node's roll call (rule Roll call).
 //
-// A server that has lost writes may have lost the record of a lease that is still held. So a node
-// that notices such a loss pauses new leases until every other node has answered that its leases and
-// checkpoints are on record. A node that stays silent, as releases up to 0.3 do, keeps the pause going
-// until its leases have run out.
+// A server that has lost writes may have lost the record of a lease that is still held. So a node that
+// notices such a loss pauses new leases until every other node has answered that its leases and checkpoints
+// are stored. If a node does not answer, and releases up to 0.3 never do, the pause lasts until that node's
+// leases must have run out.
 type rollCall struct {
-	until    Instant          // when the pause ends without answers
-	awaited  []awaitedSession // sorted, so that the sessions of a node are adjacent
-	renewals map[string]int   // seen since the loss, by the key of the session
-	answered map[string]bool  // by the Config.Key of the node
+	until    Instant          // when the roll call times out
+	awaited  []awaitedSession // sorted by nodeKey and key, so that the sessions of a node are adjacent
+	renewals map[string]int   // the number of renewals seen since the loss, by session key
+	answered map[string]bool  // the nodes that have answered, by Config.Key
 }
 
 // awaitedSession is a session that has not answered.
 type awaitedSession struct {
 	nodeKey, key string
-	node         string // its name, for status
+	node         string // the name of the session's node, for status
 }
 
-// rollCallValue is how a session shows that its node calls the roll.
+// rollCallValue is the part of a session that announces its node's roll call. Other nodes answer when they
+// see it, and status displays it.
 type rollCallValue struct {
 	Until   int64  `json:"until"`             // when the pause ends at the latest, in Unix milliseconds
-	Awaits  string `json:"awaits,omitempty"`  // one of the nodes that have not answered
+	Awaits  string `json:"awaits,omitempty"`  // the name of one node that has not answered yet
 	Session string `json:"session,omitempty"` // the key of that node's session
 }
 
-// awaitAll adds every session that may hold a lease.
+// awaitAll makes the roll call wait for every session that may hold a lease.
 func (r *rollCall) awaitAll(sessions *sessionTable) {
 	for _, s := range sessions.byKey {
 		if s.isOnRecord() {
@@ -40,8 +41,8 @@ func (r *rollCall) awaitAll(sessions *sessionTable) {
 	}
 }
 
-// await adds a session to those that have to answer. An ended session holds no lease, and a node
-// that has closed holds none under any session.
+// await updates whether the roll call waits for session s. It does not wait for an ended or defunct session,
+// which cannot hold a lease. A clean shutdown counts as the answer for all of a node's sessions.
 func (r *rollCall) await(s *session) {
 	node := nodeKey(s.key)
 	i, isAwaited := r.find(node, s.key)
@@ -74,9 +75,9 @@ func (r *rollCall) noteAnswer(s *session) {
 	}
 }
 
-// noteRenewal accepts an answer from a session's second renewal on. The first may have been decided
-// before the loss. The second needs the revision of the first, so its node has read the records as they
-// are now.
+// noteRenewal counts a renewal of s, and accepts the answer in it from the second renewal on. The first
+// renewal may have been prepared before the loss. The second is a compare-and-swap on the revision of the
+// first, which proves that the node's watch has seen the server's state after the loss.
 func (r *rollCall) noteRenewal(s *session) {
 	if r.renewals[s.key]++; r.renewals[s.key] >= 2 && s.Answer != 0 {
 		r.noteAnswer(s)

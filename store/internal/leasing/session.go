@@ -7,41 +7,42 @@ import (
 	"highlander/internal/placement"
 )
 
-// session is what a node knows of a session.
+// session is this node's view of a session, which may be its own or another node's.
 type session struct {
 	stored
 	sessionValue
-	seenRenewed     bool // this node has seen it change
-	endedBeforeSync bool // it had ended when this node first saw it
+	seenRenewed     bool // the record has changed since this node's first snapshot
+	endedBeforeSync bool // the session had already ended in this node's first snapshot
 
-	// These follow from the records of the ids: see idState.link.
-	namedBy      map[*idState]struct{} // the ids that name it as their holder or heir
-	held         int                   // how many of them name it as their holder
-	spreadHeld   int                   // how many of the held ids are spread
-	holdingSince Instant               // when this node saw it get its first id; zero if it had one from the start
-	namedAt      Instant               // when this node saw an id name it while no other id did
+	// These fields are derived from the records of the ids: see idState.link.
+	namedBy      map[*idState]struct{} // the ids whose record names this session as holder or heir
+	held         int                   // the number of ids that this session holds
+	spreadHeld   int                   // the number of spread ids that this session holds
+	holdingSince Instant               // when held last rose from zero; zero if that was in the first snapshot
+	namedAt      Instant               // when namedBy last became non-empty
 
-	// What this node knows of its process.
-	defunct     bool    // the process is dead, or this node has replaced the session; never reset
-	death       Death   // zero unless it was proved
-	expireAt    Instant // when this node ends it, as its host has proved the death; zero otherwise
-	proofFailed bool    // a wait for the death has failed, and the session has not been renewed since
+	// This node's local knowledge of the session's process, which is not part of the record.
+	defunct     bool    // the process is proved dead, or this node has replaced the session; never reset
+	death       Death   // zero unless the death was proved
+	expireAt    Instant // when to end the session after a proof of death on this host; otherwise zero
+	proofFailed bool    // an attempt to prove the death has failed since the record last changed
 }
 
-// isGone reports whether a session is nil, for nobody, or has ended.
+// isGone reports whether s is nil (the id has no such holder or heir) or is marked as ended.
 func isGone(s *session) bool { return s == nil || s.Ended }
 
 // isLive reports whether a session is stored and has not ended.
 func (s *session) isLive() bool { return s.revision != "" && !s.Ended }
 
-// isNamed reports whether an id names the session as its holder or heir.
+// isNamed reports whether any id's record names the session as holder or heir.
 func (s *session) isNamed() bool { return len(s.namedBy) > 0 }
 
-// isUrgent reports whether an id may depend on the session, its record is missing, or this node knows
-// that it is over and has yet to end it.
+// isUrgent reports whether every call of Ready must check the session, even in a crowd. That is the case if
+// the session is a holder or heir, if its record is missing, or if it is defunct but not yet marked as ended.
 func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.defunct && !s.Ended) }
 
-// endedAt returns when this node saw a session end, or zero if it is live or nil.
+// endedAt returns when the watch reported the last change of an ended session. It returns zero if s is nil or
+// has not ended.
 func endedAt(s *session) Instant {
 	if s == nil || !s.Ended {
 		return 0
@@ -49,10 +50,11 @@ func endedAt(s *session) Instant {
 	return s.changedAt
 }
 
-// isOnRecord reports whether the session is stored, or the record of an id names it.
+// isOnRecord reports whether the server has any trace of the session: its own record, or an id's record that
+// names it.
 func (s *session) isOnRecord() bool { return s.revision != "" || s.isNamed() }
 
-// liveNode returns the node of a session that is stored and has not ended, and otherwise "".
+// liveNode returns the name of the session's node, or "" if the session has ended or is not stored.
 func (s *session) liveNode() string {
 	if s.Ended {
 		return ""
@@ -64,9 +66,10 @@ func (s *session) member() highlander.Member {
 	return highlander.Member{Node: s.Node, Since: s.Since, Release: s.Release}
 }
 
-// lastRenewal returns when a session was last renewed, by the clock of its node. Beat is
-// that time in Unix milliseconds, except that the first release counts its renewals, four to a
-// TTL. Only the size tells which it is, as the first release drops Format when it expires a session.
+// lastRenewal returns when a session was last renewed, by its owner's wall clock. Beat is normally that time
+// in Unix milliseconds. In release 0.1 it is a counter instead, which grows by one every TTL/4. The two are
+// distinguished by magnitude and not by Format, because release 0.1 drops Format when it expires another
+// node's session.
 func (s *session) lastRenewal() time.Time {
 	const maxCount = 1e10
 	if s.Beat < maxCount {
@@ -75,18 +78,21 @@ func (s *session) lastRenewal() time.Time {
 	return time.UnixMilli(int64(s.Beat)).UTC()
 }
 
-// delayOf returns how long the node of a session may take to notice a change.
+// delayOf returns how long the session's node may take to notice a change. That is its poll interval, capped
+// at its TTL, or zero if it does not poll.
 func delayOf(s *session) time.Duration {
 	return time.Duration(min(max(s.Delay, 0), ttlOf(s.sessionValue).Milliseconds())) * time.Millisecond
 }
 
-// rideOutOf returns for how long after its last renewal the node of a session may ride out an outage.
+// rideOutOf returns how long after its last renewal the session's node may keep its children running (rule
+// Ride out).
 func rideOutOf(s *session) time.Duration {
 	return time.Duration(min(max(s.RideOut, 0), MaxRideOut.Milliseconds())) * time.Millisecond
 }
 
-// rideOutLeft returns for how long the children of a silent or expired session may go on, by the time
-// of day. It is for status only.
+// rideOutLeft returns how much longer the children of a silent or expired session may keep running under rule
+// Ride out. It compares the wall clocks of two nodes, so it serves only status and never decides about a
+// lease.
 func (s *session) rideOutLeft(clock clock) time.Duration {
 	return min(rideOutOf(s), s.lastRenewal().Add(rideOutOf(s)).Sub(clock.timeOfDay()))
 }
@@ -95,7 +101,7 @@ func (s *session) addID(id *idState) { s.namedBy[id] = struct{}{} }
 
 func (s *session) removeID(id *idState) { delete(s.namedBy, id) }
 
-// countHeld adds to the number of ids that the session holds with a rank.
+// countHeld adds delta to s.held, and also to s.spreadHeld if rank belongs to a spread id.
 func (s *session) countHeld(rank placement.Rank, delta int) {
 	s.held += delta
 	if rank.IsSpread() {
@@ -103,14 +109,16 @@ func (s *session) countHeld(rank placement.Rank, delta int) {
 	}
 }
 
-// noteHolding is called before a record that names the session as its holder is applied.
+// noteHolding records when the session becomes a holder. It must be called before the id that names the
+// session is linked to it.
 func (s *session) noteHolding(now Instant) {
 	if !s.holdsAny() {
 		s.holdingSince = now
 	}
 }
 
-// noteNamed is called before a record that names the session is applied. The session may be nil.
+// noteNamed records when the session becomes a holder or heir. It must be called before the id that names the
+// session is linked to it. s may be nil.
 func (s *session) noteNamed(now Instant) {
 	if s != nil && !s.isNamed() {
 		s.namedAt = now
@@ -120,7 +128,7 @@ func (s *session) noteNamed(now Instant) {
 // holdsAny reports whether an id names the session as its holder.
 func (s *session) holdsAny() bool { return s.held > 0 }
 
-// hasHeir reports whether heir is next for any id that s holds.
+// hasHeir reports whether the given session is the heir of any id that s holds.
 func (s *session) hasHeir(heir *session) bool {
 	for id := range s.namedBy {
 		if id.holder == s && id.heir == heir {
@@ -130,7 +138,7 @@ func (s *session) hasHeir(heir *session) bool {
 	return false
 }
 
-// noteProof notes the result of waiting for the death of the session's process.
+// noteProof records the result of store.DeathProver.AwaitDeath for the session's process.
 func (s *session) noteProof(proved bool, at time.Time) {
 	if proved && !s.defunct {
 		s.defunct, s.death = true, Death{At: at}
@@ -138,7 +146,8 @@ func (s *session) noteProof(proved bool, at time.Time) {
 	s.proofFailed = !proved
 }
 
-// noteDeath notes a death that this host has proved, and when this node is to end the session.
+// noteDeath records a death that was proved on this host, and when this node should mark the session as
+// ended.
 func (s *session) noteDeath(death Death, expireAt Instant) {
 	s.defunct, s.death, s.expireAt = true, death, expireAt
 }

@@ -9,17 +9,19 @@ import (
 	"highlander/internal/base/nodename"
 )
 
-// sessionTable has the sessions of all nodes, including this node's.
+// sessionTable holds this node's view of all sessions, including its own, and totals that are derived from
+// them.
 type sessionTable struct {
 	config Config
 
-	// byKey also has the sessions that an id names and the server lacks. So the holder and the heir of
-	// an id are always in the table, and sessions can be compared as pointers.
+	// byKey contains all known sessions, including those that an id's record names but whose own record is
+	// missing. The holder and heir of an id are therefore always in the table, and sessions can be compared
+	// by pointer.
 	byKey  map[string]*session
 	sorted []*session // the same sessions, in the order of their keys
 
-	// urgent has the sessions for which isUrgent is true. However many nodes there are, they are few,
-	// unless many nodes hold ids.
+	// urgent contains the sessions for which isUrgent is true. These are mainly holders and heirs, so the map
+	// stays small in a large cluster unless many nodes hold ids.
 	urgent map[string]*session
 
 	census census
@@ -27,9 +29,9 @@ type sessionTable struct {
 
 	nodes        int // the size of the cluster: see updateTotals
 	crowd        crowd
-	isSweepDue   bool // see takeSweep
-	turnsChanged bool // in a crowd, since the last takeTurnsChanged
-	wasResting   bool // this node, at that call
+	isSweepDue   bool // requestSweep was called since the last takeSweep
+	turnsChanged bool // the crowd or its urgent sessions have changed since the last takeTurnsChanged
+	wasResting   bool // this node was resting at the last takeTurnsChanged
 }
 
 func newSessionTable(config Config) sessionTable {
@@ -42,7 +44,8 @@ func newSessionTable(config Config) sessionTable {
 	}
 }
 
-// get returns the session of a key. An unknown session is added, as it may be alive.
+// get returns the session with the given key. If the key is unknown, get adds a session without a record,
+// which counts as possibly alive (rule Missing).
 func (t *sessionTable) get(key string, now Instant) *session {
 	s := t.byKey[key]
 	if s == nil {
@@ -54,13 +57,14 @@ func (t *sessionTable) get(key string, now Instant) *session {
 	return s
 }
 
-// position returns the index of a key in sorted.
+// position returns the index in t.sorted at which the key is, or would be inserted.
 func (t *sessionTable) position(key string) int {
 	i, _ := slices.BinarySearchFunc(t.sorted, key, func(s *session, key string) int { return cmp.Compare(s.key, key) })
 	return i
 }
 
-// updateUrgent is called after any change that isUrgent depends on. It ignores nil.
+// updateUrgent adds the sessions to t.urgent or removes them from it. It must be called after any change that
+// affects isUrgent. It skips nil sessions.
 func (t *sessionTable) updateUrgent(sessions ...*session) {
 	for _, s := range sessions {
 		if s == nil || s.isUrgent() == (t.urgent[s.key] != nil) {
@@ -75,7 +79,8 @@ func (t *sessionTable) updateUrgent(sessions ...*session) {
 	}
 }
 
-// relevant returns the sessions that a node may look at for each event: all, or in a crowd the urgent ones.
+// relevant returns the sessions to scan on every event: all sessions in a small cluster, but only the urgent
+// sessions in a crowd, where a full scan would be too slow.
 func (t *sessionTable) relevant() map[string]*session {
 	if t.crowd.exists() {
 		return t.urgent
@@ -83,11 +88,13 @@ func (t *sessionTable) relevant() map[string]*session {
 	return t.byKey
 }
 
-// requestSweep has the next takeSweep return the sessions.
+// requestSweep makes a sweep due: see takeSweep.
 func (t *sessionTable) requestSweep() { t.isSweepDue = true }
 
-// takeSweep returns the sessions that relevant omits, if a sweep is due. Only a sweep expires and deletes
-// them, so that few nodes try to write each. Each node begins with the sessions after its own.
+// takeSweep returns the sessions that relevant omits in a crowd, or nil unless a sweep was requested since
+// the last call. Those sessions are expired and deleted only in a sweep, which a node requests after its own
+// renewal, so few nodes attempt the same write. To reduce conflicts further, each node's list starts after
+// its own key.
 func (t *sessionTable) takeSweep(self *session) []*session {
 	isDue := t.isSweepDue && t.crowd.exists()
 	if t.isSweepDue = false; !isDue {
@@ -97,15 +104,17 @@ func (t *sessionTable) takeSweep(self *session) []*session {
 	return slices.DeleteFunc(slices.Concat(t.sorted[own+1:], t.sorted[:own]), (*session).isUrgent)
 }
 
-// takeTurnsChanged reports whether a turn may have become shorter since the last call, because the crowd
-// has changed or this node has woken.
+// takeTurnsChanged reports whether this node's turns to write may have changed since the last call, because
+// the crowd has changed or this node has started or stopped resting. Deadlines that depend on a turn must
+// then be recomputed.
 func (t *sessionTable) takeTurnsChanged(isResting bool) bool {
 	changed := t.turnsChanged || isResting != t.wasResting
 	t.turnsChanged, t.wasResting = false, isResting
 	return changed
 }
 
-// getOrNil is like get, for a key from the record of an id. It returns nil for "", which means nobody.
+// getOrNil is like get, but returns nil for the empty key, which in an id's record means no holder or no
+// heir.
 func (t *sessionTable) getOrNil(key string, now Instant) *session {
 	if key == "" {
 		return nil
@@ -113,7 +122,8 @@ func (t *sessionTable) getOrNil(key string, now Instant) *session {
 	return t.get(key, now)
 }
 
-// apply updates a session from its record. synced is false for the first records that this node reads.
+// apply updates a session from its reported record. synced is false while this node applies its first
+// snapshot.
 func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.ttls.noteChange(s.sessionValue, r.session, now)
 	t.census.noteChange(s.sessionValue, r.session)
@@ -125,7 +135,8 @@ func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.updateUrgent(s)
 }
 
-// forgetDeleted drops the sessions that are no longer on record, and reports whether there were any.
+// forgetDeleted removes from the table the sessions whose record is deleted and that no id names, and reports
+// whether it removed any.
 func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
 	for _, s := range t.urgent {
 		if s != self && !s.isOnRecord() && !s.isBeingWritten(now) {
@@ -139,7 +150,8 @@ func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
 	return found
 }
 
-// markDefunct notes that no child runs under a session any more.
+// markDefunct records that a session can no longer hold a lease, so this node may end it without waiting for
+// its TTL.
 func (t *sessionTable) markDefunct(s *session) {
 	s.defunct = true
 	t.updateUrgent(s)
@@ -154,7 +166,8 @@ func (t *sessionTable) noteProof(process string, proved bool, at time.Time) {
 	}
 }
 
-// noteDeath schedules the end of a dead node's sessions: see Node.HandleNodeDeath.
+// noteDeath schedules when this node marks a dead node's sessions as ended. Node.HandleNodeDeath explains the
+// arguments.
 func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *session, now Instant) {
 	for _, s := range t.byKey {
 		switch {
@@ -168,8 +181,9 @@ func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *sess
 	}
 }
 
-// updateTotals is called after each batch of records was applied. During a roll call the cluster does
-// not shrink, because the server may have lost the sessions of a crowd that is about to answer.
+// updateTotals recomputes the longest TTL, the cluster size and the crowd after a batch of records was
+// applied. The size does not decrease during a roll call, because the server may have lost the sessions of a
+// crowd whose nodes are about to answer.
 func (t *sessionTable) updateTotals(inRollCall bool, now Instant) {
 	t.ttls.update(now)
 	if !inRollCall || t.census.nodes() > t.nodes {
@@ -184,11 +198,12 @@ func (t *sessionTable) updateTotals(inRollCall bool, now Instant) {
 	t.crowd = next
 }
 
-// longestTTL returns for how long an unknown node may hold a lease.
+// longestTTL returns the longest TTL in the cluster, which is how long a lease must be assumed to last if its
+// holder is unknown.
 func (t *sessionTable) longestTTL() time.Duration { return t.ttls.longest }
 
-// timeout returns how long a session may go without a renewal: its own TTL, or the longest TTL if
-// its own is unknown.
+// timeout returns how long a session may go without a renewal: its TTL, or the longest TTL in the cluster if
+// its record does not contain a valid TTL.
 func (t *sessionTable) timeout(s *session) time.Duration {
 	if ttl := ttlOf(s.sessionValue); ttl > 0 {
 		return ttl
@@ -196,7 +211,8 @@ func (t *sessionTable) timeout(s *session) time.Duration {
 	return t.longestTTL()
 }
 
-// longestDelay returns how long the slowest watch of a live session may take to notice a change.
+// longestDelay returns the longest poll interval among the live sessions, which is how long the slowest node
+// may take to notice a change.
 func (t *sessionTable) longestDelay() (delay time.Duration) {
 	for _, s := range t.byKey {
 		if !s.Ended {
@@ -206,8 +222,9 @@ func (t *sessionTable) longestDelay() (delay time.Duration) {
 	return delay
 }
 
-// turn returns how long this node lets others write a record first. To avoid conflicts the heir
-// goes first, then the others, in an order that differs for each record and token.
+// turn returns how long this node waits before it writes the record s, so that nodes that want to make the
+// same write do not conflict (rule Take turns). The heir goes first. The other nodes follow turnTime apart,
+// up to maxTurnWait, in a pseudo-random order that differs for each record and token.
 func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.Duration {
 	if heir == self {
 		return 0
@@ -223,20 +240,20 @@ func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.D
 			}
 		}
 	}
-	if !isGone(heir) { // an heir that polls learns of its turn later
+	if !isGone(heir) { // an heir that polls sees the change later, so allow for its poll interval
 		wait += delayOf(heir)
 	}
 	return wait
 }
 
-// isResponsive reports whether a session is renewed on time. A node that has missed a renewal may
-// be dead.
+// isResponsive reports whether a session has not ended and has been silent for less than half its TTL. A
+// session that is silent for longer has missed a renewal, and its node may be dead.
 func (t *sessionTable) isResponsive(s *session, now Instant) bool {
 	return !isGone(s) && now < s.silentFrom(s.changedAt).Add(t.timeout(s)/2)
 }
 
-// confirmsExpiry reports whether r shows that this node has ended the session s of another node,
-// which has not begun a new session since.
+// confirmsExpiry reports whether the reported record r confirms this node's write that expired another node's
+// session s. The result is only for the log, and is false if that node already has another live session.
 func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
 	endsNow := !s.Ended && r.session.Ended
 	wasWrittenHere := s.retryAt != 0
@@ -251,7 +268,8 @@ func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
 	return true
 }
 
-// hasNewerFormat reports whether a node with a newer format is renewing its session.
+// hasNewerFormat reports whether a node that uses a newer record format has renewed its session within its
+// TTL.
 func (t *sessionTable) hasNewerFormat(now Instant) bool {
 	for _, s := range t.byKey {
 		if isNewerFormat(s.unreadable) && now < s.changedAt.Add(t.timeout(s)) {
@@ -270,8 +288,9 @@ func (t *sessionTable) hasEnded(node string) bool {
 	return false
 }
 
-// latestOf returns the newest live session of the named node that is being renewed, or nil. It skips
-// the holder's node, which may have a second session after an outage.
+// latestOf returns the newest session of the named node that is live and being renewed, or nil. It is used to
+// find the target of a move, so it skips all sessions of the holder's node, which may have a second session
+// after an outage.
 func (t *sessionTable) latestOf(name string, holder *session, isRenewing func(*session) bool) (latest *session) {
 	for _, s := range t.byKey {
 		if s.Node == holder.Node || !s.isLive() || !isRenewing(s) || !nodename.Is(s.Node, name) {

@@ -22,7 +22,8 @@ var (
 	simProfile   = flag.String("profile", "", "simulate this profile only")
 )
 
-// The rules of a world.
+// The invariants that each simulated cluster (a world) is checked against. A Safety rule must never be
+// broken. A Waits rule limits how long the cluster may take to recover, or requires that it keeps running.
 var (
 	ruleOneChild        = suite.Rule{Kind: suite.Safety, Name: "one child"}
 	ruleTokens          = suite.Rule{Kind: suite.Safety, Name: "tokens grow"}
@@ -33,7 +34,8 @@ var (
 	ruleNoStartInOutage = suite.Rule{Kind: suite.Safety, Name: "nothing starts in an outage"}
 	ruleNoPanic         = suite.Rule{Kind: suite.Safety, Name: "no panic"}
 
-	// The scan changes the node if it finds anything, so the other rules then say nothing.
+	// ruleFullScan checks that deciding every id finds nothing that the agenda has missed. It counts as a
+	// safety rule because a scan that finds something changes the node, which invalidates the other checks.
 	ruleFullScan = suite.Rule{Kind: suite.Safety, Name: "same as a full scan"}
 
 	ruleRecovery  = suite.Rule{Kind: suite.Waits, Name: "somebody runs it"}
@@ -41,7 +43,7 @@ var (
 	ruleRiddenOut = suite.Rule{Kind: suite.Waits, Name: "a restart is ridden out"}
 )
 
-// profiles are what goes wrong in the simulated worlds.
+// profiles names the combinations of faults that the simulation injects.
 var profiles = map[string]faults{
 	"calm":        {},
 	"crash":       {crash: 3 * worldTTL},

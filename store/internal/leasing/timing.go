@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Instant is a reading of a node's own clock, which nobody sets and which keeps running while
-// the machine sleeps. Instants of different nodes cannot be compared.
+// Instant is a reading of a node's monotonic clock, which is never adjusted. The protocol assumes that this
+// clock keeps running while the machine sleeps. Instants of different nodes cannot be compared.
 type Instant int64
 
 // Never is later than every other instant.
@@ -26,51 +26,59 @@ const (
 	// MaxRideOut limits Config.RideOut.
 	MaxRideOut = 24 * time.Hour
 
-	// maxFirstWatchTimeout is how long a node waits for a fast server before it reconnects.
+	// maxFirstWatchTimeout is the longest that a node waits for a fast server to confirm a renewal before it
+	// restarts its watch: see pace.firstWatchTimeout.
 	maxFirstWatchTimeout = 4 * time.Second
 
-	// StopMargin is how much earlier than necessary a holder is told to stop: goroutines
-	// run late on a busy machine.
+	// StopMargin is how much earlier than strictly necessary a child is told to stop. It allows for
+	// scheduling delays on a busy machine.
 	StopMargin = 100 * time.Millisecond
 
-	// watchPause is how long no lease begins after a watch has started, so that a holder can
-	// restore a record that somebody has deleted.
+	// watchPause is how long a node waits after starting a watch before it begins a lease (rule Pause). In
+	// that time, a holder can restore a record that was deleted.
 	watchPause = 300 * time.Millisecond
 
-	// idleDelay is how long a pause lasts before the records of the ids that wait for it say so.
+	// idleDelay is how long a pause must last before Node.recordPause updates the records of the paused ids
+	// for status.
 	idleDelay = 1500 * time.Millisecond
 
-	// turnTime is how long a node waits for each other node that may write first.
+	// turnTime is how long a node delays a write for each other node whose turn comes first: see
+	// sessionTable.turn.
 	turnTime = 5 * time.Millisecond
 
-	// maxTurnWait limits the wait for all other nodes together: most may not want the id.
+	// maxTurnWait caps the sum of those delays, because most of the nodes whose turn comes first may not want
+	// to write the record at all.
 	maxTurnWait = 50 * time.Millisecond
 )
 
-// DefaultRenewInterval returns the default time between two renewals.
+// DefaultRenewInterval returns the default time between two renewals of a node that holds a lease.
 func DefaultRenewInterval(ttl time.Duration) time.Duration {
 	return min(MaxRenewInterval(ttl), max(time.Second, ttl/16))
 }
 
-// MaxRenewInterval returns the longest time between two renewals on a fast server. Other nodes
-// rely on it: see slowestRenewInterval.
+// MaxRenewInterval returns the longest time between two renewals on a fast server, unless the node rests.
+// Standbys renew at this interval. See slowestRenewInterval for slow servers.
 func MaxRenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
 
-// MaxStopWithin returns how long a child may take to stop. The rest of the TTL is for the
-// renewals, one of which may be late.
+// MaxStopWithin returns the largest allowed Want.StopWithin. The other half of the TTL covers the renewal
+// interval and one late renewal.
 func MaxStopWithin(ttl time.Duration) time.Duration { return ttl/2 - StopMargin }
 
-// No retry waits longer because the TTL is long: work has to resume soon after the server is back.
+// The retry delays below are capped even if the TTL is long, so that work resumes soon after the server is
+// back.
 
-// QuickRetry returns how soon a node retries after an error while its leases are running out.
+// QuickRetry returns the shortest delay before a retry after an error. A node that holds leases retries at
+// this rate, because the leases are running out.
 func QuickRetry(ttl time.Duration) time.Duration { return min(ttl/48, 250*time.Millisecond) }
 
-// MaxWatchRetry returns the longest pause before a node starts a watch again.
+// MaxWatchRetry returns the longest back-off before the driver restarts a failed watch, unless RefusalPause
+// is longer.
 func MaxWatchRetry(ttl time.Duration) time.Duration { return min(ttl/8, 750*time.Millisecond) }
 
-// RefusalPause returns the shortest pause between two requests to a server that has answered with
-// errors for some time. A server does that while it starts or fails over. After some minutes the
-// cause is likely to last, as a changed password does.
+// RefusalPause returns the minimum delay between requests to a server that has been answering with errors for
+// the given time. It is zero at first, because a server also returns errors while it starts or fails over.
+// After some minutes the cause is probably permanent, such as a changed password, and quick retries only add
+// load.
 func RefusalPause(lasted time.Duration) time.Duration {
 	if lasted < 3*time.Minute {
 		return 0
@@ -78,20 +86,23 @@ func RefusalPause(lasted time.Duration) time.Duration {
 	return 10 * time.Second
 }
 
-// writeTimeout returns how long the watch may take to report a write before it is repeated.
+// writeTimeout returns how long a node waits for a fast server to confirm a write before it retries the
+// write.
 func writeTimeout(ttl time.Duration) time.Duration { return min(ttl/16, time.Second) }
 
-// idleWatchTimeout returns how long a watch may be silent while no renewal is under way.
+// idleWatchTimeout returns how long a watch may report nothing before it is restarted, while no renewal
+// awaits confirmation.
 func idleWatchTimeout(ttl time.Duration) time.Duration { return ttl / 3 }
 
-// clock is the current time on both of a node's scales. Leases are timed in instants. The time of day
-// is for what is stored or shown.
+// clock is a node's current time, both as an Instant and as wall-clock time. Leases are timed only with
+// Instants. Wall-clock time is for values that are stored or displayed.
 type clock struct {
 	now  Instant
-	zero time.Time // the time of day at Instant 0
+	zero time.Time // the wall-clock time at Instant 0
 }
 
-// timeOfDay returns what is stored as the time of a change.
+// timeOfDay returns the current wall-clock time in the form in which records store it: UTC, in whole
+// milliseconds.
 func (c clock) timeOfDay() time.Time { return c.timeOfDayAt(c.now) }
 
 func (c clock) timeOfDayAt(t Instant) time.Time {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// ttlOf returns the TTL that a session states, or zero if it states none.
+// ttlOf returns the true TTL in a session's value, capped at MaxTTL. It returns zero if the TTL is missing or
+// below MinTTL.
 func ttlOf(value sessionValue) time.Duration {
 	ttl := cmp.Or(value.Crowd.TTL, value.TTL)
 	if ttl < MinTTL.Milliseconds() {
@@ -14,22 +15,22 @@ func ttlOf(value sessionValue) time.Duration {
 	return time.Duration(min(ttl, MaxTTL.Milliseconds())) * time.Millisecond
 }
 
-// ttlTracker finds the longest TTL in the cluster. A node waits that long wherever it cannot tell who
-// holds a lease. Only the TTLs of nodes that may still hold a lease count: a node that had a long TTL
-// last month must not lengthen today's pauses.
+// ttlTracker tracks the longest TTL in the cluster. A node waits that long whenever it cannot tell who holds
+// a lease. Only the TTLs of nodes that may still hold a lease count, so that a node that used a long TTL last
+// month does not lengthen today's pauses.
 type ttlTracker struct {
 	own       time.Duration
-	longest   time.Duration             // as of the last update; at least own
+	longest   time.Duration             // the result of the last update; never less than own
 	live      map[time.Duration]int     // the number of live sessions with each TTL
-	lingering map[time.Duration]Instant // until when the TTLs of former sessions count; all are above own
+	lingering map[time.Duration]Instant // TTLs above own whose sessions are gone, and until when each still counts
 }
 
 func newTTLTracker(own time.Duration) ttlTracker {
 	return ttlTracker{own: own, longest: own, live: map[time.Duration]int{}, lingering: map[time.Duration]Instant{}}
 }
 
-// noteChange replaces one value of a session by the next. The TTL of a live session counts for a while
-// after its record has ended, disappeared or lost its TTL.
+// noteChange updates the tracker when a session's value changes from before to after. If a live session ends,
+// disappears or now shows a shorter TTL, its old TTL still counts for a while.
 func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 	t.count(after, +1)
 	t.count(before, -1)
@@ -40,8 +41,8 @@ func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 		return
 	}
 
-	// A session that has disappeared may still hold leases. An ended session holds none, but its
-	// node may be about to begin another.
+	// A session whose record has disappeared may hold leases for a whole TTL. An ended session does not hold
+	// any, so its TTL counts only for this node's TTL, in case its node is about to begin a new session.
 	until := now.Add(ttl)
 	if after.Ended {
 		until = now.Add(t.own)
@@ -55,7 +56,7 @@ func (t *ttlTracker) count(value sessionValue, delta int) {
 	}
 }
 
-// update sets longest from the TTLs that count now.
+// update recomputes t.longest, and drops the lingering TTLs that no longer count.
 func (t *ttlTracker) update(now Instant) {
 	t.longest = t.own
 	for ttl := range t.live {

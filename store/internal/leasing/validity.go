@@ -5,28 +5,30 @@ import (
 	"time"
 )
 
-// validity decides how long the leases of this node last: the rules Renew, Valid and Ride out.
+// validity computes when this node's leases end. It implements rules Renew, Valid and Ride out.
 type validity struct {
 	ttl     time.Duration
 	rideOut time.Duration // Config.RideOut
 
-	// renewedAt is when the newest renewal that the watch has reported was sent. No other node can
-	// have seen that renewal earlier, so none expires the session before a TTL from then.
+	// renewedAt is when this node sent its newest confirmed renewal. No other node can have seen that renewal
+	// before it was sent, so no node expires the session for silence before renewedAt plus a TTL.
 	renewedAt Instant
 
-	sentAt        map[uint64]Instant // by beat, the renewals that the watch has not reported yet
-	awaitingSince Instant            // see awaitsRenewal
+	sentAt        map[uint64]Instant // when each unconfirmed renewal was sent, by sessionValue.Beat
+	awaitingSince Instant            // when the current wait for a confirmation began: see awaitsRenewal
 	extension     extension
 }
 
-// restart begins a new session, whose first renewal is due at once.
+// restart resets the state for a new session. It backdates renewedAt by one renewal interval, so that the
+// first renewal is due at once.
 func (v *validity) restart(now Instant) {
 	v.renewedAt = now.Add(-MaxRenewInterval(v.ttl))
 	v.sentAt = map[uint64]Instant{}
 	v.extension = extension{releases: map[ClaimID]bool{}}
 }
 
-// noteSent is the rule Renew: the node notes its clock before it sends a renewal.
+// noteSent records the time just before a renewal is sent (rule Renew). Counting the TTL from that time, and
+// not from the confirmation, keeps a slow reply from lengthening the leases.
 func (v *validity) noteSent(beat uint64, now Instant) {
 	if len(v.sentAt) == 0 {
 		v.awaitingSince = now
@@ -34,8 +36,9 @@ func (v *validity) noteSent(beat uint64, now Instant) {
 	v.sentAt[beat] = now
 }
 
-// confirm extends the leases, because the watch has reported a renewal. It ignores a beat that is not
-// outstanding, as in a record that was set back.
+// confirm extends the leases after the watch has reported the renewal with the given beat, and returns that
+// renewal's latency. ok is false if no such renewal awaits confirmation, as when the record was reverted to
+// an older value.
 func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok bool) {
 	sentAt, ok := v.sentAt[beat]
 	if !ok {
@@ -47,67 +50,73 @@ func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok 
 	return now.Sub(sentAt), true
 }
 
-// forgetSent gives up on the outstanding renewals. After a confirmation, they expect an outdated revision.
+// forgetSent stops waiting for the renewals that are still unconfirmed. It is called after a confirmation,
+// when they can no longer succeed because they expect the previous revision.
 func (v *validity) forgetSent() { clear(v.sentAt) }
 
-// safeEnd is the rule Valid: leases end 2 % before the TTL is over, which allows for two clocks that
-// are each within 1 % of the true rate.
+// safeEnd returns when the leases end under rule Valid: 2 % before the TTL is over. The margin allows for
+// this node's clock being 1 % slow and another node's clock being 1 % fast.
 func (v *validity) safeEnd() Instant { return v.renewedAt.Add(v.ttl * 98 / 100) }
 
-// end returns when the leases that are renewed with the session end.
+// end returns when the leases that are renewed with the session end, including any extension under rule Ride
+// out.
 func (v *validity) end() Instant { return max(v.safeEnd(), v.extension.end) }
 
-// mayBegin reports whether a child may start. It may not if it would soon be told to stop again, or
-// while this node rides out an outage.
+// mayBegin reports whether a lease may begin for a child that needs stopWithin to stop (rule Begin). It may
+// not while this node rides out an outage, or if without another renewal the child would be told to stop
+// within TTL/8.
 func (v *validity) mayBegin(stopWithin time.Duration, now Instant) bool {
 	minRun := v.ttl / 8
 	return !v.isExtended() && stopAt(v.end(), stopWithin) >= now.Add(minRun)
 }
 
-// awaitsRenewal reports whether the watch has yet to report a renewal, and since when it has
-// reported none.
+// awaitsRenewal reports whether a renewal is unconfirmed. since is when the oldest such renewal was sent, or
+// when the last confirmation arrived if that is later.
 func (v *validity) awaitsRenewal() (since Instant, awaits bool) {
 	return v.awaitingSince, len(v.sentAt) > 0
 }
 
-// isServerUnreachable reports whether this node has waited for seconds for a renewal, or rides out an outage.
+// isServerUnreachable reports whether this node has waited at least minSilence for a renewal to be confirmed,
+// or is riding out an outage.
 func (v *validity) isServerUnreachable(now Instant) bool {
 	since, awaits := v.awaitsRenewal()
 	return v.isExtended() || (awaits && now.Sub(since) >= minSilence)
 }
 
 const (
-	// rideOutStep is how far ahead a node that rides out an outage extends its leases. If it freezes,
-	// they end that much later, and the guard of a command kills it.
+	// rideOutStep is how far ahead a node extends its leases each time while it rides out an outage. The step
+	// is short so that the leases of a node that freezes still end soon, at which point the guard process
+	// kills the node's command.
 	rideOutStep = 3 * time.Second
 
-	// rideOutInterval is how often it extends them.
+	// rideOutInterval is the time between two extensions of the leases.
 	rideOutInterval = rideOutStep / 6
 )
 
-// extension is the extension of a node's leases beyond the rule Valid. With Config.RideOut, a node that
-// cannot renew its session extends its leases by itself. This is the one rule that gives up safety:
-// if only this node is cut off, others take its ids as usual.
+// extension is the state of rule Ride out. With Config.RideOut, a node that cannot renew its session extends
+// its own leases beyond the end that rule Valid gives them. This is the only rule that gives up safety: if
+// this node alone is cut off, other nodes take its ids as usual, and two children run.
 type extension struct {
-	end    Instant // of the leases; it has no effect once a renewal gives a later one
+	end    Instant // the extended end of the leases; has no effect once safeEnd is later
 	stopAt Instant // when the first child would have had to stop without the extension
 
-	// releases has the claims whose child has returned, and whose release is not stored yet. The session
-	// is extended for them too: only under that session can the release say how the child has ended.
+	// releases contains the claims whose child has returned but whose release is not stored yet. The session
+	// is extended for them too, because only a release under that session can record how the child ended.
 	releases map[ClaimID]bool
 }
 
-// mayExtend reports whether riding out is enabled, and a lease or a release needs the session.
+// mayExtend reports whether Config.RideOut is set, and a lease or a pending release depends on the session.
 func (v *validity) mayExtend(isHolding bool) bool {
 	return v.rideOut != 0 && (isHolding || len(v.extension.releases) > 0)
 }
 
-// extend is the rule Ride out. firstStop is when the first child has to be told to stop, as the leases
-// stand. It returns when to look again.
+// extend implements rule Ride out: while a renewal is overdue, it extends the leases in steps of rideOutStep.
+// firstStop is when the first child would be told to stop without a further extension. extend returns when to
+// call it again.
 func (v *validity) extend(firstStop, now Instant) Instant {
 	stop := min(firstStop, v.end())
 	since, awaits := v.awaitsRenewal()
-	if !awaits || now >= stop { // a deadline that has passed, as in a freeze, is never extended
+	if !awaits || now >= stop { // never extend a deadline that has already passed, as after a freeze
 		return Never
 	}
 	if overdueAt := since.Add(writeTimeout(v.ttl)); now < overdueAt {
@@ -123,10 +132,10 @@ func (v *validity) extend(firstStop, now Instant) Instant {
 	return now.Add(rideOutInterval)
 }
 
-// isExtended reports whether the leases of this node last longer than its renewals justify.
+// isExtended reports whether rule Ride out has extended this node's leases beyond safeEnd.
 func (v *validity) isExtended() bool { return v.extension.end > v.safeEnd() }
 
-// isRidingOut reports whether a child would have been told to stop by now, but for the extension.
+// isRidingOut reports whether, without the extension, a child would already have been told to stop.
 func (v *validity) isRidingOut(now Instant) bool { return v.isExtended() && now >= v.extension.stopAt }
 
 func (v *validity) ridesOutUntil() Instant { return v.renewedAt.Add(v.rideOut) }

@@ -2,46 +2,48 @@ package leasing
 
 import "time"
 
-// watch is the state of the driver's watch. A connection can die without an error, so a watch that
-// stays silent is replaced.
+// watch tracks the health of the driver's watch. A connection can die without an error, so a watch that stays
+// silent for too long is restarted.
 type watch struct {
 	ttl time.Duration
 
-	synced  bool          // some watch has reported all records; until then the node decides nothing
-	delay   time.Duration // Changes.Delay
-	process string        // Changes.Process
+	synced  bool          // the first snapshot has arrived; until then the node makes no decisions
+	delay   time.Duration // the poll interval, from Changes.Delay; zero if the watch does not poll
+	process string        // this process's name for proofs of death, from Changes.Process
 
-	syncedAt    Instant // when a watch last reported all records
-	startedAt   Instant // the same, or when a watch was last replaced
+	syncedAt    Instant // when the latest snapshot arrived
+	startedAt   Instant // the later of syncedAt and the last restart after a timeout
 	lastEventAt Instant
-	timeout     time.Duration // how long it may take to report a renewal; at most the TTL
+	timeout     time.Duration // how long the watch may take to confirm a renewal; at most the TTL
 }
 
 func newWatch(ttl time.Duration, now Instant) watch {
 	return watch{ttl: ttl, lastEventAt: now, timeout: idleWatchTimeout(ttl)}
 }
 
-// noteStart notes that a new watch has reported all records.
+// noteStart records that the watch has delivered a snapshot of all records.
 func (w *watch) noteStart(now Instant, delay time.Duration, process string) {
 	w.synced, w.syncedAt = true, now
 	w.startedAt, w.delay, w.process = now, delay, process
 }
 
-// noteEvent notes that the watch works, and resets its timeout.
+// noteEvent records that the watch has reported something, and resets its timeout to the given value.
 func (w *watch) noteEvent(now Instant, timeout time.Duration) {
 	w.lastEventAt, w.timeout = now, timeout
 }
 
-// useMaxTimeout gives the watch a whole TTL for its next event.
+// useMaxTimeout raises the timeout to a whole TTL, until the watch's next report (rule Patience).
 func (w *watch) useMaxTimeout() { w.timeout = w.ttl }
 
-// check returns when to check again, and the timeout that the watch has exceeded, or zero.
-// awaitingSince is since when it should have reported a renewal, or Never.
+// check tests whether the watch has timed out. It returns when to check again, and the timeout that was
+// exceeded, or zero if none was. awaitingSince is when this node began to wait for a renewal to be confirmed,
+// or Never if it is not waiting.
 func (w *watch) check(awaitingSince, now Instant) (next Instant, exceeded time.Duration) {
 	timeout := max(w.timeout, idleWatchTimeout(w.ttl))
 	deadline := w.lastEventAt.Add(timeout)
 
-	// Changes by other nodes do not show that this node's renewals arrive.
+	// An unconfirmed renewal has its own deadline. Reports of other nodes' writes do not postpone it, because
+	// they do not prove that this node's writes reach the server.
 	if awaitingSince != Never {
 		if at := max(awaitingSince, w.startedAt).Add(w.timeout); at < deadline {
 			timeout, deadline = w.timeout, at
@@ -51,7 +53,7 @@ func (w *watch) check(awaitingSince, now Instant) (next Instant, exceeded time.D
 		return deadline, 0
 	}
 
-	// The server may be too busy to start a watch in time, so the next watch gets longer.
+	// Double the timeout for the next watch, in case the server is just too busy to start a watch in time.
 	w.timeout = min(2*timeout, w.ttl)
 	w.startedAt, w.lastEventAt = now, now
 	return now.Add(w.timeout), timeout

@@ -9,8 +9,9 @@ import (
 	"highlander/internal/hooks"
 )
 
-// checkpointChecker checks the promise of checkpoints in a world. Each save has a number of its
-// own as its data; later saves have higher numbers.
+// checkpointChecker checks that a Load returns the last confirmed Save or a later one, and that no Save is
+// confirmed after the next holder has loaded older data. The data of each Save is a unique, increasing
+// number.
 type checkpointChecker struct {
 	saves          []save     // by number
 	savedIn        []slotOfID // by number
@@ -170,7 +171,8 @@ func (w *world) noteCheckpoint(p *process, r Record) {
 	}
 }
 
-// checkRoot checks that no child works from nothing once its node has seen earlier data.
+// checkRoot checks that once a node has seen saved data, its children do not complete a Load or Save in a
+// chain that started from nothing later.
 func (w *world) checkRoot(p *process, started checkpointCall, done Completion) {
 	k, c := &w.checkpoints, started.claim
 	root := k.roots[started.save.number]

@@ -19,8 +19,9 @@ import (
 // worldTTL is the TTL of most nodes of a world.
 const worldTTL = 12 * time.Second
 
-// faults are what goes wrong in a world: a share of the messages, or the mean time
-// between two faults of a node or of the server.
+// faults selects what goes wrong in a world. A float64 is the share of messages that are affected. Most
+// durations are the mean time between two such faults of a node or of the server, and zero disables the
+// fault.
 type faults struct {
 	lost, late    float64       // writes that never arrive; writes and news that take seconds
 	crash, freeze time.Duration // a process ends, or stands still
@@ -40,8 +41,8 @@ type faults struct {
 	proof         bool          // the server proves that a process is dead
 }
 
-// world is a server, nodes, and what happens to them, in virtual time. All of it is
-// drawn from one seed.
+// world simulates a server, several nodes and their faults in virtual time. All random choices derive from
+// one seed, so a run can be replayed.
 type world struct {
 	faults
 	*rand.Rand
@@ -290,8 +291,8 @@ func (w *world) step(p *process) {
 	})
 }
 
-// checkFullScan checks that a look at every id would decide nothing that Ready has not, and
-// nothing earlier.
+// checkFullScan checks the agenda, which lets Ready skip most ids. Deciding every id must not produce any
+// further output, nor a deadline before Ready.Next.
 func (w *world) checkFullScan(p *process, do Ready) {
 	if !p.Node.watch.synced || p.own.current == nil {
 		return
@@ -310,7 +311,7 @@ func (w *world) checkFullScan(p *process, do Ready) {
 	}
 }
 
-// checkSessionTable checks what the table keeps up to date against a look at every session.
+// checkSessionTable checks the table's running counts against a scan of all sessions.
 func (w *world) checkSessionTable(t *sessionTable) {
 	var urgent, calls, older int
 	for _, s := range t.sorted {
@@ -437,7 +438,8 @@ func (w *world) returns(p *process, c *claim, after time.Duration) {
 	})
 }
 
-// checkAlone checks that nobody else has a lease that p has.
+// checkAlone checks mutual exclusion: no other process believes that it holds a lease that p holds. It allows
+// an overlap only within a documented limit: see excuse, and rule Ride out.
 func (w *world) checkAlone(p *process) {
 	for id, l := range p.leases {
 		for _, q := range w.nodes {
@@ -452,7 +454,8 @@ func (w *world) checkAlone(p *process) {
 	}
 }
 
-// excuse lets older leases of an id not count if p takes it and could not know of them.
+// excuse is called before p's write r of an id is stored. If p takes the id without any way of knowing about
+// its latest lease, excuse exempts the leases so far from the checks of mutual exclusion and growing tokens.
 func (w *world) excuse(p *process, r Record) {
 	last := w.newest[r.key]
 	told := p.seen[r.key+last.id.Holder] >= last.id.Token
