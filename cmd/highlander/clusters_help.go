@@ -96,7 +96,8 @@ waits for 30s.
                       and expect. Default: 1.
   patience=TIME       How long the other nodes wait for this node when it is
                       slow or frozen, from 1s to 1h. Default: 3s for the
-                      highlander command, and 30s in a Go program.
+                      highlander command, or 6s with a quorum, and 30s in a Go
+                      program.
   state=DIR           The state folder, in which history, checkpoints and the
                       records of jobs survive a restart of all nodes. Each node
                       needs its own; with ports, each id or Go program gets a

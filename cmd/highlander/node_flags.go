@@ -69,7 +69,7 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 	if err != nil {
 		return err
 	}
-	cluster.SetDefaultPatience(node.DefaultPatience)
+	cluster.SetDefaultPatience(node.DefaultPatience, node.DefaultQuorumPatience)
 	cluster.ChooseStateFolder(os.Getenv(stateEnv), cmp.Or(f.id, f.stateName))
 	cfg.Cluster = cluster
 	return serve(cfg)

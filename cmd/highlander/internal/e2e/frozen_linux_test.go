@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"fmt"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
+	"highlander/cmd/highlander/internal/node"
 	"highlander/gossip"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -123,4 +125,27 @@ func TestPatienceLetsTheCommandOutliveAFreezeOfHighlander(t *testing.T) {
 	holder.signal(syscall.SIGTERM)
 	holder.exits(7)
 	standby.stdout.next("runs on")
+}
+
+// With a quorum, the guard lets the command outlive a stall that would have killed it without one,
+// and still kills it before another node starts.
+func TestWithAQuorumTheCommandOutlivesAShortFreeze(t *testing.T) {
+	t.Parallel()
+	lock, frozen := filepath.Join(t.TempDir(), "lock"), newMarker(t)
+	stall := node.FrozenAfter(node.DefaultPatience) + 200*time.Millisecond
+	script := fmt.Sprintf("(%s; sleep %.1f; echo survived) &\n%s", frozen.await(), stall.Seconds(), lockedForever)
+	first, others := startThree(t, func(t *testing.T, url string) *process {
+		p := prepareNode(t, url+"&quorum=2", script, "--shutdown", "1s")
+		p.cmd.Env = append(p.cmd.Env, "LOCK="+lock, guardMayStall)
+		p.start()
+		return p
+	})
+
+	must(t, servers.Freeze(first.cmd.Process.Pid))
+	frozen.set()
+	first.stdout.next("survived")
+	awaitSuccessor(t, others)
+	thaw(t, first.cmd.Process.Pid)
+	first.stderr.next("lease lost")
+	mustNotOverlap(t, append(others, first)...)
 }

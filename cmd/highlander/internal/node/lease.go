@@ -19,6 +19,11 @@ const (
 	// frozen highlander, so other nodes can take over early without an overlap.
 	DefaultPatience = 3 * time.Second
 
+	// DefaultQuorumPatience is the default with a quorum. There, a node keeps its leases through a
+	// stall of up to 4 s, and the others wait about 10 s before they take over. A shorter patience
+	// would kill the command needlessly, and a longer one would delay the take-over.
+	DefaultQuorumPatience = 6 * time.Second
+
 	// In an embedded cluster, the guard kills the command this long before the patience of a
 	// frozen highlander is up. With the default patience that is after 1.8 s, and nodes of
 	// releases that know no patience take over after 2.2 s at the earliest.

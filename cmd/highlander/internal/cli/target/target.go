@@ -96,9 +96,11 @@ func (c *Cluster) Expect() int { return c.gossip.Expect }
 func (c *Cluster) Patience() time.Duration { return c.gossip.Patience }
 
 // SetDefaultPatience sets the patience of an embedded cluster, unless the URL has one.
-func (c *Cluster) SetDefaultPatience(d time.Duration) {
-	if c.server == nil {
-		c.gossip.Patience = cmp.Or(c.gossip.Patience, d)
+func (c *Cluster) SetDefaultPatience(withoutQuorum, withQuorum time.Duration) {
+	if c.gossip.Quorum > 1 {
+		c.gossip.Patience = cmp.Or(c.gossip.Patience, withQuorum)
+	} else if c.server == nil {
+		c.gossip.Patience = cmp.Or(c.gossip.Patience, withoutQuorum)
 	}
 }
 
