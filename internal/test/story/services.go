@@ -114,13 +114,14 @@ func (r *Run) output() string { return fmt.Sprint("this is run ", r.Number) }
 // runJob does the work of a run that has begun.
 func (p *process) runJob(ctx context.Context, j Job, run *Run) error {
 	cronline.ShowOutput(ctx, run.output)
+	takes, result := j.Takes, error(nil)
 	switch j.Fault.on(p.Replica) {
 	case Fails:
-		return p.work(ctx, j.Child, run, j.Fault.After, errFault)
+		takes, result = j.Fault.After, errFault
 	case Hangs:
-		return p.work(ctx, j.Child, run, Never, nil)
+		takes = Never
 	}
-	err := p.work(ctx, j.Child, run, j.Takes, nil)
+	err := p.work(ctx, j.Child, run, takes, result)
 	if ctx.Err() == nil && run.Number%3 == 0 {
 		p.runDaemon(cronline.Detach(ctx, err), run)
 	}

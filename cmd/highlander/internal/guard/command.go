@@ -29,9 +29,9 @@
 //     died.
 //   - A background process is a process that keeps running after the main process has exited. A Client
 //     stops background processes. A Group can let them run, under the same deadline.
-//   - A daemon is a background process that a successful command has left in another Unix session.
-//     An orphan that may belong to several runs also counts as a daemon. Stopping a run spares its
-//     daemons: see [Daemons].
+//   - A daemon is a background process in another Unix session, if the command has ended by itself,
+//     with any exit code. An orphan that may belong to several runs also counts as a daemon. Stopping a
+//     run spares its daemons: see [Daemons].
 //   - A server session is a node's session on the server that stores the leases: see [Session]. It has
 //     nothing to do with a Unix session (see setsid(2)).
 //
@@ -215,9 +215,9 @@ type Task struct {
 
 // Daemons configures which processes of a [Task] count as daemons, and when they are stopped.
 type Daemons struct {
-	// Allowed says that the processes which a successful command leaves in other Unix sessions count
-	// as daemons. It requires Task.Background. Even if it is false, an orphaned process counts as a
-	// daemon if the guard cannot tell to which of several runs it belongs.
+	// Allowed says that the processes which the command leaves in other Unix sessions count as daemons,
+	// if it ends by itself. It requires Task.Background. Even if it is false, an orphaned process counts
+	// as a daemon if the guard cannot tell to which of several runs it belongs.
 	Allowed bool
 
 	// Detach is called when all processes of the run except its daemons have ended. It gets the exit

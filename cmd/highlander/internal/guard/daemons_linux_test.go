@@ -82,6 +82,17 @@ func TestProcessThatLeavesItsSessionLaterIsADaemon(t *testing.T) {
 	})
 }
 
+func TestCommandThatFailsLeavesADaemon(t *testing.T) {
+	inSharedGuard(t, func(t *testing.T, s *guardSet) {
+		j := startJob(t, s, 1, "fork-setsid", "parent-exit:2", "join", "hold")
+		await(t, j.detached)
+		j.stop()
+		j.mustRun(t)
+		j.stopDaemons(nil)
+		j.mustEnd(t, 2, nil)
+	})
+}
+
 func TestCommandThatSucceedsAtTheStopSignalLeavesNoDaemon(t *testing.T) {
 	inSharedGuard(t, func(t *testing.T, s *guardSet) {
 		listener := newListener(t)

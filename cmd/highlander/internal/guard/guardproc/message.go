@@ -28,7 +28,7 @@ type Message struct {
 	Command        Command        // MsgStart: the command to start
 	Paths          []string       // MsgStart: where to search for Command.Path; nil if it has a slash
 	KeepBackground bool           // MsgStart: do not stop other processes when the main process exits
-	AllowDaemons   bool           // MsgStart: with KeepBackground, a successful command may leave daemons
+	AllowDaemons   bool           // MsgStart: with KeepBackground, a command that ends by itself may leave daemons
 	Cgroup         Cgroup         // MsgStart: the cgroup in which to run the command, or ""
 	LifeLink       string         // MsgStart: the command's hard link to the node's life file, or ""
 	Deadline       Instant        // MsgStart, MsgDeadline: when the guard must kill the command

@@ -147,7 +147,7 @@ func (r *run) check(at Instant) (next Instant) {
 // sends the pending signals and the stop signal. Call it only after the command has started.
 func (r *run) follow(at Instant) {
 	exit := r.tree.takeExit()
-	r.followDaemons(at, exit)
+	r.followDaemons(at, exit != nil)
 	left := r.tree.hasProcesses()
 	if exit != nil {
 		exit.BeforeDeadline = !r.expired

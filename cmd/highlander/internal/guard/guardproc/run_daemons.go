@@ -13,11 +13,11 @@ const (
 )
 
 // daemonState is the part of a run's state that concerns daemons. A daemon is a process that a
-// successful command has left in another Unix session, or an orphan that the guard cannot attribute to
-// a single run.
+// command has left in another Unix session when it ended by itself, or an orphan that the guard cannot
+// attribute to a single run.
 type daemonState struct {
-	allowed     bool    // a successful command may leave daemons; from Message.AllowDaemons
-	succeededAt Instant // when the main process exited with code 0; 0 until then, or if it may not leave daemons
+	allowed     bool    // the command may leave daemons; from Message.AllowDaemons
+	endedAt Instant // when the main process ended by itself; 0 until then, or if it may not leave daemons
 	scanAt      Instant // when to scan for daemons next
 
 	detached       bool // only daemons are left, and MsgDetached was sent
@@ -25,15 +25,14 @@ type daemonState struct {
 	endingReported bool // MsgEnding has told highlander that the daemons are being stopped or killed
 }
 
-// followDaemons finds the run's daemons after the command has succeeded, and excludes them from the
-// processes that a stop affects. With spareShared, it instead gives up the daemons that may also
-// belong to another run. exit is the exit status of the main process if it has just exited, and
-// otherwise nil.
-func (r *run) followDaemons(at Instant, exit *Exit) {
+// followDaemons finds the run's daemons after the command has ended by itself, and excludes them from
+// the processes that a stop affects. With spareShared, it instead gives up the daemons that may also
+// belong to another run.
+func (r *run) followDaemons(at Instant, mainJustEnded bool) {
 	d := &r.daemons
 	wasSignaled := r.isStopping() && !r.stopDue
-	if exit != nil && exit.Code == 0 && d.allowed && !wasSignaled {
-		d.succeededAt, d.scanAt = at, at
+	if mainJustEnded && d.allowed && !wasSignaled {
+		d.endedAt, d.scanAt = at, at
 	}
 
 	switch {
@@ -41,11 +40,11 @@ func (r *run) followDaemons(at Instant, exit *Exit) {
 		r.tree.disownShared()
 	// Do not scan after the stop signal was sent. The signal ends parent processes, and the orphans
 	// that they leave must not be taken for daemons.
-	case d.succeededAt == 0 || d.detached || wasSignaled:
+	case d.endedAt == 0 || d.detached || wasSignaled:
 		d.scanAt = never
 	case at >= d.scanAt || r.tree.hasChanged() || r.stopDue:
 		r.tree.excludeDaemons()
-		d.scanAt = at + min(max(at-d.succeededAt, minScanInterval), maxScanInterval)
+		d.scanAt = at + min(max(at-d.endedAt, minScanInterval), maxScanInterval)
 	}
 }
 
