@@ -115,7 +115,7 @@ func TestTickThatWasNeverStartedRunsLate(t *testing.T) {
 
 func TestReportOfARetryThatWasNeverStartedNeedsNoTime(t *testing.T) {
 	tick := time.Unix(600, 0)
-	m := &stateMachine{node: "a", state: &state{Run: &entry{Tick: milliOf(tick), Late: 5, Attempts: 1, Outcome: Failed}}}
+	m := &stateMachine{plan: &plan{}, node: "a", state: &state{Run: &entry{Tick: milliOf(tick), Late: 5, Attempts: 1, Outcome: Failed}}}
 	m.prepareAttempt(tick.Add(time.Minute))
 	sent, _ := parseReport(m.unsaved[0].String())
 	if sent.undo(m.Run); m.Run.Attempts != 1 || m.Run.Late != 5 {

@@ -115,6 +115,10 @@ type entry struct {
 	Key      string    `json:"k,omitempty"` // random id of the current attempt; cleared when its real outcome is known
 	WaitEnds unixMilli `json:"w,omitempty"` // when later holders stop waiting for this attempt's node to send its result
 
+	// Timeout is the Job.Timeout of the attempt in progress, in milliseconds. Releases up to 0.6 do
+	// not set or clear it.
+	Timeout int64 `json:"to,omitempty"`
+
 	// StartBefore is the start time of the previous attempt. If the current attempt turns out never
 	// to have started, Late is restored from it. It is cleared once the current attempt is known to
 	// have run. Releases up to 0.3 do not set it.
@@ -149,7 +153,7 @@ func (e *entry) setEnd(end attemptEnd) {
 	if end.outcome != "" && end.outcome != Interrupted {
 		e.StartBefore = 0
 	}
-	e.WaitEnds = 0
+	e.WaitEnds, e.Timeout = 0, 0
 	e.Outcome = end.outcome
 	e.Background = end.background
 	e.evidence = end.evidence

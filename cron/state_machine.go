@@ -297,6 +297,7 @@ func (m *stateMachine) prepareAttempt(now time.Time) {
 	run.Node = safeerr.Line(m.node, maxNodeLen)
 	run.Late = int64(milliOf(now) - run.Tick)
 	run.setEnd(attemptEnd{})
+	run.Timeout = m.plan.Timeout.Milliseconds()
 	m.RetryAt = 0
 	m.changed = true
 	unstarted.key, unstarted.attempt = run.Key, run.Attempts

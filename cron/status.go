@@ -43,6 +43,9 @@ type Result struct {
 	Attempts int           `json:"attempts,omitempty"`
 	Error    string        `json:"error,omitempty"`
 
+	// Timeout is the Job.Timeout of an attempt that is in progress.
+	Timeout time.Duration `json:"timeout_ns,omitempty"`
+
 	// Output has the last lines that the run's command has printed, for a job of "highlander cron".
 	// It is set for at most one run: the oldest run in progress, or else the last run if an
 	// operator has stopped it. The output of a failed run is in highlander.Failure.
@@ -52,7 +55,8 @@ type Result struct {
 	// or empty if it has left none. The other fields describe the command itself.
 	Background Background `json:"background,omitempty"`
 
-	// Acknowledged says that an operator has acknowledged this failure with [Client.Reset].
+	// Acknowledged says that an operator has acknowledged this failure with [Client.Reset], or that
+	// the job has been retired since.
 	Acknowledged bool `json:"acknowledged,omitempty"`
 }
 
@@ -272,6 +276,7 @@ func (s *state) resultOf(e entry) Result {
 		Duration: time.Duration(e.Millis) * time.Millisecond,
 		Attempts: e.Attempts,
 		Error:    e.Error,
+		Timeout:  time.Duration(e.Timeout) * time.Millisecond,
 		Output:   s.Output.of(e),
 
 		Background:   e.Background,

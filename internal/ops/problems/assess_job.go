@@ -18,6 +18,10 @@ const (
 	hangsAfterTicks = 3
 	hangsAfter      = time.Hour
 
+	// stopAllowance is how long a run may take to stop after its time-out, before it can count as hanging.
+	// Without it, a run that times out would first be reported as hanging, and then not as timed out.
+	stopAllowance = time.Minute
+
 	// overdueAfter is how long after a tick the holder must have handled it, or else the job is overdue. It
 	// also allows for differences between clocks.
 	overdueAfter = time.Minute
@@ -54,7 +58,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
 	}
 	oldest, _ := oldestActiveRun(job)
-	if hang, found := hangingRun(job, now); found {
+	if hang, found := hangingRun(job, now); found && !isWithinTimeout(oldest, now) {
 		hang.Output = oldest.Output
 		add(hang)
 	}
@@ -103,6 +107,12 @@ func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 // the time since the first of those ticks.
 func isHang(ticks int64, sinceFirst time.Duration) bool {
 	return ticks >= hangsAfterTicks || ticks > 0 && sinceFirst > hangsAfter
+}
+
+// isWithinTimeout reports whether a run has a time-out that can still be expected to end it. Such a run does not
+// hang, however many ticks it outlasts, because the user has said how long it may take.
+func isWithinTimeout(run cron.Result, now time.Time) bool {
+	return run.Timeout > 0 && now.Sub(run.Started)-stopAllowance <= run.Timeout
 }
 
 func endOf(run cron.Result) time.Time { return run.Started.Add(run.Duration) }

@@ -121,6 +121,17 @@ func TestProblemOfAnID(t *testing.T) {
 			job(`"run":{"t":@-4,"n":"a#1","a":1},"results":[{"t":@-3,"c":3,"o":"skipped"}]`),
 			"run hangs since 2027-03-01 03:08:00 UTC, on a; ticks skipped for it: 3",
 		},
+		"a run within its time-out":      {job(`"run":{"t":@-4,"a":1,"to":3600000},"results":[{"t":@-3,"c":3,"o":"skipped"}]`), ""},
+		"a run that stops at a time-out": {job(`"run":{"t":@-4,"a":1,"to":230000},"results":[{"t":@-3,"c":3,"o":"skipped"}]`), ""},
+		"a retry within its time-out":    {job(`"run":{"t":@-4,"l":200000,"a":2,"to":60000},"results":[{"t":@-3,"c":3,"o":"skipped"}]`), ""},
+		"overlapping runs within their time-out": {
+			job(strings.ReplaceAll(fourRuns, `"a":1`, `"a":1,"to":3600000`) + `,"results":[{"t":@-5,"o":"succeeded","a":1,"d":9000}]`),
+			"",
+		},
+		"a run that ignores its time-out": {
+			job(`"run":{"t":@-4,"n":"a#1","a":1,"to":120000},"results":[{"t":@-3,"c":3,"o":"skipped"}]`),
+			"run hangs since 2027-03-01 03:08:00 UTC, on a; ticks skipped for it: 3",
+		},
 		"a rare run that hangs": {
 			job(`"run":{"t":@-120,"n":"a#1","a":1},"results":[{"t":@-61,"c":1,"o":"skipped"}]`),
 			"run hangs since 2027-03-01 01:12:00 UTC, on a; ticks skipped for it: 1",

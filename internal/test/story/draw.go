@@ -257,6 +257,9 @@ func (d dice) job(c Child) Job {
 	case 2:
 		j.Fault = d.fault(Hangs, 0)
 		j.Timeout = j.Takes + 2*second
+		if j.Every == 15*second { // a longer interval would leave the story too few time-outs
+			j.Timeout = (hangsAfterTicks + 2) * j.Every
+		}
 	}
 	return j
 }

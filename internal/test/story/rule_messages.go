@@ -184,6 +184,9 @@ func (c messagesRule) checkWorkerMessages(w Worker) {
 }
 
 func (c messagesRule) checkHangsAreReported(job Job) {
+	if job.Timeout > 0 { // each run of a story obeys its time-out, and so does not hang
+		return
+	}
 	for _, r := range c.runs[job.ID] {
 		hung := Span{r.From, r.From + (hangsAfterTicks+1)*job.Every + reportAfter + messageDelay}
 		if r.covers(hung) && c.isWatched(job.ID, hung) && !c.wasAsked(Pause, job.ID, Span{0, hung.To}) && !c.isReported(job.ID, hung.To) {

@@ -28,13 +28,13 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 		c.failf(job.ID, s.at, "it is paused, but status shows %q", s.problem.Text())
 	case hasEnded && c.isFinal(job, runs) && c.wasReset(job.ID, Span{r.To + noticeTime, s.at - noticeTime}) && s.showsFailedRuns():
 		c.failf(job.ID, s.at, "it was reset, but status shows %q and %+v", s.problem.Text(), s.Failure)
-	case r.To > s.at && r.From < s.at-(hangsAfterTicks+1)*job.Every && !wasPaused && s.problem.Kind != problems.RunHangs:
+	case r.To > s.at && r.From < s.at-(hangsAfterTicks+1)*job.Every && !wasPaused && job.Timeout == 0 && s.problem.Kind != problems.RunHangs:
 		c.failf(job.ID, s.at, "its run has hung since %s, but status shows %q", clock(r.From), s.problem.Text())
 	case hasEnded && unacknowledged < s.at-overdueAfter-noticeTime && !wasPaused && !s.isError():
 		c.failf(job.ID, s.at, "tick %s has not run, but status shows %q", clock(unacknowledged), s.problem.Text())
 	case hasEnded && r.Ending == Returned && nextTick > s.at && s.Holder.Node != "" && s.isError() && !c.mayBeDeathLoop(job.ID, s.at):
 		c.failf(job.ID, s.at, "its last run has succeeded, but status shows %q", s.problem.Text())
-	case s.problem.Kind == problems.RunHangs && (hasEnded || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
+	case s.problem.Kind == problems.RunHangs && (hasEnded || job.Timeout > 0 || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
 		c.failf(job.ID, s.at, "no run hangs, but status shows %q", s.problem.Text())
 	case s.problem.Kind == problems.RunHangs && r.From < s.at-job.Every-noticeTime && s.problem.Output != r.output():
 		c.failf(job.ID, s.at, "run %d hangs, but status shows the output %q", r.Number, s.problem.Output)

@@ -102,6 +102,13 @@ func TestHungJobIsReportedOnce(t *testing.T) {
 	})
 }
 
+func TestJobThatHangsWithinItsTimeOutIsReportedAsTimedOut(t *testing.T) {
+	job := Job{Child: Child{ID: "sync", Fault: Fault{Symptom: Hangs}}, Every: 10 * second, Takes: second, Timeout: 2 * minute}
+	s := incidentOf(Program{Jobs: []Job{job}})
+	s.Quiet = 3 * minute
+	playOn(t, allKinds, s, expectMessages("sync: last run failed"))
+}
+
 // restartInOutage replaces all replicas while the server refuses their requests.
 type restartInOutage struct{ For time.Duration }
 
