@@ -124,7 +124,7 @@ type Inspector interface {
 	// Forget removes an id that has no holder from the results of Inspect. The error matches
 	// [ErrHeld] if the id has a holder, and [ErrUnknownID] if Inspect does not list the id. If the
 	// id is used again, its fencing tokens continue to grow, and a scheduled job begins with its
-	// next tick.
+	// next tick and without its failures. A paused job stays paused.
 	//
 	// Except in package memory, Forget frees no space, because the token and the checkpoint stay on
 	// the server and in the memory of every node. So do not use an id for each order, request or

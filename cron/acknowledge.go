@@ -36,20 +36,32 @@ func openFailures(results []Result) (indexes []int) {
 	return indexes
 }
 
-// acknowledge marks the results that openFailures finds as acknowledged, and reports whether there
-// were any.
+// acknowledge acknowledges the job's failures for an operator, and reports whether there were any.
 func (m *stateMachine) acknowledge(now time.Time) bool {
-	open := openFailures(m.status().Results)
-	if len(open) == 0 {
+	if !m.markAcknowledged() {
 		return false
-	}
-
-	for _, i := range open {
-		m.Results[i].Acknowledged = max(m.Results[i].Ticks, 1)
 	}
 	m.AcknowledgedAt = milliOf(now)
 	m.ended = append(m.ended, runEnd{RunEnd: hooks.RunEnd{Acknowledges: true}})
 	return true
+}
+
+// markAcknowledged marks the results that openFailures finds as acknowledged, and reports whether
+// there were any.
+func (s *state) markAcknowledged() bool {
+	open := openFailures(s.status().Results)
+	for _, i := range open {
+		s.Results[i].Acknowledged = max(s.Results[i].Ticks, 1)
+	}
+	return len(open) > 0
+}
+
+// dropFailures lets a job that was retired return without its failures. The results stay in the
+// job's history, but raise no alarm and do not count against any host. That includes the runs that
+// were unfinished when the job was retired, so call it after takeOver.
+func (m *stateMachine) dropFailures() {
+	m.markAcknowledged()
+	m.Failing, m.ended = failureCount{}, nil
 }
 
 // repeatAcknowledgement tells the singleton that the job's last failure is acknowledged, if the

@@ -156,20 +156,27 @@ func (h *holder) load(ctx context.Context) error {
 		return h.awaitReset(ctx)
 	}
 
+	// A job is retired when its id is forgotten: by an operator, or after its removal from a crontab or
+	// a supervisor. The comparison keeps a restart under the same lease from counting as a return.
+	wasRetired := h.control.WasForgotten && h.Last.Before(h.lease.Since)
 	h.followLine(wallClock())
 	h.repeatAcknowledgement()
 
-	// If the id was forgotten (highlander forget) and is now served again, do not catch up on the
-	// ticks in between. Skip this if the job's crontab has already said after which time the job
-	// starts (h.joined).
-	if returns := h.control.WasForgotten && h.Last.Before(h.lease.Since); returns && h.joined == nil {
+	// A retired job does not catch up on the ticks of its absence. If its crontab has said after which
+	// time the job starts (h.joined), that time applies.
+	if wasRetired && h.joined == nil {
 		h.join(&cronline.Join{After: h.lease.Since})
 	}
 
 	// Wait for the previous holder to send the results of its runs only if leases expire, as on a
 	// server, where a holder can lose its lease and reconnect soon. In other clusters, a holder
 	// that leaves a run unfinished has died, or is unreachable for an unknown time.
-	h.takeOver(wallClock(), !h.lease.Expires().IsZero())
+	h.takeOver(wallClock(), !wasRetired && !h.lease.Expires().IsZero())
+
+	// A line that only returns to an earlier id was never retired, and has inherited its current failures.
+	if inherits := h.joined != nil && h.joined.Former != nil; wasRetired && !inherits {
+		h.dropFailures()
+	}
 	return nil
 }
 

@@ -3,12 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/cli/target"
+	"highlander/cron"
+	"highlander/internal/crontab/cronline"
 )
 
 // This file has the subcommands that send the cluster a request about an id.
@@ -57,7 +60,7 @@ func newForgetCommand() *cobra.Command {
 		Long: `Forget removes an id and its history from the cluster's status, which otherwise
 reports that the id has no holder. Stop the id on all nodes first. Forgetting the
 name of a crontab also forgets its jobs. If the id runs again later, its tokens
-continue to increase.`,
+continue to increase. A job returns without its failure, but keeps its pause.`,
 		Example: `  highlander forget old-mailer`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -68,12 +71,30 @@ continue to increase.`,
 			return cli.UsageErrorf("%w", err)
 		}
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
+			report, err := c.Inspect(ctx)
+			if err != nil {
+				return err
+			}
 			if err := c.Forget(ctx, id); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s is forgotten\n", cli.OneLine(id))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is forgotten\n%s", cli.OneLine(id), lastingPauses(report, id))
 			return err
 		})
 	}
 	return cmd
+}
+
+// lastingPauses returns a line for each pause that outlasts "highlander forget id": the pause of a
+// job or a crontab with that id, and the pauses of that crontab's jobs.
+func lastingPauses(report highlander.Report, id string) string {
+	var lines strings.Builder
+	for _, status := range report.IDs {
+		job, _ := cron.DecodeStatus(status.Checkpoint) // an id that is not a job yields the zero value
+		isPaused := job.Paused && !job.PausedByCrontab || cronline.IsPaused(status.Checkpoint)
+		if isPaused && (status.ID == id || job.Crontab == id) {
+			fmt.Fprintf(&lines, "%s is paused, and will still be paused if it returns\n", cli.OneLine(status.ID))
+		}
+	}
+	return lines.String()
 }

@@ -79,7 +79,7 @@ func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) boo
 	if run, ok := last.unfinishedRun(); ok && last.origin.NewID == "" {
 		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}
-	h.log.Info("a job that is no longer in the crontab is retired", "job", id)
+	h.log.Info("a job that is no longer in the crontab is retired", "job", id, "paused", last.status.Paused)
 	return true
 }
 

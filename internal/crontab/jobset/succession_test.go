@@ -1,6 +1,8 @@
 package jobset
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"strings"
 	"testing"
@@ -63,6 +65,46 @@ func TestLineThatReturnsDoesNotCatchUp(t *testing.T) {
 		w.serve("b", old, same)
 		w.until("4h10m")
 		w.expectStarts("old@01:00/a old@04:00/b same@01:00/a same@02:00/a same@03:00/b same@04:00/b")
+	})
+}
+
+func failingHourly(id string) Job {
+	job := hourly(id, 0)
+	job.Run = func(context.Context) error { return errors.New("disk full") }
+	return job
+}
+
+func TestRetiredLineReturnsWithItsPauseAndWithoutItsFailure(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		backup := failingHourly("backup")
+		a := w.serve("a", backup)
+		w.until("1h10m")
+		must(t, w.client.Pause(t.Context(), "shop/backup"))
+		a.reload()
+		w.until("2h10m")
+		w.expectIDs("shop")
+
+		a.reload(backup)
+		w.until("2h20m")
+		if status := w.status("shop/backup"); status.IsFailing() || !status.Paused {
+			t.Errorf("the line has %+v", status)
+		}
+	})
+}
+
+func TestLineKeepsItsFailureWhenItReturnsToAnEarlierID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		backup := failingHourly("backup")
+		a := w.serve("a", backup)
+		a.reload(withID("renamed", backup))
+		w.until("1h10m")
+		w.expectIDs("shop shop/renamed")
+
+		a.reload(backup)
+		w.until("1h20m")
+		if status := w.status("shop/backup"); !status.IsFailing() {
+			t.Errorf("the line has %+v", status)
+		}
 	})
 }
 

@@ -24,6 +24,7 @@ var (
 // Account is a worker and a job that each replica adds to a supervisor while the account exists.
 type Account struct {
 	Together bool // the replicas notice a change at the same instant
+	JobFails bool // every run of the job fails
 }
 
 // SetAccount creates or deletes the account. It does not exist at first.
@@ -38,6 +39,10 @@ func (a SetAccount) do(w *world) {
 func (p *process) followAccount(a Account, exists *atomic.Bool) highlander.ServiceFunc {
 	const name = "account"
 	accounts := highlander.Supervise(highlander.OneForOne)
+	job := accountJob
+	if a.JobFails {
+		job.Fault = Fault{Symptom: Fails, After: job.Takes}
+	}
 	nextPoll := func() time.Duration {
 		if a.Together {
 			return accountPollInterval - now()%accountPollInterval
@@ -50,7 +55,7 @@ func (p *process) followAccount(a Account, exists *atomic.Bool) highlander.Servi
 				continue
 			}
 			if added = !added; added {
-				children := highlander.Supervise(highlander.OneForOne, p.wrapWorker(accountWorker), p.wrapJob(accountJob))
+				children := highlander.Supervise(highlander.OneForOne, p.wrapWorker(accountWorker), p.wrapJob(job))
 				err = accounts.Add(highlander.Child{Name: name, Service: children})
 			} else {
 				err = accounts.Remove(ctx, name)
@@ -66,7 +71,7 @@ func (p *process) followAccount(a Account, exists *atomic.Bool) highlander.Servi
 
 // addAccount has an account come and go between the events of a story.
 func (d dice) addAccount(s *Story) {
-	s.Program.Account = &Account{Together: d.chance(50)}
+	s.Program.Account = &Account{Together: d.chance(50), JobFails: d.chance(30)}
 	at := 0
 	for i := range oneOf(d, 1, 2, 2, 3, 3, 4) {
 		s.Events = slices.Insert(s.Events, at, Event{After: d.between(2*second, 40*second), Action: SetAccount{i%2 == 0}})

@@ -1,6 +1,10 @@
 package story
 
-import "slices"
+import (
+	"slices"
+
+	"highlander/cron"
+)
 
 // forgetTime is how long a removed id may stay listed: see Supervisor.Remove.
 const forgetTime = 5*second + handOverTime
@@ -17,6 +21,7 @@ func (c accountRule) check() {
 		}
 		if period := (Span{c.Events[i].To, until}); set.Exists {
 			c.checkAccountRuns(period)
+			c.checkJobReturnsWithoutFailure(Span{c.Events[i].From, until})
 		} else {
 			c.checkAccountIsGone(accountWorker.ID, period)
 			c.checkAccountIsGone(accountJob.ID, period)
@@ -42,6 +47,20 @@ func (c accountRule) checkAccountRuns(period Span) {
 	}
 	if !slices.ContainsFunc(c.runs[accountJob.ID], func(r *Run) bool { return r.Tick == tick }) {
 		c.failf(accountJob.ID, tick, "it was added, and has not run this tick")
+	}
+}
+
+// checkJobReturnsWithoutFailure looks at a period that begins when the account is created. If the job was
+// retired by then, it is not failing before its first run.
+func (c accountRule) checkJobReturnsWithoutFailure(period Span) {
+	for i, s := range c.Snapshots[1:] {
+		since := Span{c.Snapshots[i].At, s.At}
+		wasRetired := c.Snapshots[i].Err == nil && c.Snapshots[i].Status(accountJob.ID).ID == "" && c.isUneventful(since)
+		hasRun := slices.ContainsFunc(c.runs[accountJob.ID], func(r *Run) bool { return r.overlaps(since) })
+		job, _ := cron.DecodeStatus(s.Status(accountJob.ID).Checkpoint)
+		if period.contains(s.At) && wasRetired && !hasRun && job.IsFailing() {
+			c.failf(accountJob.ID, s.At, "it has returned with its failure")
+		}
 	}
 }
 

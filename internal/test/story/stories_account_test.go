@@ -33,6 +33,22 @@ func TestAccountThatReturnsBeginsWithItsNextTick(t *testing.T) {
 	})
 }
 
+func TestJobOfAnAccountReturnsWithoutItsFailure(t *testing.T) {
+	s := returningAccount
+	s.Program.Account = &Account{Together: true, JobFails: true}
+	s.Quiet = 3 * second // the story ends before the next tick
+	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
+		before, after := j.Snapshots[1].Status(accountJob.ID), last(j.Snapshots).Status(accountJob.ID)
+		if before.Failure == nil || after.Holder.Node == "" {
+			t.Fatalf("the job has not failed and returned: %+v, %+v", before, after)
+		}
+		j.Snapshots[len(j.Snapshots)-1].IDs = j.Snapshots[1].IDs
+		if found := fmt.Sprint(Check(j)); !strings.Contains(found, "returned with its failure") {
+			t.Errorf("with the old status, the rules find %s", found)
+		}
+	})
+}
+
 func TestRulesFindAnAccountThatIsOutOfStep(t *testing.T) {
 	for want, spoil := range map[string]func(*Journal){
 		"does not run":           func(j *Journal) { j.Runs = j.RunsOf(accountJob.ID) },
