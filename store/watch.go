@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"highlander/internal/base/retry"
@@ -52,6 +53,8 @@ func (c *Cluster) watch(ctx context.Context) {
 			}
 			records := make([]leasing.Record, len(changes.Records))
 			for i, r := range changes.Records {
+				// The node keeps these for ever, and a store may have cut them from a message with many records.
+				r.Key, r.Revision = strings.Clone(r.Key), strings.Clone(r.Revision)
 				records[i] = leasing.Decode(leasing.Encoded(r))
 			}
 			if changes.Forgot {

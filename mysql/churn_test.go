@@ -1,0 +1,14 @@
+package mysql_test
+
+import (
+	"testing"
+
+	"highlander/internal/test/churn"
+	"highlander/internal/test/suite"
+	"highlander/mysql"
+)
+
+func TestRemovedJobsKeepOnlyTheirRecords(t *testing.T) {
+	suite.NeedSoak(t)
+	churn.Test(t, mysql.Open, sharedServer(t).URL()+"?table="+newTable())
+}
