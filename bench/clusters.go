@@ -228,6 +228,6 @@ func clusters() []cluster {
 			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
 			countRestarts("package `cron`", cronLibrary),
 			countRestarts("gocron and a Redis locker", gocronLocker),
-		), placement(), besideOthers(), holderCrowdRows(), burstRows())},
+		), placement(), besideOthers(), forgottenRows(), holderCrowdRows(), burstRows())},
 	}
 }

@@ -3,6 +3,9 @@
 // The tenants are the words of a file, which stands for a table in your database. Edit it while
 // the replicas run. A new replica gets its share after about ten seconds. With -metrics, a
 // replica serves the metrics of the tenants that exist now.
+//
+// On a server, each id of a removed tenant still costs every replica about 6 kB: see
+// docs/reference/limits.md.
 package main
 
 import (
