@@ -36,9 +36,9 @@ import (
 // request has 1.1 MiB, and etcd allows 1.5 MiB.
 const maxSwaps = 127
 
-// longHistory is how many revisions etcd may keep before a warning is logged. So many
-// renewals take 250 MB, of a default quota of 2 GB.
-const longHistory = 1_000_000
+// longHistory is how many bytes of the cluster's writes etcd may keep before a warning is logged.
+// 250 jobs a minute write that much in six hours, and fill the default quota of 2 GB a day later.
+const longHistory = 250_000_000
 
 // etcdStore implements store.Store. A record has a key of its own; its revision is
 // the ModRevision of that key.
@@ -47,8 +47,7 @@ type etcdStore struct {
 	prefix  string // of all keys, with a slash at the end
 	log     *slog.Logger
 
-	longHistory int64        // the constant, except in tests
-	checkedOn   atomic.Int64 // the day of the last check for a long history
+	checkInterval time.Duration // between the checks for a long history
 
 	versionChecked atomic.Bool
 	tokenFloor     atomic.Uint64
@@ -58,10 +57,10 @@ func newStore(d dialer, prefix string, log *slog.Logger) *etcdStore {
 	prefix = cmp.Or(strings.TrimRight(prefix, "/"), DefaultPrefix) + "/"
 	log = async.Logger(cmp.Or(log, slog.Default()))
 	return &etcdStore{
-		members:     &members{dialer: d, probeKey: prefix, log: log, connecting: make(chan struct{}, 1)},
-		prefix:      prefix,
-		log:         log,
-		longHistory: longHistory,
+		members:       &members{dialer: d, probeKey: prefix, log: log, connecting: make(chan struct{}, 1)},
+		prefix:        prefix,
+		log:           log,
+		checkInterval: time.Hour,
 	}
 }
 
@@ -163,6 +162,7 @@ func (s *etcdStore) watch(ctx context.Context, c *connection, tell func(store.Ch
 	tell(store.Changes{All: true, Records: s.records(stored.Kvs)})
 	running.Go(func() { s.warnOfOldVersion(ctx, c) })
 
+	sample := writeSample{start: time.Now(), revision: stored.Header.Revision}
 	for resp := range c.watcher.Watch(ctx, s.prefix, clientv3.WithPrefix(), clientv3.WithRev(stored.Header.Revision+1)) {
 		if err := resp.Err(); err != nil {
 			if errors.Is(serverError(err), rpctypes.ErrInvalidAuthToken) { // it has expired since the read
@@ -173,9 +173,13 @@ func (s *etcdStore) watch(ctx context.Context, c *connection, tell func(store.Ch
 		var written []*mvccpb.KeyValue
 		for _, event := range resp.Events {
 			written = append(written, event.Kv)
+			sample.bytes += int64(len(event.Kv.Key) + len(event.Kv.Value))
 		}
 		tell(store.Changes{Records: s.records(written)})
-		s.warnOfLongHistory(ctx, c, resp.Header.Revision)
+		if time.Since(sample.start) >= s.checkInterval {
+			s.warnOfLongHistory(ctx, c, sample, resp.Header.Revision)
+			sample = writeSample{start: time.Now(), revision: resp.Header.Revision}
+		}
 	}
 	return errors.New("the watch of the etcd client has ended")
 }
@@ -193,15 +197,22 @@ func (s *etcdStore) records(written []*mvccpb.KeyValue) []store.Record {
 	return records
 }
 
-// warnOfLongHistory checks once a day whether etcd compacts its history. Without that,
-// etcd refuses all writes when its quota is full.
-func (s *etcdStore) warnOfLongHistory(ctx context.Context, c *connection, revision int64) {
-	today := time.Now().Unix() / (24 * 60 * 60)
-	if revision <= s.longHistory || s.checkedOn.Swap(today) == today {
+// writeSample is the size of the writes that a watch has seen since a time and a revision.
+type writeSample struct {
+	start           time.Time
+	revision, bytes int64
+}
+
+// warnOfLongHistory warns if etcd still has the revision of longHistory bytes ago, as estimated from
+// the sample. A fixed number of revisions would not do, because a revision has 1 to maxSwaps records.
+// The size of the database would be exact, but many releases of etcd tell it only to the role root.
+func (s *etcdStore) warnOfLongHistory(ctx context.Context, kv clientv3.KV, sample writeSample, revision int64) {
+	kept := (revision - sample.revision) * longHistory / max(sample.bytes, 1)
+	if kept == 0 || kept >= revision {
 		return
 	}
-	if _, err := c.Get(ctx, s.prefix, clientv3.WithRev(revision-s.longHistory)); err == nil {
-		s.log.Warn("etcd keeps its old revisions, and refuses all writes when they fill its quota: set --auto-compaction-retention", "revisions", s.longHistory)
+	if _, err := kv.Get(ctx, s.prefix, clientv3.WithRev(revision-kept)); err == nil {
+		s.log.Warn("etcd keeps its old revisions, and refuses all writes when they fill its quota: set --auto-compaction-retention=1h", "revisions", kept)
 	}
 }
 
