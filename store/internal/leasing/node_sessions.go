@@ -9,9 +9,9 @@ func (n *Node) Join() {
 	}
 }
 
-// SetHint sets the text that this node publishes in its session as highlander.Member.Hint. It also calls
-// Join, because a node that is ineligible to run a child from the start never calls Acquire, and would
-// otherwise have no session to publish the hint in.
+// SetHint sets the hint that this node publishes in its session (see highlander.Member.Hint). It also calls
+// Join, so that there is a session to publish the hint in. A node that is ineligible to run a child from the
+// start never calls Acquire, and would otherwise have no session.
 func (n *Node) SetHint(hint string) {
 	n.own.setHint(hint)
 	n.Join()
@@ -20,7 +20,9 @@ func (n *Node) SetHint(hint string) {
 // beginSession begins a new session for this node. The first renewal creates the session's record.
 func (n *Node) beginSession() {
 	if n.HasSession() {
-		n.sessions.markDefunct(n.own.current) // the old session's leases are over, so it can be expired at once
+		// The old session's leases are over, so this node may expire that session without waiting for its
+		// TTL.
+		n.sessions.markDefunct(n.own.current)
 	}
 	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
 	n.validity.restart(n.now)
@@ -37,10 +39,11 @@ func (n *Node) replaceOwnSession() {
 	}
 }
 
-// ownSessionEnd returns when this node abandons its session, unless a renewal is confirmed first. A rest
-// extends the session, but not its leases. The rest is read from the stored record, so it does not count
-// while that record is missing: another node may have ended and deleted the session, and a renewal must not
-// recreate it.
+// ownSessionEnd returns when this node abandons its session, unless a renewal is confirmed first. That is
+// when its leases end, plus the length of the rest that the session announces, if any.
+//
+// The length of the rest comes from the stored record, so it is zero while that record is missing. This is
+// intended: another node may have ended and deleted the session, and a late renewal must not recreate it.
 func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
 
 func (n *Node) writeOwnSession() Instant {
@@ -78,7 +81,8 @@ func (n *Node) renew() Instant {
 
 // renewalDueAt returns when to send the next renewal.
 func (n *Node) renewalDueAt() Instant {
-	if n.own.hasUnsentHint() { // publish it now: with a long TTL, status would be out of date for minutes
+	// Publish a new hint at once. With a long TTL, status would otherwise show the old hint for minutes.
+	if n.own.hasUnsentHint() {
 		return n.now
 	}
 	if n.own.current.announcesRest() {
@@ -86,7 +90,10 @@ func (n *Node) renewalDueAt() Instant {
 	}
 
 	interval := n.pace.renewInterval(n.renewsAsHolder())
-	if n.own.current.holdsAny() && n.own.current.Interval > 0 { // status expects the interval that the last renewal announced
+
+	// If this holder's last renewal announced an interval, keep to that interval even if the server has
+	// become slow. Status relies on it to judge whether the node is silent.
+	if n.own.current.holdsAny() && n.own.current.Interval > 0 {
 		interval = min(interval, n.config.RenewInterval)
 	}
 	if n.pause.isRollCallActive(&n.sessions, n.now) {
@@ -99,9 +106,10 @@ func (n *Node) renewalDueAt() Instant {
 // an id's record names it as the holder.
 func (n *Node) renewsAsHolder() bool { return n.IsHolding() || n.own.current.holdsAny() }
 
-// rollCallAnswer returns the value for sessionValue.Answer (rule Roll call). The answer is the highest token
-// that this node knows, because the server may have lost that token too. The result is zero, which means no
-// answer yet, while the record of one of this node's leases or a lost checkpoint still has to be restored.
+// rollCallAnswer returns this node's answer to a roll call, for sessionValue.Answer (rule Roll call). The
+// answer is the highest token that this node knows, because the server may have lost that token. It returns
+// zero, which means no answer yet, until this node has restored the records of its leases and all lost
+// checkpoints.
 func (n *Node) rollCallAnswer() uint64 {
 	top := max(firstToken, n.tokenFloor)
 	for _, id := range n.ids {
@@ -126,9 +134,10 @@ func (n *Node) HandleWriteError() {
 }
 
 // endOwnSession marks the session of a closing node as ended. Otherwise the node would remain the heir of its
-// ids for a TTL. It writes the record even if the server has lost it, because other nodes may remember the
-// session and wait for it in a roll call. It skips the write if the session was never stored and no renewal
-// was ever confirmed.
+// ids for a TTL.
+//
+// The record is written even if the server has lost it, because other nodes may remember the session and wait
+// for it in a roll call. The write is skipped if the session is not stored and no renewal was ever confirmed.
 func (n *Node) endOwnSession() Instant {
 	isUnknown := n.own.current.revision == "" && n.recovery.confirmedAt == 0
 	if n.own.current.Ended || isUnknown {
@@ -168,23 +177,25 @@ func (n *Node) abortRideOut() {
 	}
 }
 
-// HandleDeathProof passes the node the result of store.DeathProver.AwaitDeath for a process that Neighbour
-// returned.
+// HandleDeathProof tells this node whether the server has proved that a process is dead. The driver gets the
+// process from [Node.Neighbour], and calls HandleDeathProof when store.DeathProver.AwaitDeath returns.
 func (n *Node) HandleDeathProof(process string, proved bool) {
 	n.sessions.noteProof(process, proved, n.timeOfDay())
 }
 
-// HandleNodeDeath tells this node that a peer on the same host is proved to be dead, so that it ends the
-// peer's sessions. Other nodes on the host have the same proof, and ahead is the number of them that go
-// first. To avoid conflicting writes, this node waits one turn for each, unless it is the heir of one of the
-// peer's ids.
+// HandleNodeDeath tells this node that another node on the same host is proved to be dead. This node then
+// marks the dead node's sessions as ended.
+//
+// All nodes on the host have the same proof, so they take turns to avoid conflicting writes. The argument
+// ahead is the number of nodes whose turn comes before this node's turn. This node does not wait for its turn
+// if it is the heir of an id that the dead node holds.
 func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
 	n.deaths.add(node, death, n.sessions.census.peers)
 	n.sessions.noteDeath(node, death, ahead, n.own.current, n.now)
 }
 
-// answerForDead writes an ended session for each dead node that a roll call is waiting for, if the server has
-// lost that node's session (rule Roll call). It returns when to check again.
+// answerForDead answers a roll call on behalf of dead nodes whose sessions the server has lost, by storing
+// those sessions as ended (rule Roll call). It returns when to check again.
 func (n *Node) answerForDead() Instant {
 	next := Never
 	for _, answer := range n.deaths.answers(&n.sessions, n.clock) {

@@ -10,15 +10,18 @@ func (n *Node) HandleChanges(changes Changes) {
 	if changes.All {
 		records = withMissing(records, &n.sessions, n.ids)
 	}
-	if changes.All || n.watch.delay > 0 { // a polling watch reports a restored backup as ordinary changes
+
+	// Look for records that are older than this node remembers. They can appear in a snapshot, and in any
+	// report of a polling watch, which reports a restored backup as ordinary changes.
+	if changes.All || n.watch.delay > 0 {
 		lostWrites = lostWrites || revealLostWrites(records, changes.All, &n.sessions, n.ids)
 	}
 	if lostWrites {
 		n.pause.beginRollCall(&n.sessions, n.now)
 	}
 
-	// Apply sessions before ids, because their TTLs determine how long rule Doubt pauses an id. Records with
-	// an unknown key prefix belong to other releases and are ignored.
+	// Apply sessions before ids, because the sessions' TTLs determine how long rule Doubt pauses an id.
+	// Records with an unknown key prefix belong to other releases and are ignored.
 	for _, r := range records {
 		if r.isSession() {
 			n.handleSessionChange(n.sessions.get(r.key, n.now), r)
@@ -47,7 +50,9 @@ func (n *Node) HandleChanges(changes Changes) {
 func (n *Node) HandleWatchError() {
 	n.recovery.noteFailure(n.now)
 	if n.IsResting() {
-		n.watch.useMaxTimeout() // rule Patience: the whole crowd is about to reconnect, so the server will be slow
+		// The whole crowd is probably about to reconnect, which will make the server slow. So give the next
+		// watch more time (rule Patience).
+		n.watch.useMaxTimeout()
 	}
 }
 
@@ -71,7 +76,10 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	if s.Ended != before.Ended || s.Delay != before.Delay {
 		n.agenda.markScheduled()
 	}
-	if isOwn && before.revision == "" { // updateRecord was waiting for this node's session to be stored
+
+	// Most writes of ids wait until this node's session is stored (see updateRecord), so decide all ids
+	// again.
+	if isOwn && before.revision == "" {
 		n.agenda.markAll(n.ids)
 	}
 	if s.isLive() != before.isLive() {
@@ -91,8 +99,9 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	}
 }
 
-// confirmRenewal is called when the watch reports this node's session. If beat identifies an unconfirmed
-// renewal, that renewal now extends the leases (rule Valid).
+// confirmRenewal is called when the watch reports this node's session, with the sessionValue.Beat of the
+// reported record. If that beat belongs to an unconfirmed renewal, the renewal now extends the leases (rule
+// Valid).
 func (n *Node) confirmRenewal(beat uint64) {
 	latency, ok := n.validity.confirm(beat, n.now)
 	if !ok {
@@ -104,9 +113,14 @@ func (n *Node) confirmRenewal(beat uint64) {
 	n.ready.Renewed = true
 
 	if n.own.current.announcesRest() {
-		n.validity.forgetSent() // a retry that can no longer succeed would look overdue for the whole rest
+		// Stop waiting for retries of this renewal, which can no longer succeed. They would otherwise look
+		// overdue until the next renewal, and a resting node renews rarely.
+		n.validity.forgetSent()
 	}
-	if !n.recovery.isRecent(n.now) { // do not sweep soon after an outage: most silent nodes are about to renew
+
+	// Request a check for sessions to expire or delete (see takeSweep), but not soon after an outage. At that
+	// time, most silent nodes are alive and about to renew.
+	if !n.recovery.isRecent(n.now) {
 		n.sessions.requestSweep()
 	}
 }
@@ -177,8 +191,8 @@ func (n *Node) finishRollCall() Instant {
 func (n *Node) checkWatch() (next Instant) {
 	since, awaits := n.validity.awaitsRenewal()
 
-	// Rule Patience. A resting node does not open a spare connection, so on PostgreSQL a slow renewal also
-	// blocks its watch.
+	// Give the watch more time while a resting node waits for a renewal (rule Patience). Such a node does not
+	// open a spare connection, so on PostgreSQL a slow renewal also blocks the watch.
 	if awaits && n.IsResting() {
 		n.watch.useMaxTimeout()
 	}

@@ -13,10 +13,10 @@ type ownSession struct {
 	config Config
 
 	current   *session  // nil until Node.Join, and never nil afterwards
-	lastNamed *session  // the latest earlier session that was a holder or heir when it was replaced; may be nil
+	lastNamed *session  // the last replaced session that was still a holder or heir; may be nil
 	count     int       // the number of sessions begun; used as a key suffix, so that keys are never reused
-	since     time.Time // the wall-clock time at which current began
-	beganAt   Instant   // when current began, on the monotonic clock
+	since     time.Time // when the current session began, on the wall clock
+	beganAt   Instant   // when the current session began, on the monotonic clock
 
 	beat     uint64 // sessionValue.Beat of the last renewal sent; grows within a session
 	hint     string // the text to publish as highlander.Member.Hint
@@ -26,7 +26,7 @@ type ownSession struct {
 // nextKey returns the key for the next session.
 func (o *ownSession) nextKey() string { return fmt.Sprint(SessionPrefix, o.config.Key, "-", o.count+1) }
 
-// nodeKey extracts the owner's Config.Key from the key of a session.
+// nodeKey returns the Config.Key of the node that owns the session with the given key.
 func nodeKey(sessionKey string) string {
 	key := strings.TrimPrefix(sessionKey, SessionPrefix)
 	return key[:max(0, strings.LastIndex(key, "-"))]

@@ -19,21 +19,21 @@ type pace struct {
 	ttl            time.Duration
 	holderInterval time.Duration // Config.RenewInterval
 
-	// The latencies of this node's last two renewals, from sending to confirmation. They carry over to a new
-	// session.
+	// The latencies of this node's last two renewals, from sending to confirmation. They are kept when the
+	// node begins a new session.
 	last, previous time.Duration
 }
 
 func (p *pace) noteRenewal(latency time.Duration) { p.last, p.previous = latency, p.last }
 
-// noteNewServer discards the measured latencies after a fail-over or a restart of the server. They may
-// include the outage, which would make the new server look slow and delay this node's answers to the roll
-// call.
+// noteNewServer discards the measured latencies after a fail-over or a restart of the server. The
+// measurements may include the outage. The new server would then look slow, and this node would be late to
+// answer the roll call.
 func (p *pace) noteNewServer() { p.last, p.previous = 0, 0 }
 
 // slowLatency returns the server's latency if the last two renewals were both slow, and otherwise zero. A
-// single slow renewal may just have spanned an outage. Slowing down because of it would leave less of the
-// lease for surviving the next outage.
+// single slow renewal is ignored, because it may just have spanned an outage. If the node then renewed less
+// often, less of its lease would be left when the next outage begins.
 func (p *pace) slowLatency() time.Duration {
 	if d := min(p.last, p.previous); d > fastLatency {
 		return d
@@ -56,9 +56,10 @@ func (p *pace) slowedDown(interval time.Duration) time.Duration {
 	return max(interval, min(intervalPerLatency*p.slowLatency(), slowestRenewInterval(p.ttl)))
 }
 
-// announcedInterval returns the interval to publish in sessionValue.Interval: the holder's normal interval,
-// or zero while the node has slowed down. It does not publish the exact slowed interval, because on
-// Kubernetes every distinct session value creates a time series in kube-state-metrics.
+// announcedInterval returns the interval to publish in sessionValue.Interval. That is a holder's normal
+// renewal interval, or zero while this node renews less often because the server is slow. The lengthened
+// interval is not published because it keeps changing, and on Kubernetes every distinct session value creates
+// a time series in kube-state-metrics.
 func (p *pace) announcedInterval() time.Duration {
 	if p.slowedDown(p.holderInterval) > p.holderInterval {
 		return 0
@@ -67,9 +68,9 @@ func (p *pace) announcedInterval() time.Duration {
 }
 
 // slowestRenewInterval returns the longest time between two renewals on a slow server. It is a little longer
-// than MaxRenewInterval, which lets the server's queue drain. It must stay below TTL/3, or watches would time
-// out between renewals (see idleWatchTimeout) and status of older releases would consider the renewal
-// overdue.
+// than MaxRenewInterval, which lets the server's queue drain. It must stay below TTL/3. Otherwise watches
+// would time out between renewals (see idleWatchTimeout), and "highlander status" of older releases would
+// consider the renewal overdue.
 func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24 }
 
 // repeatInterval returns how long this node waits for the watch to confirm a write before it retries the
@@ -77,9 +78,9 @@ func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24
 func (p *pace) repeatInterval(isHolder bool) time.Duration {
 	expected := p.slowLatency()
 
-	// Unlike slowLatency, trust a single measurement if it exceeds the renewal interval. The next renewal is
-	// then sent immediately, so if the server is in fact fast, a new measurement replaces this one before
-	// another outage is likely to begin.
+	// slowLatency ignores a single slow renewal. Here a single measurement is trusted if it exceeds the
+	// renewal interval, because the next renewal is then sent immediately. If the server is in fact fast,
+	// that renewal corrects the measurement before another outage is likely to begin.
 	if p.last >= max(p.renewInterval(isHolder), writeTimeout(p.ttl)) {
 		expected = p.last
 	}
@@ -96,9 +97,10 @@ func (p *pace) swapTimeout() time.Duration {
 	return timeout
 }
 
-// firstWatchTimeout returns how long the watch may take to confirm a renewal before it is restarted. It is
-// the initial value of watch.timeout, which doubles with each restart. It is capped even if the TTL is long,
-// or a node would stay on a dead connection long after the server is back.
+// firstWatchTimeout returns how long the watch may take to confirm a renewal before it is restarted. Each
+// report of the watch resets watch.timeout to this value, and each restart doubles watch.timeout. The value
+// is capped even if the TTL is long, so that a node does not stay on a dead connection long after the server
+// is back.
 func (p *pace) firstWatchTimeout() time.Duration {
 	return min(idleWatchTimeout(p.ttl), maxFirstWatchTimeout+4*p.last)
 }

@@ -20,9 +20,9 @@ type pause struct {
 
 func (p *pause) extend(until Instant) { p.until = max(p.until, until) }
 
-// beginRollCall starts a roll call, and discards the answers to any earlier roll call. It must be called
-// before this node applies the records that revealed the lost writes, because applying them may erase
-// sessions that have to answer.
+// beginRollCall starts a roll call, and discards the answers to any earlier roll call. Call it before
+// applying the records that revealed the lost writes. Applying those records may erase sessions that have to
+// answer.
 func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 	call := &rollCall{renewals: map[string]int{}, answered: map[string]bool{p.ownKey: true}}
 	if p.rollCall != nil {
@@ -32,20 +32,23 @@ func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 	p.rollCall, p.rollCallSeenAt = call, now
 }
 
-// awaitAnswers sets the deadline of the roll call that beginRollCall started. It must be called after this
-// node has applied the records that revealed the lost writes, because they may add sessions that have to
-// answer, possibly with a longer TTL.
+// awaitAnswers sets the deadline of the roll call that beginRollCall started. Call it after applying the
+// records that revealed the lost writes. Those records may add sessions that have to answer, and the sessions
+// may have a longer TTL.
 func (p *pause) awaitAnswers(sessions *sessionTable, now Instant) {
 	call := p.rollCall
 	call.awaitAll(sessions)
-	clear(call.renewals) // do not count the renewals in those records: they may predate the loss
+
+	// Do not count the renewals in the records that were just applied. They may be from before the loss.
+	clear(call.renewals)
 	call.until = max(call.until, now.Add(sessions.longestTTL()))
 	p.extend(call.until)
 }
 
-// observe is called when the watch reports a change of session s, whose previous value was before. It notes a
-// roll call that s announces, and counts a renewal of s toward this node's own roll call. While this node's
-// roll call lasts, it returns the token in the session's answer, and otherwise zero.
+// observe is called when the watch reports a change of session s. The argument before is the session's
+// previous value. If s announces a new roll call, observe records the time. If this node runs a roll call
+// itself, observe counts a renewal of s toward that roll call, and returns the token that s gives as its
+// answer. Otherwise it returns zero.
 func (p *pause) observe(s *session, before sessionValue, isOwn bool, now Instant) (token uint64) {
 	if !isOwn && s.RollCall.Until != 0 && s.RollCall.Until != before.RollCall.Until {
 		p.rollCallSeenAt = now
@@ -78,9 +81,10 @@ func (p *pause) announcedRollCall(clock clock) rollCallValue {
 	return value
 }
 
-// isRollCallActive reports whether this node should answer a roll call in its renewals. It should while it
-// runs a roll call itself, or any live session (including its own) announces one. In a crowd it also answers
-// for crowd.answerTime after a roll call began, because resting nodes do not announce theirs.
+// isRollCallActive reports whether this node should answer a roll call in its renewals. That is the case
+// while this node runs a roll call, or while any live session (including its own) announces a roll call. In a
+// crowd, it is also the case for crowd.answerTime after a roll call began, because resting nodes run roll
+// calls without announcing them.
 func (p *pause) isRollCallActive(sessions *sessionTable, now Instant) bool {
 	restingMayCall := p.rollCallSeenAt != 0 && now.Sub(p.rollCallSeenAt) < sessions.crowd.answerTime()
 	return sessions.census.rollCalls > 0 || p.rollCall != nil || restingMayCall
@@ -88,15 +92,17 @@ func (p *pause) isRollCallActive(sessions *sessionTable, now Instant) bool {
 
 // answerInterval returns the renewal interval during a roll call, for a node that is not resting.
 func (p *pause) answerInterval(self *session, renewedAt Instant, clock clock) time.Duration {
-	if self.RollCall != p.announcedRollCall(clock) { // the stored announcement is out of date, and status shows it
+	// Status shows the roll call as this node's stored session announces it. If that announcement is out of
+	// date, renew soon to update it.
+	if self.RollCall != p.announcedRollCall(clock) {
 		return firstAnswerInterval
 	}
 	return p.backoffInterval(renewedAt)
 }
 
-// backoffInterval returns how long after the renewal sent at renewedAt the next renewal is due during a roll
-// call. The interval grows with the age of the roll call, because a dead node keeps a roll call open for a
-// whole TTL, and fast renewals for that long would load the server.
+// backoffInterval returns the time between two renewals during a roll call, given when the last renewal was
+// sent. The interval grows with the age of the roll call. A dead node keeps a roll call open for a whole TTL,
+// and fast renewals for that long would load the server.
 func (p *pause) backoffInterval(renewedAt Instant) time.Duration {
 	return max(firstAnswerInterval, renewedAt.Sub(p.rollCallSeenAt)/4)
 }

@@ -12,7 +12,7 @@ import (
 // Death describes the end of another node's process, as observed on the same host. See
 // docs/design/proof-of-death.md.
 type Death struct {
-	At     time.Time // when the process ended, for the history; it may be noticed and stored much later
+	At     time.Time // when the process ended, for the history; the write may come much later
 	Closed bool      // the node shut down cleanly, but could not mark its session as ended
 }
 
@@ -20,7 +20,8 @@ type Death struct {
 // sessionTable, because a roll call may be waiting for a dead node whose session the server has lost.
 type provedDeaths map[string]Death
 
-// add records the death of a node, and removes the entries of nodes that are no longer peers.
+// add records the death of a node. It also forgets the deaths of nodes that no longer matter, because they
+// are not in peers (see census.peers).
 func (d provedDeaths) add(node string, death Death, peers map[string]int) {
 	maps.DeleteFunc(d, func(node string, _ Death) bool { return peers[node] == 0 })
 	d[node] = death
@@ -33,8 +34,9 @@ type proxyAnswer struct {
 	ended   sessionValue
 }
 
-// answers returns a proxyAnswer for each dead node that a roll call is waiting for and whose session the
-// server has lost. A session that is still stored does not need one, because rule Expire ends it.
+// answers returns a proxyAnswer for each dead node that a roll call is waiting for, if the server has lost
+// that node's session. A session that is still stored does not need a proxyAnswer, because rule Expire ends
+// it.
 func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []proxyAnswer) {
 	if len(d) == 0 || sessions.census.rollCalls == 0 {
 		return nil
@@ -62,17 +64,17 @@ func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []pr
 const minRing = 4
 
 // ring is the set of sessions whose nodes monitor each other through store.DeathProver. Each node waits for
-// the death of the session with the next higher key, and the highest wraps around to the lowest. The slice is
-// not sorted.
+// the death of the session with the next higher key, and the node with the highest key monitors the session
+// with the lowest key. The slice is not sorted.
 type ring []*session
 
 // ringOf returns the ring: all holders and heirs whose death can be proved, plus enough other nodes to reach
 // minRing. The remaining nodes stay out, because monitoring costs a connection and their deaths do not block
 // any id.
 //
-// Membership depends only on the stored records, so that all nodes compute the same ring. If it used local
-// knowledge, a node could rely on another node to monitor the holder while that node did not consider itself
-// a member.
+// Membership depends only on the stored records, so that all nodes compute the same ring. If nodes disagreed,
+// the holder could go unmonitored: one node would leave that task to a second node, which does not consider
+// itself a member.
 func ringOf(sessions *sessionTable, self *session) ring {
 	mayJoin := func(s *session) bool { return s == self || (!s.Ended && s.Process != "") }
 	members := make(ring, 0, minRing)
@@ -92,8 +94,10 @@ func ringOf(sessions *sessionTable, self *session) ring {
 	return members
 }
 
-// after returns the process that self should monitor: the next process in the ring that is not known to be
-// dead and whose last proof has not failed. It returns "" if there is none, or if self is not in the ring.
+// after returns the process that this node should monitor, which is the next process after self in the ring.
+// It skips processes that are already known to be dead. It also skips a process for which
+// store.DeathProver.AwaitDeath has returned an error, until that process's session changes. The result is ""
+// if no process is left, or if self is not in the ring.
 func (r ring) after(self *session, ownProcess string) string {
 	if !slices.Contains(r, self) {
 		return ""

@@ -8,8 +8,8 @@ import (
 
 // Ready is the work that the driver must do after a call of [Node.Ready].
 //
-// The driver must apply Updated and Lost first, so that LeasesEnd does not extend the leases that they give a
-// fixed end. It then applies LeasesEnd, and then Granted.
+// The driver must apply Updated and Lost first, then LeasesEnd, and then Granted. Updated and Lost can give a
+// lease a fixed end, and the new LeasesEnd must not extend such a lease.
 type Ready struct {
 	Writes []Record // records to compare and swap: each is written only if the stored revision matches
 
@@ -18,11 +18,11 @@ type Ready struct {
 	LeasesEnd Instant   // the end of all leases that are renewed with the session
 	Granted   []Lease   // new leases
 	Moved     []ClaimID // leases whose holder is asked to release them
-	Released  []ClaimID // released claims whose lease the id's record no longer shows
+	Released  []ClaimID // claims whose release is confirmed: the id's record no longer shows the lease
 	Messages  []Message
 	Completed []Completion // results of Save and Load
 
-	Renewed    bool     // a renewal of this node was confirmed; while it rests, any node's renewal counts
+	Renewed    bool     // the watch has reported a renewal by this node, or by any node if this node rests
 	Expired    []Expiry // sessions of other nodes that this node has ended
 	Paused     []Pause
 	Resumed    bool // this node's roll call has ended
@@ -46,7 +46,7 @@ type Lease struct {
 	End   Instant // the lease's fixed end; zero if Ready.LeasesEnd applies
 
 	Failure      *highlander.Failure // only in Ready.Granted: the last failure recorded for the id, if any
-	WasForgotten bool                // only in Ready.Granted: this is the first lease since the id was forgotten
+	WasForgotten bool                // only in Ready.Granted: the first lease since an operator retired the id
 }
 
 // Loss reports that a lease is lost, so its child must stop.
@@ -59,7 +59,7 @@ type Loss struct {
 // Expiry describes the end of another node's session, for the log.
 type Expiry struct {
 	Node      string
-	Dead      bool // the node's death was proved, so the TTL was not awaited
+	Dead      bool // the node was proved dead, so the session was ended without waiting for its TTL
 	SilentFor time.Duration
 }
 

@@ -9,7 +9,7 @@ type reaper struct {
 	sessions     *sessionTable
 	self         *session
 	restingCrowd crowd   // the zero value unless this node rests
-	pausedUntil  Instant // no silent session expires before then, since the server may have lost its renewals
+	pausedUntil  Instant // no session expires for silence before then: the server may have lost its renewals
 
 	isSteady    bool // this node's renewals are being confirmed: see recovery.steadySince
 	steadySince Instant
@@ -22,7 +22,8 @@ func (r *reaper) dueAt(s *session) Instant {
 	switch {
 	case s.isBeingWritten(r.now):
 		return s.retryAt
-	case isNewerFormat(s.unreadable): // this release does not know when a session in a newer format may be expired
+	case isNewerFormat(s.unreadable):
+		// Leave the session alone, because this release does not know the expiry rules of a newer format.
 		return Never
 	case s.revision == "":
 		return r.crowdTurnAfter(s, s.changedAt)
@@ -37,7 +38,9 @@ func (r *reaper) dueAt(s *session) Instant {
 // session is marked as ended, and an ended session is deleted (by the zero value).
 func (r *reaper) nextValue(s *session) sessionValue {
 	switch {
-	case s.revision == "": // rule Missing: the owner may be alive, so store a placeholder that must expire first
+	case s.revision == "":
+		// The record is missing, but the session's node may be alive. Store a placeholder, which has to
+		// expire before the session's ids become free (rule Missing).
 		return sessionValue{Beat: 1, TTL: r.sessions.longestTTL().Milliseconds()}
 	case s.Ended:
 		return sessionValue{}
@@ -45,7 +48,10 @@ func (r *reaper) nextValue(s *session) sessionValue {
 
 	ended := s.sessionValue
 	ended.Ended, ended.Closed = true, s.death.Closed
-	if s.defunct || !s.holdsAny() { // the session cannot have a child that is riding out an outage
+
+	// A session that is defunct (see session.defunct) or holds no id cannot have a running child. Clear
+	// RideOut, so that status does not show the node as riding out an outage.
+	if s.defunct || !s.holdsAny() {
 		ended.RideOut = 0
 	}
 	ended.noteDeathAt(s.death.At)
@@ -55,9 +61,13 @@ func (r *reaper) nextValue(s *session) sessionValue {
 // endsAt returns when this node should mark a live session as ended (rule Expire).
 func (r *reaper) endsAt(s *session) Instant {
 	switch {
-	case s.expireAt != 0: // proved dead on this host; HandleNodeDeath has already chosen this node's turn
+	case s.expireAt != 0:
+		// The node was proved dead on this host, and HandleNodeDeath has already computed this node's turn.
 		return s.expireAt
-	case s.defunct: // skip the TTL, and also the crowd's turn, because few nodes know that it is defunct
+	case s.defunct:
+		// The node was proved dead, or this node has replaced the session, so there is no need to wait for
+		// the TTL. Few nodes know this, so a resting node does not need its longer wait (see crowdTurnAfter)
+		// either.
 		return r.turnAfter(s, s.changedAt)
 	default:
 		return r.crowdTurnAfter(s, max(r.pausedUntil, r.expiry(s)))
@@ -69,9 +79,9 @@ func (r *reaper) expiry(s *session) Instant {
 	timeout, silentFrom := r.sessions.timeout(s), s.silentFrom(s.changedAt)
 	expiry := silentFrom.Add(timeout + rideOutOf(s))
 
-	// Rule Ride out. The session's ride-out time is added to its TTL only while this node is itself cut off.
-	// Once this node's renewals are confirmed, the session gets one TTL, counted from the end of the outage
-	// at the earliest. If the outage counted, the first node to reconnect would expire all the others.
+	// Rule Ride out. The session gets its whole ride-out time only while this node is itself cut off from the
+	// server. Once this node's renewals are confirmed again, the session has at most one TTL to renew. That
+	// TTL does not include the outage, or the first node to reconnect would expire all the others.
 	if r.isSteady {
 		return min(expiry, max(silentFrom, r.steadySince).Add(timeout))
 	}
@@ -91,17 +101,19 @@ func (r *reaper) deletesAt(s *session) Instant {
 		return min(at, r.now.Add(s.rideOutLeft(r.clock)))
 	}
 
-	// Do not wait a TTL for a session that had already ended when this node started. Otherwise, if every
-	// process ran for less than a TTL, ended sessions would never be deleted.
+	// Do not wait a TTL to delete a session that had already ended when this node started. Otherwise, if
+	// every process ran for less than a TTL, ended sessions would never be deleted.
 	if s.endedBeforeSync && !r.mayBeAwaited(s) {
 		return r.pausedUntil
 	}
 	return r.turnAfter(s, max(r.pausedUntil, s.changedAt.Add(r.sessions.timeout(s))))
 }
 
-// mayBeAwaited reports whether a node that has not reconnected yet may need to see the ended session s in
-// order to finish its roll call. That is possible if s ended recently and this node has peers. If the server
-// has lost the peers' sessions, the only sign of such nodes is that s contains an answer to a roll call.
+// mayBeAwaited reports whether another node's roll call may still be waiting for the ended session s. That
+// node may not have reconnected yet, and needs to see the record of s to finish its roll call.
+//
+// This is possible if s ended recently and other nodes exist. If the server has lost their sessions, the only
+// sign that they exist is that s contains an answer to a roll call.
 func (r *reaper) mayBeAwaited(s *session) bool {
 	age := r.timeOfDay().Sub(s.lastRenewal())
 	if s.Answer != 0 && age < r.sessions.timeout(s) {
@@ -110,9 +122,9 @@ func (r *reaper) mayBeAwaited(s *session) bool {
 	return age < MaxTTL && len(r.sessions.census.peers) > 0
 }
 
-// turnAfter returns when this node's turn comes to write session s, counted from the instant from. While from
-// is still in the future, it just returns from, because computing the turn requires a scan of the other
-// sessions.
+// turnAfter returns when this node's turn comes to write session s, if the turns start at the given instant.
+// While that instant is still in the future, turnAfter returns it unchanged, because computing the turn
+// requires a scan of the other sessions.
 func (r *reaper) turnAfter(s *session, from Instant) Instant {
 	if r.now < from {
 		return from
@@ -126,8 +138,9 @@ func (r *reaper) crowdTurnAfter(s *session, from Instant) Instant {
 	return r.turnAfter(s, from.Add(r.restingCrowd.turn(s.hash^r.self.hash)))
 }
 
-// Ended returns a copy of r that is marked as ended, if r is a live session of the named node, and otherwise
-// false. The caller must know that the node and its children are dead, as the guard of a killed process does.
+// Ended returns a copy of r that is marked as ended. It returns false unless r is a live session of the given
+// node. The caller must know that the node and its children are dead. For example, the guard process knows
+// this after the node that it supervises was killed.
 func (r Record) Ended(node string, now time.Time) (Record, bool) {
 	isOfNode := r.isSession() && r.session.Node == node
 	if !isOfNode || r.session.Ended || isNewerFormat(r.unreadable) {
@@ -139,9 +152,10 @@ func (r Record) Ended(node string, now time.Time) (Record, bool) {
 	return r, true
 }
 
-// noteDeathAt advances Beat to the time of death t, from which the history takes the end of the session's
-// leases. The last renewal may be a second earlier, and the child may have done work since. Sessions of
-// release 0.1 (Format 0) are left alone, because their Beat is not a time.
+// noteDeathAt advances Beat to t, the time of the node's death. The history of an id uses Beat as the time at
+// which a dead holder's lease ended. The time of the last renewal would be too early, because the child may
+// have done work after it. Sessions of release 0.1 (Format 0) are left alone, because their Beat is not a
+// time.
 func (v *sessionValue) noteDeathAt(t time.Time) {
 	if v.Format != 0 {
 		v.Beat = max(v.Beat, uint64(max(0, t.UnixMilli())))

@@ -36,8 +36,8 @@ type Record struct {
 	checkpoint    checkpointValue
 	isDecoded     bool // the value came from the server, so the record exists even if all its fields are zero
 
-	// unreadable is the reason why the value could not be parsed, or nil. If it is set, the value contains
-	// only the fields that salvage could extract.
+	// unreadable is the error from parsing the stored text, or nil. If it is set, the decoded fields above
+	// contain only what Record.salvage could extract.
 	unreadable error
 }
 
@@ -45,7 +45,7 @@ type Record struct {
 // begins a new session under a new key.
 type sessionValue struct {
 	Node    string    `json:"node"`              // the owner's Config.Name
-	Process string    `json:"process,omitempty"` // the owner's name for store.DeathProver
+	Process string    `json:"process,omitempty"` // identifies the owner's process to store.DeathProver
 	Since   time.Time `json:"since"`
 	TTL     int64     `json:"ttl_ms"`
 	Beat    uint64    `json:"beat"`               // grows with each renewal; normally a timestamp: see lastRenewal
@@ -56,8 +56,8 @@ type sessionValue struct {
 	Delay   int64     `json:"delay_ms,omitempty"` // the poll interval of the owner's watch; 0 if it does not poll
 
 	// Releases up to 0.3 neither write nor read the following fields.
-	Interval int64         `json:"interval_ms,omitempty"` // the renewal interval while it holds an id; 0 on a slow server
-	RideOut  int64         `json:"ride_out_ms,omitempty"` // Config.RideOut; an ended session keeps it only if children may still run
+	Interval int64         `json:"interval_ms,omitempty"` // the owner's renewal interval as a holder; 0 on a slow server
+	RideOut  int64         `json:"ride_out_ms,omitempty"` // Config.RideOut; cleared at the session's end unless a child may still run
 	RollCall rollCallValue `json:"roll_call,omitzero"`
 	Answer   uint64        `json:"answer,omitempty"` // the answer to a roll call, or 0: see Node.rollCallAnswer
 	Hint     string        `json:"hint,omitempty"`   // a note about the node for status: see highlander.Member.Hint
@@ -83,8 +83,8 @@ type idValue struct {
 	// Safety does not depend on the following fields. Release 0.1 drops them when it rewrites the record.
 	HolderRank placement.Rank `json:"holder_rank,omitzero"`
 	HeirRank   placement.Rank `json:"heir_rank,omitzero"`
-	Placed     uint64         `json:"placed,omitempty"` // equals Move if placement requested the move, not an operator
-	Busy       uint64         `json:"busy,omitempty"`   // equals Token if the lease was pinned when spreading requested a move
+	Placed     uint64         `json:"placed,omitempty"` // equals Move if the move request came from placement; 0 if it came from an operator
+	Busy       uint64         `json:"busy,omitempty"`   // equals Token if claim.pinned has blocked a move that spreading requested
 	Idle       idleValue      `json:"idle,omitzero"`
 	Finished   bool           `json:"finished,omitempty"`  // the holder's child has finished its work
 	Failures   int            `json:"failures,omitempty"`  // the child's failure count: see highlander.IDStatus.Failures
@@ -160,7 +160,7 @@ func (r Record) Key() string { return r.key }
 func (r Record) Revision() string { return r.revision }
 
 // Urgency is the priority with which the driver sends a write. Renewals go first, because leases depend on
-// them. The end of a session goes last, so that it follows the releases of the session's leases.
+// them. A write that ends a session goes last, so that the session's leases are released first.
 type Urgency int
 
 // The urgencies, the highest first.
@@ -194,8 +194,8 @@ func idKey(id string) string {
 	return idPrefix + readable + "/" + hex.EncodeToString(hash[:16])
 }
 
-// Slug converts text to a valid segment of a key: lowercase letters, digits and hyphens. The result is cut to
-// the length most, and is never empty.
+// Slug converts text to a valid segment of a key: lowercase letters, digits and hyphens. The second argument
+// limits the length of the result, which is never empty.
 func Slug(text string, most int) string {
 	word := strings.Map(func(r rune) rune {
 		switch {

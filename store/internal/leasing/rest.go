@@ -7,9 +7,9 @@ const (
 	// neither holder nor heir renew rarely (rule Rest).
 	DefaultCrowdSize = 30
 
-	// maxSweepWrites limits how many sessions one sweep expires or deletes (see sessionTable.takeSweep).
-	// Kubernetes takes seconds to process all the sessions that a deploy leaves behind, and a holder's
-	// renewals would queue behind those writes.
+	// maxSweepWrites limits how many resting or ended sessions a node in a crowd expires or deletes at a time
+	// (see sessionTable.takeSweep). Kubernetes takes seconds to process all the sessions that a deploy leaves
+	// behind, and a holder's renewals would queue behind those writes.
 	maxSweepWrites = 16
 
 	// writesPerLogin is the approximate cost to PostgreSQL of a new connection and its first read, measured
@@ -18,18 +18,20 @@ const (
 )
 
 // crowdValue is the part of a session that announces a rest. Its presence also shows that the node implements
-// rule Rest, which releases up to 0.6 do not. Nodes write it even in a small cluster, so that many nodes that
-// start together can rest from their second renewal on.
+// rule Rest, which was added after release 0.6. No node rests until all sessions contain a crowdValue, so
+// nodes write it even in a small cluster. When many nodes then start together, they can rest from their
+// second renewal on.
 type crowdValue struct {
 	TTL  int64 `json:"ttl_ms"`            // the true TTL, which overrides sessionValue.TTL: see announceRest
 	Rest int64 `json:"rest_ms,omitempty"` // the longest time to the next renewal, unless an id names the session
 }
 
-// announceRest adds a rest, which may be zero, to a renewal.
+// announceRest stores the length of a rest, which may be zero, in a renewal.
 //
-// It moves the true TTL to Crowd.TTL, and adds twice the rest to sessionValue.TTL. That is for "highlander
-// status" of releases up to 0.6, which has no session and therefore does not keep nodes from resting. It
-// reads only sessionValue.TTL, and reports a session as silent after half of that time.
+// It moves the true TTL to Crowd.TTL, and adds twice the length of the rest to sessionValue.TTL. This keeps
+// "highlander status" of releases up to 0.6 from reporting a resting node as silent. That command reads only
+// sessionValue.TTL, and expects a renewal within half of that time. An old node prevents all rests through
+// its session, but the command has no session.
 func (v *sessionValue) announceRest(rest time.Duration) {
 	v.Crowd = crowdValue{TTL: v.TTL, Rest: rest.Milliseconds()}
 	v.TTL = min(v.TTL+2*v.Crowd.Rest, MaxTTL.Milliseconds())
@@ -44,8 +46,8 @@ func restOf(s *session) time.Duration {
 func (s *session) announcesRest() bool { return s.Crowd.Rest > 0 }
 
 // silentFrom returns the instant from which a session's TTL is counted, given the time of its last renewal.
-// That is the end of the session's rest, or the moment at which an id named the session if that is earlier.
-// The result is never before renewedAt, so a rest can only postpone rule Expire.
+// That is the end of the session's rest, or the moment at which the session became a holder or heir if that
+// is earlier. The result is never before renewedAt, so a rest never makes a session expire sooner.
 func (s *session) silentFrom(renewedAt Instant) Instant {
 	restEnd := renewedAt.Add(restOf(s))
 	if s.isNamed() {
@@ -64,10 +66,10 @@ func (s *session) wakesAt(renewedAt Instant) Instant {
 
 // crowd computes the intervals and delays of resting nodes from the size of the cluster (rule Rest). The zero
 // value means that nodes do not rest, because the cluster is small or contains a node of an older release.
-// Its method turn then returns zero, and so does its method rest.
+// crowd.turn and crowd.rest then return zero.
 type crowd struct {
 	nodes int
-	limit int           // Config.CrowdSize, which nodes exceeds
+	limit int           // Config.CrowdSize; always less than crowd.nodes
 	ttl   time.Duration // this node's TTL
 }
 
@@ -86,14 +88,18 @@ func (c crowd) rest() time.Duration {
 }
 
 // window returns the period over which resting nodes spread their writes when one event prompts all of them
-// to write. The cap of TTL/8 lets a node whose watch timed out after TTL/3 renew within TTL/2, beyond which
-// recovery.steadySince would count the silence as an outage.
+// to write.
+//
+// The period is capped at TTL/8. A node whose watch timed out after TTL/3 then still renews within TTL/2. A
+// longer gap between renewals would count as an outage: see recovery.steadySince.
 func (c crowd) window() time.Duration { return min(time.Duration(c.nodes)*turnTime, c.ttl/8) }
 
 // turn returns the extra time that a resting node waits before a write that other nodes could make too (rule
-// Take turns). draw is a hash that selects a point in the window. The turns of sessionTable.turn are not
-// enough here: they are capped at maxTurnWait, so most of a crowd would write at that same moment. Nodes that
-// are not resting use only those shorter turns and go first, which also keeps the ids on few nodes.
+// Take turns). The argument draw is a hash that selects a point in crowd.window.
+//
+// The ordinary turns (see sessionTable.turn) are capped at maxTurnWait, so without this extra time most of a
+// crowd would write at the same moment. Nodes that are not resting wait only for their ordinary turn. They
+// therefore go first, which also keeps the ids on few nodes.
 func (c crowd) turn(draw uint64) time.Duration {
 	if !c.exists() {
 		return 0
@@ -105,8 +111,8 @@ func (c crowd) turn(draw uint64) time.Duration {
 func (c crowd) loginWindow() time.Duration { return writesPerLogin * c.window() }
 
 // answerTime returns how long all nodes keep answering after a roll call has begun, even if no session
-// announces a roll call any more. Resting nodes do not announce their roll calls, and the last of them to
-// reconnect still needs to see two renewals from every node.
+// announces a roll call any more. Resting nodes run roll calls without announcing them. The last resting node
+// to reconnect still needs to see two renewals from every node (see rollCall.noteRenewal).
 func (c crowd) answerTime() time.Duration {
 	if !c.exists() || c.answerInterval() == 0 {
 		return 0
@@ -116,8 +122,10 @@ func (c crowd) answerTime() time.Duration {
 
 // answerInterval returns the renewal interval of a resting node during a roll call. Every node answers, and
 // the server sends every answer to every node. So the interval grows with the square of the cluster size,
-// which keeps the load the same as in the largest cluster without rests. The result is zero if two renewals
-// would take longer than a TTL. Resting nodes then do not speed up, and the roll call times out.
+// which keeps the server's load the same as in a cluster of Config.CrowdSize nodes.
+//
+// The result is zero if two renewals would take longer than a TTL. Resting nodes then do not renew any faster
+// than usual, and the roll call times out.
 func (c crowd) answerInterval() time.Duration {
 	interval := firstAnswerInterval * time.Duration(c.nodes*c.nodes) / time.Duration(c.limit*c.limit)
 	if 2*interval > c.ttl {

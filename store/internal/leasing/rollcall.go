@@ -9,8 +9,8 @@ import (
 //
 // A server that has lost writes may have lost the record of a lease that is still held. So a node that
 // notices such a loss pauses new leases until every other node has answered that its leases and checkpoints
-// are stored. If a node does not answer, and releases up to 0.3 never do, the pause lasts until that node's
-// leases must have run out.
+// are stored. If a node does not answer, the pause lasts until that node's leases must have run out. Nodes of
+// releases up to 0.3 never answer.
 type rollCall struct {
 	until    Instant          // when the roll call times out
 	awaited  []awaitedSession // sorted by nodeKey and key, so that the sessions of a node are adjacent
@@ -41,8 +41,9 @@ func (r *rollCall) awaitAll(sessions *sessionTable) {
 	}
 }
 
-// await updates whether the roll call waits for session s. It does not wait for an ended or defunct session,
-// which cannot hold a lease. A clean shutdown counts as the answer for all of a node's sessions.
+// await adds session s to the awaited sessions or removes it, according to the state of s. A session that has
+// ended or is defunct (see session.defunct) cannot hold a lease, so the roll call does not wait for it. A
+// clean shutdown counts as the answer for all of a node's sessions.
 func (r *rollCall) await(s *session) {
 	node := nodeKey(s.key)
 	i, isAwaited := r.find(node, s.key)
@@ -60,7 +61,7 @@ func (r *rollCall) await(s *session) {
 	}
 }
 
-// find returns where a session is in awaited, or where it would be inserted.
+// find returns the index of a session in r.awaited, or the index at which it would be inserted.
 func (r *rollCall) find(nodeKey, key string) (index int, found bool) {
 	return slices.BinarySearchFunc(r.awaited, awaitedSession{nodeKey: nodeKey, key: key}, func(a, b awaitedSession) int {
 		return cmp.Or(cmp.Compare(a.nodeKey, b.nodeKey), cmp.Compare(a.key, b.key))
@@ -75,9 +76,10 @@ func (r *rollCall) noteAnswer(s *session) {
 	}
 }
 
-// noteRenewal counts a renewal of s, and accepts the answer in it from the second renewal on. The first
-// renewal may have been prepared before the loss. The second is a compare-and-swap on the revision of the
-// first, which proves that the node's watch has seen the server's state after the loss.
+// noteRenewal counts a renewal of s. It accepts the session's answer only from the second renewal on, because
+// the first renewal may have been prepared before the server lost the writes. The second renewal is a
+// compare-and-swap on the revision of the first. It therefore proves that the answering node has seen the
+// server's state after the loss.
 func (r *rollCall) noteRenewal(s *session) {
 	if r.renewals[s.key]++; r.renewals[s.key] >= 2 && s.Answer != 0 {
 		r.noteAnswer(s)

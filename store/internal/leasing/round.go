@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// lateHolderWait is how soon a round is repeated if it had to skip moves because a holder had missed a
-	// renewal, or because an id had no holder.
+	// lateHolderWait is the delay before the next round, if a round skipped moves because a holder had missed
+	// a renewal or an id had no holder.
 	lateHolderWait = time.Second
 
 	// maxMoves limits the number of moves to one node that are in progress at the same time.
@@ -30,16 +30,18 @@ const (
 type round struct {
 	own contender
 
-	// sharesAt returns the earliest time at which a claim of this node may request a move.
+	// sharesAt returns the earliest time at which a claim of this node may request a move: see
+	// placement.Candidate.SharesAt.
 	sharesAt func(placement.Candidate[Instant]) Instant
 
-	// These counts cover all spread ids. The round updates them with each decision that it makes.
+	// These counts cover all ids that take part in spreading. The round updates the counts with each decision
+	// that it makes.
 	load     map[*session]placement.Load // the ids that each session will hold once the pending moves are done
 	heirs    map[succession]int
 	incoming int // the number of pending moves to this node
 
-	candidates map[*session][]*idState // by holder, the ids that this node waits for and whose heir does not outrank it
-	stalled    []*idState              // the ids whose move to this node is blocked by a pinned lease
+	candidates map[*session][]*idState // the ids that this node may bid for, by holder: see addCandidate
+	stalled    []*idState              // the ids whose move to this node the holder is blocking: see claim.pinned
 	awaitsFree bool                    // this node waits for an id that has no holder
 
 	// The result of the round.
@@ -47,13 +49,14 @@ type round struct {
 	retryAt Instant // when to run another round even if no record changes
 }
 
-// succession is a pair of a holder and an heir. round.heirs counts the ids that each pair has in common.
+// succession is a pair of a holder and an heir. For each pair, round.heirs counts the ids that have this
+// holder and this heir.
 type succession struct{ holder, heir *session }
 
 // bid is a round's decision to write this node into an id's record as the heir.
 type bid struct {
 	id   *idState
-	move bool // also request a move; if false, the write withdraws a move that placement had requested
+	move bool // whether to request a move too; if false, the write withdraws any move that placement requested
 }
 
 func newRound(own contender, sharesAt func(placement.Candidate[Instant]) Instant) *round {
@@ -81,8 +84,8 @@ func (r *round) add(id *idState) {
 		return
 	}
 
-	// Count this node's unconfirmed write as if it had succeeded, so that the round does not request more
-	// than it needs.
+	// Count this node's unconfirmed write as if it had succeeded, so that the round does not request too many
+	// ids.
 	self := r.own.self
 	heir, moving := id.heir, id.isMoving()
 	writing := id.isBeingWritten(r.own.now) && id.holder != self
@@ -109,6 +112,8 @@ func (r *round) add(id *idState) {
 	}
 }
 
+// addCandidate adds an id to r.candidates if this node waits for it, takes part in spreading it, and is not
+// outranked by its heir.
 func (r *round) addCandidate(id *idState) {
 	if !id.isWaiting() || id.unreadable != nil {
 		return
@@ -123,8 +128,8 @@ func (r *round) addCandidate(id *idState) {
 	}
 }
 
-// count adds an id to the load of the session to. If from is not nil, it also subtracts the id from the load
-// of from.
+// count transfers an id from the load of one session to the load of another. If the first session is nil, the
+// id is only added to the load of the second.
 func (r *round) count(id *idState, from, to *session) {
 	load := r.load[to]
 	load.Add(placement.LoadOf(id.HolderRank))
@@ -137,9 +142,9 @@ func (r *round) count(id *idState, from, to *session) {
 	}
 }
 
-// withdrawNeedlessMoves withdraws the stalled move requests that the current loads no longer justify. A
-// request can stall for as long as a job's run pins the lease, and the loads may change in that time. failed
-// is the number of ids that recently failed after moving to this node: see placement.FailedMoves.
+// withdrawNeedlessMoves withdraws the move requests in r.stalled that the current loads no longer justify. A
+// holder can block a move for as long as a job runs, and the loads may change in that time. The argument is
+// the number of ids that recently failed after moving to this node: see placement.FailedMoves.
 func (r *round) withdrawNeedlessMoves(failed int) {
 	self := r.own.self
 	r.shuffle(r.stalled)
@@ -158,9 +163,9 @@ func (r *round) withdrawNeedlessMoves(failed int) {
 	})
 }
 
-// replaceStalledMoves withdraws each move request that a pinned lease blocks, and requests another id from
-// the same holder instead. If the holder has no suitable id that is not known to be busy, the request stays,
-// and the id moves when it is unpinned.
+// replaceStalledMoves withdraws each move request in r.stalled, and requests another id from the same holder
+// instead. It skips ids whose move the holder has blocked before (see idState.wasBusy). If no suitable id is
+// left, the original request stays, and that id moves once the holder stops blocking the move.
 func (r *round) replaceStalledMoves() {
 	r.shuffle(r.stalled)
 	for _, busy := range r.stalled {
@@ -179,9 +184,9 @@ func (r *round) replaceStalledMoves() {
 	}
 }
 
-// requestMoves requests moves to this node from the holders with the most ids. failed is the number of ids
-// that recently failed after moving to this node, which count toward its load, and fallsAt is when that
-// number next decreases.
+// requestMoves requests moves to this node from the holders with the most ids. The argument failed is the
+// number of ids that recently failed after moving to this node. Those ids count toward this node's load.
+// fallsAt is when their number next decreases.
 func (r *round) requestMoves(failed int, fallsAt Instant) {
 	self, now := r.own.self, r.own.now
 
@@ -240,14 +245,17 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 // Never.
 func (r *round) movableAt(id *idState) Instant {
 	c := r.own.candidate(id)
-	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) { // passes its own rank as the heir's: addCandidate checked the real heir
+
+	// MayShare expects the rank of the heir. Pass this node's own rank, because addCandidate has already
+	// checked that the real heir does not outrank this node.
+	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) {
 		return Never
 	}
 	return r.sharesAt(c)
 }
 
-// balanceHeirs makes this node the heir of ids whose current heir would hold at least two more ids than this
-// node if their holder died.
+// balanceHeirs makes this node the heir of more ids. It replaces an id's heir if, after the death of the id's
+// holder, that heir would hold at least two more ids than this node.
 func (r *round) balanceHeirs() {
 	moves := r.bids // at most a few hundred (see maxMoves), so the linear search below is cheap
 	left := maxNewHeirs
@@ -289,7 +297,8 @@ func (r *round) hasUnevenHeirs(holder *session) bool {
 	return false
 }
 
-// heirSurplus returns how many more ids heir would hold than this node if holder died.
+// heirSurplus supposes that the given holder dies. It returns how many more ids the given heir would then
+// hold than this node.
 func (r *round) heirSurplus(holder, heir *session) int {
 	after := func(s *session) int { return r.load[s].Total + r.heirs[succession{holder, s}] }
 	return after(heir) - after(r.own.self)

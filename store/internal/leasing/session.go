@@ -17,15 +17,15 @@ type session struct {
 	// These fields are derived from the records of the ids: see idState.link.
 	namedBy      map[*idState]struct{} // the ids whose record names this session as holder or heir
 	held         int                   // the number of ids that this session holds
-	spreadHeld   int                   // the number of spread ids that this session holds
-	holdingSince Instant               // when held last rose from zero; zero if that was in the first snapshot
+	spreadHeld   int                   // the number of held ids that take part in spreading
+	holdingSince Instant               // when the session last became a holder; zero if it was one in the first snapshot
 	namedAt      Instant               // when namedBy last became non-empty
 
 	// This node's local knowledge of the session's process, which is not part of the record.
 	defunct     bool    // the process is proved dead, or this node has replaced the session; never reset
 	death       Death   // zero unless the death was proved
 	expireAt    Instant // when to end the session after a proof of death on this host; otherwise zero
-	proofFailed bool    // an attempt to prove the death has failed since the record last changed
+	proofFailed bool    // DeathProver.AwaitDeath has returned an error since the record last changed
 }
 
 // isGone reports whether s is nil (the id has no such holder or heir) or is marked as ended.
@@ -38,7 +38,8 @@ func (s *session) isLive() bool { return s.revision != "" && !s.Ended }
 func (s *session) isNamed() bool { return len(s.namedBy) > 0 }
 
 // isUrgent reports whether every call of Ready must check the session, even in a crowd. That is the case if
-// the session is a holder or heir, if its record is missing, or if it is defunct but not yet marked as ended.
+// the session is a holder or heir, or if its record is missing. It is also the case if the session is defunct
+// (see session.defunct) but not yet marked as ended.
 func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.defunct && !s.Ended) }
 
 // endedAt returns when the watch reported the last change of an ended session. It returns zero if s is nil or
@@ -67,9 +68,9 @@ func (s *session) member() highlander.Member {
 }
 
 // lastRenewal returns when a session was last renewed, by its owner's wall clock. Beat is normally that time
-// in Unix milliseconds. In release 0.1 it is a counter instead, which grows by one every TTL/4. The two are
-// distinguished by magnitude and not by Format, because release 0.1 drops Format when it expires another
-// node's session.
+// in Unix milliseconds. In release 0.1, Beat is instead a counter that grows by one every TTL/4. A counter is
+// recognized by its small value. Format cannot be used for this, because release 0.1 drops Format when it
+// expires another node's session.
 func (s *session) lastRenewal() time.Time {
 	const maxCount = 1e10
 	if s.Beat < maxCount {
@@ -91,8 +92,8 @@ func rideOutOf(s *session) time.Duration {
 }
 
 // rideOutLeft returns how much longer the children of a silent or expired session may keep running under rule
-// Ride out. It compares the wall clocks of two nodes, so it serves only status and never decides about a
-// lease.
+// Ride out. The result depends on the wall clocks of two nodes, so it is used only for status, and never for
+// a decision about a lease.
 func (s *session) rideOutLeft(clock clock) time.Duration {
 	return min(rideOutOf(s), s.lastRenewal().Add(rideOutOf(s)).Sub(clock.timeOfDay()))
 }
@@ -101,7 +102,8 @@ func (s *session) addID(id *idState) { s.namedBy[id] = struct{}{} }
 
 func (s *session) removeID(id *idState) { delete(s.namedBy, id) }
 
-// countHeld adds delta to s.held, and also to s.spreadHeld if rank belongs to a spread id.
+// countHeld adds delta to s.held. It also adds delta to s.spreadHeld if the rank shows that the id takes part
+// in spreading.
 func (s *session) countHeld(rank placement.Rank, delta int) {
 	s.held += delta
 	if rank.IsSpread() {
@@ -109,16 +111,16 @@ func (s *session) countHeld(rank placement.Rank, delta int) {
 	}
 }
 
-// noteHolding records when the session becomes a holder. It must be called before the id that names the
-// session is linked to it.
+// noteHolding records the time at which the session becomes a holder. Call it before idState.link, which
+// makes a new holder indistinguishable from an existing holder.
 func (s *session) noteHolding(now Instant) {
 	if !s.holdsAny() {
 		s.holdingSince = now
 	}
 }
 
-// noteNamed records when the session becomes a holder or heir. It must be called before the id that names the
-// session is linked to it. s may be nil.
+// noteNamed records the time at which the session becomes a holder or heir. Like noteHolding, it must be
+// called before idState.link. It does nothing if s is nil.
 func (s *session) noteNamed(now Instant) {
 	if s != nil && !s.isNamed() {
 		s.namedAt = now

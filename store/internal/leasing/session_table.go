@@ -20,8 +20,9 @@ type sessionTable struct {
 	byKey  map[string]*session
 	sorted []*session // the same sessions, in the order of their keys
 
-	// urgent contains the sessions for which isUrgent is true. These are mainly holders and heirs, so the map
-	// stays small in a large cluster unless many nodes hold ids.
+	// urgent contains the sessions that every call of Ready must check, even in a crowd: see
+	// session.isUrgent. These are mainly holders and heirs, so the map stays small in a large cluster unless
+	// many nodes hold ids.
 	urgent map[string]*session
 
 	census census
@@ -30,7 +31,7 @@ type sessionTable struct {
 	nodes        int // the size of the cluster: see updateTotals
 	crowd        crowd
 	isSweepDue   bool // requestSweep was called since the last takeSweep
-	turnsChanged bool // the crowd or its urgent sessions have changed since the last takeTurnsChanged
+	turnsChanged bool // t.crowd has changed, or t.urgent has changed in a crowd, since the last takeTurnsChanged
 	wasResting   bool // this node was resting at the last takeTurnsChanged
 }
 
@@ -44,8 +45,8 @@ func newSessionTable(config Config) sessionTable {
 	}
 }
 
-// get returns the session with the given key. If the key is unknown, get adds a session without a record,
-// which counts as possibly alive (rule Missing).
+// get returns the session with the given key. If the key is unknown, get adds a session without a record. The
+// node of such a session is assumed to be alive (rule Missing).
 func (t *sessionTable) get(key string, now Instant) *session {
 	s := t.byKey[key]
 	if s == nil {
@@ -79,8 +80,8 @@ func (t *sessionTable) updateUrgent(sessions ...*session) {
 	}
 }
 
-// relevant returns the sessions to scan on every event: all sessions in a small cluster, but only the urgent
-// sessions in a crowd, where a full scan would be too slow.
+// relevant returns the sessions to scan on every event. In a small cluster, these are all sessions. In a
+// crowd, a full scan would be too slow, so it returns only t.urgent, which is mainly holders and heirs.
 func (t *sessionTable) relevant() map[string]*session {
 	if t.crowd.exists() {
 		return t.urgent
@@ -91,10 +92,12 @@ func (t *sessionTable) relevant() map[string]*session {
 // requestSweep makes a sweep due: see takeSweep.
 func (t *sessionTable) requestSweep() { t.isSweepDue = true }
 
-// takeSweep returns the sessions that relevant omits in a crowd, or nil unless a sweep was requested since
-// the last call. Those sessions are expired and deleted only in a sweep, which a node requests after its own
-// renewal, so few nodes attempt the same write. To reduce conflicts further, each node's list starts after
-// its own key.
+// takeSweep returns the sessions to check in a sweep. It returns nil unless the cluster is a crowd and
+// requestSweep was called since the last takeSweep.
+//
+// A sweep is the occasional check of the sessions that are not in t.urgent. In a crowd, those sessions are
+// expired and deleted only in a sweep. A node requests a sweep after its own renewal, so few nodes attempt
+// the same write. To reduce conflicts further, each node's list starts after its own key.
 func (t *sessionTable) takeSweep(self *session) []*session {
 	isDue := t.isSweepDue && t.crowd.exists()
 	if t.isSweepDue = false; !isDue {
@@ -122,8 +125,8 @@ func (t *sessionTable) getOrNil(key string, now Instant) *session {
 	return t.get(key, now)
 }
 
-// apply updates a session from its reported record. synced is false while this node applies its first
-// snapshot.
+// apply updates a session from its reported record. The argument synced is false while this node applies its
+// first snapshot.
 func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.ttls.noteChange(s.sessionValue, r.session, now)
 	t.census.noteChange(s.sessionValue, r.session)
@@ -135,8 +138,8 @@ func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.updateUrgent(s)
 }
 
-// forgetDeleted removes from the table the sessions whose record is deleted and that no id names, and reports
-// whether it removed any.
+// forgetDeleted removes a session from the table once its record is deleted and no id names it. It reports
+// whether it removed any session.
 func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
 	for _, s := range t.urgent {
 		if s != self && !s.isOnRecord() && !s.isBeingWritten(now) {
@@ -223,8 +226,8 @@ func (t *sessionTable) longestDelay() (delay time.Duration) {
 }
 
 // turn returns how long this node waits before it writes the record s, so that nodes that want to make the
-// same write do not conflict (rule Take turns). The heir goes first. The other nodes follow turnTime apart,
-// up to maxTurnWait, in a pseudo-random order that differs for each record and token.
+// same write do not conflict (rule Take turns). The heir goes first. The other nodes follow at intervals of
+// turnTime, up to maxTurnWait. Their order is pseudo-random, and differs for each record and token.
 func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.Duration {
 	if heir == self {
 		return 0
@@ -240,7 +243,9 @@ func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.D
 			}
 		}
 	}
-	if !isGone(heir) { // an heir that polls sees the change later, so allow for its poll interval
+
+	// An heir with a polling watch sees the change later, so wait for its poll interval too.
+	if !isGone(heir) {
 		wait += delayOf(heir)
 	}
 	return wait
@@ -252,8 +257,8 @@ func (t *sessionTable) isResponsive(s *session, now Instant) bool {
 	return !isGone(s) && now < s.silentFrom(s.changedAt).Add(t.timeout(s)/2)
 }
 
-// confirmsExpiry reports whether the reported record r confirms this node's write that expired another node's
-// session s. The result is only for the log, and is false if that node already has another live session.
+// confirmsExpiry reports whether the record r confirms that this node has expired s, a session of another
+// node. The result is used only for the log. It is false if the other node already has a new live session.
 func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
 	endsNow := !s.Ended && r.session.Ended
 	wasWrittenHere := s.retryAt != 0
@@ -288,9 +293,9 @@ func (t *sessionTable) hasEnded(node string) bool {
 	return false
 }
 
-// latestOf returns the newest session of the named node that is live and being renewed, or nil. It is used to
-// find the target of a move, so it skips all sessions of the holder's node, which may have a second session
-// after an outage.
+// latestOf returns the newest live session of the node with the given name, among the sessions that are being
+// renewed. It returns nil if there is none. The result is the target of a move, so latestOf skips all
+// sessions of the holder's node. That node may have a second session after an outage.
 func (t *sessionTable) latestOf(name string, holder *session, isRenewing func(*session) bool) (latest *session) {
 	for _, s := range t.byKey {
 		if s.Node == holder.Node || !s.isLive() || !isRenewing(s) || !nodename.Is(s.Node, name) {

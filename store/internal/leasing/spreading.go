@@ -29,8 +29,8 @@ type spreading struct {
 	earliestRound Instant // no round runs before this time, which limits the rate of rounds
 	retryAt       Instant // a round is due then, even if nothing has changed; may be Never
 
-	// Recent changes of membership, crashes of this host and failed moves make this node request moves later,
-	// or request fewer.
+	// These fields track recent changes of membership, crashes of this host, and ids that failed after moving
+	// here. After such events, this node requests moves later or requests fewer moves.
 	nodesChangedAt Instant
 	flaps          flaps
 	failedMoves    placement.FailedMoves[Instant]
@@ -71,7 +71,10 @@ func concernsSpread(before, after idValue) bool {
 	}
 	before.Failures = after.Failures
 	before.Message = after.Message
-	before.Since = after.Since // ignore Since: it changes only with the token, and == is unreliable for times
+
+	// Ignore the field Since too. It changes only with the token or the holder, and == is unreliable for
+	// times.
+	before.Since = after.Since
 	return before != after
 }
 
@@ -100,7 +103,9 @@ func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
 	r.replaceStalledMoves()
 	r.requestMoves(failed, fallsAt)
 	r.balanceHeirs()
-	if len(r.bids) > 0 { // check again later, in case the writes are lost
+
+	// Schedule another round, in case the writes of these bids are lost.
+	if len(r.bids) > 0 {
 		r.retryBy(own.now.Add(writeTimeout(s.ttl)))
 	}
 

@@ -38,16 +38,16 @@ const (
 	// that time, a holder can restore a record that was deleted.
 	watchPause = 300 * time.Millisecond
 
-	// idleDelay is how long a pause must last before Node.recordPause updates the records of the paused ids
-	// for status.
+	// idleDelay is how long a pause must last before this node updates the records of the paused ids to keep
+	// status accurate: see Node.recordPause.
 	idleDelay = 1500 * time.Millisecond
 
 	// turnTime is how long a node delays a write for each other node whose turn comes first: see
 	// sessionTable.turn.
 	turnTime = 5 * time.Millisecond
 
-	// maxTurnWait caps the sum of those delays, because most of the nodes whose turn comes first may not want
-	// to write the record at all.
+	// maxTurnWait caps the total time that a node waits for its turn. Without a cap it would often wait for
+	// nothing, because most of the nodes ahead of it may not want to write the record at all.
 	maxTurnWait = 50 * time.Millisecond
 )
 
@@ -60,8 +60,8 @@ func DefaultRenewInterval(ttl time.Duration) time.Duration {
 // Standbys renew at this interval. See slowestRenewInterval for slow servers.
 func MaxRenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
 
-// MaxStopWithin returns the largest allowed Want.StopWithin. The other half of the TTL covers the renewal
-// interval and one late renewal.
+// MaxStopWithin returns the longest time that a child may be given to stop (Want.StopWithin), which is just
+// under half the TTL. The other half covers the renewal interval and one late renewal.
 func MaxStopWithin(ttl time.Duration) time.Duration { return ttl/2 - StopMargin }
 
 // The retry delays below are capped even if the TTL is long, so that work resumes soon after the server is
@@ -90,8 +90,8 @@ func RefusalPause(lasted time.Duration) time.Duration {
 // write.
 func writeTimeout(ttl time.Duration) time.Duration { return min(ttl/16, time.Second) }
 
-// idleWatchTimeout returns how long a watch may report nothing before it is restarted, while no renewal
-// awaits confirmation.
+// idleWatchTimeout returns how long a watch may report nothing before it is restarted. An unconfirmed renewal
+// can cause an earlier restart: see watch.check.
 func idleWatchTimeout(ttl time.Duration) time.Duration { return ttl / 3 }
 
 // clock is a node's current time, both as an Instant and as wall-clock time. Leases are timed only with

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// ttlOf returns the true TTL in a session's value, capped at MaxTTL. It returns zero if the TTL is missing or
-// below MinTTL.
+// ttlOf returns the TTL in a session's value, capped at MaxTTL. It prefers Crowd.TTL, because a resting node
+// inflates sessionValue.TTL (see announceRest). It returns zero if the TTL is missing or below MinTTL.
 func ttlOf(value sessionValue) time.Duration {
 	ttl := cmp.Or(value.Crowd.TTL, value.TTL)
 	if ttl < MinTTL.Milliseconds() {
@@ -20,9 +20,9 @@ func ttlOf(value sessionValue) time.Duration {
 // month does not lengthen today's pauses.
 type ttlTracker struct {
 	own       time.Duration
-	longest   time.Duration             // the result of the last update; never less than own
+	longest   time.Duration             // the longest TTL as of the last update; at least this node's own TTL
 	live      map[time.Duration]int     // the number of live sessions with each TTL
-	lingering map[time.Duration]Instant // TTLs above own whose sessions are gone, and until when each still counts
+	lingering map[time.Duration]Instant // until when each TTL of a former session still counts: see noteChange
 }
 
 func newTTLTracker(own time.Duration) ttlTracker {
@@ -41,8 +41,9 @@ func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 		return
 	}
 
-	// A session whose record has disappeared may hold leases for a whole TTL. An ended session does not hold
-	// any, so its TTL counts only for this node's TTL, in case its node is about to begin a new session.
+	// A session whose record has disappeared may still hold leases, so it keeps counting for the length of
+	// its own TTL. An ended session does not hold leases, but its node may be about to begin a new session.
+	// It keeps counting for a shorter time, the length of this node's TTL.
 	until := now.Add(ttl)
 	if after.Ended {
 		until = now.Add(t.own)

@@ -10,8 +10,8 @@ type validity struct {
 	ttl     time.Duration
 	rideOut time.Duration // Config.RideOut
 
-	// renewedAt is when this node sent its newest confirmed renewal. No other node can have seen that renewal
-	// before it was sent, so no node expires the session for silence before renewedAt plus a TTL.
+	// renewedAt is when this node sent its newest confirmed renewal. Other nodes count the TTL from when they
+	// see that renewal, which is later. So the session cannot expire for silence before renewedAt plus a TTL.
 	renewedAt Instant
 
 	sentAt        map[uint64]Instant // when each unconfirmed renewal was sent, by sessionValue.Beat
@@ -36,9 +36,9 @@ func (v *validity) noteSent(beat uint64, now Instant) {
 	v.sentAt[beat] = now
 }
 
-// confirm extends the leases after the watch has reported the renewal with the given beat, and returns that
-// renewal's latency. ok is false if no such renewal awaits confirmation, as when the record was reverted to
-// an older value.
+// confirm extends the leases after the watch has reported a renewal, which is identified by its
+// sessionValue.Beat. It returns that renewal's latency. It returns false if no such renewal awaits
+// confirmation, for example because the record was reverted to an older value.
 func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok bool) {
 	sentAt, ok := v.sentAt[beat]
 	if !ok {
@@ -50,8 +50,9 @@ func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok 
 	return now.Sub(sentAt), true
 }
 
-// forgetSent stops waiting for the renewals that are still unconfirmed. It is called after a confirmation,
-// when they can no longer succeed because they expect the previous revision.
+// forgetSent stops waiting for the renewals that are still unconfirmed. It is called after another renewal
+// was confirmed. The remaining renewals can then no longer succeed, because their compare-and-swap expects
+// the previous revision.
 func (v *validity) forgetSent() { clear(v.sentAt) }
 
 // safeEnd returns when the leases end under rule Valid: 2 % before the TTL is over. The margin allows for
@@ -62,16 +63,16 @@ func (v *validity) safeEnd() Instant { return v.renewedAt.Add(v.ttl * 98 / 100) 
 // out.
 func (v *validity) end() Instant { return max(v.safeEnd(), v.extension.end) }
 
-// mayBegin reports whether a lease may begin for a child that needs stopWithin to stop (rule Begin). It may
-// not while this node rides out an outage, or if without another renewal the child would be told to stop
-// within TTL/8.
+// mayBegin reports whether a lease may begin for a child that needs stopWithin to stop (rule Begin). A lease
+// must not begin while this node rides out an outage. Enough of the lease must also be left: even without
+// another renewal, the child must be able to run for TTL/8 before it is told to stop.
 func (v *validity) mayBegin(stopWithin time.Duration, now Instant) bool {
 	minRun := v.ttl / 8
 	return !v.isExtended() && stopAt(v.end(), stopWithin) >= now.Add(minRun)
 }
 
-// awaitsRenewal reports whether a renewal is unconfirmed. since is when the oldest such renewal was sent, or
-// when the last confirmation arrived if that is later.
+// awaitsRenewal reports whether a renewal is unconfirmed, and when the wait for it began. The wait begins
+// when the oldest unconfirmed renewal is sent, and begins again at each confirmation.
 func (v *validity) awaitsRenewal() (since Instant, awaits bool) {
 	return v.awaitingSince, len(v.sentAt) > 0
 }
@@ -85,8 +86,8 @@ func (v *validity) isServerUnreachable(now Instant) bool {
 
 const (
 	// rideOutStep is how far ahead a node extends its leases each time while it rides out an outage. The step
-	// is short so that the leases of a node that freezes still end soon, at which point the guard process
-	// kills the node's command.
+	// is short so that the leases of a frozen node still end soon. When they end, the guard (a separate
+	// supervising process) kills the node's command.
 	rideOutStep = 3 * time.Second
 
 	// rideOutInterval is the time between two extensions of the leases.
@@ -94,14 +95,15 @@ const (
 )
 
 // extension is the state of rule Ride out. With Config.RideOut, a node that cannot renew its session extends
-// its own leases beyond the end that rule Valid gives them. This is the only rule that gives up safety: if
-// this node alone is cut off, other nodes take its ids as usual, and two children run.
+// its own leases beyond safeEnd. This is the only rule that gives up safety: if only this node is cut off
+// from the server, other nodes take its ids as usual, and two children of the same id run.
 type extension struct {
 	end    Instant // the extended end of the leases; has no effect once safeEnd is later
 	stopAt Instant // when the first child would have had to stop without the extension
 
 	// releases contains the claims whose child has returned but whose release is not stored yet. The session
-	// is extended for them too, because only a release under that session can record how the child ended.
+	// is extended for these claims too, because a release can record how the child ended only while the
+	// session that held the lease lasts.
 	releases map[ClaimID]bool
 }
 
@@ -116,7 +118,10 @@ func (v *validity) mayExtend(isHolding bool) bool {
 func (v *validity) extend(firstStop, now Instant) Instant {
 	stop := min(firstStop, v.end())
 	since, awaits := v.awaitsRenewal()
-	if !awaits || now >= stop { // never extend a deadline that has already passed, as after a freeze
+
+	// Extend only while a renewal is unconfirmed. Never extend a deadline that has already passed, for
+	// example while this process was frozen.
+	if !awaits || now >= stop {
 		return Never
 	}
 	if overdueAt := since.Add(writeTimeout(v.ttl)); now < overdueAt {

@@ -9,7 +9,7 @@ type watch struct {
 
 	synced  bool          // the first snapshot has arrived; until then the node makes no decisions
 	delay   time.Duration // the poll interval, from Changes.Delay; zero if the watch does not poll
-	process string        // this process's name for proofs of death, from Changes.Process
+	process string        // identifies this process to store.DeathProver; from Changes.Process
 
 	syncedAt    Instant // when the latest snapshot arrived
 	startedAt   Instant // the later of syncedAt and the last restart after a timeout
@@ -42,8 +42,8 @@ func (w *watch) check(awaitingSince, now Instant) (next Instant, exceeded time.D
 	timeout := max(w.timeout, idleWatchTimeout(w.ttl))
 	deadline := w.lastEventAt.Add(timeout)
 
-	// An unconfirmed renewal has its own deadline. Reports of other nodes' writes do not postpone it, because
-	// they do not prove that this node's writes reach the server.
+	// An unconfirmed renewal has its own deadline. Reports of other nodes' writes do not postpone that
+	// deadline, because they do not prove that this node's writes reach the server.
 	if awaitingSince != Never {
 		if at := max(awaitingSince, w.startedAt).Add(w.timeout); at < deadline {
 			timeout, deadline = w.timeout, at

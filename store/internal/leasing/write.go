@@ -49,8 +49,8 @@ func mix(h uint64) uint64 {
 }
 
 // plan is a rule's decision about an id's record: what to write, and when. Rules return plans, and
-// Node.writeID carries them out. A plan that is not due yet is discarded. The rule is evaluated again at the
-// planned time, and whenever the id changes.
+// Node.writeID carries them out. A plan that is not due yet is not kept. Instead, the rule is evaluated again
+// at the planned time, and whenever the id changes.
 type plan struct {
 	value     idValue
 	at        Instant // when to write the value; Never if there is nothing to write
